@@ -395,6 +395,8 @@ packages: build $(ARCH:%=bin/linux-%/tiercel)
 release: build $(PLATFORMS:%=bin/%/tiercel)
 	rm -rf bin/dist
 	PYTHON='$(PYTHON)' SOURCE_DATE_EPOCH=$(COMMIT_TIME) deploy/packages/wheel.sh bin/dist
+	git archive --prefix=tiercel-manual/ -o bin/dist/tiercel-$(VERSION:v%=%)-manual.tar.gz HEAD \
+		'*.md' docs deploy examples clients/go/doc.go ':!deploy/packages' ':!deploy/helm/test'
 	$(PACKAGE)
 
 image-push:

@@ -109,6 +109,13 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	for server := range strings.SplitSeq(o.Server, ",") {
+		// The default scheme would send the token in clear.
+		if server = strings.TrimSpace(server); o.Authorities != nil && !strings.Contains(server, "://") {
+			return nil, model.Errorf(model.CodeInvalidArgument, "read the server's address",
+				"with a CA, the address needs its scheme: https://%s", server)
+		}
+	}
 	if o.Tenant != "" {
 		if err := model.CheckTenant(o.Tenant); err != nil {
 			return nil, err

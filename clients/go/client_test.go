@@ -1,6 +1,7 @@
 package tiercel
 
 import (
+	"crypto/x509"
 	"net/http"
 	"strings"
 	"testing"
@@ -42,7 +43,9 @@ func TestNew_RefusesWhatIsNoAddress(t *testing.T) {
 		_, err := New(Options{Server: server})
 		assert.Error(t, err, server)
 	}
-	_, err := New(Options{Server: "localhost:8880", Tenant: "Bad Tenant"})
+	_, err := New(Options{Server: "https://a:1, b:1", Authorities: x509.NewCertPool()})
+	assert.ErrorContains(t, err, "https://b:1")
+	_, err = New(Options{Server: "localhost:8880", Tenant: "Bad Tenant"})
 	assert.Error(t, err)
 	c, err := New(Options{Server: "localhost:8880"})
 	require.NoError(t, err)

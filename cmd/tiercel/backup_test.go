@@ -49,7 +49,7 @@ func TestBackup_CommandsReportTheirOutcome(t *testing.T) {
 	expect("verify --from ~/signed --signing-key ~/key", cli.ExitDone, "no damage")
 	expect("restore --from ~/signed --signing-key=", cli.ExitUsage, "must name a file")
 	for _, command := range []string{"ls", "verify", "restore", "extract ~/out", "prune --keep-last 1"} {
-		expect(command+" --from ~/t --signing-key ~/key", cli.ExitFailed, "not signed")
+		expect(command+" --from ~/t --signing-key ~/key", cli.ExitFailed, "not signed with this key; use")
 	}
 
 	c.environ = []string{"TIERCEL_SERVER=127.0.0.1:1"} // the other commands need no cluster

@@ -158,13 +158,7 @@ func TestDrain_OnATerminalStartsNothingWithoutYesIfTooFewHostsWouldRemain(t *tes
 	c := newShell(t)
 	started := clienttest.Answer{Status: 202, Body: aJob("running", "0")}
 	c.server.Say(route, said(`{"dry_run":true,"plan":[],"warnings":["tier 1 needs 3 separate hosts"]}`), started)
-	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
-	require.NoError(t, err)
-	defer terminal.Close()
-	onTerminal := func(args ...string) int {
-		a := &cli.App{Stdout: io.Discard, Stderr: terminal, Environ: c.environ}
-		return a.Run(t.Context(), rootCommand(), args)
-	}
+	onTerminal := withTerminal(t, c.environ)
 	assert.Equal(t, cli.ExitFailed, onTerminal("drain", "n-1"))
 	assert.Equal(t, cli.ExitDone, onTerminal("drain", "n-1", "--yes"))
 
@@ -192,4 +186,26 @@ func TestDrain_IsCancelledWithOrWithoutAJob(t *testing.T) {
 	asked := c.server.Asked
 	assert.Equal(t, "POST /cluster/workers/n-1/drain?dry_run=true", asked[len(asked)-2].Line)
 	assert.JSONEq(t, `{"bandwidth_limit_bytes_per_second":1024}`, asked[len(asked)-1].Body)
+}
+
+// withTerminal returns a function that runs a command whose standard error is a terminal.
+func withTerminal(t *testing.T, environ []string) func(args ...string) int {
+	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, terminal.Close()) })
+	return func(args ...string) int {
+		a := &cli.App{Stdout: io.Discard, Stderr: terminal, Environ: environ}
+		return a.Run(t.Context(), rootCommand(), args)
+	}
+}
+
+func TestWorkersRemove_OnATerminalNeedsADrainOrYes(t *testing.T) {
+	c := newShell(t)
+	onTerminal, removed := withTerminal(t, c.environ), clienttest.Answer{Status: 204}
+	healthy := said(`{"worker_id":"n-1","state":"healthy"}`)
+	c.server.Say("GET /cluster/workers/n-1", healthy, healthy, said(`{"state":"healthy","draining":true}`))
+	c.server.Say("DELETE /cluster/workers/n-1", removed, removed)
+	assert.Equal(t, cli.ExitFailed, onTerminal("workers", "rm", "n-1"))
+	assert.Equal(t, cli.ExitDone, onTerminal("workers", "rm", "n-1", "--yes"))
+	assert.Equal(t, cli.ExitDone, onTerminal("workers", "rm", "n-1"))
 }

@@ -46,11 +46,13 @@ class NotSent(Exception):
     """No connection could be made, so nothing has happened."""
 
 
-def parse_servers(servers: Union[str, Iterable[str]]) -> List[str]:
+def parse_servers(servers: Union[str, Iterable[str]], has_ca: bool = False) -> List[str]:
     """Returns the addresses as scheme://host:port."""
     texts = servers.split(",") if isinstance(servers, str) else list(servers)
     found = []
     for text in (t.strip() for t in texts):
+        if has_ca and "://" not in text:  # the default scheme would send the token in clear
+            raise InvalidArgument(f"with a CA, the address needs its scheme: https://{text}")
         url = urlsplit(text if "://" in text else "http://" + text)
         if url.scheme not in ("http", "https") or not url.hostname or url.path.strip("/") or url.query or url.username:
             raise InvalidArgument(f"{text!r} is not an address such as http://127.0.0.1:8880")

@@ -77,10 +77,11 @@ class Client(Releases):
     ) -> None:
         env = os.environ.get
         token_file = env("TIERCEL_TOKEN_FILE", "") if token is None and not env("TIERCEL_TOKEN") else ""
+        ca = ca or env("TIERCEL_TLS_CA")
         self._manifests = Manifests()
         self._calls = Calls(
             Settings(
-                servers=parse_servers(servers or env("TIERCEL_SERVER") or "http://127.0.0.1:8880"),
+                servers=parse_servers(servers or env("TIERCEL_SERVER") or "http://127.0.0.1:8880", bool(ca)),
                 token=(token if token is not None else env("TIERCEL_TOKEN", "")).strip(),
                 token_file=token_file and os.path.abspath(token_file),
                 tenant=tenant if tenant is not None else env("TIERCEL_TENANT", ""),
@@ -89,7 +90,7 @@ class Client(Releases):
                 allow_stale=allow_stale,
                 spread=env("TIERCEL_NO_SPREAD", "").lower() not in ("1", "t", "true") if spread is None else spread,
                 trust_server=trust_server,
-                ca=ca or env("TIERCEL_TLS_CA"),
+                ca=ca,
                 certificate=certificate or env("TIERCEL_TLS_CERT"),
                 key=key or env("TIERCEL_TLS_KEY"),
             )

@@ -78,13 +78,13 @@ func (c *Call) connect() (err error) {
 	if err := c.findToken(&o); err != nil {
 		return err
 	}
+	c.Options = o
+	c.Conn, err = NewClient(o)
 	sendsToken := o.Token != "" || o.TokenSource != nil || c.cmd.Name() == "login"
-	if sendsToken && !c.Quiet && inClear(o.Server) {
+	if err == nil && sendsToken && !c.Quiet && inClear(o.Server) {
 		c.Note("warning: the token goes to " + o.Server +
 			" without TLS, and can be intercepted; use https:// and 'tiercel server --secure'")
 	}
-	c.Options = o
-	c.Conn, err = NewClient(o)
 	return err
 }
 

@@ -29,6 +29,8 @@ const (
 
 func isDamage(err error) bool { return errors.Is(err, target.ErrUnreadable) }
 
+var errUnsigned = fmt.Errorf("%w: it is not signed with this key", target.ErrUnreadable)
+
 func damage(name string) error { return fmt.Errorf("%s is %w", name, target.ErrUnreadable) }
 
 // encodeObject signs the object, unless key is nil.
@@ -46,8 +48,11 @@ func encodeObject(m proto.Message, key []byte) ([]byte, error) {
 func decodeObject(name string, data []byte, m proto.Message, key []byte) error {
 	end := len(data) - sha256.Size
 	if end < headerBytes || string(data[:len(magic)]) != magic ||
-		sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) || key != nil && !isSignedBy(key, data[:end]) {
+		sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
 		return damage(name)
+	}
+	if key != nil && !isSignedBy(key, data[:end]) {
+		return fmt.Errorf("%s is %w", name, errUnsigned)
 	}
 	if err := model.BackupFormat.Check("backup", name, binary.BigEndian.Uint32(data[len(magic):])); err != nil {
 		return err

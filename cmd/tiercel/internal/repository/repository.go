@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -87,16 +88,21 @@ func (r *Repository) list(ctx context.Context, dir string, pattern *regexp.Regex
 // Manifests returns the backups, oldest first, and the ids of those whose manifest is damaged or forged.
 func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManifest, damaged []string, _ error) {
 	objects, err := r.list(ctx, backupsDir, idPattern)
+	unsigned := false
 	for _, id := range slices.Sorted(maps.Keys(objects)) {
 		m := &messages.BackupManifest{}
 		switch err := r.get(ctx, objects[id], m); {
 		case isDamage(err), err == nil && m.Id != id:
-			damaged = append(damaged, id)
+			damaged, unsigned = append(damaged, id), unsigned || errors.Is(err, errUnsigned)
 		case err != nil:
 			return nil, nil, err
 		default:
 			all = append(all, m)
 		}
+	}
+	if r.SigningKey != nil && len(all) == 0 && unsigned {
+		return nil, nil, model.Errorf(model.CodeConflict, "", "the backups in %s are not signed with this key; use "+
+			"--signing-key exactly as for the first of them", r.Name)
 	}
 	r.warnIfUnchecked(all)
 	return all, damaged, err

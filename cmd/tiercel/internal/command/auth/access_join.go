@@ -78,7 +78,8 @@ func authorityCommand() *cli.Command {
 	var force, withdrawNow bool
 	withdrawOld := func(c *cli.Call) error {
 		done, err := c.Conn.WithdrawAuthorities(c.Context(), force)
-		return c.Result(done, err, "nodes trust only %s; withdrew %s\n", done.Signer, cli.Count(done.Withdrawn, "CA"))
+		return c.Result(done, err, "nodes trust only %s; withdrew %s. Give clients the new CA or its pin; "+
+			"see 'tiercel access ca show'\n", done.Signer, cli.Count(done.Withdrawn, "CA"))
 	}
 	rotate := cli.Client(&cli.Command{
 		Use:   "rotate",

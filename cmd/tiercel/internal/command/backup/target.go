@@ -207,7 +207,7 @@ func listTarget(c *cli.Call, f *targetFlags) error {
 		list = append(list, b)
 	}
 	err = c.Show(map[string]any{"backups": list}, err, func() {
-		if len(list) == 0 {
+		if len(list)+len(damaged) == 0 {
 			fmt.Fprintf(c, "%s has no backup; 'tiercel backup create --to %[1]s' makes one.\n", f.location)
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi/api"
 )
@@ -244,7 +245,7 @@ func (w *worker) print(out io.Writer) {
 }
 
 func removeWorkerCommand() *cli.Command {
-	var force bool
+	var force, yes bool
 	cmd := cli.Client(&cli.Command{
 		Use:   "rm WORKER",
 		Short: "Permanently remove a worker from the cluster",
@@ -252,13 +253,17 @@ func removeWorkerCommand() *cli.Command {
 process stops when it learns of the removal. Empty it first with 'tiercel drain'. The
 command is refused while the worker holds the only verified copy of any live data. --force
 removes it anyway and reports how much is lost. Shortages that the removal causes are
-printed as warnings.
+printed as warnings. On a terminal, a healthy worker that was not drained needs --yes.
 
 A drain does not move the worker's audit log. Unless a collector has the records, copy
 audit/ from its data directory before you erase the disk.`,
 		Example: "  tiercel workers rm store-2",
 	}, func(c *cli.Call) error {
 		w, _ := c.Conn.Worker(c.Context(), c.Args[0]) // the removal reports any error
+		if w.State == "healthy" && !w.Draining && !yes && !force && cli.IsTerminal(c.Stderr) {
+			return model.Errorf(model.CodeConflict, "", "%s counts as healthy and was not drained, and a removal "+
+				"cannot be undone; run 'tiercel drain %[1]s' first, or confirm with --yes", c.Args[0])
+		}
 		id, already, before := cmp.Or(w.WorkerID, c.Args[0]), w.State == "left", warningsNow(c.Context(), c.Conn)
 		lost, err := removeOrForce(force, func(force bool) error { return c.Conn.RemoveWorker(c.Context(), id, force) })
 		if err != nil {
@@ -280,6 +285,7 @@ audit/ from its data directory before you erase the disk.`,
 		})
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
+	cmd.Flags().BoolVar(&yes, "yes", false, "remove it even if it is healthy and was not drained")
 	return cmd
 }
 
