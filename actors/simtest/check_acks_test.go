@@ -4,14 +4,17 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/erasure"
+	"tiercel/store/vfs"
 	"tiercel/store/volume"
 	"tiercel/store/wal"
 )
@@ -164,10 +167,33 @@ func (o *observer) checkRaftPromises(frame *messages.RaftMessages) {
 			o.story.violate("the log of %s would not survive a power loss: %v", o.name, err)
 			return
 		}
+		kept := keepsConfirmation(log, m.GetTerm(), confirmed)
 		_ = log.Close() // it is in memory
-		if disk.Last < confirmed || disk.State.Term < m.GetTerm() ||
+		if !kept || disk.State.Term < m.GetTerm() ||
 			vote != 0 && disk.State.Term == m.GetTerm() && disk.State.Vote != vote {
 			o.story.violate("%s sends %v before its log is durable: %+v", o.name, &m, *disk)
 		}
 	}
+}
+
+// keepsConfirmation reports whether a log has the entries that were confirmed in a term, or a later leader has replaced
+// them. One sync can cover both appends. The confirmation is then like one that the network has delayed: it cannot
+// commit the replaced entries, because a majority without them has elected that leader.
+func keepsConfirmation(log *wal.Log, term, index uint64) bool {
+	if log.Last() >= index {
+		return true
+	}
+	lastTerm, err := log.Term(log.Last())
+	return err == nil && lastTerm > term
+}
+
+func TestKeepsConfirmation_OnlyTheEntriesOfALaterLeaderExcuseAShorterLog(t *testing.T) {
+	log, _, err := wal.Open(vfs.NewMemFS(1), wal.Options{})
+	require.NoError(t, err)
+	require.NoError(t, log.Append(&wal.HardState{Term: 5}, []wal.Entry{{Index: 1, Term: 4}, {Index: 2, Term: 4}}, true))
+	require.True(t, keepsConfirmation(log, 4, 2))
+	require.False(t, keepsConfirmation(log, 4, 3), "a later term alone")
+	require.NoError(t, log.Append(nil, []wal.Entry{{Index: 1, Term: 5}}, true))
+	require.True(t, keepsConfirmation(log, 4, 2))
+	require.False(t, keepsConfirmation(log, 5, 2))
 }

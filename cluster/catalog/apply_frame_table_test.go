@@ -186,7 +186,7 @@ var frames = map[string]func(*frame){
 		f.mayIf(coded, volumeKey(m.Volume), "sealed_end digest members.*.verified members.*.job")
 	}),
 	"extend_volume": frameFor(func(f *frame, m *messages.ExtendVolume) {
-		f.may(volumeKey(m.Volume), "sealed_end digest lost", memberFields("*", "verified fenced job"),
+		f.may(volumeKey(m.Volume), "sealed_end digest lost", memberFields("*", "verified fenced fenced_end job"),
 			memberFields(m.Disk, "*"))
 		f.mayIf(f.volume(m.Volume).MemberOn(m.Disk) == nil, "c", "next_replica_gen")
 	}),

@@ -51,6 +51,7 @@ func HasLostContent(row *messages.VolumeRow, disk string, r *messages.VolumeRepo
 // Outdated reports whether the only copy of a sealed volume is intact, but from a time before its last commit. It must
 // not count as damaged: compaction would move its records, probably to the same clone, where the original lacks them.
 func Outdated(row *messages.VolumeRow, r *messages.VolumeReport) bool {
-	return len(row.Members) == 1 && !row.Scheme().Coded() && row.LiveBytes > 0 && r.Damage == "" &&
-		r.ReplicaGen == row.Members[0].ReplicaGen && r.End < min(row.CommittedEnd, row.SealedEnd)
+	holder := SoleHolder(row)
+	return holder != nil && !row.Scheme().Coded() && row.LiveBytes > 0 && r.Damage == "" &&
+		r.ReplicaGen == holder.ReplicaGen && r.End < min(row.CommittedEnd, row.SealedEnd)
 }

@@ -152,7 +152,7 @@ func changeAuthorities(
 	if err != nil {
 		return err
 	}
-	if len(change.Delete) > 0 { // nodes store all withdrawals of a change at once
+	if len(change.Delete) > 0 { // nodes store all withdrawals of a change together
 		c.Env.Config.Authority.AwaitWithdrawal(c.Context(), change.Delete[0].GetAuthority())
 	}
 	var done api.AuthorityChange

@@ -53,3 +53,6 @@ class TokenFile(unittest.TestCase):
         os.environ["TIERCEL_TOKEN"] = "variable"
         tiercel.Client().delete("/a")
         self.assertEqual(self.seen, ["argument", "variable"])
+
+    def test_with_a_ca_an_address_needs_its_scheme(self) -> None:
+        self.assertRaisesRegex(tiercel.InvalidArgument, "https://store:8880", tiercel.Client, "store:8880", ca="ca.crt")

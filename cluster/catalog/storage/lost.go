@@ -40,8 +40,13 @@ func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messa
 	}
 	m := row.MemberOn(extend.Disk)
 	m.Job, m.Damaged = 0, false
-	row.SealedEnd, row.Digest = max(row.SealedEnd, min(extend.End, row.CommittedEnd)), nil
+	short := slices.DeleteFunc(slices.Clone(row.Members),
+		func(other *messages.VolumeMember) bool { return other == m || !other.Verified })
 	unverifyResized(row)
+	for _, other := range short { // so that no salvage waits for them if the longer copy is damaged
+		other.Fenced, other.FencedEnd = true, row.SealedEnd
+	}
+	row.SealedEnd, row.Digest = max(row.SealedEnd, min(extend.End, row.CommittedEnd)), nil
 	for _, lost := range row.Lost {
 		lost.From = max(lost.From, row.SealedEnd)
 	}

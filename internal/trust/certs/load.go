@@ -43,6 +43,7 @@ type loaded struct {
 	authorities []*x509.Certificate // those of roots
 	// authorityEnd is when the authorities stop vouching for cert; zero without CA.
 	authorityEnd time.Time
+	checkedAt    time.Time // when the files were read
 }
 
 // Live holds the last valid certificates. It is safe for concurrent use.
@@ -92,7 +93,7 @@ func (l *Live) dropWithdrawn() {
 	next.authorities = slices.DeleteFunc(slices.Clone(next.authorities),
 		func(c *x509.Certificate) bool { return !slices.ContainsFunc(listed, c.Equal) })
 	next.roots = Pool(next.authorities...)
-	if len(next.check(l.files, l.now())) == 0 {
+	if len(next.check(l.files, next.checkedAt)) == 0 { // an expiry since then must not prevent a withdrawal
 		l.current.Store(&next)
 	}
 }
@@ -130,7 +131,7 @@ func (l *Live) Warnings() (out []*messages.Warning) {
 // load reads and checks the files.
 func load(files Files, now time.Time) (*loaded, []error) {
 	var problems []error
-	read := &loaded{}
+	read := &loaded{checkedAt: now}
 	cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		problems = append(problems, fmt.Errorf("tls-cert %s and tls-key %s: %w", files.Cert, files.Key, err))

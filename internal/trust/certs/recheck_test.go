@@ -56,7 +56,9 @@ func TestLive_AFailedReloadWithdrawsAuthoritiesExceptItsOwn(t *testing.T) {
 	own, ownCA := peerOf(files)
 	other, otherCA := peerOf(foreign)
 	require.NoError(t, os.WriteFile(files.CA, slices.Concat(ownCA, otherCA), 0o600))
-	live := open(t, files)
+	now := time.Now()
+	live, err := certs.Open(files, func() time.Time { return now })
+	require.NoError(t, err)
 	nodes := live.Nodes()()
 	require.NoError(t, os.Remove(files.Key))
 
@@ -66,7 +68,9 @@ func TestLive_AFailedReloadWithdrawsAuthoritiesExceptItsOwn(t *testing.T) {
 	require.NoError(t, nodes.VerifyConnection(other))
 
 	require.NoError(t, os.WriteFile(files.CA, ownCA, 0o600))
+	now = now.AddDate(100, 0, 0) // its own certificate has expired
 	require.Error(t, live.Reload())
+	now = time.Now()
 	require.NoError(t, nodes.VerifyConnection(own))
 	require.Error(t, nodes.VerifyConnection(other))
 }
