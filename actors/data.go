@@ -30,6 +30,8 @@ type Data struct {
 	// LogSegmentBytes is the size of one segment of the log; 0: store's default.
 	// It may be set before Start.
 	LogSegmentBytes int64
+	// LogCacheBytes limits the entries that the write-ahead log caches. It is set like LogSegmentBytes.
+	LogCacheBytes int
 	// GaveUp is set if this start gave up a log that the node may no longer follow.
 	GaveUp *recovery.GivenUp
 
@@ -133,7 +135,7 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	if err := datadir.RefuseLostLog(d.Dir.FS, d.Dir.Identity()); err != nil {
 		return nil, nil, err
 	}
-	w, rec, err := wal.Open(d.Dir.FS, wal.Options{SegmentBytes: d.LogSegmentBytes})
+	w, rec, err := wal.Open(d.Dir.FS, wal.Options{SegmentBytes: d.LogSegmentBytes, CacheBytes: d.LogCacheBytes})
 	if err != nil {
 		return nil, nil, err
 	}

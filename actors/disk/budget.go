@@ -25,6 +25,7 @@ type Budget struct {
 	incoming, verifies nodeRate
 	used               [resources]atomic.Int64
 	firstRound         atomic.Pointer[time.Time]
+	trimUntil          atomic.Pointer[time.Time] // see trimMetadata
 }
 
 // The resources that a Budget counts.

@@ -141,8 +141,8 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	if m.err == nil || d.capacity != nil { // without any size, a healthy disk would look full
 		d.reportCapacity(ctx, m.extra)
 	}
-	if regular && d.isDataDir() && d.capacity != nil {
-		d.reserve.trim(ctx, d.capacity)
+	if regular && d.capacity != nil {
+		d.trimMetadata(ctx)
 	}
 	d.announceDamage(ctx, d.cfg.Volumes.Summary().Damaged)
 	d.checkSuspects(ctx)

@@ -17,7 +17,6 @@ const trimFor = time.Minute
 type reserve struct {
 	placement.Reserve
 	atSnapshot datadir.CatalogUse // the first measurement with the newest snapshot
-	trimUntil  time.Time
 }
 
 // update takes a measurement. The next snapshot is larger than the newest one by about the growth of the index. The
@@ -32,13 +31,14 @@ func (r *reserve) update(base uint64, use datadir.CatalogUse, ballast int64) {
 	}
 }
 
-// trim asks the log and the archive to free space if the disk needs it.
-func (r *reserve) trim(ctx *runtime.Context, report *messages.CapacityReport) {
-	if r.BaseBytes > 0 && placement.ShortOfSpace(report) {
-		r.trimUntil = ctx.Now().Add(trimFor)
+// trimMetadata asks the log and the archive to free space if any disk of the node needs it. The archive is on the
+// content disks, but only the data directory knows the size of the catalog.
+func (d *Disk) trimMetadata(ctx *runtime.Context) {
+	if d.reserve.BaseBytes > 0 && placement.ShortOfSpace(d.capacity) {
+		d.cfg.Budget.trimUntil.Store(new(ctx.Now().Add(trimFor)))
 	}
-	if ctx.Now().Before(r.trimUntil) {
+	if until := d.cfg.Budget.trimUntil.Load(); d.isDataDir() && until != nil && ctx.Now().Before(*until) {
 		ctx.Send(ctx.Runtime().Local(messages.LogPath),
-			&messages.TrimMetadata{CatalogBytes: r.CatalogBytes, FreeBytes: report.FreeBytes})
+			&messages.TrimMetadata{CatalogBytes: d.reserve.CatalogBytes, FreeBytes: d.capacity.FreeBytes})
 	}
 }

@@ -74,5 +74,9 @@ func RoomForVolume(total uint64) uint64 { return min(64<<20, total/32) }
 
 // ShortOfSpace reports whether a disk has no room for another volume above its reserve.
 func ShortOfSpace(r *messages.CapacityReport) bool {
-	return r.Failing == "" && r.TotalBytes > 0 && r.WritableBytes < RoomForVolume(r.TotalBytes)
+	room := r.WritableBytes
+	if r.MetadataOnly { // it never has room for content
+		room = r.FileSystemWritableBytes
+	}
+	return r.Failing == "" && r.TotalBytes > 0 && room < RoomForVolume(r.TotalBytes)
 }

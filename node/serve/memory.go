@@ -8,6 +8,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"tiercel/actors"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/edge/fetch"
@@ -70,9 +71,17 @@ func (s *serving) readLimits() fetch.Config {
 	return fetch.Config{CacheBytes: max(0, cmp.Or(s.cfg.ReadCache, s.memory.reads)), ReadAheadBytes: s.memory.ahead}
 }
 
+func (s *serving) indexCacheBytes() int64 { return cmp.Or(s.cfg.IndexCache, s.memory.index) }
+
+// limitLogMemory sizes the caches of the log like that of the index. Both share the data of their entries.
+func (s *serving) limitLogMemory(opt *actors.Options) {
+	opt.LogMemoryBytes = int(min(int64(opt.LogMemoryBytes), s.indexCacheBytes()/4))
+	s.data.LogCacheBytes = opt.LogMemoryBytes / 2
+}
+
 func (s *serving) newIndexes() *lsm.Dir {
 	return lsm.NewDir(lsm.Options{
-		Path: filepath.Join(s.cfg.DataDir, datadir.IndexDir), CacheBytes: cmp.Or(s.cfg.IndexCache, s.memory.index),
+		Path: filepath.Join(s.cfg.DataDir, datadir.IndexDir), CacheBytes: s.indexCacheBytes(),
 		OpenFiles: min(openFiles()/8, 16_384), Tables: catalog.LargeTables, Log: s.log,
 	})
 }

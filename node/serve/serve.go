@@ -286,6 +286,7 @@ func (s *serving) options() actors.Options {
 	opt := actors.DefaultOptions()
 	opt.Runner, opt.Tasks, opt.DriveLink, opt.Indexes = s.runner, s.tasks(), s.links.Drive, s.indexes.Attach
 	opt.Mover = s.mover().Job
+	s.limitLogMemory(&opt)
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
