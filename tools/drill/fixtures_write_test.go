@@ -212,7 +212,7 @@ func (w *fixtureWriter) change(want fact) {
 func (w *fixtureWriter) backUp() {
 	w.unsaved = false
 	w.recordListings()
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(w.t, err)
 	require.NoError(w.t, os.WriteFile(w.path("identity"), []byte(identity.String()), 0o600))
 	w.run("backup create --include-tier3 --to backup --recipient " + identity.Recipient().String())

@@ -24,6 +24,8 @@ const (
 	// Writes wait while Pebble has more write buffers, or more layers in level 0, than this.
 	maxBuffers, maxSublevels = 3, 16
 	defaultOpenFiles         = 512
+	// An index is cheap to rewrite while its files are smaller than this many write buffers, and than maxBufferBytes.
+	maxUnsplitBuffers = 8
 
 	stallPause   = 2 * time.Millisecond
 	retryPause   = 100 * time.Millisecond // after a failed write
@@ -53,7 +55,7 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 			},
 		},
 	}
-	opt.Experimental.SpanPolicyFunc = u.splitAtTables
+	opt.Experimental.SpanPolicyFunc = x.splitAtTables
 	for i := range opt.Levels {
 		opt.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 		if i < len(opt.Levels)-1 { // lookups ignore the filters of the last level
@@ -66,8 +68,14 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 
 // splitAtTables ends a file where a table begins or ends. Otherwise each flushed file would span the older rows of the
 // tables between its first and last key, and compaction would rewrite these for rows that are only appended.
-func (d *Dir) splitAtTables(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-	for _, table := range d.opt.Tables {
+//
+// Pebble never merges files that do not overlap, so each flush can leave a tiny one. An index that is cheap to rewrite
+// is therefore not split.
+func (x *index) splitAtTables(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if x.unsplit.Load() {
+		return pebble.SpanPolicy{}, nil, nil
+	}
+	for _, table := range x.opt.Tables {
 		for _, bound := range []string{rowSpace + table, rowSpace + table + "\xff"} {
 			if string(start) < bound {
 				return pebble.SpanPolicy{}, []byte(bound), nil
@@ -135,6 +143,7 @@ func (x *index) throttle(written int) {
 	for x.unchecked = 0; !x.stopping.Load(); time.Sleep(stallPause) {
 		x.check(nil)
 		m := x.db.Metrics()
+		x.unsplit.Store(m.Total().TablesSize < min(maxUnsplitBuffers*buffer, maxBufferBytes))
 		if (m.MemTable.Count <= maxBuffers || int64(m.MemTable.Size) <= maxBuffers*buffer) &&
 			m.Levels[0].Sublevels <= maxSublevels {
 			return

@@ -45,6 +45,7 @@ type index struct {
 
 	failure         atomic.Pointer[error]
 	closed, invalid atomic.Bool
+	unsplit         atomic.Bool // see splitAtTables; throttle sets it
 	closing         sync.Once
 }
 
