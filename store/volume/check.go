@@ -142,7 +142,7 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 	c.vol.work.Lock()
 	defer c.vol.work.Unlock()
 	now := c.vol.meta
-	if c.vol.gone || now.replicaGen != c.meta.replicaGen || now.generation != c.meta.generation ||
+	if c.vol.gone.Load() || now.replicaGen != c.meta.replicaGen || now.generation != c.meta.generation ||
 		now.sealedEnd != c.meta.sealedEnd {
 		return "", nil
 	}

@@ -101,7 +101,7 @@ func (v *Store) mark(tier model.Tier, id model.VolumeID, ext string) error {
 
 // remove takes a copy out of the store's index. The caller holds its work lock.
 func (v *Store) remove(vol *volume) {
-	vol.gone = true
+	vol.gone.Store(true)
 	v.mu.Lock()
 	delete(v.byID, vol.id)
 	v.mu.Unlock()

@@ -41,6 +41,7 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 	if h := c.opened(of); h != nil {
 		return h, nil
 	}
+	fileGen := of.fileGen.Load()
 	f, err := c.fs.OpenReadOnly(volName(of.tier, of.id))
 	if err != nil {
 		return nil, err
@@ -48,7 +49,9 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 	h := &handle{of: of, file: f, users: 1}
 	var unused vfs.File
 	c.mu.Lock()
-	h.gone = c.closed || c.byID[of.id] != nil // another reader may have cached a handle first
+	// The cache must not keep a file that forget has missed, because its space would stay in use.
+	obsolete := of.gone.Load() || of.fileGen.Load() != fileGen
+	h.gone = obsolete || c.closed || c.byID[of.id] != nil // another reader may have cached a handle first
 	if !h.gone {
 		c.byID[of.id] = h
 		h.entry = c.recent.PushFront(h)
@@ -86,8 +89,9 @@ func (c *handleCache) release(h *handle) {
 	}
 }
 
-// forget closes the file of a removed copy, so that its space is free.
+// forget closes a file that was removed or replaced, so that its space is free.
 func (c *handleCache) forget(of *volume) {
+	of.fileGen.Add(1)
 	var unused vfs.File
 	c.mu.Lock()
 	if h := c.byID[of.id]; h != nil {

@@ -68,9 +68,12 @@ type volume struct {
 	work   sync.Mutex
 	meta   volumeMeta
 	broken bool // meta or header cannot be read: there is no writer, and only record reads still work
-	gone   bool // dropped or quarantined; check it after taking the work lock
 	writer *Writer
 	unread bool // Open met a disk error
+
+	// Readers load these without the work lock.
+	gone    atomic.Bool   // dropped or quarantined; check it after taking the work lock
+	fileGen atomic.Uint64 // increases when the file is replaced or removed
 
 	stateMu sync.Mutex
 	state   State
@@ -120,7 +123,7 @@ func (v *Store) locked(op string, id model.VolumeID) (*volume, error) {
 		return nil, err
 	}
 	vol.work.Lock()
-	if vol.gone {
+	if vol.gone.Load() {
 		vol.work.Unlock()
 		return nil, notHere(op, id)
 	}

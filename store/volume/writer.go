@@ -146,7 +146,7 @@ func (w *Writer) usable(op string) error {
 	case w.poisoned != nil:
 		return files.Errorf(w.poisoned, model.CodeUnavailable, op,
 			"volume %d takes no more appends because its disk failed", id)
-	case w.closed || w.volume.gone || w.volume.meta.generation != w.generation:
+	case w.closed || w.volume.gone.Load() || w.volume.meta.generation != w.generation:
 		return model.Errorf(model.CodeVolumeSealed, op,
 			"volume %d is not open at generation %d any more", id, w.generation)
 	case w.volume.meta.fenced:
