@@ -25,12 +25,13 @@ type logRead struct {
 
 // onReadLog reads applied entries from the write-ahead log.
 func (l *Log) onReadLog(ctx *runtime.Context, m *messages.ReadLog) {
-	reply := &messages.ReadLogReply{Header: messages.ReplyHeader(m.Header), Applied: l.applied}
-	if l.node == nil || m.From > l.applied {
+	applied := min(l.applied, l.committed) // an installed snapshot puts the catalog ahead of the log
+	reply := &messages.ReadLogReply{Header: messages.ReplyHeader(m.Header), Applied: applied}
+	if l.node == nil || m.From > applied {
 		ctx.Reply(reply) // there are none yet
 		return
 	}
-	to, w, end, most := ctx.Sender(), l.wal, l.applied+1, int(min(m.Bytes, maxReadBytes))
+	to, w, end, most := ctx.Sender(), l.wal, applied+1, int(min(m.Bytes, maxReadBytes))
 	ctx.Offload(func() any {
 		entries, err := w.Entries(m.From, end, most)
 		if errors.Is(err, wal.ErrCompacted) {

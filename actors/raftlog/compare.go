@@ -16,6 +16,9 @@ import (
 // compare checks a leader's message against the entries that are committed here. It returns true if Raft must not get
 // the message.
 func (l *Log) compare(ctx *runtime.Context, frame *messages.RaftMessages, m *raftpb.Message) bool {
+	if l.overlapsPendingCommit(m) {
+		return true // the leader repeats its message
+	}
 	if m.GetType() == raftpb.MessageType_MsgSnap {
 		return l.compareSnapshot(ctx, frame, m)
 	}
@@ -34,6 +37,22 @@ func (l *Log) compare(ctx *runtime.Context, frame *messages.RaftMessages, m *raf
 		l.giveUp(ctx, frame.Node, v.Reason, v.ReplacedFrom)
 	}
 	return v.Action != restored.Accept
+}
+
+// overlapsPendingCommit reports whether a new leader's message begins below Raft's commit index while that is ahead of
+// l.committed. The entries between the two cannot be compared yet, and Raft would confirm them.
+func (l *Log) overlapsPendingCommit(m *raftpb.Message) bool {
+	first := m.GetIndex() + 1
+	if m.GetType() == raftpb.MessageType_MsgSnap {
+		first = m.GetSnapshot().GetMetadata().GetIndex()
+	} else if m.GetType() != raftpb.MessageType_MsgApp {
+		return false
+	}
+	if m.GetTerm() <= l.termAt(l.committed) {
+		return false
+	}
+	commit := l.node.BasicStatus().GetCommit()
+	return commit > l.committed && first <= commit
 }
 
 // compareSnapshot checks a leader's snapshot that ends below this node's commit index, which Raft would confirm, too.

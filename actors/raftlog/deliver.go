@@ -65,6 +65,7 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 			continue
 		}
 		l.committed = index
+		l.history.CommitAdvanced()
 		l.changeVoters(ctx, e)
 		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
 			l.ownTermIndex = index

@@ -107,6 +107,7 @@ type Log struct {
 	silence     silence
 	loneVoter   restored.LoneVoter
 	install     *raftpb.Message // the leader's snapshot that the catalog is fetching, or nil
+	installed   bool            // the catalog has that snapshot, and Raft gets it after the pending Ready
 	standby     standbyState    // as last reported to the coordinator
 
 	succession succession

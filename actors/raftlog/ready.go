@@ -33,6 +33,7 @@ type persisted struct {
 // advanceAll starts all work that can start: a Ready to the disk, messages to other members, committed entries to the
 // catalog. It is called after every change, and does nothing if nothing has changed.
 func (l *Log) advanceAll(ctx *runtime.Context) {
+	l.finishInstall()
 	for l.node != nil && l.ready == nil && l.node.HasReady() {
 		rd := l.node.Ready()
 		l.ready = &pendingReady{Ready: rd}
@@ -44,7 +45,7 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		}
 		// Committed entries that are already on disk need not wait for the next fsync, up to the first change of
 		// voters.
-		early, changes := untilChange(l.durableCommitted(rd.CommittedEntries))
+		early, changes := untilChange(durableCommitted(&rd))
 		l.deliverReady(ctx, early)
 		if l.leading {
 			// A leader's messages promise nothing about its own disk: Raft counts the leader's copy of an entry only
@@ -71,18 +72,15 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 	l.maybeSnapshot(ctx)
 }
 
-// durableCommitted returns the first entries, up to the last one that the write-ahead log has.
-func (l *Log) durableCommitted(entries []*raftpb.Entry) []*raftpb.Entry {
-	last, err := l.storage.LastIndex()
-	if err != nil {
-		return nil
-	}
-	for i, e := range entries {
-		if e.GetIndex() > last {
-			return entries[:i]
+// durableCommitted returns the committed entries of a Ready that precede the entries it has to persist. The last index
+// of the write-ahead log is not the limit: the Ready may overwrite an uncommitted tail from an earlier term.
+func durableCommitted(rd *raft.Ready) []*raftpb.Entry {
+	for i, e := range rd.CommittedEntries {
+		if len(rd.Entries) > 0 && e.GetIndex() >= rd.Entries[0].GetIndex() {
+			return rd.CommittedEntries[:i]
 		}
 	}
-	return entries
+	return rd.CommittedEntries
 }
 
 // untilChange returns the entries before the first change of the voters, and whether there is one.
@@ -107,7 +105,16 @@ func (l *Log) persist(ctx *runtime.Context) {
 	fs, newest := ctx.Runtime().FS(), l.storage.newest.GetIndex()
 	l.diskBusy, l.ready.since, l.ready.contactAt = true, ctx.Now(), ctx.Now()
 	clock, meters := ctx.Runtime(), ctx.Meters()
+	newTerm, committed := l.ready.newTerm, l.committed
 	ctx.Offload(func() any {
+		if newTerm && mayShorten(w, received, entries) {
+			// The term is durable before any entry is discarded. A log that has lost confirmed entries within one term
+			// looks like a restored disk.
+			term := &wal.HardState{Term: state.Term, Vote: state.Vote, Commit: committed}
+			if err := w.Append(term, nil, true); err != nil {
+				return &persisted{err: err}
+			}
+		}
 		if received.GetIndex() > w.Last() || received.GetIndex() > 0 && !holds(w, received) {
 			if err := w.Reset(received.GetIndex(), received.GetTerm()); err != nil {
 				return &persisted{err: err}
@@ -126,6 +133,11 @@ func (l *Log) persist(ctx *runtime.Context) {
 		}
 		return &persisted{err: err, snapshotGone: err == nil && newest > 0 && snapshot.Gone(fs, newest)}
 	})
+}
+
+// mayShorten reports whether a snapshot or entries replace a part of the log, so that it may end earlier than before.
+func mayShorten(w *wal.Log, snapshot *raftpb.SnapshotMetadata, entries []wal.Entry) bool {
+	return snapshot.GetIndex() > 0 && snapshot.GetIndex() < w.Last() || len(entries) > 0 && entries[0].Index <= w.Last()
 }
 
 // noteHeldLog records in node.yaml that this node has a log. If the disk is full, the next append tries again.

@@ -118,6 +118,9 @@ func (m *member) apply(ctx *runtime.Context, x *messages.ApplyEntries) {
 		}
 		require.Equal(t, m.now.applied+1, e.Index, "%s: an entry is missing", m.name)
 		require.LessOrEqual(t, e.Index, m.wal.Last(), "%s applies what its own disk does not have", m.name)
+		if term, err := m.wal.Term(e.Index); err == nil {
+			require.Equal(t, e.Term, term, "%s applies entry %d while its disk has another one", m.name, e.Index)
+		}
 		meaning := fmt.Sprintf("%d %d %08x", e.Term, e.Kind, crc32.ChecksumIEEE(e.Data))
 		if known, ok := m.rig.meant[e.Index]; ok {
 			require.Equal(t, known, meaning, "%s applies something else at %d", m.name, e.Index)

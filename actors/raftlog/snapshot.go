@@ -129,8 +129,7 @@ func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 	return true
 }
 
-// onSnapshotInstalled gives Raft the leader's message when the catalog has the snapshot, or tells the leader that this
-// failed.
+// onSnapshotInstalled records that the catalog has the leader's snapshot, or tells the leader that this failed.
 func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInstalled) {
 	if l.install == nil || l.install.GetSnapshot().GetMetadata().GetIndex() != m.Index {
 		return
@@ -143,19 +142,27 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 		l.installFailed(ctx, err)
 		return
 	}
-	in := l.install
-	l.install = nil
 	l.applied, l.delivered = max(l.applied, m.Index), max(l.delivered, m.Index)
-	l.previous = m.Index
+	l.previous, l.installed = m.Index, true
+	l.advanceAll(ctx)
+}
+
+// finishInstall gives Raft the snapshot that the catalog has installed. It waits for the pending Ready, whose changes
+// of the voters would otherwise be applied to the newer voters of the snapshot.
+func (l *Log) finishInstall() {
+	if !l.installed || l.ready != nil {
+		return
+	}
+	in := l.install
+	l.install, l.installed = nil, false
 	// Raft refuses the message if the leader has changed meanwhile. Then the catalog is ahead of this log, by committed
 	// entries.
 	l.stepRaft(in)
-	l.advanceAll(ctx)
 }
 
 func (l *Log) installFailed(ctx *runtime.Context, err error) {
 	in := l.install
-	if in == nil {
+	if in == nil || l.installed {
 		return
 	}
 	l.install = nil

@@ -75,3 +75,7 @@ func (h *History) Replaced() bool {
 	h.replaced = true
 	return h.spare
 }
+
+// CommitAdvanced records that this log has committed another entry. It therefore agrees with a leader, and need not be
+// given up because an earlier leader contradicted it.
+func (h *History) CommitAdvanced() { h.replaced, h.replacedBy = false, "" }

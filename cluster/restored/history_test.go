@@ -189,3 +189,13 @@ func TestSnapshot_ThatContradictsCommittedEntriesEndsTheLogOnceReleased(t *testi
 		assert.Equal(t, c.releasedBy, h.ReleasedBy(), name)
 	}
 }
+
+func TestCommitAdvanced_EndsTheWishToLeaveOfAContradictedLogOnly(t *testing.T) {
+	for restored, leaving := range map[string]bool{"": false, "it has lost entries": true} {
+		h, m := started(restored), &frame{To: 2}
+		h.Replaced()
+		h.CommitAdvanced()
+		h.Describe(m, logOf(11), true)
+		assert.Equal(t, leaving, m.Leaving, restored)
+	}
+}
