@@ -78,6 +78,29 @@ func ShouldHandOver(self, best Candidate, promoted bool) bool {
 	return best.Node != self.Node && best.Refusal() == "" && Compare(best, self) < 0
 }
 
+// Successor returns the candidate that the master should hand over to, or false if it should stay. tried lists the
+// nodes of earlier attempts, the most recent last. A master in maintenance cannot wait for the best candidate, which
+// may be dead or behind, so it tries all better ones in turn.
+func Successor(self Candidate, candidates []Candidate, promoted bool, tried []string) (Candidate, bool) {
+	better := slices.DeleteFunc(slices.Clone(candidates),
+		func(c Candidate) bool { return !ShouldHandOver(self, c, promoted) })
+	if len(better) == 0 {
+		return Candidate{}, false
+	}
+	turn := func(c Candidate) int {
+		switch {
+		case !self.Maintenance:
+			return 0
+		case c.Maintenance:
+			return len(tried) // after all others
+		}
+		return slices.Index(tried, c.Node)
+	}
+	return slices.MinFunc(better, func(a, b Candidate) int {
+		return cmp.Or(cmp.Compare(turn(a), turn(b)), Compare(a, b), cmp.Compare(a.Node, b.Node))
+	}), true
+}
+
 func one(holds bool) int {
 	if holds {
 		return 1

@@ -79,3 +79,29 @@ func TestHandsOver_ToOneThatIsBetterByClassUnlessAnOperatorPromotedTheMaster(t *
 		assert.Equal(t, c.want, ShouldHandOver(c.self, c.best, c.promoted), c.what)
 	}
 }
+
+func TestSuccessor_AMasterInMaintenanceTriesTheBetterCandidatesInTurn(t *testing.T) {
+	voter := func(node, disk string, maintenance bool) Candidate {
+		return Candidate{
+			Node: node, State: messages.WorkerState_HEALTHY, Licensed: true, Voter: true, DiskType: disk,
+			Maintenance: maintenance,
+		}
+	}
+	others := []Candidate{voter("a", "nvme", true), voter("b", "ssd", false), voter("c", "nvme", false)}
+	for _, c := range []struct {
+		self  Candidate
+		tried []string
+		want  string
+	}{
+		{voter("m", "nvme", false), nil, ""},
+		{voter("m", "hdd", false), []string{"c"}, "c"},
+		{voter("m", "hdd", true), nil, "c"},
+		{voter("m", "hdd", true), []string{"c"}, "b"},
+		{voter("m", "hdd", true), []string{"c", "b"}, "c"},
+		{voter("m", "hdd", true), []string{"b", "c"}, "b"},
+	} {
+		got, found := Successor(c.self, others, false, c.tried)
+		assert.Equal(t, c.want, got.Node, "%+v", c)
+		assert.Equal(t, c.want != "", found, "%+v", c)
+	}
+}

@@ -210,12 +210,12 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 		if slices.Equal(sorted(chosen), sorted(in.Learners)) {
 			return nil // they are catching up
 		}
-		return &Change{Voters: in.Voters, Learners: chosen, Cause: fmt.Sprintf("%d voters are needed", need)}
+		return &Change{Voters: in.Voters, Learners: chosen, Cause: fmt.Sprintf("missing voters: %d", need)}
 	}
 	next := slices.Concat(stay, chosen)
 	// A lost voter stays in the set until it has a replacement.
 	next = append(next, left[min(len(left), len(chosen)):]...)
-	return &Change{Voters: next, Cause: fmt.Sprintf("%d learners caught up, %d voters are replaced", need, len(left))}
+	return &Change{Voters: next, Cause: fmt.Sprintf("promoted learners: %d, replaced voters: %d", need, len(left))}
 }
 
 // smaller shrinks the set if an operator has removed voters and there are too few replacements. Nothing else shrinks

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"slices"
 	"time"
 
 	"tiercel/actors/master/propose"
@@ -26,18 +25,4 @@ func (ms *Membership) expireMaintenance(ctx *runtime.Context, now time.Time) {
 			propose.TookEffect(ctx, "end a maintenance", o)
 		})
 	}
-}
-
-// successor returns the best candidate for master. A master in maintenance cannot wait until missed heartbeats lower
-// the rank of a dead voter, so it skips the voters that are out of contact.
-func (ms *Membership) successor(self string) string {
-	if ms.cluster.InMaintenance(self, ms.row(self)) {
-		for _, c := range ms.candidates {
-			active := func(p *messages.LogProgress) bool { return p.RaftId == c.RaftId && p.RecentlyActive }
-			if slices.ContainsFunc(ms.log.GetProgress(), active) {
-				return c.Node
-			}
-		}
-	}
-	return ms.candidates[0].Node
 }

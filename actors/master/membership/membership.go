@@ -72,6 +72,7 @@ type Membership struct {
 	better    int                                  // consecutive catalog reads with a better candidate
 	restUntil time.Time                            // no hand-over before
 	handing   *handOver                            // the newest one; nil: none
+	tried     []string                             // see election.Successor
 	// when a change of the storm brake was proposed, until its outcome comes
 	braking time.Time
 }

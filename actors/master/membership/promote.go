@@ -154,18 +154,14 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	if len(ms.candidates) == 0 || ms.cfg.HandOverAfter <= 0 || ms.handing.underWay(now) {
 		return
 	}
-	var self, best *election.Candidate
-	successor := ms.successor(string(ctx.Runtime().Node()))
-	for _, cand := range ms.workers {
-		if cand.Node == string(ctx.Runtime().Node()) {
-			self = &cand
-		}
-		if cand.Node == successor {
-			best = &cand
-		}
+	i := slices.IndexFunc(ms.workers, func(c election.Candidate) bool { return c.Node == string(ctx.Runtime().Node()) })
+	if i < 0 {
+		return
 	}
-	if self == nil || best == nil || !election.ShouldHandOver(*self, *best, ms.promoted(ctx)) {
-		ms.better = 0
+	self := ms.workers[i]
+	best, found := election.Successor(self, ms.workers, ms.promoted(ctx), ms.tried)
+	if !found {
+		ms.better, ms.tried = 0, nil
 		return
 	}
 	ms.better++
@@ -177,6 +173,7 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 		return
 	}
 	ms.better, ms.restUntil = 0, now.Add(2*window)
+	ms.tried = append(slices.DeleteFunc(ms.tried, func(node string) bool { return node == best.Node }), best.Node)
 	ctx.Log().Info("transferring leadership to a better candidate", "worker", best.Node)
 	ms.handing = &handOver{node: best.Node, since: now}
 	ms.transfer(ctx, best.Node)
