@@ -38,6 +38,7 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 	x = &index{
 		user: u, number: number, small: kv.NewIndex(), views: views{open: map[*view]bool{}},
 		cursors: make([]*pebble.Iterator, len(u.opt.Tables)), cache: newRowCache(u.opt.CacheBytes),
+		unchecked: bufferBytes(u.opt.CacheBytes), // the first write measures the index for splitAtTables
 	}
 	opt := &pebble.Options{
 		FS: patientFS{u.opt.FS, x}, Logger: logger{x}, ErrorIfNotExists: exists,
