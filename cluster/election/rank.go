@@ -80,7 +80,7 @@ func ShouldHandOver(self, best Candidate, promoted bool) bool {
 
 // Successor returns the candidate that the master should hand over to, or false if it should stay. tried lists the
 // nodes of earlier attempts, the most recent last. A master in maintenance cannot wait for the best candidate, which
-// may be dead or behind, so it tries all better ones in turn.
+// may be dead or behind, so it tries the better ones in turn. It chooses one in maintenance only if all of them are.
 func Successor(self Candidate, candidates []Candidate, promoted bool, tried []string) (Candidate, bool) {
 	better := slices.DeleteFunc(slices.Clone(candidates),
 		func(c Candidate) bool { return !ShouldHandOver(self, c, promoted) })
