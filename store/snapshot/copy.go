@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"path"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -34,18 +35,32 @@ func ReadPiece(fsys vfs.FS, index, offset uint64, most int) (data []byte, total 
 	return data, uint64(size), nil
 }
 
+const fetchedPrefix = "fetched-"
+
 func fetchedName(index uint64) string {
-	return path.Join(files.TmpDir, "fetched-"+path.Base(fileName(index)))
+	return path.Join(files.TmpDir, fetchedPrefix+path.Base(fileName(index)))
 }
 
-// WritePiece adds a piece of another node's snapshot to a temporary file. A piece at offset 0 starts a new file.
-// Nothing is durable before Adopt.
+// removeFetchedBefore removes what failed downloads of older snapshots have left. After an error, the next download or
+// the next start does.
+func removeFetchedBefore(fsys vfs.FS, index uint64) {
+	names, _ := fsys.List(files.TmpDir)
+	for _, name := range names {
+		if strings.HasPrefix(name, fetchedPrefix) && name < path.Base(fetchedName(index)) {
+			_ = fsys.Remove(path.Join(files.TmpDir, name))
+		}
+	}
+}
+
+// WritePiece adds a piece of another node's snapshot to a temporary file. A piece at offset 0 starts a new file, and
+// removes those of older snapshots. Nothing is durable before Adopt.
 func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 	const op = "fetch snapshot"
 	name := fetchedName(index)
 	var f vfs.File
 	var err error
 	if offset == 0 {
+		removeFetchedBefore(fsys, index)
 		f, err = files.CreateTmp(fsys, name)
 	} else {
 		f, err = fsys.Open(name)
