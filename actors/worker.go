@@ -7,6 +7,7 @@ import (
 	"tiercel/actors/disk"
 	"tiercel/actors/runtime"
 	"tiercel/actors/worker"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 )
@@ -48,6 +49,7 @@ func (t *tree) dataDir() runtime.Actor {
 	c.DiskType, c.FileSystem, c.DiskBusy = opt.Worker.DiskType, opt.FileSystem, opt.DiskBusy
 	c.CapacityBytes, c.ReserveBytes, c.KeepBallast = opt.CapacityBytes, opt.ReserveBytes, dir.KeepBallast
 	c.RaiseEpoch, c.Notices, c.TokenFile = dir.RaiseEpoch, t.notices, opt.TokenFile
+	c.NodeEpoch = func() model.Epoch { return dir.Identity().HighestEpoch }
 	return disk.New(c)
 }
 

@@ -56,6 +56,9 @@ type Config struct {
 	// RaiseNodeEpoch makes an epoch durable in the data directory, for a content disk that cannot store it. Epoch must
 	// be at least the highest one stored there.
 	RaiseNodeEpoch func(model.Epoch) error
+	// NodeEpoch returns the durable epoch of the data directory, which content disks raise, too. It is required only
+	// for the data directory.
+	NodeEpoch func() model.Epoch
 }
 
 // Disk is the actor.

@@ -34,6 +34,9 @@ func epochOf(order messages.Headed) model.Epoch {
 // onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
 // still refused after a restart.
 func (d *Disk) onOrder(ctx *runtime.Context, o order) {
+	if d.isDataDir() && d.epoch.Less(d.cfg.NodeEpoch()) {
+		d.epoch = d.cfg.NodeEpoch()
+	}
 	epoch := epochOf(o.m)
 	// Reports do not wait for the epoch: a new master must learn that the disk is too full or broken to store it.
 	if !epoch.Less(d.masterEpoch) {

@@ -49,6 +49,16 @@ func TestWorker_ANewMasterIsObeyedWhenItsEpochIsDurableAndTheOldOneNoMore(t *tes
 	assert.Equal(t, "stale_epoch", before.GetError().GetCode())
 }
 
+func TestWorker_TheDataDirectoryRefusesEpochsBelowOneThatAContentDiskStoredThere(t *testing.T) {
+	r := newRig(t, 1)
+	require.Nil(t, r.open(1, 0).Error)
+	order := &messages.ReportVolumes{Header: r.header()}
+	newer := epochOf(order)
+	newer.Term++
+	require.NoError(t, r.dir.RaiseEpoch(newer))
+	assert.Equal(t, "stale_epoch", ask[*messages.ReportVolumesReply](r, diskPath, order).Error.GetCode())
+}
+
 func TestWorker_AnOrderToOpenThatComesTwiceChangesNothing(t *testing.T) {
 	r := newRig(t, 1)
 	require.Nil(t, r.open(1, 0).Error)

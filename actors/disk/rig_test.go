@@ -20,6 +20,7 @@ import (
 
 // rig is one worker with a simulated disk; the test plays its master and the gateways.
 type rig struct {
+	dir      *datadir.Dir
 	t        *testing.T
 	world    *sim.World
 	node     *sim.Node // of the worker
@@ -70,6 +71,7 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	if err := r.collectReports(rt); err != nil {
 		return err
 	}
+	r.dir = dir
 	volumes := r.volumes
 	_, err = rt.SpawnRoot(messages.DiskPath(string(rt.Node())), func() runtime.Actor {
 		return New(Config{
@@ -77,6 +79,7 @@ func (r *rig) boot(rt runtime.Runtime) error {
 			Volumes: volumes, CoordinatorPath: masterPath, RepairPath: "repair",
 			WorkerPath: "worker", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendTimeout: r.timeout,
 			Epoch: dir.Identity().HighestEpoch, RaiseEpoch: dir.RaiseEpoch,
+			NodeEpoch: func() model.Epoch { return dir.Identity().HighestEpoch },
 		})
 	})
 	return err
