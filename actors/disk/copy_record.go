@@ -87,6 +87,7 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		return
 	}
 	m := c.req
+	d.followNodeEpoch()
 	switch {
 	case r.Error != nil || uint64(len(r.Body)) != m.Extent.GetBodyBytes():
 		d.endRecord(ctx, number, &messages.CopyRecordReply{Unread: true, Error: r.Error})

@@ -36,6 +36,20 @@ func TestCopyRecord_AppendsOnlyAVerifiedRecord(t *testing.T) {
 }
 
 func TestCopyRecord_OfAnOlderEpochAppendsNothing(t *testing.T) {
+	t.Run("the disk accepts a newer one", func(t *testing.T) {
+		copyAcrossEpochs(t, func(r *rig, newer *messages.ReportVolumes) {
+			ask[*messages.ReportVolumesReply](r, diskPath, newer)
+		})
+	})
+	t.Run("a content disk stores a newer one", func(t *testing.T) {
+		copyAcrossEpochs(t, func(r *rig, newer *messages.ReportVolumes) {
+			require.NoError(t, r.dir.RaiseEpoch(epochOf(newer)))
+		})
+	})
+}
+
+// copyAcrossEpochs calls raise while a record is being read, and checks that the record is not appended.
+func copyAcrossEpochs(t *testing.T, raise func(r *rig, newer *messages.ReportVolumes)) {
 	r := newRig(t, 2)
 	require.Nil(t, r.open(1, 0).Error)
 	e := r.write(1).Extent
@@ -52,9 +66,9 @@ func TestCopyRecord_OfAnOlderEpochAppendsNothing(t *testing.T) {
 	require.NoError(t, err)
 	reading, late := r.copying(e, "m"), r.copying(e, workerNode)
 	r.send(diskPath, reading)
+	require.True(t, r.world.RunUntil(func() bool { return answer != nil }, time.Second))
 	r.term++
-	ask[*messages.ReportVolumesReply](r, diskPath, &messages.ReportVolumes{Header: r.header()})
-	r.world.Run(10 * time.Millisecond)
+	raise(r, &messages.ReportVolumes{Header: r.header()})
 	answer()
 	assert.Equal(t, "stale_epoch", ask[*messages.CopyRecordReply](r, diskPath, late).Error.GetCode())
 	r.world.Run(time.Second)

@@ -308,7 +308,7 @@ func (d *Disk) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fenc
 	}
 	volumes, number := d.cfg.Volumes, d.fences.begin(ctx.Now(), to, m.Header.GetRequest())
 	d.watchDisk(ctx)
-	ctx.OffloadTo(d.cfg.Device, func() any { // the digest of a large volume may take long on a healthy disk
+	d.changeCopy(ctx, m.Volume, func() any { // the digest of a large volume may take long on a healthy disk
 		id := model.VolumeID(m.Volume)
 		watermark, err := volumes.Fence(id)
 		f := &volumeFenced{number: number, to: to, req: m, watermark: watermark, err: err}

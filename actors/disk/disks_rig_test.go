@@ -26,12 +26,13 @@ type disksRig struct {
 	*rig
 	a         *sim.Disk
 	stores    map[string]*volume.Store
+	devices   map[string]*lateDevice
 	budget    *Budget
 	heartbeat time.Duration // from the next start on
 }
 
 func newDisksRig(t *testing.T) *disksRig {
-	r := &disksRig{rig: newRig(t, 1), stores: map[string]*volume.Store{}}
+	r := &disksRig{rig: newRig(t, 1), stores: map[string]*volume.Store{}, devices: map[string]*lateDevice{}}
 	r.node.Crash(false)
 	r.node = r.world.AddNode("h", vfs.NewMemFS(1), 1, r.bootDisks)
 	for _, id := range []string{diskC, diskB, diskA} {
@@ -53,7 +54,8 @@ func (r *disksRig) bootDisks(rt runtime.Runtime) error {
 	}
 	r.budget = new(Budget)
 	for _, id := range []string{diskA, diskB, diskC} {
-		device := rt.Device("/" + id)
+		device := &lateDevice{Device: rt.Device("/" + id)}
+		r.devices[id] = device
 		fs, err := device.Open()
 		require.NoError(r.t, err)
 		r.stores[id], _, err = volume.Open(fs, volume.Options{})

@@ -8,6 +8,7 @@
 //
 // Invariants:
 //   - A higher epoch is made durable before its orders run. Orders of a lower epoch never run.
+//   - The steps that open, fence, settle or drop a copy run in the order in which they were issued.
 //   - No mailbox waits for the disk, so reports continue while it hangs. Only the data directory can halt the node.
 //   - A tier 1 append is acknowledged only after every member has fsynced it, a tier 2 append after the primary has.
 //   - A follower writes what the primary wrote at the same offset, or stops.

@@ -38,7 +38,7 @@ func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCop
 		d.closeVolume(ctx, m.Volume)
 	}
 	volumes, fence := d.cfg.Volumes, named && !state.Fenced && !state.Broken
-	ctx.OffloadTo(d.cfg.Device, func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence)} })
+	d.changeCopy(ctx, m.Volume, func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence)} })
 }
 
 func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {

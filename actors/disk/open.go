@@ -31,10 +31,10 @@ func (d *Disk) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.OpenV
 	}
 	volumes, o, disk := d.cfg.Volumes, &opening{to, m}, d.cfg.ID
 	d.opening[m.Volume] = o
-	d.atDisk(ctx, func() any {
+	d.atDisk(ctx, volumes.InOrder(model.VolumeID(m.Volume), func() any {
 		writer, err := openWriter(volumes, m, disk)
 		return &volumeOpened{opening: o, writer: writer, err: err}
-	})
+	}))
 }
 
 func (d *Disk) openReply(ctx *runtime.Context, m *messages.OpenVolume, err error) *messages.OpenVolumeReply {

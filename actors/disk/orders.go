@@ -31,12 +31,17 @@ func epochOf(order messages.Headed) model.Epoch {
 	return model.Epoch{Generation: order.GetHeader().GetEpochGeneration(), Term: order.GetHeader().GetEpochTerm()}
 }
 
-// onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
-// still refused after a restart.
-func (d *Disk) onOrder(ctx *runtime.Context, o order) {
+// followNodeEpoch makes the data directory accept an epoch that a content disk has stored in it.
+func (d *Disk) followNodeEpoch() {
 	if d.isDataDir() && d.epoch.Less(d.cfg.NodeEpoch()) {
 		d.epoch = d.cfg.NodeEpoch()
 	}
+}
+
+// onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
+// still refused after a restart.
+func (d *Disk) onOrder(ctx *runtime.Context, o order) {
+	d.followNodeEpoch()
 	epoch := epochOf(o.m)
 	// Reports do not wait for the epoch: a new master must learn that the disk is too full or broken to store it.
 	if !epoch.Less(d.masterEpoch) {
@@ -143,6 +148,12 @@ func (d *Disk) execute(ctx *runtime.Context, o order) {
 	case *messages.CopyRecord:
 		d.copyRecord(ctx, o.from, m)
 	}
+}
+
+// changeCopy offloads a step of an order. It runs after all earlier steps for that volume, including those of
+// superseded orders and those from before a restart of this actor.
+func (d *Disk) changeCopy(ctx *runtime.Context, volume uint64, work func() any) {
+	ctx.OffloadTo(d.cfg.Device, d.cfg.Volumes.InOrder(model.VolumeID(volume), work))
 }
 
 // refuse replies to an order with an error.

@@ -76,7 +76,7 @@ func (d *Disk) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.Set
 	d.settling[m.Volume] = &settling{to: to, header: m.Header, req: m}
 	d.endAppends(ctx, m)
 	volumes := d.cfg.Volumes
-	ctx.OffloadTo(d.cfg.Device, func() any { return firstSettle(volumes, m) })
+	d.changeCopy(ctx, m.Volume, func() any { return firstSettle(volumes, m) })
 }
 
 func sameSettle(a, b *messages.SettleVolume) bool {
@@ -144,7 +144,7 @@ func (d *Disk) discard(ctx *runtime.Context, s *settling) {
 	s.round++
 	s.source = s.round
 	volumes, req, replaced := d.cfg.Volumes, s.req, s.why != ""
-	ctx.OffloadTo(d.cfg.Device, func() any {
+	d.changeCopy(ctx, req.Volume, func() any {
 		var err error
 		if !replaced { // a replacement is already deleted, and the old copy stays
 			err = volumes.Drop(model.VolumeID(req.Volume), req.ReplicaGen)
@@ -285,7 +285,7 @@ func (d *Disk) fill(ctx *runtime.Context, s *settling, data []byte) {
 	making := s.startsCopy
 	// the offloaded work takes ownership of the replacement
 	s.awaits, s.made, s.startsCopy, s.replacement = awaitDisk, s.made || making, false, nil
-	ctx.OffloadTo(d.cfg.Device, func() any {
+	d.changeCopy(ctx, s.req.Volume, func() any {
 		if making {
 			if err := f.begin(); err != nil {
 				return &settled{req: f.req, err: err}

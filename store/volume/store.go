@@ -55,6 +55,9 @@ type Store struct {
 
 	damagedReads atomic.Uint64
 
+	stepsMu   sync.Mutex
+	lastSteps map[model.VolumeID]*step // of the volumes with unfinished work from InOrder
+
 	suspectMu sync.Mutex
 	suspects  map[model.VolumeID]bool // copies in which a read found corruption
 }
