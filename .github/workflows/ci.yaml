@@ -37,7 +37,7 @@ jobs:
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
-        with: {persist-credentials: false, fetch-depth: 0} # the upgrade drill builds an old commit
+        with: {persist-credentials: false}
       - run: git config --global --add safe.directory "$PWD"
       - uses: actions/setup-node@v5
         with: {node-version: 20}

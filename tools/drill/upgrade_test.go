@@ -31,7 +31,10 @@ type upgrading struct {
 func startUpgrading(t *testing.T, nodes int, prefixes ...string) *upgrading {
 	u := &upgrading{t: t, newer: buildNext(t), older: build(t), Cluster: cluster(t, nodes)}
 	u.load = procs.StartLoadIn(u.Cluster, 6, nextSeed(t), prefixes...)
-	t.Cleanup(u.load.Stop)
+	t.Cleanup(func() {
+		u.load.Stop()
+		assert.Zero(t, u.load.TimedOut.Load(), "requests timed out during the upgrade")
+	})
 	return u
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,8 +16,8 @@ import (
 )
 
 // Load is a set of writers that use separate paths. If a connection breaks or a node reports that it is stopping, the
-// request is retried on another node with the same Idempotency-Key, as in a client library. Any other error is a
-// failure.
+// request is retried on another node with the same Idempotency-Key, as in a client library. So is one that timed out
+// while it waited for a master. Any other error is a failure.
 type Load struct {
 	cluster *Cluster
 	nodes   []*Node // targets of the requests
@@ -27,6 +28,7 @@ type Load struct {
 	wg      sync.WaitGroup
 
 	Acknowledged atomic.Int64
+	TimedOut     atomic.Int64 // attempts that waited in vain; Failures does not list them
 	mu           sync.Mutex
 	mark, first  time.Time // time of Mark, and of the first acknowledgement after it
 	failures     []string
@@ -202,6 +204,9 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 		status, answer, err := w.send(n, method, f.path, body, key)
 		// The write timed out in the gateway's queue. On a slow machine an election can take that long.
 		late := status == http.StatusServiceUnavailable && time.Since(sent) > queuedFor
+		if late || os.IsTimeout(err) {
+			w.load.TimedOut.Add(1)
+		}
 		if err == nil && status == http.StatusServiceUnavailable &&
 			strings.Contains(answer, "is stopping; ask another node") {
 			err = errStopping

@@ -152,7 +152,8 @@ check_installer() {
 	[ "$(on 1 'sudo tiercel get /models/llm/model.bin -')" = weights ] || fail "the node is in another cluster"
 
 	# A single node is secured later.
-	on 4 'sudo sh install.sh .; systemctl start tiercel'
+	follow < <(echo '# on 10.0.0.4' && commands install.md 'One node')
+	on 4 'sudo sh install.sh .'
 	await on 4 'tiercel put model.bin /kept'
 	rejected 4 "sudo sh install.sh ${join#tiercel server}" 'another cluster'
 	on 4 'sudo sh install.sh --secure --advertise 10.0.0.4:9000; tiercel get /kept - | cmp - model.bin'

@@ -27,6 +27,7 @@ case " $* " in
 *' stop '*) ! running || { kill "$(<"/run/$unit.pid")" && flock "/run/$unit.pid" true; } ;;
 *' show '*) if running; then echo running; else echo auto-restart; fi ;;
 *' is-active '*) running ;;
+*' enable --now '*) "$0" enable "$unit" && "$0" start "$unit" ;;
 *' enable '*) touch "/run/$unit.enabled" ;;
 *) [ "$1" = daemon-reload ] ;;
 esac

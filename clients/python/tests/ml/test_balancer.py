@@ -94,8 +94,10 @@ class Site:
             run(sys.executable, "-c", PUSH_AND_LOAD, protocol, env=env, cwd=self.folder)
         # A client need not be able to reach the nodes, so no redirect may lead to one.
         with httpx.Client(verify=self.tls(), headers={"Authorization": "Bearer " + self.token}) as http:
-            got = http.get(self.api + "/hub/acme/lfs/resolve/main/weights.bin", follow_redirects=True, timeout=None)
-        assert got.content == content and {step.url.host for step in (*got.history, got)} == {FRONT}
+            probe = http.head(self.api + "/hub/acme/lfs/resolve/main/weights.bin", follow_redirects=True, timeout=None)
+            got = http.get(probe.url, timeout=None)
+        assert probe.history and {step.url.host for step in (*probe.history, probe)} == {FRONT}
+        assert got.content == content
         env = {"TIERCEL_SERVER": self.api, "TIERCEL_TLS_CA": self.ca, "TIERCEL_TOKEN": self.token}
         run(rig.BINARY, "get", "/models/acme/lfs/weights.bin", "copy", env=env, cwd=self.folder)
         assert (self.folder / "copy").read_bytes() == content

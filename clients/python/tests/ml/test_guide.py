@@ -9,12 +9,13 @@ import sys
 
 import rig
 
+GUIDE = (pathlib.Path(__file__).parents[4] / "docs/operations/serve-models.md").read_text()
+
 
 def test_the_guide_to_serving_models_works(tmp_path):
-    text = (pathlib.Path(__file__).parents[4] / "docs/operations/serve-models.md").read_text()
     script = "".join(
         code if language == "sh" else f"'{sys.executable}' <<'END'\n{code}END\n"
-        for language, code in re.findall(r"```(sh|python)\n(.*?)```", text, re.S)
+        for language, code in re.findall(r"```(sh|python)\n(.*?)```", GUIDE, re.S)
     )
     with contextlib.closing(rig.Node()) as node:
         path = os.path.dirname(os.path.abspath(rig.BINARY)) + os.pathsep + os.environ["PATH"]
@@ -26,3 +27,16 @@ def test_the_guide_to_serving_models_works(tmp_path):
             timeout=3 * rig.PATIENCE_SECONDS,
         )
     assert '"hidden_size": 48' in out
+
+
+def test_the_commands_for_a_secure_cluster_create_tokens():
+    commands = re.findall(r"^    tiercel (.*)", GUIDE, re.M)
+    assert commands
+    with contextlib.closing(rig.Node("--secure")) as node:
+        for command in commands:
+            token = subprocess.check_output(
+                [rig.BINARY, *command.split()],
+                env={"TIERCEL_DATA_DIR": f"{node.dir}/data"},
+                timeout=rig.PATIENCE_SECONDS,
+            )
+            assert token.startswith(b"tiercel_")
