@@ -35,7 +35,8 @@ type Data struct {
 	// GaveUp is set if this start gave up a log that the node may no longer follow.
 	GaveUp *recovery.GivenUp
 
-	wal *wal.Log // opened by the latest start of the log actor
+	steps vfs.Sequences[string] // by the path of an actor
+	wal   *wal.Log              // opened by the latest start of the log actor
 }
 
 // firstTerm is the term of a new cluster's first snapshot, at snapshot.FirstIndex.

@@ -200,6 +200,7 @@ func (t *tree) children() []node.Child {
 			return catalog.New(catalog.Config{
 				ChunkBytes: opt.SnapshotChunkBytes, Direct: &data.Lookups, Indexes: opt.Indexes,
 				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
+				Steps: &data.steps,
 			})
 		}},
 		{Name: "log", Producer: func() runtime.Actor {
@@ -208,7 +209,7 @@ func (t *tree) children() []node.Child {
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
 				Published: data.Lookups.Published,
 				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
-				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes,
+				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps,
 			})
 		}},
 		{Name: "worker", Producer: t.worker},

@@ -339,6 +339,7 @@ type JobStep struct {
 	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	CopiedBytes   uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"` // how much of the volume the worker has
+	RowIndex      uint64                 `protobuf:"varint,7,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`          // log index at which volume was read
 	Fragment      uint32                 `protobuf:"varint,210,opt,name=fragment,proto3" json:"fragment,omitempty"`                        // of a member that is added to a coded volume
 	Offline       []string               `protobuf:"bytes,211,rep,name=offline,proto3" json:"offline,omitempty"`                           // members that do not report to the master
 	unknownFields protoimpl.UnknownFields
@@ -413,6 +414,13 @@ func (x *JobStep) GetWhy() string {
 func (x *JobStep) GetCopiedBytes() uint64 {
 	if x != nil {
 		return x.CopiedBytes
+	}
+	return 0
+}
+
+func (x *JobStep) GetRowIndex() uint64 {
+	if x != nil {
+		return x.RowIndex
 	}
 	return 0
 }
@@ -671,7 +679,7 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\n" +
 	"done_items\x18\x05 \x01(\x04R\tdoneItems\x12\x1a\n" +
 	"\bblockers\x18\x06 \x03(\tR\bblockers\x12\x12\n" +
-	"\x04done\x18\a \x01(\bR\x04done\"\xdd\x01\n" +
+	"\x04done\x18\a \x01(\bR\x04done\"\xfa\x01\n" +
 	"\aJobStep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12-\n" +
@@ -679,6 +687,7 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x10\n" +
 	"\x03why\x18\x05 \x01(\tR\x03why\x12!\n" +
 	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\x12\x1b\n" +
+	"\trow_index\x18\a \x01(\x04R\browIndex\x12\x1b\n" +
 	"\bfragment\x18\xd2\x01 \x01(\rR\bfragment\x12\x19\n" +
 	"\aoffline\x18\xd3\x01 \x03(\tR\aoffline\"n\n" +
 	"\vScrubTarget\x12\x12\n" +

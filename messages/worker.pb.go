@@ -1975,6 +1975,7 @@ type SettleVolume struct {
 	Job             uint64                 `protobuf:"varint,9,opt,name=job,proto3" json:"job,omitempty"`
 	Replace         bool                   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
 	GenerationStart uint64                 `protobuf:"varint,11,opt,name=generation_start,json=generationStart,proto3" json:"generation_start,omitempty"` // a copy of the generation before holds the bytes up to there
+	RowIndex        uint64                 `protobuf:"varint,15,opt,name=row_index,json=rowIndex,proto3" json:"row_index,omitempty"`                      // log index at which the row was read; an order that is overtaken fails (conflict)
 	KeepTailBelow   uint64                 `protobuf:"varint,120,opt,name=keep_tail_below,json=keepTailBelow,proto3" json:"keep_tail_below,omitempty"`    // a longer copy with a lower replica generation is not trimmed: the order fails
 	// Of a coded volume. The sources have the same fragment. If none of them delivers, it is rebuilt from the holders:
 	// all members that may have records, the best first. A rebuild requests bandwidth for all bytes that it fetches.
@@ -2088,6 +2089,13 @@ func (x *SettleVolume) GetReplace() bool {
 func (x *SettleVolume) GetGenerationStart() uint64 {
 	if x != nil {
 		return x.GenerationStart
+	}
+	return 0
+}
+
+func (x *SettleVolume) GetRowIndex() uint64 {
+	if x != nil {
+		return x.RowIndex
 	}
 	return 0
 }
@@ -4137,7 +4145,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04disk\x18\a \x01(\tR\x04disk\x12\x1f\n" +
 	"\vreplica_gen\x18\b \x01(\x04R\n" +
-	"replicaGen\"\xe3\x03\n" +
+	"replicaGen\"\x80\x04\n" +
 	"\fSettleVolume\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x12\n" +
@@ -4154,7 +4162,8 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x03job\x18\t \x01(\x04R\x03job\x12\x18\n" +
 	"\areplace\x18\n" +
 	" \x01(\bR\areplace\x12)\n" +
-	"\x10generation_start\x18\v \x01(\x04R\x0fgenerationStart\x12&\n" +
+	"\x10generation_start\x18\v \x01(\x04R\x0fgenerationStart\x12\x1b\n" +
+	"\trow_index\x18\x0f \x01(\x04R\browIndex\x12&\n" +
 	"\x0fkeep_tail_below\x18x \x01(\x04R\rkeepTailBelow\x12\x18\n" +
 	"\aerasure\x18\f \x01(\rR\aerasure\x12\x1a\n" +
 	"\bfragment\x18\r \x01(\rR\bfragment\x124\n" +

@@ -11,6 +11,7 @@ import (
 	"tiercel/messages"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
+	"tiercel/store/vfs"
 )
 
 // Config configures the catalog.
@@ -28,6 +29,8 @@ type Config struct {
 	Joined   bool
 	Takeover logconf.Takeover
 	Knows    uint32 // newest cluster version of this program
+	// Steps orders the changes of a downloaded snapshot. It must outlive restarts of the actor.
+	Steps *vfs.Sequences[string]
 }
 
 const raftNormal = 0 // raftpb.EntryNormal

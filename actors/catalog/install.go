@@ -107,10 +107,10 @@ func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 	}
 	f.busy = true
 	fs, number := ctx.Runtime().FS(), f.number
-	ctx.Offload(func() any {
+	ctx.Offload(c.cfg.Steps.Append(messages.CatalogPath, func() any {
 		err := snapshot.WritePiece(fs, m.Index, m.Offset, m.Data)
 		return &pieceWritten{number: number, bytes: len(m.Data), last: m.Last, err: err}
-	})
+	}))
 }
 
 func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
@@ -166,10 +166,10 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	}
 	if fs, index := ctx.Runtime().FS(), f.req.Index; !m.adopted {
 		unused = nil
-		ctx.Offload(func() any {
+		ctx.Offload(c.cfg.Steps.Append(messages.CatalogPath, func() any {
 			m.adopted, m.state.err = true, snapshot.Adopt(fs, index)
 			return m
-		})
+		}))
 		return
 	}
 	c.fetch = nil

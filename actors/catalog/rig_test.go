@@ -87,9 +87,10 @@ func (m *member) boot(rt runtime.Runtime) error {
 			return err
 		}
 	}
+	steps := new(vfs.Sequences[string])
 	_, err := rt.SpawnRoot(messages.CatalogPath, func() runtime.Actor {
 		return New(Config{
-			Knows: upgrade.Newest, ChunkBytes: 100,
+			Knows: upgrade.Newest, ChunkBytes: 100, Steps: steps,
 			Joined: m.joined, Direct: &m.direct, Indexes: m.indexes, Takeover: logconf.Takeover{Self: m.raftID},
 		})
 	})

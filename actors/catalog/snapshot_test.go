@@ -84,3 +84,23 @@ func TestCatalog_ASnapshotThatAnInstalledOneOvertakesIsAnswered(t *testing.T) {
 	taken, _ := answer[*messages.SnapshotTaken](to)
 	assert.Contains(t, taken.Error.GetMessage(), "a newer one was installed")
 }
+
+func TestCatalog_ALatePieceOfAnAbandonedDownloadDoesNotReplaceTheNextOne(t *testing.T) {
+	r := newRig(t, 1, 1)
+	from, to := r.members[0], r.members[1]
+	require.Zero(t, to.where())
+	from.catchUp()
+	s := from.snapshot()
+	install := &messages.InstallSnapshot{Node: "n-1", Index: s.Index, Term: s.Term, ConfState: s.ConfState}
+	to.node.SlowDisk(10*time.Second, time.Second)
+	to.ask(install)
+	r.world.Run(time.Second)
+	to.ask(install)
+	r.world.Run(15 * time.Second)
+	installed, ok := answer[*messages.SnapshotInstalled](to)
+	require.True(t, ok)
+	require.Nil(t, installed.Error)
+	left, err := to.node.FS().List("tmp")
+	require.NoError(t, err)
+	assert.Empty(t, left, "the first download wrote to the file after the second one")
+}

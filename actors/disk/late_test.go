@@ -100,9 +100,33 @@ func TestLateStep_AReopeningDoesNotUndoItsFence(t *testing.T) {
 	release()
 	r.world.Run(time.Second)
 
-	appended := ask[*messages.AppendRecordsReply](r.rig, messages.VolumePath(diskA, 1, 2), r.appending(2))
-	assert.NotNil(t, appended.Items[0].Error)
+	assert.NotContains(t, r.node.Actors(), messages.VolumePath(diskA, 1, 2))
 	state, _ := r.stores[diskA].State(1)
 	assert.True(t, state.Sealed)
 	assert.EqualValues(t, 2, state.Generation)
+}
+
+func TestLateOrder_DoesNotTrimACopyThatFollowsANewerRow(t *testing.T) {
+	r := newDisksRig(t)
+	last := r.fill(1, 3, 2)
+	r.fenceOn(diskA)
+	settle := func(index, end uint64) (code string, length uint64) {
+		m := r.copyFromA(last)
+		m.RowIndex, m.SealedEnd = index, end
+		code = ask[*messages.SettleVolumeReply](r.rig, messages.DiskPath(diskB), m).Error.GetCode()
+		state, _ := r.stores[diskB].State(1)
+		return code, state.End
+	}
+	settle(20, endOf(last))
+	code, length := settle(19, last.Offset)
+	assert.Equal(t, "conflict", code)
+	assert.Equal(t, endOf(last), length)
+
+	code, length = settle(21, last.Offset)
+	assert.Empty(t, code)
+	assert.Equal(t, last.Offset, length)
+
+	r.term++
+	code, _ = settle(1, endOf(last))
+	assert.Empty(t, code, "a recovered log can have lower indexes")
 }

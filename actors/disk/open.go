@@ -31,7 +31,7 @@ func (d *Disk) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.OpenV
 	}
 	volumes, o, disk := d.cfg.Volumes, &opening{to, m}, d.cfg.ID
 	d.opening[m.Volume] = o
-	d.atDisk(ctx, volumes.InOrder(model.VolumeID(m.Volume), func() any {
+	d.atDisk(ctx, volumes.Steps.Append(model.VolumeID(m.Volume), func() any {
 		writer, err := openWriter(volumes, m, disk)
 		return &volumeOpened{opening: o, writer: writer, err: err}
 	}))
@@ -73,7 +73,9 @@ func (d *Disk) onOpened(ctx *runtime.Context, m *volumeOpened) {
 	if d.opening[m.req.Volume] == m.opening {
 		delete(d.opening, m.req.Volume)
 	}
-	if o := d.open[m.req.Volume]; m.err == nil && (o == nil || o.generation < m.req.Generation) {
+	state, here := d.cfg.Volumes.State(model.VolumeID(m.req.Volume)) // a later order may have fenced or dropped it
+	writable := m.err == nil && here && !state.Fenced
+	if o := d.open[m.req.Volume]; writable && (o == nil || o.generation < m.req.Generation) {
 		d.spawnVolume(ctx, m)
 	}
 	d.noteDisk(ctx, m.req.Volume, m.err)

@@ -153,7 +153,7 @@ func (d *Disk) execute(ctx *runtime.Context, o order) {
 // changeCopy offloads a step of an order. It runs after all earlier steps for that volume, including those of
 // superseded orders and those from before a restart of this actor.
 func (d *Disk) changeCopy(ctx *runtime.Context, volume uint64, work func() any) {
-	ctx.OffloadTo(d.cfg.Device, d.cfg.Volumes.InOrder(model.VolumeID(volume), work))
+	ctx.OffloadTo(d.cfg.Device, d.cfg.Volumes.Steps.Append(model.VolumeID(volume), work))
 }
 
 // refuse replies to an order with an error.

@@ -291,7 +291,11 @@ func (d *Disk) fill(ctx *runtime.Context, s *settling, data []byte) {
 				return &settled{req: f.req, err: err}
 			}
 		}
-		return f.piece()
+		done := f.piece()
+		if done.err == nil && done.digest != nil { // the copy may be newer than the first step
+			done.err = noteRow(f.volumes, f.req)
+		}
+		return done
 	})
 }
 
@@ -307,7 +311,7 @@ type givenUp struct{ err error }
 func (d *Disk) endSettle(ctx *runtime.Context, s *settling, m *settled) {
 	delete(d.settling, s.req.Volume)
 	d.giveUp(ctx, s.replacement)
-	if o := d.open[s.req.Volume]; o != nil && !o.writable && m.err == nil {
+	if o := d.open[s.req.Volume]; o != nil && (!o.writable || o.generation <= s.req.Generation) && m.err == nil {
 		d.closeVolume(ctx, s.req.Volume)
 	}
 	if s.req.Job != 0 && m.err == nil {

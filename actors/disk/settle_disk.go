@@ -25,11 +25,15 @@ type settled struct {
 func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	id := model.VolumeID(m.Volume)
 	state, here := volumes.State(id)
+	if !here {
+		return &settled{req: m, absent: true}
+	}
+	if err := noteRow(volumes, m); err != nil {
+		return &settled{req: m, err: err}
+	}
 	adopted := false
 	keepsTail := state.ReplicaGen < m.KeepTailBelow && state.Generation >= m.Generation && state.End > m.SealedEnd
 	switch {
-	case !here:
-		return &settled{req: m, absent: true}
 	case state.Broken:
 		return &settled{req: m, absent: true, why: state.Damage}
 	case keepsTail && m.Erasure == 0:
@@ -71,6 +75,12 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	}
 	// An adopted or suspect copy is read again, even if it is already sealed.
 	return sealIfWhole(volumes, m, min(end, max(m.SealedEnd, volume.DataStart)), adopted || m.Replace)
+}
+
+// noteRow rejects an order that a newer one has overtaken on its way here. A sealed volume can grow, so the older order
+// could trim a verified copy.
+func noteRow(volumes *volume.Store, m *messages.SettleVolume) error {
+	return volumes.NoteRow(model.VolumeID(m.Volume), volume.RowVersion{Epoch: epochOf(m), Index: m.RowIndex})
 }
 
 // followReopening moves a volume's only copy to a generation that is in the log but that the copy never opened, because

@@ -156,9 +156,9 @@ func (l *Log) record(ctx *runtime.Context, node string, f restored.Finding) {
 // noteRestored records in node.yaml whether the disk counts as restored.
 func (l *Log) noteRestored(ctx *runtime.Context) {
 	update, why := l.cfg.UpdateNode, l.history.Restored()
-	ctx.Offload(func() any {
+	ctx.Offload(l.cfg.Steps.Append(messages.LogPath, func() any {
 		return &restoredNoted{update(func(n *datadir.NodeFile) { n.RestoredDisk = why })}
-	})
+	}))
 }
 
 type restoredNoted struct{ err error }

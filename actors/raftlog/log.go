@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/restored"
 	"tiercel/messages"
 	"tiercel/store/datadir"
+	"tiercel/store/vfs"
 	"tiercel/store/wal"
 )
 
@@ -37,6 +38,8 @@ type Config struct {
 	UpdateNode func(func(*datadir.NodeFile)) error
 	// MarkLog records, outside of the log, how far the log of the only voter is durable.
 	MarkLog func(raftID, index uint64) error
+	// Steps orders the calls of OpenWAL, and the notes about a restored disk. It must outlive restarts of the actor.
+	Steps *vfs.Sequences[string]
 }
 
 // Limits of the log's queues.

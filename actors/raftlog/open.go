@@ -27,10 +27,10 @@ type walOpened struct {
 func (l *Log) onStarted(ctx *runtime.Context) {
 	ctx.After(l.cfg.Tick, tick{})
 	open := l.cfg.OpenWAL
-	ctx.Offload(func() any {
+	ctx.Offload(l.cfg.Steps.Append(messages.LogPath, func() any {
 		w, rec, err := open()
 		return &walOpened{wal: w, rec: rec, err: err}
-	})
+	}))
 }
 
 func (l *Log) onOpened(ctx *runtime.Context, o *walOpened) {

@@ -64,6 +64,7 @@ type member struct {
 	file      datadir.NodeFile
 	wal       *wal.Log // of the newest life of the log actor
 	log       *Log
+	steps     *vfs.Sequences[string]
 	snapshots []state // oldest first
 	every     int64   // SnapshotEveryBytes
 
@@ -118,6 +119,7 @@ func newRig(t *testing.T, seed uint64, n, voters int, tune ...func(*member)) *ri
 }
 
 func (m *member) boot(rt runtime.Runtime) error {
+	m.steps = new(vfs.Sequences[string])
 	m.wal, m.leading, m.now = nil, nil, state{conf: &raftpb.ConfState{}}
 	for _, a := range []struct {
 		path string
@@ -139,11 +141,11 @@ func (m *member) config(rt runtime.Runtime) Config {
 		ReadIndex: func(index uint64) { m.readIndex = index },
 		Published: func() uint64 { return m.now.applied },
 		RaftID:    m.id, Tick: rigTick, HeartbeatTicks: 10, ElectionTicks: 45, SnapshotEveryBytes: m.every,
-		MemoryBytes: rigMemoryBytes,
-		OpenWAL:     func() (*wal.Log, *wal.Recovery, error) { return m.open(rt.FS()) },
-		Identity:    func() datadir.NodeFile { return m.file },
-		MarkLog:     func(uint64, uint64) error { return nil },
-		UpdateNode:  func(change func(*datadir.NodeFile)) error { change(&m.file); return nil },
+		MemoryBytes: rigMemoryBytes, Steps: m.steps,
+		OpenWAL:    func() (*wal.Log, *wal.Recovery, error) { return m.open(rt.FS()) },
+		Identity:   func() datadir.NodeFile { return m.file },
+		MarkLog:    func(uint64, uint64) error { return nil },
+		UpdateNode: func(change func(*datadir.NodeFile)) error { change(&m.file); return nil },
 	}
 }
 

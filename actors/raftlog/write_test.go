@@ -239,3 +239,16 @@ func TestLog_ALeaderHandsItsPutsToTheCatalogDecoded(t *testing.T) {
 	require.False(t, m.applied(lost))
 	require.Equal(t, 2, m.spared, "the lost put blocks the later ones")
 }
+
+func TestLog_ALateOpenOfAFailedActorDoesNotCloseTheLogOfItsSuccessor(t *testing.T) {
+	r := newRig(t, 1, 1, 1)
+	m := r.members[0]
+	m.node.SlowDisk(10*time.Second, rigTick)
+	r.world.Run(2 * rigTick)
+	require.Nil(t, m.wal)
+	m.node.Fail(messages.LogPath)
+	r.command()
+	r.world.Run(10 * time.Second)
+	r.command()
+	require.NoError(t, m.node.Halted())
+}

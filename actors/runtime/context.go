@@ -28,7 +28,7 @@ func (c *Context) Self() *actor.PID { return c.inner.Self() }
 func (c *Context) Sender() *actor.PID { return c.inner.Sender() }
 
 // Send delivers msg without a sender. The message must not be changed
-// afterwards. Delivery is at most once, in order per pair of actors.
+// afterwards. Delivery is at most once, in order per pair of actors unless their nodes reconnect.
 func (c *Context) Send(to *actor.PID, msg proto.Message) {
 	if to != nil {
 		c.trace(to, msg, false)

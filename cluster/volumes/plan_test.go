@@ -299,3 +299,13 @@ func TestPlan_SealsAVolumeThatAFailedDiskCannotOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestPlannedSeal_FencesOnlyCopiesOfItsGeneration(t *testing.T) {
+	row := &messages.VolumeRow{Id: 1, Generation: 2, Members: []*messages.VolumeMember{{Disk: "a"}}}
+	seal := func(r *messages.VolumeReport) *volumes.Action {
+		return volumes.PlannedSeal(row, func(string) *messages.VolumeReport { return r }, "")
+	}
+	assert.Nil(t, seal(nil))
+	assert.Empty(t, seal(&messages.VolumeReport{Generation: 1}).Reachable)
+	assert.Equal(t, []string{"a"}, seal(&messages.VolumeReport{Generation: 2}).Reachable)
+}

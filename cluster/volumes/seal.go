@@ -8,6 +8,28 @@ import (
 	"tiercel/messages"
 )
 
+// PlannedSeal returns the action that seals an open volume, or nil if too few members have a report of it. A copy that
+// has missed a reopening is not fenced, because its digest would count as that of the new generation.
+func PlannedSeal(row *messages.VolumeRow, report func(disk string) *messages.VolumeReport, cause string) *Action {
+	a := &Action{
+		Kind: Seal, Volume: row.Id, Generation: row.Generation, Scheme: row.Scheme(), Cause: cause, Planned: true,
+	}
+	reported := 0
+	for _, m := range row.Members {
+		a.Replicas = append(a.Replicas, m.Disk)
+		if r := report(m.Disk); r != nil {
+			reported++
+			if r.Generation == row.Generation {
+				a.Reachable = append(a.Reachable, m.Disk)
+			}
+		}
+	}
+	if reported < a.Scheme.Data() {
+		return nil
+	}
+	return a
+}
+
 // SealCommand returns the command that ends a volume at the greatest length that enough fenced members reach to read
 // it: one replica, or k fragments. With fewer members it names no length. The catalog never ends a volume before its
 // last commit, and rejects later commits beyond the end. fenced has at most one reply of each member.

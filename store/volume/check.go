@@ -151,8 +151,8 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 
 func (c *Check) remember() error {
 	state, meta := c.vol.snapshot(), c.vol.meta
-	if state.Damage == c.cause || c.cause == "" && (!meta.damaged || c.resumed) {
-		return nil // no change; a check clears only damage that a check found
+	if state.Damage == c.cause || c.cause == "" && (!meta.damaged || !c.meta.damaged || c.resumed) {
+		return nil // no change; a check clears only damage that a check had found before it began
 	}
 	c.vol.publish(state.End, state.Watermark, c.cause)
 	if meta.damaged == (c.cause != "") {

@@ -70,6 +70,23 @@ func checkCopy(t *testing.T, v *Store) string {
 	return cause
 }
 
+func TestCheckCopy_DoesNotClearDamageThatWasFoundMeanwhile(t *testing.T) {
+	fsys := newVolumeFS(t)
+	v := openVolumes(t, fsys)
+	require.NoError(t, newSource(t).settle(v))
+	earlier, err := v.OpenCheck(5)
+	require.NoError(t, err)
+	_, done, err := earlier.Step(1 << 30)
+	require.NoError(t, err)
+	require.True(t, done)
+	storetest.FlipBit(t, fsys, volName(1, 5), 3000)
+	require.NotEmpty(t, checkCopy(t, v))
+	_, err = earlier.Finish(false)
+	require.NoError(t, err)
+	state, _ := v.State(5)
+	assert.NotEmpty(t, state.Damage)
+}
+
 func TestCheckCopy_AReplacedCopyIsNotBlamed(t *testing.T) {
 	s := newSource(t)
 	fsys := newVolumeFS(t)

@@ -134,3 +134,28 @@ func unreadable(op string, vol *volume, err error) error {
 	}
 	return files.Error(code, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
 }
+
+// RowVersion says which master has read the row of a volume, and at which index of the log.
+type RowVersion struct {
+	Epoch model.Epoch
+	Index uint64
+}
+
+// NoteRow records that a copy is being made to match a version of its row. The record is only in memory, because
+// delayed orders do not outlive the process.
+//
+// conflict: a later version from the same master was noted; unavailable: the copy is not here.
+func (v *Store) NoteRow(id model.VolumeID, row RowVersion) error {
+	const op = "settle volume"
+	vol, err := v.locked(op, id)
+	if err != nil {
+		return err
+	}
+	defer vol.work.Unlock()
+	if row.Epoch == vol.row.Epoch && row.Index < vol.row.Index {
+		return model.Errorf(model.CodeConflict, op,
+			"the order for volume %d is from log index %d, but its copy follows index %d", id, row.Index, vol.row.Index)
+	}
+	vol.row = row
+	return nil
+}

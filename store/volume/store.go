@@ -36,6 +36,9 @@ type State struct {
 
 // Store owns the volume files of one disk. It is safe for concurrent use.
 type Store struct {
+	// Steps lets the owner order its changes of each copy. Unlike an actor, it lives as long as the files are open.
+	Steps vfs.Sequences[model.VolumeID]
+
 	fs  vfs.FS
 	opt Options
 
@@ -55,9 +58,6 @@ type Store struct {
 
 	damagedReads atomic.Uint64
 
-	stepsMu   sync.Mutex
-	lastSteps map[model.VolumeID]*step // of the volumes with unfinished work from InOrder
-
 	suspectMu sync.Mutex
 	suspects  map[model.VolumeID]bool // copies in which a read found corruption
 }
@@ -70,7 +70,8 @@ type volume struct {
 
 	work   sync.Mutex
 	meta   volumeMeta
-	broken bool // meta or header cannot be read: there is no writer, and only record reads still work
+	row    RowVersion // see NoteRow
+	broken bool       // meta or header cannot be read: there is no writer, and only record reads still work
 	writer *Writer
 	unread bool // Open met a disk error
 

@@ -31,6 +31,7 @@ func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
 			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Disk: s.Disk, Why: s.Why, CopiedBytes: s.copied,
 			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.serves),
+			RowIndex: r.status.GetApplied(),
 		})
 	}
 	for _, s := range r.output.Steps {

@@ -280,6 +280,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 			}
 			y.World.RunUntil(func() bool { return len(y.orders["w-1"]) > 0 }, time.Minute) // idle plans are rare
 			require.NotEmpty(t, y.orders["w-1"], "it is told to settle its copy")
+			assert.NotZero(t, y.orders["w-1"][0].(*messages.SettleVolume).RowIndex)
 			r := tc.reply
 			r.Header, r.Volume, r.Disk, r.Generation, r.ReplicaGen = &messages.Header{}, 1, "w-1", 1, 10
 			r.Error = &messages.Error{Code: "unavailable", Message: "the copy is not whole"}

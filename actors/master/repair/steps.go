@@ -19,6 +19,7 @@ type copying struct {
 	sent    time.Time // when the order was last sent
 	ended   bool      // the planner may list the step until the report arrives
 	row     *messages.VolumeRow
+	index   uint64 // of the log, at which row was read
 	disk    string
 	offline []string // members that do not report, or whose disk has failed
 	job     uint64   // whose bandwidth it uses; 0 if the copy was written in place
@@ -42,7 +43,7 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 			// The step's job, if any, replaces the one that created the copy.
 			c = &copying{step: s.Id, check: kind == replication.Check, disk: s.Disk, job: cmp.Or(j.id(), m.Job)}
 		}
-		j.copies[key], c.row, c.offline = c, s.Volume, s.Offline
+		j.copies[key], c.row, c.index, c.offline = c, s.Volume, s.RowIndex, s.Offline
 		switch {
 		case c.ended:
 		case m.Verified && !c.check: // the outcome is on the way, or a restart has lost it
@@ -95,7 +96,7 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 	order := &messages.SettleVolume{
 		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
 		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,
-		Replace: m.Damaged, Sources: c.sources(m),
+		Replace: m.Damaged, Sources: c.sources(m), RowIndex: c.index,
 		Erasure: row.Erasure, Fragment: m.Fragment, Holders: row.Holders(c.isOffline),
 	}
 	if replication.LostOn(row, m.Disk) {

@@ -61,16 +61,8 @@ func (k *Keeper) sealOpen(ctx *runtime.Context, r *round, row *messages.VolumeRo
 	if k.steps[row.Id] != nil {
 		return
 	}
-	a := &rules.Action{
-		Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Scheme: row.Scheme(), Cause: cause, Planned: true,
-	}
-	for _, m := range row.Members {
-		a.Replicas = append(a.Replicas, m.Disk)
-		if r.reports[m.Disk][row.Id] != nil {
-			a.Reachable = append(a.Reachable, m.Disk)
-		}
-	}
-	if len(a.Reachable) >= a.Scheme.Data() {
+	report := func(disk string) *messages.VolumeReport { return r.reports[disk][row.Id] }
+	if a := rules.PlannedSeal(row, report, cause); a != nil {
 		k.act(ctx, a)
 	}
 }

@@ -1,4 +1,4 @@
-package volume
+package vfs
 
 import (
 	"slices"
@@ -8,18 +8,18 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestInOrder_RunsTheWorkOfAVolumeOnceAndInSequence(t *testing.T) {
-	var v Store
+func TestSequences_RunTheWorkOfAKeyOnceAndInOrder(t *testing.T) {
+	var q Sequences[int]
 	var want, ran []int
 	var calls []func() any
 	for i := range 100 {
 		want = append(want, i)
-		calls = append(calls, v.InOrder(1, func() any {
+		calls = append(calls, q.Append(1, func() any {
 			ran = append(ran, i)
 			return i
 		}))
 	}
-	assert.Equal(t, 0, v.InOrder(2, func() any { return len(ran) })(), "volumes are independent")
+	assert.Equal(t, 0, q.Append(2, func() any { return len(ran) })(), "keys are independent")
 
 	var wg sync.WaitGroup
 	for i, call := range slices.Backward(calls) {
@@ -27,13 +27,13 @@ func TestInOrder_RunsTheWorkOfAVolumeOnceAndInSequence(t *testing.T) {
 	}
 	wg.Wait()
 	assert.Equal(t, want, ran)
-	assert.Empty(t, v.lastSteps)
+	assert.Empty(t, q.last)
 }
 
-func TestInOrder_APanicDoesNotBlockLaterWork(t *testing.T) {
-	var v Store
-	failing := v.InOrder(1, func() any { panic("a bug") })
-	later := v.InOrder(1, func() any { return "done" })
+func TestSequences_APanicDoesNotBlockLaterWork(t *testing.T) {
+	var q Sequences[int]
+	failing := q.Append(1, func() any { panic("a bug") })
+	later := q.Append(1, func() any { return "done" })
 	assert.Panics(t, func() { failing() })
 	assert.Equal(t, "done", later())
 }
