@@ -46,7 +46,7 @@ type Report struct {
 	Quick     bool            `json:"quick"`           // content was not read
 	Disks     []string        `json:"disks,omitempty"` // the paths of those that were checked
 
-	// HoldsLog: false for a worker that never voted. The catalog is on the voters then, and
+	// HoldsLog: false for a worker that never voted, or no longer does. The catalog is on the voters then, and
 	// records are checked, not files.
 	HoldsLog        bool   `json:"holds_log"`
 	Snapshot        uint64 `json:"snapshot_index"` // the newest intact one

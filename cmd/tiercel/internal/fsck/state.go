@@ -61,6 +61,10 @@ func (c *check) loadCatalog() error {
 	c.report.Snapshot, c.report.Applied = meta.Index, meta.Index
 	c.o.Step("replaying the log")
 	c.replay(meta)
+	if c.node.FormerVoter() && c.report.Applied <= c.node.WithoutLogAt {
+		// A start still loads this catalog, so it must be intact. But the volumes have changed without it.
+		c.catalog, c.report.HoldsLog = nil, false
+	}
 	return nil
 }
 

@@ -72,6 +72,8 @@ func printFsck(c *cli.Call, r *fsck.Report) {
 
 func fsckCatalog(r *fsck.Report) string {
 	switch {
+	case !r.HoldsLog && r.Snapshot != 0:
+		return "outdated: this node no longer votes; only the voters have the list of files"
 	case !r.HoldsLog:
 		return "none: a worker that holds no log; only the voters have the list of files"
 	case !withCatalog(r):
