@@ -62,7 +62,7 @@ func (c *check) loadCatalog() error {
 	c.o.Step("replaying the log")
 	c.replay(meta)
 	if c.node.FormerVoter() && c.report.Applied <= c.node.WithoutLogAt {
-		// A start still loads this catalog, so it must be intact. But the volumes have changed without it.
+		// A start still reads the snapshot and the log, so their damage counts. But the volumes have changed since.
 		c.catalog, c.report.HoldsLog = nil, false
 	}
 	return nil

@@ -22,8 +22,8 @@ func fsckCommand() *cli.Command {
 volumes, and the checksum of every file's content. The node must be stopped.
 Its disks are checked, too, at the paths that it used and those of --disk.
 
-A lost log is reported first, with what to do. A worker that never voted, or was made by
-'tiercel recover --worker', holds no log. Its volumes are checked record by record, because
+A lost log is reported first, with what to do. A worker without a vote, including a former
+voter, has no current catalog. Its volumes are checked record by record, because
 only the voters know which files they belong to.
 
 Exit status: 0 no problems, 1 problems were found or the check failed. Orphaned bytes
