@@ -103,7 +103,7 @@ func (w *rackWorld) watchSteps(checked uint64) {
 	w.world.At(100*time.Millisecond, func() {
 		applied := w.newest().catalog.Applied()
 		if applied > checked {
-			w.checkNoStepDown()
+			w.checkNoStepDown(w.takeCensus())
 		}
 		w.watchSteps(max(applied, checked))
 	})
@@ -111,18 +111,18 @@ func (w *rackWorld) watchSteps(checked uint64) {
 
 // checkNoStepDown checks invariant 23. It compares the shares of each file and of the log with their baseline. Both are
 // judged by the present faults, so that a fault is no step down. A state with surplus shares is never a baseline.
-func (w *rackWorld) checkNoStepDown() {
-	all, lasting := w.takeCensus(), w.lastingDisks()
+func (w *rackWorld) checkNoStepDown(all census) {
+	lasting := w.lastingDisks()
 	certain, possible := w.views()
 	for _, name := range append(all.paths(), theLog) {
 		old, now := w.baseline[name], all[name]
 		learnDamage(old, now)
 		lower := func(view func(share) bool) bool {
-			had, has := w.survives(view, old...), w.survives(view, now...)
+			had, has := w.survivesAtRest(view, old), w.survives(view, now...)
 			return !has.atLeast(had) && !has.atLeast(had.min(w.askedFor(name, old, now, lasting)))
 		}
 		if old != nil && lower(certain) && lower(possible) {
-			w.a.violate("step down: %s survived %v, and now %v: from %v to %v", name, w.survives(certain, old...),
+			w.a.violate("step down: %s survived %v, and now %v: from %v to %v", name, w.survivesAtRest(certain, old),
 				w.survives(certain, now...), old, now)
 		}
 		if old != nil && old[0].volume.GetId() != now[0].volume.GetId() {
@@ -137,6 +137,18 @@ func (w *rackWorld) checkNoStepDown() {
 			w.baseline[name] = now
 		}
 	}
+}
+
+// survivesAtRest is like survives, but counts one replica on each host. A host has a second one only during a move
+// between its disks. If another replica is missing meanwhile, the number of shares does not show that surplus.
+func (w *rackWorld) survivesAtRest(counts func(share) bool, sets []shareSet) losses {
+	least := w.survives(counts, sets...)
+	for _, set := range sets {
+		if set.layout.need == 1 {
+			least[0] = min(least[0], w.survives(counts, set)[hostLevel])
+		}
+	}
+	return least
 }
 
 // learnDamage distrusts the shares of a baseline that have been found damaged since.

@@ -176,3 +176,31 @@ func TestDurability_TheDataDirectoryOfANewMasterIsNoContentDisk(t *testing.T) {
 	row, _ := w.newest().catalog.Worker(string(w.a.master().name))
 	require.True(t, row.MetadataOnly)
 }
+
+// This tests the checker. The file lacks its third replica, so the extra one of a move is within the tier's number.
+func TestDurability_TheEndOfAMoveWithinAHostIsNoStepDown(t *testing.T) {
+	w := newRackWorld(t, 6208, nil, inRacks("aaa", 2)...)
+	w.watch(3 * time.Second)
+	from, to, other := w.a.hosts[0].disks[0], w.a.hosts[0].disks[1], w.a.hosts[1].disks[0]
+	observe := func(disks ...*disk) {
+		record := shareSet{layout: layoutOf(1, model.Replicated), volume: &messages.VolumeRow{Id: 1, Tier: 1}}
+		for i, d := range disks {
+			record.shares = append(record.shares, share{disk: d, piece: i, intact: true, trusted: true})
+		}
+		all := w.takeCensus()
+		all["/models/moved"] = []shareSet{record}
+		w.checkNoStepDown(all)
+	}
+	observe(from, other)
+	observe(from, other, to)
+	observe(other, to)
+	require.Empty(t, w.a.bad)
+
+	delete(w.baseline, "/models/moved")
+	observe(from)
+	observe(from, to)
+	observe(from, to, other) // a host that is gained during a move must be kept
+	observe(from, to)
+	require.Len(t, w.a.bad, 1)
+	require.Contains(t, w.a.bad[0], "step down: /models/moved survived [1 1 0 0], and now [1 0 0 0]")
+}
