@@ -51,6 +51,9 @@ type host struct {
 	epoch   model.Epoch
 	tune    func(*actors.Options)        // of this host alone
 	join    func(*story, *host) []string // returns its --join list; nil: joinList
+	// joinFlag is the --join list of its latest process.
+	joinFlag []string
+	moved    bool // its address has changed
 	// staleRaftID is the Raft id under which this host has a log that is not the cluster's any more.
 	staleRaftID uint64
 	older       bool // its program knows only priorVersion
@@ -207,7 +210,8 @@ func (s *story) manyNodes(h *host, opt *actors.Options) {
 	if join == nil {
 		join = (*story).joinList
 	}
-	opt.Join = join(s, h)
+	h.joinFlag = join(s, h)
+	opt.Join = h.joinFlag
 }
 
 type randomReader struct{ *rand.Rand }

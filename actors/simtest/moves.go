@@ -38,6 +38,7 @@ func (s *story) move(hosts []*host, swap, powerLoss bool) {
 	var had []string
 	for _, h := range hosts {
 		s.crash(h, powerLoss)
+		h.moved = true
 		had = append(had, h.node.Address())
 	}
 	for i, h := range hosts {
@@ -57,4 +58,53 @@ func (s *story) moveSome() {
 		hosts = hosts[:1+random.IntN(len(hosts))]
 	}
 	s.move(hosts, random.IntN(3) == 0, random.IntN(2) == 0)
+}
+
+// joins reports whether the host's --join list leads to the other host.
+func (h *host) joins(other *host) bool {
+	return slices.Contains(h.joinFlag, sim.NameOf(other.name)) || slices.Contains(h.joinFlag, other.node.Address())
+}
+
+// knows reports whether the host's --join list or its saved addresses lead to the other host.
+func (h *host) knows(other *host) bool {
+	return h.joins(other) || h.data != nil && slices.Contains(h.data.Dir.Identity().Peers, other.node.Address())
+}
+
+// stranded returns the running members that no protocol could reconnect: they have moved, their --join list names only
+// destroyed machines, and no chain of known addresses, in either direction, links them to a host that serves (or, if
+// none does, to the first host). A node that is not admitted yet never counts, because it saves no addresses.
+func (s *story) stranded() []*host {
+	hosts := s.currentHosts()
+	linked := []*host{hosts[max(0, slices.IndexFunc(hosts, func(h *host) bool { return h.node.Up() && h.ready }))]}
+	for i := 0; i < len(linked); i++ {
+		for _, h := range hosts {
+			if !slices.Contains(linked, h) && (h.knows(linked[i]) || linked[i].knows(h)) {
+				linked = append(linked, h)
+			}
+		}
+	}
+	var out []*host
+	for _, h := range hosts {
+		namesOnlyDestroyed := slices.ContainsFunc(s.hosts, h.joins) && !slices.ContainsFunc(hosts, h.joins)
+		runningMember := h.node.Up() && h.data != nil && h.data.Dir.Identity().ClusterID != ""
+		if runningMember && h.moved && namesOnlyDestroyed && !slices.Contains(linked, h) {
+			out = append(out, h)
+		}
+	}
+	return out
+}
+
+// restartStranded restarts the stranded hosts with all current addresses in --join, as docs/operations/recover.md tells
+// the operator to. All other hosts must find the cluster without help.
+func (s *story) restartStranded() {
+	for _, h := range s.stranded() {
+		s.count("stranded node restarted")
+		h.join = func(s *story, _ *host) (addresses []string) {
+			for _, other := range s.currentHosts() {
+				addresses = append(addresses, other.node.Address())
+			}
+			return addresses
+		}
+		s.crash(h, false)
+	}
 }

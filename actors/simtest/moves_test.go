@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -49,6 +50,46 @@ func TestStory_AClusterHasAMasterAgainAfterItsNodesCameBackWithOtherAddresses(t 
 				assert.Empty(t, p.story.bad)
 				assert.Zero(t, p.story.fired["halted by itself"])
 			}
+		})
+	}
+}
+
+// Four nodes restart while the only node in their --join list is destroyed.
+func TestStory_OnlyNodesWithoutAnyValidAddressNeedANewJoinList(t *testing.T) {
+	for _, c := range []struct {
+		what            string
+		moved, stranded int
+		swap            bool
+	}{
+		{what: "none moves"},
+		{what: "one keeps its address", moved: 3},
+		{what: "all change places", moved: 4, swap: true},
+		{what: "all get new addresses", moved: 4, stranded: 3},
+	} {
+		t.Run(c.what, func(t *testing.T) {
+			p := newClusterProbe(t, 1202, 5)
+			s := p.story
+			p.host = s.hosts[1]
+			s.world.Run(25 * heartbeatInterval)
+			require.Nil(t, p.put("/models/a", "value", nil).Error)
+
+			lost, others := s.hosts[0], s.hosts[1:]
+			s.crashAll(true)
+			s.move(others[:c.moved], c.swap, true)
+			lost.gone = true
+			for _, h := range others {
+				h.join = func(*story, *host) []string { return []string{sim.NameOf(lost.name)} }
+			}
+			require.True(t, s.world.RunUntil(func() bool {
+				return !slices.ContainsFunc(others, func(h *host) bool { return !h.node.Up() })
+			}, time.Second))
+			require.Len(t, s.stranded(), c.stranded)
+			require.Equal(t, c.stranded == 0, s.world.RunUntil(s.serving, 30*time.Second), s.state())
+
+			s.restartStranded()
+			require.True(t, s.world.RunUntil(s.serving, 30*time.Second), s.state())
+			assert.Equal(t, "value", p.value("/models/a"))
+			assert.Empty(t, s.bad)
 		})
 	}
 }

@@ -231,6 +231,7 @@ func (s *story) violate(format string, args ...any) {
 func (s *story) converge() {
 	s.faultsEnded = true
 	s.heal()
+	s.restartStranded()
 	if !s.world.RunUntil(func() bool { return s.working == 0 && s.serving() && !s.hanging() }, 5*time.Minute) {
 		s.violate("no progress: %d clients still wait; %s", s.working, s.state())
 		return

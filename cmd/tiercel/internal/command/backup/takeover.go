@@ -30,6 +30,9 @@ given up, with the data that only they hold; the command reports how much that i
 directories still exist, 'tiercel recover --discard-log' over all of them keeps their
 volumes.
 
+Do not take over from nodes that are only unreachable. Repair the network, or, if their
+addresses have changed, restart this node with their current addresses in --join.
+
 Without --yes it only reports what would happen; the exit status is then 0 if the
 takeover is possible, and 1 if not.
 
