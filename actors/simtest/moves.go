@@ -70,12 +70,9 @@ func (h *host) knows(other *host) bool {
 	return h.joins(other) || h.data != nil && slices.Contains(h.data.Dir.Identity().Peers, other.node.Address())
 }
 
-// stranded returns the running members that no protocol could reconnect: they have moved, their --join list names only
-// destroyed machines, and no chain of known addresses, in either direction, links them to a host that serves (or, if
-// none does, to the first host). A node that is not admitted yet never counts, because it saves no addresses.
-func (s *story) stranded() []*host {
-	hosts := s.currentHosts()
-	linked := []*host{hosts[max(0, slices.IndexFunc(hosts, func(h *host) bool { return h.node.Up() && h.ready }))]}
+// linkedTo returns the hosts that a chain of known addresses, in either direction, links to the first one.
+func linkedTo(first *host, hosts []*host) []*host {
+	linked := []*host{first}
 	for i := 0; i < len(linked); i++ {
 		for _, h := range hosts {
 			if !slices.Contains(linked, h) && (h.knows(linked[i]) || linked[i].knows(h)) {
@@ -83,11 +80,25 @@ func (s *story) stranded() []*host {
 			}
 		}
 	}
+	return linked
+}
+
+// stranded returns the running members that cannot find the cluster: they have moved, their --join list names only
+// destroyed machines, and they are outside the largest group of linked hosts. A node that is not admitted yet never
+// counts, because it saves no addresses.
+func (s *story) stranded() []*host {
+	hosts := s.currentHosts()
+	var largest []*host
+	for _, h := range hosts {
+		if group := linkedTo(h, hosts); len(group) > len(largest) {
+			largest = group
+		}
+	}
 	var out []*host
 	for _, h := range hosts {
 		namesOnlyDestroyed := slices.ContainsFunc(s.hosts, h.joins) && !slices.ContainsFunc(hosts, h.joins)
 		runningMember := h.node.Up() && h.data != nil && h.data.Dir.Identity().ClusterID != ""
-		if runningMember && h.moved && namesOnlyDestroyed && !slices.Contains(linked, h) {
+		if runningMember && h.moved && namesOnlyDestroyed && !slices.Contains(largest, h) {
 			out = append(out, h)
 		}
 	}

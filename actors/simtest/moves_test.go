@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/runtime/sim"
+	"tiercel/store/datadir"
 )
 
 func TestStory_AClusterHasAMasterAgainAfterItsNodesCameBackWithOtherAddresses(t *testing.T) {
@@ -92,6 +93,30 @@ func TestStory_OnlyNodesWithoutAnyValidAddressNeedANewJoinList(t *testing.T) {
 			assert.Empty(t, s.bad)
 		})
 	}
+}
+
+// Help for any other node would hide a bug in the way that nodes find each other.
+func TestStranded_IsOnlyAMovedMemberOutsideTheLargestGroup(t *testing.T) {
+	s := newClusterProbe(t, 1202, 5).story
+	s.world.Run(25 * heartbeatInterval)
+	lost, isolated := s.hosts[0], s.hosts[1]
+	lost.gone = true
+	edit := func(h *host, change func(*datadir.NodeFile)) { require.NoError(t, h.data.Dir.UpdateNode(change)) }
+	for _, h := range s.currentHosts() {
+		h.moved, h.joinFlag = true, []string{sim.NameOf(lost.name)}
+		edit(h, func(n *datadir.NodeFile) { n.Peers = []string{s.hosts[4].node.Address()} })
+	}
+	assert.Empty(t, s.stranded(), "all are linked")
+
+	edit(isolated, func(n *datadir.NodeFile) { n.Peers = nil })
+	assert.True(t, slices.Equal(s.stranded(), []*host{isolated}))
+
+	isolated.moved = false
+	assert.Empty(t, s.stranded(), "it has not moved")
+
+	isolated.moved = true
+	edit(isolated, func(n *datadir.NodeFile) { n.ClusterID = "" })
+	assert.Empty(t, s.stranded(), "it is not admitted")
 }
 
 // A busy machine gives all its processes a processor now and then only. What a node did not
