@@ -157,7 +157,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case housekeeping:
 		c.onHousekeeping(ctx)
 	case expiryDue:
-		c.onExpiryDue(ctx, true)
+		c.onExpiryDue(ctx)
 	case newcomersDue:
 		c.newcomers = false
 		c.volumes.Reconcile(ctx)

@@ -14,7 +14,7 @@ type expiry struct {
 	dueMs   uint64    // on that clock, when the next Expire is due; 0: none is
 	applied uint64    // index of the last Expire; older rows say nothing of the next
 	rest    time.Time // no Expire is proposed before it
-	timer   bool      // an expiryDue is on its way
+	timer   runtime.Timeout
 }
 
 type expiryDue struct{}
@@ -43,21 +43,19 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 	if due := logged + status.ExpireAfterMs; x.dueMs == 0 || due < x.dueMs {
 		x.dueMs = due
 	}
-	c.onExpiryDue(ctx, false)
+	c.onExpiryDue(ctx)
 }
 
 // onExpiryDue proposes an Expire if one is due, and sets a timer if one will be before the next round.
-func (c *Coordinator) onExpiryDue(ctx *runtime.Context, fired bool) {
+func (c *Coordinator) onExpiryDue(ctx *runtime.Context) {
 	x, now := &c.expiry, ctx.Now()
-	x.timer = x.timer && !fired
 	if x.dueMs == 0 || c.Cluster.GetTerm() != c.cfg.Term {
 		return
 	}
 	wait := max(x.zero.Add(time.Duration(x.dueMs)*time.Millisecond).Sub(now), x.rest.Sub(now))
 	if wait > 0 {
-		if !x.timer && wait < c.cfg.ReconcileTick {
-			x.timer = true
-			ctx.After(wait, expiryDue{})
+		if wait < c.cfg.ReconcileTick {
+			x.timer.Start(ctx, wait, expiryDue{}) // replaces the pending timer, which may be due later
 		}
 		return
 	}
@@ -68,6 +66,6 @@ func (c *Coordinator) onExpiryDue(ctx *runtime.Context, fired bool) {
 			if o.Result.GetId() == 0 {
 				x.dueMs = 0
 			}
-			c.onExpiryDue(ctx, false)
+			c.onExpiryDue(ctx)
 		})
 }

@@ -43,3 +43,27 @@ func TestExpiry_IsNotPostponedByOtherCommands(t *testing.T) {
 	assert.True(t, slices.ContainsFunc(r.Logged, func(cmd *messages.Command) bool { return cmd.GetExpire() != nil }),
 		"a busy cluster logs no Expire")
 }
+
+// A status that arrives while an Expire is in flight sets a timer for its timeout. The next Expire is due much earlier.
+func TestExpiry_ALongRunKeepsItsPaceAcrossRounds(t *testing.T) {
+	const commitTime, duration = 40 * time.Millisecond, 10 * time.Second
+	r := newRig(t, 1)
+	r.Status.ExpireAfterMs = 1
+	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
+	host, expires := r.World.Node("m").Runtime().(runtime.Host), 0
+	for r.World.Elapsed() < duration {
+		r.World.Run(time.Millisecond)
+		for _, cmd := range r.Logged {
+			if cmd.GetExpire() == nil {
+				continue
+			}
+			expires++
+			moreWork := &messages.CommandsApplied{Outcomes: []*messages.CommitOutcome{
+				{Proposal: cmd.Proposal, Result: &messages.CommandResult{Id: 1}},
+			}}
+			r.World.At(commitTime, func() { host.System().Root.Send(host.Local(messages.CoordinatorPath), moreWork) })
+		}
+		r.Logged = nil
+	}
+	assert.InEpsilon(t, int(duration/(commitTime+expiryPause)), expires, 0.05)
+}
