@@ -224,7 +224,7 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 	case *messages.DescribeLog:
 		l.onDescribe(ctx, m)
 	case *messages.StandbyMatch:
-		ctx.Reply(l.standby.message())
+		l.onStandbyMatch(ctx)
 	case *messages.Superseded:
 		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Fork)
 	case *supersededNoted:

@@ -83,8 +83,9 @@ type member struct {
 	unheard  int  // questions for and installations of snapshots that are never answered
 	received []proto.Message
 	leading  *messages.LeadershipChanged
-	changes  int                   // how often it was told who leads
-	why      *messages.MasterReady // there is no master
+	changes  int                    // how often it was told who leads
+	why      *messages.MasterReady  // there is no master
+	standby  *messages.StandbyMatch // the newest answer
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
@@ -175,6 +176,7 @@ func (m *member) owner(_ *runtime.Context, msg any) {
 	case *messages.MasterReady:
 		m.why = x
 	case *messages.StandbyMatch:
+		m.standby = x
 	case proto.Message:
 		if _, lifecycle := msg.(interface{ AutoReceiveMessage() }); !lifecycle {
 			m.received = append(m.received, x)

@@ -19,19 +19,30 @@ func (s standbyState) message() *messages.StandbyMatch {
 	return &messages.StandbyMatch{Standing: s.isStandby, Match: s.match, InContact: s.inContact}
 }
 
-// reportStandby tells the coordinator when the state of the standby changes. Commits of tier 1 wait until the standby
-// has them, because a take-over continues from its log.
-func (l *Log) reportStandby(ctx *runtime.Context) {
-	var now standbyState
-	if l.leading && len(l.conf.Voters) == 1 && !logconf.Joint(l.conf) && len(l.conf.Learners) > 0 {
-		now.isStandby = true
-		l.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
-			if kind == raft.ProgressTypeLearner {
+// currentStandby returns the state of the standby. If there are several, the longest log counts. A node that does not
+// lead knows nothing about other logs, so it confirms nothing.
+func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
+	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
+	if l.leading && now.isStandby {
+		l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+			if id != l.cfg.RaftID {
 				now.match, now.inContact = max(now.match, p.Match), now.inContact || l.inContact(ctx, id)
 			}
 		})
 	}
-	if now != l.standby {
+	return now
+}
+
+// onStandbyMatch answers a starting coordinator.
+func (l *Log) onStandbyMatch(ctx *runtime.Context) {
+	l.standby = l.currentStandby(ctx)
+	ctx.Reply(l.standby.message())
+}
+
+// reportStandby tells the coordinator when the state of the standby changes. Commits of tier 1 wait until the standby
+// has them, because a take-over continues from its log.
+func (l *Log) reportStandby(ctx *runtime.Context) {
+	if now := l.currentStandby(ctx); l.leading && now != l.standby {
 		l.standby = now
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), now.message())
 	}

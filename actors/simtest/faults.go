@@ -286,7 +286,8 @@ func (s *story) replace() {
 		s.crash(s.anyHost(), false)
 		return
 	}
-	s.destroy(s.anyHost())
+	victims := slices.DeleteFunc(s.currentHosts(), s.isSoleVoter)
+	s.destroy(victims[s.world.Rand().IntN(len(victims))])
 	if s.params.Erasure {
 		s.world.At(s.duration(0, 4*time.Second>>s.world.Rand().IntN(8)), s.destroyAnother)
 	}

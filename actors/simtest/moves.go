@@ -83,9 +83,8 @@ func linkedTo(first *host, hosts []*host) []*host {
 	return linked
 }
 
-// stranded returns the running members that cannot find the cluster: they have moved, their --join list names only
-// destroyed machines, and they are outside the largest group of linked hosts. A node that is not admitted yet never
-// counts, because it saves no addresses.
+// stranded returns the running hosts that cannot find the cluster: they have moved or are not admitted yet, their
+// --join list names only destroyed machines, and they are outside the largest group of linked hosts.
 func (s *story) stranded() []*host {
 	hosts := s.currentHosts()
 	var largest []*host
@@ -97,8 +96,8 @@ func (s *story) stranded() []*host {
 	var out []*host
 	for _, h := range hosts {
 		namesOnlyDestroyed := slices.ContainsFunc(s.hosts, h.joins) && !slices.ContainsFunc(hosts, h.joins)
-		runningMember := h.node.Up() && h.data != nil && h.data.Dir.Identity().ClusterID != ""
-		if runningMember && h.moved && namesOnlyDestroyed && !slices.Contains(largest, h) {
+		unknownAddress := h.moved || h.data != nil && h.data.Dir.Identity().ClusterID == ""
+		if h.node.Up() && unknownAddress && namesOnlyDestroyed && !slices.Contains(largest, h) {
 			out = append(out, h)
 		}
 	}

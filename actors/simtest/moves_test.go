@@ -96,7 +96,7 @@ func TestStory_OnlyNodesWithoutAnyValidAddressNeedANewJoinList(t *testing.T) {
 }
 
 // Help for any other node would hide a bug in the way that nodes find each other.
-func TestStranded_IsOnlyAMovedMemberOutsideTheLargestGroup(t *testing.T) {
+func TestStranded_IsOnlyAMovedOrNewNodeOutsideTheLargestGroup(t *testing.T) {
 	s := newClusterProbe(t, 1202, 5).story
 	s.world.Run(25 * heartbeatInterval)
 	lost, isolated := s.hosts[0], s.hosts[1]
@@ -114,9 +114,36 @@ func TestStranded_IsOnlyAMovedMemberOutsideTheLargestGroup(t *testing.T) {
 	isolated.moved = false
 	assert.Empty(t, s.stranded(), "it has not moved")
 
-	isolated.moved = true
 	edit(isolated, func(n *datadir.NodeFile) { n.ClusterID = "" })
-	assert.Empty(t, s.stranded(), "it is not admitted")
+	assert.True(t, slices.Equal(s.stranded(), []*host{isolated}), "it is not admitted")
+}
+
+// The only node in a new node's --join list is destroyed, before or after its first answer.
+func TestStory_ANewNodeNeedsANewJoinListOnlyIfNobodyHasAnswered(t *testing.T) {
+	for _, answered := range []bool{false, true} {
+		s := newClusterProbe(t, 1202, 5).story
+		s.world.Run(25 * heartbeatInterval)
+		lost := s.hosts[0]
+		lost.turnOff(false) // a master would admit the new node with its first answer
+		require.True(t, s.world.RunUntil(func() bool { return s.master() != lost }, time.Minute))
+		lost.turnOn()
+		require.True(t, s.world.RunUntil(s.serving, time.Minute))
+
+		added := s.addHost()
+		require.Equal(t, []string{sim.NameOf(lost.name)}, added.joinFlag)
+		if answered {
+			s.world.Cut(added.name, s.master().name)
+			s.world.Run(time.Second)
+		}
+		require.Empty(t, added.data.Dir.Identity().ClusterID)
+		lost.turnOff(true)
+		s.world.HealAll()
+		require.Equal(t, answered, s.world.RunUntil(s.serving, 30*time.Second), s.state())
+
+		s.restartStranded()
+		assert.True(t, s.world.RunUntil(s.serving, 30*time.Second), s.state())
+		assert.Equal(t, answered, s.fired["stranded node restarted"] == 0)
+	}
 }
 
 // A busy machine gives all its processes a processor now and then only. What a node did not

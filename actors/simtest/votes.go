@@ -23,3 +23,16 @@ func (h *host) voteMoveDue() bool {
 	}
 	return voters.MoveDue(in)
 }
+
+// isSoleVoter reports whether a host is the only voter, in either half of the last configuration that any host has
+// applied. Without it the cluster needs a manual takeover. A new cluster has one until its learners are promoted.
+func (s *story) isSoleVoter(h *host) bool {
+	if h.data == nil {
+		return false
+	}
+	sole := []uint64{h.data.Dir.Identity().RaftID}
+	return slices.ContainsFunc(s.currentHosts(), func(other *host) bool {
+		return other.conf != nil &&
+			(slices.Equal(other.conf().GetVoters(), sole) || slices.Equal(other.conf().GetVotersOutgoing(), sole))
+	})
+}

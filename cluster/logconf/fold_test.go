@@ -95,3 +95,19 @@ func TestMember_KnowsBothHalvesAndTheLearnersToCome(t *testing.T) {
 	assert.True(t, Voter(conf, 2))
 	assert.False(t, Voter(conf, 3))
 }
+
+func TestHasStandby_UntilSeveralVotersHaveLeftTheJointConfiguration(t *testing.T) {
+	one, others, three := []uint64{1}, []uint64{2, 3}, []uint64{1, 2, 3}
+	for conf, want := range map[*raftpb.ConfState]bool{
+		{Voters: one}:                   false,
+		{Voters: one, Learners: others}: true,
+		{Voters: one, VotersOutgoing: one, Learners: others}:            true,
+		{Voters: one, VotersOutgoing: one}:                              false,
+		{Voters: three, VotersOutgoing: one}:                            true,
+		{Voters: one, VotersOutgoing: three, LearnersNext: []uint64{2}}: true,
+		{Voters: three, Learners: []uint64{4}}:                          false,
+		{Voters: []uint64{1, 2, 4}, VotersOutgoing: three}:              false,
+	} {
+		assert.Equal(t, want, HasStandby(conf), "%v", conf)
+	}
+}

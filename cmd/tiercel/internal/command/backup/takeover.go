@@ -36,6 +36,9 @@ addresses have changed, restart this node with their current addresses in --join
 Without --yes it only reports what would happen; the exit status is then 0 if the
 takeover is possible, and 1 if not.
 
+A cluster that was growing can have several standbys. Preview the takeover on each of them,
+and choose the one with the longest log.
+
 The standby continues from its own log. Every acknowledged write of tier 1 is in it; the
 newest writes of tiers 2 and 3 may not be. Keep the old master stopped: it would run as a
 second cluster until it contacts the new generation. At that point it stops, keeps its data,
