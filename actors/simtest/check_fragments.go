@@ -168,6 +168,9 @@ func (s *story) unconverted(c *rules.Catalog) string {
 	for _, named := range extents {
 		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
 		row, _ := c.Volume(at.volume)
+		if !c.Cluster().GetErasureUsed() && !wanted[at].Coded() {
+			continue // every request for a rule was lost, so no real edge would have asked for a scheme
+		}
 		if row.Scheme() != wanted[at] && wanted[at].Fragments() <= s.machines() && !unfinished[at] &&
 			!s.mayBeUnreadable(row) && len(row.Lost) == 0 {
 			return fmt.Sprintf("%s is not converted to %q: %v of %v", named.Path, wanted[at], named.Extent, row)

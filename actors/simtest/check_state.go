@@ -20,6 +20,9 @@ type watched struct {
 
 	written      int64  // bytes, to the volume files of all observed nodes
 	acknowledged uint64 // newest log index whose outcome a master has sent
+
+	confirmed map[uint64]uint64 // newest log index that a follower has confirmed to a leader, by Raft id
+	singleLog bool              // a master has asked to remove all other members of the log
 }
 
 // stream identifies the appends to one generation of a volume.
@@ -38,7 +41,8 @@ type at struct{ generation, index uint64 }
 
 func newWatched() watched {
 	return watched{
-		masters: make(map[model.Epoch]string), hashes: make(map[at][]byte), missed: make(map[string]uint64),
+		confirmed: make(map[uint64]uint64),
+		masters:   make(map[model.Epoch]string), hashes: make(map[at][]byte), missed: make(map[string]uint64),
 		copies: copiesWatch{seen: make(map[uint64]bool)}, streams: make(map[stream]*streamWatch),
 	}
 }

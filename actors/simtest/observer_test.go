@@ -18,12 +18,13 @@ import (
 // acknowledgement or drop thus fails the run even if no later fault turns it into lost data.
 type observer struct {
 	*host
-	members map[stream][]string // of the volumes that this process has opened
-	orders  map[exchange]receivedOrder
-	floors  map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
-	logged  [2]uint64           // term and index of the last confirmation that was checked
-	pins    pinsWatch
-	traffic trafficWatch
+	members  map[stream][]string // of the volumes that this process has opened
+	orders   map[exchange]receivedOrder
+	floors   map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
+	logged   [2]uint64           // term and index of the last confirmation that was checked
+	critical map[exchange]bool   // commands in flight that a second log must confirm
+	pins     pinsWatch
+	traffic  trafficWatch
 
 	reads      map[*disk]readMeter
 	unarchived []uint64 // log indexes, oldest first
@@ -62,6 +63,7 @@ func newObserver(h *host) *observer {
 	o := &observer{
 		host: h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
 		pins: newPinsWatch(), reads: map[*disk]readMeter{}, traffic: trafficWatch{copies: map[uint64]bool{}},
+		critical: map[exchange]bool{},
 	}
 	h.observeDisk = o.watchDisk
 	return o
@@ -115,6 +117,12 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 	case *messages.Propose:
 		o.checkProposed(m)
 		o.checkDropsArchived(m)
+	case *messages.Commit:
+		o.noteCritical(from, m)
+	case *messages.RaftMessages:
+		o.noteConfirmed(m)
+	case *messages.ChangeVoters:
+		o.story.watch.singleLog = o.story.watch.singleLog || len(m.Voters)+len(m.Learners) == 1
 	case *messages.ApplyEntries:
 		o.noteEntries(m)
 	case *messages.VerifyCopy:
@@ -181,6 +189,7 @@ func (o *observer) Sending(self, to *actor.PID, msg proto.Message) {
 		}
 	case *messages.CommitReply:
 		o.noteCommitted(m)
+		o.checkSecondLog(to, m)
 	case *messages.EntriesApplied:
 		o.story.checkHost(o.host)
 	}

@@ -18,7 +18,7 @@ import (
 
 // A sole voter enters a joint configuration without any other node, so tier 1 must still wait for a second log.
 func TestStory_TierOneSurvivesTheLossOfASoleVoterWhileTheClusterGrows(t *testing.T) {
-	p := newClusterProbe(t, 700, 2)
+	p := newProbeOf(t, Params{Seed: 700, Nodes: 2, observe: observe})
 	s, master := p.story, p.story.master()
 	p.host = master
 	s.world.Run(3 * time.Second) // volumes of the time when the master was alone are sealed
@@ -43,6 +43,8 @@ func TestStory_TierOneSurvivesTheLossOfASoleVoterWhileTheClusterGrows(t *testing
 	}
 	s.world.Run(5 * time.Second) // the master steps down
 	master.turnOff(true)
+	assert.Empty(t, s.bad)
+	assert.Positive(t, s.fired["second log checked"])
 
 	var acknowledged []string
 	for _, m := range p.got {
