@@ -248,6 +248,8 @@ func (g *fakeGateway) Delete(
 	return &messages.CommandResult{}, nil
 }
 
+func (*fakeGateway) Barrier(context.Context, string, string, model.Tier) error { return nil }
+
 func (*fakeGateway) SetXetEntry(context.Context, *messages.SetXetEntry) error { return nil }
 
 func (g *fakeGateway) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {

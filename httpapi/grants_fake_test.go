@@ -39,6 +39,8 @@ func (g *tripwire) trip() error {
 	return model.Errorf(model.CodeConflict, "test", "reached")
 }
 
+func (g *tripwire) Barrier(context.Context, string, string, model.Tier) error { return g.trip() }
+
 func (g *tripwire) SetXetEntry(context.Context, *messages.SetXetEntry) error { return g.trip() }
 
 func (g *tripwire) Query(_ context.Context, q *messages.Query) (*messages.QueryReply, error) {

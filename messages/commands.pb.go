@@ -82,7 +82,7 @@ func (x ChangeMultipart_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMultipart_Action.Descriptor instead.
 func (ChangeMultipart_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{11, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type ChangeVersion_Action int32
@@ -143,7 +143,7 @@ func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVersion_Action.Descriptor instead.
 func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type Command struct {
@@ -230,6 +230,7 @@ type Command struct {
 	//	*Command_ChangeAccess
 	//	*Command_AckAudit
 	//	*Command_Restore
+	//	*Command_Barrier
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -941,6 +942,15 @@ func (x *Command) GetRestore() *Restore {
 	return nil
 }
 
+func (x *Command) GetBarrier() *Barrier {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Barrier); ok {
+			return x.Barrier
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1205,6 +1215,10 @@ type Command_Restore struct {
 	Restore *Restore `protobuf:"bytes,300,opt,name=restore,proto3,oneof"`
 }
 
+type Command_Barrier struct {
+	Barrier *Barrier `protobuf:"bytes,301,opt,name=barrier,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1335,6 +1349,69 @@ func (*Command_AckAudit) isCommand_Kind() {}
 
 func (*Command_Restore) isCommand_Kind() {}
 
+func (*Command_Barrier) isCommand_Kind() {}
+
+// Changes nothing. Its success shows that all earlier entries are as durable as the commit of a file in a tier.
+type Barrier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"` // 0: that of the path
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Barrier) Reset() {
+	*x = Barrier{}
+	mi := &file_messages_commands_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Barrier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Barrier) ProtoMessage() {}
+
+func (x *Barrier) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
+func (*Barrier) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Barrier) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Barrier) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Barrier) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
+}
+
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId                string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -1351,7 +1428,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_messages_commands_proto_msgTypes[1]
+	mi := &file_messages_commands_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1440,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[1]
+	mi := &file_messages_commands_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1453,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{1}
+	return file_messages_commands_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -1447,7 +1524,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_messages_commands_proto_msgTypes[2]
+	mi := &file_messages_commands_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1536,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[2]
+	mi := &file_messages_commands_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1549,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{2}
+	return file_messages_commands_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *OpenSession) GetNode() string {
@@ -1512,7 +1589,7 @@ type Conditions struct {
 
 func (x *Conditions) Reset() {
 	*x = Conditions{}
-	mi := &file_messages_commands_proto_msgTypes[3]
+	mi := &file_messages_commands_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1601,7 @@ func (x *Conditions) String() string {
 func (*Conditions) ProtoMessage() {}
 
 func (x *Conditions) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[3]
+	mi := &file_messages_commands_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1614,7 @@ func (x *Conditions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conditions.ProtoReflect.Descriptor instead.
 func (*Conditions) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{3}
+	return file_messages_commands_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Conditions) GetMustNotExist() bool {
@@ -1634,7 +1711,7 @@ type FileAttributes struct {
 
 func (x *FileAttributes) Reset() {
 	*x = FileAttributes{}
-	mi := &file_messages_commands_proto_msgTypes[4]
+	mi := &file_messages_commands_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1723,7 @@ func (x *FileAttributes) String() string {
 func (*FileAttributes) ProtoMessage() {}
 
 func (x *FileAttributes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[4]
+	mi := &file_messages_commands_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1736,7 @@ func (x *FileAttributes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileAttributes.ProtoReflect.Descriptor instead.
 func (*FileAttributes) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{4}
+	return file_messages_commands_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FileAttributes) GetPart() *MultipartRef {
@@ -1818,7 +1895,7 @@ type PutFile struct {
 
 func (x *PutFile) Reset() {
 	*x = PutFile{}
-	mi := &file_messages_commands_proto_msgTypes[5]
+	mi := &file_messages_commands_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +1907,7 @@ func (x *PutFile) String() string {
 func (*PutFile) ProtoMessage() {}
 
 func (x *PutFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[5]
+	mi := &file_messages_commands_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +1920,7 @@ func (x *PutFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFile.ProtoReflect.Descriptor instead.
 func (*PutFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{5}
+	return file_messages_commands_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutFile) GetFile() *FileAttributes {
@@ -1891,7 +1968,7 @@ type SharedContent struct {
 
 func (x *SharedContent) Reset() {
 	*x = SharedContent{}
-	mi := &file_messages_commands_proto_msgTypes[6]
+	mi := &file_messages_commands_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +1980,7 @@ func (x *SharedContent) String() string {
 func (*SharedContent) ProtoMessage() {}
 
 func (x *SharedContent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[6]
+	mi := &file_messages_commands_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1993,7 @@ func (x *SharedContent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedContent.ProtoReflect.Descriptor instead.
 func (*SharedContent) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{6}
+	return file_messages_commands_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SharedContent) GetPath() string {
@@ -1944,7 +2021,7 @@ type CommitUpload struct {
 
 func (x *CommitUpload) Reset() {
 	*x = CommitUpload{}
-	mi := &file_messages_commands_proto_msgTypes[7]
+	mi := &file_messages_commands_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2033,7 @@ func (x *CommitUpload) String() string {
 func (*CommitUpload) ProtoMessage() {}
 
 func (x *CommitUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[7]
+	mi := &file_messages_commands_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2046,7 @@ func (x *CommitUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitUpload.ProtoReflect.Descriptor instead.
 func (*CommitUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{7}
+	return file_messages_commands_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CommitUpload) GetFile() *FileAttributes {
@@ -2004,7 +2081,7 @@ type DeleteFile struct {
 
 func (x *DeleteFile) Reset() {
 	*x = DeleteFile{}
-	mi := &file_messages_commands_proto_msgTypes[8]
+	mi := &file_messages_commands_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2093,7 @@ func (x *DeleteFile) String() string {
 func (*DeleteFile) ProtoMessage() {}
 
 func (x *DeleteFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[8]
+	mi := &file_messages_commands_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2106,7 @@ func (x *DeleteFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteFile.ProtoReflect.Descriptor instead.
 func (*DeleteFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{8}
+	return file_messages_commands_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteFile) GetTenant() string {
@@ -2065,7 +2142,7 @@ type MoveFile struct {
 
 func (x *MoveFile) Reset() {
 	*x = MoveFile{}
-	mi := &file_messages_commands_proto_msgTypes[9]
+	mi := &file_messages_commands_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2077,7 +2154,7 @@ func (x *MoveFile) String() string {
 func (*MoveFile) ProtoMessage() {}
 
 func (x *MoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[9]
+	mi := &file_messages_commands_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2167,7 @@ func (x *MoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFile.ProtoReflect.Descriptor instead.
 func (*MoveFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{9}
+	return file_messages_commands_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MoveFile) GetTenant() string {
@@ -2136,7 +2213,7 @@ type ComposeFile struct {
 
 func (x *ComposeFile) Reset() {
 	*x = ComposeFile{}
-	mi := &file_messages_commands_proto_msgTypes[10]
+	mi := &file_messages_commands_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2225,7 @@ func (x *ComposeFile) String() string {
 func (*ComposeFile) ProtoMessage() {}
 
 func (x *ComposeFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[10]
+	mi := &file_messages_commands_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2238,7 @@ func (x *ComposeFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposeFile.ProtoReflect.Descriptor instead.
 func (*ComposeFile) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{10}
+	return file_messages_commands_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ComposeFile) GetFile() *FileAttributes {
@@ -2209,7 +2286,7 @@ type ChangeMultipart struct {
 
 func (x *ChangeMultipart) Reset() {
 	*x = ChangeMultipart{}
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2221,7 +2298,7 @@ func (x *ChangeMultipart) String() string {
 func (*ChangeMultipart) ProtoMessage() {}
 
 func (x *ChangeMultipart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2311,7 @@ func (x *ChangeMultipart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMultipart.ProtoReflect.Descriptor instead.
 func (*ChangeMultipart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{11}
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeMultipart) GetTenant() string {
@@ -2312,7 +2389,7 @@ type UploadLease struct {
 
 func (x *UploadLease) Reset() {
 	*x = UploadLease{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2324,7 +2401,7 @@ func (x *UploadLease) String() string {
 func (*UploadLease) ProtoMessage() {}
 
 func (x *UploadLease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2337,7 +2414,7 @@ func (x *UploadLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadLease.ProtoReflect.Descriptor instead.
 func (*UploadLease) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UploadLease) GetName() string {
@@ -2373,7 +2450,7 @@ type SetXetEntry struct {
 
 func (x *SetXetEntry) Reset() {
 	*x = SetXetEntry{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2462,7 @@ func (x *SetXetEntry) String() string {
 func (*SetXetEntry) ProtoMessage() {}
 
 func (x *SetXetEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2475,7 @@ func (x *SetXetEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXetEntry.ProtoReflect.Descriptor instead.
 func (*SetXetEntry) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetXetEntry) GetTenant() string {
@@ -2437,7 +2514,7 @@ type SharedPart struct {
 
 func (x *SharedPart) Reset() {
 	*x = SharedPart{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2526,7 @@ func (x *SharedPart) String() string {
 func (*SharedPart) ProtoMessage() {}
 
 func (x *SharedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2539,7 @@ func (x *SharedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedPart.ProtoReflect.Descriptor instead.
 func (*SharedPart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SharedPart) GetName() string {
@@ -2518,7 +2595,7 @@ type ComposePart struct {
 
 func (x *ComposePart) Reset() {
 	*x = ComposePart{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2530,7 +2607,7 @@ func (x *ComposePart) String() string {
 func (*ComposePart) ProtoMessage() {}
 
 func (x *ComposePart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2543,7 +2620,7 @@ func (x *ComposePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePart.ProtoReflect.Descriptor instead.
 func (*ComposePart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ComposePart) GetName() string {
@@ -2573,7 +2650,7 @@ type ChangeBucket struct {
 
 func (x *ChangeBucket) Reset() {
 	*x = ChangeBucket{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2585,7 +2662,7 @@ func (x *ChangeBucket) String() string {
 func (*ChangeBucket) ProtoMessage() {}
 
 func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2598,7 +2675,7 @@ func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBucket.ProtoReflect.Descriptor instead.
 func (*ChangeBucket) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChangeBucket) GetTenant() string {
@@ -2645,7 +2722,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2657,7 +2734,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2670,7 +2747,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetVersioning) GetTenant() string {
@@ -2743,7 +2820,7 @@ type ChangeVersion struct {
 
 func (x *ChangeVersion) Reset() {
 	*x = ChangeVersion{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2832,7 @@ func (x *ChangeVersion) String() string {
 func (*ChangeVersion) ProtoMessage() {}
 
 func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2845,7 @@ func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
 func (*ChangeVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ChangeVersion) GetTenant() string {
@@ -2857,7 +2934,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +2946,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +2959,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
@@ -2898,7 +2975,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2910,7 +2987,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2923,7 +3000,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Evict) GetNeeds() []*Evict_Need {
@@ -2955,7 +3032,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3044,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3057,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -3030,7 +3107,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +3119,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +3132,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -3086,7 +3163,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3175,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3188,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -3173,7 +3250,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3185,7 +3262,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3198,7 +3275,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -3260,7 +3337,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3349,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3362,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FencedCopy) GetDisk() string {
@@ -3315,7 +3392,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3327,7 +3404,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3340,7 +3417,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -3377,7 +3454,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3466,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3479,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -3431,7 +3508,7 @@ type ChangeDisks struct {
 
 func (x *ChangeDisks) Reset() {
 	*x = ChangeDisks{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3443,7 +3520,7 @@ func (x *ChangeDisks) String() string {
 func (*ChangeDisks) ProtoMessage() {}
 
 func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3456,7 +3533,7 @@ func (x *ChangeDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeDisks.ProtoReflect.Descriptor instead.
 func (*ChangeDisks) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeDisks) GetNode() string {
@@ -3494,7 +3571,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3506,7 +3583,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3519,7 +3596,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -3572,7 +3649,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3584,7 +3661,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3597,7 +3674,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -3650,7 +3727,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3662,7 +3739,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3675,7 +3752,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -3729,7 +3806,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3818,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3831,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -3810,7 +3887,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3899,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3912,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -3856,7 +3933,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +3945,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +3958,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -3900,7 +3977,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3912,7 +3989,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3925,7 +4002,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -3949,7 +4026,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3961,7 +4038,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3974,7 +4051,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -4017,7 +4094,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4029,7 +4106,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4042,7 +4119,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -4070,7 +4147,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4082,7 +4159,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4095,7 +4172,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MemberRef) GetDisk() string {
@@ -4132,7 +4209,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4144,7 +4221,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4157,7 +4234,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -4231,7 +4308,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4243,7 +4320,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4256,7 +4333,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -4307,7 +4384,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4319,7 +4396,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4332,7 +4409,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -4375,7 +4452,7 @@ type MoveRecord struct {
 
 func (x *MoveRecord) Reset() {
 	*x = MoveRecord{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4464,7 @@ func (x *MoveRecord) String() string {
 func (*MoveRecord) ProtoMessage() {}
 
 func (x *MoveRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4477,7 @@ func (x *MoveRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
 func (*MoveRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MoveRecord) GetFrom() *Extent {
@@ -4428,7 +4505,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4440,7 +4517,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4453,7 +4530,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -4481,7 +4558,7 @@ type ReplaceRecord struct {
 
 func (x *ReplaceRecord) Reset() {
 	*x = ReplaceRecord{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4493,7 +4570,7 @@ func (x *ReplaceRecord) String() string {
 func (*ReplaceRecord) ProtoMessage() {}
 
 func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4506,7 +4583,7 @@ func (x *ReplaceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceRecord.ProtoReflect.Descriptor instead.
 func (*ReplaceRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReplaceRecord) GetFrom() *Extent {
@@ -4541,7 +4618,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4553,7 +4630,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4566,7 +4643,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -4645,7 +4722,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4657,7 +4734,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4670,7 +4747,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -4763,7 +4840,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4852,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4865,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -4825,7 +4902,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4914,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4927,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -4894,7 +4971,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4906,7 +4983,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4919,7 +4996,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4963,7 +5040,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4975,7 +5052,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4988,7 +5065,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -5025,7 +5102,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5037,7 +5114,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5050,7 +5127,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -5090,7 +5167,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5102,7 +5179,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5115,7 +5192,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -5174,7 +5251,7 @@ type ExtendVolume struct {
 
 func (x *ExtendVolume) Reset() {
 	*x = ExtendVolume{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5263,7 @@ func (x *ExtendVolume) String() string {
 func (*ExtendVolume) ProtoMessage() {}
 
 func (x *ExtendVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5276,7 @@ func (x *ExtendVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendVolume.ProtoReflect.Descriptor instead.
 func (*ExtendVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExtendVolume) GetVolume() uint64 {
@@ -5244,7 +5321,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5256,7 +5333,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5269,7 +5346,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -5303,7 +5380,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5315,7 +5392,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5328,7 +5405,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -5350,7 +5427,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5362,7 +5439,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5375,7 +5452,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{56}
+	return file_messages_commands_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -5402,7 +5479,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5414,7 +5491,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5427,7 +5504,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{57}
+	return file_messages_commands_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -5449,7 +5526,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +5538,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +5551,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{58}
+	return file_messages_commands_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -5515,7 +5592,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5527,7 +5604,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[59]
+	mi := &file_messages_commands_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5540,7 +5617,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{59}
+	return file_messages_commands_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -5589,7 +5666,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5601,7 +5678,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[60]
+	mi := &file_messages_commands_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5614,7 +5691,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{60}
+	return file_messages_commands_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -5679,7 +5756,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[61]
+	mi := &file_messages_commands_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5691,7 +5768,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[61]
+	mi := &file_messages_commands_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5704,7 +5781,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{61}
+	return file_messages_commands_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -5782,7 +5859,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[62]
+	mi := &file_messages_commands_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5794,7 +5871,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[62]
+	mi := &file_messages_commands_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5807,7 +5884,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{62}
+	return file_messages_commands_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -5841,7 +5918,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[64]
+	mi := &file_messages_commands_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +5930,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[64]
+	mi := &file_messages_commands_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +5943,7 @@ func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
 func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *ChangeVersion_Step) GetPath() string {
@@ -5893,7 +5970,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[65]
+	mi := &file_messages_commands_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5905,7 +5982,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[65]
+	mi := &file_messages_commands_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5918,7 +5995,7 @@ func (x *Evict_Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict_Need.ProtoReflect.Descriptor instead.
 func (*Evict_Need) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *Evict_Need) GetDisk() string {
@@ -5940,7 +6017,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x83#\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xb5#\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -6030,8 +6107,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncoding\x12@\n" +
 	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccess\x124\n" +
 	"\tack_audit\x18\xa6\x02 \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAudit\x120\n" +
-	"\arestore\x18\xac\x02 \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestoreB\x06\n" +
-	"\x04kind\"\xec\x02\n" +
+	"\arestore\x18\xac\x02 \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestore\x120\n" +
+	"\abarrier\x18\xad\x02 \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrierB\x06\n" +
+	"\x04kind\"I\n" +
+	"\aBarrier\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
+	"\x04tier\x18\x03 \x01(\rR\x04tier\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12-\n" +
@@ -6487,241 +6569,243 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
 	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),             // 2: tiercel.v1.Command
-	(*Bootstrap)(nil),           // 3: tiercel.v1.Bootstrap
-	(*OpenSession)(nil),         // 4: tiercel.v1.OpenSession
-	(*Conditions)(nil),          // 5: tiercel.v1.Conditions
-	(*FileAttributes)(nil),      // 6: tiercel.v1.FileAttributes
-	(*PutFile)(nil),             // 7: tiercel.v1.PutFile
-	(*SharedContent)(nil),       // 8: tiercel.v1.SharedContent
-	(*CommitUpload)(nil),        // 9: tiercel.v1.CommitUpload
-	(*DeleteFile)(nil),          // 10: tiercel.v1.DeleteFile
-	(*MoveFile)(nil),            // 11: tiercel.v1.MoveFile
-	(*ComposeFile)(nil),         // 12: tiercel.v1.ComposeFile
-	(*ChangeMultipart)(nil),     // 13: tiercel.v1.ChangeMultipart
-	(*UploadLease)(nil),         // 14: tiercel.v1.UploadLease
-	(*SetXetEntry)(nil),         // 15: tiercel.v1.SetXetEntry
-	(*SharedPart)(nil),          // 16: tiercel.v1.SharedPart
-	(*ComposePart)(nil),         // 17: tiercel.v1.ComposePart
-	(*ChangeBucket)(nil),        // 18: tiercel.v1.ChangeBucket
-	(*SetVersioning)(nil),       // 19: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),       // 20: tiercel.v1.ChangeVersion
-	(*Expire)(nil),              // 21: tiercel.v1.Expire
-	(*Evict)(nil),               // 22: tiercel.v1.Evict
-	(*StageExtents)(nil),        // 23: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),         // 24: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),        // 25: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),          // 26: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),          // 27: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),        // 28: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),      // 29: tiercel.v1.RegisterWorker
-	(*ChangeDisks)(nil),         // 30: tiercel.v1.ChangeDisks
-	(*MasterStarted)(nil),       // 31: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),   // 32: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),        // 33: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),        // 34: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),          // 35: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),        // 36: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),       // 37: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),     // 38: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),      // 39: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),           // 40: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),       // 41: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),         // 42: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),        // 43: tiercel.v1.RetireVolume
-	(*MoveRecord)(nil),          // 44: tiercel.v1.MoveRecord
-	(*DropVolume)(nil),          // 45: tiercel.v1.DropVolume
-	(*ReplaceRecord)(nil),       // 46: tiercel.v1.ReplaceRecord
-	(*CreateJob)(nil),           // 47: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),           // 48: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),      // 49: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),      // 50: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),         // 51: tiercel.v1.SetDraining
-	(*SetSettings)(nil),         // 52: tiercel.v1.SetSettings
-	(*SetTier)(nil),             // 53: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),      // 54: tiercel.v1.TruncateVolume
-	(*ExtendVolume)(nil),        // 55: tiercel.v1.ExtendVolume
-	(*SetLicense)(nil),          // 56: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),     // 57: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),            // 58: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),         // 59: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),        // 60: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),      // 61: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),           // 62: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),         // 63: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),         // 64: tiercel.v1.MarkScanned
-	nil,                         // 65: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil),  // 66: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),          // 67: tiercel.v1.Evict.Need
-	(*AuditAuthor)(nil),         // 68: tiercel.v1.AuditAuthor
-	(*ChangeLink)(nil),          // 69: tiercel.v1.ChangeLink
-	(*ChangeKey)(nil),           // 70: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),       // 71: tiercel.v1.MarkEncrypted
-	(*SetLifecycle)(nil),        // 72: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),              // 73: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),       // 74: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),       // 75: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),         // 76: tiercel.v1.SetEncoding
-	(*ChangeAccess)(nil),        // 77: tiercel.v1.ChangeAccess
-	(*AckAudit)(nil),            // 78: tiercel.v1.AckAudit
-	(*Restore)(nil),             // 79: tiercel.v1.Restore
-	(*TierRow)(nil),             // 80: tiercel.v1.TierRow
-	(*Settings)(nil),            // 81: tiercel.v1.Settings
-	(*Survival)(nil),            // 82: tiercel.v1.Survival
-	(*MultipartRef)(nil),        // 83: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 84: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 85: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 86: tiercel.v1.Digests
-	(*Encryption)(nil),          // 87: tiercel.v1.Encryption
-	(*Extent)(nil),              // 88: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 89: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 90: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 91: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 92: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 93: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 94: tiercel.v1.DiskRow
-	(*Election)(nil),            // 95: tiercel.v1.Election
-	(WorkerState)(0),            // 96: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 97: tiercel.v1.StormBrake
-	(JobKind)(0),                // 98: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 99: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 100: tiercel.v1.JobWalk
-	(JobState)(0),               // 101: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 102: tiercel.v1.LicenseRow
+	(*Barrier)(nil),             // 3: tiercel.v1.Barrier
+	(*Bootstrap)(nil),           // 4: tiercel.v1.Bootstrap
+	(*OpenSession)(nil),         // 5: tiercel.v1.OpenSession
+	(*Conditions)(nil),          // 6: tiercel.v1.Conditions
+	(*FileAttributes)(nil),      // 7: tiercel.v1.FileAttributes
+	(*PutFile)(nil),             // 8: tiercel.v1.PutFile
+	(*SharedContent)(nil),       // 9: tiercel.v1.SharedContent
+	(*CommitUpload)(nil),        // 10: tiercel.v1.CommitUpload
+	(*DeleteFile)(nil),          // 11: tiercel.v1.DeleteFile
+	(*MoveFile)(nil),            // 12: tiercel.v1.MoveFile
+	(*ComposeFile)(nil),         // 13: tiercel.v1.ComposeFile
+	(*ChangeMultipart)(nil),     // 14: tiercel.v1.ChangeMultipart
+	(*UploadLease)(nil),         // 15: tiercel.v1.UploadLease
+	(*SetXetEntry)(nil),         // 16: tiercel.v1.SetXetEntry
+	(*SharedPart)(nil),          // 17: tiercel.v1.SharedPart
+	(*ComposePart)(nil),         // 18: tiercel.v1.ComposePart
+	(*ChangeBucket)(nil),        // 19: tiercel.v1.ChangeBucket
+	(*SetVersioning)(nil),       // 20: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),       // 21: tiercel.v1.ChangeVersion
+	(*Expire)(nil),              // 22: tiercel.v1.Expire
+	(*Evict)(nil),               // 23: tiercel.v1.Evict
+	(*StageExtents)(nil),        // 24: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),         // 25: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),        // 26: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),          // 27: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),          // 28: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),        // 29: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),      // 30: tiercel.v1.RegisterWorker
+	(*ChangeDisks)(nil),         // 31: tiercel.v1.ChangeDisks
+	(*MasterStarted)(nil),       // 32: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),   // 33: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),        // 34: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),        // 35: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),          // 36: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),        // 37: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),       // 38: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),     // 39: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),      // 40: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),           // 41: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),       // 42: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),         // 43: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),        // 44: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),          // 45: tiercel.v1.MoveRecord
+	(*DropVolume)(nil),          // 46: tiercel.v1.DropVolume
+	(*ReplaceRecord)(nil),       // 47: tiercel.v1.ReplaceRecord
+	(*CreateJob)(nil),           // 48: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),           // 49: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),      // 50: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),      // 51: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),         // 52: tiercel.v1.SetDraining
+	(*SetSettings)(nil),         // 53: tiercel.v1.SetSettings
+	(*SetTier)(nil),             // 54: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),      // 55: tiercel.v1.TruncateVolume
+	(*ExtendVolume)(nil),        // 56: tiercel.v1.ExtendVolume
+	(*SetLicense)(nil),          // 57: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 58: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 59: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 60: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 61: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 62: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 63: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 64: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 65: tiercel.v1.MarkScanned
+	nil,                         // 66: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 67: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 68: tiercel.v1.Evict.Need
+	(*AuditAuthor)(nil),         // 69: tiercel.v1.AuditAuthor
+	(*ChangeLink)(nil),          // 70: tiercel.v1.ChangeLink
+	(*ChangeKey)(nil),           // 71: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),       // 72: tiercel.v1.MarkEncrypted
+	(*SetLifecycle)(nil),        // 73: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 74: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 75: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 76: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),         // 77: tiercel.v1.SetEncoding
+	(*ChangeAccess)(nil),        // 78: tiercel.v1.ChangeAccess
+	(*AckAudit)(nil),            // 79: tiercel.v1.AckAudit
+	(*Restore)(nil),             // 80: tiercel.v1.Restore
+	(*TierRow)(nil),             // 81: tiercel.v1.TierRow
+	(*Settings)(nil),            // 82: tiercel.v1.Settings
+	(*Survival)(nil),            // 83: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 84: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 85: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 86: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 87: tiercel.v1.Digests
+	(*Encryption)(nil),          // 88: tiercel.v1.Encryption
+	(*Extent)(nil),              // 89: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 90: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 91: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 92: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 93: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 94: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 95: tiercel.v1.DiskRow
+	(*Election)(nil),            // 96: tiercel.v1.Election
+	(WorkerState)(0),            // 97: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 98: tiercel.v1.StormBrake
+	(JobKind)(0),                // 99: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 100: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 101: tiercel.v1.JobWalk
+	(JobState)(0),               // 102: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 103: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
-	68,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
-	3,   // 1: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
-	4,   // 2: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
-	7,   // 3: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
-	9,   // 4: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
-	10,  // 5: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
-	11,  // 6: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	23,  // 7: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	24,  // 8: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	25,  // 9: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	26,  // 10: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	28,  // 11: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	29,  // 12: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	31,  // 13: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	39,  // 14: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	32,  // 15: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	33,  // 16: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	34,  // 17: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	37,  // 18: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	38,  // 19: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	41,  // 20: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	42,  // 21: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	43,  // 22: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	45,  // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	47,  // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	48,  // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	49,  // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	51,  // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	52,  // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	53,  // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	54,  // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	55,  // 31: tiercel.v1.Command.extend_volume:type_name -> tiercel.v1.ExtendVolume
-	56,  // 32: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	57,  // 33: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	58,  // 34: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	59,  // 35: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	60,  // 36: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	61,  // 37: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	62,  // 38: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	63,  // 39: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	35,  // 40: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	36,  // 41: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	12,  // 42: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	18,  // 43: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
-	13,  // 44: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
-	15,  // 45: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
-	19,  // 46: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	20,  // 47: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	21,  // 48: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	69,  // 49: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	64,  // 50: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	44,  // 51: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	46,  // 52: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
-	70,  // 53: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
-	71,  // 54: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
-	72,  // 55: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	22,  // 56: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	73,  // 57: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	74,  // 58: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	75,  // 59: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	50,  // 60: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	30,  // 61: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
-	76,  // 62: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
-	77,  // 63: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
-	78,  // 64: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
-	79,  // 65: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
-	80,  // 66: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	81,  // 67: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	56,  // 68: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	82,  // 69: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
-	83,  // 70: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	65,  // 71: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 72: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	84,  // 73: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	85,  // 74: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	86,  // 75: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	87,  // 76: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 77: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	88,  // 78: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 79: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	88,  // 80: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	6,   // 81: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 82: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 83: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	83,  // 84: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	17,  // 85: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	83,  // 86: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 87: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 88: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	17,  // 89: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	16,  // 90: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	14,  // 91: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	89,  // 92: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	8,   // 93: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	90,  // 94: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	91,  // 95: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	92,  // 96: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 97: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	66,  // 98: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	85,  // 99: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	67,  // 100: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	88,  // 101: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	27,  // 102: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	93,  // 103: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	94,  // 104: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	95,  // 105: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	96,  // 106: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	96,  // 107: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	97,  // 108: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	40,  // 109: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	40,  // 110: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	88,  // 111: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	88,  // 112: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	88,  // 113: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	88,  // 114: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	98,  // 115: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	99,  // 116: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	100, // 117: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	101, // 118: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	81,  // 119: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	80,  // 120: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	102, // 121: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	40,  // 122: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	69,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
+	4,   // 1: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
+	5,   // 2: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
+	8,   // 3: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
+	10,  // 4: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
+	11,  // 5: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
+	12,  // 6: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
+	24,  // 7: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	25,  // 8: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	26,  // 9: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	27,  // 10: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	29,  // 11: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	30,  // 12: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	32,  // 13: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	40,  // 14: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	33,  // 15: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	34,  // 16: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	35,  // 17: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	38,  // 18: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	39,  // 19: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	42,  // 20: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	43,  // 21: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	44,  // 22: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	46,  // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	48,  // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	49,  // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	50,  // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	52,  // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	53,  // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	54,  // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	55,  // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	56,  // 31: tiercel.v1.Command.extend_volume:type_name -> tiercel.v1.ExtendVolume
+	57,  // 32: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	58,  // 33: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	59,  // 34: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	60,  // 35: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	61,  // 36: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	62,  // 37: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	63,  // 38: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	64,  // 39: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	36,  // 40: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	37,  // 41: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	13,  // 42: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	19,  // 43: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	14,  // 44: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
+	16,  // 45: tiercel.v1.Command.set_xet_entry:type_name -> tiercel.v1.SetXetEntry
+	20,  // 46: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	21,  // 47: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	22,  // 48: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	70,  // 49: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	65,  // 50: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	45,  // 51: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	47,  // 52: tiercel.v1.Command.replace_record:type_name -> tiercel.v1.ReplaceRecord
+	71,  // 53: tiercel.v1.Command.change_key:type_name -> tiercel.v1.ChangeKey
+	72,  // 54: tiercel.v1.Command.mark_encrypted:type_name -> tiercel.v1.MarkEncrypted
+	73,  // 55: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	23,  // 56: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	74,  // 57: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	75,  // 58: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	76,  // 59: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	51,  // 60: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	31,  // 61: tiercel.v1.Command.change_disks:type_name -> tiercel.v1.ChangeDisks
+	77,  // 62: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	78,  // 63: tiercel.v1.Command.change_access:type_name -> tiercel.v1.ChangeAccess
+	79,  // 64: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
+	80,  // 65: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
+	3,   // 66: tiercel.v1.Command.barrier:type_name -> tiercel.v1.Barrier
+	81,  // 67: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	82,  // 68: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	57,  // 69: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	83,  // 70: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	84,  // 71: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	66,  // 72: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	6,   // 73: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	85,  // 74: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	86,  // 75: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	87,  // 76: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	88,  // 77: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	7,   // 78: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	89,  // 79: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	9,   // 80: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	89,  // 81: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	7,   // 82: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	6,   // 83: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	7,   // 84: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	84,  // 85: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	18,  // 86: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	84,  // 87: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 88: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	7,   // 89: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	18,  // 90: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	17,  // 91: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	15,  // 92: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	90,  // 93: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	9,   // 94: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	91,  // 95: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	92,  // 96: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	93,  // 97: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 98: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	67,  // 99: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	86,  // 100: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	68,  // 101: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	89,  // 102: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	28,  // 103: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	94,  // 104: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	95,  // 105: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	96,  // 106: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	97,  // 107: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	97,  // 108: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	98,  // 109: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	41,  // 110: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	41,  // 111: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	89,  // 112: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	89,  // 113: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	89,  // 114: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	89,  // 115: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	99,  // 116: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	100, // 117: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	101, // 118: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	102, // 119: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	82,  // 120: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	81,  // 121: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	103, // 122: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	41,  // 123: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	124, // [124:124] is the sub-list for method output_type
+	124, // [124:124] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6807,17 +6891,18 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeAccess)(nil),
 		(*Command_AckAudit)(nil),
 		(*Command_Restore)(nil),
+		(*Command_Barrier)(nil),
 	}
-	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
-	file_messages_commands_proto_msgTypes[16].OneofWrappers = []any{}
+	file_messages_commands_proto_msgTypes[6].OneofWrappers = []any{}
+	file_messages_commands_proto_msgTypes[17].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   66,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

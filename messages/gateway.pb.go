@@ -1010,6 +1010,7 @@ type EditVersions struct {
 	//	*EditVersions_MoveDirectory
 	//	*EditVersions_Encoding
 	//	*EditVersions_Restore
+	//	*EditVersions_Barrier
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1158,6 +1159,15 @@ func (x *EditVersions) GetRestore() *Restore {
 	return nil
 }
 
+func (x *EditVersions) GetBarrier() *Barrier {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Barrier); ok {
+			return x.Barrier
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1206,6 +1216,10 @@ type EditVersions_Restore struct {
 	Restore *Restore `protobuf:"bytes,7,opt,name=restore,proto3,oneof"`
 }
 
+type EditVersions_Barrier struct {
+	Barrier *Barrier `protobuf:"bytes,8,opt,name=barrier,proto3,oneof"`
+}
+
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
 
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
@@ -1227,6 +1241,8 @@ func (*EditVersions_MoveDirectory) isEditVersions_Kind() {}
 func (*EditVersions_Encoding) isEditVersions_Kind() {}
 
 func (*EditVersions_Restore) isEditVersions_Kind() {}
+
+func (*EditVersions_Barrier) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -1939,7 +1955,7 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xa6\x05\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xd7\x05\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
@@ -1952,7 +1968,8 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\arelease\x18\x05 \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\arelease\x12B\n" +
 	"\x0emove_directory\x18\x06 \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x126\n" +
 	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\bencoding\x12/\n" +
-	"\arestore\x18\a \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestoreB\x06\n" +
+	"\arestore\x18\a \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestore\x12/\n" +
+	"\abarrier\x18\b \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrierB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -2060,13 +2077,14 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*MoveDirectory)(nil),   // 43: tiercel.v1.MoveDirectory
 	(*SetEncoding)(nil),     // 44: tiercel.v1.SetEncoding
 	(*Restore)(nil),         // 45: tiercel.v1.Restore
-	(*ChangeLink)(nil),      // 46: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 47: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 48: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 49: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 50: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 51: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 52: tiercel.v1.Extent
+	(*Barrier)(nil),         // 46: tiercel.v1.Barrier
+	(*ChangeLink)(nil),      // 47: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 48: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 49: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 50: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 51: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 52: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 53: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2112,33 +2130,34 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	43, // 40: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
 	44, // 41: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
 	45, // 42: tiercel.v1.EditVersions.restore:type_name -> tiercel.v1.Restore
-	24, // 43: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	46, // 44: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 45: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 46: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 47: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 48: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	47, // 49: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 50: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 51: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 52: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	47, // 53: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 54: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 55: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	48, // 56: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 57: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	49, // 58: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	50, // 59: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	51, // 60: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 61: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	52, // 62: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 63: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 64: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	46, // 43: tiercel.v1.EditVersions.barrier:type_name -> tiercel.v1.Barrier
+	24, // 44: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	47, // 45: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 46: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 47: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 48: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 49: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	48, // 50: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 51: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 52: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 53: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	48, // 54: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 55: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 56: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	49, // 57: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 58: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	50, // 59: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	51, // 60: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	52, // 61: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 62: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	53, // 63: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 64: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 65: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2170,6 +2189,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_MoveDirectory)(nil),
 		(*EditVersions_Encoding)(nil),
 		(*EditVersions_Restore)(nil),
+		(*EditVersions_Barrier)(nil),
 	}
 	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
 		(*EditKeys_Key)(nil),

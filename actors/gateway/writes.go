@@ -199,6 +199,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		g.admitChecked(ctx, m.Header, mutation(cmd, messages.RestoreTenant), checkFits("restore", step))
 		return
 	}
+	if barrier := m.GetBarrier(); barrier != nil {
+		cmd := &messages.Command{Kind: &messages.Command_Barrier{Barrier: barrier}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, barrier.Tenant), checkFits("barrier", barrier))
+		return
+	}
 	if ack := m.GetAckAudit(); ack != nil {
 		g.admitChecked(ctx, m.Header, mutation(&messages.Command{Kind: &messages.Command_AckAudit{AckAudit: ack}}, ""))
 		return

@@ -45,7 +45,8 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if err := l.refuseProposal(); err != nil {
 		return err
 	}
-	if err := l.checkVoterChange(m, l.progress(ctx)); err != nil {
+	progress := l.progress(ctx)
+	if err := l.checkVoterChange(m, progress); err != nil {
 		return err
 	}
 	change := logconf.Change(l.conf, m.Voters, m.Learners)
@@ -54,6 +55,9 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	}
 	if l.changing > l.applied || logconf.Joint(l.conf) {
 		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is in progress")
+	}
+	if err := l.handOver(ctx.Now(), m, progress); err != nil {
+		return err
 	}
 	// For people who read the log.
 	change.Context = []byte(m.Cause)

@@ -47,3 +47,20 @@ func TestStandby_CountsFromTheFirstMomentOfATerm(t *testing.T) {
 	assert.True(t, answer.Standing)
 	assert.Zero(t, answer.Match)
 }
+
+func TestStandby_ConfirmsAgainIfItsSuccessorStalls(t *testing.T) {
+	r, m := newStandbyRig(t)
+	wantLearners := func(ids ...uint64) {
+		m.ask(&messages.ChangeVoters{Header: &messages.Header{}, Voters: []uint64{1}, Learners: ids, Cause: "test"})
+		r.world.Run(time.Second)
+	}
+	wantLearners(2, 3)
+	r.members[2].node.Crash(false)
+	r.command()
+	wantLearners(3)
+	assert.Equal(t, []uint64{2, 3}, m.log.conf.Learners)
+	assert.Less(t, m.askStandby().Match, m.now.applied)
+
+	r.world.Run(handoverTimeout)
+	assert.Equal(t, m.now.applied, m.askStandby().Match)
+}

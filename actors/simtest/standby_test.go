@@ -13,6 +13,7 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 
@@ -20,28 +21,51 @@ import (
 func TestStory_TierOneSurvivesTheLossOfASoleVoterWhileTheClusterGrows(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 700, Nodes: 2, observe: observe})
 	s, master := p.story, p.story.master()
-	p.host = master
 	s.world.Run(3 * time.Second) // volumes of the time when the master was alone are sealed
 	added := s.addHost()
 	require.True(t, s.world.RunUntil(func() bool { return len(master.conf().Learners) == 2 }, time.Minute))
 	added.node.Stall(messages.LogPath, 2*time.Second) // so that it is promoted under a steady load
-	others := slices.DeleteFunc(s.currentHosts(), func(h *host) bool { return h == master })
-	for _, h := range others {
-		s.world.SetDelay(master.name, h.name, sim.Span{Min: 10 * time.Millisecond, Max: 20 * time.Millisecond})
+	for _, h := range s.hosts[1:] {
+		s.world.SetDelay(master.name, h.name, sim.Span{Min: 30 * time.Millisecond, Max: 30 * time.Millisecond})
 	}
+	p.loseMasterUnderLoad(func() bool { return logconf.Joint(master.conf()) })
+}
 
+// The new standby is farther away than the old one, so it is always behind.
+func TestStory_TierOneSurvivesTheLossOfASoleVoterWhileItsStandbyIsReplaced(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 700, Nodes: 3, NoFailover: true, observe: observe})
+	s := p.story
+	s.world.Run(3 * time.Second)
+	master, old := s.master(), s.standby()
+	for _, h := range s.hosts {
+		if h != master && h != old {
+			s.world.SetDelay(master.name, h.name, sim.Span{Min: 30 * time.Millisecond, Max: 30 * time.Millisecond})
+		}
+	}
+	s.world.At(time.Second, func() {
+		s.sendRequest(&messages.ChangeMaintenance{Header: s.header(), Host: old.label(), DurationMs: 60_000})
+	})
+	p.loseMasterUnderLoad(func() bool { return !logconf.Contains(master.conf(), old.data.Dir.Identity().RaftID) })
+}
+
+// loseMasterUnderLoad puts files of tier 1 until a condition holds. The master then loses contact with all others, and
+// is destroyed. A takeover must keep every acknowledged file.
+func (p *probe) loseMasterUnderLoad(due func() bool) {
+	t, s, master := p.t, p.story, p.story.master()
+	p.host = master
 	sent := make(map[uint64]string)
-	joint := func() bool { return logconf.Joint(master.conf()) }
-	for !s.world.RunUntil(joint, 5*time.Millisecond) {
+	for !s.world.RunUntil(due, 5*time.Millisecond) {
 		require.Less(t, len(sent), 2000, "the configuration did not change")
 		path := fmt.Sprintf("/models/%d", len(sent))
 		p.sendTier(path, path, model.TierCritical)
 		sent[p.next] = path
 	}
+	s.world.Run(5 * time.Millisecond) // a near node hears of the change
+	others := slices.DeleteFunc(s.currentHosts(), func(h *host) bool { return h == master })
 	for _, h := range others {
 		h.turnOff(false)
 	}
-	s.world.Run(5 * time.Second) // the master steps down
+	s.world.Run(time.Second) // too short for the master to decommission the others
 	master.turnOff(true)
 	assert.Empty(t, s.bad)
 	assert.Positive(t, s.fired["second log checked"])
@@ -69,10 +93,51 @@ func (p *probe) takeOverOnLongestLog(hosts []*host) {
 			p.host, longest = h, plan.At
 		}
 	}
+	require.Positive(p.t, longest, "no host may take over")
 	_, err := actors.TakeOver(p.host.node.FS(), nil, random, true)
 	require.NoError(p.t, err)
 	p.host.turnOn()
 	p.waitReady()
+}
+
+// The master has applied a completion that its standby lacks, so reads show the file.
+func TestStory_ARequestThatFindsItsWorkDoneWaitsForTheStandby(t *testing.T) {
+	for name, repeat := range map[string]func(*probe, *multipart.Upload) error{
+		"complete": func(p *probe, u *multipart.Upload) error {
+			_, err := u.Complete(p.t.Context(), multipart.Completion{
+				Path: "/models/whole", ID: "id", Verify: func(*messages.ListedFile) error { return nil },
+			})
+			return err
+		},
+		"retier a file": func(p *probe, _ *multipart.Upload) error {
+			req := &model.RetierRequest{Tenant: clientTenant, Path: "/models/whole", Tier: model.TierCritical}
+			_, err := p.outsideEdge().Retier(p.t.Context(), req)
+			return err
+		},
+		"retier a prefix": func(p *probe, _ *multipart.Upload) error {
+			req := &model.RetierRequest{Tenant: clientTenant, Prefix: "/models/", Tier: model.TierCritical}
+			_, err := p.outsideEdge().Retier(p.t.Context(), req)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newClusterProbe(t, 700, 2)
+			s := p.story
+			s.world.Run(3 * time.Second)
+			standby := s.standby()
+			u, compose := p.sendParts("/models", model.TierCritical)
+			compose.File.Meta = map[string]string{multipart.MetaUpload: "id"}
+			standby.node.Stall(messages.LogPath, time.Second)
+			p.send(gatewayPath, &messages.Compose{Header: p.header(), Compose: compose})
+			s.world.Run(100 * time.Millisecond)
+
+			require.NoError(t, repeat(p, u))
+			p.host.turnOff(true)
+			standby.turnOff(true)
+			p.takeOverOnLongestLog([]*host{standby})
+			assert.Equal(t, "whole of /models", p.value("/models/whole"))
+		})
+	}
 }
 
 // If the protection lasted longer, no seed would destroy the first master.

@@ -53,6 +53,7 @@ var frames = map[string]func(*frame){
 	"change_bucket": treeFrame(tree.changeBucket),
 	"set_xet_entry": treeFrame(tree.setXetEntry),
 	"ack_audit":     frameFor((*frame).ackAudit),
+	"barrier":       func(*frame) {},
 	"open_session":  frameFor((*frame).openSession),
 
 	"change_multipart/BEGIN":        treeFrame(tree.changeMultipart),

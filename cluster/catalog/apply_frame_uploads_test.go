@@ -149,6 +149,7 @@ func (s *randomSite) changeTerms(rng *rand.Rand) {
 		s.send(&messages.SetXetEntry{Tenant: s.tenant, Name: oneOf(s, "x", "x2"), Row: oneOf(s, row, row, nil)})
 	}
 	s.send(&messages.AckAudit{Through: s.some(20), Throttled: []string{"nobody"}})
+	s.send(&messages.Barrier{Tenant: s.tenant})
 }
 
 func (s *randomSite) multipart() {

@@ -21,7 +21,7 @@ func TestRefuseAsked_LetsOtherNodesLogOnlyWhatGatewaysAskFor(t *testing.T) {
 		}
 	}
 	assert.Equal(t, []string{
-		"abort_upload", "ack_audit",
+		"abort_upload", "ack_audit", "barrier",
 		"change_access", "change_bucket", "change_key", "change_link", "change_multipart",
 		"change_release", "change_version", "commit_upload", "compose_file", "delete_file", "mark_encrypted",
 		"move_directory", "move_file", "open_session", "put_file", "replace_record", "restore", "set_encoding",

@@ -45,6 +45,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetSetEncoding, s.SetEncoding),
 		on((*command).GetChangeLink, s.ChangeLink),
 		on((*command).GetAckAudit, anyEntry(s.AckAudit)),
+		on((*command).GetBarrier, func(core.Entry, *messages.Barrier) *result { return &result{} }),
 		on((*command).GetRestore, restore.State{State: s, SetSettings: c.setSettings, SetTier: c.setTier}.Apply),
 	)
 	all.add(masterOnly,

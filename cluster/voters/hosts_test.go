@@ -50,7 +50,9 @@ func TestPlan_TheStandbyIsOnAnotherHostIfThereIsOne(t *testing.T) {
 	in.Workers[0].Host, in.Workers[1].Host, in.Workers[2].Host = "a", "a", "a"
 	assert.Equal(t, []uint64{2}, Plan(in).Learners)
 	in.Workers[2].Host, in.Learners = "b", []uint64{2}
+	in.Learners, in.Progress = Plan(in).Learners, caughtUp(2, 3)
 	assert.Equal(t, []uint64{3}, Plan(in).Learners)
 	in.Workers[2].State, in.Learners = messages.WorkerState_UNREACHABLE, []uint64{3}
+	in.Learners, in.Progress = Plan(in).Learners, caughtUp(2)
 	assert.Equal(t, []uint64{2}, Plan(in).Learners, "while that host is down")
 }

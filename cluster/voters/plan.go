@@ -169,19 +169,36 @@ func standby(in Input, byID map[uint64]election.Candidate, candidates []election
 		return nil
 	}
 	if len(candidates) == 0 {
+		// Writes wait for a standby, so remove the learners if none of them will come back.
+		var alone *Change
 		for _, id := range in.Learners {
-			if w, known := byID[id]; known && gone(w.State) {
-				// Writes wait for the standby, so remove one that will not come back.
-				return &Change{Voters: in.Voters, Cause: w.Node + " is gone and nobody else can stand by"}
+			switch w, known := byID[id]; {
+			case known && gone(w.State):
+				alone = &Change{Voters: in.Voters, Cause: w.Node + " is gone and nobody else can stand by"}
+			case known:
+				return nil
 			}
 		}
+		return alone
+	}
+	return withLearners(in, []uint64{candidates[0].RaftID}, candidates[0].Node+" stands by")
+}
+
+// withLearners returns the next change towards the wanted learners, or nil. A sole voter keeps its other learners until
+// a wanted one has caught up, because a takeover needs one of their logs.
+func withLearners(in Input, want []uint64, cause string) *Change {
+	if len(in.Voters) == 1 && !slices.ContainsFunc(want, in.hasCaughtUp) {
+		want = slices.Compact(sorted(slices.Concat(want, in.Learners)))
+	}
+	if slices.Equal(sorted(want), sorted(in.Learners)) {
 		return nil
 	}
-	want := []uint64{candidates[0].RaftID}
-	if slices.Equal(want, in.Learners) {
-		return nil
-	}
-	return &Change{Voters: in.Voters, Learners: want, Cause: candidates[0].Node + " stands by"}
+	return &Change{Voters: in.Voters, Learners: want, Cause: cause}
+}
+
+// hasCaughtUp reports whether id is a learner that is in contact, and near the end of the log.
+func (in Input) hasCaughtUp(id uint64) bool {
+	return slices.Contains(in.Learners, id) && in.Progress[id].GetCaughtUp() && in.Progress[id].GetRecentlyActive()
 }
 
 // grow adds missing voters as learners. When all have caught up, it promotes them together and removes the voters they
@@ -203,14 +220,10 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 	ready := true
 	for _, c := range candidates[:need] {
 		chosen = append(chosen, c.RaftID)
-		p := in.Progress[c.RaftID]
-		ready = ready && slices.Contains(in.Learners, c.RaftID) && p.GetCaughtUp() && p.GetRecentlyActive()
+		ready = ready && in.hasCaughtUp(c.RaftID)
 	}
 	if !ready {
-		if slices.Equal(sorted(chosen), sorted(in.Learners)) {
-			return nil // they are catching up
-		}
-		return &Change{Voters: in.Voters, Learners: chosen, Cause: fmt.Sprintf("missing voters: %d", need)}
+		return withLearners(in, chosen, fmt.Sprintf("missing voters: %d", need))
 	}
 	next := slices.Concat(stay, chosen)
 	// A lost voter stays in the set until it has a replacement.

@@ -129,3 +129,19 @@ func TestPlan_OnlyLeavingForGoodMakesFewer(t *testing.T) {
 	assert.Equal(t, []uint64{2}, got.Voters)
 	assert.Equal(t, []uint64{1}, got.Learners)
 }
+
+func TestPlan_AStandbyStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
+	in := Input{Workers: workers(3), Self: 1, Voters: []uint64{1}, Learners: []uint64{2}, Progress: caughtUp(2)}
+	in.Workers[1].Maintenance = true
+	in.Learners = Plan(in).Learners
+	assert.Equal(t, []uint64{2, 3}, in.Learners)
+	assert.Nil(t, Plan(in))
+
+	in.Progress = caughtUp(2, 3)
+	assert.Equal(t, []uint64{3}, Plan(in).Learners)
+
+	in.Workers[1].State, in.Workers[2].State = messages.WorkerState_LEFT, messages.WorkerState_DEGRADED
+	assert.Nil(t, Plan(in), "one of them may come back")
+	in.Workers[2].State = messages.WorkerState_DECOMMISSIONED
+	assert.Empty(t, Plan(in).Learners)
+}

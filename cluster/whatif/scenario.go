@@ -141,8 +141,10 @@ func (s *Scenario) voters() (ids []uint64) {
 
 // LacksStandby reports whether a sole voter would lose its standby, without which tier 1 takes no writes.
 func (s *Scenario) LacksStandby() bool {
-	return len(s.voters()) == 1 && len(s.Log) > 1 &&
-		!slices.ContainsFunc(s.Log, func(p *messages.LogProgress) bool { return p.Learner && s.Votes(p) })
+	standsBy := func(p *messages.LogProgress) bool {
+		return p.Learner && s.Votes(p) && (p.CaughtUp || len(s.Log) == 2) // one of several may still be empty
+	}
+	return len(s.voters()) == 1 && len(s.Log) > 1 && !slices.ContainsFunc(s.Log, standsBy)
 }
 
 // WritableHosts returns how many hosts would have room for new content of a tier.

@@ -94,15 +94,17 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 	}
 	exists := model.Errorf(model.CodeConflict, "create repository",
 		"%s already exists; pass exist_ok=True to use it", c.repo).With(detailURL, c.repoURL())
-	if _, err := c.getRelease(c.directory(), model.LatestRelease); !isGone(err) {
-		return cmp.Or[error](err, exists)
+	if _, err := c.getRelease(c.directory(), model.LatestRelease); err == nil {
+		return cmp.Or[error](c.confirm(), exists)
+	} else if !isGone(err) {
+		return err
 	}
 	if err := cmp.Or(c.checkNewName(), c.checkAudience(readers)); err != nil {
 		return err
 	}
 	switch err := commit.Create(c.BaseContext(), c.releases, c.pending(), c.Who.Name, fill); {
 	case model.ReasonOf(err) == model.ReasonIfCurrent:
-		return exists
+		return cmp.Or[error](c.confirm(), exists)
 	case model.CodeOf(err) == model.CodeConflict: // a client would take it for an existing repository
 		return invalid("%s", parse.MessageOf(c.nameUnpublished(err)))
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"testing"
 	"time"
@@ -44,14 +45,20 @@ func takeover(t *testing.T, n *procs.Node, args ...string) (string, error) {
 	return string(out), err
 }
 
+// awaitStandby waits until both nodes of a cluster are members of the log.
+func awaitStandby(t *testing.T, c *procs.Cluster) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		var w struct{ Workers []struct{ Role string } }
+		return c.Get(c.Nodes[0], "/cluster/workers", &w) == nil && len(w.Workers) == 2 &&
+			w.Workers[0].Role != "none" && w.Workers[1].Role != "none"
+	}, procs.Timeout, 50*time.Millisecond)
+}
+
 func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t *testing.T) {
 	c := cluster(t, 2)
 	old, standby := c.Nodes[0], c.Nodes[1]
-	require.Eventually(t, func() bool {
-		var w struct{ Workers []struct{ Role string } }
-		return c.Get(old, "/cluster/workers", &w) == nil && len(w.Workers) == 2 && w.Workers[0].Role != "none" &&
-			w.Workers[1].Role != "none"
-	}, procs.Timeout, 50*time.Millisecond)
+	awaitStandby(t, c)
 	require.Eventually(t, func() bool { // volumes of the time when the master was alone are sealed
 		var v struct {
 			Workers []struct {
@@ -93,4 +100,43 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	requireFile(t, old, "/models/49", "content 49")
 	putFile(t, old, "/models/both", "two copies")
 	requireFile(t, standby, "/models/both", "two copies")
+}
+
+// A client takes each of these answers to mean that its push is stored, although none of them writes anything.
+func TestTakeOver_TheHubConfirmsAnExistingPushOnlyWithTheStandby(t *testing.T) {
+	c := cluster(t, 2, "--heartbeat-interval", "5s") // the paused standby must not be decommissioned
+	master, standby := c.Nodes[0], c.Nodes[1]
+	awaitStandby(t, c)
+	post := func(path, body string) int {
+		resp, err := http.Post(master.Server()+"/hub/api/"+path, "application/json", bytes.NewBufferString(body))
+		if !assert.NoError(t, err) {
+			return 0
+		}
+		_ = resp.Body.Close()
+		return resp.StatusCode
+	}
+	const repo, header = `{"organization":"acme","name":"llm"}`, `{"key":"header","value":{"summary":"s"}}` + "\n"
+	require.Equal(t, http.StatusOK, post("repos/create", repo))
+	require.Equal(t, http.StatusOK, post("models/acme/llm/commit/main",
+		header+`{"key":"file","value":{"path":"a","encoding":"base64","content":"YQ=="}}`))
+
+	for _, r := range []struct {
+		path, body string
+		status     int
+	}{
+		{"repos/create", repo, http.StatusConflict},
+		{"models/acme/llm/preupload/main", `{"files":[{"path":"a","size":1,"sample":"YQ=="}]}`, http.StatusOK},
+		{"models/acme/llm/commit/main", header, http.StatusOK},
+	} {
+		standby.Pause()
+		require.Eventually(t, func() bool {
+			stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", standby.PID()))
+			return stat == nil || bytes.Contains(stat, []byte(") T "))
+		}, procs.Timeout, 10*time.Millisecond)
+		answer := make(chan int, 1)
+		go func() { answer <- post(r.path, r.body) }()
+		assert.Never(t, func() bool { return len(answer) > 0 }, time.Second, 50*time.Millisecond, r.path)
+		standby.Resume()
+		assert.Equal(t, r.status, <-answer, r.path)
+	}
 }

@@ -13,6 +13,7 @@ import (
 // metadata is the account of the room for metadata (docs/design.md "The reserve").
 type metadata struct {
 	logMembers []uint64 // Raft ids of the voters, and of the standby of a sole voter
+	voters     []uint64
 	full       bool
 	roomBytes  int64 // at the last measurement
 	spentBytes int64 // estimate for the commands since then
@@ -29,7 +30,7 @@ const (
 func (m *metadata) setLogMembers(encoded []byte) {
 	conf := &raftpb.ConfState{}
 	_ = proto.Unmarshal(encoded, conf) // cannot fail: this node has encoded it
-	m.logMembers = conf.Voters
+	m.logMembers, m.voters = conf.Voters, conf.Voters
 	if len(conf.Voters) == 1 {
 		m.logMembers = append(m.logMembers, conf.Learners...)
 	}
@@ -39,6 +40,9 @@ func (m *metadata) setLogMembers(encoded []byte) {
 func (c *Coordinator) measureMetadata(now time.Time) {
 	m := &c.metadata
 	m.roomBytes, m.spentBytes = c.MetadataRoom(m.logMembers, now), 0
+	if len(m.voters) == 1 { // several learners are a majority of the members, but cannot replace the voter
+		m.roomBytes = min(m.roomBytes, c.MetadataRoom(m.voters, now))
+	}
 	m.full = m.roomBytes <= 0
 }
 

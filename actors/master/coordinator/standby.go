@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"slices"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -30,6 +31,9 @@ func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 	if model.StagingOf(from) != "" && tier.NewTable(tiers).For(from) == model.TierCritical {
 		return waitsAlways
 	}
+	if confirmsCritical(cmd, tiers) {
+		return waitsAlways
+	}
 	var file *messages.FileAttributes
 	switch k := cmd.GetKind().(type) {
 	case *messages.Command_PutFile:
@@ -49,6 +53,20 @@ func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 		return waitsAlways
 	}
 	return waitsNot
+}
+
+// confirmsCritical reports whether the success of a command tells its sender that earlier writes of tier 1 are done.
+func confirmsCritical(cmd *messages.Command, tiers []*messages.TierRow) bool {
+	if b := cmd.GetBarrier(); b != nil {
+		return cmp.Or(model.Tier(b.Tier), tier.NewTable(tiers).For(b.Path)) == model.TierCritical
+	}
+	// The other cluster never offers an entry again once this one has it.
+	critical := func(e *messages.LinkEntry) bool {
+		return model.Tier(e.GetRow().GetTier()) == model.TierCritical ||
+			e.GetRelease() != nil && tier.NewTable(tiers).For(e.Path) == model.TierCritical
+	}
+	return cmd.GetRestore().GetAction() == messages.Restore_END ||
+		slices.ContainsFunc(cmd.GetChangeLink().GetOffer().GetEntries(), critical)
 }
 
 // mustWait reports whether an outcome has to wait for the standby. Until the log has answered whether there is a

@@ -60,3 +60,33 @@ func TestCoordinator_FilesOfTier1LeaveAStagingAreaOnlyWithTheStandby(t *testing.
 		assert.Equal(t, c.held, offline.mustWait(p, &messages.CommitOutcome{Index: 10}), name)
 	}
 }
+
+func TestCoordinator_ConfirmsEarlierWritesOfTier1OnlyWithTheStandby(t *testing.T) {
+	barrier := func(path string, tier uint32) *messages.Command {
+		return &messages.Command{Kind: &messages.Command_Barrier{Barrier: &messages.Barrier{Path: path, Tier: tier}}}
+	}
+	offer := func(e *messages.LinkEntry) *messages.Command {
+		kind := &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: []*messages.LinkEntry{{}, e}}}
+		return &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: &messages.ChangeLink{Kind: kind}}}
+	}
+	restore := func(action messages.Restore_Action) *messages.Command {
+		return &messages.Command{Kind: &messages.Command_Restore{Restore: &messages.Restore{Action: action}}}
+	}
+	release, address := &messages.Release{}, model.ReleaseSegment+"/v1/"
+	for cmd, want := range map[*messages.Command]waits{
+		barrier("/models/llm/", 0): waitsAlways,
+		barrier("/models/a", 2):    waitsNot,
+		barrier("/cache/llm/", 0):  waitsNot,
+		barrier("", 1):             waitsAlways,
+
+		restore(messages.Restore_END):  waitsAlways,
+		restore(messages.Restore_FIND): waitsIfHere,
+
+		offer(&messages.LinkEntry{Row: &messages.FileRow{Tier: 1}}):                  waitsAlways,
+		offer(&messages.LinkEntry{Row: &messages.FileRow{Tier: 2}}):                  waitsIfHere,
+		offer(&messages.LinkEntry{Path: "/models/llm/" + address, Release: release}): waitsAlways,
+		offer(&messages.LinkEntry{Path: "/cache/llm/" + address, Release: release}):  waitsIfHere,
+	} {
+		assert.Equal(t, want, waitsFor(cmd, tier.DefaultRows()), "%v", cmd)
+	}
+}

@@ -33,6 +33,17 @@ func (c *Client) ChangeMultipart(ctx context.Context, m *messages.ChangeMultipar
 	})
 }
 
+// Barrier waits until all that the caller has read is as durable as an acknowledged write of a tier, or of the path's
+// tier if that is 0. A request needs it before it reports a write as done that it has only found, because reads can see
+// a write that still waits for the standby.
+func (c *Client) Barrier(ctx context.Context, tenant, path string, tier model.Tier) error {
+	barrier := &messages.Barrier{Tenant: tenant, Path: path, Tier: uint32(tier)}
+	_, err := c.mutate(ctx, "confirm write", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Barrier{Barrier: barrier},
+	})
+	return err
+}
+
 // SetXetEntry stores or deletes an entry of the Xet index.
 func (c *Client) SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error {
 	_, err := c.mutate(ctx, "change index", &messages.EditVersions{

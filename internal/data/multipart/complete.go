@@ -64,7 +64,10 @@ func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow,
 	if oldest == nil {
 		return nil, cmp.Or(unknown, err)
 	}
-	return oldest.Row, c.Verify(oldest)
+	if err := c.Verify(oldest); err != nil {
+		return nil, err
+	}
+	return oldest.Row, u.Store.Barrier(ctx, u.Tenant, c.Path, model.Tier(oldest.Row.Tier))
 }
 
 func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileRow, error) {

@@ -74,10 +74,22 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	if model.ReasonOf(err) != model.ReasonIfCurrent {
 		return r, err
 	}
-	if r, err = s.Get(ctx, c.Directory, keyed); err == nil {
-		_ = s.Discard(ctx, c.From)
+	if r, err = s.Get(ctx, c.Directory, keyed); err != nil {
+		return nil, err
 	}
-	return r, err
+	if err := s.Confirm(ctx, c.Directory); err != nil {
+		return nil, err
+	}
+	_ = s.Discard(ctx, c.From)
+	return r, nil
+}
+
+// Confirm waits until the releases that the caller has seen in a directory are as durable as an acknowledged publish.
+// Call it before telling a client that its change exists already.
+func (s Service) Confirm(ctx context.Context, directory string) error {
+	ctx, cancel := s.stepContext(ctx)
+	defer cancel()
+	return s.Store.Barrier(ctx, s.Tenant, model.AsDirectory(directory), 0)
 }
 
 func commitName(texts ...string) string { return "commit-" + release.Hash(texts...)[:12] }
