@@ -64,6 +64,7 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if err := l.node.ProposeConfChange(change); err != nil {
 		return model.Errorf(model.CodeOverloaded, "change voters", "the log accepts no commands at the moment: %w", err)
 	}
+	l.handover.proposed = true
 	last, err := l.storage.LastIndex()
 	if err != nil {
 		return err

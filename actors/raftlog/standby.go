@@ -28,7 +28,7 @@ func (s standbyState) message() *messages.StandbyMatch {
 func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
 	if l.leading && now.isStandby {
-		if ctx.Now().After(l.handover.until) && l.changing <= l.applied {
+		if !l.handover.proposed && ctx.Now().After(l.handover.until) {
 			l.handover = handover{}
 		}
 		l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -57,9 +57,10 @@ func (l *Log) reportStandby(ctx *runtime.Context) {
 
 // handover is the removal of some learners of a sole voter. They confirm no more writes.
 type handover struct {
-	leaving []uint64
-	index   uint64 // no later entry was acknowledged because of a leaving learner
-	until   time.Time
+	leaving  []uint64
+	index    uint64 // no later entry was acknowledged because of a leaving learner
+	until    time.Time
+	proposed bool // the removal may be applied at any time, so the handover no longer expires
 }
 
 // handoverTimeout limits how long a stalled successor blocks tier 1. The master repeats a change at least every 3 s.
@@ -86,6 +87,5 @@ func (l *Log) handOver(now time.Time, m *messages.ChangeVoters, progress map[uin
 		return model.Errorf(model.CodeConflict, "change voters", "the log of the next standby is at %d, behind %d",
 			reached, l.handover.index)
 	}
-	l.handover.until = next.until // for the change to be applied
 	return nil
 }
