@@ -29,7 +29,13 @@ func TestLink_ChangesWaitWhileItMayNotList(t *testing.T) {
 		files := []*edit{from.change("new", writing(hugeBytes)), to.change("other", writing(smallBytes))}
 		from.change("old", deleting)
 		w.world.Run(10 * time.Second)
-		require.EqualValues(t, 3, to.reach(link.StateHeld).Held)
+		here, there := from.reach(link.StateHeld), to.reach(link.StateHeld)
+		require.EqualValues(t, 3, here.Held)
+		require.EqualValues(t, hugeBytes+smallBytes, here.Backlog.Bytes)
+		require.EqualValues(t, smallBytes, there.Backlog.Bytes, "only its own file")
+		require.EqualValues(t, 2, there.Held, "its own file, and one for the other cluster's queue")
+		require.Zero(t, there.Link.Report.Peer.Changes)
+		require.Equal(t, here.CompleteUntilUnixMs, there.CompleteUntilUnixMs)
 		require.False(t, to.hasLinked("new") || from.hasLinked("other"))
 		from.policies = nil
 		w.until("the deletion arrives", func() bool { return !to.hasLinked("old") })

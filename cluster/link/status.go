@@ -123,6 +123,10 @@ func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64
 		now += peer.GetNowUnixMs() - s.Link.Report.AtUnixMs
 	}
 	elapsed = max(0, now-cmp.Or(walk.GetStartedUnixMs(), now))
+	if s.Role != RoleSource && redacted(peer) { // the bytes that are still to come are unknown
+		s.CopyDoneBytes = 0
+		return elapsed
+	}
 	s.CopyDoneBytes = walk.GetCheckedBytes() - min(walk.GetCheckedBytes(), s.Backlog.Bytes)
 	if s.CopyDoneBytes > 0 {
 		s.CopyEtaMs = uint64(min(1e15,
@@ -130,6 +134,9 @@ func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64
 	}
 	return elapsed
 }
+
+// redacted reports whether a site hides the size of its backlog, because it has a suspended directory.
+func redacted(site *messages.LinkSite) bool { return site.GetChanges() == 0 && Backlog(site).Files > 0 }
 
 func stateOf(s *messages.LinkStatus) string {
 	switch terms := s.Link.Terms; {

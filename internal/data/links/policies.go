@@ -32,7 +32,8 @@ type denials struct {
 	suspended link.Suspended
 }
 
-func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (d denials, err error) {
+// policiesOf returns the denials of a link without its suspended directories.
+func (s *Service) policiesOf(ctx context.Context, ref *messages.LinkRef) (d denials, err error) {
 	d.names = []string{"link:" + ref.Name}
 	if caller, served := ctx.Value(callerKey{}).(string); served {
 		d.names = append(d.names, caller)
@@ -40,6 +41,11 @@ func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (d denials
 	if s.cfg.Policies != nil {
 		d.policies, err = s.cfg.Policies(ctx, ref.Tenant)
 	}
+	return d, err
+}
+
+func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (denials, error) {
+	d, err := s.policiesOf(ctx, ref)
 	if err != nil || len(d.policies) == 0 {
 		return d, err
 	}
@@ -104,6 +110,13 @@ func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.
 	d, err := s.denials(ctx, ref)
 	if err != nil {
 		return nil, err
+	}
+	if q.Of == messages.LinkQuery_QUEUE && len(d.suspended.Around(page.Entries)) > 0 {
+		// With limits of its choice, the caller could measure suspended entries by where the page ends.
+		q = &messages.LinkQuery{Of: q.Of, Queue: q.Queue, After: q.After}
+		if page, err = s.cfg.Cluster.ReadLink(ctx, ref, q, false); err != nil {
+			return nil, err
+		}
 	}
 	page = &messages.LinkPage{Link: page.Link, Site: page.Site, Next: page.Next, Entries: slices.Clone(page.Entries)}
 	if err := s.hideSuspended(ctx, ref, d, q, page); err != nil || len(d.policies) == 0 {

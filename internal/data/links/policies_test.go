@@ -74,3 +74,36 @@ func TestDenials_CoverTagsAndLocks(t *testing.T) {
 		assert.True(t, d.denyChange(e), action)
 	}
 }
+
+// backlogged is a cluster whose queue begins with a file of 4711 bytes.
+type backlogged struct{ oneLink }
+
+func (*backlogged) ReadLink(
+	_ context.Context, _ *messages.LinkRef, q *messages.LinkQuery, _ bool,
+) (*messages.LinkPage, error) {
+	queues := []*messages.LinkBacklog{{Files: 4711, Bytes: 4711}, {}, {}, {Files: 47110}}
+	page := &messages.LinkPage{
+		Link: &messages.LinkRow{
+			Scope: served.Scope, Queues: queues, Changes: 4711, MisdatedFiles: 4711, Dial: &messages.LinkDial{},
+			Report: &messages.LinkReport{Walk: &messages.LinkWalk{TotalBytes: 4711}},
+		},
+		Site:    &messages.LinkSite{Queues: queues, Changes: 4711},
+		Entries: []*messages.LinkEntry{{Path: "/m/secret"}},
+	}
+	if q.MostBytes != 0 && q.MostBytes <= 4711 {
+		page.Next = "more"
+	}
+	return page, nil
+}
+
+func TestServe_RevealsNoSizeThatItMayNotList(t *testing.T) {
+	call := queryCall(messages.LinkQuery_QUEUE)
+	call.GetQuery().MostBytes = 4711
+	page := denying(t, "m", "s3:ListBucket").serve(t, &backlogged{}, call).Page
+	assert.NotContains(t, page.String(), "4711")
+	assert.Empty(t, page.Next, "the end of the page would confirm a guess")
+	assert.EqualValues(t, 1+maxCopyQueue, link.Backlog(page.Site).Files, "a walk must still wait for a full queue")
+
+	page = denying(t, "n", "s3:ListBucket").serve(t, &backlogged{}, call).Page
+	assert.EqualValues(t, 4711, link.Backlog(page.Site).Bytes, "no directory of the link is suspended")
+}

@@ -35,6 +35,7 @@ type session struct {
 	stride    atomic.Uint64             // bytes per call, adapted to recent throughput
 	carriedAt atomic.Pointer[time.Time] // when content last arrived
 	sending   sync.Map                  // paths whose parts are being sent
+	disclosed *messages.LinkWalk        // of the last report that was not redacted; only heartbeats use it
 
 	mu     sync.Mutex
 	bucket pace.Bucket // of both directions together
@@ -108,8 +109,11 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 		if err == nil && !proto.Equal(page.Link.Terms, terms) {
 			err = s.ends[i].merge(ctx, terms)
 		}
-		if report := (&messages.LinkReport{Peer: pages[1-i].Site, Walk: walk}); err == nil &&
-			worthLogging(page, report) {
+		report := &messages.LinkReport{Peer: pages[1-i].Site, Walk: walk}
+		if i == 1 {
+			report = s.reportForPeer(ctx, report)
+		}
+		if err == nil && worthLogging(page, report) {
 			err = s.ends[i].report(ctx, report)
 		}
 	}

@@ -32,6 +32,8 @@ func (s *Service) Serve(ctx context.Context, call *messages.LinkCall) (*messages
 	answer, err := s.answer(ctx, call)
 	if page := answer.GetPage(); page != nil && page.Link == nil {
 		answer.Page = &messages.LinkPage{Site: page.Site, Licensed: page.Licensed} // without the names of other links
+	} else if page != nil {
+		answer.Page = s.pageForPeer(ctx, page)
 	}
 	return answer, err
 }
