@@ -70,6 +70,32 @@ func TestBatchStat_NeedsAMaster(t *testing.T) {
 	wantError(t, w.do("POST", batchURL+"/stat", strings.NewReader(`{"paths":["/a"]}`)), 503, "no_master")
 }
 
+func TestBatchStat_ConfirmsTier1FilesAndReleasesForWriters(t *testing.T) {
+	who := &model.Principal{Name: "job", Tenant: model.DefaultTenant, Grants: []model.Grant{
+		{Prefix: "/r/", Actions: model.ActionRead}, {Prefix: "/w/", Actions: model.ActionRead | model.ActionWrite},
+	}}
+	w := inMemory(t, Config{Tokens: fixtures.Bearers{"job": who}})
+	w.stored("/r/1", nil)
+	w.stored("/w/1", nil)
+	require.Equal(t, 201, w.put("/w/2", nil, asJob, "X-Storage-Tier: 2").status)
+	w.gw.byRef = map[string]*messages.Release{"r": {Directory: "/r/", Id: "r"}, "w": {Directory: "/w/", Id: "w"}}
+	w.gw.standbyAway = true
+	for _, tc := range []struct {
+		query, paths string
+		status       int
+	}{
+		{"", `"/w/1"`, 200},
+		{"confirm=true", `"/r/1","/w/2","/w/1"`, 503},
+		{"confirm=true", `"/r/1","/w/2","/w/none"`, 200},
+		{"release=w", `"/w/2"`, 200},
+		{"confirm=true&release=w", `"/w/2"`, 503},
+		{"confirm=true&release=r", `"/r/1"`, 200},
+	} {
+		r := w.do("POST", batchURL+"/stat?"+tc.query, strings.NewReader(`{"paths":[`+tc.paths+`]}`), asJob)
+		assert.Equal(t, tc.status, r.status, "%+v: %s", tc, r.body)
+	}
+}
+
 func TestBatchRead_CutsRanges(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.extentBytes = 3

@@ -63,7 +63,8 @@ type fakeGateway struct {
 	license      *messages.LicenseInfo
 	quotas       map[string]*messages.QuotaInfo
 
-	history history.History
+	history     history.History
+	standbyAway bool // a Barrier of tier 1 fails
 }
 
 type fakeFile struct {
@@ -248,7 +249,12 @@ func (g *fakeGateway) Delete(
 	return &messages.CommandResult{}, nil
 }
 
-func (*fakeGateway) Barrier(context.Context, string, string, model.Tier) error { return nil }
+func (g *fakeGateway) Barrier(_ context.Context, _, _ string, tier model.Tier) error {
+	if g.standbyAway && tier == model.TierCritical {
+		return model.Errorf(model.CodeNoMaster, "barrier", "the standby is away")
+	}
+	return nil
+}
 
 func (*fakeGateway) SetXetEntry(context.Context, *messages.SetXetEntry) error { return nil }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -54,9 +55,19 @@ func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tie
 
 // StatMany describes those of up to 1,000 paths that exist, with one request.
 func (c *Client) StatMany(ctx context.Context, paths []string) ([]api.FileDetails, error) {
+	return c.statMany(ctx, paths, nil)
+}
+
+// ConfirmMany is StatMany for a caller that will skip writes. It waits until the files, or the release of InRelease,
+// are as durable as an acknowledged write. It confirms only paths that the caller may write.
+func (c *Client) ConfirmMany(ctx context.Context, paths []string) ([]api.FileDetails, error) {
+	return c.statMany(ctx, paths, given("confirm", "true"))
+}
+
+func (c *Client) statMany(ctx context.Context, paths []string, query url.Values) ([]api.FileDetails, error) {
 	list, err := doJSON[api.FileDetailsList](ctx, c, order{
 		op: "look up files", method: http.MethodPost, path: "/batch/stat", body: api.BatchStat{Paths: paths},
-		repeatable: true,
+		query: query, repeatable: true,
 	})
 	return list.Files, err
 }

@@ -24,7 +24,11 @@ import (
 // Stat answers POST /batch/stat. Clients leave out writes because of its answer, so it never answers without a
 // master. A file that the caller may not read is left out, like one that does not exist.
 func Stat(c *request.Call) error {
-	params, err := parse.StrictQuery(c.Query, "release")
+	params, err := parse.StrictQuery(c.Query, "release", "confirm")
+	if err != nil {
+		return err
+	}
+	confirm, err := parse.HasFlag(c.Query, "confirm")
 	if err != nil {
 		return err
 	}
@@ -48,11 +52,20 @@ func Stat(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// Readers must not wait for the standby, or append to the log.
+	writable := func(path string) bool { return c.May(access.Write, access.File, path) }
 	var found []api.FileDetails
 	if ref, given := params["release"]; given && len(paths) > 0 {
+		confirm = confirm && slices.ContainsFunc(paths, writable) // a publish of staged files waits at any tier
 		found, err = statReleased(c, paths, ref)
 	} else {
 		found, err = statAll(c, paths, func(path string) string { return path })
+		confirm = confirm && slices.ContainsFunc(found, func(f api.FileDetails) bool {
+			return model.Tier(f.Tier) == model.TierCritical && writable(f.Path)
+		})
+	}
+	if err == nil && confirm {
+		err = c.Env.Gateway.Barrier(c.Context(), c.Tenant(), "", model.TierCritical)
 	}
 	if err != nil {
 		return err

@@ -119,6 +119,7 @@ type redoing struct {
 
 	decommissioned []string // disks
 	bucketNotes    []string // changes of buckets that are not replayed, for named
+	unconfirmed    string   // the tenant of a tier 1 row that was seen since the last Barrier; empty: none
 }
 
 func (r *redoing) redoAll(ctx context.Context) error {
@@ -160,6 +161,9 @@ func (r *redoing) redoAll(ctx context.Context) error {
 		}
 		if len(r.waiting) == 0 {
 			if err := cmp.Or(r.storeUploads(ctx), r.writeNamed()); err != nil {
+				return err
+			}
+			if err := r.confirm(ctx); err != nil {
 				return err
 			}
 			if err := r.pinFragments(ctx, 0); err != nil {
@@ -221,7 +225,29 @@ func (r *redoing) storeTar(ctx context.Context, name string) error {
 	if err != nil || len(r.waiting) > before {
 		return err
 	}
+	if err := r.confirm(ctx); err != nil {
+		return err
+	}
 	return rename(r.fs, name, name+storedSuffix)
+}
+
+// noteFound records a row that may make a write unnecessary. The row may be nil.
+func (r *redoing) noteFound(tenant string, row *messages.FileRow) {
+	if model.Tier(row.GetTier()) == model.TierCritical {
+		r.unconfirmed = tenant
+	}
+}
+
+// confirm waits until the standby has the tier 1 rows that were found. One Barrier covers all tenants.
+func (r *redoing) confirm(ctx context.Context) error {
+	if r.unconfirmed == "" {
+		return nil
+	}
+	if err := r.cluster.Barrier(ctx, r.unconfirmed, "", model.TierCritical); err != nil {
+		return err
+	}
+	r.unconfirmed = ""
+	return nil
 }
 
 // now returns the cluster's present file at a path, or nil.
@@ -235,6 +261,7 @@ func (r *redoing) now(ctx context.Context, tenant, path string) (*messages.FileR
 	case s.Unchecked:
 		return nil, model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
 	}
+	r.noteFound(tenant, s.Row)
 	return s.Row, nil
 }
 
@@ -303,6 +330,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		return nil
 	case model.CodePreconditionFailed:
 		if again == archive.Aside {
+			r.noteFound(f.Tenant, f.Row)
 			return nil // an earlier call has stored it
 		}
 		return err // a client has just changed the path; the next call will see that

@@ -27,6 +27,15 @@ type playedCluster struct {
 	releases  []*messages.ListedRelease
 	room      int  // so many more files fit
 	unchecked bool // there is no master
+
+	noStandby error // the result of a Barrier of tier 1
+}
+
+func (c *playedCluster) Barrier(_ context.Context, _, _ string, tier model.Tier) error {
+	if tier != model.TierCritical {
+		return nil
+	}
+	return c.noStandby
 }
 
 func (c *playedCluster) Cluster(context.Context) (*messages.ClusterStatusReply, error) {
@@ -182,6 +191,38 @@ func TestRedo_AnAnswerWithoutAMasterDecidesNothing(t *testing.T) {
 	done, err := Redo(t.Context(), c, fs)
 	require.NoError(t, err)
 	assert.Equal(t, []Redone{{Created: 1}}, done)
+}
+
+func TestRedo_KeepsItsWorkUntilTheStandbyHasTheTier1FilesThatItFinds(t *testing.T) {
+	const dir = keptPrefix + "1-100"
+	for critical, kept := range map[string]string{
+		"/new": "t" + keptSuffix, "/away": lostPartFile, "none": lostPartFile + storedSuffix,
+	} {
+		c, fs := &playedCluster{files: map[string]*messages.FileRow{}, noStandby: assert.AnError}, keptNew(t)
+		for _, path := range []string{"/new", "/away"} {
+			c.files[path] = &messages.FileRow{Version: 200, SizeBytes: 3, Crc32C: 7, Tier: 2}
+			c.files[path].ReplayOf = (&messages.FileRow{Version: 120}).WriteID()
+			if path == critical {
+				c.files[path].Tier = 1
+			}
+		}
+		part, err := readLostPart(fs, dir)
+		require.NoError(t, err)
+		part.Away = []*messages.LostFile{
+			{Tenant: "t", Path: "/away", Row: &messages.FileRow{Version: 120, SizeBytes: 3, Crc32C: 7}},
+		}
+		require.NoError(t, writeLostPart(fs, dir, part))
+
+		_, err = Redo(t.Context(), c, fs)
+		assert.Equal(t, critical != "none", err != nil, "%s: %v", critical, err)
+		names, err := fs.List(dir)
+		require.NoError(t, err)
+		assert.Contains(t, names, kept, critical)
+
+		c.noStandby = nil
+		_, err = Redo(t.Context(), c, fs)
+		assert.NoError(t, err, critical)
+	}
 }
 
 func TestRedo_ReplacesOtherContentWithTheSameCRC(t *testing.T) {

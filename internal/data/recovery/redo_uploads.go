@@ -73,6 +73,7 @@ func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (e
 		rows[p.Path] = p.Row
 	}
 	for _, p := range kept.Parts {
+		r.noteFound(kept.Tenant, rows[p.Path])
 		if now := rows[p.Path]; err == nil && now.LogIndex() < r.gap.Common {
 			err = r.storePart(ctx, u, p, now.GetVersion())
 		}

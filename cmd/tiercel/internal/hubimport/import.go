@@ -56,11 +56,18 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	}
 	slices.SortFunc(s.files, func(a, b upstream.File) int { return strings.Compare(a.Path, b.Path) })
 	m := &importer{Snapshot: s, Options: o, c: c, dir: s.Repo.Directory()}
+	anyFile := []string{m.dir + s.files[0].Path} // inspect may clear the list
+	// An earlier publish may be visible, but still wait for the standby.
+	confirm := func(r api.Release) error {
+		_, err := c.InRelease(r.ID).ConfirmMany(ctx, anyFile)
+		return err
+	}
 	if err := m.inspect(ctx); err != nil {
 		return Result{}, err
 	}
 	if i := slices.IndexFunc(m.releases, func(r api.Release) bool { return r.ID == s.Commit }); i >= 0 {
-		return Result{Release: m.releases[i], Existed: true, CommitFiles: s.total}, nil // it came from this cluster
+		own := m.releases[i] // the snapshot came from this cluster
+		return Result{Release: own, Existed: true, CommitFiles: s.total}, confirm(own)
 	}
 	res := Result{Release: m.same, Existed: m.same.ID != "", CommitFiles: s.total}
 	var err error
@@ -74,6 +81,9 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	}
 	res.SentBytes = m.sent.Load()
 	res.Release, err = m.setRefs(ctx, res.Release)
+	if err == nil && res.Existed {
+		err = confirm(res.Release)
+	}
 	return res, err
 }
 

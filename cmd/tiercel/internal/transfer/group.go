@@ -113,7 +113,11 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 	if paths == nil {
 		return stored, nil
 	}
-	files, err := p.c.StatMany(ctx, paths)
+	stat := p.c.ConfirmMany
+	if p.o.Tier > model.TierCritical {
+		stat = p.c.StatMany // no file of tier 1 will be skipped
+	}
+	files, err := stat(ctx, paths)
 	for i := range files {
 		stored[files[i].Path] = &files[i]
 	}

@@ -3,6 +3,7 @@ package transfer
 import (
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,6 +42,23 @@ func TestPut_SendsOnlyWhatHasChanged(t *testing.T) {
 		require.NoError(t, err)
 		assert.EqualValues(t, len(files), sum.Files, "%+v", o)
 	}
+}
+
+func TestPut_SkipsNoUnconfirmedFile(t *testing.T) {
+	s, dir := clienttest.New(t), write(t, map[string]string{"a": "1"})
+	put(t, s, "/d", dir)
+	s.Fault = func(r *http.Request) (f clienttest.Fault) {
+		if r.URL.Query().Get("confirm") == "true" {
+			f.Status, f.Code = 409, "conflict" // it is not retried
+		}
+		return f
+	}
+	sum := put(t, s, "/d", dir)
+	assert.Equal(t, []int64{0, 1}, []int64{sum.Unchanged, sum.FailedFiles})
+
+	sum, err := Put(t.Context(), newClient(t, s), []string{dir}, "/d", PutOptions{Tier: 2, Jobs: 1, Progress: Silent{}})
+	require.NoError(t, err)
+	assert.True(t, sum.OK(), "tier 2 needs no standby")
 }
 
 func TestPut_FindsClashesAmongManyFilesWithFewRequests(t *testing.T) {
