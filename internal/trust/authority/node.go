@@ -84,14 +84,14 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	withdrawn := s.Withdrawn
 	if certs.NodeOf(s.leaf()) != cfg.Identity.NodeID { // a takeover gives the other nodes new ids
-		s = state{}
+		s = state{Withdrawn: withdrawn}
 	}
 	token, noToken := access.ParseJoinToken(cfg.JoinToken)
 	outside := cfg.Identity.ClusterID == ""
 	// Only a node outside the cluster turns to the initial authority. A restored member must not revive it.
 	if outside && n.initial != nil && s.Redeemed == nil {
 		if noToken != nil {
-			return n, n.startInitially()
+			return n, n.startInitially(withdrawn)
 		}
 		s = state{} // the token takes precedence, because the cluster may have withdrawn that authority
 	}
@@ -147,8 +147,12 @@ func (n *Node) offline(rows []*messages.AccessRow) unsealer {
 
 // startInitially signs the first certificate with the initial authority. The state is stored before the node can become
 // a member, because a member does not start in this way.
-func (n *Node) startInitially() error {
-	s := state{Roots: [][]byte{n.initial.Cert.Raw}}
+func (n *Node) startInitially(withdrawn []string) error {
+	s := state{Roots: [][]byte{n.initial.Cert.Raw}, Withdrawn: withdrawn}
+	if s.withdrew(n.initial.Cert.Raw) {
+		return errors.New("the CA of --initial-ca was withdrawn; start this node with the --join and --join-token " +
+			"of 'tiercel access join-token create'")
+	}
 	if err := n.resume(s); err != nil {
 		return fmt.Errorf("cannot get a certificate of --initial-ca; check this machine's clock: %w", err)
 	}

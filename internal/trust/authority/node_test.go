@@ -49,4 +49,17 @@ func TestOpen_OnlyANewNodeWithoutATokenTurnsToTheInitialAuthority(t *testing.T) 
 
 	require.NoError(t, os.Remove(filepath.Join(cfg.DataDir, StateFile)))
 	assert.Error(t, open().CheckSignatureFrom(initial.Cert), "a restored member")
+
+	n, err := Open(t.Context(), cfg)
+	require.NoError(t, err)
+	s := *n.state.Load()
+	s.Withdrawn = []string{fingerprint(initial.Cert.Raw)}
+	require.NoError(t, n.save(s))
+	cfg.Identity.NodeID = "n-fedcba9876543210"
+	n, err = Open(t.Context(), cfg)
+	require.NoError(t, err)
+	assert.True(t, n.isWithdrawn(initial.Cert), "a new id keeps the withdrawal")
+	cfg.Identity.ClusterID = ""
+	_, err = Open(t.Context(), cfg)
+	assert.ErrorContains(t, err, "--initial-ca was withdrawn")
 }
