@@ -20,18 +20,16 @@ const (
 )
 
 // waitsFor returns how a command of a gateway waits. An acknowledged write of tier 1 must survive a take-over by the
-// standby, so it always waits. So does a publish or a move out of a staging area of tier 1. Deletes, other moves and
-// version changes proceed without the standby if it is offline. Writes of tier 2 and 3 do not wait.
+// standby, so it always waits. So does a publish or a move out of a staging area. Deletes, other moves and version
+// changes proceed without the standby if it is offline. Writes of tier 2 and 3 do not wait.
 func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
-	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area.
+	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area. An area in
+	// a directory of any tier can have files of tier 1.
 	from := cmp.Or(cmd.GetMoveFile().GetFrom(), cmd.GetMoveDirectory().GetFrom())
 	if m := cmd.GetChangeRelease(); m.GetAction() == messages.ChangeRelease_PUBLISH {
 		from = m.From
 	}
-	if model.StagingOf(from) != "" && tier.NewTable(tiers).For(from) == model.TierCritical {
-		return waitsAlways
-	}
-	if confirmsCritical(cmd, tiers) {
+	if model.StagingOf(from) != "" || confirmsCritical(cmd, tiers) {
 		return waitsAlways
 	}
 	var file *messages.FileAttributes

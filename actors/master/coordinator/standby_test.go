@@ -34,7 +34,7 @@ func TestCoordinator_HoldsADropBackUntilTheStandbyKnowsWhy(t *testing.T) {
 	}
 }
 
-func TestCoordinator_FilesOfTier1LeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
+func TestCoordinator_FilesLeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
 	release := func(action messages.ChangeRelease_Action, from string) *messages.Command {
 		m := &messages.ChangeRelease{Action: action, From: from}
 		return &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: m}}
@@ -45,7 +45,7 @@ func TestCoordinator_FilesOfTier1LeaveAStagingAreaOnlyWithTheStandby(t *testing.
 		held bool
 	}{
 		"a publish":                {release(messages.ChangeRelease_PUBLISH, critical), true},
-		"a publish in tier 3":      {release(messages.ChangeRelease_PUBLISH, rebuildable), false},
+		"a publish in tier 3":      {release(messages.ChangeRelease_PUBLISH, rebuildable), true},
 		"a publish of plain files": {release(messages.ChangeRelease_PUBLISH, "/models/new/"), false},
 		"a discard":                {release(messages.ChangeRelease_DISCARD, critical), false},
 		"a rename of the area": {&messages.Command{Kind: &messages.Command_MoveDirectory{
