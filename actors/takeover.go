@@ -3,7 +3,6 @@ package actors
 import (
 	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -27,6 +26,8 @@ type Takeover struct {
 	Voted      bool   // this node was a voter, not a standby
 	// Superseded are the Raft ids of the members that are permanently excluded.
 	Superseded []uint64
+	// OtherStandbys counts those of them that may have confirmed a write which this node lacks.
+	OtherStandbys int
 	// Left counts the data that only the superseded nodes hold. If it is nil, LeftUnknown says why counting failed.
 	Left        *recovery.Left
 	LeftUnknown string
@@ -34,13 +35,25 @@ type Takeover struct {
 	LastWritten time.Time
 }
 
+// TakeoverMode says what the operator has confirmed.
+type TakeoverMode int
+
+const (
+	// TakeoverPlan changes nothing.
+	TakeoverPlan TakeoverMode = iota
+	// TakeoverApply confirms that the other voters are lost. It is refused if the log names other standbys.
+	TakeoverApply
+	// TakeoverLongestLog also confirms that no surviving standby has a longer log.
+	TakeoverLongestLog
+)
+
 // TakeOver makes the stopped node of a data directory the only voter of its cluster, one generation higher, based on
 // its own log (docs/design.md "Voters"). It is for a cluster whose other voters are permanently lost. If one of them
-// still runs, the cluster splits in two. If apply is false, it only returns the plan.
+// still runs, the cluster splits in two.
 //
 // Errors are model.Error: unavailable when the directory is in use, corrupt when it is
 // damaged, conflict when there is nothing to take over or this node may not.
-func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, apply bool) (_ *Takeover, err error) {
+func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, mode TakeoverMode) (_ *Takeover, err error) {
 	dir, err := datadir.Open(fs, random, false)
 	if err != nil {
 		return nil, err
@@ -48,11 +61,17 @@ func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, apply bool) (
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	id := dir.Identity()
 	t := &Takeover{Node: id.NodeID, ClusterID: id.ClusterID, Generation: id.Generation + 1}
-	if err := t.read(dir, open, apply); err != nil {
+	if err := t.read(dir, open, mode != TakeoverPlan); err != nil {
 		return nil, err
 	}
-	if !apply {
+	if mode == TakeoverPlan {
 		return t, nil
+	}
+	if t.OtherStandbys > 0 && mode != TakeoverLongestLog {
+		return nil, model.Errorf(model.CodeConflict, "take over",
+			"the cluster has %d standbys, and another one may have acknowledged writes that this one lacks. This log "+
+				"ends at %d. Run `tiercel takeover` without --yes on every surviving node, then with --yes "+
+				"--longest-log on the one whose log is longest", t.OtherStandbys+1, t.At)
 	}
 	if t.Fork, err = recovery.NewFork("take over", datadir.ForkOfTakeover, random); err != nil {
 		return nil, err
@@ -103,12 +122,7 @@ func (t *Takeover) checkAllowed(conf *raftpb.ConfState, node datadir.NodeFile) e
 			"this node no longer follows the log of its cluster; take over on the standby or on a voter")
 	}
 	t.Voted = logconf.Voter(conf, self)
-	for _, id := range slices.Concat(conf.Voters, conf.VotersOutgoing, conf.Learners, conf.LearnersNext) {
-		if id != self && !slices.Contains(t.Superseded, id) {
-			t.Superseded = append(t.Superseded, id)
-		}
-	}
-	slices.Sort(t.Superseded)
+	t.Superseded, t.OtherStandbys = logconf.Others(conf, self), logconf.OtherStandbys(conf, self)
 	if t.Voted && len(t.Superseded) == 0 {
 		return model.Errorf(model.CodeConflict, op,
 			"this node is the only voter of its cluster; start it, there is nothing to take over")

@@ -112,7 +112,7 @@ type Log struct {
 	install     *raftpb.Message // the leader's snapshot that the catalog is fetching, or nil
 	installed   bool            // the catalog has that snapshot, and Raft gets it after the pending Ready
 	standby     standbyState    // as last reported to the coordinator
-	handover    handover
+	replacement logconf.Replacement
 
 	succession succession
 }

@@ -56,7 +56,8 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if l.changing > l.applied || logconf.Joint(l.conf) {
 		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is in progress")
 	}
-	if err := l.handOver(ctx.Now(), m, progress); err != nil {
+	match := func(id uint64) uint64 { return progress[id].GetMatch() }
+	if err := l.replacement.Prepare(ctx.Now(), l.conf, slices.Concat(m.Voters, m.Learners), match); err != nil {
 		return err
 	}
 	// For people who read the log.
@@ -64,7 +65,7 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if err := l.node.ProposeConfChange(change); err != nil {
 		return model.Errorf(model.CodeOverloaded, "change voters", "the log accepts no commands at the moment: %w", err)
 	}
-	l.handover.proposed = true
+	l.replacement.MarkProposed()
 	last, err := l.storage.LastIndex()
 	if err != nil {
 		return err

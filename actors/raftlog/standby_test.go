@@ -61,6 +61,6 @@ func TestStandby_ConfirmsAgainIfItsSuccessorStalls(t *testing.T) {
 	assert.Equal(t, []uint64{2, 3}, m.log.conf.Learners)
 	assert.Less(t, m.askStandby().Match, m.now.applied)
 
-	r.world.Run(handoverTimeout)
+	r.world.Run(logconf.ReplacementTimeout)
 	assert.Equal(t, m.now.applied, m.askStandby().Match)
 }

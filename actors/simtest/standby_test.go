@@ -77,6 +77,11 @@ func (p *probe) loseMasterUnderLoad(due func() bool) {
 		}
 	}
 	require.NotEmpty(t, acknowledged)
+	for _, h := range others { // each knows of the other, or of its own removal
+		_, err := actors.TakeOver(h.node.FS(), nil, randomReader{s.random}, actors.TakeoverApply)
+		require.Error(t, err, h.name)
+		assert.Regexp(t, "--longest-log|no longer follows", err.Error())
+	}
 	p.takeOverOnLongestLog(others)
 	for _, path := range acknowledged {
 		stat := &messages.Stat{Header: p.header(), Tenant: clientTenant, Path: path}
@@ -89,12 +94,13 @@ func (p *probe) takeOverOnLongestLog(hosts []*host) {
 	random := randomReader{p.story.random}
 	var longest uint64
 	for _, h := range hosts {
-		if plan, err := actors.TakeOver(h.node.FS(), nil, random, false); err == nil && plan.At > longest {
+		plan, err := actors.TakeOver(h.node.FS(), nil, random, actors.TakeoverPlan)
+		if err == nil && plan.At > longest {
 			p.host, longest = h, plan.At
 		}
 	}
 	require.Positive(p.t, longest, "no host may take over")
-	_, err := actors.TakeOver(p.host.node.FS(), nil, random, true)
+	_, err := actors.TakeOver(p.host.node.FS(), nil, random, actors.TakeoverLongestLog)
 	require.NoError(p.t, err)
 	p.host.turnOn()
 	p.waitReady()

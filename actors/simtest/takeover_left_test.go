@@ -55,7 +55,7 @@ func TestTakeOver_ThePlanSaysWhatOnlyTheMembersLeftBehindHold(t *testing.T) {
 	}
 	old.turnOff(false)
 	standby.turnOff(false)
-	plan, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, false)
+	plan, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverPlan)
 	require.NoError(t, err)
 	require.NotNil(t, plan.Left, plan.LeftUnknown)
 	assert.Equal(t, want, plan.Left.Files)
@@ -72,7 +72,7 @@ func TestTakeOver_ThePlanSaysWhatOnlyTheMembersLeftBehindHold(t *testing.T) {
 	for _, name := range copies {
 		require.NoError(t, fs.Remove("volumes/t1/"+name))
 	}
-	plan, err = actors.TakeOver(fs, nil, randomReader{p.story.random}, false)
+	plan, err = actors.TakeOver(fs, nil, randomReader{p.story.random}, actors.TakeoverPlan)
 	require.NoError(t, err)
 	assert.Equal(t, want+int64(len(paths)/3), plan.Left.Files, "the master alone has them")
 }

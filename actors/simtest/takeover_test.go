@@ -65,12 +65,12 @@ func TestStory_AStandbyTakesOverByHandAndNothingCriticalIsLost(t *testing.T) {
 			}
 		}
 		total += len(acked)
-		plan, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, false)
+		plan, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverPlan)
 		require.NoError(t, err)
 		assert.Len(t, plan.Superseded, 1)
 		require.NotNil(t, plan.Left, plan.LeftUnknown)
 		assert.False(t, plan.Voted)
-		done, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, true)
+		done, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverApply)
 		require.NoError(t, err)
 		assert.EqualValues(t, 2, done.Generation)
 		standby.turnOn()
@@ -179,7 +179,7 @@ func TestStory_AWorkerThatHoldsNoLogGoesOnInTheNewGeneration(t *testing.T) {
 		if away {
 			plain.turnOff(false)
 		}
-		_, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, true)
+		_, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverApply)
 		require.NoError(t, err)
 		standby.turnOn()
 		p.host = standby
@@ -209,11 +209,11 @@ func TestTakeOver_RefusesWhatCannotBeTakenOver(t *testing.T) {
 	master, standby := p.story.master(), p.story.standby()
 	for _, h := range p.story.hosts {
 		h.turnOff(false)
-		_, err := actors.TakeOver(h.node.FS(), nil, randomReader{p.story.random}, true)
+		_, err := actors.TakeOver(h.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverApply)
 		switch h {
 		case standby:
 			require.NoError(t, err)
-			_, err = actors.TakeOver(h.node.FS(), nil, randomReader{p.story.random}, true)
+			_, err = actors.TakeOver(h.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverApply)
 			assert.Equal(t, model.CodeConflict, model.CodeOf(err), "twice: it is the only voter now")
 		case master:
 			assert.NoError(t, err, "a voter may shed a standby that is gone")
@@ -224,7 +224,7 @@ func TestTakeOver_RefusesWhatCannotBeTakenOver(t *testing.T) {
 	}
 	alone := newClusterProbe(t, 35, 1)
 	alone.host.turnOff(false)
-	_, err := actors.TakeOver(alone.host.node.FS(), nil, randomReader{alone.story.random}, true)
+	_, err := actors.TakeOver(alone.host.node.FS(), nil, randomReader{alone.story.random}, actors.TakeoverApply)
 	assert.Equal(t, model.CodeConflict, model.CodeOf(err))
 	assert.ErrorContains(t, err, "only voter")
 }
@@ -250,7 +250,7 @@ func TestStory_ANodeThatJoinedAfterATakeoverTellsTheOldMasterOfIt(t *testing.T) 
 	old, standby := p.story.master(), p.story.standby()
 	old.turnOff(false)
 	standby.turnOff(false)
-	_, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, true)
+	_, err := actors.TakeOver(standby.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverApply)
 	require.NoError(t, err)
 	standby.turnOn()
 	p.host = standby

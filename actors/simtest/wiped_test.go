@@ -50,7 +50,7 @@ func TestStory_AVoterWhoseLogWasWipedDoesNotVoteUnderItsOldID(t *testing.T) {
 				require.Equal(t, left, victim.node.FS().Names(),
 					"%v of %s: what begins anew would be taken for its log", dirs, victim.name)
 			}
-			_, err := actors.TakeOver(victim.node.FS(), nil, randomReader{p.story.random}, false)
+			_, err := actors.TakeOver(victim.node.FS(), nil, randomReader{p.story.random}, actors.TakeoverPlan)
 			assert.Equal(t, model.CodeConflict, model.CodeOf(err),
 				"%v of %s: there is no log to take over with: %v", dirs, victim.name, err)
 			assert.ErrorContains(t, err, dirs[0]+"/ is empty")

@@ -88,15 +88,6 @@ func apply(conf *raftpb.ConfState, index uint64, c *raftpb.ConfChangeV2) (*raftp
 // Joint reports whether a configuration change is in progress.
 func Joint(conf *raftpb.ConfState) bool { return len(conf.VotersOutgoing) > 0 }
 
-// HasStandby reports whether the log has several members, but a committed entry may be on only one of them. That
-// includes a joint configuration with a sole voter in either half: such a voter enters it without any other node.
-func HasStandby(conf *raftpb.ConfState) bool {
-	if len(conf.Voters) != 1 && len(conf.VotersOutgoing) != 1 {
-		return false
-	}
-	return len(conf.Learners) > 0 || Joint(conf) && !slices.Equal(conf.Voters, conf.VotersOutgoing)
-}
-
 // Contains reports whether id votes or learns.
 func Contains(conf *raftpb.ConfState, id uint64) bool {
 	return slices.Contains(conf.Voters, id) || slices.Contains(conf.Learners, id) ||

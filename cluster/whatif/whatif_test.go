@@ -87,6 +87,7 @@ func answer(change func(*Input), lose string, rows ...*messages.VolumeRow) *mess
 func TestAnswer_SaysWhichTiersTakeWrites(t *testing.T) {
 	joint := func(in *Input) { in.Joint = [][]uint64{{1, 2, 4}, {1, 2, 3}} }
 	standby := func(in *Input) { in.Log, in.Log[1].Learner = in.Log[:2], true }
+	standbys := func(in *Input) { in.Log[1].Learner, in.Log[2].Learner, in.Log[1].CaughtUp = true, true, true }
 	planned := func(in *Input) { in.Cluster.Maintenance = []*messages.MaintenanceRow{{Host: "b"}} }
 	silent := func(in *Input) { in.Responds = func(node string) bool { return node != "b" } }
 	alone := func(in *Input) {
@@ -117,6 +118,8 @@ func TestAnswer_SaysWhichTiersTakeWrites(t *testing.T) {
 		"the new majority":          {joint, "a d", ""},
 		"the standby":               {standby, "b", "23"},
 		"the only worker left":      {alone, "", "123"},
+		"the only current standby":  {standbys, "b", "23"},
+		"a standby that is behind":  {standbys, "c", "123"},
 		"not the standby":           {standby, "c", "123"},
 		"room on only one host":     {free(0, "b b.1"), "c d e", "23"},
 		"the other host is drained": {func(in *Input) { in.Workers["b"].Draining = true }, "c d e", "23"},

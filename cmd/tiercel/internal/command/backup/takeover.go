@@ -15,11 +15,11 @@ import (
 
 func takeoverCommand() *cli.Command {
 	var (
-		dir string
-		yes bool
+		dir          string
+		yes, longest bool
 	)
 	cmd := cli.Local(&cli.Command{
-		Use:   "takeover --data-dir DIR [--yes]",
+		Use:   "takeover --data-dir DIR [--yes [--longest-log]]",
 		Short: "Manually make a stopped standby the master of its cluster",
 		Long: `Use this if the master is permanently lost and there are no other voters: in a cluster of
 two nodes, or one bootstrapped with --failover=false. Run it on the data directory of the
@@ -36,8 +36,10 @@ addresses have changed, restart this node with their current addresses in --join
 Without --yes it only reports what would happen; the exit status is then 0 if the
 takeover is possible, and 1 if not.
 
-A cluster that was growing can have several standbys. Preview the takeover on each of them,
-and choose the one with the longest log.
+If several nodes survive, preview the takeover on each of them, and choose the one with the
+longest log. A cluster has several standbys while it grows or replaces its standby, and only
+the longest log has every acknowledged write. If this node knows of another standby, --yes
+is refused unless you add --longest-log.
 
 The standby continues from its own log. Every acknowledged write of tier 1 is in it; the
 newest writes of tiers 2 and 3 may not be. Keep the old master stopped: it would run as a
@@ -51,7 +53,13 @@ as a new node. It refuses its old --disk directories until you erase them.`,
 		if err != nil {
 			return err
 		}
-		t, err := actors.TakeOver(fs, recovery.OpenLive, rand.Reader, yes)
+		mode := actors.TakeoverPlan
+		if yes && longest {
+			mode = actors.TakeoverLongestLog
+		} else if yes {
+			mode = actors.TakeoverApply
+		}
+		t, err := actors.TakeOver(fs, recovery.OpenLive, rand.Reader, mode)
 		if err != nil {
 			return err
 		}
@@ -64,6 +72,7 @@ as a new node. It refuses its old --disk directories until you erase them.`,
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the stopped node")
 	addConfigFlag(cmd)
 	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost, and take over")
+	flags.BoolVar(&longest, "longest-log", false, "confirm that no surviving standby has a longer log")
 	return cmd
 }
 
@@ -89,7 +98,7 @@ func existingDir(op, dir string) (vfs.FS, error) {
 func takeoverJSON(t *actors.Takeover, done bool) map[string]any {
 	out := map[string]any{
 		"node": t.Node, "cluster_id": t.ClusterID, "generation": t.Generation, "log_end": t.At,
-		"committed":   t.Committed,
+		"committed": t.Committed, "other_standbys": t.OtherStandbys,
 		"left_behind": len(t.Superseded), "left_behind_only": t.Left, "done": done, "fork": nil, "last_write_at": nil,
 	}
 	if t.Fork != "" {
@@ -116,7 +125,14 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 		row("done", "fork %s; start the node now", t.Fork)
 		return
 	}
-	row("next", "nothing was changed; repeat with --yes when the old master is permanently lost")
+	confirm := "--yes"
+	if t.OtherStandbys > 0 {
+		confirm += " --longest-log"
+		row("warning", "%s may have acknowledged writes that this one lacks",
+			cli.Count(t.OtherStandbys, "other standby node"))
+	}
+	row("compare", "if other nodes survive, run this preview on each, and take over on the longest log")
+	row("next", "nothing was changed; repeat with %s when the old master is permanently lost", confirm)
 }
 
 // takeoverCosts prints which data a takeover gives up, and how to keep it.
