@@ -77,7 +77,7 @@ func (p *probe) loseMasterUnderLoad(due func() bool) {
 		}
 	}
 	require.NotEmpty(t, acknowledged)
-	for _, h := range others { // each knows of the other, or of its own removal
+	for _, h := range others { // each knows of the other, or that it was removed
 		_, err := actors.TakeOver(h.node.FS(), nil, randomReader{s.random}, actors.TakeoverApply)
 		require.Error(t, err, h.name)
 		assert.Regexp(t, "--longest-log|no longer follows", err.Error())

@@ -75,9 +75,11 @@ func (r *Replacement) Prepare(now time.Time, conf *raftpb.ConfState, wanted []ui
 // MarkProposed records that the removal may be applied at any time, so the replacement no longer expires.
 func (r *Replacement) MarkProposed() { r.proposed = true }
 
-// Expire abandons a replacement whose successor has not caught up within ReplacementTimeout.
-func (r *Replacement) Expire(now time.Time) {
-	if !r.proposed && now.After(r.until) {
+// Expire abandons a replacement whose successor has not caught up within ReplacementTimeout, or is no longer a member.
+// The latter happens if Raft ignores the removal because an earlier change was still pending.
+func (r *Replacement) Expire(now time.Time, conf *raftpb.ConfState) {
+	stays := func(id uint64) bool { return !r.Leaving(id) }
+	if !r.proposed && now.After(r.until) || !slices.ContainsFunc(conf.Learners, stays) {
 		*r = Replacement{}
 	}
 }

@@ -35,12 +35,15 @@ func TestReplacement_WaitsForWhatTheLeavingStandbyConfirmed(t *testing.T) {
 	assert.False(t, r.Leaving(3))
 
 	now = now.Add(2 * ReplacementTimeout)
-	r.Expire(now)
+	r.Expire(now, conf)
 	assert.False(t, r.Leaving(2))
 	require.ErrorContains(t, prepare(20, 20, 11), "behind 20", "the old standby has confirmed more writes")
 
 	require.NoError(t, prepare(30, 30, 20), "later writes wait for the successor")
 	r.MarkProposed()
-	r.Expire(now.Add(time.Hour))
+	r.Expire(now.Add(time.Hour), conf)
 	assert.True(t, r.Leaving(2))
+
+	r.Expire(now, &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
+	assert.False(t, r.Leaving(2), "the successor is gone")
 }

@@ -24,12 +24,13 @@ const (
 // changes proceed without the standby if it is offline. Writes of tier 2 and 3 do not wait.
 func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area. An area in
-	// a directory of any tier can have files of tier 1.
+	// a directory of any tier can have files of tier 1. Those of the mirror have the directory's tier.
 	from := cmp.Or(cmd.GetMoveFile().GetFrom(), cmd.GetMoveDirectory().GetFrom())
 	if m := cmd.GetChangeRelease(); m.GetAction() == messages.ChangeRelease_PUBLISH {
 		from = m.From
 	}
-	if model.StagingOf(from) != "" || confirmsCritical(cmd, tiers) {
+	exempt := cmd.GetChangeRelease().GetByMirror() && tier.NewTable(tiers).For(from) != model.TierCritical
+	if model.StagingOf(from) != "" && !exempt || confirmsCritical(cmd, tiers) {
 		return waitsAlways
 	}
 	var file *messages.FileAttributes

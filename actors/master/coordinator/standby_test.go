@@ -40,12 +40,15 @@ func TestCoordinator_FilesLeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
 		return &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: m}}
 	}
 	critical, rebuildable := model.StagingAddress("/models/llm/", 1), model.StagingAddress("/cache/llm/", 1)
+	mirrored := release(messages.ChangeRelease_PUBLISH, rebuildable)
+	mirrored.GetChangeRelease().ByMirror = true
 	for name, c := range map[string]struct {
 		cmd  *messages.Command
 		held bool
 	}{
 		"a publish":                {release(messages.ChangeRelease_PUBLISH, critical), true},
 		"a publish in tier 3":      {release(messages.ChangeRelease_PUBLISH, rebuildable), true},
+		"the mirror in tier 3":     {mirrored, false},
 		"a publish of plain files": {release(messages.ChangeRelease_PUBLISH, "/models/new/"), false},
 		"a discard":                {release(messages.ChangeRelease_DISCARD, critical), false},
 		"a rename of the area": {&messages.Command{Kind: &messages.Command_MoveDirectory{

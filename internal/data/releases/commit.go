@@ -89,7 +89,7 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 func (s Service) Confirm(ctx context.Context, directory string) error {
 	ctx, cancel := s.stepContext(ctx)
 	defer cancel()
-	return s.Store.Barrier(ctx, s.Tenant, model.AsDirectory(directory), 0)
+	return s.Store.Barrier(ctx, s.Tenant, model.AsDirectory(directory), model.TierCritical)
 }
 
 func commitName(texts ...string) string { return "commit-" + release.Hash(texts...)[:12] }
