@@ -19,7 +19,7 @@ func takeoverCommand() *cli.Command {
 		yes, longest bool
 	)
 	cmd := cli.Local(&cli.Command{
-		Use:   "takeover --data-dir DIR [--yes [--longest-log]]",
+		Use:   "takeover --data-dir DIR [--yes] [--longest-log]",
 		Short: "Manually make a stopped standby the master of its cluster",
 		Long: `Use this if the master is permanently lost and there are no other voters: in a cluster of
 two nodes, or one bootstrapped with --failover=false. Run it on the data directory of the
