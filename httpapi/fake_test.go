@@ -251,7 +251,7 @@ func (g *fakeGateway) Delete(
 
 func (g *fakeGateway) Barrier(_ context.Context, _, _ string, tier model.Tier) error {
 	if g.standbyAway && tier == model.TierCritical {
-		return model.Errorf(model.CodeNoMaster, "barrier", "the standby is away")
+		return model.Errorf(model.CodeNoMaster, "barrier", "the standby is down")
 	}
 	return nil
 }
