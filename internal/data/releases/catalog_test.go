@@ -39,7 +39,8 @@ func newCatalogStore(t *testing.T) (*catalogStore, Service) {
 	return s, Service{Store: s, Tenant: "default"}
 }
 
-func (s *catalogStore) Barrier(_ context.Context, _, path string, _ model.Tier) error {
+func (s *catalogStore) Barrier(_ context.Context, _, path string, tier model.Tier) error {
+	require.Equal(s.t, model.TierCritical, tier, "a publish waits for the standby in a directory of any tier")
 	s.barriers = append(s.barriers, path)
 	return nil
 }
