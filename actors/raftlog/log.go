@@ -91,7 +91,7 @@ type Log struct {
 	encoded     encodedPuts
 
 	conf            *raftpb.ConfState
-	changing        uint64 // index of the newest configuration change
+	changing        uint64 // upper bound of the index of the newest proposed configuration change
 	snapshotRows    uint64 // of the catalog at its newest snapshot, or when it was loaded
 	bytesSinceSnap  int64
 	snapshotAt      time.Time // when the last one began

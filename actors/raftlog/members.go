@@ -53,7 +53,7 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if change == nil {
 		return nil
 	}
-	if l.changing > l.applied || logconf.Joint(l.conf) {
+	if l.changePending() || logconf.Joint(l.conf) {
 		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is in progress")
 	}
 	match := func(id uint64) uint64 { return progress[id].GetMatch() }
@@ -65,15 +65,13 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if err := l.node.ProposeConfChange(change); err != nil {
 		return model.Errorf(model.CodeOverloaded, "change voters", "the log accepts no commands at the moment: %w", err)
 	}
-	l.replacement.MarkProposed()
-	last, err := l.storage.LastIndex()
-	if err != nil {
-		return err
-	}
-	l.changing = last + 1
+	l.changing = math.MaxUint64 // only the next Ready shows where the log ends
 	ctx.Log().Info("the voters are being changed", "voters", m.Voters, "learners", m.Learners, "cause", m.Cause)
 	return nil
 }
+
+// changePending reports whether a change that this node has proposed may still be applied.
+func (l *Log) changePending() bool { return l.changing > l.applied }
 
 // checkVoterChange checks a change against docs/design.md "Voters": there are never fewer voters, new ones are learners
 // that have caught up, and the remaining ones in contact are a majority of the new set.

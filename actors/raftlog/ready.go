@@ -39,6 +39,9 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		l.ready = &pendingReady{Ready: rd}
 		l.updateLeader(ctx, rd.SoftState)
 		l.finishReads(ctx, rd.ReadStates)
+		if n := len(rd.Entries); n > 0 {
+			l.changing = min(l.changing, rd.Entries[n-1].GetIndex())
+		}
 		if rd.HardState != nil {
 			l.ready.newTerm = rd.GetTerm() != l.state.GetTerm()
 			l.state = rd.HardState // durable with the next append, at the latest

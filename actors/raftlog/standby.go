@@ -24,7 +24,9 @@ func (s standbyState) message() *messages.StandbyMatch {
 func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
 	if l.leading && now.isStandby {
-		l.replacement.Expire(ctx.Now(), l.conf)
+		if !l.changePending() {
+			l.replacement.Expire(ctx.Now())
+		}
 		l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			if id != l.cfg.RaftID && !l.replacement.Leaving(id) {
 				now.match, now.inContact = max(now.match, p.Match), now.inContact || l.inContact(ctx, id)

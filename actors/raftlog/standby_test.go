@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/logconf"
 	"tiercel/messages"
@@ -14,10 +15,15 @@ import (
 func newStandbyRig(t *testing.T) (*rig, *member) {
 	r := newRig(t, 1, 4, 1)
 	m := r.leader()
-	m.ask(&messages.ChangeVoters{Header: &messages.Header{}, Voters: []uint64{1}, Learners: []uint64{2}, Cause: "test"})
+	m.wantLearners(2)
 	n := r.command()
 	r.until("the standby does not catch up", func() bool { return r.members[1].applied(n) })
 	return r, m
+}
+
+// wantLearners asks a sole voter to change its learners, without waiting for the answer.
+func (m *member) wantLearners(ids ...uint64) {
+	m.ask(&messages.ChangeVoters{Header: &messages.Header{}, Voters: []uint64{m.id}, Learners: ids, Cause: "test"})
 }
 
 // askStandby asks what a starting coordinator asks.
@@ -50,17 +56,39 @@ func TestStandby_CountsFromTheFirstMomentOfATerm(t *testing.T) {
 
 func TestStandby_ConfirmsAgainIfItsSuccessorStalls(t *testing.T) {
 	r, m := newStandbyRig(t)
-	wantLearners := func(ids ...uint64) {
-		m.ask(&messages.ChangeVoters{Header: &messages.Header{}, Voters: []uint64{1}, Learners: ids, Cause: "test"})
-		r.world.Run(time.Second)
-	}
-	wantLearners(2, 3)
+	m.wantLearners(2, 3)
+	r.world.Run(time.Second)
 	r.members[2].node.Crash(false)
 	r.command()
-	wantLearners(3)
+	m.wantLearners(3)
+	r.world.Run(time.Second)
 	assert.Equal(t, []uint64{2, 3}, m.log.conf.Learners)
 	assert.Less(t, m.askStandby().Match, m.now.applied)
 
 	r.world.Run(logconf.ReplacementTimeout)
 	assert.Equal(t, m.now.applied, m.askStandby().Match)
+}
+
+// The removal of node 3 waits behind a write that only node 3 has. The master then prefers node 3 after all.
+func TestStandby_ConfirmsNothingWhileItsRemovalWaitsForTheDisk(t *testing.T) {
+	r, m := newStandbyRig(t)
+	m.wantLearners(2, 3)
+	r.world.Run(time.Second)
+	r.members[1].node.Crash(false)
+	before := m.now.applied
+
+	m.node.SlowDisk(2*logconf.ReplacementTimeout, time.Hour)
+	write := m.propose()
+	m.wantLearners(2)
+	require.True(t, r.world.RunUntil(func() bool { return m.applied(write) }, time.Hour))
+	r.world.Run(rigTick)
+	require.Equal(t, before, m.askStandby().Match, "a proposed removal does not expire")
+
+	m.wantLearners(3)
+	r.world.Run(rigTick)
+	require.Equal(t, []uint64{2, 3}, m.log.conf.Learners)
+	assert.Equal(t, before, m.askStandby().Match, "node 2 lacks the write")
+
+	require.True(t, r.world.RunUntil(func() bool { return len(m.log.conf.Learners) == 1 }, time.Hour))
+	assert.Equal(t, []uint64{2}, m.log.conf.Learners)
 }

@@ -39,12 +39,11 @@ func OtherStandbys(conf *raftpb.ConfState, self uint64) int {
 const ReplacementTimeout = 10 * time.Second
 
 // Replacement is the removal of some standbys of a sole voter in favour of others (docs/design.md "Voters"). The zero
-// value means that none is in progress.
+// value means that none is in progress. Neither Prepare nor Expire may be called while a proposed change is pending.
 type Replacement struct {
-	leaving  []uint64
-	index    uint64 // no later entry was acknowledged because of a leaving standby
-	until    time.Time
-	proposed bool
+	leaving []uint64
+	index   uint64 // no later entry was acknowledged because of a leaving standby
+	until   time.Time
 }
 
 // Prepare begins or continues a replacement, if the change from conf to the wanted members needs one. match returns the
@@ -72,14 +71,9 @@ func (r *Replacement) Prepare(now time.Time, conf *raftpb.ConfState, wanted []ui
 	return nil
 }
 
-// MarkProposed records that the removal may be applied at any time, so the replacement no longer expires.
-func (r *Replacement) MarkProposed() { r.proposed = true }
-
-// Expire abandons a replacement whose successor has not caught up within ReplacementTimeout, or is no longer a member.
-// The latter happens if Raft ignores the removal because an earlier change was still pending.
-func (r *Replacement) Expire(now time.Time, conf *raftpb.ConfState) {
-	stays := func(id uint64) bool { return !r.Leaving(id) }
-	if !r.proposed && now.After(r.until) || !slices.ContainsFunc(conf.Learners, stays) {
+// Expire ends a replacement after ReplacementTimeout, so that a standby whose successor has stalled counts again.
+func (r *Replacement) Expire(now time.Time) {
+	if now.After(r.until) {
 		*r = Replacement{}
 	}
 }

@@ -35,15 +35,11 @@ func TestReplacement_WaitsForWhatTheLeavingStandbyConfirmed(t *testing.T) {
 	assert.False(t, r.Leaving(3))
 
 	now = now.Add(2 * ReplacementTimeout)
-	r.Expire(now, conf)
+	r.Expire(now)
 	assert.False(t, r.Leaving(2))
 	require.ErrorContains(t, prepare(20, 20, 11), "behind 20", "the old standby has confirmed more writes")
 
 	require.NoError(t, prepare(30, 30, 20), "later writes wait for the successor")
-	r.MarkProposed()
-	r.Expire(now.Add(time.Hour), conf)
+	r.Expire(now.Add(ReplacementTimeout))
 	assert.True(t, r.Leaving(2))
-
-	r.Expire(now, &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
-	assert.False(t, r.Leaving(2), "the successor is gone")
 }

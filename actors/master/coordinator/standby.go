@@ -24,7 +24,7 @@ const (
 // changes proceed without the standby if it is offline. Writes of tier 2 and 3 do not wait.
 func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area. An area in
-	// a directory of any tier can have files of tier 1. Those of the mirror have the directory's tier.
+	// a directory of any tier can have files of tier 1. The mirror can fetch its files again.
 	from := cmp.Or(cmd.GetMoveFile().GetFrom(), cmd.GetMoveDirectory().GetFrom())
 	if m := cmd.GetChangeRelease(); m.GetAction() == messages.ChangeRelease_PUBLISH {
 		from = m.From
