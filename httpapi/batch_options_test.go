@@ -79,7 +79,7 @@ func TestBatchStat_ConfirmsTier1FilesAndReleasesForWriters(t *testing.T) {
 	w.stored("/w/1", nil)
 	require.Equal(t, 201, w.put("/w/2", nil, asJob, "X-Storage-Tier: 2").status)
 	w.gw.byRef = map[string]*messages.Release{"r": {Directory: "/r/", Id: "r"}, "w": {Directory: "/w/", Id: "w"}}
-	w.gw.standbyAway = true
+	w.gw.standbyDown = true
 	for _, tc := range []struct {
 		query, paths string
 		status       int

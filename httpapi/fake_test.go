@@ -64,7 +64,7 @@ type fakeGateway struct {
 	quotas       map[string]*messages.QuotaInfo
 
 	history     history.History
-	standbyAway bool // a Barrier of tier 1 fails
+	standbyDown bool // a Barrier of tier 1 fails
 }
 
 type fakeFile struct {
@@ -250,7 +250,7 @@ func (g *fakeGateway) Delete(
 }
 
 func (g *fakeGateway) Barrier(_ context.Context, _, _ string, tier model.Tier) error {
-	if g.standbyAway && tier == model.TierCritical {
+	if g.standbyDown && tier == model.TierCritical {
 		return model.Errorf(model.CodeNoMaster, "barrier", "the standby is down")
 	}
 	return nil
