@@ -12,7 +12,7 @@ import (
 // commitLearners runs until a change of the learners is committed. It is delivered only after one more append.
 func (m *member) commitLearners(learners ...uint64) {
 	m.node.SlowDisk(100*time.Millisecond, time.Minute)
-	m.ask(&messages.ChangeVoters{Header: &messages.Header{}, Voters: []uint64{m.id}, Learners: learners, Cause: "test"})
+	m.wantLearners(learners...)
 	m.rig.until("the change is not committed", func() bool { return m.log.committed < m.log.state.GetCommit() })
 }
 

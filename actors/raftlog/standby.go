@@ -20,10 +20,11 @@ func (s standbyState) message() *messages.StandbyMatch {
 }
 
 // currentStandby returns the state of the standby. If there are several, the longest log counts. A node that does not
-// lead knows nothing about other logs, so it confirms nothing.
+// lead knows nothing about other logs, so it confirms nothing. Neither does a new leader until it has applied the
+// entries of earlier terms, which may remove a standby.
 func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
-	if l.leading && now.isStandby {
+	if l.leading && l.ownTermDone && now.isStandby {
 		if !l.changePending() {
 			l.replacement.Expire(ctx.Now())
 		}

@@ -92,3 +92,29 @@ func TestStandby_ConfirmsNothingWhileItsRemovalWaitsForTheDisk(t *testing.T) {
 	require.True(t, r.world.RunUntil(func() bool { return len(m.log.conf.Learners) == 1 }, time.Hour))
 	assert.Equal(t, []uint64{2}, m.log.conf.Learners)
 }
+
+// The master asks for this if it has not yet seen that node 3 was removed.
+func TestStandby_IsNotReplacedByANodeThatIsNoMember(t *testing.T) {
+	r, m := newStandbyRig(t)
+	r.world.Run(time.Second)
+	assert.Contains(t, m.change([]uint64{1}, []uint64{3}).GetMessage(), "not a member")
+	assert.Equal(t, m.now.applied, m.askStandby().Match)
+	assert.Nil(t, m.change([]uint64{1}, nil), "the last standby may be removed")
+}
+
+// The log may end with the removal of that standby, proposed before the restart.
+func TestStandby_ConfirmsNothingBeforeEarlierTermsAreApplied(t *testing.T) {
+	r, m := newStandbyRig(t)
+	r.world.Run(time.Second)
+	m.restart(false)
+	r.until("no election", func() bool { return m.leading.GetLeading() })
+	m.mute = true
+	r.world.Run(time.Second)
+	require.False(t, m.leads())
+	assert.Zero(t, m.askStandby().Match)
+
+	m.mute = false
+	m.propose()
+	r.world.Run(time.Second)
+	assert.Equal(t, m.now.applied, m.askStandby().Match)
+}

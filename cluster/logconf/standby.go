@@ -59,8 +59,10 @@ func (r *Replacement) Prepare(now time.Time, conf *raftpb.ConfState, wanted []ui
 		}
 	}
 	switch {
-	case len(conf.Voters) > 1 || len(next.leaving) == 0 || len(next.leaving) == len(conf.Learners):
+	case len(conf.Voters) > 1 || len(next.leaving) == 0 || slices.Equal(wanted, conf.Voters):
 		*r = Replacement{}
+	case len(next.leaving) == len(conf.Learners): // the change was planned for an older configuration
+		return model.Errorf(model.CodeConflict, "change voters", "the next standby is not a member of the log yet")
 	case !slices.Equal(next.leaving, r.leaving):
 		*r = next
 	}
