@@ -12,6 +12,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -59,7 +60,9 @@ func (c *coroutines) Go(f func()) (wait func()) {
 			}
 		}()
 		co.yield = yield
-		f()
+		if caught := env.Catch(f); caught != nil {
+			panic(caught) // with its stack, which iter.Pull would drop
+		}
 		done = true
 	})
 	c.all = append(c.all, co)

@@ -166,6 +166,7 @@ func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 func (u *Upload) Close(completed bool) {
 	u.change(func(now time.Time) {
 		q := u.queue
+		u.leaveLine() // a panic may have interrupted Await
 		u.endReading()
 		q.uploads--
 		if completed {
@@ -210,9 +211,15 @@ func (u *Upload) line() *[]*Upload {
 	return &u.queue.started
 }
 
+// leaveLine removes the upload from its line, if it is waiting.
+func (u *Upload) leaveLine() {
+	if at := slices.Index(*u.line(), u); at >= 0 {
+		*u.line() = slices.Delete(*u.line(), at, at+1)
+	}
+}
+
 func (u *Upload) endWait(err error) {
-	at := slices.Index(*u.line(), u)
-	*u.line() = slices.Delete(*u.line(), at, at+1)
+	u.leaveLine()
 	u.outcome = err
 	u.ended <- struct{}{}
 }

@@ -249,3 +249,37 @@ func TestAFailedPartLeavesTheWindow(t *testing.T) {
 		assert.NoError(t, err)
 	})
 }
+
+// panickingWaits is an Env in which a wait panics unless it has already ended.
+type panickingWaits struct{ env.Live }
+
+func (e panickingWaits) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}) bool {
+	if len(signal) == 0 {
+		panic("interrupted")
+	}
+	return e.Live.WaitFor(ctx, d, signal)
+}
+
+func TestClose_RemovesAnUploadWhoseWaitHasPanicked(t *testing.T) {
+	for name, started := range map[string]bool{"first part": false, "later part": true} {
+		t.Run(name, func(t *testing.T) {
+			b := New(panickingWaits{}, func() (bool, string) { return true, "" })
+			sender, waiter := b.Open("", 100*mib), b.Open("", 100*mib)
+			_, err := sender.Await(t.Context(), mib)
+			assert.NoError(t, err)
+			done := sender.Send(50 * mib) // fills the window
+			other := sender
+			if started {
+				waiter, other = sender, waiter
+			}
+			assert.PanicsWithValue(t, "interrupted", func() { _, _ = waiter.Await(t.Context(), mib) })
+
+			waiter.Close(false)
+			done(false)
+			assert.Zero(t, other.queue.waiting())
+			assert.Zero(t, other.queue.reading, "a closed upload was granted a part")
+			other.Close(false)
+			assert.Empty(t, b.queues)
+		})
+	}
+}
