@@ -9,8 +9,11 @@ import (
 // FirstVersion is the version of each format in release 0.1. Lower numbers belong to development builds.
 const FirstVersion = 30
 
+// Version02 is the cluster version of release 0.2.
+const Version02 = 31
+
 // ClusterVersion is the newest cluster version that this program knows. It is also the version of CatalogFormat.
-const ClusterVersion = FirstVersion
+const ClusterVersion = Version02
 
 // Format is the range of versions in which this program reads one kind of data. It writes Oldest unless the cluster
 // version allows a newer one, so the previous program can read everything until the upgrade is finalized.
