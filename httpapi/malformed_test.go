@@ -71,6 +71,9 @@ func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 		{"a length behind the chunks", chunked + "3\r\nabc\r\n0\r\nContent-Length: 5\r\n\r\n", "is not allowed there"},
 		{"nonsense behind the chunks", chunked + "3\r\nabc\r\n0\r\nacme-rw\r\n\r\n",
 			"a line after the last chunk is not a header"},
+		{"a bare LF behind the chunks", chunked + "3\r\nabc\r\n0\r\n\n", "a line after the last chunk does not end"},
+		{"many fields behind the chunks", chunked + "0\r\n" + strings.Repeat("A: b\r\n", 33) + "\r\n",
+			"the fields after the last chunk are too many"},
 		{"nothing but framing", chunked + "3;" + strings.Repeat("a", 4<<20) + "\r\nabc\r\n0\r\n\r\n",
 			"its framing is many times its content"},
 	} {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/ecdsa"
@@ -169,4 +170,24 @@ func TestTLS_WhoNeverShakesHandsIsHungUpOnAndDoesNotHoldUpTheEnd(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), longEnough)
 	defer cancel()
 	assert.NoError(t, w.server.Shutdown(ctx))
+}
+
+func TestTLS_NoPrefixOfAChunkedBodyIsStored(t *testing.T) {
+	w, _ := overTLS(t, Config{})
+	const head = "PUT /api/v1/storage/files/a HTTP/1.1\r\nHost: t\r\nTransfer-Encoding: chunked\r\n\r\n"
+	const body = "3\r\nabc\r\n2\r\nde\r\n0\r\nX-Note: 1\r\n\r\n"
+	for sent := range len(body) + 1 {
+		c, err := w.dial()
+		require.NoError(t, err)
+		_, err = io.WriteString(c, head+body[:sent])
+		require.NoError(t, err)
+		require.NoError(t, c.(*tls.Conn).CloseWrite())
+		r := readReply(t, bufio.NewReader(c), "PUT")
+		require.NoError(t, c.Close())
+		if sent < len(body) {
+			require.Equal(t, 400, r.status, "%q", body[:sent])
+			require.Equal(t, 404, w.get("/a").status, "%q", body[:sent])
+		}
+	}
+	assert.Equal(t, "abcde", string(w.get("/a").body))
 }

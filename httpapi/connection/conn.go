@@ -2,7 +2,6 @@ package connection
 
 import (
 	"errors"
-	"io"
 	"math"
 	"net"
 	"os"
@@ -43,7 +42,6 @@ type Conn struct {
 	pacing      bool  // a body is being read: our deadlines hold
 	Taken       int64 // bytes of that body that have come out of its framing
 	armed       bool  // the read deadline is ours
-	Ended       bool  // the client sends no more; read by the goroutine that reads
 	in, out     transfer
 	discarded   atomic.Int64  // bytes of bodies that no handler read
 	discardDone chan struct{} // closed when DiscardInBackground is done; nil if it was not called
@@ -126,7 +124,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	}
 	if !c.pacing {
 		n, err := from.Read(p)
-		c.received(n, err)
+		c.received(n)
 		return n, err
 	}
 	c.uploading.Store(true)
@@ -144,7 +142,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		}
 		c.armed = true
 		n, err := from.Read(p)
-		c.received(n, err)
+		c.received(n)
 		c.owner.Windows.received(c.Conn, &c.inflow, n)
 		// Bytes of this read are not parsed yet, and may be a large piece.
 		framing := c.in.bytes-c.Taken > framingBytes+framingPerTaken*c.Taken
@@ -205,8 +203,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 	}
 }
 
-func (c *Conn) received(n int, err error) {
-	c.Ended = c.Ended || err == io.EOF
+func (c *Conn) received(n int) {
 	if n > 0 {
 		if !c.sawBytes.Load() {
 			c.sawBytes.Store(true)

@@ -87,9 +87,17 @@ func malformation(text string) string {
 // ErrorText maps a part of an error message of fasthttp to its explanation.
 type ErrorText struct{ text, Means string }
 
+// Errors in the trailer section of a chunked body.
+var (
+	ErrLargeTrailer = errors.New("the section after the last chunk is too large")
+	ErrTrailerLine  = errors.New("bare line feed after the last chunk")
+)
+
 // BrokenBodies translates errors in the framing of a body.
 var BrokenBodies = []ErrorText{
 	{errFraming.Error(), "its framing is many times its content"},
+	{ErrLargeTrailer.Error(), "the fields after the last chunk are too many or too long"},
+	{ErrTrailerLine.Error(), "a line after the last chunk does not end with CR LF"},
 	{"empty hex number", "a chunk does not begin with its size, in hexadecimal"},
 	{"too large hex number", "a chunk's size is too large"},
 	{"chunk size", "a chunk is not as long as it says, or a line of the framing does not end with CR LF"},

@@ -31,7 +31,11 @@ var ErrBodyClosed = errors.New("the request of this body has ended")
 
 // OpenBody returns a reader for a body of size bytes (-1 if chunked), and starts the connection's body timeouts.
 func (c *Call) OpenBody(size int64) *Body {
-	c.body = NewBody(c.HTTP.Request.BodyStream(), size, c.conn, c.Digests)
+	from := c.HTTP.Request.BodyStream()
+	if size < 0 {
+		from = newChunkedBody(from)
+	}
+	c.body = NewBody(from, size, c.conn, c.Digests)
 	return c.body
 }
 
@@ -47,8 +51,8 @@ func NewBody(from io.Reader, size int64, on *connection.Conn, digests []parse.Di
 	return b
 }
 
-// Read returns io.ErrUnexpectedEOF when the content ends before its declared
-// length, and too_large once an undeclared one passes the limit.
+// Read returns io.EOF only for a complete body. It returns io.ErrUnexpectedEOF if the input ends before the declared
+// length or the last chunk, and too_large once a chunked body passes the limit.
 func (b *Body) Read(p []byte) (int, error) {
 	if b.closed.Load() {
 		return 0, ErrBodyClosed
@@ -70,9 +74,7 @@ func (b *Body) Read(p []byte) (int, error) {
 	switch {
 	case b.Consumed == b.size:
 		err = io.EOF
-	case err == io.EOF && (b.size >= 0 || b.conn != nil && b.conn.Ended):
-		// fasthttp reports a connection that closes between two chunks as a normal end. A complete body would have
-		// ended before that.
+	case err == io.EOF && b.size >= 0:
 		err = io.ErrUnexpectedEOF
 	case b.size < 0 && b.Consumed > model.MaxContentBytes:
 		err = ErrContentTooLarge(b.Consumed)

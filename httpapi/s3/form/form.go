@@ -31,7 +31,7 @@ type Form struct {
 	// Fields holds the fields before the file by their names in lower case. ${filename} is replaced in the key, and
 	// the values of a repeated x-amz-meta-* field are joined by commas.
 	Fields map[string]string
-	// File ends at its own boundary. Later fields are ignored.
+	// File ends at its own boundary, and only if the rest of the body arrives. Later fields are ignored.
 	File io.Reader
 }
 
@@ -127,6 +127,10 @@ type file struct {
 
 func (f *file) Read(b []byte) (int, error) {
 	n, err := f.part.Read(b)
+	if err == io.EOF && f.in.err == nil {
+		// The file is stored once it ends, so the rest of the request must have arrived by then.
+		_, _ = io.Copy(io.Discard, f.in) // f.in keeps the error
+	}
 	if err == nil || err == io.EOF && f.in.err == nil {
 		return n, err
 	}
