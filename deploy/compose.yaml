@@ -10,7 +10,7 @@ services:
       TIERCEL_BUCKETS: ${S3_BUCKETS:-models,datasets}
       TIERCEL_S3: 0.0.0.0:9000
       TIERCEL_HTTP: 0.0.0.0:8880
-      TIERCEL_INSECURE: "true" # allows listening without TLS; requests still need credentials
+      TIERCEL_INSECURE: "true" # allows listening without TLS; authentication stays on, even without the root key
       TIERCEL_HOST: tiercel # the default would change with each new container
     ports:
       - 127.0.0.1:9000:9000 # S3

@@ -37,6 +37,9 @@ type Config struct {
 	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
 	Tokens Tokens
+	// AwaitOpen, if not nil, holds a request back until the node knows that it may serve without Tokens. An error
+	// rejects the request. A diagnostic request is one that an operator needs while there is no cluster or no master.
+	AwaitOpen func(ctx context.Context, diagnostic bool) error
 	// TokensReady returns why Tokens cannot identify the cluster's clients at the moment. It may be nil.
 	TokensReady func() error
 	// Access has the principals and credentials of the cluster.

@@ -46,6 +46,16 @@ var (
 // Paths reports whether the route is about files.
 func (n Need) Paths() bool { return n.Tenant && n.Actions&model.FileActions != 0 }
 
+// awaitOpen applies Config.AwaitOpen to the routes of all protocols, except for those that need no token.
+func (c *Call) awaitOpen() error {
+	wait, needs := c.Env.Config.AwaitOpen, &c.Route.Needs
+	if wait == nil || needs.Open {
+		return nil
+	}
+	return wait(c.Env.Base, *needs == NeedWatch || *needs == NeedMetrics || *needs == NeedToken ||
+		*needs == NeedIdentity || c.Route.Pattern == BasePath+"/cluster/init")
+}
+
 // authorize identifies the caller, refuses a request that none of its grants can allow, and sets the tenant. From
 // here on X-Tenant-ID is a tenant that the token allows, so no handler can use another one by mistake.
 func (c *Call) authorize() error {

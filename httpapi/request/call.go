@@ -233,6 +233,9 @@ func (c *Call) check() error {
 	if err := c.checkBrowser(); err != nil {
 		return c.Refuse(err, "permission_denied")
 	}
+	if err := c.awaitOpen(); err != nil {
+		return err
+	}
 	if c.Route.protocol != nil { // it authorizes by itself, and then calls Admit
 		return nil
 	}

@@ -33,12 +33,7 @@ func checkAccess(s *Server) []error {
 	if s.Keyring != "" && s.KeyringCommand != "" {
 		problems = append(problems, errors.New("keyring and keyring-command: give only one of them"))
 	}
-	return slices.Concat(problems, checkRootKey(s), checkExposure(s))
-}
-
-// Authenticates reports whether clients need credentials.
-func (s *Server) Authenticates() bool {
-	return s.AuthTokens != "" || s.RootAccessKey != "" || s.Managed()
+	return slices.Concat(problems, checkRootKey(s), checkNoAuth(s), checkExposure(s))
 }
 
 // Parts of messages that name a missing protection and how to add it.
@@ -86,7 +81,7 @@ func checkExposure(s *Server) []error {
 
 // Warnings returns warnings about listeners that these settings leave unprotected.
 func (s *Server) Warnings() []string {
-	var out []string
+	out := s.closedWarnings()
 	if missing := s.Exposed(); s.Insecure && missing != "" {
 		out = append(out, "other machines can reach this node unprotected, as --insecure allows: "+missing)
 	}

@@ -35,6 +35,8 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 			value = s.Advertise
 		case set.secret && value != "":
 			value = "(hidden)"
+		case set.name == "no-auth" && s.StaysClosed() && where == "default":
+			where = "the data directory, which has had credentials"
 		case set.name == "secure" && !s.Secure && s.marked:
 			value, where = "true", "the data directory"
 		case set.name == "secure" && !s.Secure && s.Managed():

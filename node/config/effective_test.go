@@ -62,7 +62,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 		"disk-type": "ssd", "hub-spread": "true",
 		"shutdown-delay": "1s", "hub-upstream": "https://hub", "hub-max-size": "1GiB", "hub-refresh": "1m",
 		"trace-endpoint": "http://otel:4318", "trace-sample": "1", "audit-collector": "stdout",
-		"audit-allowance": "1GiB", "proxy-protocol-from": "10.0.0.9",
+		"audit-allowance": "1GiB", "proxy-protocol-from": "10.0.0.9", "no-auth": "true",
 		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json",
 		"pprof": "127.0.0.1:6", "insecure": "true", "read-cache": "0", "secure": "true", "tls-lifetime": "1h",
 	}

@@ -99,6 +99,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	var s Server
 	problems = append(problems, parseAll(&s, layers)...)
 	applyManaged(&s, layers)
+	findPastCredentials(&s)
 	if _, where := (&setting{name: "tls-ca"}).find(layers); s.Managed() && where == EnvName("tls-ca") {
 		s.TLSCA = "" // the variable is meant for the client commands in the same shell
 	}

@@ -21,3 +21,12 @@ func TestRootKey_MistakesAreRejectedWithoutQuotingTheSecret(t *testing.T) {
 		require.NotContains(t, err.Error(), "hunter2")
 	}
 }
+
+func TestNoAuth_ContradictsEverySettingWithCredentials(t *testing.T) {
+	for _, flag := range []string{"--auth-tokens=t", "--root-access-key=admin", "--secure"} {
+		_, err := load(t, "", nil, "--no-auth", flag)
+		require.ErrorContains(t, err, "no-auth: it contradicts", flag)
+	}
+	_, err := load(t, "", nil, "--no-auth", "--http=0.0.0.0:1")
+	require.ErrorContains(t, err, "add --insecure")
+}

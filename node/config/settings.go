@@ -46,7 +46,8 @@ type Server struct {
 	LogLevel     slog.Level
 	LogFormat    string         // text, json
 	Pprof        string         // host:port on loopback; empty: off
-	Insecure     bool           // listen beyond loopback without authentication and TLS
+	Insecure     bool           // listen beyond loopback without TLS, or without ever having had credentials
+	NoAuth       bool           // see Authenticates
 	AllowedHosts []string       // DNS names under which a node without tokens answers; see Hosts
 	Balancers    []netip.Prefix // may send a PROXY header
 	Traces       Traces
@@ -55,8 +56,9 @@ type Server struct {
 	HubSpread    bool
 	Access
 
-	marked    bool // see datadir.IsSecure
-	s3Default bool // S3 is the default of a managed node
+	marked         bool // see datadir.IsSecure
+	hadCredentials bool // see findPastCredentials
+	s3Default      bool // S3 is the default of a managed node
 }
 
 // Access holds the settings for authentication, TLS and encryption. An empty path means no file.
@@ -284,8 +286,12 @@ var settings = []setting{
 		usage: "`ADDRESS,…` IP addresses or networks of load balancers that name each client with PROXY protocol v2",
 		parse: func(s *Server, v string) error { return parseBalancers(&s.Balancers, v) }},
 	{name: "insecure", value: "false", boolean: true,
-		usage: "allow listening beyond loopback without authentication and TLS",
+		usage: "allow listening beyond loopback without TLS, and without authentication if the node has never had " +
+			"credentials",
 		parse: func(s *Server, v string) error { return parseBool(&s.Insecure, v) }},
+	{name: "no-auth", value: "false", boolean: true,
+		usage: "make every client an admin, although this node or its cluster has had credentials",
+		parse: func(s *Server, v string) error { return parseBool(&s.NoAuth, v) }},
 }
 
 // DefaultS3 is the default address of the S3 interface.

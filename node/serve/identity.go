@@ -52,16 +52,16 @@ func (s *serving) tokenFile() uint64 {
 	return s.identity.File().Digest()
 }
 
-// publishLocal creates the local token of a node with authentication and mutual TLS, or with a root key. The node also
-// runs without it, for example on a full disk.
+// publishLocal creates the local token of a node with authentication, unless it has a token file and no mutual TLS. The
+// node also runs without it, for example on a full disk.
 func (s *serving) publishLocal() {
 	err := localnode.Remove(s.cfg.DataDir)
 	files := certFiles(s.cfg)
 	if s.cfg.Managed() {
 		files.CA = s.cfg.ManagedCA()
 	}
-	// A root key works only for S3, so the local token is the only way to create the first token.
-	if s.cfg.Authenticates() && files.CA != "" || s.cfg.RootAccessKey != "" {
+	// Without a token file, the local token is the only way to create the first token: a root key works only for S3.
+	if s.cfg.Authenticates() && (files.CA != "" || s.cfg.AuthTokens == "") {
 		url := s.httpURL(s.node.Address())
 		local := &localnode.Node{Server: url, Advertised: url, CA: files.CA}
 		// Loopback is better: a connection to the advertised address may pass a proxy or NAT.

@@ -39,6 +39,9 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 		_, reason := s.isReady()
 		return false, reason
 	}
+	if s.undecided() {
+		return false, "the node is asking whether its cluster has credentials"
+	}
 	if len(s.cfg.Buckets) > 0 && !s.hasBuckets.Load() {
 		return false, "the node is creating its buckets"
 	}

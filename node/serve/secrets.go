@@ -167,6 +167,9 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 		cfg.Tokens, cfg.TokensReady = s.identity, s.identity.Ready
 		cfg.Issuers = s.issuers
 	}
+	if s.mayOpen != nil {
+		cfg.AwaitOpen, cfg.TokensReady = s.awaitOpen, s.checkDecided
+	}
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}

@@ -82,8 +82,12 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		return err
 	}
 	s.serveClients()
+	serves := s.certified
+	if s.mayOpen != nil {
+		serves = s.mayOpen // it is closed after ready, and the node has no managed certificate
+	}
 	select {
-	case <-s.certified:
+	case <-serves:
 		s.awaitIdentity(ctx)
 		s.awaitDisks(ctx)
 		fmt.Fprintf(stdout, "ready http=%s rpc=%s node=%s%s\n", s.listener.Addr(), s.node.Address(),
@@ -166,6 +170,7 @@ type serving struct {
 	// The stages of the start, closed in this order.
 	ready        chan struct{} // the node has a master
 	certified    chan struct{} // it also has the certificate that clients expect
+	mayOpen      chan struct{} // its cluster has no credentials; nil if clients need not wait for that
 	printedReady chan struct{} // it has printed the ready line
 }
 
@@ -199,6 +204,7 @@ func (s *serving) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.prepareAuthentication()
 	createNewDisks(ctx, s.env, s.cfg.Disks, s.data.Dir.Identity().Mounts)
 	s.indexes = s.newIndexes()
 	s.warnSetAside(s.data.Dir.SetAside())

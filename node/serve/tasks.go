@@ -15,6 +15,7 @@ func (s *serving) tasks() []task.Task {
 		{Name: "access-table", Run: s.identity.Run, After: s.ready, Vital: sec.managed != nil},
 		{Name: "audit", Run: sec.audit.Run},
 		{Name: "audit-effects", Run: s.collectAudit, After: s.ready},
+		{Name: "authentication", Run: s.keepAuthentication},
 		{Name: "download-pacing", Run: s.http.Pace},
 		{Name: "file-warnings", Run: s.watchFileWarnings},
 		{Name: "key-versions", Run: sec.keys.Run, After: s.printedReady},

@@ -30,7 +30,8 @@ stops it immediately. When it is ready, it prints one line to standard output:
 
 With --secure, the first node of a cluster turns on TLS and authentication, and prints the
 command with which others join. Commands on a node's machine then need no token, if their
-user can read its data directory.
+user can read its data directory. A node that has had credentials keeps requiring them,
+unless you give --no-auth.
 
 Logs go to standard error. Every flag is also an environment variable (--data-dir is
 TIERCEL_DATA_DIR) and a key of the YAML file named by --config (data-dir: /srv/tiercel);
@@ -58,6 +59,9 @@ settings are wrong.`,
 		case err != nil:
 			return cli.Usage(err)
 		case check:
+			if cfg.StaysClosed() {
+				fmt.Fprintln(c.Stderr, "note: "+config.ClosedNotice)
+			}
 			return explainServer(c)
 		}
 		return runNode(c, cfg)
@@ -77,6 +81,9 @@ func runNode(c *cli.Call, cfg config.Server) error {
 	ctx, log := c.Context(), newLogger(cfg, c.Stderr)
 	for _, w := range cfg.Warnings() {
 		log.Warn("this node is not fully protected", "warning", w)
+	}
+	if cfg.StaysClosed() {
+		log.Warn("authentication stays on without a token file or a root key", "notice", config.ClosedNotice)
 	}
 	if cfg.Pprof != "" {
 		stop, err := serveProfiles(cfg.Pprof, log)
