@@ -227,7 +227,7 @@ func (x *LogEntry) Command() (*Command, error) {
 		return nil, nil
 	}
 	cmd := &Command{}
-	if err := proto.Unmarshal(x.Data, cmd); err != nil {
+	if err := DecodeStored(x.Data, cmd); err != nil {
 		return nil, model.Errorf(model.CodeCorrupt, "read the log", "entry %d is not a command: %w", x.Index, err)
 	}
 	return cmd, nil

@@ -2,5 +2,6 @@
 // messages of each actor (in the file of its name), and the paths of the actors (paths.go).
 //
 // Messages are never changed after sending. Commands are imperative, events past
-// tense, replies <Command>Reply. Read first: commands.proto.
+// tense, replies <Command>Reply. decode.go has the only protobuf decoder, with its limits for each source of bytes.
+// Read first: commands.proto.
 package messages

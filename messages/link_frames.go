@@ -5,7 +5,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tiercel/cluster/model"
 )
@@ -60,62 +59,39 @@ func EncodeLink(m LinkMessage) (chunks [][]byte, size int, err error) {
 	return chunks, size, err
 }
 
-// Two bytes on the wire can become a struct of about decodedFieldBytes, so fields are counted before they are decoded.
-const (
-	decodedFieldBytes = 256
-	maxDecodedFields  = 1 << 18
-)
-
 // DecodeLink reads frames into m, whose pieces then point into data. admit is first asked for the memory that decoding
-// takes, and its error is returned. Malformed frames are invalid_argument. Unknown fields are discarded.
+// takes, and its error is returned. Frames that are malformed or exceed FromOutside are invalid_argument. Unknown
+// fields are discarded.
 func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error {
 	head, n := protowire.ConsumeBytes(data)
-	fields := CountFields(head, m.ProtoReflect().Descriptor())
-	if n < 0 || fields > maxDecodedFields {
-		return errLinkFrames()
+	if n < 0 {
+		return errLinkFrames(errMalformed)
 	}
-	if err := admit(int64(len(head) + fields*decodedFieldBytes)); err != nil {
+	memoryBytes, err := FromOutside.Measure(head, m)
+	if err != nil {
+		return errLinkFrames(err)
+	}
+	if err := admit(int64(len(head)) + memoryBytes); err != nil {
 		return err
 	}
-	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(head, m) != nil {
-		return errLinkFrames()
+	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(head, m); err != nil {
+		return errLinkFrames(err)
 	}
 	for _, p := range m.carried() {
 		data = data[n:]
 		if p.Body, n = protowire.ConsumeBytes(data); n < 0 {
-			return errLinkFrames()
+			return errLinkFrames(errMalformed)
 		}
 		p.Body = p.Body[:len(p.Body):len(p.Body)]
 	}
 	if n != len(data) {
-		return errLinkFrames()
+		return errLinkFrames(errMalformed)
 	}
 	return nil
 }
 
-func errLinkFrames() error {
-	return model.Errorf(model.CodeInvalidArgument, "link", "the body is not a message of a linked cluster")
-}
-
-// CountFields counts the nested messages and list items of an encoded message, up to its first malformed field. The
-// messages of links are not recursive, which bounds the depth.
-func CountFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
-	for {
-		number, kind, size := protowire.ConsumeField(data)
-		if size < 0 {
-			return count
-		}
-		switch field := of.Fields().ByNumber(number); {
-		case field == nil || kind != protowire.BytesType:
-		case field.Message() != nil:
-			_, _, tag := protowire.ConsumeTag(data)
-			nested, _ := protowire.ConsumeBytes(data[tag:])
-			count += 1 + CountFields(nested, field.Message())
-		case field.IsList():
-			count++
-		}
-		data = data[size:]
-	}
+func errLinkFrames(cause error) error {
+	return model.Errorf(model.CodeInvalidArgument, "link", "the body is not a message of a linked cluster: %v", cause)
 }
 
 const linkMediaType = "application/vnd.tiercel.link"

@@ -13,10 +13,13 @@ const (
 	sharedDepth = 2
 )
 
-// UnmarshalShared decodes data into the empty message m like proto.Unmarshal, but large bytes fields point into data
+// UnmarshalShared decodes data into the empty message m like FromPeer.Decode, but large bytes fields point into data
 // instead of being copied. data must not change afterwards. Unknown fields are discarded, so that a newer node cannot
 // put one into the log through an older master.
 func UnmarshalShared(data []byte, m proto.Message) error {
+	if _, err := FromPeer.Measure(data, m); err != nil {
+		return err
+	}
 	return mergeShared(data, m.ProtoReflect(), sharedDepth)
 }
 

@@ -36,7 +36,8 @@ func FuzzUnmarshalShared_AgreesWithTheLibrary(f *testing.F) {
 			&AppendRecords{}, &BulkFrame{}, &ReadExtentReply{}, &Commit{}, &Command{},
 		} {
 			got := proto.Clone(want)
-			refused := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, want) != nil
+			_, err := FromPeer.Measure(data, want)
+			refused := err != nil || proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, want) != nil
 			require.Equal(t, refused, UnmarshalShared(data, got) != nil, "%T", want)
 			require.True(t, refused || proto.Equal(want, got), "%T", want)
 		}

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/logconf"
@@ -112,9 +111,9 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 	}
 	cmd := e.Decoded
 	if cmd == nil {
-		cmd = &messages.Command{}
-		if err := proto.Unmarshal(e.Data, cmd); err != nil {
-			return nil, model.Errorf(model.CodeCorrupt, "apply", "entry %d is not a command: %w", e.Index, err)
+		var err error
+		if cmd, err = e.Command(); err != nil {
+			return nil, err
 		}
 	}
 	result, err := c.cat.Apply(e.Index, cmd)

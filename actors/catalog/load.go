@@ -115,7 +115,7 @@ func (l loader) newest(rebuild error) *loaded {
 // checks that it has the applied entry.
 func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, error) {
 	saved, conf := &messages.IndexState{}, &raftpb.ConfState{}
-	if err := proto.Unmarshal(stored, saved); err != nil {
+	if err := messages.DecodeStored(stored, saved); err != nil {
 		return nil, err
 	}
 	if saved.RaftId != l.cfg.Takeover.Self {
@@ -123,7 +123,7 @@ func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, err
 	}
 	meta, err := snapshot.ReadMeta(l.rt.FS(), newest)
 	cat := rules.Reopen(ix, l.cfg.Knows, saved.Summary)
-	if err := cmp.Or(err, cat.Err(), proto.Unmarshal(saved.ConfState, conf)); err != nil {
+	if err := cmp.Or(err, cat.Err(), messages.DecodeStored(saved.ConfState, conf)); err != nil {
 		return nil, err
 	}
 	if cat.Applied() < meta.Index {
@@ -161,7 +161,7 @@ func (l loader) build(open func(vfs.FS, uint64, func([]kv.Pair) error) *snapshot
 			l.log.Info("checking the new index, which takes about as long as building it", "rows", ix.Len())
 		}
 		state.ix, state.cat, state.meta, state.term = ix, rules.NewAs(ix, l.cfg.Knows), r.Meta(), r.Meta().Term
-		if err := proto.Unmarshal(state.meta.Conf, state.conf); err != nil {
+		if err := messages.DecodeStored(state.meta.Conf, state.conf); err != nil {
 			return model.Errorf(model.CodeCorrupt, "load catalog",
 				"the voters in snapshot %d cannot be read: %w", index, err)
 		}

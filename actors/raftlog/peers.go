@@ -115,7 +115,8 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 	}
 	for _, data := range m.Messages {
 		var msg raftpb.Message
-		if err := proto.Unmarshal(data, &msg); err != nil || msg.GetFrom() != m.From || msg.GetTo() != l.cfg.RaftID {
+		err := messages.FromPeer.Decode(data, &msg)
+		if err != nil || msg.GetFrom() != m.From || msg.GetTo() != l.cfg.RaftID {
 			ctx.Log().Warn("a Raft message was refused", "node", m.Node, "error", err)
 			continue
 		}

@@ -81,7 +81,7 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	conf := &raftpb.ConfState{}
 	err := m.Error.Err("snapshot")
 	if err == nil {
-		err = proto.Unmarshal(m.ConfState, conf)
+		err = messages.DecodeStored(m.ConfState, conf)
 	}
 	if err != nil {
 		ctx.Log().Error("the catalog could not take a snapshot; the log stays as it is, and another one will be taken",

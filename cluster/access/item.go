@@ -48,7 +48,7 @@ func (it *item) peek() *messages.AccessRow {
 	row := it.decoded.Load()
 	if row == nil {
 		row = new(messages.AccessRow)
-		_ = proto.Unmarshal(it.encoded, row) // rowItem has encoded it
+		_ = messages.DecodeStored(it.encoded, row) // rowItem has encoded it
 	}
 	return row
 }

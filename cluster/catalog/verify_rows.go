@@ -116,7 +116,7 @@ func (a *audit) garbageRow(key, rest, value string) {
 
 // decode reads a row and checks that it is encoded as this program would encode it.
 func (a *audit) decode(key, value string, row proto.Message) bool {
-	if err := proto.Unmarshal([]byte(value), row); err != nil {
+	if err := messages.DecodeStored([]byte(value), row); err != nil {
 		a.problem("row %q cannot be read: %v", key, err)
 		return false
 	}
@@ -150,7 +150,7 @@ func (a *audit) chunks(id uint64) {
 			return false
 		}
 		row := &messages.ManifestRow{}
-		_ = proto.Unmarshal([]byte(value), row) // manifestRow reports it
+		_ = messages.DecodeStored([]byte(value), row) // manifestRow reports it
 		if !garbage && row.Start != size {
 			a.problem("row %s of manifest %d starts at byte %d, but follows %d bytes", rest, id, row.Start, size)
 		}

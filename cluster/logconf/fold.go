@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/raft/v3/confchange"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // Takeover records a manual take-over (docs/design.md "Voters"): entries up to At count as if Self had been the only
@@ -51,13 +51,13 @@ func Fold(
 func Decode(kind raftpb.EntryType, data []byte) (*raftpb.ConfChangeV2, error) {
 	if kind == raftpb.EntryType_EntryConfChange {
 		var c raftpb.ConfChange
-		if err := proto.Unmarshal(data, &c); err != nil {
+		if err := messages.DecodeStored(data, &c); err != nil {
 			return nil, err
 		}
 		return c.AsV2(), nil
 	}
 	c := &raftpb.ConfChangeV2{}
-	err := proto.Unmarshal(data, c)
+	err := messages.DecodeStored(data, c)
 	if _, known := raftpb.ConfChangeTransition_name[int32(c.GetTransition())]; err == nil && !known {
 		err = fmt.Errorf("there is no transition %d", c.GetTransition())
 	}

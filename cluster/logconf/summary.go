@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
+
+	"tiercel/messages"
 )
 
 // End is the last position and configuration in the log of a stopped node.
@@ -51,7 +52,7 @@ func Summarize(ends []End) Summary {
 // encoded raftpb.ConfState, and returns nil if that is empty or malformed.
 func VoterSets(encoded []byte) [][]uint64 {
 	conf := &raftpb.ConfState{}
-	switch err := proto.Unmarshal(encoded, conf); {
+	switch err := messages.DecodeStored(encoded, conf); {
 	case err != nil || len(conf.Voters) == 0:
 		return nil
 	case len(conf.VotersOutgoing) > 0:

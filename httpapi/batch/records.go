@@ -8,8 +8,6 @@ import (
 	"errors"
 	"io"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/messages"
@@ -67,9 +65,12 @@ func (d *recordsDecoder) read(size int) error {
 	return nil
 }
 
+// recordLimits has room for many more entries of metadata than a file may have.
+var recordLimits = messages.Limits{MemoryBytes: 128 << 10}
+
 func (d *recordsDecoder) decode(message []byte) *model.BatchItem {
 	var r messages.BatchRecord
-	if err := proto.Unmarshal(message, &r); err != nil {
+	if err := recordLimits.Decode(message, &r); err != nil {
 		return &model.BatchItem{Err: badItem("the record is no tiercel.batch.v1.BatchRecord: %s", err)}
 	}
 	switch {

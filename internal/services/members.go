@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
@@ -18,7 +17,7 @@ import (
 // Voters returns the nodes that vote, according to a status.
 func Voters(status *messages.ClusterStatusReply) (nodes []string) {
 	var conf raftpb.ConfState
-	if proto.Unmarshal(status.ConfState, &conf) != nil {
+	if messages.FromPeer.Decode(status.ConfState, &conf) != nil {
 		return nil
 	}
 	for i, w := range status.Workers {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors"
 	"tiercel/cluster/startup"
@@ -64,7 +63,7 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 func (s *serving) lag(ctx context.Context) startup.Lag {
 	status, err := s.client.Status(ctx, string(s.data.Dir.Identity().NodeID))
 	conf := &raftpb.ConfState{}
-	if err != nil || status.Unchecked || proto.Unmarshal(status.ConfState, conf) != nil {
+	if err != nil || status.Unchecked || messages.FromPeer.Decode(status.ConfState, conf) != nil {
 		return startup.Lag{Reason: "no master answers"}
 	}
 	c, id := &s.catchUp, s.data.Dir.Identity()

@@ -51,7 +51,7 @@ var layers = []layer{
 		outside: protoOnly},
 	{dir: "cluster/access", may: []string{"cluster/model", "cluster/access", "messages"},
 		outside: []string{"google.golang.org/protobuf", "github.com/tidwall/btree"}},
-	{dir: "cluster/logconf", may: []string{"cluster/model"},
+	{dir: "cluster/logconf", may: []string{"cluster/model", "messages"},
 		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
 	{dir: "cluster/restored", may: []string{"cluster/model", "cluster/logconf", "messages"},
 		outside: []string{"go.etcd.io/raft"}},

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/messages"
@@ -29,7 +28,7 @@ const (
 // setLogMembers takes the encoded configuration of the log.
 func (m *metadata) setLogMembers(encoded []byte) {
 	conf := &raftpb.ConfState{}
-	_ = proto.Unmarshal(encoded, conf) // cannot fail: this node has encoded it
+	_ = messages.DecodeStored(encoded, conf) // cannot fail: this node has encoded it
 	m.logMembers, m.voters = conf.Voters, conf.Voters
 	if len(conf.Voters) == 1 {
 		m.logMembers = append(m.logMembers, conf.Learners...)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
@@ -237,7 +236,7 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 
 func (ms *Membership) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
 	conf := &raftpb.ConfState{}
-	if err := proto.Unmarshal(m.ConfState, conf); err != nil {
+	if err := messages.DecodeStored(m.ConfState, conf); err != nil {
 		return // cannot happen: this node has encoded it
 	}
 	old := ms.conf

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // startMember starts the node as a member of protoactor's cluster, which binds the RPC address.
@@ -164,13 +164,13 @@ func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (del
 		return true, nil
 	case watchType:
 		var m actor.Watch
-		if err := proto.Unmarshal(e.MessageData, &m); err != nil || m.Watcher == nil {
+		if err := messages.FromPeer.Decode(e.MessageData, &m); err != nil || m.Watcher == nil {
 			return false, fmt.Errorf("malformed watch")
 		}
 		return true, nil
 	case terminatedType:
 		var m actor.Terminated
-		if err := proto.Unmarshal(e.MessageData, &m); err != nil || m.Who == nil {
+		if err := messages.FromPeer.Decode(e.MessageData, &m); err != nil || m.Who == nil {
 			return false, fmt.Errorf("malformed end of watch")
 		}
 		n.watchAnswered(target, &m)

@@ -127,7 +127,7 @@ func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
 	if _, err := io.ReadFull(w.r, w.head); err != nil {
 		return 0, err
 	}
-	if proto.Unmarshal(w.head[prefixBytes:], m) != nil {
+	if messages.FromPeer.Decode(w.head[prefixBytes:], m) != nil {
 		return 0, errFrame
 	}
 	return int(payload), nil

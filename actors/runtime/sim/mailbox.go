@@ -159,7 +159,7 @@ func (m *mailbox) seal(message any) letter {
 		panic(fmt.Sprintf("message %T to %s cannot be encoded: %v", msg, m.name, err))
 	}
 	copied := msg.ProtoReflect().New().Interface()
-	if err := proto.Unmarshal(bytes, copied); err != nil {
+	if err := messages.DecodeStored(bytes, copied); err != nil {
 		panic(fmt.Sprintf("message %T to %s cannot be decoded again: %v", msg, m.name, err))
 	}
 	if sender == nil && header == nil {

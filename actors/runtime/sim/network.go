@@ -198,7 +198,7 @@ func (p *process) accept(f *frame) {
 		return
 	}
 	var envelope messages.Envelope
-	if err := proto.Unmarshal(f.payload, &envelope); err != nil {
+	if err := messages.FromPeer.Decode(f.payload, &envelope); err != nil {
 		p.counters.UnknownEnvelopes.Add(1)
 		return
 	}

@@ -108,7 +108,7 @@ func SameRow[R proto.Message](a, b R) bool { return proto.Equal(a, b) }
 // Decode reads a row. It halts the catalog if the row is damaged.
 func (c *State) Decode(key, value string, row proto.Message) bool {
 	c.Scratch = append(c.Scratch[:0], value...)
-	if err := proto.Unmarshal(c.Scratch, row); err != nil {
+	if err := messages.DecodeStored(c.Scratch, row); err != nil {
 		c.Halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", key, err)
 		return false
 	}

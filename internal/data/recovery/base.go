@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -227,7 +225,7 @@ func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalS
 		return nil, err
 	}
 	segment := &messages.JournalSegment{}
-	if err := proto.Unmarshal(raw, segment); err != nil {
+	if err := messages.FromBackup.Decode(raw, segment); err != nil {
 		return nil, err
 	}
 	if segment.ClusterId != cluster || segment.Generation != item.Generation || segment.From != item.From ||

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/logconf"
@@ -60,7 +59,7 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
 	}
 	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}, meta.Index
-	if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {
+	if err := messages.DecodeStored(meta.Conf, end.Conf); err != nil {
 		return nil, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", snapshot, err)
 	}
 	before := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}

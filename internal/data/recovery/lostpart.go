@@ -88,7 +88,7 @@ func readLostPart(fsys vfs.FS, dir string) (*messages.LostPart, error) {
 	part := &messages.LostPart{}
 	end := len(data) - crc32.Size
 	if end < 0 || binary.LittleEndian.Uint32(data[end:]) != crc32.Checksum(data[:end], castagnoli) ||
-		proto.Unmarshal(data[:end], part) != nil {
+		messages.DecodeStored(data[:end], part) != nil {
 		return nil, model.Errorf(model.CodeCorrupt, op,
 			"%s is damaged; nothing that was deleted in that part is deleted again", name)
 	}

@@ -213,7 +213,7 @@ func (r *redoing) storeTar(ctx context.Context, name string) error {
 	err = eachInTar(file, name+" cannot be read", func(head *tar.Header, body *io.SectionReader) error {
 		f := &messages.LostFile{Tenant: tenant, Path: "/" + head.Name, Row: &messages.FileRow{}}
 		row, err := base64.StdEncoding.DecodeString(head.PAXRecords[paxRow])
-		if err = cmp.Or(err, proto.Unmarshal(row, f.Row)); err != nil {
+		if err = cmp.Or(err, messages.DecodeStored(row, f.Row)); err != nil {
 			return model.Errorf(model.CodeCorrupt, "read kept files", "%s in %s has no row: %w", f.Path, name, err)
 		}
 		return r.store(ctx, f, !unsure, func(req *model.PutRequest) error {

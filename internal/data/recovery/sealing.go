@@ -4,8 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/access"
 	"tiercel/cluster/catalog/table"
 	"tiercel/messages"
@@ -22,7 +20,7 @@ func NeedsSealingFile(p kv.Pair) bool {
 		return false
 	}
 	var row messages.AccessRow
-	return proto.Unmarshal([]byte(p.Value), &row) == nil && len(row.GetSealingKey().GetWrapped()) == 0
+	return messages.DecodeStored([]byte(p.Value), &row) == nil && len(row.GetSealingKey().GetWrapped()) == 0
 }
 
 func (b *base) needsSealingFile() (needs bool) {
@@ -35,7 +33,7 @@ func (b *base) needsSealingFile() (needs bool) {
 func (b *base) authorities() (rows []*messages.AccessRow) {
 	prefix := table.Access.Prefix + access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_Authority{}})
 	kv.Each(b.ix, prefix, func(_, value string) {
-		if row := new(messages.AccessRow); proto.Unmarshal([]byte(value), row) == nil {
+		if row := new(messages.AccessRow); messages.DecodeStored([]byte(value), row) == nil {
 			rows = append(rows, row)
 		}
 	})

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
@@ -205,7 +203,7 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 // cannot be decrypted, it returns a new one.
 func (n *Node) lastAuthority(s state) (*certs.Authority, error) {
 	var page messages.AccessPage
-	if proto.Unmarshal(s.Rows, &page) == nil {
+	if messages.FromPeer.Decode(s.Rows, &page) == nil {
 		if a, err := openAuthority(signerOf(page.Rows), n.offline(page.Rows)); err == nil && !s.withdrew(a.Cert.Raw) {
 			return a, nil
 		}

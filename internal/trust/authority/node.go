@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -125,7 +123,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 // resume puts a stored certificate in force, after renewing it if that is due and possible.
 func (n *Node) resume(s state) error {
 	var page messages.AccessPage
-	failed := proto.Unmarshal(s.Rows, &page)
+	failed := messages.FromPeer.Decode(s.Rows, &page)
 	if failed == nil && signerOf(page.Rows) != nil {
 		failed = n.renew(&s, page.Rows, n.offline(page.Rows))
 	} else if n.knowsOnlyInitial(s) && n.due(&s, n.initial.Cert) {

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/storage"
@@ -55,7 +53,7 @@ func (c *check) checkFiles() {
 	kv.Each(c.index, filePrefix, func(key, value string) {
 		f := oneFile{row: &messages.FileRow{}}
 		f.tenant, f.path = namespace.SplitFileKey(key[len(filePrefix):])
-		if err := proto.Unmarshal([]byte(value), f.row); err != nil {
+		if err := messages.DecodeStored([]byte(value), f.row); err != nil {
 			c.report.add(Problem{
 				Kind: KindCatalog, Tenant: f.tenant, Path: f.path, Message: "its row cannot be read: " + err.Error(),
 			})

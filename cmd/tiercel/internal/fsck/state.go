@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -244,7 +243,7 @@ func (c *diskCheck) reportUnremoved() {
 // index lags behind; for a lone voter all that is durable is committed.
 func (c *check) lastToApply(meta snapshot.Meta, rec *wal.Recovery) (uint64, error) {
 	conf := &raftpb.ConfState{}
-	if err := proto.Unmarshal(meta.Conf, conf); err != nil {
+	if err := messages.DecodeStored(meta.Conf, conf); err != nil {
 		return 0, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", meta.Index, err)
 	}
 	if len(conf.GetVoters()) == 1 && conf.GetVoters()[0] == c.node.RaftID && len(conf.GetVotersOutgoing()) == 0 {

@@ -52,7 +52,7 @@ func (x *export) addRows(rows []kv.Pair) error {
 		default:
 			continue
 		}
-		if err := proto.Unmarshal([]byte(pair.Value), row); err != nil {
+		if err := messages.DecodeStored([]byte(pair.Value), row); err != nil {
 			return fmt.Errorf("the row %q of the catalog: %w", pair.Key, err)
 		}
 		x.addRow(pair.Key, row)

@@ -17,6 +17,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/messages"
 )
 
 // Every object but a pack is the magic, the version, a protobuf message, and the SHA-256 of all that.
@@ -57,7 +58,7 @@ func decodeObject(name string, data []byte, m proto.Message, key []byte) error {
 	if err := model.BackupFormat.Check("backup", name, binary.BigEndian.Uint32(data[len(magic):])); err != nil {
 		return err
 	}
-	if proto.Unmarshal(data[headerBytes:end], m) != nil {
+	if messages.FromBackup.Decode(data[headerBytes:end], m) != nil {
 		return damage(name)
 	}
 	return nil

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"filippo.io/age"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/target"
@@ -221,7 +220,7 @@ func (r *Repository) open(m *messages.BackupManifest) (_ *Backup, err error) {
 		return nil, invalid("the backup %s is not encrypted. If it should be, it is forged; otherwise omit --identity",
 			m.Id)
 	}
-	if proto.Unmarshal(contents, b.contents) != nil || b.contents.Id != m.Id {
+	if messages.FromBackup.Decode(contents, b.contents) != nil || b.contents.Id != m.Id {
 		return nil, model.Errorf(model.CodeCorrupt, "", "the manifest of the backup %s is malformed", m.Id)
 	}
 	if version := b.contents.ClusterVersion; version > model.CatalogFormat.Newest {

@@ -17,6 +17,7 @@ import (
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/internal/platform"
+	"tiercel/messages"
 )
 
 // The key prefixes of the scratch database.
@@ -120,7 +121,7 @@ func (s *scratch) get(key string, m proto.Message) bool {
 	if err == nil {
 		defer closer.Close()
 		if m != nil {
-			err = proto.Unmarshal(value, m)
+			err = messages.DecodeStored(value, m)
 		}
 	}
 	s.note(err)
@@ -139,7 +140,7 @@ func each[T any, M interface {
 	}
 	for it.First(); it.Valid() && err == nil; it.Next() {
 		m := M(new(T))
-		if err = proto.Unmarshal(it.Value(), m); err == nil {
+		if err = messages.DecodeStored(it.Value(), m); err == nil {
 			err = fn(m)
 		}
 	}

@@ -198,18 +198,11 @@ func (t *treeWriter) flush() error {
 	return nil
 }
 
-// isDense reports whether a leaf is small, or has many bytes for each message, as that of a huge file does. Millions
-// of empty messages would take a hundred times their size.
-func isDense(leaf []byte) bool {
-	return len(leaf) <= 4*leafBytes ||
-		messages.CountFields(leaf, new(messages.BackupEntries).ProtoReflect().Descriptor()) <= len(leaf)/20
-}
-
 // decodeLeaf returns the entries in a blob. Each file has attributes, and each of its records a blob of a legal size.
 func decodeLeaf(blob []byte) ([]*messages.BackupEntry, error) {
 	leaf := &messages.BackupEntries{}
 	encoded, err := decompressor().DecodeAll(blob[min(1, len(blob)):], nil)
-	valid := err == nil && isDense(encoded) && proto.Unmarshal(encoded, leaf) == nil
+	valid := err == nil && messages.FromBackup.Decode(encoded, leaf) == nil
 	for _, e := range leaf.Entries {
 		valid = valid && (e.GetFile() == nil || e.GetFile().Attributes != nil)
 		for _, r := range e.GetFile().GetRecords() {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"filippo.io/age"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
@@ -168,7 +167,7 @@ func show(m *messages.BackupManifest) shownBackup {
 	scope, contents := "all", &messages.BackupContents{}
 	if len(m.Scope) > 0 {
 		scope = fmt.Sprintf("part %.4x", m.Scope)
-		if !m.Encrypted && proto.Unmarshal(m.Contents, contents) == nil {
+		if !m.Encrypted && messages.FromBackup.Decode(m.Contents, contents) == nil {
 			scope = repository.Scope{Tenant: contents.Tenant, Prefix: contents.Prefix}.String()
 		}
 	}
