@@ -169,10 +169,12 @@ func (x *CandidateRanks) GetEpochTerm() uint64 {
 	return 0
 }
 
+// Coordinator -> log. encoded has the bytes to append, and commands what each of them decodes to (cluster/proposal).
 type Propose struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Commands      []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"`
+	Encoded       [][]byte               `protobuf:"bytes,3,rep,name=encoded,proto3" json:"encoded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,6 +219,13 @@ func (x *Propose) GetHeader() *Header {
 func (x *Propose) GetCommands() []*Command {
 	if x != nil {
 		return x.Commands
+	}
+	return nil
+}
+
+func (x *Propose) GetEncoded() [][]byte {
+	if x != nil {
+		return x.Encoded
 	}
 	return nil
 }
@@ -1525,10 +1534,11 @@ const file_messages_log_proto_rawDesc = "" +
 	"candidates\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
 	"\n" +
-	"epoch_term\x18\x03 \x01(\x04R\tepochTerm\"f\n" +
+	"epoch_term\x18\x03 \x01(\x04R\tepochTerm\"\x80\x01\n" +
 	"\aPropose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
-	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\"\x9b\x01\n" +
+	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\x12\x18\n" +
+	"\aencoded\x18\x03 \x03(\fR\aencoded\"\x9b\x01\n" +
 	"\fProposeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\bR\adropped\x12'\n" +
