@@ -81,7 +81,7 @@ test: format size unit
 # results are not cached. Planted bugs are only checked to fit the code.
 unit:
 	go test -vet=all -count=1 -timeout 20m -skip TestPlantedBugsAreCaught \
-		$$(go list ./... | grep -v -e /tools/drill -e /actors/simtest$$)
+		$$(go list ./... | grep -v -e /tools/drill -e /tools/reference -e /actors/simtest$$)
 
 stories:
 	$(SIMULATE) -skip 'Seeds$$'
@@ -89,7 +89,20 @@ stories:
 seeds:
 	$(SIMULATE) -run 'Seeds$$' -skip '$(TEST_SUITES)'
 
-planted:
+# Compares the catalog with that of the previous release, which is built from the Git history. Tests record their
+# commands in the directory COMMAND_LOGS, if that is set. The gate records its earlier stages that way.
+.PHONY: reference commands
+COMPARE := GOGC=400 go test -vet=all -count=1 -timeout 20m -v ./tools/reference
+reference: $(if $(COMMAND_LOGS),,commands)
+	$(COMPARE) -logs "$(or $(COMMAND_LOGS),$(CURDIR)/bin/commands)"
+
+commands: export COMMAND_LOGS := $(CURDIR)/bin/commands
+commands:
+	rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"
+	go test -vet=off -count=1 -timeout 20m ./cluster/catalog
+	$(SIMULATE) -run '$(TEST_SUITES)'
+
+planted: commands
 	go test -count=1 -timeout 90m -run TestPlantedBugsAreCaught ./tools/planted
 
 ci:
@@ -186,10 +199,13 @@ sim-coverage:
 RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 sim-durability SEEDS=100 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40
+sim-random: export COMMAND_LOGS := $(CURDIR)/bin/commands-random
 sim-random:
+	@rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"
 	@echo $(RANDOM_SEEDS) | \
 		xargs -t -n 2 -P 2 make -s TIERCEL_ENCODING=half \
 			SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))
+	$(COMPARE) -run FromEveryLog -logs "$$COMMAND_LOGS" -all-kinds=false
 
 # A network namespace cannot reach the module proxy.
 .PHONY: modules

@@ -5,7 +5,7 @@
 export CI=true
 
 # Variables left over from debugging would narrow the checks.
-unset "${!TIERCEL_@}" "${!DRILL_@}"
+unset "${!TIERCEL_@}" "${!DRILL_@}" COMMAND_LOGS
 
 # Compiling is a large part of both. GOFLAGS cannot hold a path with spaces.
 [[ $PWD == *" "* ]] || export GOFLAGS="${GOFLAGS:-$(go env GOFLAGS)} -toolexec=$PWD/.ci/toolexec"

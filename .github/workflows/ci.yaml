@@ -22,7 +22,7 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
-        with: {persist-credentials: false}
+        with: {persist-credentials: false, fetch-depth: 0} # the previous release is built from the history
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run
       - name: Compile for all platforms
@@ -37,7 +37,7 @@ jobs:
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v5
-        with: {persist-credentials: false}
+        with: {persist-credentials: false, fetch-depth: 0} # the previous release is built from the history
       - run: git config --global --add safe.directory "$PWD"
       - uses: actions/setup-node@v5
         with: {node-version: 20}

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/kv"
 )
 
 // Catalog applies commands to the rows of an index, and reads them.
@@ -24,6 +25,10 @@ type Catalog struct {
 	checked hashAt // before the newest CheckStateHash; not part of the state
 }
 
+// OnApply, if it is set, sees each command before any catalog of the process applies it. Only tests set it, to record
+// the logs that tools/reference replays on the previous release. cluster is nil before the bootstrap.
+var OnApply func(rows kv.Index, cluster *messages.ClusterRow, index uint64, cmd *messages.Command)
+
 // Apply applies the entry at a log index, which must be above Applied. A command that is not allowed returns a result
 // with a code, and changes nothing except its session. An error (model.Error, internal or corrupt) means that this node
 // cannot follow the log any further: all later calls return it again.
@@ -34,6 +39,9 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	}
 	if err := c.checkIndex(index); err != nil {
 		return nil, err
+	}
+	if OnApply != nil {
+		OnApply(c.state.Index, c.state.ClusterRow, index, cmd)
 	}
 	if !c.batch {
 		c.Begin()
