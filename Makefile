@@ -14,9 +14,9 @@ TAGS               := grpcnotrace
 export GOFLAGS     := $(filter-out -trimpath -tags=%,$(shell go env GOFLAGS)) -trimpath -tags=$(TAGS)
 export CGO_ENABLED := 0
 
-# The version of a source tree that has no Git tag.
-RELEASE  := 0.1.0
-VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null || echo $(RELEASE))
+# The version of a commit that has no Git tag.
+RELEASE  := 0.2.0-dev
+VERSION  ?= $(shell git describe --tags --exact-match --dirty 2>/dev/null || echo $(RELEASE))
 DATA     ?= ./tiercel-data
 # Public key of licences, in base64; `tiercel license keygen` makes a pair. Without one
 # the program takes development licences, and no others.

@@ -20,6 +20,8 @@ func TestVersions_SortInTheOrderOfHistory(t *testing.T) {
 		{"v0.1.0-9-gfff1234", "0.1.0+9.gfff1234"},
 		{"v0.1.0-10-gabc1234-dirty", "0.1.0+10.gabc1234.dirty"},
 		{"0.1.1", "0.1.1"},
+		{"0.2.0-dev", "0.2.0~dev"},
+		{"v0.2.0", "0.2.0"},
 	} {
 		require.Equal(t, c.want, release{version: c.described, time: built.time}.packageVersion())
 		run(t, "dpkg", "--compare-versions", previous, "lt", c.want)

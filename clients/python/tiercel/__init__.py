@@ -44,7 +44,7 @@ def __getattr__(name: str) -> Any:
     return AsyncClient
 
 
-__version__ = "0.1.0"
+__version__ = "0.2.0.dev0"
 
 __all__ = [
     "ArrayFile",
