@@ -3835,6 +3835,7 @@ type ClusterRow struct {
 	MasterSinceUnixMs        int64                  `protobuf:"varint,5,opt,name=master_since_unix_ms,json=masterSinceUnixMs,proto3" json:"master_since_unix_ms,omitempty"`
 	NextVolume               uint64                 `protobuf:"varint,6,opt,name=next_volume,json=nextVolume,proto3" json:"next_volume,omitempty"`
 	ClusterVersion           uint32                 `protobuf:"varint,7,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`          // gates commands, fields and rules; see cluster/upgrade
+	FinalizedAt              uint64                 `protobuf:"varint,310,opt,name=finalized_at,json=finalizedAt,proto3" json:"finalized_at,omitempty"`                 // log index of the entry that raised it; 0: the cluster was created with it
 	ReplicationFactor        uint32                 `protobuf:"varint,8,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"` // N
 	NextReplicaGen           uint64                 `protobuf:"varint,9,opt,name=next_replica_gen,json=nextReplicaGen,proto3" json:"next_replica_gen,omitempty"`
 	CreatedUnixMs            int64                  `protobuf:"varint,10,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
@@ -3945,6 +3946,13 @@ func (x *ClusterRow) GetNextVolume() uint64 {
 func (x *ClusterRow) GetClusterVersion() uint32 {
 	if x != nil {
 		return x.ClusterVersion
+	}
+	return 0
+}
+
+func (x *ClusterRow) GetFinalizedAt() uint64 {
+	if x != nil {
+		return x.FinalizedAt
 	}
 	return 0
 }
@@ -6513,7 +6521,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\x9c\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xc0\n" +
 	"\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
@@ -6527,7 +6535,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x14master_since_unix_ms\x18\x05 \x01(\x03R\x11masterSinceUnixMs\x12\x1f\n" +
 	"\vnext_volume\x18\x06 \x01(\x04R\n" +
 	"nextVolume\x12'\n" +
-	"\x0fcluster_version\x18\a \x01(\rR\x0eclusterVersion\x12-\n" +
+	"\x0fcluster_version\x18\a \x01(\rR\x0eclusterVersion\x12\"\n" +
+	"\ffinalized_at\x18\xb6\x02 \x01(\x04R\vfinalizedAt\x12-\n" +
 	"\x12replication_factor\x18\b \x01(\rR\x11replicationFactor\x12(\n" +
 	"\x10next_replica_gen\x18\t \x01(\x04R\x0enextReplicaGen\x12&\n" +
 	"\x0fcreated_unix_ms\x18\n" +

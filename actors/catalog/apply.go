@@ -91,6 +91,7 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)
 	}
 	c.answerWaiting(ctx)
+	c.watchFinalization(ctx)
 }
 
 func (c *Catalog) endBatch() {

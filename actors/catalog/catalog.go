@@ -61,6 +61,7 @@ type Catalog struct {
 	pins    pins // snapshots that are being read
 
 	ended             bool // the actor restarts or stops
+	finalizing        bool // a finalizationDue is on its way
 	logMembersChanged bool
 	registrations     []string // nodes registered by the current batch of entries
 }
@@ -126,6 +127,8 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 		c.onTakeSnapshot(ctx)
 	case *messages.HurrySnapshot:
 		c.onHurrySnapshot()
+	case finalizationDue:
+		c.onFinalizationDue(ctx, m)
 	case *stepDone:
 		c.onStepDone(ctx, m)
 	case stepDue:

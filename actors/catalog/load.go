@@ -197,6 +197,7 @@ func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 		c.cfg.Loaded(c.cat, func() *raftpb.ConfState { return c.conf })
 	}
 	c.publishLogMembers(ctx)
+	c.watchFinalization(ctx)
 }
 
 // discard removes an index, which may be nil.

@@ -7,21 +7,23 @@ import (
 	"tiercel/cluster/events"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
+	"tiercel/store/snapshot"
 )
 
-// A simulated upgrade goes to a synthetic next version. This program plays that version, so that recovery and the
-// checkers can read its catalogs. Before their upgrade, nodes know one version less.
+// A simulated upgrade goes to the newest version. Before their upgrade, nodes run the same code, but know one version
+// less, so the cluster uses the old forms of all rules.
 const (
 	nextVersion  = upgrade.Newest
 	priorVersion = nextVersion - 1
 )
 
-// nextAdds declares an optional field and two kinds of commands as new in the synthetic version.
-var nextAdds = upgrade.Additions{
+// nextAdds has the real additions. It also declares an optional field and two kinds of commands as new, so that seeds
+// exercise each kind of addition whatever the release has.
+var nextAdds = slices.Concat(upgrade.Added, upgrade.Additions{
 	{Name: "tiercel.v1.MasterStarted.election", Since: nextVersion, Optional: true},
 	{Name: "tiercel.v1.Command.change_release", Since: nextVersion},
 	{Name: "tiercel.v1.Command.move_directory", Since: nextVersion},
-}
+})
 
 // upgradeOne restarts a node with the newest program. The operator then tries to finalize the upgrade, often too early.
 func (s *story) upgradeOne() {
@@ -69,5 +71,22 @@ func (s *story) checkVersion() {
 		if early && e.Election != nil {
 			s.violate("the log had a field of version %d before the upgrade: %v", nextVersion, e)
 		}
+	}
+	s.checkOldEntriesAreUnneeded()
+}
+
+// checkOldEntriesAreUnneeded checks that each member of the log gets a snapshot from after the finalization.
+func (s *story) checkOldEntriesAreUnneeded() {
+	finalizedAt := s.master().catalog.Cluster().FinalizedAt
+	behind := func(h *host) bool {
+		indexes, _ := snapshot.List(h.data.Dir.FS)
+		return !slices.ContainsFunc(indexes, func(index uint64) bool { return index >= finalizedAt })
+	}
+	for waited := 0; finalizedAt != 0 && slices.ContainsFunc(s.holders(), behind); waited++ {
+		if waited == 120 {
+			s.violate("a node has no snapshot from after the finalization at entry %d: %s", finalizedAt, s.state())
+			return
+		}
+		s.world.Run(time.Second)
 	}
 }

@@ -75,6 +75,31 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 	require.Empty(t, p.story.bad)
 }
 
+func TestStory_AfterTheFinalizationNoOldEntryIsNeeded(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 973, Nodes: 3, Still: true, Upgrade: true})
+	for _, h := range p.story.hosts {
+		h.restartAs(false)
+		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
+	}
+	p.host = p.story.master()
+	p.journaled()
+	p.story.world.Run(10 * time.Second)
+	absent := p.story.other(p.host)
+	absent.turnOff(false)
+	require.True(t, p.finalize().Raised)
+	finalizedAt := p.host.catalog.Cluster().FinalizedAt
+	require.NotZero(t, finalizedAt)
+
+	// The cluster is idle, so nothing else causes a checkpoint or a snapshot.
+	p.story.world.Run(2 * time.Second)
+	absent.turnOn()
+	assert.True(t, p.story.world.RunUntil(func() bool { return p.archive().CheckpointIndex >= finalizedAt }, time.Minute),
+		"the archive has no checkpoint from after the finalization")
+	require.True(t, p.story.checkAgreement())
+	p.story.checkOldEntriesAreUnneeded()
+	require.Empty(t, p.story.bad)
+}
+
 func TestStory_AllNodesCanGoBackUntilTheUpgradeIsFinalized(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 971, Nodes: 3, Still: true, Upgrade: true})
 	var paths []string

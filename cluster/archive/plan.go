@@ -31,6 +31,9 @@ type Input struct {
 	Gone uint64
 	// MergeAfter is a log index up to which segments cannot be merged.
 	MergeAfter uint64
+	// FinalizedAt is the log index at which the newest upgrade was finalized, or 0. A checkpoint must follow it, because
+	// the next release cannot replay the journal before it.
+	FinalizedAt uint64
 	// Unreadable are the items whose content is lost, damaged, or only on failed disks.
 	Unreadable []Item
 }
@@ -144,7 +147,7 @@ func Plan(in Input) Output {
 	}
 	most := cmp.Or(in.Segments, max(MaxSegments, int(out.Bytes/bytesPerSegment)))
 	needed := func(i Item) bool { return slices.Contains(points, i.whole()) || neededBy(points, i) }
-	broken := to < in.Gone || slices.ContainsFunc(in.Unreadable, needed)
+	broken := to < in.Gone || out.Newest < in.FinalizedAt || slices.ContainsFunc(in.Unreadable, needed)
 	out.Checkpoint = in.Under == 0 && (broken || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
 	// A journal that has outgrown its checkpoint is not merged: it has paid for the next one.
 	if in.Under == 0 && !out.Checkpoint && bytes < out.Bytes {

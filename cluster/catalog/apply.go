@@ -87,11 +87,15 @@ func (c *Catalog) Resume(index uint64, hash []byte) error {
 	return nil
 }
 
-// checkIndex returns an error if an entry was applied before, or if the catalog has stopped.
+// checkIndex returns an error if an entry was applied before, if this program lacks its rules, or if the catalog has
+// stopped.
 func (c *Catalog) checkIndex(index uint64) error {
 	if c.state.Halted == nil && index <= c.state.AppliedIndex {
 		c.state.Halt(model.CodeInternal, "entry %d was given to the catalog, which is at %d already", index,
 			c.state.AppliedIndex)
+	}
+	if row := c.state.ClusterRow; c.state.Halted == nil && row != nil {
+		c.state.Halted = model.CheckRules(row.ClusterVersion, index)
 	}
 	c.state.Applying, c.state.UnreadableManifests = index, nil
 	c.state.BeginWork()

@@ -281,7 +281,7 @@ var frames = map[string]func(*frame){
 	"change_key":       clusterFrame("keys"),
 	"change_access":    frameFor((*frame).changeAccess),
 	"keep_master":      clusterFrame("kept_master"),
-	"raise_version":    clusterFrame("cluster_version"),
+	"raise_version":    clusterFrame("cluster_version finalized_at"),
 	"set_maintenance":  clusterFrame("maintenance"),
 	"set_storm_brake":  clusterFrame("brake"),
 	"set_tier":         frameFor(func(f *frame, m *messages.SetTier) { f.may("c", "tiers."+fieldKey(m.Tier.Tier)) }),

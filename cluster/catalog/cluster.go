@@ -174,7 +174,9 @@ func (c *Catalog) keepMaster(e core.Entry, keep *messages.KeepMaster) *messages.
 	return &messages.CommandResult{Version: e.Index}
 }
 
-// raiseVersion raises the cluster version. All nodes switch to the new rules at the same log entry.
+// raiseVersion raises the cluster version. All nodes switch to the new rules at the same log entry. The row
+// records that entry, so that each node takes a snapshot after it, and the master archives a checkpoint. No entry of
+// the old version then has to be applied again, and the next release can do without the old forms of the rules.
 func (c *Catalog) raiseVersion(e core.Entry, raise *messages.RaiseVersion) *messages.CommandResult {
 	version := raise.GetVersion()
 	if c.state.Since(version) {
@@ -192,7 +194,7 @@ func (c *Catalog) raiseVersion(e core.Entry, raise *messages.RaiseVersion) *mess
 		return nil
 	}
 	row := c.state.NextCluster()
-	row.ClusterVersion = version
+	row.ClusterVersion, row.FinalizedAt = version, e.Index
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_VERSION_RAISED, &core.Event{Number: uint64(version)})
 	return &messages.CommandResult{Version: e.Index, Created: true}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -35,11 +36,26 @@ func TestRaiseVersion_WaitsForEachNodeAndHasNoWayBack(t *testing.T) {
 	assert.Contains(t, r.refuses(model.CodeConflict, raiseVersion(nextVersion)).Message, "older")
 	r.mustDo(knowing("older", nextVersion, 2))
 	assert.True(t, r.mustDo(raiseVersion(nextVersion)).Created)
+	finalizedAt := r.index
 
 	assert.False(t, r.mustDo(raiseVersion(upgrade.Newest)).Created)
 	assert.EqualValues(t, nextVersion, r.c.Cluster().ClusterVersion)
+	assert.Equal(t, finalizedAt, r.c.Cluster().FinalizedAt)
 	r.refuses(model.CodeConflict, knowing("older", upgrade.Newest, 3))
 	assert.ErrorContains(t, catalog.New(r.ix).Err(), "upgrade this node")
+}
+
+func TestApply_StopsAtAnEntryWhoseRulesWereDeleted(t *testing.T) {
+	r := newRig(t)
+	old := proto.CloneOf(r.c.Cluster())
+	old.ClusterVersion = model.OldestRules - 1
+	r.ix.Set("c", encode(t, old))
+	r.c = catalog.New(r.ix)
+	require.NoError(t, r.c.Err(), "its rows are still readable")
+	before := r.rows()
+	_, err := r.c.Apply(r.index+1, setQuota("acme", 1))
+	assert.ErrorContains(t, err, "Run the previous release")
+	assert.Equal(t, before, r.rows())
 }
 
 func TestRaiseVersion_StopsAProgramThatDoesNotKnowIt(t *testing.T) {

@@ -15,6 +15,10 @@ const Version02 = 31
 // ClusterVersion is the newest cluster version that this program knows. It is also the version of CatalogFormat.
 const ClusterVersion = Version02
 
+// OldestRules is the oldest cluster version whose entries this program can apply. It reads the rows of older versions,
+// but no longer has the old forms of their rules.
+const OldestRules = FirstVersion
+
 // Format is the range of versions in which this program reads one kind of data. It writes Oldest unless the cluster
 // version allows a newer one, so the previous program can read everything until the upgrade is finalized.
 type Format struct {
@@ -51,6 +55,17 @@ func CheckClusterVersion(version, knows uint32) error {
 	return Errorf(CodeInternal, "upgrade",
 		"the cluster is at version %d and this node knows up to %d; upgrade this node", version, knows).
 		With(DetailReason, ReasonFormat)
+}
+
+// CheckRules returns internal if this program cannot apply the entry at a log index to a catalog of a cluster version.
+func CheckRules(version uint32, index uint64) error {
+	if version >= OldestRules {
+		return nil
+	}
+	return Errorf(CodeInternal, "upgrade",
+		"entry %d belongs to cluster version %d, but this program has only the rules since version %d. Run the "+
+			"previous release until its upgrade is finalized and this node has caught up: see "+
+			"docs/operations/upgrade.md", index, version, OldestRules).With(DetailReason, ReasonFormat)
 }
 
 // Range returns the versions as a peer announces them: "30", or "30-32".

@@ -11,7 +11,9 @@ import (
 const Newest = model.ClusterVersion
 
 // Added lists what the versions after the first have added to commands, rows and the requests of operators.
-var Added = Additions{}
+var Added = Additions{
+	{Name: "tiercel.v1.ClusterRow.finalized_at", Since: model.Version02, Optional: true},
+}
 
 // Additions is ordered by version.
 type Additions []Addition

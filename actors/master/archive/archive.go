@@ -33,11 +33,13 @@ type Archive struct {
 	clusterID string
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
-	outdated  bool // a disk has failed or lost content since the newest listing began
+	outdated  bool // since the newest listing began, a disk has lost content or an upgrade was finalized
 	// unreadable are the items whose content could not be read at the newest listing.
 	unreadable []rules.Item
 	mergeAfter uint64 // segments up to this log index cannot be merged
 	merges     int
+
+	finalizedAt uint64 // as in the cluster row
 
 	task    *task          // lists the archive, or extends or merges the journal; nil: none is running
 	check   *checkpointing // runs concurrently with task; nil: none
@@ -78,7 +80,7 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onDue(ctx)
 	case *messages.JournalCovers:
 		a.onWanted(ctx, m)
-	case *messages.DisksChanged:
+	case *messages.DisksChanged, *messages.FinalizeUpgradeReply:
 		a.outdated = true
 	case *messages.TrimMetadata:
 		a.onTrim(ctx, m)
@@ -254,7 +256,7 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 		a.task, a.listed = nil, false // unreadable is incomplete
 		return
 	}
-	a.clusterID = cluster.ClusterId
+	a.clusterID, a.finalizedAt = cluster.ClusterId, cluster.FinalizedAt
 	for _, f := range page.Files {
 		if item, ok := rules.Parse(f.Path); ok {
 			item.Bytes = f.Row.GetSizeBytes()
@@ -282,6 +284,7 @@ func (a *Archive) plan() rules.Output {
 	in := rules.Input{
 		Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone,
 		Segments: a.cfg.CheckpointAfter, MergeAfter: a.mergeAfter, Unreadable: a.unreadable,
+		FinalizedAt: a.finalizedAt,
 	}
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
 		in.Items = append(in.Items, a.items[path])

@@ -36,6 +36,7 @@ func (c *Coordinator) onFinalizeUpgrade(ctx *runtime.Context, m *messages.Finali
 			c.raised = max(c.raised, reply.Version)
 			ctx.Log().Info("the upgrade is finalized; older programs cannot run any more", "version", reply.Version)
 		}
+		ctx.Send(ctx.Runtime().Local(messages.ArchivePath), &messages.FinalizeUpgradeReply{}) // a checkpoint is due
 		ctx.Send(to, reply)
 	})
 }
