@@ -93,8 +93,8 @@ func TestStory_AfterTheFinalizationNoOldEntryIsNeeded(t *testing.T) {
 	// The cluster is idle, so nothing else causes a checkpoint or a snapshot.
 	p.story.world.Run(2 * time.Second)
 	absent.turnOn()
-	assert.True(t, p.story.world.RunUntil(func() bool { return p.archive().CheckpointIndex >= finalizedAt }, time.Minute),
-		"the archive has no checkpoint from after the finalization")
+	archived := func() bool { return p.archive().CheckpointIndex >= finalizedAt }
+	assert.True(t, p.story.world.RunUntil(archived, time.Minute), "no checkpoint follows the finalization")
 	require.True(t, p.story.checkAgreement())
 	p.story.checkOldEntriesAreUnneeded()
 	require.Empty(t, p.story.bad)

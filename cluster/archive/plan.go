@@ -31,8 +31,8 @@ type Input struct {
 	Gone uint64
 	// MergeAfter is a log index up to which segments cannot be merged.
 	MergeAfter uint64
-	// FinalizedAt is the log index at which the newest upgrade was finalized, or 0. A checkpoint must follow it, because
-	// the next release cannot replay the journal before it.
+	// FinalizedAt is the log index at which the newest upgrade was finalized, or 0. A checkpoint must follow it,
+	// because the next release cannot replay the journal before it.
 	FinalizedAt uint64
 	// Unreadable are the items whose content is lost, damaged, or only on failed disks.
 	Unreadable []Item

@@ -11,8 +11,6 @@ import (
 	"sync"
 
 	"google.golang.org/protobuf/proto"
-
-	"tiercel/messages"
 )
 
 // Variable is the environment variable that names the directory of the recorded logs.
@@ -60,7 +58,7 @@ func Record(prefix string, run func() int, attach func(*Recorder)) int {
 }
 
 // Append adds a command to the log of a source. An index that the log already has begins a new log.
-func (r *Recorder) Append(source string, index uint64, cmd *messages.Command) {
+func (r *Recorder) Append(source string, index uint64, cmd proto.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if index <= r.last[source].Index {
@@ -70,7 +68,7 @@ func (r *Recorder) Append(source string, index uint64, cmd *messages.Command) {
 }
 
 // AppendOnce is Append for a source with several replicas: it ignores an index that the log already has.
-func (r *Recorder) AppendOnce(source string, index uint64, cmd *messages.Command) {
+func (r *Recorder) AppendOnce(source string, index uint64, cmd proto.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if index > r.last[source].Index {
@@ -78,7 +76,7 @@ func (r *Recorder) AppendOnce(source string, index uint64, cmd *messages.Command
 	}
 }
 
-func (r *Recorder) write(source string, index uint64, cmd *messages.Command) {
+func (r *Recorder) write(source string, index uint64, cmd proto.Message) {
 	// Encoding caches sizes in a message, which a test that compares structs would notice.
 	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(proto.Clone(cmd))
 	if err != nil {

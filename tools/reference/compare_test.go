@@ -133,8 +133,8 @@ func (c *comparison) compare(name string, entries []replay.Entry) {
 		if have != want {
 			c.t.Fatalf("entry %d of %s has another outcome than in release %s, so the voters of a cluster that is "+
 				"being upgraded would diverge. A changed rule needs a version gate; see docs/howto/format.md.\n"+
-				"command: %.2000v\n%s", entries[i].Index, name, Release, decode[messages.Command](c.t, entries[i].Command),
-				c.describe(entries[:i+1], have, want))
+				"command: %.2000v\n%s", entries[i].Index, name, Release,
+				decode[messages.Command](c.t, entries[i].Command), c.describe(entries[:i+1], have, want))
 		}
 		c.entries++
 		if decode[messages.CommandResult](c.t, []byte(want.Result)).Code == "" {

@@ -33,7 +33,8 @@ func TestRelease_HasTheSameConstants(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(released)) {
 		if value, kept := ours[name]; kept && changedConstants[name] == "" {
 			assert.Equal(t, released[name], value, "%s differs from release %s. If a rule uses it, add a second "+
-				"constant behind a version gate (docs/howto/format.md). If not, add it to changedConstants", name, Release)
+				"constant behind a version gate (docs/howto/format.md). If not, add it to changedConstants",
+				name, Release)
 		}
 	}
 }
