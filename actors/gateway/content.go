@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/proposal"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -303,13 +304,13 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		}
 		if o.command == nil {
 			var err error
-			if o.command, err = g.buildCommand(o); err != nil {
+			if o.command, err = g.buildCommand(ctx, o); err != nil {
 				g.fail(ctx, o, err)
 				continue
 			}
-			o.sequence, o.command.Principal = g.window.next(), o.principal
+			o.sequence = g.window.next()
 			o.command.Proposal, o.command.Session, o.command.Sequence = o.id, g.session, o.sequence
-			o.command.ProposedUnixMs, o.command.Author = proposed, o.author
+			o.command.ProposedUnixMs = proposed
 		}
 		g.to(ctx, o, committing)
 		c := messages.CopyCommand(o.command) // a message must not change after it was sent
@@ -325,17 +326,20 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 	}
 }
 
-// buildCommand returns the command of an op in a form that all nodes of the cluster understand.
-func (g *Gateway) buildCommand(o *op) (*messages.Command, error) {
+// buildCommand returns the command of an op in a form that all nodes of the cluster understand, or why it cannot be
+// logged.
+func (g *Gateway) buildCommand(ctx *runtime.Context, o *op) (*messages.Command, error) {
 	cmd := o.build(o)
 	if cmd == nil {
 		return nil, uploadFailed()
 	}
-	cmd, err := upgrade.Fit(g.cfg.Added, cmd, g.master.GetCluster().GetClusterVersion())
-	if err != nil {
-		return nil, err
+	cmd.Principal, cmd.Author = o.principal, o.author
+	terms := proposal.Terms{Version: g.master.GetCluster().GetClusterVersion(), Added: g.cfg.Added}
+	if o.content && g.master.Node == string(ctx.Runtime().Node()) {
+		// The hot path. Its commands are far below the size limit, and reach the master without being encoded.
+		return upgrade.Fit(terms.Added, cmd, terms.Version)
 	}
-	return cmd, nil
+	return proposal.Prepare(cmd, terms)
 }
 
 // onCommitted handles the outcomes of commands.

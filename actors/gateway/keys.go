@@ -28,7 +28,7 @@ func (g *Gateway) onEditKeys(ctx *runtime.Context, m *messages.EditKeys) {
 	}
 	o := mutation(cmd, "")
 	o.access = m.GetAccess() != nil
-	g.admitChecked(ctx, m.Header, o, checkFits("key", cmd))
+	g.admitChecked(ctx, m.Header, o)
 }
 
 // onRewriteRecord appends the new form of a record, and points the references to the old one at it. It changes no

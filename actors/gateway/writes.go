@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/encoding"
@@ -175,8 +173,7 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
 	if change := m.GetRelease(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: change}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), release.CheckChange(change),
-			checkFits("release", change))
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), release.CheckChange(change))
 		return
 	}
 	if move := m.GetMoveDirectory(); move != nil {
@@ -186,22 +183,22 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	}
 	if change := m.GetMultipart(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeMultipart{ChangeMultipart: change}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("upload", change))
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant))
 		return
 	}
 	if set := m.GetXetEntry(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetXetEntry{SetXetEntry: set}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant), checkFits("index", set))
+		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant))
 		return
 	}
 	if step := m.GetRestore(); step != nil {
 		cmd := &messages.Command{Kind: &messages.Command_Restore{Restore: step}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, messages.RestoreTenant), checkFits("restore", step))
+		g.admitChecked(ctx, m.Header, mutation(cmd, messages.RestoreTenant))
 		return
 	}
 	if barrier := m.GetBarrier(); barrier != nil {
 		cmd := &messages.Command{Kind: &messages.Command_Barrier{Barrier: barrier}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, barrier.Tenant), checkFits("barrier", barrier))
+		g.admitChecked(ctx, m.Header, mutation(cmd, barrier.Tenant))
 		return
 	}
 	if ack := m.GetAckAudit(); ack != nil {
@@ -210,13 +207,13 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	}
 	if change := m.GetBucket(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeBucket{ChangeBucket: change}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("bucket", change))
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant))
 		return
 	}
 	if set := m.GetLifecycle(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),
-			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set))
+			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)))
 		return
 	}
 	if set := m.GetEncoding(); set != nil {
@@ -250,15 +247,7 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 // onEditLink changes a link. Stamps decide between changes of a path, so it waits for no other write.
 func (g *Gateway) onEditLink(ctx *runtime.Context, m *messages.EditLink) {
 	cmd := &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: m.Change}}
-	g.admitChecked(ctx, m.Header, mutation(cmd, ""), checkFits("link", m.Change))
-}
-
-// checkFits refuses a change that is empty, or too large for a log entry.
-func checkFits(op string, change proto.Message) error {
-	if size := proto.Size(change); size == 0 || size > model.MaxCommandBytes-1024 {
-		return model.Errorf(model.CodeInvalidArgument, op, "a change of %d bytes does not fit into the log", size)
-	}
-	return nil
+	g.admitChecked(ctx, m.Header, mutation(cmd, ""))
 }
 
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {

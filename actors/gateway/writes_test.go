@@ -191,6 +191,24 @@ func TestGateway_SendsNothingNewerThanTheClusterVersion(t *testing.T) {
 	}
 }
 
+// The master never sees a message that is too large or cannot be decoded, so it cannot reject one command of it.
+func TestGateway_SendsNoCommandThatWouldSpoilItsMessage(t *testing.T) {
+	r, deep := newWriteRig(t), file("/deep", 3)
+	for range 1000 {
+		deep.LinkStamp = &messages.LinkStamp{Activation: deep.LinkStamp}
+	}
+	r.send(&messages.PutBatch{Header: &messages.Header{}, Items: []*messages.Put{
+		{File: deep, Body: []byte("abc")}, {File: file("/a", 3), Body: []byte("abc")},
+	}})
+	r.world.Run(100 * time.Millisecond)
+	require.Len(t, r.commits, 1)
+	r.outcome(r.commits[0], &messages.CommandResult{Version: 9})
+
+	items := r.received[0].(*messages.PutBatchReply).Items
+	assert.ErrorContains(t, messages.PutError(items[0], nil), "nested more than")
+	assert.EqualValues(t, 9, items[1].GetResult().GetVersion())
+}
+
 func TestPut_ALateCopyOfARefusalIsNotTheAnswerToTheNextTry(t *testing.T) {
 	r := newWriteRig(t)
 	r.put("/a")

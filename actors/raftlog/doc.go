@@ -3,9 +3,8 @@
 //
 // It keeps the order "persist, then send, then apply": an entry reaches the catalog only after the fsync that covers
 // it, and no vote or acknowledgement leaves the node before the fsync of what it promises. It refuses proposals and
-// reads while this node does not lead or has no contact with a quorum, commands above model.MaxCommandBytes, and
-// proposals while its disk is full or the catalog is far behind. A failed fsync ends the process, because nobody knows
-// then what is on disk.
+// reads while this node does not lead or has no contact with a quorum, and proposals while its disk is full or the
+// catalog is far behind. A failed fsync ends the process, because nobody knows then what is on disk.
 //
 // On a node that is neither voter nor learner the actor is idle, without entries and voters, until a leader sends a
 // snapshot.

@@ -7,7 +7,8 @@ import (
 )
 
 // encodedPuts holds the PutFile commands that this leader has proposed and not yet committed, oldest first. The catalog
-// gets each with its entry, and need not decode it. Other commands are rare, and apply may keep parts of them.
+// gets each with its entry, and need not decode it again.
+// Other commands are rare, and apply may keep parts of them.
 type encodedPuts []encodedPut
 
 type encodedPut struct {

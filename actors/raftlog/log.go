@@ -259,29 +259,20 @@ func (l *Log) onTick(ctx *runtime.Context, m tick) {
 	l.reportStandby(ctx)
 }
 
-// onPropose appends commands as one proposal. It replies only if they did not enter the log. Otherwise their outcome
-// comes from the catalog.
+// onPropose appends commands that the coordinator has admitted, as one proposal. It replies only if they did not enter
+// the log. Otherwise their outcome comes from the catalog.
 func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 	refusal := l.refuseProposal()
-	if len(m.Commands) == 0 { // Raft would panic
+	if len(m.Encoded) == 0 { // Raft would panic
 		refusal = model.Errorf(model.CodeInvalidArgument, "propose", "there is no command to log")
 	}
 	if refusal != nil {
 		ctx.Reply(dropped(m, refusal))
 		return
 	}
-	entries := make([]*raftpb.Entry, 0, len(m.Commands))
-	for _, c := range m.Commands {
-		data, err := messages.MarshalDeterministic(c)
-		if err == nil && len(data) > model.MaxCommandBytes {
-			err = model.Errorf(model.CodeTooLarge, "propose",
-				"a command of %d bytes is above the limit of %d", len(data), model.MaxCommandBytes)
-		}
-		if err != nil {
-			ctx.Reply(dropped(m, err))
-			return
-		}
-		entries = append(entries, &raftpb.Entry{Data: data})
+	entries := make([]*raftpb.Entry, len(m.Encoded))
+	for i, data := range m.Encoded {
+		entries[i] = &raftpb.Entry{Data: data}
 	}
 	kind := raftpb.MessageType_MsgProp
 	if err := l.node.Step(&raftpb.Message{Type: &kind, From: &l.cfg.RaftID, Entries: entries}); err != nil {
@@ -290,7 +281,7 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 		return
 	}
 	for i, c := range m.Commands {
-		l.encoded.add(c, entries[i].Data)
+		l.encoded.add(c, m.Encoded[i])
 	}
 	l.advanceAll(ctx)
 }

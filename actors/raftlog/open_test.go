@@ -105,7 +105,7 @@ func TestLog_OnlyALongReplayReportsItsProgress(t *testing.T) {
 	r := newRig(t, 1, 1, 1)
 	m := r.leader()
 	for range 3 * deliverChunkBytes.Default / model.MaxCommandBytes {
-		m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{{Kind: large}}})
+		m.askToLog(0, &messages.Command{Kind: large})
 	}
 	last := r.command()
 	replay := func() string {
@@ -134,9 +134,7 @@ func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
 		each.mute = true
 	}
 	for range 4 {
-		m.ask(&messages.Propose{
-			Header: &messages.Header{}, Commands: slices.Repeat([]*messages.Command{large}, window/2+4),
-		})
+		m.askToLog(0, slices.Repeat([]*messages.Command{large}, window/2+4)...)
 		r.world.Run(2 * time.Second)
 	}
 	assert.Less(t, m.now.applied-before, uint64(window+deliverChunkBytes.Default/model.MaxCommandBytes),

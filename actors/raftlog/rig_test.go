@@ -193,10 +193,19 @@ func (m *member) ask(msg proto.Message) {
 // propose has the next command logged and returns its number.
 func (m *member) propose() uint64 {
 	m.rig.proposed++
-	m.ask(&messages.Propose{
-		Header: &messages.Header{Request: m.rig.proposed}, Commands: []*messages.Command{{Proposal: m.rig.proposed}},
-	})
+	m.askToLog(m.rig.proposed, &messages.Command{Proposal: m.rig.proposed})
 	return m.rig.proposed
+}
+
+// askToLog sends commands with their encodings, as the coordinator does.
+func (m *member) askToLog(request uint64, commands ...*messages.Command) {
+	p := &messages.Propose{Header: &messages.Header{Request: request}, Commands: commands}
+	for _, cmd := range commands {
+		data, err := messages.MarshalDeterministic(cmd)
+		require.NoError(m.rig.t, err)
+		p.Encoded = append(p.Encoded, data)
+	}
+	m.ask(p)
 }
 
 func (m *member) applied(proposal uint64) bool { return slices.Contains(m.now.proposals, proposal) }

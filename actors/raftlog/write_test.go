@@ -102,7 +102,7 @@ func TestLog_ACatalogThatRestartsAgainAndAgainIsFedFromItsBeginning(t *testing.T
 		r := newRig(t, seed, 1, 1)
 		m := r.leader()
 		for range 3 * deliverChunkBytes.Default / model.MaxCommandBytes {
-			m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{{Kind: large}}})
+			m.askToLog(0, &messages.Command{Kind: large})
 		}
 		r.command()
 		for range 5 {
@@ -219,10 +219,8 @@ func TestLog_ALeaderHandsItsPutsToTheCatalogDecoded(t *testing.T) {
 	m := r.leader()
 	put := func() uint64 {
 		r.proposed += 2
-		m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{
-			{Proposal: r.proposed - 1},
-			{Proposal: r.proposed, Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{}}},
-		}})
+		m.askToLog(0, &messages.Command{Proposal: r.proposed - 1},
+			&messages.Command{Proposal: r.proposed, Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{}}})
 		return r.proposed
 	}
 	r.world.Isolate(m.node.ID())

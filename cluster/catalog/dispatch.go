@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"fmt"
-
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -167,15 +165,9 @@ func (c *Catalog) dispatch(e core.Entry) *result {
 // knownRules is never applied. It only says which commands exist, and who may propose them.
 var knownRules = new(Catalog).newRules()
 
-// RefuseProposal returns why the master must not log a command for another node, or "" if it may. Every voter applies
-// what is in the log, so a command of an unknown kind would stop them all. Commands for the master's own decisions are
-// accepted only from the master itself.
-func RefuseProposal(cmd *messages.Command) string {
-	switch r, found := knownRules.find(cmd); {
-	case !found:
-		return "the master knows no command of this kind; upgrade its node, or ask with one that it knows"
-	case r.proposer == masterOnly:
-		return fmt.Sprintf("a %T is the master's own to log; ask the master for what it is to do", cmd.GetKind())
-	}
-	return ""
+// Proposer reports whether the catalog has a rule for the kind of a command, and whether only the master may propose
+// it, because it records a decision of the master.
+func Proposer(cmd *messages.Command) (known, onlyMaster bool) {
+	r, known := knownRules.find(cmd)
+	return known, r.proposer == masterOnly
 }

@@ -68,7 +68,7 @@ func effectOf(cmd *messages.Command) effect {
 
 // applyQuotaOutcome applies the outcome of a command to the quotas. It is called before the sender gets the outcome, so
 // that the sender's next write finds the room that was freed.
-func (c *Coordinator) applyQuotaOutcome(p *proposal, o *messages.CommitOutcome) {
+func (c *Coordinator) applyQuotaOutcome(p *pending, o *messages.CommitOutcome) {
 	e := p.effect
 	if !e.changesQuota || o.Dropped {
 		return

@@ -7,16 +7,16 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
+	"tiercel/cluster/proposal"
 	"tiercel/messages"
 )
 
 const maxProposals = 1 << 17
 
-// proposal is a command that was passed to the log and has no outcome yet.
-type proposal struct {
+// pending is a command that was passed to the log and has no outcome yet.
+type pending struct {
 	to     *actor.PID // gets the outcome
 	id     uint64     // number that the sender gave it
 	since  time.Time
@@ -36,11 +36,11 @@ type proposal struct {
 
 // paced reports whether an outcome may cause a pause. A successful completion does not: it has consumed its parts, so
 // it cannot be repeated without new writes.
-func (p *proposal) paced(o *messages.CommitOutcome) bool {
+func (p *pending) paced(o *messages.CommitOutcome) bool {
 	return p.bulk && (!p.joins || o.Result.GetCode() != "")
 }
 
-// onCommit passes commands to the log, numbered by the coordinator.
+// onCommit passes the admissible commands to the log, numbered by the coordinator.
 func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	if len(c.proposals)+len(m.Commands) > maxProposals {
 		reply := &messages.CommitReply{Header: messages.ReplyHeader(m.Header)}
@@ -50,25 +50,31 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		ctx.Reply(reply)
 		return
 	}
-	out := &messages.Propose{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(m.Commands))}
+	var batch []proposal.Entry
 	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
-	running := c.expiry.runningMs(now)
+	running, terms := c.expiry.runningMs(now), c.terms(sentByMaster(ctx))
 	for _, cmd := range m.Commands {
 		w := write{cmd.GetSession(), cmd.GetSequence()}
 		if c.redundant(ctx, w) {
 			continue
 		}
-		own, refusal := c.admit(ctx, cmd)
-		if refusal != nil {
-			refusal.Proposal = cmd.GetProposal()
-			ctx.Reply(&messages.CommitReply{
-				Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{refusal},
-			})
+		own := messages.CopyCommand(cmd)
+		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next+1
+		own.RunningMs = running
+		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
+		c.metadata.restrict(own)
+		entry, err := proposal.Admit(own, terms)
+		if err != nil {
+			c.reject(ctx, m.Header, cmd, rejection(err))
+			continue
+		}
+		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) || !c.metadata.spend(cmd) {
+			c.reject(ctx, m.Header, cmd, &messages.CommitOutcome{Dropped: true})
 			continue
 		}
 		c.next++
 		tenant, bulk := pace.Classify(cmd)
-		c.proposals[c.next] = &proposal{
+		c.proposals[c.next] = &pending{
 			to: to, id: cmd.Proposal, since: now, write: w, effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
 			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil, rules: cmd.GetSetEncoding().GetTenant(),
@@ -80,20 +86,48 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		if w.session != 0 {
 			c.repeats.inFlight[w] = c.next
 		}
-		own = messages.CopyCommand(own)
-		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
-		own.RunningMs = running
-		c.metadata.restrict(own)
-		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
-		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes.Get(ctx) && len(out.Commands) > 0 {
-			ctx.Request(ctx.Runtime().Local(messages.LogPath), out)
-			out, bytes = &messages.Propose{Header: &messages.Header{}}, 0
+		if bytes += len(entry.Data); bytes > maxProposeBytes.Get(ctx) && len(batch) > 0 {
+			appendToLog(ctx, batch...)
+			batch, bytes = batch[:0], len(entry.Data)
 		}
-		out.Commands = append(out.Commands, own)
+		batch = append(batch, entry)
 	}
-	if len(out.Commands) > 0 {
-		ctx.Request(ctx.Runtime().Local(messages.LogPath), out)
+	if len(batch) > 0 {
+		appendToLog(ctx, batch...)
 	}
+}
+
+// sentByMaster reports whether the current message comes from an actor of the master. Those are on this node, and
+// another node cannot forge such a sender (actors/runtime/live/inbound.go).
+func sentByMaster(ctx *runtime.Context) bool {
+	return ctx.Sender().GetAddress() == ctx.Runtime().Address() && ctx.Sender().GetId() != messages.GatewayPath
+}
+
+// appendToLog passes admitted commands to the log. No other code sends it commands.
+func appendToLog(ctx *runtime.Context, entries ...proposal.Entry) {
+	m := &messages.Propose{
+		Header: &messages.Header{}, Commands: make([]*messages.Command, len(entries)),
+		Encoded: make([][]byte, len(entries)),
+	}
+	for i, e := range entries {
+		m.Commands[i], m.Encoded[i] = e.Command, e.Data
+	}
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), m)
+}
+
+// rejection returns the outcome of a command that was not admitted.
+func rejection(err error) *messages.CommitOutcome {
+	e := messages.FromError(err)
+	return &messages.CommitOutcome{Result: &messages.CommandResult{Code: e.Code, Message: e.Message}}
+}
+
+// reject answers one command of a Commit that does not enter the log. The other commands are not affected.
+func (c *Coordinator) reject(
+	ctx *runtime.Context, h *messages.Header, cmd *messages.Command, outcome *messages.CommitOutcome,
+) {
+	c.applyQuotaOutcome(&pending{effect: effectOf(cmd)}, outcome)
+	outcome.Proposal = cmd.Proposal
+	ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(h), Outcomes: []*messages.CommitOutcome{outcome}})
 }
 
 // beforeStart reports whether a command would change a file although the log does not have the start of this master
@@ -133,19 +167,17 @@ func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
 func (c *Coordinator) Propose(
 	ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome),
 ) {
-	cmd, refused := c.fit(cmd)
-	if refused != nil {
-		then(ctx, refused)
+	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next+1
+	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.expiry.runningMs(ctx.Now())
+	cmd.NoRoom = c.metadata.full && cmd.GetExpire() != nil // it continues the publishes of clients
+	entry, err := proposal.Admit(cmd, c.terms(true))
+	if err != nil {
+		then(ctx, rejection(err))
 		return
 	}
 	c.next++
-	c.proposals[c.next] = &proposal{since: ctx.Now(), then: then}
-	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next
-	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.expiry.runningMs(ctx.Now())
-	cmd.NoRoom = c.metadata.full && cmd.GetExpire() != nil // it continues the publishes of clients
-	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.Propose{
-		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
-	})
+	c.proposals[c.next] = &pending{since: ctx.Now(), then: then}
+	appendToLog(ctx, entry)
 }
 
 func (c *Coordinator) onDropped(ctx *runtime.Context, m *messages.ProposeReply) {
@@ -216,27 +248,4 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			ctx.Send(to, replies[i])
 		}
 	}
-}
-
-// admit returns a command as it is to be logged, or the outcome that refuses it.
-func (c *Coordinator) admit(ctx *runtime.Context, cmd *messages.Command) (*messages.Command, *messages.CommitOutcome) {
-	if why := refuseProposal(ctx, cmd); why != "" {
-		return nil, &messages.CommitOutcome{
-			Result: &messages.CommandResult{Code: string(model.CodeInvalidArgument), Message: why},
-		}
-	}
-	if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) || !c.metadata.spend(cmd) {
-		return nil, &messages.CommitOutcome{Dropped: true}
-	}
-	return c.fit(cmd)
-}
-
-// refuseProposal returns why the sender may not log this command, or "" if it may. Commands of the master are taken
-// from its actors only, which are on this node. Another node cannot forge such a sender
-// (actors/runtime/live/inbound.go).
-func refuseProposal(ctx *runtime.Context, cmd *messages.Command) string {
-	if cmd.GetKind() != nil && ctx.Sender().GetAddress() == ctx.Runtime().Address() {
-		return ""
-	}
-	return catalog.RefuseProposal(cmd)
 }

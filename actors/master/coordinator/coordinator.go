@@ -41,7 +41,7 @@ type Config struct {
 type Coordinator struct {
 	voters    [][]uint64 // from logconf.VoterSets
 	cfg       Config
-	proposals map[uint64]*proposal // by the coordinator's number
+	proposals map[uint64]*pending // by the coordinator's number
 	next      uint64
 	repeats   repeats
 	busy      busy
@@ -104,7 +104,7 @@ const newcomersPause = 100 * time.Millisecond
 // New makes the actor.
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{
-		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*proposal), reason: "the master has just started",
+		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*pending), reason: "the master has just started",
 		repeats: repeats{inFlight: make(map[write]uint64)},
 		usable:  make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),

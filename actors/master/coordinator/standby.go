@@ -70,7 +70,7 @@ func confirmsCritical(cmd *messages.Command, tiers []*messages.TierRow) bool {
 
 // mustWait reports whether an outcome has to wait for the standby. Until the log has answered whether there is a
 // standby, it assumes one.
-func (c *Coordinator) mustWait(p *proposal, o *messages.CommitOutcome) bool {
+func (c *Coordinator) mustWait(p *pending, o *messages.CommitOutcome) bool {
 	if p.waits == waitsNot || o.Dropped || o.Result.GetCode() != "" {
 		return false
 	}

@@ -59,7 +59,7 @@ func TestCoordinator_FilesLeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
 		}}, true},
 	} {
 		offline := &Coordinator{standby: &messages.StandbyMatch{Standing: true, Match: 9}}
-		p := &proposal{waits: waitsFor(c.cmd, tier.DefaultRows())}
+		p := &pending{waits: waitsFor(c.cmd, tier.DefaultRows())}
 		assert.Equal(t, c.held, offline.mustWait(p, &messages.CommitOutcome{Index: 10}), name)
 	}
 }

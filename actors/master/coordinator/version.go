@@ -3,23 +3,19 @@ package coordinator
 import (
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
+	"tiercel/cluster/proposal"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-// fit adapts a command to the cluster version, or returns why it is refused. While the log is empty, it uses the
-// version in Bootstrap.
-func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.CommitOutcome) {
+// terms returns the terms on which commands are admitted to the log. While the log is empty, they have the version in
+// Bootstrap.
+func (c *Coordinator) terms(fromMaster bool) proposal.Terms {
 	version := max(c.Cluster.GetClusterVersion(), c.raised)
 	if c.Cluster == nil {
 		version = c.cfg.Bootstrap.GetClusterVersion()
 	}
-	fitting, err := upgrade.Fit(c.cfg.Added, cmd, version)
-	if err != nil {
-		e := messages.FromError(err)
-		return nil, &messages.CommitOutcome{Result: &messages.CommandResult{Code: e.Code, Message: e.Message}}
-	}
-	return fitting, nil
+	return proposal.Terms{Version: version, Added: c.cfg.Added, FromMaster: fromMaster}
 }
 
 // onFinalizeUpgrade proposes the newest cluster version that any node knows. The catalog rejects that if another node
