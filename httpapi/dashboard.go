@@ -84,6 +84,6 @@ func serveDashboard(c *request.Call) error {
 		h.SetContentEncoding("gzip")
 		body = p.gzipped
 	}
-	c.HTTP.Response.SetBodyRaw(body)
+	c.AnswerConstant(body)
 	return nil
 }

@@ -14,6 +14,6 @@ var openAPIDocument []byte
 
 func serveOpenAPI(c *request.Call) error {
 	c.HTTP.Response.Header.SetContentTypeBytes(render.TypeJSON)
-	c.HTTP.Response.SetBodyRaw(openAPIDocument)
+	c.AnswerConstant(openAPIDocument)
 	return nil
 }

@@ -62,10 +62,19 @@ func New(cfg Config, gw Gateway) *Server {
 func (s *Server) newServer(
 	handler fasthttp.RequestHandler, expect func(*fasthttp.RequestCtx) int, malformed func(*fasthttp.RequestCtx, error),
 ) *fasthttp.Server {
+	guard := s.env.Guarded
 	return &fasthttp.Server{
 		Name:           "tiercel",
 		HeaderReceived: s.headerReceived,
-		Handler:        handler, ErrorHandler: malformed, ExpectHandler: expect,
+		Handler:        guard(handler),
+		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
+			guard(func(ctx *fasthttp.RequestCtx) { malformed(ctx, err) })(ctx)
+		},
+		ExpectHandler: func(ctx *fasthttp.RequestCtx) int {
+			status := fasthttp.StatusInternalServerError
+			guard(func(ctx *fasthttp.RequestCtx) { status = expect(ctx) })(ctx)
+			return status
+		},
 		Logger: serverLog{s.env.Config.Logger},
 
 		// A body goes to the handler as it arrives, up to 8 KiB of it before the

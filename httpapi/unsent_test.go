@@ -27,7 +27,7 @@ func TestAdmission_AResponseHoldsMemoryUntilItIsRead(t *testing.T) {
 	}))
 	get := func(target string) string { return withToken("GET", target, "") + "\r\n" }
 	isFree := func() bool { return w.server.env.Batches.Held.Load() == 0 }
-	assert.Equal(t, 429, w.raw(get("/anonymous")).status)
+	assert.Equal(t, 413, w.raw(get("/anonymous")).status, "it exceeds the memory for anonymous requests")
 
 	unread, br := w.send(get("/signed"), false)
 	_, err = br.Peek(1)

@@ -74,7 +74,7 @@ func Backup(c *request.Call) error {
 	c.HTTP.Response.SetStatusCode(fasthttp.StatusOK)
 	st.action = c.Action()
 	c.Streaming = true
-	c.HTTP.Response.SetBodyStream(st, int(st.total))
+	c.Stream(st, int64(st.total))
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/credit"
 )
 
 // Check returns an error once the credentials of a request are revoked or have expired.
@@ -18,6 +19,9 @@ type Check func(now time.Time) error
 // Session is the admission state of one connection, which has one request at a time. It belongs to the connection so
 // that a request needs no separate timer or context. The zero value is ready to use; any goroutine may call it.
 type Session struct {
+	// Listing is the turn of the current request. Context passes it to the code that lists.
+	Listing credit.ListingTurn
+
 	revoked atomic.Pointer[model.Error] // never reset: the connection ends with the request
 	waiting [2]atomic.Int64             // by Direction: since when, in Unix nanoseconds; 0: not waiting
 	conn    io.Closer                   // set by Open
@@ -108,7 +112,7 @@ func (s *Session) Context(base context.Context) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx == nil {
-		if s.ctx, s.cancel = context.WithCancel(base); s.revoked.Load() != nil {
+		if s.ctx, s.cancel = context.WithCancel(credit.WithListingTurn(base, &s.Listing)); s.revoked.Load() != nil {
 			s.cancel()
 		}
 	}

@@ -71,6 +71,7 @@ func Post(c *request.Call) error {
 	in := &batchBody{body: b, batch: req, answer: a, memory: c.Share(part)}
 	in.authorize = func(path string) error { return c.Authorize(access.Write, access.File, path) }
 	defer in.memory.Close()
+	defer c.UnlessStreamed(a.spool.close)
 	if err = in.open(); err == nil {
 		err = c.Env.Gateway.PutBatch(ctx, &model.BatchRequest{Tenant: req.tenant, Size: req.size, Next: in.next}, a.add)
 	}
@@ -82,7 +83,6 @@ func Post(c *request.Call) error {
 		err = in.explain(err)
 	}
 	if err != nil && a.items == 0 {
-		a.spool.close()
 		return err
 	}
 	answerBatch(c, a, err)
@@ -308,9 +308,9 @@ func answerBatch(c *request.Call, a *batchAnswer, err error) {
 	resp.Header.SetContentTypeBytes(render.TypeJSON)
 	c.Streaming = true
 	whole, size := a.spool.reader(text)
-	resp.SetBodyStream(&heldAnswer{
+	c.Stream(&heldAnswer{
 		Reader: whole, left: size, s: c.Env, spool: a.spool, route: c.Route, status: status, start: c.Start,
-	}, int(size))
+	}, size)
 }
 
 // heldAnswer is the body of an answer that is held in a spool until it was sent.

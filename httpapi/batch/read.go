@@ -46,6 +46,7 @@ func Read(c *request.Call) error {
 		return err
 	}
 	held := c.Share(credit.Small) // a client may stall while it reads the answer
+	defer c.UnlessStreamed(func() { held.Close() })
 	paths, ranges, err := readPaths(c, &held)
 	if err == nil {
 		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes)
@@ -64,7 +65,6 @@ func Read(c *request.Call) error {
 		err = st.lost // the catalog does not answer
 	}
 	if err != nil {
-		st.held.Close()
 		return err
 	}
 	for _, f := range st.ahead {
@@ -77,7 +77,7 @@ func Read(c *request.Call) error {
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
 	c.HTTP.Response.SetStatusCode(fasthttp.StatusOK)
 	c.Streaming = true
-	c.HTTP.Response.SetBodyStream(st, -1)
+	c.Stream(st, -1)
 	return nil
 }
 
@@ -247,12 +247,9 @@ func (st *tarStream) Read(p []byte) (int, error) {
 	return st.out.Read(p)
 }
 
-// SupportsBodyWriteTo implements fasthttp.BodyWriterTo. With Read, fasthttp makes a system call for every 4 KiB.
-func (st *tarStream) SupportsBodyWriteTo() bool { return true }
-
 // WriteTo sends the rest of the response.
 func (st *tarStream) WriteTo(w io.Writer) (total int64, err error) {
-	out := files.NewCoalescer(w)
+	out := files.NewCoalescer(st.s.Config.Env, w)
 	defer func() {
 		if err = cmp.Or(err, out.Flush()); err != nil {
 			st.over = false // Close counts the response as cut
@@ -377,9 +374,9 @@ func (st *tarStream) Close() error {
 	if !st.over || st.out.Len() > 0 {
 		st.s.Meters.CutResponses.Inc()
 	}
+	defer st.held.Close()
 	st.src.Close(st.base)
 	request.CrowdedPieces.Put(st.buf)
-	st.held.Close()
 	st.route.Metrics.Observe(fasthttp.StatusOK, time.Since(st.start))
 	return nil
 }

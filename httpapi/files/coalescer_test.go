@@ -6,12 +6,14 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"tiercel/internal/env"
 )
 
 func TestCoalescer_SendsSmallWritesTogetherWithoutWaitingForTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
-		c, got := NewCoalescer(w), make([]byte, 10)
+		c, got := NewCoalescer(env.Live{}, w), make([]byte, 10)
 		for range 2 {
 			io.WriteString(c, "a")
 			io.WriteString(c, "b")

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -101,7 +102,12 @@ func firstPage(c *request.Call) (req *messages.List, err error) {
 // appendList appends a page in the form of docs/api.md: files, prefixes, next_cursor
 // (empty at the end), and the release unless it is nil.
 func appendList(dst []byte, reply *messages.ListReply, cursor string, release *messages.Release) []byte {
-	dst = append(dst, `{"files":[`...)
+	const entryBytes = 150 // without its path
+	size := entryBytes * len(reply.Files)
+	for _, f := range reply.Files {
+		size += len(f.Path)
+	}
+	dst = append(slices.Grow(dst, size), `{"files":[`...)
 	for i, f := range reply.Files {
 		if i > 0 {
 			dst = append(dst, ',')

@@ -296,10 +296,7 @@ func ListStagings(c *request.Call) error {
 	areas = slices.DeleteFunc(areas, func(area string) bool {
 		return pending.IsIndexArea(area) || !c.May(access.Stage, access.Tree, area)
 	})
-	if err := c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)}); err != nil {
-		return err
-	}
-	return c.ChargeResponse()
+	return c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)})
 }
 
 // Discard answers DELETE /releases/staging?path=: 204.

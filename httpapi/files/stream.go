@@ -64,8 +64,8 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 	}
 	st.status, st.src.Stream, st.src.Ranges = status, st.base, len(spans) > 1
 	st.buf = c.Env.TakePiece()
+	defer c.UnlessStreamed(st.giveBack)
 	if err := st.readFirst(ctx); err != nil {
-		st.giveBack()
 		return err
 	}
 	fileHeaders(c, src.Row, status == fasthttp.StatusOK)
@@ -77,15 +77,15 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 		resp.Header.Set("Content-Range", contentRange)
 	}
 	c.Streaming = true
-	resp.SetBodyStream(st, int(st.left))
+	c.Stream(st, st.left)
 	return nil
 }
 
 // giveBack returns the buffer and closes the source.
 func (st *stream) giveBack() {
-	st.src.Close(st.base)
-	st.s.ReturnPiece(st.buf)
+	defer st.s.ReturnPiece(st.buf)
 	st.buf = nil
+	st.src.Close(st.base)
 }
 
 // readFirst reads the first piece, while an error can still be answered.

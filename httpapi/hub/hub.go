@@ -76,11 +76,3 @@ func (c call) send(r *messages.Release) error {
 		return c.sendInfo(r)
 	}
 }
-
-// answer sends v as JSON. The description of a large release has megabytes.
-func (c call) answer(v any) error {
-	if err := c.AnswerValue(v); err != nil {
-		return err
-	}
-	return c.ChargeResponse()
-}

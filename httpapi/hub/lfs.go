@@ -105,7 +105,7 @@ func (c call) answerBatch(
 			objects[i]["actions"], objects[i]["authenticated"] = map[string]lfsAction{"upload": action}, true
 		}
 	}
-	return c.answer(map[string]any{"transfer": transfer, "objects": objects})
+	return c.AnswerValue(map[string]any{"transfer": transfer, "objects": objects})
 }
 
 // missingObjects returns, as keys, the objects that are neither pending nor found in the current release.

@@ -44,7 +44,7 @@ func (c call) sendList() error {
 		s.query.Set("cursor", parse.EncodeCursor("", s.prefix, s.query.Get("sort"), next))
 		c.HTTP.Response.Header.Set("Link", "<"+c.origin()+string(c.Path)+"?"+s.query.Encode()+`>; rel="next"`)
 	}
-	return c.answer(page)
+	return c.AnswerValue(page)
 }
 
 // foundRepo is a repository with its current release, as from releases.Service.Current.

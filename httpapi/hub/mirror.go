@@ -198,7 +198,7 @@ func (c call) sendFetched(etag string) error {
 	route, start := c.Route, c.Start
 	ended := func() { route.Metrics.Observe(status, time.Since(start)) }
 	c.Streaming, c.HTTP.Response.ImmediateHeaderFlush = true, true
-	c.HTTP.SetBodyStream(fetchedBody{content, c.HTTP.Conn(), ended}, int(span.Bytes()))
+	c.Stream(fetchedBody{content, c.HTTP.Conn(), ended}, span.Bytes())
 	return nil
 }
 

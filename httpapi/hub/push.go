@@ -100,7 +100,7 @@ func (c call) preupload() error {
 			return err
 		}
 	}
-	return c.answer(map[string]any{"files": planned})
+	return c.AnswerValue(map[string]any{"files": planned})
 }
 
 // confirm waits until the releases that this request has seen are durable.

@@ -57,7 +57,7 @@ func (c call) sendRefs(remote upstream.Refs) error {
 			refs["tags"] = append(refs["tags"], ref{r.Name, "refs/tags/" + r.Name, r.TargetCommit})
 		}
 	}
-	return c.answer(refs)
+	return c.AnswerValue(refs)
 }
 
 // maxCommits is the size of a page of the history, unless the client asks for a smaller one.
@@ -90,7 +90,7 @@ func (c call) sendCommits(head *messages.Release) error {
 			"authors": authors,
 		})
 	}
-	return c.answer(commits)
+	return c.AnswerValue(commits)
 }
 
 // releaseAt returns the release that a revision means.

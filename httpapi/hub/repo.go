@@ -77,7 +77,7 @@ func (c call) sendInfo(r *messages.Release) error {
 	if c.kind == "datasets" { // the library pushes to this id, and needs an organization
 		info.ID = c.fullName()
 	}
-	return c.answer(info)
+	return c.AnswerValue(info)
 }
 
 // siblingsOf returns all files of a release, or nil if they exceed the limits.

@@ -74,7 +74,7 @@ func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) err
 			entries[i].LFS, entries[i].OID = nil, last.ID
 		}
 	}
-	return c.answer(entries)
+	return c.AnswerValue(entries)
 }
 
 func (c call) recursive() bool { return c.flag("recursive") }

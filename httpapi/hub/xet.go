@@ -23,7 +23,7 @@ func (c call) beginXet() error {
 	h.Set("X-Xet-Cas-Url", url)
 	h.Set("X-Xet-Access-Token", token)
 	h.Set("X-Xet-Token-Expiration", strconv.FormatInt(expires, 10))
-	return c.answer(map[string]any{"casUrl": url, "accessToken": token, "exp": expires})
+	return c.AnswerValue(map[string]any{"casUrl": url, "accessToken": token, "exp": expires})
 }
 
 // serveXet answers a request of a session.

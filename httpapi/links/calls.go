@@ -52,12 +52,8 @@ func exchange(
 	if _, err := messages.CheckFramesType(format, "the caller", contentType); err != nil {
 		return err
 	}
-	x, answered := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}, false
-	defer func() {
-		if !answered {
-			_ = x.Close() // it never fails
-		}
-	}()
+	x := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}
+	defer c.UnlessStreamed(func() { _ = x.Close() }) // it never fails
 	if err := x.read(c, asked); err != nil {
 		return err
 	}
@@ -70,8 +66,7 @@ func exchange(
 		return err
 	}
 	c.HTTP.Response.Header.SetContentType(messages.FramesType(format))
-	c.HTTP.Response.SetBodyStream(x, size) // which closes x
-	answered = true
+	c.Stream(x, int64(size))
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"hash"
 	"io"
+	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -25,7 +26,7 @@ var algorithms = map[string]func() hash.Hash{"md5": md5.New, "sha-256": sha256.N
 
 // Digests reads Content-MD5 (RFC 1864), Content-Digest and Repr-Digest (RFC 9530), which are the same for a whole
 // file, and the older Digest (RFC 3230). A header without a supported algorithm is refused, because its sender relies
-// on the check.
+// on the check. The result has each algorithm at most once, so that no request has its body hashed many times.
 func Digests(h *Headers) ([]Digest, error) {
 	if name := digestIn(h.trailer); name != "" {
 		return nil, BadHeader("%s is announced as a trailer, which is not read; send it as a header", name)
@@ -46,7 +47,7 @@ func Digests(h *Headers) ([]Digest, error) {
 		if f.value == nil {
 			continue
 		}
-		before := len(found)
+		verifiable := false
 		for member := range bytes.SplitSeq(f.value, []byte(",")) {
 			name, value, _ := bytes.Cut(TrimOWS(member), []byte("="))
 			algorithm := strings.ToLower(string(name))
@@ -60,9 +61,16 @@ func Digests(h *Headers) ([]Digest, error) {
 				return nil, BadHeader("the %s of %s must be written %s=%s<base64>%s", algorithm, f.name, algorithm,
 					f.quote, f.quote)
 			}
-			found = append(found, d)
+			verifiable = true
+			i := slices.IndexFunc(found, func(other Digest) bool { return other.Algorithm == algorithm })
+			if i < 0 {
+				found = append(found, d)
+			} else if !bytes.Equal(found[i].Want, d.Want) {
+				return nil, BadHeader("%s and %s give different values for the %s of the body", found[i].Header, f.name,
+					algorithm)
+			}
 		}
-		if len(found) == before {
+		if !verifiable {
 			return nil, BadHeader("%s has no digest that can be verified; send sha-256, sha-512 or md5", f.name)
 		}
 	}

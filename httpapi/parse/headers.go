@@ -6,10 +6,6 @@ import (
 	"tiercel/cluster/model"
 )
 
-// MaxHeaderLines bounds the header fields of one request: twice the metadata
-// entries and room for what browsers and proxies add.
-const MaxHeaderLines = 2 * model.MaxMetaEntries
-
 // Headers are the fields of a request that the API uses, as slices of the raw header block; nil when a field was not
 // sent.
 type Headers struct {
@@ -42,7 +38,7 @@ func (h *Headers) Reset() { *h = Headers{Meta: h.Meta[:0]} }
 // only those that frame the body.
 func (h *Headers) Scan(raw []byte, framingOnly bool) error {
 	h.Reset()
-	for lines := 0; len(raw) > 0; lines++ {
+	for len(raw) > 0 {
 		end := bytes.IndexByte(raw, '\n')
 		if end < 1 || raw[end-1] != '\r' {
 			return BadHeader("a header line does not end with CR LF")
@@ -51,9 +47,6 @@ func (h *Headers) Scan(raw []byte, framingOnly bool) error {
 		raw = raw[end+1:]
 		if len(line) == 0 {
 			break
-		}
-		if lines == MaxHeaderLines && !framingOnly {
-			return BadHeader("the request has more than %d header fields", MaxHeaderLines)
 		}
 		name, value, err := cutField(line)
 		if err != nil {

@@ -86,10 +86,9 @@ func (b *Body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the body.
+// Close ends the body. The call does that, too, when it ends.
 func (b *Body) Close() {
-	b.closed.Store(true)
-	if b.conn != nil {
+	if !b.closed.Swap(true) && b.conn != nil {
 		b.conn.EndBody()
 	}
 }

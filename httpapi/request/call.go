@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"runtime/debug"
 	"strconv"
 	"sync"
 	"time"
@@ -18,6 +16,7 @@ import (
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
+	"tiercel/internal/env"
 )
 
 // Call is one request from begin to end:
@@ -51,6 +50,7 @@ type Call struct {
 	Digests     []parse.Digest       // of the body, as the headers say
 	body        *Body                // nil until a handler reads it
 	reserved    Share                // for bodies that another protocol buffers
+	constant    []byte               // the body of AnswerConstant
 	Streaming   bool                 // a body stream will record the end of the request
 	expecting   bool                 // the request waits for 100 Continue
 	withdrawn   bool                 // only an Expect check; the handler records the request
@@ -127,24 +127,30 @@ func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
 	} else {
 		c.session = new(admission.Session)
 	}
+	if c.reads() { // changes have small responses, and may run for minutes
+		c.session.Listing.Begin(s.ListingTurns)
+	}
 	s.InFlight.Add(1)
 	return c
 }
 
 // end finishes a call. It turns a panic into an answer and a log line: one broken request must not take the node down.
 func (c *Call) end() {
-	if broken := recover(); broken != nil {
-		c.Env.Config.Logger.Error("panic in an http handler", "request_id", string(c.RequestID),
-			"panic", fmt.Sprint(broken), "stack", string(debug.Stack()))
-		c.HTTP.Response.Reset()
-		c.HTTP.SetConnectionClose()
-		c.Streaming = false
-		c.fail(&model.Error{
-			Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id",
-		})
+	defer c.release()
+	if caught := env.Recovered(recover()); caught != nil {
+		logPanic(c.Env.Config.Logger, c.RequestID, caught)
+		c.resetResponse()
+		c.closeAfter()
+		c.fail(errPanicked)
 	}
+	if c.body != nil {
+		c.body.Close()
+	}
+	c.reserved.Close()
+	c.audit() // of what the request did, even if there is no memory for its response
+	c.chargeResponse()
 	if c.Route.protocol != nil {
-		c.endProtocol()
+		c.Route.Metrics.CountXMLError(&c.HTTP.Response)
 	}
 	if !c.withdrawn {
 		c.Env.counterOf(c.Route).Answered(c.HTTP.Response.StatusCode(), c.Start)
@@ -156,31 +162,27 @@ func (c *Call) end() {
 	if !c.withdrawn && !c.Streaming {
 		c.Route.Metrics.Observe(c.HTTP.Response.StatusCode(), time.Since(c.Start))
 	}
+}
+
+// release returns all that the call holds, also if end itself has panicked.
+func (c *Call) release() {
+	c.reserved.Close()
+	c.session.Listing.End()
 	c.endContexts()
-	c.audit()
 	c.finish()
 	if c.session.Revoked() != nil {
 		c.closeAfter()
+	}
+	if cap(c.Scratch) > freeResponseBytes { // the next request would hold it without a charge
+		c.Scratch = nil
 	}
 	c.session, c.owner, c.principal, c.recheck, c.decisions = nil, "", "", nil, decisions{}
 	c.Headers.Reset()
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false
+	c.reserved, c.constant = Share{}, nil
 	c.Params, c.AuditTenant, c.bypassed, c.expecting, c.AuditRoutine = nil, "", false, false, false
 	calls.Put(c)
-}
-
-// endProtocol does for another protocol what the handlers of the REST API do themselves.
-func (c *Call) endProtocol() {
-	if c.body != nil {
-		c.body.Close()
-	}
-	c.reserved.Close()
-	c.reserved = Share{}
-	if err := c.ChargeResponse(); err != nil {
-		c.Route.protocol.Reject(&c.HTTP.Response, string(c.RequestID), err)
-	}
-	c.Route.Metrics.CountXMLError(&c.HTTP.Response)
 }
 
 // leaveBody prepares for a body that was not read to its end. The answer must arrive although
@@ -216,7 +218,11 @@ func (c *Call) closeIfOverloaded() {
 
 // check validates and authorizes a request. A request whose framing is in doubt ends its connection.
 func (c *Call) check() error {
-	err := c.Headers.Scan(c.HTTP.Request.Header.RawHeaders(), c.Route.protocol != nil)
+	head := &c.HTTP.Request.Header
+	err := parse.CheckRepeats(head.RequestURI(), head.RawHeaders())
+	if err == nil {
+		err = c.Headers.Scan(head.RawHeaders(), c.Route.protocol != nil)
+	}
 	if parse.SaneRequestID(c.Headers.RequestID) {
 		c.RequestID = append(c.idBuf[:0], c.Headers.RequestID...)
 	}
@@ -302,7 +308,12 @@ func (c *Call) fail(err error) {
 func (c *Call) AnswerJSON(status int) {
 	c.HTTP.Response.SetStatusCode(status)
 	c.HTTP.Response.Header.SetContentTypeBytes(render.TypeJSON)
-	c.HTTP.Response.SetBody(c.Scratch)
+	if len(c.Scratch) <= freeResponseBytes {
+		c.HTTP.Response.SetBody(c.Scratch)
+		return
+	}
+	c.HTTP.Response.SetBodyRaw(c.Scratch) // saves a copy
+	c.Scratch = nil
 }
 
 // AppendRequestID appends a unique request id: this process's random prefix and a counter.

@@ -25,6 +25,10 @@ const linkTurns = 24
 // releaseListings is the size of Env.ReleaseTurns. It allows a tenant three listings at a time.
 const releaseListings = 4
 
+// Env.ListingTurns has a turn for each listingBytes of Config.BatchMemory, and at least leastListings. A page of the
+// longest paths takes a few times that while it is encoded.
+const listingBytes, leastListings = 4 << 20, 4
+
 // leastScans is the size of Env.ScanTurns on a node with few cores. It allows a tenant three scans at a time.
 const leastScans = 4
 
@@ -46,12 +50,14 @@ type Env struct {
 	Stopping atomic.Bool  // each connection ends after its next answer
 
 	Gate      *admission.Gate
-	Batches   *Memory      // for batches and the start of their answers
+	Batches   *Memory      // for batches, buffered bodies and unread responses
 	Spooled   *Memory      // on disk, for the rest
 	anonymous *Memory      // for the bodies of requests without verified credentials
+	operators *Memory      // for the responses to operators, before they use Batches
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
 	ScanTurns *credit.Pool // one for each stored file that a push rereads, and for each publish that hashes
 
+	ListingTurns *credit.Pool // one for each read that makes its response from pages of the catalog
 	ReleaseTurns releases.Pool
 	Leases       *releases.Leases
 	leaseChanges *credit.Rate
@@ -72,12 +78,14 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Gate = admission.NewGate(s.Config.MaxRequests, rejected("preempted"))
 	s.LinkTurns = credit.NewPool(env.Live{}, linkTurns)
 	s.ReleaseTurns = credit.NewPool(env.Live{}, releaseListings)
+	s.ListingTurns = credit.NewPool(env.Live{}, max(leastListings, s.Config.BatchMemory/listingBytes))
 	s.Leases = releases.NewLeases(env.Live{})
 	s.leaseChanges = &credit.Rate{Burst: leaseBurst}
 	s.ScanTurns = credit.NewPool(env.Live{}, int64(max(leastScans, runtime.GOMAXPROCS(0)/2)))
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))
+	s.operators = NewMemory("the memory for operators", s.Config.BatchMemory/8, nil)
 	return s
 }
 

@@ -109,11 +109,17 @@ func (c *Call) AnswerValueAs(status int, v any) error {
 		c.addNames(copied)
 		v = copied.Interface()
 	}
-	body, err := json.Marshal(v)
-	if err != nil {
+	// Encoding takes several times the memory of its result, so a response without room must fail before that.
+	if least := textBytes(reflect.ValueOf(v)); least > freeResponseBytes {
+		if err := c.reserveResponse(least, least); err != nil {
+			return err
+		}
+	}
+	body := bytes.NewBuffer(c.Scratch[:0])
+	if err := json.NewEncoder(body).Encode(v); err != nil {
 		return model.Errorf(model.CodeInternal, "answer", "the answer cannot be written: %w", err)
 	}
-	c.Scratch = append(append(c.Scratch[:0], body...), '\n')
+	c.Scratch = body.Bytes()
 	c.AnswerJSON(status)
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"tiercel/internal/env"
 )
 
-// Memory limits the bytes that all batches hold for decoding and for unread answers. File content counts against the
-// gateway's credit instead. A batch never waits for this memory; if none is free, the batch ends early.
+// Memory limits the bytes that requests hold for decoding and for unread responses. File content counts against the
+// gateway's credit instead. A request never waits for this memory; if none is free, it fails, or a batch ends early.
 type Memory struct {
 	name     string // for error messages
 	credit   *credit.Credit

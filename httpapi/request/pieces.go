@@ -45,19 +45,21 @@ func (s *Env) ReturnPiece(buf *[]byte) {
 }
 
 // Send implements pipeline.Request.
-func (r *protocolCall) Send(content io.ReadCloser, length int64) error {
+func (r *protocolCall) Send(content io.ReadCloser, length int64) (err error) {
 	response := &r.HTTP.Response
 	if length <= SmallFileBytes {
+		defer func() { err = cmp.Or(err, content.Close()) }()
 		body := slices.Grow(response.SwapBody(nil)[:0], int(length))[:length]
 		n, err := io.ReadFull(content, body)
 		response.SwapBody(body[:n])
-		return cmp.Or(err, content.Close())
+		return err
 	}
 	p := &pieces{env: r.Env, content: content, buf: r.Env.TakePiece()}
+	defer (*Call)(r).UnlessStreamed(func() { _ = p.Close() }) // the error of fill is the cause
 	if err := p.fill(); err != nil {
-		return cmp.Or(err, p.Close())
+		return err
 	}
-	response.SetBodyStream(p, int(length))
+	(*Call)(r).Stream(p, length)
 	return nil
 }
 

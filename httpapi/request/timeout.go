@@ -40,7 +40,7 @@ func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Durati
 		}
 	}
 	c, cancel := context.WithDeadline(base, now.Add(d+d/32))
-	context.AfterFunc(c, cancel) // no single request may end it
+	_ = cancel // no single request may end it; its deadline frees it
 	t.current.Store(&c)
 	return c
 }

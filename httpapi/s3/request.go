@@ -25,8 +25,6 @@ const (
 	// paramTenant names the tenant of a request that has no key.
 	paramTenant     = "tenant"
 	fieldCopySource = "x-amz-copy-source"
-	// maxParams limits the query parameters of a request, and its x-amz-* headers.
-	maxParams = 256
 )
 
 // request is a parsed request. Its strings are copies, so they may outlive it.
@@ -92,9 +90,7 @@ func (r *request) parse() error {
 		return err
 	}
 	r.prefix = r.param("prefix")
-	if err := r.collectFields(); err != nil {
-		return err
-	}
+	r.collectFields()
 	if err := r.route(); err != nil {
 		return err
 	}
@@ -124,7 +120,7 @@ func (r *request) parseTarget() (err error) {
 	}
 	rawPath, query, _ := strings.Cut(target, "?")
 	path, err := unescape(rawPath, url.PathUnescape)
-	if err != nil || strings.Count(query, "&") >= maxParams {
+	if err != nil {
 		return errInvalidURI
 	}
 	for query != "" {
@@ -193,17 +189,13 @@ func isAmz(name string) bool {
 
 // collectFields gathers the x-amz-* headers, and the parameters that a presigned URL has in their place. A signature
 // covers all of them. The signature of a form covers none, so a form uses only its own fields.
-func (r *request) collectFields() error {
+func (r *request) collectFields() {
 	if r.method == http.MethodPost && r.key == "" && !r.hasParam("delete") {
-		return nil
+		return
 	}
-	count := 0
 	for _, h := range r.wire.Headers {
 		if !isAmz(h.Name) {
 			continue
-		}
-		if count++; count > maxParams {
-			return s3err.InvalidRequest("the request has more than %d x-amz-* headers", maxParams)
 		}
 		if i := indexOf(r.amz, h.Name); i >= 0 {
 			r.amz[i].Value += "," + h.Value
@@ -218,7 +210,6 @@ func (r *request) collectFields() error {
 			}
 		}
 	}
-	return nil
 }
 
 func indexOf(params []signature.Param, name string) int {

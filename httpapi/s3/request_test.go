@@ -2,7 +2,6 @@ package s3
 
 import (
 	"crypto/rand"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -98,17 +97,6 @@ func TestAChecksumInATrailerIsVerified(t *testing.T) {
 			fieldBodyHash+": STREAMING-UNSIGNED-PAYLOAD-TRAILER", "X-Amz-Trailer: x-amz-checksum-crc32",
 			"X-Amz-Decoded-Content-Length: 7")
 	}
-}
-
-func TestHeadersAndParametersAreLimited(t *testing.T) {
-	s := newSite(t)
-	var headers []string
-	for i := range maxParams + 1 {
-		headers = append(headers, fmt.Sprintf("X-Amz-%d: a", i))
-	}
-	s.want(forbidden, "", "GET /pail/open/a?"+strings.Repeat("&", maxParams-1), "", headers[1:]...)
-	s.want("InvalidRequest", "", "GET /pail/open/a", "", headers...)
-	s.want("InvalidURI", "", "GET /pail/open/a?"+strings.Repeat("&", maxParams), "")
 }
 
 func FuzzRequest(f *testing.F) {

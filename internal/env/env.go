@@ -12,9 +12,11 @@ type Env interface {
 	Now() time.Time
 	// Random returns a random number, which is not suitable for secrets.
 	Random() uint64
-	// Go runs f concurrently. wait blocks until f has returned.
+	// Go runs f concurrently. wait blocks until f has returned. A panic in f does not end a real process: it is logged,
+	// and continues in the callers of wait. So f must release locks and wake its waiters in deferred calls.
 	Go(f func()) (wait func())
 	// After calls f after d, unless stop is called first. f must not block. stop reports whether it prevented the call.
+	// A panic in f is logged.
 	After(d time.Duration, f func()) (stop func() bool)
 	// Timeout returns a context that ends after d, with context.DeadlineExceeded.
 	Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
@@ -46,15 +48,23 @@ func (Live) Random() uint64 { return rand.Uint64() }
 // Go implements Env.
 func (Live) Go(f func()) (wait func()) {
 	done := make(chan struct{})
+	var caught *Panic
 	go func() {
 		defer close(done)
-		f()
+		caught = catchAndLog(f)
 	}()
-	return func() { <-done }
+	return func() {
+		<-done
+		if caught != nil {
+			panic(caught)
+		}
+	}
 }
 
 // After implements Env.
-func (Live) After(d time.Duration, f func()) (stop func() bool) { return time.AfterFunc(d, f).Stop }
+func (Live) After(d time.Duration, f func()) (stop func() bool) {
+	return time.AfterFunc(d, func() { _ = catchAndLog(f) }).Stop // it is logged
+}
 
 // Timeout implements Env.
 func (Live) Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {

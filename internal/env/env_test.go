@@ -41,3 +41,16 @@ func TestLive_AWaitEndsWithItsFirstEventAndSaysWhich(t *testing.T) {
 		})
 	}
 }
+
+func TestLive_APanicReachesTheWaiterAndDoesNotEndTheProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var e Live
+		e.Go(func() { panic("without a waiter") })
+		e.After(0, func() { panic("in a timer") })
+		caught := Catch(e.Go(func() { panic("bug") }))
+		if assert.NotNil(t, caught) {
+			assert.Equal(t, "bug", caught.Value)
+		}
+		e.Sleep(t.Context(), time.Second)
+	})
+}

@@ -2,6 +2,7 @@ package env
 
 import (
 	"fmt"
+	"log/slog"
 	"runtime/debug"
 	"time"
 )
@@ -20,23 +21,35 @@ type unwinding interface{ Unwinding() }
 
 // Catch calls f, and returns its panic or nil.
 func Catch(f func()) (caught *Panic) {
-	defer func() {
-		switch r := recover().(type) {
-		case nil:
-		case unwinding:
-			panic(r)
-		case *Panic:
-			caught = r
-		default:
-			caught = &Panic{Value: r, Stack: debug.Stack()}
-		}
-	}()
+	defer func() { caught = Recovered(recover()) }()
 	f()
 	return nil
 }
 
-// Guard is an Env whose goroutines and timers cannot end the process. Their code must release locks and wake its
-// waiters in deferred calls.
+// Recovered converts the result of recover. It returns nil if there was no panic.
+func Recovered(value any) *Panic {
+	switch r := value.(type) {
+	case nil:
+		return nil
+	case unwinding:
+		panic(r)
+	case *Panic:
+		return r
+	default:
+		return &Panic{Value: r, Stack: debug.Stack()}
+	}
+}
+
+// catchAndLog is Catch for the goroutines of Live, which may have no waiter.
+func catchAndLog(f func()) *Panic {
+	caught := Catch(f)
+	if caught != nil {
+		slog.Error("goroutine panicked", "reason", fmt.Sprint(caught.Value), "stack", string(caught.Stack))
+	}
+	return caught
+}
+
+// Guard is an Env that reports the panics of its goroutines and timers to their owner.
 type Guard struct {
 	Env
 	// Report is called with each panic. It must not block.

@@ -250,7 +250,7 @@ func (s *serving) startNode(ctx context.Context) error {
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 		Reads:   s.readLimits(), Location: &messages.NodeLocation{Host: host(s.cfg), Rack: s.cfg.Rack, Dc: s.cfg.DC},
 		PeerGateway: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.GatewayPath) },
-		Keys:        s.secrets.keys, Waits: waits,
+		Keys:        s.secrets.keys, Waits: waits, Env: s.env,
 	})
 	s.secrets.keys.Cluster = s.client
 	s.openIdentity()

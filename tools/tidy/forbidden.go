@@ -27,6 +27,8 @@ func (f *file) obeys(rule string) bool {
 		return f.confined() || f.serverLogic()
 	case "goroutine":
 		return f.confined() || f.serverLogic() || !f.test && under(f.dir, "httpapi")
+	case "callback": // of code that works for requests
+		return !f.test && (under(f.dir, "httpapi") || under(f.dir, "internal/data"))
 	}
 	return f.confined()
 }
@@ -52,6 +54,9 @@ var bans = []ban{
 	{"goroutine", "sync", "WaitGroup", "", insteadOfGoroutine},
 	{"goroutine", "golang.org/x/sync/errgroup", "*", "", insteadOfGoroutine},
 	{"goroutine", "golang.org/x/sync/singleflight", "*", "", insteadOfGoroutine},
+	{"callback", "time", "AfterFunc", "", "a panic in its function would end the process; use the After of an env.Env"},
+	{"callback", "context", "AfterFunc", "",
+		"a panic in its function would end the process; wait for the context in the Go of an env.Env"},
 	{"random", "math/rand", "*", "New NewSource NewZipf Rand Source Source64 Zipf",
 		"draw from the runtime's random source"},
 	{"random", "math/rand/v2", "*", "New NewPCG NewChaCha8 NewZipf Rand Source PCG ChaCha8 Zipf",
@@ -115,6 +120,30 @@ func checkGoroutines(t *Tree) []Violation {
 		}
 		return ""
 	})...)
+}
+
+// rawBodies lists the methods of fasthttp that bypass the rules of httpapi/request, with what to use instead.
+var rawBodies = map[string]string{
+	"BodyStream": "OpenBody", "RequestBodyStream": "OpenBody", "PostBody": "OpenBody", "PostArgs": "OpenBody",
+	"MultipartForm": "OpenBody", "FormValue": "OpenBody", "FormFile": "OpenBody", "BodyWriteTo": "OpenBody",
+	"SetBodyStream": "Stream", "SetBodyStreamWriter": "StreamWritten", "SendFile": "Stream", "Hijack": "Stream",
+	"TimeoutHandler": "Within",
+}
+
+// checkBodies refuses handlers that read or stream a body themselves. Only httpapi/request knows whether a request's
+// body is complete, and survives a panic in a response's.
+func checkBodies(t *Tree) []Violation {
+	obeys := func(f *file) bool { return !f.test && under(f.dir, "httpapi") && f.dir != "httpapi/request" }
+	return inspect(t, obeys, func(_ *file, n *ast.SelectorExpr) string {
+		instead := rawBodies[n.Sel.Name]
+		if of, ok := n.X.(*ast.SelectorExpr); ok && of.Sel.Name == "Request" && n.Sel.Name == "Body" {
+			instead = "OpenBody"
+		}
+		if instead == "" {
+			return ""
+		}
+		return n.Sel.Name + " bypasses httpapi/request; use its Call." + instead
+	})
 }
 
 // checkFutures refuses protoactor's futures, which block the caller.

@@ -34,6 +34,8 @@ var rules = []rule{
 	{"file", forbid("file")},
 	{"network", forbid("network")},
 	{"goroutine", checkGoroutines},
+	{"callback", forbid("callback")},
+	{"body", checkBodies},
 	{"future", checkFutures},
 	{"map-order", checkMapOrder},
 	{"print", checkPrints},

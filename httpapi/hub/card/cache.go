@@ -113,6 +113,7 @@ func (c *Cache) fill(ctx context.Context, owner string, key Key, e *Entry, files
 		return // the node is stopping
 	}
 	defer c.reading.Release(owner, 1)
+	defer c.expireIfUnfinished(e)
 	steps := modelSteps
 	if key.Dataset {
 		steps = datasetSteps
@@ -141,6 +142,15 @@ func (c *Cache) fill(ctx context.Context, owner string, key Key, e *Entry, files
 		if old != e && old.bytes > 0 {
 			c.remove(other)
 		}
+	}
+}
+
+// expireIfUnfinished lets a later request replace an entry whose fill has panicked.
+func (c *Cache) expireIfUnfinished(e *Entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.bytes == 0 {
+		e.retryAt = time.Now().Add(retryInterval)
 	}
 }
 

@@ -127,12 +127,7 @@ func sendList(
 func stream(c *request.Call, contentType string, write func(*bufio.Writer)) {
 	c.HTTP.SetContentType(contentType)
 	c.HTTP.Response.Header.Set("X-Accel-Buffering", "no")
-	log := c.Env.Config.Logger
-	c.HTTP.SetBodyStreamWriter(func(w *bufio.Writer) { // fasthttp runs it on a separate goroutine
-		if caught := env.Catch(func() { write(w) }); caught != nil {
-			log.Error("panic in an http handler", "panic", caught.Value, "stack", string(caught.Stack))
-		}
-	})
+	c.StreamWritten(write)
 }
 
 // keepAlive returns the result of work, and calls beat for each tick until then. It cancels work if beat fails, because

@@ -71,6 +71,9 @@ func (c *Credit) Wait(ctx context.Context, owner string, p Part, bytes int64) er
 // Release gives bytes back to the part that they are from.
 func (c *Credit) Release(owner string, from Part, bytes int64) { c.parts[from].Release(owner, bytes) }
 
+// SharedBytes returns the size of the shared part.
+func (c *Credit) SharedBytes() int64 { return c.parts[Shared].limit }
+
 // Use returns the bytes that are taken, and those that may be.
 func (c *Credit) Use() (held, limit int64) {
 	for _, p := range c.parts {

@@ -33,6 +33,7 @@ func (c *Client) PutBatch(ctx context.Context, req *model.BatchRequest, answer B
 		holder: credit.OwnerOf(ctx, req.Tenant),
 		denied: make(map[model.Tier]error), paths: make(map[string]struct{}),
 	}
+	defer b.abandon()
 	return cmp.Or(b.read(), b.flush(), b.awaitAll()) // items that were read before an error are stored and answered
 }
 
@@ -340,6 +341,10 @@ func (b *batching) await() error {
 		clear(b.paths)
 	}
 	replies, stored, fatal, finished := out.replies, false, out.err, out.err == nil && !out.held
+	unused := false // unless all items were answered
+	if g.buf != nil {
+		defer func() { b.client.credit.finish(g.buf, unused) }()
+	}
 	for _, it := range g.items {
 		if len(b.underWay) > 0 {
 			delete(b.paths, it.path)
@@ -359,13 +364,20 @@ func (b *batching) await() error {
 			replies = replies[1:]
 		}
 	}
-	if g.buf != nil {
-		b.client.credit.finish(g.buf, finished)
-	}
+	unused = finished
 	if stored {
 		return nil
 	}
 	return fatal
+}
+
+// abandon returns the credit of the groups that are left after a panic. Their memory is not reused.
+func (b *batching) abandon() {
+	for _, g := range append(b.underWay, &sentGroup{group: b.group}) {
+		if g.buf != nil {
+			b.client.credit.abandon(g.buf)
+		}
+	}
 }
 
 func (b *batching) answerNext(path string, reply *messages.PutReply, err error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/edge/fetch"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
@@ -129,13 +130,16 @@ func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration)
 	r.over.Store(false)
 	d.pending.Add(1)
 	c.cfg.Env.Go(func() {
+		defer func() {
+			d.reads.end(slot, c.cfg.Env.Now())
+			d.pending.Add(-1)
+			if r.over.Swap(true) {
+				d.abandoned.Add(-1)
+			}
+			r.done <- struct{}{}
+		}()
+		r.err = fetch.ErrPanicked // unless readBody returns
 		r.body, r.err = d.readBody(read.extent, read.from, read.to, r.body[:0])
-		d.reads.end(slot, c.cfg.Env.Now())
-		d.pending.Add(-1)
-		if r.over.Swap(true) {
-			d.abandoned.Add(-1)
-		}
-		r.done <- struct{}{}
 	})
 	for !c.cfg.Env.WaitFor(context.Background(), localTimeout/10, r.done) {
 		if d.Progress().ReadStall(began, c.cfg.Env.Now()) >= timeout && !r.over.Swap(true) {

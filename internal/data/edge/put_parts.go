@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"tiercel/cluster/model"
@@ -199,14 +200,18 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 	p.parts++
 	ended, awaitHash := p.turns.Send(sent.bytes), p.hash(buf.data)
 	sent.start(p.client.cfg.Env, func() {
+		var stored, unused bool // they stay false after a panic
+		defer func() { then(buf, unused) }()
+		ended := sync.OnceFunc(func() { ended(stored) })
+		defer ended()
 		if !p.options.Plain() {
 			awaitHash() // encoding overwrites the content
 		}
 		r, err := p.storePart(ctx, msg)
-		ended(err == nil)
+		stored, sent.err = err == nil, err
+		ended()
 		awaitHash()
-		then(buf, err == nil && !r.BodyHeld)
-		sent.err = err
+		unused = stored && !r.BodyHeld
 	})
 	return sent
 }

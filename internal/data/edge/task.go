@@ -15,14 +15,14 @@ type task struct {
 func (t *task) start(e env.Env, f func()) {
 	t.running.Store(true)
 	t.join = e.Go(func() {
+		defer t.running.Store(false)
 		f()
-		t.running.Store(false)
 	})
 }
 
 func (t *task) finished() bool { return !t.running.Load() }
 
-// wait blocks until the function has returned.
+// wait blocks until the function has returned. If it has panicked, so does wait.
 func (t *task) wait() {
 	if t.join != nil {
 		t.join()

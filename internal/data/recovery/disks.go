@@ -26,7 +26,7 @@ func OpenLive(path string) (vfs.FS, error) {
 	var fs vfs.FS
 	var err error
 	e, done := env.Live{}, make(chan struct{})
-	e.Go(func() {
+	wait := e.Go(func() {
 		defer close(done)
 		if fs, err = vfs.OpenDirFS(path); err == nil {
 			_, _ = datadir.ExamineDisk(fs) // the caller meets any error again
@@ -35,6 +35,7 @@ func OpenLive(path string) (vfs.FS, error) {
 	if !e.WaitFor(context.Background(), probeTimeout, done) {
 		return nil, model.Errorf(model.CodeUnavailable, "open disk", "it does not respond")
 	}
+	wait()
 	return fs, err
 }
 

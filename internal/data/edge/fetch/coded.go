@@ -85,17 +85,18 @@ func (l *lane) onFragment(a *attempt, r Reply, err error) {
 // decode completes a coded piece. It runs without the mutex.
 func (f *Fetcher) decode(p *piece) {
 	var body []byte
-	err := p.read.FinishIn(func(bytes int) []byte {
+	var err error = ErrPanicked // unless FinishIn returns
+	defer f.locked(func() {
+		if p.err == nil { // it was not cancelled meanwhile
+			f.finish(p, body, err)
+		}
+	})
+	err = p.read.FinishIn(func(bytes int) []byte {
 		p.memory = append(p.memory, runtime.PooledPayload(bytes))
 		return p.memory[len(p.memory)-1]
 	})
 	p.scratch.release()
 	if err == nil {
 		body = []byte{} // the blocks stay where they were received
-	}
-	f.mu.Lock()
-	defer f.unlock()
-	if p.err == nil { // it was not cancelled meanwhile
-		f.finish(p, body, err)
 	}
 }

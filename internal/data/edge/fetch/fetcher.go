@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/cluster/reads"
 	"tiercel/internal/env"
@@ -73,28 +74,47 @@ func (f *Fetcher) Stats() Stats {
 	return s
 }
 
+// ErrPanicked is the result of a read whose goroutine has panicked. The Env logs the panic.
+var ErrPanicked = model.Errorf(model.CodeInternal, "read", "internal error; the log of this node says more")
+
 // unlock releases the mutex, and sends the requests that have become possible while it was held.
 func (f *Fetcher) unlock() {
-	f.small.dispatch()
-	f.large.dispatch()
-	starting, decoding := f.starting, f.decoding
-	f.starting, f.decoding = nil, nil
-	if !f.ticking && f.small.inFlight.Len()+f.large.inFlight.Len() > 0 {
-		f.ticking = true
-		f.cfg.Env.After(reads.MinHedgeDelay, f.tick)
-	}
-	f.mu.Unlock()
+	starting, decoding := f.dispatchAndUnlock()
 	for _, p := range decoding {
 		f.cfg.Env.Go(func() { f.decode(p) })
 	}
 	for _, a := range starting {
 		f.cfg.Env.Go(func() {
-			reply, err := f.send(a.ctx, a.holder.Disk, a.request())
-			f.mu.Lock()
-			defer f.unlock()
-			a.piece.lane.onReply(a, reply, err)
+			var reply Reply
+			var err error = ErrPanicked // unless send returns
+			defer func() {
+				f.mu.Lock()
+				defer f.unlock()
+				a.piece.lane.onReply(a, reply, err)
+			}()
+			reply, err = f.send(a.ctx, a.holder.Disk, a.request())
 		})
 	}
+}
+
+func (f *Fetcher) dispatchAndUnlock() (starting []*attempt, decoding []*piece) {
+	defer f.mu.Unlock()
+	f.small.dispatch()
+	f.large.dispatch()
+	starting, decoding = f.starting, f.decoding
+	f.starting, f.decoding = nil, nil
+	if !f.ticking && f.small.inFlight.Len()+f.large.inFlight.Len() > 0 {
+		f.ticking = true
+		f.cfg.Env.After(reads.MinHedgeDelay, f.tick)
+	}
+	return starting, decoding
+}
+
+// locked calls do with the mutex held.
+func (f *Fetcher) locked(do func()) {
+	f.mu.Lock()
+	defer f.unlock()
+	do()
 }
 
 // tick makes the decisions that depend on the age of requests.

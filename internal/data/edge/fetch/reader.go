@@ -63,20 +63,20 @@ func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []b
 			src.Extent.BodyBytes, from, to)
 	}
 	f := r.fetcher
-	f.mu.Lock()
-	pieces := r.claim(ctx, src, from, to, make([]*piece, 0, 4))
-	r.expedite(pieces)
-	f.unlock()
-	out, err = f.collect(ctx, pieces, from, to, dst)
-	f.mu.Lock()
-	defer f.unlock()
-	for _, p := range pieces {
-		if err == nil {
-			r.count(p, int64(min(to, p.to)-max(from, p.from)))
+	pieces := make([]*piece, 0, 4)
+	f.locked(func() {
+		pieces = r.claim(ctx, src, from, to, pieces)
+		r.expedite(pieces)
+	})
+	defer f.locked(func() {
+		for _, p := range pieces {
+			if err == nil {
+				r.count(p, int64(min(to, p.to)-max(from, p.from)))
+			}
+			f.release(p)
 		}
-		f.release(p)
-	}
-	return out, err
+	})
+	return f.collect(ctx, pieces, from, to, dst)
 }
 
 // expedite lets the pieces of a read start now. If the reader has caught up with its read-ahead, all of that starts.
@@ -139,13 +139,21 @@ func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint
 // Advance records that a sequential reader has reached an offset of its file. It pauses a reader that is about to
 // leave other readers of the file too far behind for the cache.
 func (r *Reader) Advance(ctx context.Context, offset uint64) {
+	if pause := r.advance(offset); pause > 0 {
+		over, e := make(chan struct{}), r.fetcher.cfg.Env
+		e.After(pause, func() { close(over) })
+		_ = e.Wait(ctx, over) // the next read returns the error
+	}
+}
+
+func (r *Reader) advance(offset uint64) (pause time.Duration) {
 	f := r.fetcher
 	f.mu.Lock()
+	defer f.unlock()
 	r.releaseUntil(offset)
 	now, step := f.cfg.Env.Now(), int64(offset)-r.position.At
 	r.position.At = int64(offset)
 	r.position = r.measure(now)
-	var pause time.Duration
 	share := f.cache.limit / int64(len(f.convoys))
 	for _, other := range f.convoys[r.file] {
 		pause = max(pause, reads.Pause(r.position, other.measure(now), step, share))
@@ -153,12 +161,7 @@ func (r *Reader) Advance(ctx context.Context, offset uint64) {
 	if pause > 0 && r.position.FreeRate == 0 {
 		r.position.FreeRate = r.position.Rate
 	}
-	f.unlock()
-	if pause > 0 {
-		over := make(chan struct{})
-		f.cfg.Env.After(pause, func() { close(over) })
-		_ = f.cfg.Env.Wait(ctx, over) // the next read returns the error
-	}
+	return pause
 }
 
 // measure returns the reader's position with its average rate.
