@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -8,11 +9,14 @@ import (
 	"tiercel/messages"
 )
 
+// operatorRules precedes the tenant in the name of the operator's row of audit rules.
+const operatorRules = "audit:"
+
 // auditRuleKey returns the key of a row of audit rules. The operator's row belongs to the cluster, so the tenant can
 // neither change it nor use up its room.
 func auditRuleKey(tenant string, operator bool) (owner, name string) {
 	if operator {
-		return "", "audit:" + tenant
+		return "", operatorRules + tenant
 	}
 	return tenant, "audit"
 }
@@ -41,6 +45,16 @@ func (t *Table) WatchedBy(tenant string, operator bool, path string, tree bool) 
 		}
 	}
 	return actions
+}
+
+// EachWatched calls visit with the prefix of each audit rule, and the tenant whose files it is about.
+func (t *Table) EachWatched(visit func(tenant, prefix string)) {
+	for _, row := range t.Rows(messages.AccessKind_ACCESS_AUDIT_RULE) {
+		tenant := cmp.Or(row.Tenant, strings.TrimPrefix(row.Name, operatorRules))
+		for _, rule := range row.GetAuditRule().GetWatched() {
+			visit(tenant, rule.Prefix)
+		}
+	}
 }
 
 // SetAuditRule returns the change that sets the rule of a prefix. A rule without actions removes it.

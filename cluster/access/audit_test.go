@@ -26,4 +26,7 @@ func TestAuditRule_ATenantAddsToTheOperatorsAndCannotRemoveIt(t *testing.T) {
 	assert.Zero(t, table.Watched("acme", "/a", false))
 	assert.Zero(t, table.Watched("acme", "/a/bc", true))
 	assert.Zero(t, table.Watched("other", "/a/b", true))
+	var tenants []string
+	table.EachWatched(func(tenant, _ string) { tenants = append(tenants, tenant) })
+	assert.Equal(t, []string{"acme", "acme"}, tenants)
 }

@@ -1,6 +1,10 @@
 package access
 
-import "tiercel/cluster/model"
+import (
+	"slices"
+
+	"tiercel/cluster/model"
+)
 
 // Operation is something that an interface other than S3 does with files.
 type Operation struct {
@@ -73,6 +77,11 @@ var (
 	SetLegalHold  = onObjects(model.ActionConfigure, "s3:PutObjectLegalHold")
 	Bypass        = onObjects(model.ActionAdmin, "s3:BypassGovernanceRetention")
 )
+
+// UsesContent reports whether op includes the right to the content of files, and not only to names or attributes.
+func (op *Operation) UsesContent() bool {
+	return op != Describe && slices.Contains(op.Like.Objects, s3Get)
+}
 
 // Typical returns the usual use of each of some actions, as one operation.
 func Typical(actions model.Actions) *Operation {

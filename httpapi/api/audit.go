@@ -13,6 +13,9 @@ const (
 // AuditDone is the outcome of an action that has succeeded.
 const AuditDone = "done"
 
+// AuditAllowed is the outcome of data access, which is recorded when it is authorized.
+const AuditAllowed = "allowed"
+
 // MaxJSONBytes limits a JSON request body, and so the Body of an audit record.
 const MaxJSONBytes = 64 << 10
 

@@ -13,11 +13,8 @@ import (
 // Action is a record of the audit log.
 type Action = api.AuditRecord
 
-// Outcomes other than error codes.
-const (
-	Done    = api.AuditDone
-	Allowed = "allowed" // of data access, which is recorded when it is authorized
-)
+// Done is the outcome of an action that has succeeded.
+const Done = api.AuditDone
 
 // By returns a record with its time and its caller. who is nil for an unknown caller.
 func By(a Action, who *model.Principal, at time.Time) Action {
@@ -32,15 +29,6 @@ func By(a Action, who *model.Principal, at time.Time) Action {
 
 // Watched returns the actions that audit rules record on a path, or with tree on any path that begins with it.
 type Watched func(tenant, path string, tree bool) model.Actions
-
-// DataAccess returns the record of a request as that of an access to a path.
-func DataAccess(a Action, actions model.Actions, path string, allowed bool) Action {
-	a.Kind, a.Access, a.Subject, a.Outcome = api.AuditData, actions.String(), path, Allowed
-	if !allowed {
-		a.Outcome = string(model.CodePermissionDenied)
-	}
-	return a
-}
 
 // IsOperator reports whether the records and audit rules of a principal are those of the operator.
 func IsOperator(who *model.Principal) bool { return access.Holds(who, model.ActionManage) }

@@ -15,6 +15,7 @@ import (
 	"tiercel/httpapi/admission"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -64,6 +65,8 @@ type Config struct {
 	Refused func(Action)
 	// Watched says which data access goes to Audit; nil: none.
 	Watched Watched
+	// WatchedPrefixes returns the prefixes of all audit rules; nil: there are none.
+	WatchedPrefixes func() []permit.Prefix
 	// SearchAudit serves GET /audit; nil: it answers not_found.
 	SearchAudit AuditSearch
 	// Warnings are those of this node itself, for /cluster/status; nil: none.

@@ -23,6 +23,7 @@ import (
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/download"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -49,14 +50,14 @@ func Read(c *request.Call) error {
 	defer c.UnlessStreamed(func() { held.Close() })
 	paths, ranges, err := readPaths(c, &held)
 	if err == nil {
-		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes)
+		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes + decisionBytes*int64(len(paths)))
 	}
 	st := &tarStream{s: c.Env, tenant: c.Tenant(), paths: paths, held: held, route: c.Route, start: c.Start,
 		id: string(c.RequestID)}
 	st.base, st.sharedBase = c.BaseContext(), c.WithSpan(c.Env.Base)
 	st.ranges = ranges
 	if err == nil {
-		st.denied, err = deniedAmong(c, paths)
+		st.decided, err = decideAll(c, paths)
 	}
 	if err == nil {
 		err = st.lookAhead()
@@ -84,24 +85,33 @@ func Read(c *request.Call) error {
 // errDenied is the error of all entries that the caller may not read.
 var errDenied = access.Denied(model.ActionRead, "you may not read this file; 'tiercel whoami --can read PATH' says why")
 
-// deniedAmong decides each path in advance, because the response outlives the call. Once the audit log rejects a path,
+// decision is the permit for a path, or else why it is not read.
+type decision struct {
+	permit permit.Permit
+	err    error
+}
+
+// decisionBytes is the memory of a decision.
+const decisionBytes = 56
+
+// decideAll decides each path in advance, because the response outlives the call. Once the audit log rejects a path,
 // the remaining ones get that error, so that the client repeats them.
-func deniedAmong(c *request.Call, paths []string) ([]error, error) {
-	denied := make([]error, len(paths))
+func decideAll(c *request.Call, paths []string) ([]decision, error) {
+	decided := make([]decision, len(paths))
 	var overloaded error
 	for i, path := range paths {
-		if overloaded != nil {
-			denied[i] = overloaded
+		d := &decided[i]
+		if d.err = overloaded; d.err != nil {
 			continue
 		}
-		switch err := c.Authorize(access.Read, access.File, path); {
-		case model.CodeOf(err) == model.CodeOverloaded:
-			denied[i], overloaded = err, err
-		case err != nil:
-			denied[i] = errDenied
+		switch d.permit, d.err = c.Permit(access.Read, access.File, path); {
+		case model.CodeOf(d.err) == model.CodeOverloaded:
+			overloaded = d.err
+		case d.err != nil:
+			d.err = errDenied
 		}
 	}
-	return denied, c.DecideEach()
+	return decided, c.DecideEach()
 }
 
 // readPaths reads the body: {"paths":[…]}.
@@ -158,13 +168,13 @@ type tarStream struct {
 	base       context.Context // of the request
 	sharedBase context.Context // for SharedTimeout: base without the revocation
 
-	s      *request.Env
-	tenant string
-	paths  []string         // not looked up yet
-	denied []error          // for each of paths
-	ranges []api.BatchRange // of the entries to come; the last one holds for all that follow
-	ahead  []foundRow       // looked up
-	lost   error            // why the catalog does not answer any more
+	s       *request.Env
+	tenant  string
+	paths   []string         // not looked up yet
+	decided []decision       // for each of paths
+	ranges  []api.BatchRange // of the entries to come; the last one holds for all that follow
+	ahead   []foundRow       // looked up
+	lost    error            // why the catalog does not answer any more
 
 	out  bytes.Buffer // made, not sent yet
 	tar  *tar.Writer
@@ -183,9 +193,10 @@ type tarStream struct {
 
 // foundRow is the result of looking up a path.
 type foundRow struct {
-	path string
-	stat *messages.StatReply
-	err  error
+	path   string
+	permit permit.Permit
+	stat   *messages.StatReply
+	err    error
 }
 
 // unchecked reports whether the result, found or not, lacks a quorum's confirmation.
@@ -205,15 +216,12 @@ func (st *tarStream) lookAhead() error {
 	defer cancel()
 	env.Each(st.s.Config.Env, n, n, func(i int) {
 		f := &st.ahead[i]
-		f.path, f.err = st.paths[i], st.lost
-		if st.denied[i] != nil {
-			f.err = st.denied[i]
-		}
+		f.path, f.permit, f.err = st.paths[i], st.decided[i].permit, cmp.Or(st.decided[i].err, st.lost)
 		if f.err == nil {
 			f.stat, f.err = files.Stat(ctx, st.s.Gateway, st.tenant, f.path, false)
 		}
 	})
-	st.paths, st.denied = st.paths[n:], st.denied[n:]
+	st.paths, st.decided = st.paths[n:], st.decided[n:]
 	for _, f := range st.ahead {
 		if model.CodeOf(f.err) != model.CodeNoMaster || f.unchecked() {
 			return nil
@@ -317,9 +325,11 @@ func (st *tarStream) entry(f foundRow) error {
 	}
 	for tries := 1; f.err == nil; tries++ {
 		st.src.Close(st.base)
-		st.src = &download.Source{
-			Gateway: st.s.Gateway, Tenant: st.tenant, Path: f.path, Row: f.stat.Row, Stream: st.base,
+		src, err := f.permit.Source(st.s.Gateway, f.path, f.stat.Row)
+		if err != nil {
+			return err
 		}
+		src.Stream, st.src = st.base, &src
 		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
 			first, f.err = st.read(st.src, st.at, st.end)
 		}

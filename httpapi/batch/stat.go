@@ -45,8 +45,8 @@ func Stat(c *request.Call) error {
 		return err
 	}
 	paths = slices.DeleteFunc(paths, func(path string) bool {
-		allowed := c.May(access.Describe, access.File, path)
-		err = cmp.Or(err, c.AuditAccess(access.Read.Actions, path, false, allowed))
+		allowed, failure := c.Allows(access.Describe, access.File, path)
+		err = cmp.Or(err, failure)
 		return !allowed
 	})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/download"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -38,6 +39,7 @@ type fileRead struct {
 	version uint64 // 0: the current one
 	receipt bool
 	locate  bool // large content is answered with its holders
+	permit  permit.Permit
 }
 
 // sendFile answers with a file as the headers and the query ask.
@@ -57,7 +59,7 @@ func sendFile(c *request.Call, path string) (err error) {
 	if read.version != 0 {
 		op = access.ReadVersion
 	}
-	if err := c.Authorize(op, access.File, path); err != nil {
+	if read.permit, err = c.Permit(op, access.File, path); err != nil {
 		return err
 	}
 	if release != nil {
@@ -85,11 +87,14 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 			return err
 		}
 		c.SetConsistencyHeader(stat.Unchecked)
-		src := &download.Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}
+		src, err := read.permit.Source(c.Env.Gateway, path, stat.Row)
+		if err != nil {
+			return err
+		}
 		if read.locate {
-			err = sendLocations(c, ctx, src, &cond, stat.Volumes)
+			err = sendLocations(c, ctx, &src, &cond, stat.Volumes)
 		} else {
-			err = sendVersion(c, ctx, src, &cond)
+			err = sendVersion(c, ctx, &src, &cond)
 		}
 		if err == nil && path != read.path { // a file of a release
 			c.HTTP.Response.Header.Set(api.HeaderSHA256, hex.EncodeToString(stat.Row.SHA256()))

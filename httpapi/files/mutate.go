@@ -10,6 +10,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -45,18 +46,19 @@ func Delete(c *request.Call) error {
 
 // relocation is the body of a move or a copy.
 type relocation struct {
-	tenant, from, to string
-	overwrite        bool
+	from, to  string
+	overwrite bool
+	source    permit.Permit
 }
 
 // readRelocation reads and authorizes a move or a copy. source is what it does with its source.
 func readRelocation(c *request.Call, f *parse.Fields, source *access.Operation) (r relocation, err error) {
-	r.tenant, r.from, r.to = c.Tenant(), f.Path("from", model.CheckStoredPath), f.Path("to", model.CheckPath)
+	r.from, r.to = f.Path("from", model.CheckStoredPath), f.Path("to", model.CheckPath)
 	f.Check(parse.CheckWritable(r.from, r.to))
 	if r.overwrite = f.Flag("overwrite"); f.Err != nil {
 		return r, f.Err
 	}
-	if err := c.Authorize(source, access.File, r.from); err != nil {
+	if r.source, err = c.Permit(source, access.File, r.from); err != nil {
 		return r, err
 	}
 	return r, c.Authorize(access.CopyTo, access.File, r.to)
@@ -75,7 +77,7 @@ func Move(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	result, err := c.Env.Gateway.Move(c.Context(), r.tenant, r.from, r.to, r.overwrite)
+	result, err := r.source.MoveTo(c.Context(), c.Env.Gateway, r.from, r.to, r.overwrite)
 	if err == nil {
 		err = result.Err("move")
 	}
@@ -120,7 +122,7 @@ func Copy(c *request.Call) error {
 	}
 	ctx := c.Within(PutTime(c, -1))
 	copyFrom := func(_ *messages.Release, from string) error {
-		reply, err := c.Env.Gateway.Copy(ctx, r.tenant, from, r.to, r.overwrite)
+		reply, err := r.source.CopyTo(ctx, c.Env.Gateway, from, r.to, r.overwrite)
 		if err = messages.PutError(reply, err); err != nil {
 			return err
 		}

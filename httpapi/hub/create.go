@@ -83,7 +83,7 @@ func (c call) duplicateRepo() (err error) {
 			return err
 		}
 		draft.Describe(fmt.Sprintf("Duplicate of %s at %s", c.repo, releases.CommitID(source)), nil)
-		return draft.AddRelease(ctx, source, c.Env.Leases)
+		return draft.AddRelease(ctx, source, c.PermitWithin(c.directory()), c.Env.Leases)
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
-	"tiercel/internal/data/download"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -39,15 +38,16 @@ func (c call) sendFile(r *messages.Release) error {
 		if row, err = c.mirrored.storedRow(c.Context(), c.path); err != nil {
 			return err
 		}
-		if row == nil {
-			return c.sendFetched(etag)
-		}
+	}
+	source, err := c.permit.Source(c.Env.Gateway, releases.StoredPath(r, path), row)
+	if err != nil {
+		return err
+	}
+	if row == nil {
+		return c.sendFetched(etag)
 	}
 	c.translateConditions(etag)
-	source := &download.Source{
-		Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row,
-	}
-	if err := files.Send(c.Call, source); err != nil {
+	if err := files.Send(c.Call, &source); err != nil {
 		return err
 	}
 	h.SetCanonical([]byte("ETag"), []byte(etag)) // replaces that of package files, which Set would not find

@@ -3,6 +3,7 @@ package hub
 import (
 	"tiercel/cluster/access"
 	"tiercel/httpapi/hub/card"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -14,7 +15,7 @@ func New() *Hub { return &Hub{cards: card.NewCache()} }
 
 // read answers a request for a release.
 func (c call) read() (err error) {
-	if err := c.authorize(); err != nil {
+	if c.permit, err = c.authorize(); err != nil {
 		return err
 	}
 	if c.resource == "refs" {
@@ -50,15 +51,16 @@ func (c call) checkAccess() error {
 	return c.AnswerEmpty(err)
 }
 
-// authorize requires a grant on the whole repository, because every response tells of its releases.
-func (c call) authorize() error {
+// authorize requires a grant on the whole repository, because every response tells of its releases. It returns the
+// permit for the file that a request names.
+func (c call) authorize() (permit.Permit, error) {
 	if c.resource != "resolve" {
-		return c.Authorize(access.List, access.Tree, c.directory())
+		return c.Permit(access.List, access.Tree, c.directory())
 	}
 	if err := c.Authorize(access.Inspect, access.Tree, c.directory()); err != nil {
-		return err
+		return permit.Permit{}, err
 	}
-	return c.Authorize(access.Read, access.File, c.directory()+c.path)
+	return c.Permit(access.Read, access.File, c.directory()+c.path)
 }
 
 // send answers with the requested resource of a release.

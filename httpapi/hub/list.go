@@ -70,7 +70,7 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 		start = ""
 	}
 	for _, part := range parts {
-		if err := c.AuditAccess(access.List.Actions, part, true, true); err != nil {
+		if err := c.Authorize(access.Inspect, access.Tree, part); err != nil {
 			return nil, "", err
 		}
 		for after, more := start, true; more; more = after != "" {

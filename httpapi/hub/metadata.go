@@ -31,7 +31,13 @@ func (c call) startMetadata(r *messages.Release) func() card.Metadata {
 	started := c.hub.cards.Start(c.Env.Base, c.Env.Config.Env, c.Owner(), key,
 		&releaseFiles{env: c.Env, service: c.releases, release: r, mirrored: c.mirrored})
 	return func() card.Metadata {
-		return started.Wait(func(name string) bool { return c.May(access.Read, access.File, r.Directory+name) })
+		decided := map[string]bool{} // a file may be the source of several parts, and is recorded once
+		return started.Wait(func(name string) bool {
+			if _, known := decided[name]; !known {
+				decided[name], _ = c.Allows(access.Read, access.File, r.Directory+name) // false after an error
+			}
+			return decided[name]
+		})
 	}
 }
 

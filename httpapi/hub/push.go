@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"slices"
@@ -120,7 +121,7 @@ func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 		if err != nil {
 			return err
 		}
-		f.compare(ctx, c.sourceOf(old))
+		f.compare(ctx, c.Env.Gateway, old)
 		if f.Size >= minLargeBytes {
 			_ = index.Note(ctx, f.Path, old, f.Sample)
 		}
@@ -130,12 +131,17 @@ func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 	return commit.Each(c.BaseContext(), env.Live{}, c.timeout(), planned, compare)
 }
 
-func (c call) sourceOf(f commit.File) *download.Source {
-	return &download.Source{Gateway: c.Env.Gateway, Tenant: c.releases.Tenant, Path: f.Path, Row: f.Row}
+// copyContent writes a file of the repository to w.
+func copyContent(ctx context.Context, gw download.Gateway, f commit.File, w io.Writer) error {
+	source, err := f.Permit.Source(gw, f.Path, f.Row)
+	if err != nil {
+		return err
+	}
+	return source.CopyTo(ctx, w)
 }
 
 // compare sets the fields that depend on the current file.
-func (f *plannedFile) compare(ctx context.Context, old *download.Source) {
+func (f *plannedFile) compare(ctx context.Context, gw download.Gateway, old commit.File) {
 	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
 	switch {
 	case old.Row == nil || old.Row.SizeBytes != f.Size:
@@ -144,7 +150,7 @@ func (f *plannedFile) compare(ctx context.Context, old *download.Source) {
 	default:
 		sum := sha1.New()
 		sum.Write(fmt.Appendf(nil, "blob %d\x00", f.Size))
-		if old.CopyTo(ctx, sum) == nil { // an unreadable file is sent again
+		if copyContent(ctx, gw, old, sum) == nil { // an unreadable file is sent again
 			f.OID = hex.EncodeToString(sum.Sum(nil))
 		}
 	}
@@ -164,7 +170,7 @@ func (c call) gitIgnore(repo commit.Repo, pushed *string) (*gitignore.Ignore, er
 		return nil, gitignore.ErrTooLarge
 	}
 	if stored.Row != nil {
-		err = c.sourceOf(stored).CopyTo(c.Context(), &text)
+		err = copyContent(c.Context(), c.Env.Gateway, stored, &text)
 	}
 	return gitignore.Parse(text.String()), err
 }

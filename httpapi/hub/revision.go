@@ -8,6 +8,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -19,6 +20,7 @@ type call struct {
 	releases releases.Service
 	memory   *request.Share // held until the handler returns
 	step     loadStep
+	permit   permit.Permit // for the file that a read names
 	mirrored *upstreamTree // nil unless a mirrored release is read
 }
 

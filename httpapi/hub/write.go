@@ -65,7 +65,7 @@ func (c call) beginPush(revision string) (commit.Repo, error) {
 	if err := cmp.Or(c.authorizePush(), err); err != nil {
 		return repo, err
 	}
-	repo.Readable = c.May(access.CopyFrom, access.Tree, c.directory())
+	repo.Readable = c.PermitWithin(c.directory())
 	head := cmp.Or(repo.Branch, model.LatestRelease)
 	switch repo.Current, err = c.getRelease(c.directory(), head); {
 	case isGone(err):

@@ -10,6 +10,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -20,8 +21,8 @@ type Audit struct {
 	Watched backend.Watched // may be nil
 }
 
-// Call records a call: changes of the link, files with a lock or an ACL, and watched data access. The catalog
-// records the changes of releases.
+// Call records a call: changes of the link, files with a lock or an ACL, and watched files that have arrived. The
+// catalog records the changes of releases, and the link service the content that it reads.
 func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed error) {
 	t.By.Outcome = backend.Done
 	if failed != nil {
@@ -45,9 +46,6 @@ func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed
 	}
 	if e := call.GetFinish(); e != nil {
 		t.received(e)
-	}
-	for _, p := range call.GetFetch().GetPieces() {
-		t.access(model.ActionRead, p.Entry.GetPath())
 	}
 }
 
@@ -88,7 +86,7 @@ func (t Audit) access(action model.Actions, path string) {
 	if place, ok := release.Parse(path); ok {
 		path = place.Directory + place.Relative
 	}
-	if t.Watched != nil && t.Watched(t.By.Affected, path, false)&action != 0 {
-		t.Write(backend.DataAccess(t.By, action, path, true))
-	}
+	use := permit.Use{Tenant: t.By.Affected, Path: path, Actions: action, Allowed: true}
+	// It cannot fail without Admit, and the change has been made.
+	_, _ = permit.Log{Watched: t.Watched, Write: t.Write}.Issue(use, func() backend.Action { return t.By })
 }

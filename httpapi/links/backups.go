@@ -26,6 +26,11 @@ func ServeBackupCall(c *request.Call) error {
 				return nil, err
 			}
 		}
+		if asked.GetRead() != nil {
+			if err := c.AuthorizeExport(); err != nil {
+				return nil, err
+			}
+		}
 		by := *c.AuditAction()
 		if by.Detail = describeBackupCall(asked); by.Detail == "" || c.Env.Config.Audit == nil {
 			return c.Env.Config.Backups(c.Context(), asked)
@@ -43,8 +48,7 @@ func ServeBackupCall(c *request.Call) error {
 	})
 }
 
-// describeBackupCall returns the text for the audit log, or "" if a call changes nothing that clients see. Reads need
-// the addresses in a snapshot, whose download has a record.
+// describeBackupCall returns the text for the audit log, or "" if a call changes nothing that clients see.
 func describeBackupCall(call *messages.BackupCall) string {
 	switch m, pin := call.GetRestore(), call.GetRelease(); {
 	case pin.GetSaved() != nil:

@@ -85,7 +85,7 @@ func (x *linkExchange) serveLink(c *request.Call, asked *messages.LinkCall) (*me
 			return nil, err
 		}
 	}
-	ctx := links.WithCaller(c.Context(), c.Who.Name)
+	ctx := links.WithCaller(c.Context(), *c.AuditAction())
 	if asked.GetChange() != nil {
 		by := c.AuditAction()
 		by.Detail = "link " + parse.Clip(asked.Ref.GetName())

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"net/url"
 	"slices"
-	"strings"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
@@ -144,26 +143,6 @@ func (c *Call) AuditAction() *backend.Action {
 		a.Remote = remote.String()
 	}
 	return a
-}
-
-// AuditAccess records a decision about a path, or about the tree that begins with it, if an audit rule covers it.
-// After an error, the caller must not carry out the access.
-func (c *Call) AuditAccess(actions model.Actions, path string, tree, allowed bool) error {
-	cfg := &c.Env.Config
-	if cfg.Watched == nil || c.expecting && allowed { // the handler decides again
-		return nil
-	}
-	if cfg.Watched(c.Tenant(), path, tree)&actions == 0 {
-		return nil
-	}
-	a := backend.DataAccess(*c.AuditAction(), actions, strings.Clone(path), allowed)
-	if allowed && cfg.AdmitAudit != nil {
-		if err := cfg.AdmitAudit(a); err != nil {
-			return err
-		}
-	}
-	cfg.Audit(a)
-	return nil
 }
 
 // reportRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing

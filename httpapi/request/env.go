@@ -17,6 +17,7 @@ import (
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 )
 
 // LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
@@ -63,6 +64,7 @@ type Env struct {
 	leaseChanges *credit.Rate
 	PendingSpace pending.Space
 	Hashes       download.Hashes
+	exports      permit.Exports
 }
 
 // NewEnv applies the defaults of cfg and registers the metrics of requests.

@@ -8,6 +8,8 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/internal/trust/permit"
 )
 
 // decisions is what a call remembers between its access decisions.
@@ -19,28 +21,81 @@ type decisions struct {
 	err      error
 }
 
-// Authorize returns an error unless the caller may do op with a file, or with the paths that begin with a prefix. A
-// handler calls it before it touches them.
+// Authorize returns an error unless the caller may do op with a file, or with the paths that begin with a prefix. It
+// records the decision if an audit rule covers it. A handler calls it before it touches them.
 func (c *Call) Authorize(op *access.Operation, scope access.Scope, path string) error {
+	_, err := c.Permit(op, scope, path)
+	return err
+}
+
+// Permit is Authorize for a handler that reads, copies or moves the content, which it can do only with the result.
+func (c *Call) Permit(op *access.Operation, scope access.Scope, path string) (p permit.Permit, err error) {
 	r, d, err := c.Decide(op, scope, path)
 	if err == nil {
-		err = c.AuditAccess(op.Actions, path, scope == access.Tree, d.Allowed)
+		p, err = c.issue(op, &r, d)
 	}
 	switch {
 	case err != nil || d.Allowed:
-		return err
+		return p, err
 	case scope == access.File && !d.Explicit && op.Actions&^access.MoveFrom.Actions == 0 &&
 		c.May(op, access.Somewhere, path+"/"):
 		// Clients try a name as a file before they take it for a directory. As in listings, such a file is not visible.
-		return model.Errorf(model.CodeNotFound, "authorize", "there is no file at this path within your grants")
+		return p, model.Errorf(model.CodeNotFound, "authorize", "there is no file at this path within your grants")
 	case c.decisions.refused: // a batch is reported once
-		return d.Err(&r)
+		return p, d.Err(&r)
 	}
 	c.decisions.refused = true
-	return c.Refuse(d.Err(&r), "permission_denied")
+	return p, c.Refuse(d.Err(&r), "permission_denied")
 }
 
-// May is Authorize for choosing what a response shows. It reports no refusal.
+// Allows is Authorize for an item that the response leaves out if it is denied. It reports no refusal.
+func (c *Call) Allows(op *access.Operation, scope access.Scope, path string) (bool, error) {
+	r, d, err := c.Decide(op, scope, path)
+	if err == nil {
+		_, err = c.issue(op, &r, d)
+	}
+	return d.Allowed && err == nil, err
+}
+
+// PermitWithin returns the right to copy any file of a directory, or nil if the caller lacks it. Each file is recorded
+// when it is used.
+func (c *Call) PermitWithin(dir string) *permit.Tree {
+	r, d, _ := c.Decide(access.CopyFrom, access.Tree, dir)
+	return c.Env.Uses().Defer(useOf(access.CopyFrom, &r, d), *c.AuditAction())
+}
+
+// AuthorizeExport returns an error unless the caller may read the content of all tenants by its place in a volume. It
+// records a read of every watched prefix.
+func (c *Call) AuthorizeExport() error {
+	if err := NeedExport.Check(c.Who); err != nil || c.Env.Config.WatchedPrefixes == nil {
+		return err
+	}
+	return c.Env.exports.Record(c.Env.Uses(), c.Env.Config.WatchedPrefixes(), *c.AuditAction())
+}
+
+// issue records a decision, and returns its permit.
+func (c *Call) issue(op *access.Operation, r *access.Request, d access.Decision) (permit.Permit, error) {
+	if c.expecting && d.Allowed { // the handler decides again
+		return permit.Permit{}, nil
+	}
+	return c.Env.Uses().Issue(useOf(op, r, d), func() backend.Action { return *c.AuditAction() })
+}
+
+// useOf describes a decision. It gives no content for a path among the stored files of releases, because grants and
+// policies are about the paths that users see.
+func useOf(op *access.Operation, r *access.Request, d access.Decision) permit.Use {
+	return permit.Use{
+		Tenant: r.Tenant, Path: r.Path, Tree: r.Scope == access.Tree, Actions: op.Actions, Allowed: d.Allowed,
+		Content: op.UsesContent() && r.Scope != access.Somewhere && !model.InReleasesDir(r.Path),
+	}
+}
+
+// Uses returns the log of watched access.
+func (s *Env) Uses() permit.Log {
+	return permit.Log{Watched: s.Config.Watched, Admit: s.Config.AdmitAudit, Write: s.Config.Audit}
+}
+
+// May is for choosing what a response shows. It records nothing, and gives no access to content.
 func (c *Call) May(op *access.Operation, scope access.Scope, path string) bool {
 	_, d, _ := c.Decide(op, scope, path)
 	return d.Allowed

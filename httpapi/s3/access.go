@@ -238,11 +238,15 @@ func (r *request) copiesTags() bool {
 	return r.op.name == "CopyObject" && r.field("x-amz-tagging-directive") != "REPLACE"
 }
 
-// mayCompare rejects conditions on the content of an object that the caller may not read. They would confirm a guess.
+// mayCompare rejects conditions on the content of an object that the caller may not read. They would confirm a guess,
+// so they also count as a read in the audit log.
 func (r *request) mayCompare(o *object, conditions ...string) error {
 	for _, value := range conditions {
 		if value != "" && value != "*" {
-			return r.may(getObject, getVersion, o)
+			if err := r.may(getObject, getVersion, o); err != nil {
+				return err
+			}
+			return r.issuePermit(o, model.ActionRead, true)
 		}
 	}
 	return nil
@@ -317,6 +321,7 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 	}
 	switch {
 	case d.Allowed:
+		o.mayGet = o.mayGet || n.action == getObject
 		return false, nil
 	case r.Who == nil:
 		return d.Explicit, s3err.AccessDenied

@@ -12,6 +12,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/sts"
+	"tiercel/internal/trust/permit"
 )
 
 // auditKinds classifies the mutating operations by their action in policies. Data access is recorded where it is
@@ -61,7 +62,7 @@ func (r *request) beginAudit() error {
 			r.ctx = r.WithAuthor(r.ctx, r.Who, a)
 		}
 	}
-	return r.auditAccess(r.object, true)
+	return r.issuePermits(r.object, true)
 }
 
 func (r *request) admitAudit(a api.AuditRecord) error {
@@ -101,46 +102,44 @@ func (r *request) auditRequest(err error) {
 	}
 }
 
-// auditAccess records an access to an object or a listing, and to the source of a copy, if audit rules cover them.
-// After an error, the caller must not carry out the access.
-func (r *request) auditAccess(o *object, allowed bool) (err error) {
-	if r.Watched == nil || r.op == nil || r.op.access == preflight {
+// issuePermits records the decision about an object or a listing, and about the source of a copy, if audit rules cover
+// them. It sets their permits. After an error, the caller must not carry out the access.
+func (r *request) issuePermits(o *object, allowed bool) (err error) {
+	switch {
+	case r.op == nil || r.op.access == preflight:
 		return nil
-	}
-	record := func(action model.Actions, of *object, key string) {
-		path := prefixOf(of.bucket, key)
-		if err != nil || r.Watched(r.Tenant, path, of.key == "")&action == 0 {
-			return
+	case o.key == "":
+		if r.method == http.MethodGet && strings.HasPrefix(r.op.action, listBucket) {
+			err = r.issuePermit(o, model.ActionRead, allowed)
 		}
-		a := r.auditRecord(of, nil)
-		a.Kind, a.Access, a.Subject, a.Outcome = api.AuditData, action.String(), path, "allowed"
-		if id, _ := parseVersion(of.version); id == model.NullVersion {
+	case reads(r.method):
+		err = r.issuePermit(o, model.ActionRead, allowed)
+	case r.op.action == deleteObject:
+		err = r.issuePermit(o, model.ActionDelete, allowed)
+	default:
+		err = r.issuePermit(o, model.ActionWrite, allowed)
+	}
+	if err == nil && r.source != nil {
+		err = r.issuePermit(r.source, model.ActionRead, allowed)
+	}
+	return err
+}
+
+// issuePermit is issuePermits for one action on one object, or on the request's listing.
+func (r *request) issuePermit(o *object, action model.Actions, allowed bool) (err error) {
+	log := permit.Log{Watched: r.Watched, Admit: r.admitAudit, Write: func(a api.AuditRecord) { r.Audit(r.Who, a) }}
+	o.permit, err = log.Issue(permit.Use{
+		Tenant: r.Tenant, Path: prefixOf(o.bucket, cmp.Or(o.key, r.prefix)), Tree: o.key == "", Actions: action,
+		Content: o.mayGet, Allowed: allowed,
+	}, func() api.AuditRecord {
+		a := r.auditRecord(o, nil)
+		if id, _ := parseVersion(o.version); id == model.NullVersion {
 			a.Detail = "version=" + nullVersion
 		} else if id != 0 && id != foreignVersion {
 			a.Detail = "version=" + strconv.FormatUint(id, 10) // the request may have padded it
 		}
-		if !allowed {
-			a.Outcome = string(model.CodePermissionDenied)
-		} else if err = r.admitAudit(a); err != nil {
-			return
-		}
-		r.Audit(r.Who, a)
-	}
-	switch {
-	case o.key == "":
-		if r.method == http.MethodGet && strings.HasPrefix(r.op.action, listBucket) {
-			record(model.ActionRead, o, r.prefix)
-		}
-	case reads(r.method):
-		record(model.ActionRead, o, o.key)
-	case r.op.action == deleteObject:
-		record(model.ActionDelete, o, o.key)
-	default:
-		record(model.ActionWrite, o, o.key)
-	}
-	if r.source != nil {
-		record(model.ActionRead, r.source, r.source.key)
-	}
+		return a
+	})
 	return err
 }
 
@@ -228,7 +227,7 @@ func (r *request) report(o *object, err error) *s3err.Error {
 	case isDenial(e.Code) && r.Refused != nil:
 		r.Refused(r.Who, r.auditRecord(o, err))
 		if r.Who != nil { // strangers must not fill a tenant's files
-			_ = r.auditAccess(o, false) // it fails only for an allowed access
+			_ = r.issuePermits(o, false) // it fails only for an allowed access
 		}
 	}
 	return e

@@ -67,3 +67,34 @@ func TestAudit_EveryOperationOnAWatchedObjectIsRecorded(t *testing.T) {
 		assert.Equal(s.t, want, got)
 	})
 }
+
+func TestAudit_NoOperationUsesContentWithoutARecord(t *testing.T) {
+	var users []string
+	eachOperation(t, func(s *site, op *operation) {
+		s.server.Watched = func(string, string, bool) model.Actions { return model.ActionRead }
+		response, _ := s.send(s.signNow(s.requestFor(op, "", ""), "admin"))
+		assert.NotContains(s.t, string(response.Body()), "InternalError", "it lacks a permit")
+		var recorded []string
+		for _, a := range s.takeRecords("") {
+			if a.Kind == api.AuditData && a.Outcome == api.AuditAllowed {
+				recorded = append(recorded, a.Subject)
+			}
+		}
+		if assert.Subset(s.t, recorded, s.store.used); len(s.store.used) > 0 {
+			users = append(users, op.name)
+		}
+	})
+	assert.Subset(t, users, []string{"GetObject", "CopyObject"})
+}
+
+func TestAudit_AConditionOnContentIsARead(t *testing.T) {
+	for _, line := range []string{"PUT /pail/shut/a", "DELETE /pail/shut/a"} {
+		s := newSite(t)
+		s.server.Watched = func(string, string, bool) model.Actions { return model.ActionRead }
+		s.takeRecords("")
+		s.send(s.signNow(s.request("", line, "", `If-Match: "a-guess"`), "admin"))
+		records := s.takeRecords("/pail/shut/a")
+		require.Len(t, records, 1, line)
+		assert.Equal(t, "read", records[0].Access)
+	}
+}

@@ -51,6 +51,9 @@ func (r *request) copyObject() (err error) {
 	for try := 1; try < copyTries && (changed(err) || isNotFound(err)); try++ {
 		c.shares, r.source = try < 2, nil
 		if err = r.authorize(); err == nil {
+			err = r.issuePermit(r.source, model.ActionRead, true)
+		}
+		if err == nil {
 			row, err = c.copy()
 		}
 	}
@@ -166,7 +169,7 @@ func (c *copying) merge(row *messages.FileRow) *attributes {
 func (c *copying) copyContent(
 	row *messages.FileRow, algorithm checksum.Algorithm, req *model.PutRequest,
 ) (*messages.FileRow, error) {
-	body, err := c.Store.Content(c.ctx, c.Tenant, c.source.path, row, 0, row.SizeBytes)
+	body, err := c.source.permit.Reader(c.ctx, c.Store, c.source.path, row, 0, row.SizeBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -174,7 +177,7 @@ func (c *copying) copyContent(
 	req.Size, req.Checksum, req.Body, req.Inherited = int64(row.SizeBytes), &row.Crc32C, body, row.Encryption.Request()
 	keyed := row.NeedsCustomerKey() || req.Encryption.CustomerKey != nil
 	if c.shares && !keyed {
-		req.CopyOf = &model.Source{Path: c.source.path, VersionID: row.VersionID()}
+		req.CopyOf = c.source.permit.Shared(c.source.path, row)
 	}
 	if c.source.path == req.Path && c.source.version == "" { // it must not undo a write that came in between
 		req.Source, req.SourceVersion = req.Path, row.Version
@@ -234,7 +237,7 @@ func (r *request) copyPart() error {
 	if err != nil {
 		return err
 	}
-	body, err := r.Store.Content(r.ctx, r.Tenant, r.source.path, row, s.from, s.length)
+	body, err := r.source.permit.Reader(r.ctx, r.Store, r.source.path, row, s.from, s.length)
 	if err != nil {
 		return err
 	}

@@ -134,7 +134,7 @@ func (r *request) deleteObjects() error {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.mayDelete(o, d); errs[i] == nil {
 			in.Object[i].bypass = r.bypasses(o)
-			errs[i] = r.auditAccess(o, true)
+			errs[i] = r.issuePermits(o, true)
 		}
 	}
 	env.Each(env.Live{}, len(in.Object), parallelDeletes, func(i int) {

@@ -52,7 +52,7 @@ func (r *request) getObject() error {
 	if r.method == http.MethodHead {
 		r.http.Response.Header.SetContentLength(int(s.length))
 	} else {
-		content, err := r.Store.Content(r.ctx, r.Tenant, r.path, row, s.from, s.length)
+		content, err := r.permit.Reader(r.ctx, r.Store, r.path, row, s.from, s.length)
 		if err == nil {
 			err = r.front.Send(content, int64(s.length))
 		}

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -19,6 +20,9 @@ import (
 type object struct {
 	bucket, key, version string
 	address              *address // through which the request has named the key or the prefix; nil: none
+
+	mayGet bool          // decide has allowed GetObject
+	permit permit.Permit // for its content; set by issuePermit
 
 	// The result of stat. A handler gets the same row by which its request was authorized.
 	path string

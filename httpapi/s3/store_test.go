@@ -35,6 +35,7 @@ type rowStore struct {
 	versioning    []*messages.VersioningRow // the last one that was set
 	unavailable   string                    // a path whose stat fails
 	beforePut     func(*model.PutRequest) error
+	used          []string                                 // the paths whose content was opened
 	open          int                                      // readers of content that have not been closed
 	afterList     func()                                   // called once, between the next list and its reply
 	list          func(*messages.List) *messages.ListReply // answers instead of the rows, if it is not nil
@@ -83,7 +84,10 @@ func (s *rowStore) StatVersion(_ context.Context, tenant, path string, _ uint64,
 }
 
 // Content returns zeros.
-func (s *rowStore) Content(ctx context.Context, _, _ string, f *messages.FileRow, _, n uint64) (io.ReadCloser, error) {
+func (s *rowStore) Content(
+	ctx context.Context, _, path string, f *messages.FileRow, _, n uint64,
+) (io.ReadCloser, error) {
+	s.used = append(s.used, path)
 	if f.NeedsCustomerKey() && model.CustomerKeyOf(ctx) == nil {
 		return nil, model.Errorf(model.CodeInternal, "read", "no key")
 	}

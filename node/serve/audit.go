@@ -12,6 +12,7 @@ import (
 	"tiercel/httpapi/links"
 	"tiercel/internal/env"
 	"tiercel/internal/trust/audit"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 	"tiercel/node/config"
 )
@@ -74,6 +75,14 @@ func (s *serving) watched(tenant, path string, tree bool) model.Actions {
 		return model.FileActions
 	}
 	return 0
+}
+
+// watchedPrefixes implements httpapi.Config.WatchedPrefixes.
+func (s *serving) watchedPrefixes() (all []permit.Prefix) {
+	if table := s.identity.Last(); table != nil {
+		table.EachWatched(func(tenant, prefix string) { all = append(all, permit.Prefix{Tenant: tenant, Path: prefix}) })
+	}
+	return all
 }
 
 // requiredByOperator reports whether a rule of the operator may cover a data record.

@@ -6,6 +6,7 @@ import (
 	"tiercel/cluster/license"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -17,6 +18,7 @@ type nodeLinks struct {
 
 func (s *serving) newLinks() *nodeLinks {
 	cfg := links.Config{Cluster: s.client, Env: s.env, Dial: s.secrets.peers.Dial, Log: s.log, Audit: s.auditLink}
+	cfg.Uses = permit.Log{Watched: s.watched, Write: s.secrets.audit.Write}
 	if s.cfg.Authenticates() {
 		cfg.Policies = s.policies.All
 	}

@@ -180,5 +180,6 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 	cfg.Hosts, cfg.Balancers = s.cfg.Hosts(), s.cfg.Balancers
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
 	cfg.Watched, cfg.SearchAudit, cfg.AdmitAudit = s.watched, s.searchAudit, s.secrets.audit.Admit
+	cfg.WatchedPrefixes = s.watchedPrefixes
 	return cfg
 }

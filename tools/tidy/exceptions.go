@@ -52,6 +52,15 @@ var exceptions = []exception{
 		"actors/catalog/direct.go", []string{"lock"},
 		"lookups read the catalog between two messages, where the simulator's clients make them too",
 	},
+	{
+		"httpapi/hub/metadata.go", []string{"content"},
+		"all callers share the parsed model cards; each is authorized and recorded for the files that it is shown",
+	},
+	{
+		"httpapi/uploads/complete.go", []string{"content"},
+		"it verifies the hash of the parts that the caller has uploaded, and returns no content",
+	},
+	{"httpapi/use_test.go", []string{"imports"}, "it observes the handlers in front of a real node"},
 	{"internal/env/env.go", []string{"clock", "goroutine"}, "the production Env gives all other code the real ones"},
 	{"internal/loadgen", []string{"clock", "goroutine"}, "a client that measures real time, and no part of a node"},
 	{"node/serve/listen.go", []string{"goroutine"}, "a listener cannot restart, so its failure ends the node"},

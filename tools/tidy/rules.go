@@ -38,6 +38,7 @@ var rules = []rule{
 	{"body", checkBodies},
 	{"future", checkFutures},
 	{"map-order", checkMapOrder},
+	{"content", checkContent},
 	{"print", checkPrints},
 	{"file-length", checkFileLengths},
 	{"package-size", checkPackageSizes},

@@ -51,6 +51,12 @@ func TestRules_CatchWhatTheyForbid(t *testing.T) {
 		files sources
 		want  string // "path:line: rule", or nothing
 	}{
+		// Content needs a permit.
+		{"a handler copies", sources{"httpapi/a.go": body("", "c.Env.Gateway.Copy()")}, "httpapi/a.go:3: content"},
+		{"a handler opens", sources{"httpapi/a.go": body("tiercel/internal/data/download", "_ = &download.Source{}")},
+			"httpapi/a.go:4: content"},
+		{"a handler issues a permit", sources{"httpapi/a.go": body("", "log.Issue()")}, "httpapi/a.go:3: content"},
+		{"a handler copies with a permit", sources{"httpapi/a.go": body("io", "p.CopyTo()\nio.Copy()")}, ""},
 		// The import table.
 		{"the model stands on the standard library",
 			sources{"cluster/model/a.go": body("github.com/tidwall/buntdb", "")}, "cluster/model/a.go:2: imports"},

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -156,8 +157,10 @@ func (a *Draft) AddReference(ctx context.Context, path string, id pending.OID, s
 }
 
 // AddRelease adds all files of a release, and holds its lease meanwhile. A copy shares the records and the charge of
-// its source, unless its new path needs another tier or encryption.
-func (a *Draft) AddRelease(ctx context.Context, from *messages.Release, leases *releases.Leases) error {
+// its source, unless its new path needs another tier or encryption. readable is the caller's right to copy them.
+func (a *Draft) AddRelease(
+	ctx context.Context, from *messages.Release, readable *permit.Tree, leases *releases.Leases,
+) error {
 	stage := func(ctx context.Context, f **messages.ListedFile) error {
 		if from.Mirrored() && (*f).Path == from.Directory+model.MirrorListing { // the hub does not show it
 			return nil
@@ -166,7 +169,11 @@ func (a *Draft) AddRelease(ctx context.Context, from *messages.Release, leases *
 			return err
 		}
 		source, target := releases.StoredPath(from, (*f).Path), a.commit.From+(*f).Path[len(from.Directory):]
-		return messages.PutError(a.Pending.Store.Copy(ctx, a.Pending.Tenant, source, target, true))
+		p, err := readable.File(source)
+		if err != nil {
+			return err
+		}
+		return messages.PutError(p.CopyTo(ctx, a.Pending.Store, source, target, true))
 	}
 	for after, more := "", true; more; more = after != "" {
 		var page *messages.ListReply

@@ -13,9 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -25,6 +27,10 @@ var (
 	weights     = pending.OID(sha256.Sum256([]byte("weights")))
 	errRejected = model.Errorf(model.CodeQuotaExceeded, "store", "rejected")
 )
+
+var readable = permit.Log{}.Defer(permit.Use{
+	Path: directory, Tree: true, Actions: model.ActionRead, Content: true, Allowed: true,
+}, api.AuditRecord{})
 
 func rowOf(id pending.OID) *messages.FileRow {
 	return &messages.FileRow{SizeBytes: 7, Digests: &messages.Digests{Sha256: id[:]}}
@@ -49,7 +55,7 @@ func newStore() *fakeStore {
 	s.repo = Repo{
 		Releases: releases.Service{Store: s, StepTimeout: time.Minute},
 		Pending:  pending.Of(s, env.Live{}, "", directory, &model.Principal{}),
-		Current:  &messages.Release{Directory: directory, Id: "current", Key: "current"}, Readable: true,
+		Current:  &messages.Release{Directory: directory, Id: "current", Key: "current"}, Readable: readable,
 	}
 	s.files = map[string]*messages.FileRow{s.pendingPath(): rowOf(weights)}
 	return s
@@ -176,7 +182,7 @@ func TestApply_SkipsOnlyACommitWithoutEffect(t *testing.T) {
 		"another parent":     {func(_ *fakeStore, d *Draft) { d.Describe("", new("other")) }, true},
 		"a deletion":         {func(_ *fakeStore, d *Draft) { assert.NoError(t, d.Delete("g", "")) }, true},
 		"damaged content":    {func(s *fakeStore, _ *Draft) { s.fails[s.currentPath()] = errRejected }, true},
-		"no right to read":   {func(_ *fakeStore, d *Draft) { d.Readable = false }, true},
+		"no right to read":   {func(_ *fakeStore, d *Draft) { d.Readable = nil }, true},
 	} {
 		s := newStore()
 		s.files[s.currentPath()] = rowOf(weights)
@@ -197,9 +203,9 @@ func TestApply_FindsAnObjectThatAConcurrentCommitHasPublished(t *testing.T) {
 	stored := releases.StoredPath(other, directory+"g")
 	s.files[stored] = rowOf(emptyOID)
 	assert.ErrorContains(t, s.apply(t.Context(), addWeights), "not been uploaded", "the copy has another hash")
-	s.files[stored], s.repo.Readable = rowOf(weights), false
+	s.files[stored], s.repo.Readable = rowOf(weights), nil
 	assert.ErrorContains(t, s.apply(t.Context(), addWeights), "not been uploaded", "a hash grants no access")
-	s.repo.Readable = true
+	s.repo.Readable = readable
 	require.NoError(t, s.apply(t.Context(), addWeights))
 	assert.True(t, weights.Describes(s.published))
 }

@@ -21,7 +21,7 @@ import (
 func TestDraft_StoresAGroupWhenItIsFull(t *testing.T) {
 	for size, full := range map[int]int{0: groupFiles, groupBytes / 2: 2} {
 		s := newStore()
-		s.repo.Readable, s.files = false, map[string]*messages.FileRow{}
+		s.repo.Readable, s.files = nil, map[string]*messages.FileRow{}
 		require.NoError(t, s.apply(t.Context(), func(ctx context.Context, d *Draft) error {
 			for n := 1; n <= full+1; n++ {
 				require.NoError(t, d.AddFile(ctx, strconv.Itoa(n), make([]byte, size)))

@@ -71,7 +71,7 @@ func (a *Draft) stageDirectly(ctx context.Context, ref *reference) error {
 	} else if err != nil { // the upload replaces unreadable content
 		a.changed.Store(true)
 	}
-	return a.stageFrom(ctx, ref, File{a.Pending.Path(ref.id), uploaded})
+	return a.stageFrom(ctx, ref, Pushed(a.Pending, ref.id, uploaded))
 }
 
 // stageFrom copies a file, unless the reference is staged already or the file does not exist any more.
@@ -82,7 +82,7 @@ func (a *Draft) stageFrom(ctx context.Context, ref *reference, source File) erro
 	if ref.size != nil && *ref.size != source.Row.SizeBytes {
 		return invalid("the content of %q has %d bytes, not %d", ref.path, source.Row.SizeBytes, *ref.size)
 	}
-	reply, err := a.Pending.Store.Copy(ctx, a.Pending.Tenant, source.Path, a.commit.From+ref.path, true)
+	reply, err := source.Permit.CopyTo(ctx, a.Pending.Store, source.Path, a.commit.From+ref.path, true)
 	if err = messages.PutError(reply, err); model.CodeOf(err) == model.CodeNotFound {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"tiercel/internal/data/pending"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -28,15 +29,30 @@ type Repo struct {
 	Pending  pending.Objects
 	Branch   string            // to which the caller pushes; empty: main
 	Current  *messages.Release // its head
-	// Readable means that the caller may copy every file of the repository. Otherwise, no lookup finds a file of a
-	// release.
-	Readable bool
+	// Readable is the caller's right to copy every file of the repository. It records each file of a release that a
+	// lookup finds, because even the match of a hash tells of the content. If it is nil, no lookup finds one.
+	Readable *permit.Tree
 }
 
 // File is a stored file. The zero value means that there is none.
 type File struct {
-	Path string // as stored
-	Row  *messages.FileRow
+	Path   string // as stored
+	Row    *messages.FileRow
+	Permit permit.Permit
+}
+
+// found records the use of a file of a release, and returns it.
+func (r Repo) found(stored string, row *messages.FileRow) (File, error) {
+	p, err := r.Readable.File(stored)
+	if err != nil {
+		return File{}, err
+	}
+	return File{stored, row, p}, nil
+}
+
+// Pushed returns the file of a pending object. row is nil if there is no such object.
+func Pushed(objects pending.Objects, id pending.OID, row *messages.FileRow) File {
+	return File{objects.Path(id), row, permit.Pushed(objects.Tenant, objects.Path(id))}
 }
 
 // Retry repeats an idempotent step while the cluster is unavailable or overloaded, for up to timeout. Clients do not
@@ -85,14 +101,17 @@ func Each[T any](
 // Stat returns a file of the current release by its relative path.
 func (r Repo) Stat(ctx context.Context, path string) (File, error) {
 	stored := releases.StoredPath(r.Current, r.Current.Directory+path)
-	if !r.Readable || len(stored) > model.MaxStoredPathBytes {
+	if r.Readable == nil || len(stored) > model.MaxStoredPathBytes {
 		return File{}, nil
 	}
 	stat, err := r.Pending.Store.Stat(ctx, r.Pending.Tenant, stored, false)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return File{}, nil
 	}
-	return File{stored, stat.GetRow()}, err
+	if err != nil || stat.GetRow() == nil {
+		return File{}, err
+	}
+	return r.found(stored, stat.Row)
 }
 
 // SearchCurrent is Search in the current release, with an effort that suits the total size of the wanted files.
@@ -104,7 +123,7 @@ func (r Repo) SearchCurrent(ctx context.Context, wanted map[pending.OID]File, si
 // up to most files.
 func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int, among ...*messages.Release) error {
 	missing, total := len(wanted), uint64(0)
-	if missing == 0 || !r.Readable {
+	if missing == 0 || r.Readable == nil {
 		return nil
 	}
 	for _, release := range among {
@@ -125,7 +144,10 @@ func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int,
 				var id pending.OID
 				copy(id[:], f.Row.Digests.GetSha256())
 				if found, ok := wanted[id]; ok && found.Row == nil && id.Describes(f.Row) {
-					wanted[id], missing = File{releases.StoredPath(release, f.Path), f.Row}, missing-1
+					if wanted[id], err = r.found(releases.StoredPath(release, f.Path), f.Row); err != nil {
+						return err
+					}
+					missing--
 				}
 			}
 			after, most = page.GetNext(), most-len(page.GetFiles())

@@ -54,7 +54,9 @@ func (s *Service) read(
 		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil && !now.Stamp.Published {
 			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
 		}
-		if policies.denyRead(p.Entry.Path) {
+		if allowed, err := s.authorizeRead(ctx, ref, policies, p.Entry.Path); err != nil {
+			return nil, err
+		} else if !allowed {
 			p = &messages.LinkPiece{Entry: pieces[i].Entry, Error: readDenied} // only what the caller has sent
 		} else if err := r.fill(ctx, p, now.Row); err != nil {
 			p.Body, p.Length, p.Part, p.Error = nil, 0, false, "it cannot be read: "+reason(err)

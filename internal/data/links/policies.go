@@ -9,7 +9,10 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/cluster/release"
+	"tiercel/httpapi/api"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -20,9 +23,10 @@ const (
 
 type callerKey struct{}
 
-// WithCaller returns the context for the Serve of a call that a principal has sent. Policies can name it.
-func WithCaller(ctx context.Context, principal string) context.Context {
-	return context.WithValue(ctx, callerKey{}, principal)
+// WithCaller returns the context for the Serve of a call that a principal has sent. Policies can name
+// caller.Principal, and the records of watched reads have the fields of caller.
+func WithCaller(ctx context.Context, caller api.AuditRecord) context.Context {
+	return context.WithValue(ctx, callerKey{}, caller)
 }
 
 // denials applies the Deny statements of this cluster's bucket policies to one call.
@@ -35,8 +39,8 @@ type denials struct {
 // policiesOf returns the denials of a link without its suspended directories.
 func (s *Service) policiesOf(ctx context.Context, ref *messages.LinkRef) (d denials, err error) {
 	d.names = []string{"link:" + ref.Name}
-	if caller, served := ctx.Value(callerKey{}).(string); served {
-		d.names = append(d.names, caller)
+	if caller, served := ctx.Value(callerKey{}).(api.AuditRecord); served {
+		d.names = append(d.names, caller.Principal)
 	}
 	if s.cfg.Policies != nil {
 		d.policies, err = s.cfg.Policies(ctx, ref.Tenant)
@@ -67,6 +71,20 @@ func (d denials) denyRead(path string) bool {
 		return d.deny(access.CopyVersion, path)
 	}
 	return d.deny(access.CopyFrom, path)
+}
+
+// authorizeRead reports whether the link may read the content at a path, and records that if the path is watched.
+func (s *Service) authorizeRead(ctx context.Context, ref *messages.LinkRef, d denials, path string) (bool, error) {
+	use := permit.Use{Tenant: ref.Tenant, Path: path, Actions: model.ActionRead, Allowed: !d.denyRead(path)}
+	_, err := s.cfg.Uses.Issue(use, func() api.AuditRecord {
+		by, served := ctx.Value(callerKey{}).(api.AuditRecord)
+		if !served {
+			by = api.AuditRecord{At: s.cfg.Env.Now().UTC(), Name: "node", Route: "link"}
+		}
+		by.Affected, by.Detail = ref.Tenant, "link "+ref.Name
+		return by
+	})
+	return use.Allowed, err
 }
 
 // denyChange reports whether an entry of the other cluster must not be applied.

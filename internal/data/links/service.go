@@ -15,6 +15,7 @@ import (
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
@@ -43,6 +44,8 @@ type Config struct {
 	Log  *slog.Logger
 	// Audit, if not nil, gets each successful call that a driver makes to its own cluster.
 	Audit func(*messages.LinkCall, *messages.LinkAnswer)
+	// Uses records the reads of watched content, for the other cluster or for a driver.
+	Uses permit.Log
 	// Policies, if not nil, returns the bucket policies of a tenant by bucket. If it is nil, no guards apply either.
 	Policies func(ctx context.Context, tenant string) (map[string]*policy.Policy, error)
 	// PieceBytes is the most content that one call carries; 0: 4 MiB. The simulator's files are smaller.

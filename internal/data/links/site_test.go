@@ -16,6 +16,7 @@ import (
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/internal/env"
 	"tiercel/messages"
 )
@@ -323,17 +324,21 @@ func TestServe_ObeysTheDenyOfABucketPolicy(t *testing.T) {
 	s.cfg.Policies = func(context.Context, string) (map[string]*policy.Policy, error) {
 		return map[string]*policy.Policy{"m": p}, nil
 	}
+	var recorded []string
+	s.cfg.Uses.Watched = func(string, string, bool) model.Actions { return model.ActionRead }
+	s.cfg.Uses.Write = func(a api.AuditRecord) { recorded = append(recorded, a.Principal+a.Subject+" "+a.Outcome) }
 	serve := func(call *messages.LinkCall) *messages.LinkAnswer {
 		call.Ref = &messages.LinkRef{Name: "dr", Id: 7, Tenant: "t"}
-		answer, err := s.Serve(WithCaller(t.Context(), "east"), call)
+		answer, err := s.Serve(WithCaller(t.Context(), api.AuditRecord{Principal: "east"}), call)
 		require.NoError(t, err)
 		return answer
 	}
 	shut, open, moved := onlyPart(7, "/m/shut"), onlyPart(7, "/m/open"), onlyPart(7, "/m/moved").Entry
 	assert.Equal(t, changeDenied, serve(storeCall(shut, open)).Pieces[0].Error)
 	assert.Equal(t, []string{"/m/open"}, c.touched)
-	fetch := &messages.LinkCall_Fetch{Fetch: storeCall(shut).GetStore()}
+	fetch := &messages.LinkCall_Fetch{Fetch: storeCall(shut, open).GetStore()}
 	assert.Equal(t, readDenied, serve(&messages.LinkCall{Kind: fetch}).Pieces[0].Error)
+	assert.Equal(t, []string{"east/m/shut permission_denied", "east/m/open allowed"}, recorded)
 
 	moved.Pending = &messages.LinkPending{MovedFrom: "/m/shut"}
 	offer := &messages.LinkEntries{Entries: []*messages.LinkEntry{shut.Entry, {Path: "/m/shut"}, moved, open.Entry}}

@@ -154,8 +154,9 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 	for i, e := range entries[:len(bases)] {
 		f, err := noted(ctx, repo, e)
 		if f.Row == nil && err == nil && e.id != (pending.OID{}) {
-			f.Path = x.objects.Path(e.id)
-			if f.Row, err = x.objects.Find(ctx, e.id); f.Row == nil {
+			var row *messages.FileRow
+			row, err = x.objects.Find(ctx, e.id)
+			if f = commit.Pushed(x.objects, e.id, row); row == nil {
 				wanted[e.id] = commit.File{}
 			}
 		}

@@ -130,7 +130,7 @@ func TestAnEntryGivesNothingOnceItsFileIsUnreadableOrReplaced(t *testing.T) {
 	files := map[string][]byte{"f": old}
 	original, c := n.publish(t, false, files), n.client(t, "ann", repo, "1")
 	unreadable := original
-	unreadable.Readable = false
+	unreadable.Readable = nil
 	assert.Zero(t, n.client(t, "bob", repo, "1").preupload(unreadable, files))
 	replaced := n.publish(t, false, map[string][]byte{"f": later})
 	for _, r := range []commit.Repo{unreadable, replaced} {

@@ -22,6 +22,7 @@ import (
 	"tiercel/actors"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 	"tiercel/internal/data/commit"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge"
@@ -29,6 +30,7 @@ import (
 	"tiercel/internal/data/releases"
 	"tiercel/internal/data/xet/wire"
 	"tiercel/internal/env"
+	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -286,7 +288,10 @@ func (n *node) publish(t *testing.T, hashed bool, files map[string][]byte) commi
 	current, err := service.Commit(t.Context(), releases.Commit{Directory: repo, From: from})
 	require.NoError(t, err)
 	store := pending.Objects{Store: n, Env: env.Live{}, Tenant: model.DefaultTenant}
-	return commit.Repo{Releases: service, Pending: store, Current: current, Readable: true}
+	readable := permit.Log{}.Defer(permit.Use{
+		Tenant: store.Tenant, Path: repo, Tree: true, Actions: model.ActionRead, Content: true, Allowed: true,
+	}, api.AuditRecord{})
+	return commit.Repo{Releases: service, Pending: store, Current: current, Readable: readable}
 }
 
 // query returns the xorbs that the session offers for the first chunk of a file, or nil.

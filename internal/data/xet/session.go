@@ -115,6 +115,9 @@ func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 
 // shareBase is copyTo for a base. It fails unless the copy shares the records.
 func shareBase(ctx context.Context, area pending.Objects, name string, from Base) error {
+	if err := from.file.Permit.Check(from.file.Path); err != nil {
+		return err
+	}
 	original, err := openSource(ctx, area, from.file.Path)
 	if err != nil {
 		return err

@@ -122,7 +122,7 @@ func TestAnOfferedFileIsNotSentAgainEvenIfItIsDeleted(t *testing.T) {
 	c = n.client(t, "ann", repo, "2")
 	offered := termsOf(c.query(published, old.firstChunk()))
 	unreadable := published
-	unreadable.Readable = false
+	unreadable.Readable = nil
 	require.Nil(t, c.query(unreadable, old.firstChunk()))
 	n.publish(t, true, map[string][]byte{"f": {1}})
 	_, err = n.ChangeRelease(ctx, &messages.ChangeRelease{
@@ -146,7 +146,7 @@ func TestAPublishedFileDoesNotBecomePending(t *testing.T) {
 	c.requireStored(added)
 	assert.True(t, c.isEmpty(c.objects.Path(same.id())) && c.isEmpty(c.scratch.Area))
 
-	c.Repo.Readable = false
+	c.Repo.Readable = nil
 	assert.ErrorContains(t, c.sendShard(shardOf(nil, same)), "has not sent")
 }
 
