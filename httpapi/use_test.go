@@ -196,7 +196,8 @@ func TestUse_NoRouteUsesContentWithoutARecord(t *testing.T) {
 	ops := slices.AppendSeq(slices.Collect(maps.Keys(fileOperations)), maps.Keys(knownUses))
 	for _, rt := range newGrantedServer().routes {
 		// The other methods would change the cluster. Backups and links have their own tests.
-		if path, api := strings.CutPrefix(rt.Pattern, request.BasePath); api && !rt.Needs.Paths() && rt.Method == "GET" {
+		path, ofAPI := strings.CutPrefix(rt.Pattern, request.BasePath)
+		if ofAPI && !rt.Needs.Paths() && rt.Method == "GET" {
 			ops = append(ops, "GET "+strings.NewReplacer("{", "", "}", "").Replace(path))
 		}
 	}

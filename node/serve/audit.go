@@ -80,7 +80,9 @@ func (s *serving) watched(tenant, path string, tree bool) model.Actions {
 // watchedPrefixes implements httpapi.Config.WatchedPrefixes.
 func (s *serving) watchedPrefixes() (all []permit.Prefix) {
 	if table := s.identity.Last(); table != nil {
-		table.EachWatched(func(tenant, prefix string) { all = append(all, permit.Prefix{Tenant: tenant, Path: prefix}) })
+		table.EachWatched(func(tenant, prefix string) {
+			all = append(all, permit.Prefix{Tenant: tenant, Path: prefix})
+		})
 	}
 	return all
 }

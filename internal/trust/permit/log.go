@@ -33,7 +33,8 @@ func (l Log) Issue(u Use, caller func() api.AuditRecord) (Permit, error) {
 	path := release.UserPath(u.Path) // rules name the paths that users see
 	if l.Watched != nil && l.Watched(u.Tenant, path, u.Tree)&u.Actions != 0 {
 		a := caller()
-		a.Kind, a.Access, a.Subject, a.Outcome = api.AuditData, u.Actions.String(), strings.Clone(path), api.AuditAllowed
+		a.Kind, a.Outcome = api.AuditData, api.AuditAllowed
+		a.Access, a.Subject = u.Actions.String(), strings.Clone(path)
 		if !u.Allowed {
 			a.Outcome = string(model.CodePermissionDenied)
 		} else if l.Admit != nil {
