@@ -60,7 +60,7 @@ func (c *contender) end() error {
 }
 
 func (c *contender) startNodes(dir string) error {
-	cluster, err := procs.Start(procs.Options{
+	cluster, err := startCluster(procs.Options{
 		Binary: c.path, Dir: dir, Nodes: c.work.nodes,
 		Args: []string{"--disk-type", "ssd", "--log-level", "warn"},
 	})
@@ -247,4 +247,11 @@ func appendToAll(copies []*appender, record []byte) error {
 		}
 	}
 	return nil
+}
+
+// startCluster starts a cluster that has only the security and the disks that a benchmark's flags give it.
+func startCluster(opt procs.Options) (*procs.Cluster, error) {
+	const reason = "results must be comparable with the recorded ones, and with other stores"
+	opt.Plain, opt.OneDisk = reason, reason
+	return procs.Start(opt)
 }

@@ -97,7 +97,7 @@ func (b *costBench) newConn(addr string) *conn {
 
 func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
 	b.connect(s, s3Port, "")
-	s.cluster, err = procs.Start(procs.Options{
+	s.cluster, err = startCluster(procs.Options{
 		Binary: b.binary, Dir: b.dir, Nodes: part.nodes, TLS: b.tls, Network: b.network,
 		ArgsOf: func(n int) []string {
 			args := []string{"--s3", s.conns[n-1].addr}

@@ -94,7 +94,7 @@ func (b *disksBench) start(dir string, hosts, disks int, prepare func(string) er
 			flags[host] = append(flags[host], "--disk", path+",type=ssd")
 		}
 	}
-	cluster, err := procs.Start(procs.Options{
+	cluster, err := startCluster(procs.Options{
 		Binary: b.binary, Dir: dir, Nodes: hosts, Args: append(args, "--disk-type", "ssd", "--rack", "rack-1"),
 		ArgsOf: func(host int) []string { return flags[host] },
 	})

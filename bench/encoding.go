@@ -124,7 +124,7 @@ func (b *encodingBench) start() (err error) {
 	if out, err := exec.CommandContext(b.ctx, b.binary, "keyring", "create", keyring).CombinedOutput(); err != nil {
 		return fmt.Errorf("create a keyring: %w: %s", err, out)
 	}
-	b.cluster, err = procs.Start(procs.Options{
+	b.cluster, err = startCluster(procs.Options{
 		Binary: b.binary, Dir: b.dir, Nodes: encodingNodes, Network: b.network,
 		Args: []string{"--keyring", keyring, "--s3", "0.0.0.0:" + s3Port},
 	})

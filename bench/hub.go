@@ -156,7 +156,7 @@ func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clie
 	}
 	err = inDirectory(b.dataDir, func(dir string) error {
 		opt.Dir = dir
-		cluster, err := procs.Start(opt)
+		cluster, err := startCluster(opt)
 		if err != nil {
 			return err
 		}

@@ -37,7 +37,7 @@ func jobsCommand(w io.Writer, arguments []string) error {
 }
 
 func (b *besideJobs) measure(dir string) (err error) {
-	b.cluster, err = procs.Start(procs.Options{
+	b.cluster, err = startCluster(procs.Options{
 		Binary: b.binary, Dir: dir, Nodes: 3, Args: []string{"--disk-type", "ssd", "--capacity", "2GiB"},
 	})
 	if err != nil {

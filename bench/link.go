@@ -49,7 +49,7 @@ func linkCommand(ctx context.Context, w io.Writer, arguments []string) error {
 			return err
 		}
 		defer os.RemoveAll(dir)
-		if *c, err = procs.Start(procs.Options{Binary: b.binary, Dir: dir, Nodes: b.nodes}); err != nil {
+		if *c, err = startCluster(procs.Options{Binary: b.binary, Dir: dir, Nodes: b.nodes}); err != nil {
 			return err
 		}
 		defer (*c).Kill()

@@ -128,7 +128,7 @@ func (b *networkBench) runRow(ctx context.Context, row networkRow, dir string) e
 		return err
 	}
 	defer network.Close()
-	cluster, err := procs.Start(procs.Options{Binary: b.binary, Dir: dir, Nodes: nodes, Network: network})
+	cluster, err := startCluster(procs.Options{Binary: b.binary, Dir: dir, Nodes: nodes, Network: network})
 	if err != nil {
 		return err
 	}

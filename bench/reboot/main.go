@@ -37,7 +37,9 @@ func run() error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	c, err := procs.Start(procs.Options{Binary: *binary, Dir: dir, Nodes: *hosts})
+	c, err := procs.Start(procs.Options{
+		Binary: *binary, Dir: dir, Nodes: *hosts, Plain: recorded, OneDisk: recorded,
+	})
 	if err != nil {
 		return err
 	}
@@ -128,3 +130,5 @@ func slowestWrite(c *procs.Cluster, nodes []*procs.Node, step func() error) (tim
 	writers.Wait()
 	return slices.Max(slowest), errors.Join(err, errors.Join(errs...))
 }
+
+const recorded = "the recorded results were measured in this configuration"

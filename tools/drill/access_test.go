@@ -27,7 +27,8 @@ import (
 	"tiercel/tools/procs"
 )
 
-// fortress is a cluster of three nodes under TLS and tokens, and what its operator has.
+// fortress is a cluster of three nodes with its operator's own CA and a token file. It is only for drills about these
+// files; all others use cluster.
 type fortress struct {
 	t           *testing.T
 	certs       string // directory of the authority and of all certificates
@@ -95,14 +96,12 @@ func newFortress(t *testing.T, args ...string) *fortress {
 	f.acme, f.other =
 		create("trainer", "read-write", "--tenant", "acme"), create("guest", "read-write", "--tenant", "umbrella")
 	f.reader, f.boss = create("reader", "read-only", "--tenant", "acme"), create("boss", "admin", "--tenant", "acme")
-	f.Cluster, err = procs.Start(procs.Options{
-		Binary: build(t), Dir: dir, Nodes: 3, Token: f.admin,
+	f.Cluster = startCluster(t, procs.Options{
+		Dir: dir, Nodes: 3, Token: f.admin,
 		TLS:    &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12},
 		Args:   append([]string{"--heartbeat-interval", "500ms"}, args...),
 		ArgsOf: func(number int) []string { return f.argsOf(fmt.Sprintf("node-%d", number)) },
 	})
-	require.NoError(t, err)
-	t.Cleanup(f.Kill)
 	return f
 }
 
@@ -296,12 +295,13 @@ func TestAccess_AServerThatAsksClientsForCertificatesServesNobodyWithout(t *test
 	f.must("certs", "client", "laptop", "--dir", f.certs)
 	file := func(name string) string { return filepath.Join(f.certs, name) }
 	require.NoError(t, os.Chmod(file("node-1.key"), 0o644))
-	s := start(t, t.TempDir(), "--tls-ca", file("ca.crt"), "--tls-cert", file("node-1.crt"), "--tls-key",
+	s := startPlain(t, "the managed CA issues no client certificates", t.TempDir(),
+		"--tls-ca", file("ca.crt"), "--tls-cert", file("node-1.crt"), "--tls-key",
 		file("node-1.key"), "--tls-client-auth", "require")
 	warned := "anybody on this machine can read the key " + file("node-1.key")
 	assert.True(t, procs.Until(procs.Timeout, func() bool { return strings.Contains(s.logs.String(), warned) }),
 		"the operator is warned: %s", s.logs)
-	address := strings.TrimSuffix(strings.TrimPrefix(s.base, "http://"), "/api/v1/storage")
+	address := strings.TrimPrefix(s.url, "http://")
 	env := []string{"TIERCEL_SERVER=https://" + address, "TIERCEL_TLS_CA=" + file("ca.crt")}
 	stdout, errs, status := f.cli(append(env, "TIERCEL_TLS_CERT="+file("laptop.crt"),
 		"TIERCEL_TLS_KEY="+file("laptop.key")), "workers")

@@ -23,18 +23,22 @@ import (
 	"tiercel/tools/procs"
 )
 
+func (d *backupDrill) client(base, tenant string, who api.Credential) rawClient {
+	return rawClient{t: d.t, base: base, tenant: tenant, who: who, via: d.c.Access().Anonymous()}
+}
+
 func (d *backupDrill) rest(tenant string) rawClient {
-	return rawClient{t: d.t, base: d.c.Nodes[0].URL(), tenant: tenant, who: api.Credential{Token: d.admin}}
+	return d.client(d.c.Nodes[0].URL(), tenant, api.Credential{Token: d.c.Access().Token})
 }
 
 func (d *backupDrill) hub(tenant string) rawClient {
-	return rawClient{t: d.t, base: d.c.Nodes[0].Server() + "/hub", who: d.owners[tenant]}
+	return d.client(d.c.Nodes[0].Server()+"/hub", "", d.owners[tenant])
 }
 
 func (d *backupDrill) objects(tenant string) rawClient {
 	who := d.owners[tenant]
 	who.Token = ""
-	return rawClient{t: d.t, base: d.s3, who: who}
+	return d.client(s3Of(d.c.Nodes[0]).url(), "", who)
 }
 
 const minioRoot = "drill-root" // the user and the password

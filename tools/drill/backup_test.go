@@ -27,14 +27,13 @@ const backupTarget, loadSlots = "s3://backups/drill", 8
 
 // backupDrill has the current cluster, and all that survives its loss.
 type backupDrill struct {
-	t          *testing.T
-	c          *procs.Cluster
-	s3         string // URL of the first node's listener
-	minio      *backupBucket
-	dir, admin string                    // the directory of the key files, and the token in one of them
-	owners     map[string]api.Credential // a token and an S3 key for each compared tenant
-	commit     string                    // of the release v1 in the default tenant
-	written    atomic.Int64              // the last acknowledged write of the load
+	t       *testing.T
+	c       *procs.Cluster
+	minio   *backupBucket
+	dir     string                    // of the key files
+	owners  map[string]api.Credential // a token and an S3 key for each compared tenant
+	commit  string                    // of the release v1 in the default tenant
+	written atomic.Int64              // the last acknowledged write of the load
 }
 
 // savedBackup is the output of 'backup create', and what the drill knows of its content.
@@ -48,7 +47,6 @@ type savedBackup struct {
 func TestBackup_EverythingComesBackAfterTheClusterIsGone(t *testing.T) {
 	d := &backupDrill{t: t, dir: t.TempDir(), minio: startMinIO(t), owners: map[string]api.Credential{}}
 	local := &fortress{t: t}
-	d.admin = local.must("token", "create", "--file", d.dir+"/tokens", "--name", "ops", "--role", "admin", "--cluster")
 	local.must("keyring", "create", d.dir+"/keyring", "--name", "lab", "--tenants", "default")
 	identity, err := age.GenerateX25519Identity()
 	require.NoError(t, err)
@@ -61,7 +59,7 @@ func TestBackup_EverythingComesBackAfterTheClusterIsGone(t *testing.T) {
 	want := d.observe()
 	d.c.Kill()
 	for _, n := range d.c.Nodes {
-		require.NoError(t, os.RemoveAll(n.Dir()))
+		require.NoError(t, n.Erase())
 	}
 	owner := d.owners["default"]
 	d.minio.checkHides(secretMarker, plainMarker, "safetensors", "/history/", owner.AccessKey, owner.SecretKey)
@@ -84,36 +82,23 @@ func TestBackup_EverythingComesBackAfterTheClusterIsGone(t *testing.T) {
 
 // start replaces the cluster by an empty one.
 func (d *backupDrill) start(t *testing.T, nodes int) {
-	ports, err := procs.FreePorts(nodes)
-	require.NoError(t, err)
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: nodes, Token: d.admin,
-		Args: []string{
-			"--heartbeat-interval=2s", noReadCache, "--auth-tokens", d.dir + "/tokens", "--keyring", d.dir + "/keyring",
-		},
-		ArgsOf: func(n int) []string { return []string{"--s3", fmt.Sprint("127.0.0.1:", ports[n-1])} },
+	c := startCluster(t, procs.Options{
+		Nodes: nodes, Args: []string{"--heartbeat-interval=2s", noReadCache, "--keyring", d.dir + "/keyring"},
 	})
-	require.NoError(t, err)
 	t.Cleanup(func() {
-		c.Kill()
 		if t.Failed() {
 			t.Log(c.Logs(10))
 		}
 	})
-	d.t, d.c, d.s3 = t, c, fmt.Sprint("http://127.0.0.1:", ports[0])
+	d.t, d.c = t, c
 }
 
 func (d *backupDrill) command(line string) *exec.Cmd {
-	var servers []string
-	for _, n := range d.c.Nodes {
-		servers = append(servers, n.Server())
-	}
 	cmd := exec.CommandContext(d.t.Context(), build(d.t), strings.Fields(line)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = d.dir, &said{}, &said{}
-	cmd.Env = []string{
-		"TIERCEL_SERVER=" + strings.Join(servers, ","), "TIERCEL_TOKEN=" + d.admin, "HOME=" + d.dir, "TMPDIR=" + d.dir,
-		"AWS_ENDPOINT_URL=" + d.minio.proxy, "AWS_ACCESS_KEY_ID=" + minioRoot, "AWS_SECRET_ACCESS_KEY=" + minioRoot,
-	}
+	cmd.Env = append(d.c.Access().Env(strings.Join(d.c.Servers(), ",")), "HOME="+d.dir, "TMPDIR="+d.dir,
+		"AWS_ENDPOINT_URL="+d.minio.proxy, "AWS_ACCESS_KEY_ID="+minioRoot, "AWS_SECRET_ACCESS_KEY="+minioRoot,
+	)
 	return cmd
 }
 

@@ -30,17 +30,15 @@ type loadReport struct {
 
 func TestBench_OnARealServer(t *testing.T) {
 	s := start(t, t.TempDir())
-	server := strings.TrimSuffix(s.base, "/api/v1/storage")
 	bench := func(args ...string) *exec.Cmd {
-		cmd := exec.Command(build(t), append([]string{"bench", "--server", server, "--output", "json"}, args...)...)
-		return cmd
+		return s.command(append([]string{"bench", "--output", "json"}, args...)...)
 	}
 	parse := func(out []byte) (r loadReport) {
 		require.NoError(t, json.Unmarshal(out, &r), string(out))
 		return r
 	}
 	left := func() string {
-		out, err := exec.Command(build(t), "ls", "-r", "/", "--server", server).Output()
+		out, err := s.command("ls", "-r", "/").Output()
 		require.NoError(t, err)
 		return string(out)
 	}

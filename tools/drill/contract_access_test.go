@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"crypto/tls"
 	"net/http"
 	"slices"
 	"strconv"
@@ -43,25 +42,23 @@ func (o *operation) aboutATenant() bool {
 }
 
 func TestContract_UnderTLSAndTokensEachIsAnsweredAsTheDocumentSays(t *testing.T) {
-	f := newFortress(t)
+	c := cluster(t, 3)
+	w, admin := asAdmin(t, c), c.Access().Token
+	boss := tokenOf(t, c, "boss", "admin", "acme")
 	callers := []bearer{
 		{name: "nobody"},
 		{name: "somebody unknown", token: "tiercel_" + strings.Repeat("A", 43)},
-		{"a reader of a tenant", f.reader, "read-only", "acme"},
-		{"a writer of a tenant", f.acme, "read-write", "acme"},
-		{"an admin of a tenant", f.boss, "admin", "acme"},
-		{"who watches the cluster", f.watcher, "read-only", ""},
-		{"who runs the cluster", f.admin, "admin", ""},
-	}
-	w := &contract{
-		t: t, c: f.Cluster, base: f.Nodes[0].Server(),
-		via: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: f.roots, MinVersion: tls.VersionTLS12}},
+		{"a reader of a tenant", tokenOf(t, c, "reader", "read-only", "acme"), "read-only", "acme"},
+		{"a writer of a tenant", tokenOf(t, c, "trainer", "read-write", "acme"), "read-write", "acme"},
+		{"an admin of a tenant", boss, "admin", "acme"},
+		{"who watches the cluster", tokenOf(t, c, "prometheus", "read-only", ""), "read-only", ""},
+		{"who runs the cluster", admin, "admin", ""},
 	}
 	// Examples are prepared by who may do everything, in the default tenant, and sent by
 	// the least of those who may send them there.
 	w.token = func(o *operation) string {
 		if o == nil || o.aboutATenant() && o.Role != "read-only" {
-			return f.admin
+			return admin
 		}
 		i := slices.IndexFunc(callers, func(b bearer) bool {
 			return o.refusedWith(b) == 0 && (b.tenant == "" || !o.aboutATenant())
@@ -70,7 +67,7 @@ func TestContract_UnderTLSAndTokensEachIsAnsweredAsTheDocumentSays(t *testing.T)
 	}
 	operations := w.read()
 	w.refuse(operations, callers)
-	w.hideOtherTenants(operations, f.boss)
+	w.hideOtherTenants(operations, boss)
 	w.walk(operations)
 }
 

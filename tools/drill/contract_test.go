@@ -145,11 +145,19 @@ var again = map[string]int{
 var last = []string{"removeWorker"}
 
 func TestContract_EveryExampleInTheDocumentIsAnsweredAsItSays(t *testing.T) {
-	c := cluster(t, 3)
+	c := clusterWith(t, procs.Options{Nodes: 3, Plain: "the document also describes nodes without authentication"})
 	// The document says that a token is needed; one that nobody asks for does no harm.
 	nobody := func(*operation) string { return "asked-for-by-nobody" }
 	w := &contract{t: t, c: c, base: c.Nodes[0].Server(), via: http.DefaultTransport, token: nobody, open: true}
 	w.walk(w.read())
+}
+
+// asAdmin returns a contract that sends all requests to the first node as the admin.
+func asAdmin(t *testing.T, c *procs.Cluster) *contract {
+	return &contract{
+		t: t, c: c, base: c.Nodes[0].Server(), via: c.Access().Anonymous().Transport, managed: true,
+		token: func(*operation) string { return c.Access().Token },
+	}
 }
 
 // read fetches the document and prepares its validator.
@@ -167,8 +175,11 @@ func (w *contract) read() []*operation {
 // walk tries every operation, with what its example must have and with all it may have.
 func (w *contract) walk(operations []*operation) {
 	t := w.t
-	w.peer = strings.TrimSuffix(start(t, t.TempDir()).base, "/api/v1/storage")
+	w.peer = startPlain(t, "the example of a link names no token", t.TempDir(), "--license", enterprise(t)).url
 	for _, o := range operations {
+		if w.managed && slices.Contains(needManaged, o.OperationID) {
+			continue // they replace the CA; TestContract_TheOperationsOfAManagedCluster sends them
+		}
 		t.Run(o.OperationID, func(t *testing.T) {
 			w.t = t
 			if whole[o.OperationID] == "" {

@@ -22,14 +22,29 @@ import (
 
 // frontDoor is a node as its clients and its operator reach it.
 type frontDoor struct {
-	t                 *testing.T
-	server, s3, admin string
+	t      *testing.T
+	server string
+	s3     s3Endpoint
 }
 
-// run runs a command as the admin of the token file.
+func doorOf(t *testing.T, n *procs.Node) frontDoor { return frontDoor{t, n.Server(), s3Of(n)} }
+
+// run runs a command as the admin, and returns its standard output.
 func (d frontDoor) run(line string) string {
 	d.t.Helper()
-	return (&fortress{t: d.t}).must(append(strings.Fields(line), "--server", d.server, "--token", d.admin)...)
+	cmd := d.s3.Command(build(d.t), d.server, strings.Fields(line)...)
+	cmd.Stderr = &said{}
+	out, err := cmd.Output()
+	require.NoError(d.t, err, "%s: %s%s", line, out, cmd.Stderr)
+	return strings.TrimSpace(string(out))
+}
+
+// tokenOf creates a token in a cluster. With an empty tenant it is bound to the cluster.
+func tokenOf(t *testing.T, c *procs.Cluster, name, role, tenant string) string {
+	var made api.Credential
+	request := fmt.Sprintf(`{"name":%q,"role":%q,"tenant":%q,"cluster":%t}`, name, role, tenant, tenant == "")
+	require.NoError(t, c.Do(c.Nodes[0], "POST", "/tokens", nil, request, &made))
+	return made.Token
 }
 
 // create returns a token and a key of one principal, who may use /models/llm/.
@@ -45,7 +60,7 @@ func (d frontDoor) rest(token, method, path string) int {
 	req, err := http.NewRequestWithContext(d.t.Context(), method, d.server+"/api/v1/storage"+path, nil)
 	require.NoError(d.t, err)
 	bear(req, token)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := d.s3.Anonymous().Do(req)
 	require.NoError(d.t, err)
 	defer resp.Body.Close()
 	return resp.StatusCode
@@ -83,18 +98,11 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	admin := local.must("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
 	keyring := filepath.Join(t.TempDir(), "keyring.yaml")
 	local.must("keyring", "create", keyring)
-	ports, err := procs.FreePorts(4)
-	require.NoError(t, err)
-	s3At := func(number int) string { return fmt.Sprint("127.0.0.1:", ports[number-1]) }
-	argsOf := func(number int) []string {
-		return []string{"--heartbeat-interval=500ms", "--auth-tokens", file, "--keyring", keyring, "--s3", s3At(number)}
-	}
-	c, err := procs.Start(procs.Options{Binary: build(t), Dir: dir, Nodes: 3, Token: admin, ArgsOf: argsOf})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
+	args := []string{"--heartbeat-interval=500ms", "--auth-tokens", file, "--keyring", keyring}
+	c := startCluster(t, procs.Options{Nodes: 3, Args: args})
 	var doors []frontDoor
 	for _, n := range c.Nodes {
-		doors = append(doors, frontDoor{t, n.Server(), s3At(n.Number()), admin})
+		doors = append(doors, doorOf(t, n))
 	}
 	doors[0].run("put " + file + " /models/llm/a")
 	doors[0].run("put " + file + " /models/llm2/a")
@@ -127,22 +135,25 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	assert.Equal(t, works, doors[0].answer(kept, "llm/a"))
 	c.Kill()
 
-	local.must("restore", backup, "--data-dir", filepath.Join(dir, "restored"))
-	s := start(t, filepath.Join(dir, "restored"), argsOf(4)...)
-	d := frontDoor{t, strings.TrimSuffix(s.base, "/api/v1/storage"), s3At(4), admin}
+	restored := filepath.Join(t.TempDir(), "restored")
+	local.must("restore", backup, "--data-dir", restored)
+	s := start(t, restored, args...)
+	d := frontDoor{t, s.url, s.endpoint()}
 	assert.Equal(t, unknown, d.answer(leaked, "llm/a"))
 	assert.Equal(t, unknown, d.answer(kept, "llm/a"))
 	assert.Regexp(t, `leaked .* suspended`, d.run("access token ls"))
 	assert.Equal(t, "resumed 1 token", d.run("access resume token kept"))
 	d.run("access principal rm leaked")
-	assert.Equal(t, "resumed 1 credential", d.run("access resume --all"))
+	assert.Equal(t, "resumed 3 credentials", d.run("access resume --all"), "a key, and the two of the first admin")
 	d.run("put " + file + " /models/llm/b")
 	assert.Equal(t, works, d.answer(kept, "llm/b"))
 	assert.Equal(t, unknown, d.answer(leaked, "llm/b"))
 	s.kill()
 
-	assert.NotEmpty(t, filesWith(t, dir, kept.AccessKey), "the search sees the rows")
-	assert.Empty(t, filesWith(t, dir, admin, kept.Token, kept.SecretKey, leaked.Token, leaked.SecretKey))
+	for _, dir := range []string{filepath.Dir(c.Nodes[0].Dir()), restored, dir} { // the last has the backup
+		assert.NotEmpty(t, filesWith(t, dir, kept.AccessKey), "the search sees the rows")
+		assert.Empty(t, filesWith(t, dir, admin, kept.Token, kept.SecretKey, leaked.Token, leaked.SecretKey))
+	}
 }
 
 // loader returns the preparation of an example about the principal "loader". It has a credential under path, unless

@@ -61,6 +61,14 @@ func ext4(t *testing.T, dir string, n int) *disk {
 	return mounted(t, dir, n, "-o", "loop", image)
 }
 
+// clusterOnMounts starts a cluster in dir, where some data directories are mount points.
+func clusterOnMounts(t *testing.T, dir string, nodes int, args ...string) *procs.Cluster {
+	t.Helper()
+	return clusterWith(t, procs.Options{
+		Dir: dir, Nodes: nodes, Args: args, OneDisk: "one file system must fail under both the log and the content",
+	})
+}
+
 func command(t *testing.T, name string, args ...string) {
 	t.Helper()
 	out, err := exec.Command(name, args...).CombinedOutput()
@@ -116,7 +124,7 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	eachRole(t, func(t *testing.T, of int) {
 		dir := t.TempDir()
 		d := ext4(t, dir, of)
-		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
+		cluster := clusterOnMounts(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
 		require.Equal(t, cluster.Nodes[0], masterOf(t, cluster))
 		load := procs.StartLoad(cluster, 8, nextSeed(t))
 		load.For(2 * time.Second)
@@ -173,7 +181,7 @@ func stoppable(t *testing.T, dir string, n int) (stop, resume func()) {
 func TestDisk_WhatLiesOnOneThatAnswersNothingIsReadElsewhere(t *testing.T) {
 	dir := t.TempDir()
 	stop, resume := stoppable(t, dir, 3)
-	cluster := clusterIn(t, dir, 4)
+	cluster := clusterOnMounts(t, dir, 4)
 	load := procs.StartLoad(cluster, 4, nextSeed(t))
 	h := &healing{t: t, c: cluster, via: cluster.Nodes[0], sums: make(map[string][32]byte)}
 	h.fillIn(4, "models", "sessions")
@@ -204,7 +212,7 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	eachRole(t, func(t *testing.T, of int) {
 		dir := t.TempDir()
 		d := ext4(t, dir, of)
-		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
+		cluster := clusterOnMounts(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
 		// Of tier 3, what was not synced yet is lost with the disk's buffers.
 		load := procs.StartLoadIn(cluster, 8, nextSeed(t), "/models", "/sessions")
 		load.For(2 * time.Second)
@@ -244,7 +252,7 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 func TestDisk_OneThatIsFullIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	dir := t.TempDir()
 	d := mounted(t, dir, 3, "-t", "tmpfs", "-o", fmt.Sprintf("size=%d", fullDiskBytes), "tmpfs")
-	cluster := clusterIn(t, dir, 4)
+	cluster := clusterOnMounts(t, dir, 4)
 	load := procs.StartLoad(cluster, 4, nextSeed(t))
 	h := &healing{t: t, c: cluster, via: cluster.Nodes[0], sums: make(map[string][32]byte)}
 	body := bytes.Repeat([]byte("full"), 2*mib)

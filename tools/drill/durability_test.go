@@ -19,11 +19,9 @@ import (
 )
 
 func startDurability(t *testing.T, dir string, nodes int, argsOf func(int) []string) *healing {
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: dir, Nodes: nodes, Args: []string{noReadCache}, ArgsOf: argsOf,
+	c := startCluster(t, procs.Options{
+		Dir: dir, Nodes: nodes, Args: []string{noReadCache}, ArgsOf: argsOf,
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	return &healing{t: t, c: c, via: c.Nodes[0], sums: map[string][32]byte{}}
 }
 
@@ -54,12 +52,12 @@ func (h *healing) awaitSurvival(want api.Survival) {
 // been killed, changes the answer for some seconds.
 func (h *healing) whatIf(status int, lose ...string) (answer api.WhatIf) {
 	h.t.Helper()
-	args := []string{"what-if", "--server", h.via.Server(), "--output", "json"}
+	args := []string{"what-if", "--output", "json"}
 	for _, name := range lose {
 		args = append(args, "--lose", name)
 	}
 	agrees := procs.Until(procs.Timeout, func() bool {
-		cmd := exec.Command(build(h.t), args...)
+		cmd := h.via.Command(args...)
 		out, _ := cmd.Output()
 		return json.Unmarshal(out, &answer) == nil && cmd.ProcessState.ExitCode() == status
 	})

@@ -73,27 +73,20 @@ func TestEncryption(t *testing.T) {
 }
 
 func startEncrypted(t *testing.T) *encrypted {
-	w := &contract{t: t, via: http.DefaultTransport, token: func(*operation) string { return "" }}
 	d := &encrypted{
-		uploader: &uploader{contract: w}, dir: t.TempDir(), ring: filepath.Join(t.TempDir(), "keyring"),
+		dir: t.TempDir(), ring: filepath.Join(t.TempDir(), "keyring"),
 		files: map[string]string{}, secrets: []string{secretMarker},
 	}
 	d.keyring("create", d.ring, "--name", "lab", "--tenants", "default")
-	ports, err := procs.FreePorts(1)
-	require.NoError(t, err)
-	address := fmt.Sprint("127.0.0.1:", ports[0])
 	d.third = []string{"--keyring", d.ring}
-	d.c, err = procs.Start(procs.Options{
-		Binary: build(t), Dir: d.dir, Nodes: 3,
+	c := startCluster(t, procs.Options{
+		Dir: d.dir, Nodes: 3,
 		Args: []string{"--heartbeat-interval", "2s", "--log-level", "debug", noReadCache},
 		ArgsOf: func(n int) []string {
-			return [][]string{{"--keyring", d.ring}, {"--keyring", d.ring, "--s3", address}, d.third}[n-1]
+			return [][]string{{"--keyring", d.ring}, {"--keyring", d.ring}, d.third}[n-1]
 		},
 	})
-	require.NoError(t, err)
-	t.Cleanup(d.c.Kill)
-	d.base, d.s3 = d.c.Nodes[0].Server(), s3Client(address)
-	d.client = tenantClient(t, d.base, "")
+	d.uploader, d.s3 = newUploader(t, c), s3Client(s3Of(c.Nodes[1]))
 	return d
 }
 
@@ -177,7 +170,7 @@ func (d *encrypted) begin(path, part string) *goclient.Upload {
 func (d *encrypted) askThird(method, path, body string) (*http.Response, string) {
 	req, err := http.NewRequest(method, d.c.Nodes[2].URL()+"/files"+path, strings.NewReader(body))
 	require.NoError(d.t, err)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := d.c.Nodes[2].Client().Do(req)
 	require.NoError(d.t, err)
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)

@@ -17,6 +17,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"tiercel/cluster/model"
+	"tiercel/tools/procs"
 )
 
 func interrupted(cause any) error { return model.Errorf(model.CodeUnavailable, "request", "%v", cause) }
@@ -65,7 +66,7 @@ func (v *visit) hub(path string) (digest, error) {
 // object returns a client of a random node. It does not retry, because S3 has no idempotency keys.
 func (v *visit) object(path string) (c *s3.Client, bucket, key *string) {
 	names, owner := strings.SplitN(path, "/", 3), v.owners[""]
-	return s3.New(s3Client("").Options(), func(o *s3.Options) {
+	return s3.New(s3Client(s3Endpoint{Access: procs.NewAccess("", nil)}).Options(), func(o *s3.Options) {
 		o.BaseEndpoint = new("https://" + v.east.nodes[v.random.IntN(len(v.east.nodes))].s3)
 		o.Credentials = credentials.NewStaticCredentialsProvider(owner.AccessKey, owner.SecretKey, "")
 		o.HTTPClient, o.Retryer = v.east, aws.NopRetryer{}

@@ -47,12 +47,10 @@ func TestDisk_CodedVolumesAreCompactedWhenFullRebalancedScrubbedAndDrained(t *te
 	for n := range 7 {
 		mounted(t, dir, n+1, "-t", "tmpfs", "-o", "size=336m", "tmpfs") // the reserve takes 256 MiB
 	}
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: dir, Nodes: 6,
+	c := startCluster(t, procs.Options{
+		Dir: dir, Nodes: 6, OneDisk: "the drill counts on the exact room of one small file system for each host",
 		Args: []string{noReadCache, "--disk-type", "ssd", "--heartbeat-interval", "1s"},
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	h, began := &healing{t: t, c: c, via: c.Nodes[0], sums: map[string][32]byte{}}, time.Now()
 	await := func(what string, so func() bool) {
 		ok := procs.Until(procs.Timeout, so)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -18,9 +17,7 @@ import (
 
 // startCodedHosts stores 24 MiB as 4+2 on six hosts.
 func startCodedHosts(t *testing.T, args ...string) *healing {
-	c, err := procs.Start(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 6, Args: append(args, noReadCache)})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
+	c := startCluster(t, procs.Options{Nodes: 6, Args: append(args, noReadCache)})
 	h := &healing{t: t, c: c, via: c.Nodes[0], sums: map[string][32]byte{}}
 	require.NoError(t, c.Do(h.via, http.MethodPut, "/encoding", http.Header{"Content-Type": {"application/json"}},
 		`{"prefix":"/models/","erasure":"4+2"}`, nil))
@@ -35,8 +32,7 @@ func startCodedHosts(t *testing.T, args ...string) *healing {
 // overhead returns the bytes in the volumes of nodes for each byte of content.
 func (h *healing) overhead(nodes ...*procs.Node) (sum float64) {
 	for _, n := range nodes {
-		names, _ := filepath.Glob(filepath.Join(n.Dir(), "volumes", "t1", "*.vol"))
-		for _, name := range names {
+		for _, name := range volumeFiles(n, "t1/*.vol") {
 			if info, err := os.Stat(name); err == nil {
 				sum += float64(info.Size()) / float64(h.bytes)
 			}
@@ -77,7 +73,7 @@ func TestErasure_AnyTwoHostsMayBeLostAndThreeGiveAnError(t *testing.T) {
 	three[worker], three[5] = three[5], three[worker]
 	h.without(func(n *procs.Node) {
 		for path := range h.sums {
-			resp, err := patient.Get(n.URL() + "/files" + path)
+			resp, err := patient(n).Get(n.URL() + "/files" + path)
 			require.NoError(t, err)
 			text, _ := io.ReadAll(resp.Body)
 			require.NoError(t, resp.Body.Close())

@@ -177,6 +177,10 @@ func (f *fixture) start(how func(procs.Options) (*procs.Cluster, error), opt pro
 	ports, err := procs.FreePorts(opt.Nodes)
 	require.NoError(f.t, err)
 	opt.Binary, opt.Token, opt.TLS = build(f.t), f.Clients["admin"].Token, f.tls
+	opt.OneDisk = "a fixture has its own disks"
+	if f.tls == nil {
+		opt.Plain = "the facts of a fixture are checked with its token file"
+	}
 	opt.ArgsOf = func(n int) []string {
 		return append(flags(n), "--s3", fmt.Sprint("127.0.0.1:", ports[n-1]), "--disk-type=ssd", noReadCache,
 			"--heartbeat-interval=2s", "--auth-tokens", f.path("tokens"), "--keyring", f.path("keyring"))

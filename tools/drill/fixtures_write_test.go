@@ -100,6 +100,7 @@ func (w *fixtureWriter) create() {
 	var err error
 	w.peer, err = procs.Start(procs.Options{
 		Binary: build(t), Dir: t.TempDir(), Nodes: 1, IP: fixtureIP, Args: []string{"--s3=off"},
+		Plain: "the recorded link and mirror have no secrets",
 	})
 	require.NoError(t, err)
 	t.Cleanup(w.peer.Kill)

@@ -114,9 +114,7 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 	load.For(time.Second)
 	flipped, open := map[string]lie{}, 0
 	for _, n := range h.c.Nodes {
-		names, err := filepath.Glob(filepath.Join(n.Dir(), "volumes", "t[12]", "*.vol"))
-		require.NoError(t, err)
-		for _, name := range names {
+		for _, name := range volumeFiles(n, "t[12]/*.vol") {
 			if base := filepath.Base(name); flipped[base].name == "" { // one copy of a volume, never all
 				if f := flipByte(t, n, name); f.name != "" {
 					flipped[base] = f
@@ -179,7 +177,9 @@ func (h *healing) flipTheOnlyCopy(path string) {
 	volume, name := e.Current.Volumes[0], ""
 	for _, n := range h.c.Nodes {
 		if h.worker(n).ID == e.Current.Members[0] {
-			name = filepath.Join(n.Dir(), "volumes", "t3", fmt.Sprint(volume, ".vol"))
+			names := volumeFiles(n, fmt.Sprint("t3/", volume, ".vol"))
+			require.Len(h.t, names, 1)
+			name = names[0]
 		}
 	}
 	content, err := os.ReadFile(name)

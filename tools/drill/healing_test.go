@@ -68,17 +68,12 @@ const mib = 1 << 20
 // startHealing makes six workers of three capacities and two types of disk.
 func startHealing(t *testing.T) *healing {
 	t.Helper()
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 6,
-		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info", noReadCache},
-		ArgsOf: func(n int) []string {
-			return []string{
-				"--capacity", []string{"3GiB", "4GiB", "6GiB"}[n%3], "--disk-type", []string{"ssd", "hdd"}[n/4],
-			}
-		},
+	c := startCluster(t, procs.Options{
+		Nodes:      6,
+		Args:       []string{"--heartbeat-interval", "500ms", "--log-level", "info", noReadCache},
+		ArgsOf:     func(n int) []string { return []string{"--disk-type", []string{"ssd", "hdd"}[n/4]} },
+		CapacityOf: func(n int) int64 { return []int64{3, 4, 6}[n%3] << 30 },
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	return &healing{t: t, c: c, via: c.Nodes[0], sums: make(map[string][32]byte)}
 }
 
@@ -110,15 +105,19 @@ func (h *healing) put(path string, body []byte) {
 	h.t.Helper()
 	req, err := http.NewRequest(http.MethodPut, h.via.URL()+"/files"+path, bytes.NewReader(body))
 	require.NoError(h.t, err)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := h.via.Client().Do(req)
 	require.NoError(h.t, err)
 	answer, _ := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
 	require.Less(h.t, resp.StatusCode, 300, "PUT %s: %s", path, answer)
 }
 
-// patient is a client that does not wait for ever.
-var patient = &http.Client{Timeout: time.Minute}
+// patient returns a client of a node that does not wait for ever.
+func patient(n *procs.Node) *http.Client {
+	client := n.Client()
+	client.Timeout = time.Minute
+	return client
+}
 
 // readAll reads everything of fill through a node; missing are paths that may be unreadable.
 func (h *healing) readAll(n *procs.Node, excused func(path string) bool) {
@@ -128,7 +127,7 @@ func (h *healing) readAll(n *procs.Node, excused func(path string) bool) {
 		sum, cut := sha256.New(), false
 		procs.Until(procs.Timeout, func() (answered bool) {
 			var err error
-			resp, err = patient.Get(n.URL() + "/files" + path)
+			resp, err = patient(n).Get(n.URL() + "/files" + path)
 			require.NoError(h.t, err)
 			sum.Reset()
 			_, err = io.Copy(sum, resp.Body)

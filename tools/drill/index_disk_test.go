@@ -46,7 +46,7 @@ func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 	d.restart()
 	d.fill(1)
 	failing.ask(ext4Shutdown, noLogFlush)
-	go d.s.do(http.DefaultClient, http.MethodGet, "/cluster/backup", nil) //nolint:errcheck // it only causes a flush
+	go d.s.do(http.MethodGet, "/cluster/backup", nil) //nolint:errcheck // it only causes a flush
 	d.says("index/ cannot be read or written")
 	require.Error(t, d.s.cmd.Wait())
 	command(t, "umount", failing.at)

@@ -69,7 +69,7 @@ func TestIndex_AFailedFsyncStopsTheNodeAndLosesNothing(t *testing.T) {
 				if untraced = d.failSyncs(paths(d)); untraced != nil {
 					return
 				}
-				go d.s.do(http.DefaultClient, http.MethodGet, "/cluster/backup", nil) // it flushes
+				go d.s.do(http.MethodGet, "/cluster/backup", nil) // it flushes
 				d.says("index/ cannot be read or written")
 				require.EqualError(t, d.s.cmd.Wait(), "exit status 1", "%s", d.s.logs)
 			})

@@ -48,7 +48,7 @@ func batchPath(batch, i int) string {
 
 func (d *indexDrill) must(method, path string, body []byte) []byte {
 	d.t.Helper()
-	status, answer, err := d.s.do(http.DefaultClient, method, path, body)
+	status, answer, err := d.s.do(method, path, body)
 	require.NoError(d.t, err, "%s", d.s.logs)
 	require.Equal(d.t, http.StatusOK, status, "%s", answer)
 	return answer
@@ -71,7 +71,7 @@ func (d *indexDrill) post(batch int) error {
 	if err := w.Close(); err != nil {
 		return err
 	}
-	resp, err := http.Post(d.s.base+"/batch", "application/x-tar", &body)
+	resp, err := d.s.Client().Post(d.s.base+"/batch", "application/x-tar", &body)
 	if err != nil {
 		return err
 	}

@@ -18,12 +18,14 @@ import (
 	"tiercel/tools/procs"
 )
 
+const waitingNodes = "no cluster exists yet that could store credentials; 'make kubernetes' covers --initial-ca"
+
 // awaitProbe waits until the answer to a probe contains a text.
 func awaitProbe(t *testing.T, n *procs.Node, path, want string) {
 	t.Helper()
 	var body []byte
 	ok := procs.Until(procs.Timeout, func() bool {
-		if resp, err := http.Get(n.Server() + path); err == nil {
+		if resp, err := n.Client().Get(n.Server() + path); err == nil {
 			body, _ = io.ReadAll(resp.Body)
 			resp.Body.Close()
 		}
@@ -62,7 +64,7 @@ func listenAsSystemd(t *testing.T) (await func(string)) {
 
 func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 	notified := listenAsSystemd(t)
-	c, err := procs.StartWaiting(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 3})
+	c, err := procs.StartWaiting(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 3, Plain: waitingNodes})
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		if c.Kill(); t.Failed() {
@@ -97,7 +99,7 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 	require.NoError(t, c.Stop())
 	notified("STOPPING=1")
 
-	require.NoError(t, os.RemoveAll(chosen.Dir()))
+	require.NoError(t, chosen.Erase())
 	require.NoError(t, chosen.Start())
 	awaitProbe(t, chosen, "/healthz", "ok")
 	status, body := request(t, chosen, "POST", "/cluster/init", "")
@@ -114,7 +116,7 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 }
 
 func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) {
-	c, err := procs.StartWaiting(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 1})
+	c, err := procs.StartWaiting(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 1, Plain: waitingNodes})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Kill() })
 	n := c.Nodes[0]
@@ -123,7 +125,7 @@ func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) 
 			f = api.InitResult{}
 			return c.Do(n, "POST", "/cluster/init", nil, "", &f) == nil && len(f.NotJoined) == 0
 		}), c.Logs(40))
-		resp, err := http.Get(n.Server() + "/readyz")
+		resp, err := n.Client().Get(n.Server() + "/readyz")
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		require.Equal(t, http.StatusOK, resp.StatusCode)

@@ -29,7 +29,6 @@ type file struct {
 // writer changes its own paths, one after the other, until the server dies.
 type writer struct {
 	random *rand.Rand
-	client *http.Client
 	files  []*file
 	acked  int
 	// serverFails says that the server stops by itself, and answers with errors while it does.
@@ -42,7 +41,7 @@ func (w *writer) unanswered(status int, err error) bool {
 }
 
 func newWriter(n int, seed uint64) *writer {
-	w := &writer{random: rand.New(rand.NewPCG(seed, uint64(n))), client: &http.Client{Timeout: time.Minute}}
+	w := &writer{random: rand.New(rand.NewPCG(seed, uint64(n)))}
 	for i, prefix := range []string{"/models", "/sessions", "/models", "/cache"} {
 		w.files = append(w.files, &file{path: fmt.Sprintf("/files%s/w%d/f%d", prefix, n, i)})
 	}
@@ -55,7 +54,7 @@ func (w *writer) run(t *testing.T, s *server, acked *atomic.Int64) {
 		f := w.files[w.random.IntN(len(w.files))]
 		if w.random.IntN(5) == 0 {
 			f.pending = nil
-			status, _, err := s.do(w.client, http.MethodDelete, f.path, nil)
+			status, _, err := s.do(http.MethodDelete, f.path, nil)
 			if w.unanswered(status, err) {
 				f.unknown = true
 				return
@@ -70,7 +69,7 @@ func (w *writer) run(t *testing.T, s *server, acked *atomic.Int64) {
 			f.content = nil
 		} else {
 			f.pending = w.body()
-			status, answer, err := s.do(w.client, http.MethodPut, f.path, f.pending)
+			status, answer, err := s.do(http.MethodPut, f.path, f.pending)
 			if w.unanswered(status, err) {
 				f.unknown = true
 				return
@@ -105,7 +104,7 @@ func (w *writer) body() []byte {
 // unanswered operation would have made of it, whole.
 func (w *writer) check(t *testing.T, s *server) {
 	for _, f := range w.files {
-		status, content, err := s.do(w.client, http.MethodGet, f.path, nil)
+		status, content, err := s.do(http.MethodGet, f.path, nil)
 		require.NoError(t, err)
 		got := content
 		if status == http.StatusNotFound {

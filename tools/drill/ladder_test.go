@@ -3,7 +3,6 @@ package drill
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,8 +30,8 @@ const stranger = 7
 func newLadder(t *testing.T) *ladder {
 	own := filepath.Join(t.TempDir(), "own.txt")
 	require.NoError(t, procs.IssueLicense(build(t), "enterprise", own))
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 1, License: procs.Unlicensed,
+	c := startCluster(t, procs.Options{
+		Nodes: 1, License: procs.Unlicensed,
 		Args: []string{"--heartbeat-interval", "1s", "--log-level", "info"},
 		ArgsOf: func(n int) []string {
 			args := []string{"--dc", "east", "--disk-type", "ssd"}
@@ -48,8 +47,6 @@ func newLadder(t *testing.T) *ladder {
 			return args
 		},
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	local := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(local, []byte("content"), 0o600))
 	return &ladder{t: t, c: c, local: local}
@@ -58,8 +55,7 @@ func newLadder(t *testing.T) *ladder {
 // run runs the command line against the first node.
 func (l *ladder) run(stdin string, args ...string) (status int, stdout, stderr string) {
 	l.t.Helper()
-	cmd := exec.Command(build(l.t), args...)
-	cmd.Env = append(os.Environ(), "TIERCEL_SERVER=http://"+l.c.Nodes[0].HTTP)
+	cmd := l.c.Nodes[0].Command(args...)
 	var out, errs bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &errs
 	_ = cmd.Run() // its status is what counts

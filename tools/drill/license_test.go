@@ -245,8 +245,7 @@ func TestLicense_AFileThatIsNoLicenceIsToldAtTheStartAndOneThatHasEndedIsNot(t *
 	level := func(license, want string) {
 		s := start(t, dir, "--license", file(license))
 		assert.True(t, procs.Until(procs.Timeout, func() bool {
-			out, _ := exec.Command(build(t), "license", "show", "--server",
-				strings.TrimSuffix(s.base, "/api/v1/storage")).Output()
+			out, _ := s.command("license", "show").Output()
 			return strings.Contains(string(out), "level        "+want)
 		}), "%s; %s", want, s.logs.String())
 		s.kill()

@@ -170,12 +170,10 @@ func (l *ladder) repairs(path string) {
 }
 
 func TestLicense_DisksAreEvenedOutByThemselvesAtEnterpriseAndNotBelow(t *testing.T) {
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 1, License: "professional",
-		Args: []string{"--heartbeat-interval", "300ms", "--log-level", "info", "--capacity", "1GiB"},
+	c := startCluster(t, procs.Options{
+		Nodes: 1, License: "professional",
+		Args: []string{"--heartbeat-interval", "300ms", "--log-level", "info"}, CapacityOf: capacity(1 << 30),
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	l := &ladder{t: t, c: c}
 	l.must("config", "set", "rebalance.spread=0.03")
 	h := &healing{t: t, c: c, via: c.Nodes[0]}

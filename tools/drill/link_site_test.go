@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,35 +17,30 @@ import (
 	"tiercel/tools/procs"
 )
 
-// site is one end of the link "dr". Each site has a separate certificate authority and separate tokens.
+// site is one end of the link "dr".
 type site struct {
-	*fortress
+	*procs.Cluster
+	t    *testing.T
 	conn *goclient.Client // of an admin, for the tenant acme
 }
 
-func newSite(t *testing.T, args ...string) *site {
-	f := newFortress(t, append(args, "--master-heartbeat-interval", "400ms")...)
-	var servers []string
-	for _, n := range f.Nodes {
-		servers = append(servers, n.Server())
-	}
-	conn, err := goclient.New(goclient.Options{
-		Server: strings.Join(servers, ","), Token: f.admin, Authorities: f.roots, Tenant: "acme",
-		Timeout: procs.Timeout,
+func newSite(t *testing.T, nodes int) *site {
+	c := startCluster(t, procs.Options{
+		Nodes: nodes, Args: []string{"--heartbeat-interval", "500ms", "--master-heartbeat-interval", "400ms"},
 	})
-	require.NoError(t, err)
 	t.Cleanup(func() {
-		if conn.Close(); t.Failed() {
-			t.Log(f.Logs(15))
+		if t.Failed() {
+			t.Log(c.Logs(15))
 		}
 	})
-	return &site{f, conn}
+	return &site{c, t, connect(t, c.Access(), "acme", c.Servers()...)}
 }
 
 // try runs a subcommand of 'tiercel link' on the link.
 func (s *site) try(command string, args ...string) (output string, status int) {
-	out, errs, status := s.cli(s.as(s.admin, s.Nodes[0]), append([]string{"link", command, "dr", "-q"}, args...)...)
-	return out + errs, status
+	cmd := s.Nodes[0].Command(append([]string{"link", command, "dr", "-q"}, args...)...)
+	out, _ := cmd.CombinedOutput() // the status tells the error
+	return string(out), cmd.ProcessState.ExitCode()
 }
 
 // link retries a subcommand until it succeeds: on a slow machine a link may briefly appear disconnected.

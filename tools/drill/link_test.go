@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	goclient "tiercel/clients/go"
 	"tiercel/httpapi/api"
 	"tiercel/tools/procs"
 )
@@ -24,7 +22,6 @@ import (
 type twoSites struct {
 	t          *testing.T
 	east, west *site
-	secrets    string      // east's --link-secrets
 	line       *procs.Line // from east to west
 	want       map[string]seeded
 
@@ -38,9 +35,7 @@ func TestLink_TwoSitesStayEqualThroughCrashesACutAndTheLossOfOne(t *testing.T) {
 	if os.Getenv("DRILL_LINK_FULL") != "" {
 		d.files, d.crashes, d.largeBytes, d.cutFor = 20_000, 9, 3<<30, time.Minute
 	}
-	d.secrets = filepath.Join(t.TempDir(), "link-secrets.yaml")
-	require.NoError(t, os.WriteFile(d.secrets, []byte("secrets: []"), 0o600))
-	d.east, d.west = newSite(t, "--link-secrets", d.secrets), newSite(t)
+	d.east, d.west = newSite(t, 3), newSite(t, 3)
 	for _, step := range []struct {
 		name string
 		run  func()
@@ -88,19 +83,11 @@ func (d *twoSites) setUp() {
 	d.line, err = procs.NewLine(west.Cluster, 0)
 	require.NoError(t, err)
 	t.Cleanup(d.line.Close)
-	endpoints := strings.Join(d.line.Servers, ",")
-	token := west.must("token", "create", "--file", west.tokens, "--name", "east", "--role", "link", "--tenant", "acme")
-	text := fmt.Appendf(nil,
-		"secrets: [{name: west, token: %s, ca: %s/ca.crt, endpoints: [%s]}]", token, west.certs, endpoints)
-	require.NoError(t, os.WriteFile(d.secrets, text, 0o600))
-	for i := range west.Nodes {
-		west.Nodes[i].Hangup()
-		d.east.Nodes[i].Hangup()
-	}
 	require.NoError(t, d.storeMany(0)())
-	add := []string{"--tenant", "acme", "--prefix", "/models/", "--token-name", "west", "--endpoints", endpoints}
-	assert.Contains(t, d.east.link("add", append(add, "--dry-run")...), fmt.Sprintf("copy %d files", len(d.want)))
-	d.east.link("add", add...)
+	plan := addLink(t, d.east.Cluster, west.Cluster, "acme", d.line.Servers, "--prefix", "/models/", "--dry-run")
+	assert.Contains(t, plan, fmt.Sprintf("copy %d files", len(d.want)))
+	d.east.link("add", "--tenant", "acme", "--prefix", "/models/", "--token-name", "peer", "--endpoints",
+		strings.Join(d.line.Servers, ","))
 	assert.ErrorContains(t, west.put("/models/refused", seeded{}), "read-only")
 }
 
@@ -114,13 +101,13 @@ func (d *twoSites) writeWhileNodesCrash() {
 		d.west.formed()
 	}
 	d.east.await("source", "in_sync")
-	var tree, errs string
+	var tree string
 	supervised := regexp.MustCompile(`─ link .*\n.*└── dr `)
 	found := procs.Until(procs.Timeout, func() bool { // the master may be changing
-		tree, errs, _ = d.east.cli(d.east.as(d.east.admin, d.east.Nodes[0]), "actors")
+		tree, _ = runOn(d.east.Nodes[0], "actors")
 		return supervised.MatchString(tree)
 	})
-	assert.True(d.t, found, "the master does not supervise the link: %s%s", tree, errs)
+	assert.True(d.t, found, "the master does not supervise the link: %s", tree)
 }
 
 // usageAbove waits until the tenant uses more bytes at west, where parts count, and returns its usage. The usage must
@@ -220,14 +207,11 @@ func (d *twoSites) replaceEast() {
 	assert.Contains(t, west.link("rm"), "remove it there, too")
 	require.NoError(t, west.conn.Delete(t.Context(), "/models/large")) // saves time and disk space
 	delete(d.want, "/models/large")
-	server := strings.TrimSuffix(start(t, t.TempDir()).base, "/api/v1/storage")
-	west.link("add", "--tenant", "acme", "--prefix", "/models/", "--endpoints", server)
+	replacement := newSite(t, 1)
+	addLink(t, west.Cluster, replacement.Cluster, "acme", replacement.Servers(), "--prefix", "/models/")
 	west.await("source", "in_sync")
 	assert.Contains(t, west.link("switch"), "now the target")
-	conn, err := goclient.New(goclient.Options{Server: server, Tenant: "acme"})
-	require.NoError(t, err)
-	defer conn.Close()
-	holdsExactly(t, conn, "/models/", d.want)
+	holdsExactly(t, replacement.conn, "/models/", d.want)
 }
 
 func TestLink_WithoutTheLicenceTheOtherClusterIsNotContacted(t *testing.T) {
@@ -237,7 +221,7 @@ func TestLink_WithoutTheLicenceTheOtherClusterIsNotContacted(t *testing.T) {
 	defer other.Close()
 	s := startUnlicensed(t, t.TempDir())
 	for _, path := range []string{"/cluster/links", "/cluster/links?dry_run=true"} {
-		_, answer, err := s.do(http.DefaultClient, "POST", path, []byte(`{"name":"dr","endpoints":["`+other.URL+`"]}`))
+		_, answer, err := s.do("POST", path, []byte(`{"name":"dr","endpoints":["`+other.URL+`"]}`))
 		require.NoError(t, err)
 		assert.Contains(t, string(answer), `"license_denied"`)
 	}

@@ -1,8 +1,6 @@
 package drill
 
 import (
-	"net/http"
-	"os/exec"
 	"testing"
 	"time"
 
@@ -20,15 +18,15 @@ func TestObjectLock(t *testing.T) {
 	_, err := b.s3.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: b.name, ObjectLockEnabledForBucket: new(true)})
 	require.NoError(t, err)
 	rejected := func(args ...string) string {
-		out, err := exec.Command(build(t), append(args, "--server", c.Nodes[0].Server())...).CombinedOutput()
+		out, err := runOn(c.Nodes[0], args...)
 		require.Error(t, err, "%s", out)
-		return string(out)
+		return out
 	}
 	assert.Contains(t, b.cli("lock", "enable", "/vault", "--mode", "governance", "--for", "30d"), "governance for 30d")
 	first := *b.put("k", "first")
 	b.cli("mv", "/vault/k", "/vault/moved")
 	b.cli("lock", "hold", "/vault/moved")
-	head, err := http.Head(c.Nodes[0].URL() + "/files/vault/moved")
+	head, err := c.Nodes[0].Client().Head(c.Nodes[0].URL() + "/files/vault/moved")
 	require.NoError(t, err)
 	require.NoError(t, head.Body.Close())
 	assert.Equal(t, "governance on",

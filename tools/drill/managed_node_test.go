@@ -19,7 +19,8 @@ import (
 	"tiercel/tools/procs"
 )
 
-// managedNode is a process whose flags a drill chooses for each start. Commands use its local token.
+// managedNode is a process whose flags a drill chooses for each start. Commands use its local token. Its data
+// directory is its only disk, because these drills copy and exchange whole nodes.
 type managedNode struct {
 	t              *testing.T
 	dir, http, rpc string

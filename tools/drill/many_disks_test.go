@@ -42,14 +42,13 @@ func (h *healing) spreadOverHosts(nodes []*procs.Node) {
 
 // The steps are those of docs/operations/many-disks.md.
 func TestManyDisks_HostsShareNoCopiesOrVotersAndAFailedDiskIsReplaced(t *testing.T) {
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 6, Args: []string{"--heartbeat-interval", "500ms", noReadCache},
+	c := startCluster(t, procs.Options{
+		Nodes: 6, OneDisk: "it follows \"Several nodes on one host\", where each disk has its own node",
+		Args: []string{"--heartbeat-interval", "500ms", noReadCache},
 		ArgsOf: func(n int) []string { // tier 3 prefers the only hard disk
 			return []string{"--host", hostOf(n), "--disk-type", []string{"ssd", "hdd"}[n/6]}
 		},
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	h := &healing{t: t, c: c, via: c.Nodes[0], sums: make(map[string][32]byte)}
 	failed, id := c.Nodes[5], h.worker(c.Nodes[5]).ID
 	h.fillIn(1, "models", "sessions")
@@ -68,7 +67,7 @@ func TestManyDisks_HostsShareNoCopiesOrVotersAndAFailedDiskIsReplaced(t *testing
 	})
 	assert.Contains(t, tiercel(t, h.via, "workers"), "decommissioned (unplanned), no heartbeat for ")
 	assert.Regexp(t, `warning: files of tier 3 .*: /cache/a\n.*'tiercel replication drop'`, tiercel(t, h.via, "status"))
-	out, err := runVerb(t, "get", "/cache/a", "-", "--server", h.via.Server())
+	out, err := runOn(h.via, "get", "/cache/a", "-")
 	require.Error(t, err)
 	assert.Contains(t, out, "this tier 3 file needs ")
 	assert.Contains(t, tiercel(t, h.via, "replication", "drop"), "would delete 1 file")

@@ -36,19 +36,19 @@ type scraper struct {
 }
 
 // startPrometheus uses the configuration of the guide, and the alert rules without their waits.
-func startPrometheus(f *fortress) *scraper {
-	t, dir := f.t, f.t.TempDir()
+func startPrometheus(t *testing.T, c *procs.Cluster) *scraper {
+	dir := t.TempDir()
 	guide := repositoryFile(t, "docs/operations/monitor.md")
 	config := regexp.MustCompile("(?s)```yaml\n(rule_files.*?)```").FindStringSubmatch(guide)[1]
-	for i, n := range f.Nodes {
+	for i, n := range c.Nodes {
 		config = strings.Replace(config, fmt.Sprintf("10.0.0.%d:8880", i+1), n.HTTP, 1)
 	}
-	config = strings.NewReplacer("15s", "1s", "ca.crt", filepath.Join(f.certs, "ca.crt")).Replace(config)
+	config = strings.NewReplacer("15s", "1s", "ca.crt", c.Access().CAFile).Replace(config)
 	rules := regexp.MustCompile(`(?m)^ +for: .*`).
 		ReplaceAllString(repositoryFile(t, "deploy/monitoring/alerts.yaml"), "")
 	for name, text := range map[string]string{
 		"prometheus.yml": config + "global: {evaluation_interval: 500ms}\n",
-		"alerts.yaml":    rules, "tiercel.token": f.watcher,
+		"alerts.yaml":    rules, "tiercel.token": tokenOf(t, c, "prometheus", "read-only", ""),
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
@@ -128,7 +128,7 @@ func panelQueries(t *testing.T) (queries []string) {
 }
 
 // alertQueries also requires that each alert has a test and a summary, and names commands that exist.
-func alertQueries(f *fortress) (queries []string) {
+func alertQueries(t *testing.T, n *procs.Node) (queries []string) {
 	var file struct {
 		Groups []struct {
 			Rules []struct {
@@ -137,7 +137,7 @@ func alertQueries(f *fortress) (queries []string) {
 			}
 		}
 	}
-	t, tests := f.t, repositoryFile(f.t, "deploy/monitoring/alerts_test.yaml")
+	tests := repositoryFile(t, "deploy/monitoring/alerts_test.yaml")
 	require.NoError(t, yaml.Unmarshal([]byte(repositoryFile(t, "deploy/monitoring/alerts.yaml")), &file))
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
@@ -148,7 +148,7 @@ func alertQueries(f *fortress) (queries []string) {
 				FindAllStringSubmatch(rule.Annotations.Description, -1)
 			require.NotEmpty(t, commands, "%s does not say what to type", rule.Alert)
 			for _, command := range commands {
-				require.Contains(t, f.must(strings.Fields(command[1]+" --help")...), "tiercel"+command[1])
+				require.Contains(t, tiercel(t, n, strings.Fields(command[1]+" --help")...), "tiercel"+command[1])
 			}
 		}
 	}
@@ -156,16 +156,16 @@ func alertQueries(f *fortress) (queries []string) {
 }
 
 func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
-	f := newFortress(t, "--master-heartbeat-interval", "400ms")
-	p := startPrometheus(f)
-	panels, alerts := panelQueries(t), alertQueries(f)
+	c := cluster(t, 3, "--master-heartbeat-interval", "400ms")
+	p := startPrometheus(t, c)
+	panels, alerts := panelQueries(t), alertQueries(t, c.Nodes[0])
 	all := slices.Concat(panels, alerts)
-	require.NoError(t, f.Do(f.Nodes[0], "POST", "/quotas", nil, `{"tenant":"acme","limit_bytes":1000}`, nil))
-	require.NoError(t, f.Do(f.Nodes[0], "PUT", "/files/a", http.Header{"X-Tenant-Id": {"acme"}},
+	require.NoError(t, c.Do(c.Nodes[0], "POST", "/quotas", nil, `{"tenant":"acme","limit_bytes":1000}`, nil))
+	require.NoError(t, c.Do(c.Nodes[0], "PUT", "/files/a", http.Header{"X-Tenant-Id": {"acme"}},
 		strings.Repeat("a", 950), nil))
-	require.Error(t, f.Do(f.Nodes[0], "GET", "/files/missing", nil, "", nil))
+	require.Error(t, c.Do(c.Nodes[0], "GET", "/files/missing", nil, "", nil))
 	p.await("sum(up) == 3")
-	load := procs.StartLoad(f.Cluster, 1, 1)
+	load := procs.StartLoad(c, 1, 1)
 	// This cluster has no link, and no request has failed. The tests of httpapi cover those series.
 	absent := regexp.MustCompile(`tiercel_link_|5xx|quota_exceeded`).MatchString
 	selectors := regexp.MustCompile(`tiercel_\w+(\{.*?\})?`).FindAllString(strings.Join(alerts, " "), -1)
@@ -178,7 +178,7 @@ func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
 	p.accepts(all)
 
 	t.Log("the master is killed")
-	first := masterOf(t, f.Cluster)
+	first := masterOf(t, c)
 	first.Kill()
 	p.await(firing("NodeDown"), firing("WorkerDown"), firing("CriticalDataLacksCopies"),
 		"tiercel_node_master_changes_total > 0", "tiercel_peer_connections_lost_total > 0",
@@ -187,8 +187,8 @@ func TestMonitoring_PanelsAndAlertsFollowAClusterThatIsHurt(t *testing.T) {
 	load.Stop()
 
 	t.Log("the new master loses its quorum")
-	second := masterOf(t, f.Cluster)
-	f.Nodes[slices.IndexFunc(f.Nodes, func(n *procs.Node) bool { return n != first && n != second })].Kill()
+	second := masterOf(t, c)
+	c.Nodes[slices.IndexFunc(c.Nodes, func(n *procs.Node) bool { return n != first && n != second })].Kill()
 	p.await(firing("NoMaster"),
 		`max(tiercel_node_is_master) == 0 and absent({__name__=~"tiercel_(cluster|tenant)_.*"})`)
 	p.accepts(all)

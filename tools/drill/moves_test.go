@@ -3,7 +3,6 @@ package drill
 import (
 	"bytes"
 	"net"
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -22,11 +21,9 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 	}
 	for _, ip := range ips {
 		t.Run(ip, func(t *testing.T) {
-			c, err := procs.Start(procs.Options{
-				Binary: build(t), Dir: t.TempDir(), Nodes: 3, IP: ip, Args: []string{"--heartbeat-interval", "500ms"},
+			c := startCluster(t, procs.Options{
+				Nodes: 3, IP: ip, Args: []string{"--heartbeat-interval", "500ms"},
 			})
-			require.NoError(t, err)
-			t.Cleanup(c.Kill)
 			l := procs.StartLoad(c, 4, 1)
 			require.True(t, procs.Until(procs.Timeout, func() bool { return l.Acknowledged.Load() > 50 }))
 			restart := func(what string, nodes ...*procs.Node) {
@@ -62,7 +59,7 @@ func statusWithMaster(t *testing.T, n *procs.Node) string {
 	var out []byte
 	var err error
 	procs.Until(procs.Timeout, func() bool {
-		out, err = exec.Command(build(t), "status", "--server", n.Server()).CombinedOutput()
+		out, err = n.Command("status").CombinedOutput()
 		return !bytes.Contains(out, []byte("no_master"))
 	})
 	require.NoError(t, err, "%s", out)

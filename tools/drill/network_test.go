@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -31,7 +30,7 @@ func TestNetwork_FullLinksCostNoCopyNoElectionAndNoLease(t *testing.T) {
 	network, err := procs.NewNetwork(nodes, procs.Path{})
 	require.NoError(t, err)
 	t.Cleanup(network.Close)
-	c := startWithShortLease(t, procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: nodes, Network: network})
+	c := startWithShortLease(t, procs.Options{Nodes: nodes, Network: network})
 	ctx, cancel := context.WithTimeout(t.Context(), procs.Timeout)
 	defer cancel()
 	require.NoError(t, c.WaitCopies(ctx, copies))
@@ -89,12 +88,7 @@ func TestNetwork_FullLinksCostNoCopyNoElectionAndNoLease(t *testing.T) {
 const shortLease = 8 * time.Second
 
 func startWithShortLease(t *testing.T, o procs.Options) *procs.Cluster {
-	file := filepath.Join(o.Dir, "tokens.yaml")
-	o.Token = (&fortress{t: t}).must("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
-	o.Args = []string{"--auth-tokens", file}
-	c, err := procs.Start(o)
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
+	c := startCluster(t, o)
 	setting := fmt.Sprintf(`{"access":{"lease_seconds":%d}}`, shortLease/time.Second)
 	require.NoError(t, c.Do(c.Nodes[0], "PUT", "/cluster/config", http.Header{"If-Match": {"*"}}, setting, nil))
 	return c

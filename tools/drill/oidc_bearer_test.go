@@ -3,10 +3,9 @@
 package drill
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,13 +27,8 @@ type bearerCluster struct {
 
 func startBearerCluster(t *testing.T) bearerCluster {
 	dir := t.TempDir()
-	file := filepath.Join(dir, "tokens.yaml")
-	admin := (&fortress{t: t}).must("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
-	nodes, err := procs.Start(procs.Options{Binary: build(t), Dir: dir, Nodes: 3, Token: admin,
-		ArgsOf: func(int) []string { return []string{"--auth-tokens", file} }})
-	require.NoError(t, err)
-	t.Cleanup(nodes.Kill)
-	c := bearerCluster{frontDoor{t: t, server: nodes.Nodes[0].Server(), admin: admin}, nodes, dir}
+	nodes := startCluster(t, procs.Options{Dir: dir, Nodes: 3})
+	c := bearerCluster{doorOf(t, nodes.Nodes[0]), nodes, dir}
 	c.run("access principal set trainer --tenant acme --grant read,write:/models/")
 	return c
 }
@@ -45,7 +39,7 @@ func (c bearerCluster) expect(want int, token string) {
 	for _, n := range c.nodes.Nodes {
 		var got int
 		procs.Until(procs.Timeout, func() bool {
-			got = frontDoor{t: c.t, server: n.Server()}.rest(token, "GET", "/files?prefix=/models/")
+			got = doorOf(c.t, n).rest(token, "GET", "/files?prefix=/models/")
 			return got == want || got != 503 && got != 200
 		})
 		require.Equal(c.t, want, got)
@@ -91,7 +85,7 @@ func TestOIDC_AServiceAccountWorksOnAllNodesUntilItsTrustIsWithdrawn(t *testing.
 	c.run("access token revoke trainer") // the principal is no longer implicit
 	c.expect(200, token)
 
-	upload, err := net.Dial("tcp", strings.TrimPrefix(c.nodes.Nodes[2].Server(), "http://"))
+	upload, err := tls.Dial("tcp", c.nodes.Nodes[2].HTTP, c.nodes.Access().TLS)
 	require.NoError(t, err)
 	defer upload.Close()
 	require.NoError(t, upload.SetDeadline(time.Now().Add(procs.Timeout)))
@@ -117,10 +111,7 @@ func TestOIDC_KeysOutlastAnOutageAndFollowARotation(t *testing.T) {
 	p.stop()
 	c.expect(200, unseen)
 	warns := func() bool {
-		req, err := http.NewRequestWithContext(t.Context(), "GET", c.server+"/api/v1/storage/cluster/status", nil)
-		require.NoError(t, err)
-		bear(req, c.admin)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := c.nodes.Nodes[0].Client().Get(c.server + "/api/v1/storage/cluster/status")
 		require.NoError(t, err)
 		defer resp.Body.Close()
 		status, _ := io.ReadAll(resp.Body)

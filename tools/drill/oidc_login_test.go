@@ -37,10 +37,9 @@ type laptop struct {
 
 func newLaptop(t *testing.T) *laptop {
 	l := &laptop{fortress: &fortress{t: t}, issuer: startTLSProvider(t, "--seconds=10"), dir: t.TempDir()}
-	file := filepath.Join(l.dir, "tokens.yaml")
-	admin := l.must("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
-	s := start(t, t.TempDir(), "--auth-tokens", file)
-	l.door = frontDoor{t: t, server: strings.TrimSuffix(s.base, "/api/v1/storage"), admin: admin}
+	s := start(t, t.TempDir())
+	l.door = frontDoor{t, s.url, s.endpoint()}
+	t.Setenv("TIERCEL_TLS_CA", s.CAFile)
 	l.door.run("access principal set researchers --tenant acme --grant read,write:/models/")
 	l.door.run("access issuer set corp --audience tiercel --client-id tiercel --scope email --url " + l.issuer.url +
 		" --ca " + l.issuer.ca + " --map acme/researchers:email=ada@example.com")
@@ -169,6 +168,7 @@ func TestOIDC_TransfersOutlastTheTokensOfADeviceLogin(t *testing.T) {
 		}), body))
 	}
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
+		Transport: l.door.s3.Anonymous().Transport,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(target)
 			r.Out.Body = delay(r.In, r.Out.Body, r.In.ContentLength)

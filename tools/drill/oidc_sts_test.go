@@ -65,8 +65,9 @@ func TestOIDC_Boto3RefreshesItsSessionByItself(t *testing.T) {
 	// A load balancer over all nodes. It shortens the first session, because boto3 has no variable for that. boto3
 	// refreshes 900 seconds before the end.
 	var requests, sessions atomic.Int64
-	balancer := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.Out.URL.Scheme, r.Out.URL.Host = "http", c.doors[requests.Add(1)%3].s3
+	via := c.doors[0].s3.Anonymous().Transport
+	balancer := httptest.NewServer(&httputil.ReverseProxy{Transport: via, Rewrite: func(r *httputil.ProxyRequest) {
+		r.Out.URL.Scheme, r.Out.URL.Host = "https", c.doors[requests.Add(1)%3].s3.address
 		unsignedSTS := r.In.Method == http.MethodPost && r.In.URL.Path == "/" && r.In.Header.Get("Authorization") == ""
 		if unsignedSTS && sessions.Add(1) == 1 {
 			r.Out.URL.RawQuery = "DurationSeconds=910"

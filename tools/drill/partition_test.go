@@ -32,15 +32,8 @@ func partitionable(t *testing.T, n int) *procs.Cluster {
 		require.NoError(t, os.Chmod(d, 0o755))
 	}
 	require.NoError(t, os.Chmod(binary[:strings.LastIndexByte(binary, '/')], 0o755))
-	c, err := procs.Start(procs.Options{
-		Binary: binary, Dir: dir, Nodes: n, FirstUID: firstUID,
-		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info", noReadCache},
-	})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		c.Kill()
-		rules(t, "-F OUTPUT")
-	})
+	c := clusterWith(t, procs.Options{Dir: dir, Nodes: n, FirstUID: firstUID})
+	t.Cleanup(func() { rules(t, "-F OUTPUT") })
 	return c
 }
 

@@ -20,7 +20,7 @@ import (
 func TestDisk_OneThatLosesPowerWithAllOthersKeepsLargeFiles(t *testing.T) {
 	dir := t.TempDir()
 	disks := []*disk{ext4(t, dir, 1), ext4(t, dir, 2), ext4(t, dir, 3)}
-	cluster := clusterIn(t, dir, len(disks), "--disk-type", "ssd")
+	cluster := clusterOnMounts(t, dir, len(disks), "--disk-type", "ssd")
 	require.NoError(t, cluster.Do(cluster.Nodes[0], "PUT", "/encoding",
 		http.Header{"Content-Type": {"application/json"}}, `{"prefix":"/vectors/","erasure":"2+1"}`, nil))
 	var stored []procs.Receipt

@@ -27,7 +27,7 @@ var (
 )
 
 // hideFullDisk gives all servers the free space of this machine's disk as their capacity, if that disk is so full that
-// they would soon warn of it and open no volumes. A drill's own --capacity goes first.
+// they would soon warn of it and open no volumes. Explicit capacities go first.
 func hideFullDisk() {
 	var disk syscall.Statfs_t
 	if syscall.Statfs(os.TempDir(), &disk) == nil && disk.Bavail < disk.Blocks/4 {
@@ -74,10 +74,13 @@ func enterprise(t *testing.T) string {
 	return file
 }
 
-// server is one running process.
+// server is a single node whose data directory is its only disk, as in "One node" of docs/operations/install.md.
 type server struct {
+	*procs.Access
 	cmd  *exec.Cmd
+	url  string // for --server
 	base string // URL of the API
+	s3   string // HOST:PORT
 	logs *said
 }
 
@@ -101,9 +104,9 @@ func (s *said) String() string {
 	return s.text.String()
 }
 
-var readyLine = regexp.MustCompile(`^ready http=(\S+) rpc=(\S+) node=(\S+)(?: s3=\S+)?$`)
+var readyLine = regexp.MustCompile(`^ready http=(\S+) rpc=(\S+) node=(\S+)(?: s3=(\S+))?$`)
 
-// start runs a server on dir and waits for its ready line.
+// start runs a secure server on dir, waits for its ready line, and creates credentials in it.
 func start(t *testing.T, dir string, more ...string) *server {
 	t.Helper()
 	// A licence that more may replace: tiers are asked for by name.
@@ -113,8 +116,31 @@ func start(t *testing.T, dir string, more ...string) *server {
 // startUnlicensed is start at the level free.
 func startUnlicensed(t *testing.T, dir string, more ...string) *server {
 	t.Helper()
+	return launch(t, dir, func() *procs.Access { return authorize(t, dir) }, append(more, "--secure")...)
+}
+
+// startPlain is start without --secure. The caller states the reason.
+func startPlain(t *testing.T, reason, dir string, more ...string) *server {
+	t.Helper()
+	t.Logf("a node without --secure: %s", reason)
+	return launch(t, dir, func() *procs.Access { return procs.NewAccess("", nil) }, more...)
+}
+
+// authorize creates credentials in the secure node that runs on dir.
+func authorize(t *testing.T, dir string) *procs.Access {
+	t.Helper()
+	a, err := procs.Authorize(build(t), dir, filepath.Join(t.TempDir(), "ca.crt"))
+	require.NoError(t, err)
+	return a
+}
+
+// launch starts a server, and calls access when it is ready.
+func launch(t *testing.T, dir string, access func() *procs.Access, more ...string) *server {
+	t.Helper()
 	s := &server{logs: &said{}}
-	args := append([]string{"server", "--data-dir", dir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0"}, more...)
+	args := append([]string{
+		"server", "--data-dir", dir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--s3", "127.0.0.1:0",
+	}, more...)
 	s.cmd = exec.Command(build(t), args...)
 	s.cmd.Stderr = s.logs
 	out, err := s.cmd.StdoutPipe()
@@ -134,7 +160,9 @@ func startUnlicensed(t *testing.T, dir string, more ...string) *server {
 			_ = s.cmd.Wait()
 			require.Fail(t, "no ready line", "%q; logs: %s", text, s.logs.String())
 		}
-		s.base = "http://" + m[1] + "/api/v1/storage"
+		s.Access = access()
+		s.url, s.s3 = s.URL(m[1]), m[4]
+		s.base = s.url + "/api/v1/storage"
 	case <-time.After(procs.Timeout):
 		s.kill()
 		require.Fail(t, "it does not get ready", "%s", s.logs.String())
@@ -150,13 +178,16 @@ func (s *server) kill() {
 	}
 }
 
+// command prepares a command that uses the server as its admin.
+func (s *server) command(args ...string) *exec.Cmd { return s.Command(binary, s.url, args...) }
+
 // do sends one request; a transport error means that the outcome is not known.
-func (s *server) do(client *http.Client, method, path string, body []byte) (status int, content []byte, err error) {
+func (s *server) do(method, path string, body []byte) (status int, content []byte, err error) {
 	req, err := http.NewRequest(method, s.base+path, strings.NewReader(string(body)))
 	if err != nil {
 		return 0, nil, err
 	}
-	resp, err := client.Do(req)
+	resp, err := (&http.Client{Transport: s.Access, Timeout: time.Minute}).Do(req)
 	if err != nil {
 		return 0, nil, err
 	}

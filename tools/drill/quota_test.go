@@ -9,7 +9,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,14 +19,6 @@ import (
 
 	"tiercel/tools/procs"
 )
-
-// tiercel runs the command line against a node.
-func tiercel(t *testing.T, n *procs.Node, args ...string) string {
-	t.Helper()
-	out, err := exec.Command(build(t), append(args, "--server", "http://"+n.HTTP)...).CombinedOutput()
-	require.NoError(t, err, "tiercel %v: %s", args, out)
-	return string(out)
-}
 
 // quotaRace is what the writers of a tenant were told.
 type quotaRace struct {
@@ -48,7 +39,7 @@ type quotaRace struct {
 // request on any node with the same Idempotency-Key until it gets a final response.
 func (q *quotaRace) write(ctx context.Context, number int) {
 	random := rand.New(rand.NewPCG(uint64(number), 5))
-	client := &http.Client{Timeout: time.Minute}
+	client := patient(q.c.Nodes[0])
 	for n, refusals := 0, 0; n < 80 && refusals < 4 && ctx.Err() == nil; n++ {
 		for q.held() && ctx.Err() == nil {
 			pause(ctx, 20*time.Millisecond)

@@ -66,6 +66,9 @@ func startWith(t *testing.T, c *procs.Cluster, first *procs.Node, others ...*pro
 		n.Join = first
 		require.NoError(t, n.Start())
 		require.NoError(t, n.WaitReady(procs.Timeout), "%s", c.Logs(30))
+		if n == first {
+			require.NoError(t, c.Reauthorize(first))
+		}
 	}
 }
 
@@ -73,11 +76,10 @@ func startWith(t *testing.T, c *procs.Cluster, first *procs.Node, others ...*pro
 func TestRestore_ABackupFromBeforeAConversionSurvivesTwoLostDisks(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "catalog.backup")
 	c, want := convertedCluster(t, func(c *procs.Cluster) {
-		out, err := runVerb(t, "backup", "--server", c.Nodes[0].Server(), file)
-		require.NoError(t, err, out)
+		tiercel(t, c.Nodes[0], "backup", file)
 	})
 	n := c.Nodes[0]
-	require.NoError(t, os.RemoveAll(n.Dir()))
+	require.NoError(t, n.Erase())
 	out, err := runVerb(t, "restore", file, "--data-dir", n.Dir())
 	require.NoError(t, err, out)
 	for _, old := range c.Nodes[2:] {

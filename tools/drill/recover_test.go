@@ -21,7 +21,7 @@ import (
 	"tiercel/tools/procs"
 )
 
-// tiercel runs a command and returns what it says.
+// runVerb runs a command that needs no server, and returns its output.
 func runVerb(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	out, err := exec.Command(build(t), args...).CombinedOutput()
@@ -33,7 +33,7 @@ func request(t *testing.T, n *procs.Node, method, path, body string) (int, []byt
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, n.URL()+path, strings.NewReader(body))
 	require.NoError(t, err)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := n.Client().Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	content, err := io.ReadAll(resp.Body)
@@ -153,12 +153,7 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 		"2. when it is ready, start "+c.Nodes[1].Dir()+" and "+c.Nodes[2].Dir()+" (in any order) with --join HOST:PORT")
 	require.Contains(t, out, fmt.Sprintf("files       %d of 1 tenant with", len(want)))
 	requireSameCount(t, out, c.Nodes[0])
-	for _, n := range c.Nodes {
-		require.NoError(t, n.Start())
-	}
-	for _, n := range c.Nodes {
-		require.NoError(t, n.WaitReady(procs.Timeout), "%s\n%s", out, c.Logs(30))
-	}
+	startWith(t, c, c.Nodes[0], c.Nodes[1:]...)
 	assert.Equal(t, want, contents(t, c.Nodes[1]), "%s", out)
 	var after struct{ Epoch string }
 	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &after))
@@ -203,7 +198,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	want := contents(t, c.Nodes[1])
 	load := procs.StartLoad(c, 2, nextSeed(t)) // writes continue while it is taken
 	file := filepath.Join(t.TempDir(), "catalog.backup")
-	out, err := runVerb(t, "backup", "--server", "http://"+c.Nodes[1].HTTP, file)
+	out, err := runOn(c.Nodes[1], "backup", file)
 	require.NoError(t, err, out)
 	requireConverged(t, c, load)
 	change(t, c.Nodes[0], "later")
@@ -229,7 +224,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	n, err := c.Add()
 	require.NoError(t, err)
 	n.Kill()
-	require.NoError(t, os.RemoveAll(n.Dir()))
+	require.NoError(t, n.Erase())
 	out, err = runVerb(t, "restore", file, "--data-dir", n.Dir())
 	require.NoError(t, err, out)
 	for _, says := range []string{
@@ -246,9 +241,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 		require.Contains(t, out, regexp.MustCompile(`n-[0-9a-f]{16}`).FindString(string(node)))
 	}
 	requireSameCount(t, out, n)
-	n.Join = n // nobody else is there
-	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(procs.Timeout), "%s\n%s", out, c.Logs(30))
+	startWith(t, c, n)
 	status, answer := request(t, n, http.MethodGet, "/files/models/first-6", "")
 	assert.Equal(t, 503, status, "its content is on workers that are offline: %s", answer)
 	requireWorkerAdvice(t, c, c.Nodes[0], n)

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -56,7 +55,8 @@ type training struct {
 
 func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *testing.T) {
 	site := func(name string) *trainingSite {
-		s := &trainingSite{name: name, Cluster: cluster(t, 3, "--capacity", fmt.Sprint(soakCapacity))}
+		c := clusterWith(t, procs.Options{Nodes: 3, CapacityOf: capacity(soakCapacity)})
+		s := &trainingSite{name: name, Cluster: c}
 		t.Cleanup(func() {
 			if t.Failed() {
 				t.Log(name, s.Logs(15))
@@ -66,8 +66,7 @@ func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *te
 	}
 	d := &training{t: t, east: site("east"), west: site("west")}
 	sites := []*trainingSite{d.east, d.west}
-	require.NoError(t, d.east.send("POST", "/cluster/links", nil,
-		`{"name":"dr","prefixes":["/models/"],"endpoints":["%s"]}`, strings.Join(d.west.servers(), `","`)))
+	addLink(t, d.east.Cluster, d.west.Cluster, "default", d.west.Servers(), "--prefix", "/models/")
 	require.NoError(t, d.east.send("PUT", "/lifecycle", nil, `{"prefix":"/models/","keep_releases":%d}`, keptSteps))
 
 	var work sync.WaitGroup
@@ -195,8 +194,8 @@ func (d *training) keepLoading(s *trainingSite) {
 		if s == d.east {
 			oldest = max(oldest, d.published.Load())
 		}
-		out, err := exec.Command(build(d.t), "get", checkpointDir, dir, "--release", "latest", "--server",
-			strings.Join(s.servers(), ",")).CombinedOutput()
+		out, err := runOn(s.Nodes[0], "get", checkpointDir, dir, "--release", "latest", "--server",
+			strings.Join(s.Servers(), ","))
 		if !assert.NoError(d.t, err, "a load in %s: %s", s.name, out) {
 			return
 		}
@@ -237,13 +236,6 @@ func (s *trainingSite) stepsOnDisk() int64 {
 	return volumeBytes(s.Cluster) / int64(len(s.Nodes)) / stepBytes
 }
 
-func (s *trainingSite) servers() (urls []string) {
-	for _, n := range s.Nodes {
-		urls = append(urls, n.Server())
-	}
-	return urls
-}
-
 // releases returns the names of the checkpoints, newest first, or nil if the request fails.
 func (s *trainingSite) releases() (names []string) {
 	var list struct{ Releases []struct{ Name string } }
@@ -263,7 +255,7 @@ func (s *trainingSite) send(method, path string, into any, format string, args .
 		req, _ := http.NewRequest(method, url, strings.NewReader(fmt.Sprintf(format, args...)))
 		req.Header.Set("Content-Type", "application/json")
 		var resp *http.Response
-		if resp, err = http.DefaultClient.Do(req); err != nil {
+		if resp, err = s.Access().Client().Do(req); err != nil {
 			return false
 		}
 		defer func() { _ = resp.Body.Close() }()

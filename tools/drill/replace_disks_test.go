@@ -131,12 +131,10 @@ func TestDisk_OneThatBreaksIsReplacedByMountingAnother(t *testing.T) {
 		t.Cleanup(b.eject)
 		bays, args[host] = append(bays, b), append(args[host], "--disk", at+",type=ssd")
 	}
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: dir, Nodes: hosts, Args: []string{"--heartbeat-interval", "4s", noReadCache},
+	c := startCluster(t, procs.Options{
+		Dir: dir, Nodes: hosts, Args: []string{"--heartbeat-interval", "4s", noReadCache},
 		ArgsOf: func(n int) []string { return args[n] },
 	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	h := &healing{t: t, c: c, via: c.Nodes[0], sums: make(map[string][32]byte)}
 	h.fillIn(4, "models", "sessions")
 	load := procs.StartLoadIn(c, 2, nextSeed(t), "/models", "/sessions")

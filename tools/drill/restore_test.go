@@ -19,7 +19,7 @@ import (
 // must sends a request that has to succeed.
 func (s *server) must(t *testing.T, method, path, body string) []byte {
 	t.Helper()
-	status, content, err := s.do(http.DefaultClient, method, path, []byte(body))
+	status, content, err := s.do(method, path, []byte(body))
 	require.NoError(t, err)
 	require.Less(t, status, 300, "%s %s: %s", method, path, content)
 	return content
@@ -46,7 +46,7 @@ func TestRestore_BesideALiveClusterLeavesItAlone(t *testing.T) {
 	c := cluster(t, 3)
 	change(t, c.Nodes[0], "first")
 	file := filepath.Join(t.TempDir(), "catalog.backup")
-	out, err := runVerb(t, "backup", "--server", c.Nodes[1].Server(), file)
+	out, err := runOn(c.Nodes[1], "backup", file)
 	require.NoError(t, err, out)
 	var before statusOf
 	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &before))
@@ -81,10 +81,9 @@ func TestRestore_ABackupOfAFreeClusterTakesWritesAndSaysWhatTheLicenceAllows(t *
 	s := startUnlicensed(t, old)
 	s.must(t, http.MethodPut, "/files/models/a", "a")
 	file := filepath.Join(t.TempDir(), "catalog.backup")
-	out, err := runVerb(t, "backup", "--server", strings.TrimSuffix(s.base, "/api/v1/storage"), file)
-	require.NoError(t, err, out)
+	require.NoError(t, s.command("backup", file).Run())
 	s.kill()
-	out, err = runVerb(t, "restore", file, "--data-dir", dir)
+	out, err := runVerb(t, "restore", file, "--data-dir", dir)
 	require.NoError(t, err, out)
 	s = startUnlicensed(t, dir)
 	for _, path := range []string{"/models/b", "/vectors/b", "/cache/b"} {
@@ -165,7 +164,7 @@ func requireFound(t *testing.T, s *server, late map[string]string) {
 			}
 		}
 		assert.Equal(t, content, found, "%s: %v", path, listing.Files)
-		status, _, err := s.do(http.DefaultClient, http.MethodGet, "/files"+path, nil)
+		status, _, err := s.do(http.MethodGet, "/files"+path, nil)
 		require.NoError(t, err)
 		assert.Equal(t, 404, status, "%s is not back at its old path", path)
 	}

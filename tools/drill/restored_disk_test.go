@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -26,12 +27,25 @@ func raftID(t *testing.T, n *procs.Node) string {
 	return raftIDLine.FindStringSubmatch(string(text))[1]
 }
 
-// copyDir copies a data directory, also one that is in use: files may go meanwhile.
-func copyDir(t *testing.T, from, to string) {
+// machineDirs returns the directories that a snapshot of a node's machine covers.
+func machineDirs(n *procs.Node) []string { return append([]string{n.Dir()}, n.Disks()...) }
+
+// saveMachine copies the directories of a node, also of a running one: files may go meanwhile.
+func saveMachine(t *testing.T, n *procs.Node, saved string) {
 	t.Helper()
-	require.NoError(t, os.RemoveAll(to))
-	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
+	require.NoError(t, errors.Join(os.RemoveAll(saved), os.Mkdir(saved, 0o755)))
+	cp := exec.Command("cp", append([]string{"-a", "-t", saved}, machineDirs(n)...)...)
+	if out, err := cp.CombinedOutput(); err != nil {
 		t.Logf("while it was copied: %s", out)
+	}
+}
+
+// restoreMachine replaces the directories of a stopped node by those that saveMachine has copied.
+func restoreMachine(t *testing.T, n *procs.Node, saved string) {
+	t.Helper()
+	require.NoError(t, n.Erase())
+	for _, dir := range machineDirs(n) {
+		succeeds(t, exec.Command("cp", "-a", filepath.Join(saved, filepath.Base(dir)), dir))
 	}
 }
 
@@ -49,7 +63,7 @@ func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing
 		if round%2 == 1 {
 			victim = c.Nodes[(slices.Index(c.Nodes, victim)+1)%len(c.Nodes)]
 		}
-		copyDir(t, victim.Dir(), saved)
+		saveMachine(t, victim, saved)
 		load.For(2 * time.Second)
 		for range starts {
 			victim.Kill()
@@ -58,7 +72,7 @@ func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing
 		}
 		victim.Kill()
 		old := raftID(t, victim)
-		copyDir(t, saved, victim.Dir())
+		restoreMachine(t, victim, saved)
 		require.NoError(t, victim.Start())
 		require.True(t, procs.Until(procs.Timeout, func() bool { return raftID(t, victim) != old }),
 			"round %d: it still has the Raft id %s\n%s", round, old, c.Logs(30))
@@ -98,7 +112,7 @@ func TestRestoredDisk_ChangesThatTheClusterHasForgottenAreMadeAgain(t *testing.T
 	}
 	do(master, http.MethodPut, "deleted", `"old"`)
 	do(master, http.MethodPut, "replaced", `"old"`)
-	copyDir(t, forgetful.Dir(), saved)
+	saveMachine(t, forgetful, saved)
 	lagging.Kill()
 	do(master, http.MethodDelete, "deleted", "")
 	do(master, http.MethodPut, "replaced", `"new"`)
@@ -107,7 +121,7 @@ func TestRestoredDisk_ChangesThatTheClusterHasForgottenAreMadeAgain(t *testing.T
 	}
 	forgetful.Kill()
 	master.Kill()
-	copyDir(t, saved, forgetful.Dir())
+	restoreMachine(t, forgetful, saved)
 	require.NoError(t, forgetful.Start())
 	require.NoError(t, lagging.Start())
 	require.NoError(t, lagging.WaitReady(procs.Timeout))

@@ -3,6 +3,7 @@ package drill
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -30,16 +31,16 @@ const fewFiles = 256
 // guardedNode is a single node whose bucket "site" gets a policy.
 type guardedNode struct {
 	server
-	dir, rest, s3 string
-	web           *http.Client // reaches the S3 listener under any name
-	client        *s3.Client   // names buckets by host
+	dir, rest string
+	web       *http.Client // reaches the S3 listener under any name
+	client    *s3.Client   // names buckets by host
 }
 
 func (n *guardedNode) start(t *testing.T) {
 	n.logs = &said{}
 	n.cmd = exec.Command("sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, fewFiles), build(t), "server",
 		"--data-dir", n.dir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--s3", "127.0.0.1:0",
-		"--s3-domain", "s3.test", "--license", enterprise(t))
+		"--secure", "--s3-domain", "s3.test", "--license", enterprise(t))
 	n.cmd.Stdout, n.cmd.Stderr = n.logs, n.logs
 	require.NoError(t, n.cmd.Start())
 	t.Cleanup(n.kill)
@@ -47,17 +48,19 @@ func (n *guardedNode) start(t *testing.T) {
 	require.Eventually(t, func() bool { return ready.MatchString(n.logs.String()) },
 		procs.Timeout, 10*time.Millisecond, "%s", n.logs)
 	addresses := ready.FindStringSubmatch(n.logs.String())
-	n.rest, n.s3 = addresses[1], addresses[2]
+	n.Access, n.rest, n.s3 = authorize(t, n.dir), addresses[1], addresses[2]
+	n.url = n.URL(n.rest)
 	n.web = &http.Client{Transport: &http.Transport{
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", addresses[2]) },
+		TLSClientConfig: n.TLS,
+		DialContext:     func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", addresses[2]) },
 	}}
-	n.client = s3.New(s3Client("s3.test").Options(), func(o *s3.Options) {
+	n.client = s3.New(s3Client(s3Endpoint{n.Access, "s3.test"}).Options(), func(o *s3.Options) {
 		o.UsePathStyle, o.HTTPClient = false, n.web
 	})
 }
 
 func (*guardedNode) text(t *testing.T, client *http.Client, url string) string {
-	resp, err := client.Get("http://" + url)
+	resp, err := client.Get("https://" + url)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
@@ -106,7 +109,7 @@ func (n *guardedNode) copyAndRemoveAllFiles(t *testing.T) {
 	for _, args := range [][]string{
 		{"get", "/", local}, {"put", local, "/"}, {"tier", "move", "3", "-r", "/"}, {"rm", "-r", "--all", "/"},
 	} {
-		(&fortress{t: t}).must(append(args, "--server", "http://"+n.rest)...)
+		succeeds(t, n.command(args...))
 	}
 	assert.NoDirExists(t, local+".s3")
 	assert.FileExists(t, local+"site/a")
@@ -116,12 +119,12 @@ func (n *guardedNode) settingsHold(t *testing.T) {
 	ctx, bucket, key := t.Context(), new("site"), new("open/a b+ü%41")
 	_, err := n.client.PutObject(ctx, &s3.PutObjectInput{Bucket: bucket, Key: key, Body: strings.NewReader("public")})
 	require.NoError(t, err)
-	assert.Equal(t, "public", string(read(t, s3Client(n.s3), *bucket, *key)))
+	assert.Equal(t, "public", string(read(t, s3Client(n.endpoint()), *bucket, *key)))
 	assert.Equal(t, "public", n.text(t, n.web, "site.s3.test/open/a%20b+%C3%BC%2541"))
 	signed, err := s3.NewPresignClient(n.client).PresignGetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: key})
 	require.NoError(t, err)
 	assert.Contains(t, signed.URL, "//site.s3.test/open/")
-	assert.Equal(t, "public", n.text(t, n.web, strings.TrimPrefix(signed.URL, "http://")))
+	assert.Equal(t, "public", n.text(t, n.web, strings.TrimPrefix(signed.URL, "https://")))
 	status, err := n.client.GetBucketPolicyStatus(ctx, &s3.GetBucketPolicyStatusInput{Bucket: bucket})
 	require.NoError(t, err)
 	assert.True(t, *status.PolicyStatus.IsPublic)
@@ -140,7 +143,7 @@ func (n *guardedNode) settingsHold(t *testing.T) {
 
 func (n *guardedNode) refusalsAreSeen(t *testing.T) {
 	assert.Contains(t, n.text(t, n.web, "site.s3.test/shut"), "AccessDenied")
-	metrics := n.text(t, http.DefaultClient, n.rest+"/metrics")
+	metrics := n.text(t, n.Client(), n.rest+"/metrics")
 	assert.Contains(t, metrics, `tiercel_http_requests_total{method="GET",route="s3",status="4xx"} 1`)
 	assert.Contains(t, metrics, `tiercel_http_errors_total{code="AccessDenied",method="GET",route="s3"} 1`)
 	assert.Contains(t, metrics, `tiercel_http_refused_requests_total{reason="unauthenticated"} 1`)
@@ -155,7 +158,7 @@ func (n *guardedNode) refusalsAreSeen(t *testing.T) {
 func (n *guardedNode) idleConnections(t *testing.T) {
 	for _, address := range []string{n.s3, n.rest} {
 		for range fewFiles {
-			c, err := net.Dial("tcp", address)
+			c, err := tls.Dial("tcp", address, n.TLS)
 			require.NoError(t, err)
 			t.Cleanup(func() { c.Close() })
 			require.NoError(t, c.SetDeadline(time.Now().Add(procs.Timeout)))

@@ -3,7 +3,6 @@ package drill
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -15,15 +14,7 @@ import (
 )
 
 func TestS3_EveryKindOfWriteGetsAndShowsItsClassWithoutALicence(t *testing.T) {
-	ports, err := procs.FreePorts(1)
-	require.NoError(t, err)
-	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
-	node, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 1, License: procs.Unlicensed, Args: []string{"--s3", address},
-	})
-	require.NoError(t, err)
-	t.Cleanup(node.Kill)
-	c := s3Client(address)
+	c := s3Client(s3Of(startCluster(t, procs.Options{Nodes: 1, License: procs.Unlicensed}).Nodes[0]))
 	for bucket, byPath := range map[string]types.StorageClass{"audit": "STANDARD_IA", "cache": "REDUCED_REDUNDANCY"} {
 		_, err := c.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 		require.NoError(t, err)

@@ -2,8 +2,6 @@ package drill
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,32 +22,27 @@ const repositoryRoot = "../.."
 
 // s3Endpoint is a node as an S3 client sees it.
 type s3Endpoint struct {
-	scheme, address string
-	ca              string      // file of the authority; empty without TLS
-	tls             *tls.Config // trusts that authority
+	*procs.Access
+	address string
 }
 
-func (e s3Endpoint) url() string { return e.scheme + "://" + e.address }
+func s3Of(n *procs.Node) s3Endpoint { return s3Endpoint{n.Access(), n.S3} }
 
-// s3Node starts one node that speaks "http" or "https".
-func s3Node(t *testing.T, scheme string, args ...string) s3Endpoint {
+func (s *server) endpoint() s3Endpoint { return s3Endpoint{s.Access, s.s3} }
+
+func (e s3Endpoint) url() string { return e.URL(e.address) }
+
+// s3Node starts a cluster of one node.
+func s3Node(t *testing.T, args ...string) s3Endpoint {
 	t.Helper()
-	ports, err := procs.FreePorts(1)
-	require.NoError(t, err)
-	e := s3Endpoint{scheme: scheme, address: fmt.Sprintf("127.0.0.1:%d", ports[0])}
-	args = append(args, "--s3", e.address)
-	if scheme == "https" {
-		dir, operator := t.TempDir(), &fortress{t: t}
-		operator.must("certs", "init-ca", "--dir", dir)
-		operator.must("certs", "node", "node-1", "--dir", dir, "--names", "127.0.0.1")
-		e.ca, e.tls = dir+"/ca.crt", &tls.Config{RootCAs: x509.NewCertPool()}
-		pem, err := os.ReadFile(e.ca)
-		require.NoError(t, err)
-		require.True(t, e.tls.RootCAs.AppendCertsFromPEM(pem))
-		args = append(args, "--tls-ca", e.ca, "--tls-cert", dir+"/node-1.crt", "--tls-key", dir+"/node-1.key")
-	}
-	start(t, t.TempDir(), args...)
-	return e
+	return s3Of(startCluster(t, procs.Options{Nodes: 1, Args: args}).Nodes[0])
+}
+
+// s3Nodes starts a secure and a plain node, and returns them by their schemes.
+func s3Nodes(t *testing.T) map[string]s3Endpoint {
+	const reason = "S3 clients sign and frame their bodies differently without TLS"
+	plain := startCluster(t, procs.Options{Nodes: 1, Plain: reason})
+	return map[string]s3Endpoint{"https": s3Node(t), "http": s3Of(plain.Nodes[0])}
 }
 
 // shell prepares a script that runs in an empty directory. It finds the node in $URL and $HOST, the authority in $CA
@@ -64,8 +57,8 @@ func (e s3Endpoint) shell(t *testing.T, within time.Duration, script string, env
 	cmd.Dir, cmd.WaitDelay = t.TempDir(), procs.Timeout
 	inherited := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "AWS_") })
 	cmd.Env = slices.Concat(inherited, env, []string{
-		"URL=" + e.url(), "HOST=" + e.address, "CA=" + e.ca, "CLIENTS=" + clients,
-		"AWS_ACCESS_KEY_ID=tiercel", "AWS_SECRET_ACCESS_KEY=tiercel", "AWS_EC2_METADATA_DISABLED=true",
+		"URL=" + e.url(), "HOST=" + e.address, "CA=" + e.CAFile, "CLIENTS=" + clients,
+		"AWS_ACCESS_KEY_ID=" + e.AccessKey, "AWS_SECRET_ACCESS_KEY=" + e.SecretKey, "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_CONFIG_FILE=" + cmd.Dir + "/none", "RCLONE_CONFIG=" + cmd.Dir + "/none",
 	})
 	return cmd
@@ -128,7 +121,8 @@ $restic forget --group-by host --keep-last 1 --prune
 $restic check --read-data
 $restic restore --no-lock latest --target back`,
 	"s3cmd": `tls=${CA:+--ca-certs=$CA}
-s3cmd="s3cmd --host=$HOST --host-bucket= ${tls:---no-ssl} --access_key=tiercel --secret_key=tiercel"
+s3cmd="s3cmd --host=$HOST --host-bucket= ${tls:---no-ssl} --access_key=$AWS_ACCESS_KEY_ID"
+		s3cmd="$s3cmd --secret_key=$AWS_SECRET_ACCESS_KEY"
 $s3cmd mb s3://$BUCKET
 $s3cmd --multipart-chunk-size-mb=5 sync $TREE/ s3://$BUCKET/t/
 mkdir back && $s3cmd sync s3://$BUCKET/t/ back/`,
@@ -147,7 +141,7 @@ umount in out'`,
 }
 
 func TestS3_ClientsBringBackWhatTheyStored(t *testing.T) {
-	tree, nodes := s3Tree(t, 6), []s3Endpoint{s3Node(t, "http"), s3Node(t, "https")}
+	tree, nodes := s3Tree(t, 6), s3Nodes(t)
 	for _, e := range nodes {
 		_, err := e.sdk().CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("mounted")}) // s3fs creates none
 		require.NoError(t, err)
@@ -156,8 +150,8 @@ func TestS3_ClientsBringBackWhatTheyStored(t *testing.T) {
 		if !canRun(t, name) {
 			continue
 		}
-		for _, e := range nodes {
-			t.Run(name+"/"+e.scheme, func(t *testing.T) {
+		for scheme, e := range nodes {
+			t.Run(name+"/"+scheme, func(t *testing.T) {
 				t.Parallel()
 				succeeds(t, e.shell(t, 3*procs.Timeout, script+"\ndiff -r $TREE back", "TREE="+tree, "BUCKET="+name))
 			})
@@ -172,10 +166,7 @@ func TestS3_TheLinesOfTheGuideWorkOnANewNode(t *testing.T) {
 	guide, err := os.ReadFile(repositoryRoot + "/docs/operations/try.md")
 	require.NoError(t, err)
 	lines := regexp.MustCompile("export AWS_ACCESS_KEY_ID[^`]*").FindString(string(guide))
-	ports, err := procs.FreePorts(1)
-	require.NoError(t, err)
-	e := s3Endpoint{scheme: "http", address: fmt.Sprintf("127.0.0.1:%d", ports[0])}
-	startUnlicensed(t, t.TempDir(), "--s3", e.address)
+	e := startPlain(t, "the guide starts a node without any flag", t.TempDir()).endpoint()
 	const prepare = "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY; mkdir my-model; echo 1 >my-model/a\n" +
 		"echo 2 >weights.bin\n"
 	succeeds(t, e.shell(t, procs.Timeout, prepare+strings.ReplaceAll(lines, "127.0.0.1:8890", e.address)))

@@ -19,8 +19,8 @@ type verdicts map[string]string
 
 const suiteSecret = "a-secret-for-the-conformance-suite"
 
-// suiteKeys writes a token file, because a node without one refuses the origins of the CORS tests. The suite of
-// versitygw expects the owner of a bucket, which is its tenant, to be named like the access key.
+// suiteKeys writes a token file. The suite of versitygw expects the owner of a bucket, which is its tenant, to be named
+// like the access key, and a key that is stored in the cluster has a random name.
 func suiteKeys(t *testing.T) string {
 	keys := t.TempDir() + "/keys.yaml"
 	text := "tokens: []\nkeys: [{name: suite, role: admin, tenant: default, access_key: default, secret_key: " +
@@ -30,8 +30,9 @@ func suiteKeys(t *testing.T) string {
 }
 
 func TestConformance_Versitygw(t *testing.T) {
-	out := runSuite(t, s3Node(t, "http", "--auth-tokens", suiteKeys(t)),
-		`AWS_ACCESS_KEY_ID=default AWS_SECRET_ACCESS_KEY=`+suiteSecret+` $CLIENTS/../../bin/s3-versity`)
+	out := runSuite(t, s3Node(t, "--auth-tokens", suiteKeys(t)),
+		`SSL_CERT_FILE=$CA AWS_ACCESS_KEY_ID=default AWS_SECRET_ACCESS_KEY=`+suiteSecret+
+			` $CLIENTS/../../bin/s3-versity`)
 	got, running := verdicts{}, ""
 	for _, line := range regexp.MustCompile(`(RUN |PASS|FAIL) \x1b\[0m(.*)`).FindAllStringSubmatch(out, -1) {
 		switch line[1] {
@@ -52,9 +53,10 @@ func TestConformance_MinioGo(t *testing.T) {
 	ring := t.TempDir() + "/keyring"
 	out, err := runVerb(t, "keyring", "create", ring)
 	require.NoError(t, err, out)
-	out = runSuite(t, s3Node(t, "https", "--auth-tokens", suiteKeys(t), "--keyring", ring),
+	out = runSuite(t, s3Node(t, "--keyring", ring),
 		`SERVER_ENDPOINT=$HOST ENABLE_HTTPS=1 SSL_CERT_FILE=$CA TMPDIR=$PWD \
-ACCESS_KEY=default SECRET_KEY=`+suiteSecret+` MINT_MODE=full RUN_ON_FAIL=1 $CLIENTS/../../bin/s3-minio-functional`)
+ACCESS_KEY=$AWS_ACCESS_KEY_ID SECRET_KEY=$AWS_SECRET_ACCESS_KEY \
+		MINT_MODE=full RUN_ON_FAIL=1 $CLIENTS/../../bin/s3-minio-functional`)
 	got := verdicts{}
 	for line := range strings.Lines(out) {
 		var result struct{ Name, Status string }

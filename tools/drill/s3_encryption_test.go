@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,16 +15,13 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"tiercel/tools/procs"
 )
 
 func TestS3_OnlyTheCustomersKeyReadsItsObjects(t *testing.T) {
 	const secret, ordinary = "<customer's content>", "<unencrypted content>"
-	ports, err := procs.FreePorts(1)
-	require.NoError(t, err)
-	dir, address := t.TempDir(), fmt.Sprint("127.0.0.1:", ports[0])
-	node, c := start(t, dir, "--s3", address, "--log-level", "debug"), s3Client(address)
+	dir := t.TempDir()
+	node := start(t, dir, "--log-level", "debug")
+	c := s3Client(node.endpoint())
 	node.must(t, "PUT", "/files/box/plain", ordinary)
 	raw := random(32)
 	sum := md5.Sum(raw)
@@ -47,7 +43,7 @@ func TestS3_OnlyTheCustomersKeyReadsItsObjects(t *testing.T) {
 			if call[0] == "GET" && content == "" {
 				continue // it shows only the size and the metadata, which are not encrypted
 			}
-			status, body, err := node.do(http.DefaultClient, call[0], call[1], []byte(call[2]))
+			status, body, err := node.do(call[0], call[1], []byte(call[2]))
 			require.NoError(t, err)
 			assert.Equal(t, 4, status/100, "%s of %d bytes", call, len(content))
 			assert.Contains(t, string(body), "SSE-C", call)

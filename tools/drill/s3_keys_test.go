@@ -106,7 +106,7 @@ func requireUsableOverHTTP(t *testing.T, n *procs.Node, root, stem string) {
 		{"get", root, local}, {"get", path + "1", filepath.Join(local, "one")}, {"ls", path + "/"},
 		{"cp", path + "1", "/short/1"}, {"mv", path + "2", "/short/2"}, {"rm", path + "1"}, {"rm", "-r", root},
 	} {
-		out, err := runVerb(t, append(args, "--server", n.Server())...)
+		out, err := runOn(n, args...)
 		require.NoError(t, err, "%s: %s", args[0], out)
 	}
 	for _, name := range []string{"one", stem + "1", stem + "2", stem + "3"} {

@@ -20,9 +20,8 @@ import (
 // sdk returns a client that sends and verifies checksums, as one with the default configuration does. Each request
 // passes through inspect after it was signed.
 func (e s3Endpoint) sdk(inspect ...func(*http.Request)) *s3.Client {
-	transport := &http.Transport{TLSClientConfig: e.tls, DisableCompression: true}
-	return s3.New(s3Client(e.address).Options(), func(o *s3.Options) {
-		o.BaseEndpoint = new(e.url())
+	transport := &http.Transport{TLSClientConfig: e.TLS, DisableCompression: true}
+	return s3.New(s3Client(e).Options(), func(o *s3.Options) {
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenSupported
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenSupported
 		o.HTTPClient = smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
@@ -35,8 +34,8 @@ func (e s3Endpoint) sdk(inspect ...func(*http.Request)) *s3.Client {
 }
 
 func TestS3_TheGoSDKGetsWhatItExpects(t *testing.T) {
-	for _, scheme := range []string{"http", "https"} {
-		e, bucket := s3Node(t, scheme), new("models")
+	for scheme, e := range s3Nodes(t) {
+		bucket := new("models")
 		_, err := e.sdk().CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: bucket})
 		require.NoError(t, err)
 		t.Run(scheme+"/encodings", func(t *testing.T) { gzipIsStoredAndAWSChunkedIsNot(t, e, bucket) })
@@ -49,7 +48,7 @@ func TestS3_TheGoSDKGetsWhatItExpects(t *testing.T) {
 
 func gzipIsStoredAndAWSChunkedIsNot(t *testing.T, e s3Endpoint, bucket *string) {
 	c := e.sdk(func(r *http.Request) {
-		if r.Method == http.MethodPut && e.tls != nil {
+		if r.Method == http.MethodPut && e.TLS != nil {
 			require.Contains(t, r.Header.Values("Content-Encoding"), "aws-chunked")
 			require.NotEmpty(t, r.Header.Get("X-Amz-Trailer"))
 		}
@@ -104,8 +103,7 @@ func aFormStoresItsFileAndNothingBehindIt(t *testing.T, e s3Endpoint, bucket *st
 		file.Write(content)
 		w.WriteField("submit", "Upload")
 		w.Close()
-		browser := &http.Client{Transport: &http.Transport{TLSClientConfig: e.tls}}
-		response, err := browser.Post(e.url()+"/"+*bucket, w.FormDataContentType(), &body)
+		response, err := e.Anonymous().Post(e.url()+"/"+*bucket, w.FormDataContentType(), &body)
 		require.NoError(t, err)
 		require.Equal(t, http.StatusNoContent, response.StatusCode)
 		require.True(t, bytes.Equal(content, read(t, c, *bucket, "f")), "%d bytes", len(content))

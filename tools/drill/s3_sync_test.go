@@ -22,9 +22,9 @@ func TestS3_ASyncSurvivesTheDeathOfTheMasterAndOfAnotherNode(t *testing.T) {
 	}
 	c, addresses := s3Cluster(t, 3)
 	var requests atomic.Int64
-	var target atomic.Pointer[string]
-	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: *target.Load()})
+	var target atomic.Pointer[s3Endpoint]
+	proxy := &httputil.ReverseProxy{Transport: c.Access().Anonymous().Transport, Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "https", Host: target.Load().address})
 		r.Out.Host = r.In.Host // it is signed
 	}}
 	due, killed := make(chan struct{}, 2), make(chan struct{}, 2)
@@ -40,12 +40,13 @@ func TestS3_ASyncSurvivesTheDeathOfTheMasterAndOfAnotherNode(t *testing.T) {
 
 	victim := slices.Index(c.Nodes, masterOf(t, c))
 	target.Store(&addresses[victim])
-	sync := s3Endpoint{scheme: "http", address: balancer.Listener.Addr().String()}.shell(t, 3*procs.Timeout, `
-aws="aws --region us-east-1 --endpoint-url $URL --cli-read-timeout 0"
+	sync := addresses[0].shell(t, 3*procs.Timeout, `
+aws="aws --region us-east-1 --endpoint-url $BALANCER --cli-read-timeout 0"
 $aws s3 mb s3://models
 $aws s3 sync --only-show-errors $TREE s3://models
 $aws s3 sync --only-show-errors s3://models back
-diff -r $TREE back`, "TREE="+s3Tree(t, 100), "AWS_RETRY_MODE=standard", "AWS_MAX_ATTEMPTS=20")
+diff -r $TREE back`, "TREE="+s3Tree(t, 100), "BALANCER="+balancer.URL,
+		"AWS_RETRY_MODE=standard", "AWS_MAX_ATTEMPTS=20")
 	output, ended := &said{}, make(chan error, 1)
 	sync.Stdout, sync.Stderr = output, output
 	go func() { ended <- sync.Run() }()

@@ -27,28 +27,20 @@ import (
 )
 
 // s3Cluster is a cluster whose nodes answer S3 requests at these addresses.
-func s3Cluster(t *testing.T, nodes int) (*procs.Cluster, []string) {
+func s3Cluster(t *testing.T, nodes int) (c *procs.Cluster, addresses []s3Endpoint) {
 	t.Helper()
-	ports, err := procs.FreePorts(nodes)
-	require.NoError(t, err)
-	addresses := make([]string, nodes)
-	for i, port := range ports {
-		addresses[i] = fmt.Sprintf("127.0.0.1:%d", port)
+	c = startCluster(t, procs.Options{Nodes: nodes, Args: []string{"--heartbeat-interval", "500ms"}})
+	for _, n := range c.Nodes {
+		addresses = append(addresses, s3Of(n))
 	}
-	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: nodes, Args: []string{"--heartbeat-interval", "500ms"},
-		ArgsOf: func(n int) []string { return []string{"--s3", addresses[n-1]} },
-	})
-	require.NoError(t, err)
-	t.Cleanup(c.Kill)
 	return c, addresses
 }
 
 // s3Client asks one node, and again for a while when it gets an error that may pass.
-func s3Client(address string) *s3.Client {
+func s3Client(e s3Endpoint) *s3.Client {
 	return s3.New(s3.Options{
-		BaseEndpoint: aws.String("http://" + address), Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider("tiercel", "tiercel", ""),
+		BaseEndpoint: new(e.url()), Region: "us-east-1", UsePathStyle: true, HTTPClient: e.Anonymous(),
+		Credentials: credentials.NewStaticCredentialsProvider(e.AccessKey, e.SecretKey, ""),
 		Retryer: retry.NewStandard(func(o *retry.StandardOptions) {
 			o.MaxAttempts, o.MaxBackoff, o.RateLimiter = 100, time.Second, noLimit{}
 		}),
@@ -138,7 +130,7 @@ func TestS3_AnUploadInPartsSurvivesTheDeathOfNodes(t *testing.T) {
 	assert.Empty(t, left.Uploads)
 
 	// The same file by the HTTP API, which shows nothing of what S3 keeps with it.
-	resp, err := http.Get(c.Nodes[0].URL() + "/files/models/a/large.bin")
+	resp, err := c.Nodes[0].Client().Get(c.Nodes[0].URL() + "/files/models/a/large.bin")
 	require.NoError(t, err)
 	body, err := io.ReadAll(resp.Body)
 	require.NoError(t, errors.Join(err, resp.Body.Close()))
@@ -256,7 +248,7 @@ func TestS3_NoPartIsStoredOnceItsUploadHasEnded(t *testing.T) {
 	request.ContentLength = 32 << 20
 	status := make(chan string, 1)
 	go func() {
-		response, err := http.DefaultClient.Do(request)
+		response, err := addresses[0].Anonymous().Do(request)
 		if err != nil {
 			status <- err.Error()
 			return

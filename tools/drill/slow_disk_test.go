@@ -25,7 +25,7 @@ func TestDisk_OneThatIsSlowIsNamedAndWritesGoOnWithoutIt(t *testing.T) {
 	const span = 2 * time.Second
 	dir := t.TempDir()
 	d := ext4(t, dir, 3)
-	cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // three others for three copies
+	cluster := clusterOnMounts(t, dir, 4, "--disk-type", "ssd") // three others for three copies
 	load := procs.StartLoad(cluster, 8, nextSeed(t))
 	count := func(wait func()) uint64 {
 		before := load.Acknowledged.Load()

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"io/fs"
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,7 +22,7 @@ import (
 	"tiercel/tools/procs"
 )
 
-// soakCapacity is the size of each disk. Half of it is the reserve.
+// soakCapacity is the size of all disks of a node together.
 const soakCapacity = 512 << 20
 
 // soak writes to a cluster with small disks. The content of a file follows from its seed and size.
@@ -55,7 +53,7 @@ func (f soakFile) body() []byte {
 func TestSoak_SmallDisksUnderEveryKindOfChurn(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			s := &soak{t: t, c: cluster(t, nodes, "--capacity", fmt.Sprint(soakCapacity))}
+			s := &soak{t: t, c: clusterWith(t, procs.Options{Nodes: nodes, CapacityOf: capacity(soakCapacity)})}
 			s.goal = int64(rounds(t, "DRILL_SOAK_TIMES", 1) * nodes * soakCapacity)
 			defer func() {
 				if keep := filepath.Join(os.TempDir(), "tiercel-soak-failed.log"); t.Failed() {
@@ -95,9 +93,7 @@ func (s *soak) run() {
 				"no progress")
 		}
 		if step == 2 {
-			out, err := exec.Command(build(s.t), "backup", filepath.Join(s.t.TempDir(), "catalog"), "--server",
-				s.c.Nodes[0].Server()).CombinedOutput()
-			require.NoError(s.t, err, "%s", out)
+			tiercel(s.t, s.c.Nodes[0], "backup", filepath.Join(s.t.TempDir(), "catalog"))
 		}
 		s.kill(s.c.Nodes[int(step)%len(s.c.Nodes)])
 	}
@@ -149,7 +145,7 @@ func (s *soak) send(method, path string, body []byte) (status int, answer []byte
 	procs.Until(procs.Timeout, func() bool {
 		req, _ := http.NewRequest(method, s.url(path), bytes.NewReader(body))
 		var resp *http.Response
-		if resp, err = http.DefaultClient.Do(req); err != nil {
+		if resp, err = s.c.Access().Client().Do(req); err != nil {
 			return false
 		}
 		defer func() { _ = resp.Body.Close() }()
@@ -198,7 +194,7 @@ func (s *soak) fillCache() {
 func (s *soak) readSlowly() {
 	for s.running() {
 		kills := s.kills.Load()
-		resp, err := http.Get(s.url(fmt.Sprint("/models/big", rand.IntN(2))))
+		resp, err := s.c.Access().Client().Get(s.url(fmt.Sprint("/models/big", rand.IntN(2))))
 		if err != nil {
 			continue
 		}
@@ -242,14 +238,11 @@ func (s *soak) checkDiskUse() {
 // volumeBytes returns the size of the volume files of all nodes.
 func volumeBytes(c *procs.Cluster) (sum int64) {
 	for _, n := range c.Nodes {
-		_ = filepath.WalkDir(filepath.Join(n.Dir(), "volumes"), func(_ string, d fs.DirEntry, err error) error {
-			if err == nil {
-				if info, err := d.Info(); err == nil {
-					sum += info.Size()
-				}
+		for _, name := range volumeFiles(n, "*/*") {
+			if info, err := os.Stat(name); err == nil {
+				sum += info.Size()
 			}
-			return nil
-		})
+		}
 	}
 	return sum
 }

@@ -68,8 +68,11 @@ func TestStart_RefusesADirectoryThatItCannotTrustAndSaysWhatToDo(t *testing.T) {
 		{"a lost identity",
 			func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "node.yaml"))) },
 			[]string{"node.yaml", "missing", "corrupt"}},
-		{"a damaged snapshot, the only one", func(t *testing.T, dir string) { flip(t, dir, "snapshots/*.snap", 20) },
-			[]string{"snapshot", "corrupt"}},
+		{"damage to every snapshot", func(t *testing.T, dir string) {
+			for _, name := range names(t, filepath.Join(dir, "snapshots"))[1:] {
+				flip(t, "", name, 20)
+			}
+		}, []string{"snapshot", "corrupt"}},
 		{"a log without a snapshot", func(t *testing.T, dir string) {
 			names, err := filepath.Glob(filepath.Join(dir, "snapshots/*"))
 			require.NoError(t, err)
@@ -170,15 +173,14 @@ func TestStart_RefusesWhatIsInUse(t *testing.T) {
 	assert.Equal(t, 1, status)
 	assert.Contains(t, stderr, "directory")
 
-	status, _, err = s.do(newWriter(0, 1).client, "PUT", "/files/models/still", []byte("works"))
+	status, _, err = s.do("PUT", "/files/models/still", []byte("works"))
 	require.NoError(t, err)
 	assert.Equal(t, 201, status, "the one that runs is not harmed")
 }
 
 // The examples are run as a newcomer would run them.
 func TestExamples_Run(t *testing.T) {
-	s := start(t, t.TempDir())
-	server := strings.TrimSuffix(s.base, "/api/v1/storage")
+	server := startPlain(t, "the examples take no token and no CA", t.TempDir(), "--license", enterprise(t)).url
 	for _, args := range [][]string{
 		{"tiercel/examples/quickstart", "-server", server},
 		{"tiercel/examples/ingest", "-server", server, "-n", "500"},

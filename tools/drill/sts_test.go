@@ -31,21 +31,11 @@ type stsCluster struct {
 func startSTSCluster(t *testing.T) *stsCluster {
 	dir, local := t.TempDir(), &fortress{t: t}
 	c := &stsCluster{t: t, tokenFile: filepath.Join(dir, "tokens.yaml")}
-	admin := local.must("token", "create", "--file", c.tokenFile, "--name", "ops", "--role", "admin", "--cluster")
 	key := local.must("key", "create", "--file", c.tokenFile, "--name=filed", "--role=read-write", "--tenant=default",
 		"-o", "json")
 	require.NoError(t, json.Unmarshal([]byte(key), &c.fileKey))
-	ports, err := procs.FreePorts(3)
-	require.NoError(t, err)
-	s3At := func(number int) string { return fmt.Sprint("127.0.0.1:", ports[number-1]) }
-	nodes, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: dir, Nodes: 3, Token: admin, Args: []string{"--auth-tokens", c.tokenFile},
-		ArgsOf: func(number int) []string { return []string{"--s3", s3At(number)} },
-	})
-	require.NoError(t, err)
-	t.Cleanup(nodes.Kill)
-	for _, n := range nodes.Nodes {
-		c.doors = append(c.doors, frontDoor{t, n.Server(), s3At(n.Number()), admin})
+	for _, n := range startCluster(t, procs.Options{Nodes: 3, Args: []string{"--auth-tokens", c.tokenFile}}).Nodes {
+		c.doors = append(c.doors, doorOf(t, n))
 	}
 	c.doors[0].run("put doc.go /models/llm/a")
 	c.doors[0].run("put doc.go /models/llm/b")
@@ -54,7 +44,9 @@ func startSTSCluster(t *testing.T) *stsCluster {
 
 func (c *stsCluster) sts(key aws.CredentialsProvider) *sts.Client {
 	o := s3Client(c.doors[1].s3).Options()
-	return sts.New(sts.Options{BaseEndpoint: o.BaseEndpoint, Region: o.Region, Retryer: o.Retryer, Credentials: key})
+	return sts.New(sts.Options{
+		BaseEndpoint: o.BaseEndpoint, Region: o.Region, Retryer: o.Retryer, HTTPClient: o.HTTPClient, Credentials: key,
+	})
 }
 
 // session returns a client for each node. All share one session, which must work immediately.
@@ -92,7 +84,7 @@ func (c *stsCluster) requireEnd(session []*s3.Client, revoke func()) {
 	req.ContentLength = 1 << 30
 	req.Header.Set("Expect", "100-continue")
 	go func() {
-		transport := &http.Transport{ExpectContinueTimeout: procs.Timeout}
+		transport := &http.Transport{ExpectContinueTimeout: procs.Timeout, TLSClientConfig: c.doors[2].s3.TLS}
 		if resp, err := transport.RoundTrip(req); err == nil {
 			_ = resp.Body.Close()
 		}
@@ -122,7 +114,7 @@ func TestSTS_SessionsWorkAndEndOnAllNodes(t *testing.T) {
 		}
 		return c.session(stscreds.NewAssumeRoleProvider(client, "arn:aws:iam::default:user/"+name, narrow))
 	}
-	first := assume("filed", c.fileKey) // it creates the first sealing key
+	first := assume("filed", c.fileKey)
 	require.ErrorContains(t, c.get(first[0], "llm/b"), "the policy of the session does not allow it")
 	who, err := c.sts(first[0].Options().Credentials).GetCallerIdentity(t.Context(), nil)
 	require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ func putFile(t *testing.T, n *procs.Node, path, content string) {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, n.URL()+"/files"+path,
 		bytes.NewBufferString(content))
 	require.NoError(t, err)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := n.Client().Do(req)
 	require.NoError(t, err)
 	answer, _ := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
@@ -30,7 +31,7 @@ func putFile(t *testing.T, n *procs.Node, path, content string) {
 
 func requireFile(t *testing.T, n *procs.Node, path, content string) {
 	t.Helper()
-	resp, err := http.Get(n.URL() + "/files" + path)
+	resp, err := n.Client().Get(n.URL() + "/files" + path)
 	require.NoError(t, err)
 	got, err := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
@@ -56,7 +57,8 @@ func awaitStandby(t *testing.T, c *procs.Cluster) {
 }
 
 func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t *testing.T) {
-	c := cluster(t, 2)
+	// TestTakeOver_UnderTLSTheOldMasterIsFencedAndRejoins has the secure cases.
+	c := clusterWith(t, procs.Options{Nodes: 2, Plain: "without TLS, another mechanism fences the old master"})
 	old, standby := c.Nodes[0], c.Nodes[1]
 	awaitStandby(t, c)
 	require.Eventually(t, func() bool { // volumes of the time when the master was alone are sealed
@@ -108,7 +110,7 @@ func TestTakeOver_TheHubConfirmsAnExistingPushOnlyWithTheStandby(t *testing.T) {
 	master, standby := c.Nodes[0], c.Nodes[1]
 	awaitStandby(t, c)
 	post := func(path, body string) int {
-		resp, err := http.Post(master.Server()+"/hub/api/"+path, "application/json", bytes.NewBufferString(body))
+		resp, err := master.Client().Post(master.Server()+"/hub/api/"+path, "application/json", strings.NewReader(body))
 		if !assert.NoError(t, err) {
 			return 0
 		}

@@ -92,12 +92,10 @@ func TestTrust_AClientIsDisconnectedWhenItsAuthorityIsWithdrawn(t *testing.T) {
 	cert, err := tls.LoadX509KeyPair(filepath.Join(clients, "c.crt"), filepath.Join(clients, "c.key"))
 	require.NoError(t, err)
 	config := &tls.Config{RootCAs: f.roots, Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13}
-	f.Cluster, err = procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 1, TLS: config,
+	f.Cluster = startCluster(t, procs.Options{
+		Nodes: 1, TLS: config,
 		Args: append(f.argsOf("n")[:6], "--tls-client-auth", "require"),
 	})
-	require.NoError(t, err)
-	t.Cleanup(f.Kill)
 	conn, err := tls.Dial("tcp", f.Nodes[0].HTTP, config)
 	require.NoError(t, err)
 	defer conn.Close()

@@ -4,7 +4,6 @@ package drill
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -86,9 +85,14 @@ func (u *upgrading) lead(first bool) {
 	u.work()
 }
 
+// command prepares a command of a program that uses the first node.
+func (u *upgrading) command(program string, args ...string) *exec.Cmd {
+	return u.Access().Command(program, u.Nodes[0].Server(), args...)
+}
+
 // try runs a command of the newer program.
 func (u *upgrading) try(args ...string) (string, error) {
-	out, err := exec.Command(u.newer, append(args, "--server", u.Nodes[0].Server())...).CombinedOutput()
+	out, err := u.command(u.newer, args...).CombinedOutput()
 	return string(out), err
 }
 
@@ -105,7 +109,7 @@ func (u *upgrading) says(text string, args ...string) {
 // newFields writes a file through the first node, which has the newer program, and returns the new fields of its row.
 func (u *upgrading) newFields() string {
 	putFile(u.t, u.Nodes[0], "/users/fields", "x")
-	resp, err := http.Head(u.Nodes[0].URL() + "/files/users/fields")
+	resp, err := u.Nodes[0].Client().Head(u.Nodes[0].URL() + "/files/users/fields")
 	require.NoError(u.t, err)
 	require.NoError(u.t, resp.Body.Close())
 	return resp.Header.Get("X-Next")
@@ -139,7 +143,7 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	u.says("tiercel upgrade finalize", "status")
 	assert.Equal(t, "false false", u.newFields())
 	before := t.TempDir()
-	succeeds(t, exec.Command(u.newer, "backup", "create", "--to", before, "--server", first.Server()))
+	succeeds(t, u.command(u.newer, "backup", "create", "--to", before))
 	u.restart(u.older, u.Nodes...)
 	succeeds(t, exec.Command(u.older, "backup", "verify", "--from", before))
 
@@ -154,14 +158,14 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 
 	t.Log("there is no way back")
 	requireRejected(t, before, "Upgrade this program", u.older,
-		"backup", "create", "--to", before, "--server", first.Server())
+		asAdminOf(first, "backup", "create", "--to", before)...)
 	catalog := filepath.Join(t.TempDir(), "catalog")
-	succeeds(t, exec.Command(u.newer, "backup", catalog, "--server", first.Server()))
+	succeeds(t, u.command(u.newer, "backup", catalog))
 	after := t.TempDir()
-	succeeds(t, exec.Command(u.newer, "backup", "create", "--to", after, "--server", first.Server()))
+	succeeds(t, u.command(u.newer, "backup", "create", "--to", after))
 	requireRejected(t, after, "Upgrade this program", u.older, "backup", "extract", "--from", after, t.TempDir())
 	requireRejected(t, after, "the backup needs cluster version", u.newer,
-		"backup", "restore", "--from", after, "--server", cluster(t, 1).Nodes[0].Server())
+		asAdminOf(cluster(t, 1).Nodes[0], "backup", "restore", "--from", after)...)
 	require.NoError(t, u.Stop())
 	for _, n := range u.Nodes {
 		requireDirRejected(t, n.Dir(), "Upgrade this program", u.older, catalog)
@@ -183,6 +187,10 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	assert.Regexp(t, "(?i)upgrade this (node|program)", string(out))
 }
 
+func asAdminOf(n *procs.Node, args ...string) []string {
+	return append(args, "--server", n.Server(), "--token", n.Access().Token, "--tls-ca", n.Access().CAFile)
+}
+
 // requireNotAdmitted starts the cluster again, and a new node with the older program.
 func requireNotAdmitted(u *upgrading) {
 	for _, n := range u.Nodes {
@@ -193,7 +201,7 @@ func requireNotAdmitted(u *upgrading) {
 	require.NoError(u.t, err)
 	defer log.Close()
 	node := exec.CommandContext(u.t.Context(), u.older, "server", "--data-dir", u.t.TempDir(), "--join", u.Nodes[0].RPC,
-		"--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--s3", "off")
+		"--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--s3", "off", "--join-token", u.JoinToken())
 	node.Stderr = log
 	require.NoError(u.t, node.Start())
 	var out []byte
@@ -212,12 +220,7 @@ func TestUpgrade_ALinkWorksBetweenAllStagesOfTwoClusters(t *testing.T) {
 	for _, first := range []string{"driver", "peer"} {
 		t.Run("the "+first+" is upgraded first", func(t *testing.T) {
 			driver, peer := startUpgrading(t, 3, "/models/east"), startUpgrading(t, 3, "/models/west")
-			var endpoints []string
-			for _, n := range peer.Nodes {
-				endpoints = append(endpoints, n.Server())
-			}
-			tiercel(t, driver.Nodes[0], "link", "add", "dr", "--prefix", "/models/", "--mode", "two_way",
-				"--endpoints", strings.Join(endpoints, ","))
+			addLink(t, driver.Cluster, peer.Cluster, "default", peer.Servers(), "--prefix=/models/", "--mode=two_way")
 			early, late := driver, peer
 			if first == "peer" {
 				early, late = peer, driver

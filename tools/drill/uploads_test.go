@@ -12,7 +12,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -46,11 +45,7 @@ type uploader struct {
 func TestUploads(t *testing.T) {
 	c := cluster(t, 3)
 	run := func(name string, test func(*uploader)) {
-		t.Run(name, func(t *testing.T) {
-			w := &contract{t: t, c: c, base: c.Nodes[0].Server(), via: http.DefaultTransport}
-			w.token = func(*operation) string { return "" }
-			test(&uploader{w, tenantClient(t, w.base, "")})
-		})
+		t.Run(name, func(t *testing.T) { test(newUploader(t, c)) })
 	}
 	run("only-the-described-file-is-made", (*uploader).completion)
 	run("tiers-conditions-tenants-quotas", (*uploader).rules)
@@ -59,11 +54,8 @@ func TestUploads(t *testing.T) {
 	run("put-resumes-after-kill-9", (*uploader).killed)
 }
 
-func tenantClient(t *testing.T, server, tenant string) *goclient.Client {
-	client, err := goclient.New(goclient.Options{Server: server, Tenant: tenant, Timeout: procs.Timeout})
-	require.NoError(t, err)
-	t.Cleanup(client.Close)
-	return client
+func newUploader(t *testing.T, c *procs.Cluster) *uploader {
+	return &uploader{asAdmin(t, c), connect(t, c.Access(), "", c.Nodes[0].Server())}
 }
 
 func textSource(text string) goclient.Source { return goclient.BytesSource([]byte(text)) }
@@ -109,7 +101,7 @@ func (w *uploader) completion() {
 }
 
 func (w *uploader) rules() {
-	t, ctx, client := w.t, w.t.Context(), tenantClient(w.t, w.base, "small")
+	t, ctx, client := w.t, w.t.Context(), connect(w.t, w.c.Access(), "small", w.base)
 	old, err := client.Put(ctx, "/vectors/a", textSource("old"), goclient.PutOptions{IfNoneMatch: "*"})
 	require.NoError(t, err)
 	require.NotEqual(t, 1, old.Tier.Achieved, "the path has a different tier")
@@ -160,9 +152,7 @@ func (w *uploader) repeatedBatch() {
 }
 
 func (w *uploader) run(args ...string) string {
-	out, err := exec.Command(build(w.t), append(args, "--server", w.base, "--timeout", "3m")...).CombinedOutput()
-	require.NoError(w.t, err, "%s", out)
-	return string(out)
+	return tiercel(w.t, w.c.Nodes[0], append(args, "--server", w.base, "--timeout", "3m")...)
 }
 
 // front returns the URL of a proxy for a node. It answers 403 if pass refuses a request, and sent returns the numbers
@@ -170,6 +160,8 @@ func (w *uploader) run(args ...string) string {
 func (w *uploader) front(pass func(*http.Request) bool) (address string, sent func() []string) {
 	node, err := url.Parse(w.base)
 	require.NoError(w.t, err)
+	proxy := httputil.NewSingleHostReverseProxy(node)
+	proxy.Transport = w.via
 	var mu sync.Mutex
 	var parts []string
 	s := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -180,7 +172,7 @@ func (w *uploader) front(pass func(*http.Request) bool) (address string, sent fu
 		mu.Lock()
 		parts = append(parts, r.URL.Query()["part"]...)
 		mu.Unlock()
-		httputil.NewSingleHostReverseProxy(node).ServeHTTP(out, r)
+		proxy.ServeHTTP(out, r)
 	}))
 	w.t.Cleanup(s.Close)
 	return s.URL, func() (numbers []string) {
@@ -200,7 +192,8 @@ func (w *uploader) changedSource() {
 	try := func(content string, modified int64) []string {
 		require.NoError(t, os.WriteFile(f.Name(), []byte(content), 0o600))
 		require.NoError(t, os.Chtimes(f.Name(), time.Time{}, time.Unix(modified, 0)))
-		_, err := tenantClient(t, address, "").UploadFile(t.Context(), "/changed", f, goclient.PutOptions{})
+		client := connect(t, w.c.Access(), "", address)
+		_, err := client.UploadFile(t.Context(), "/changed", f, goclient.PutOptions{})
 		require.Error(t, err)
 		require.Len(t, w.open(), 1)
 		return sent()
@@ -231,9 +224,10 @@ func (w *uploader) killed() {
 		}
 		return r.Context().Err() == nil
 	})
-	put := exec.CommandContext(t.Context(), build(t), "put", dir, "/models/d", "--server", address, "--timeout", "3m",
+	put := master.Command("put", dir, "/models/d", "--server", address, "--timeout", "3m",
 		"--no-spread") // all parts must pass the proxy
 	require.NoError(t, put.Start())
+	t.Cleanup(func() { _ = put.Process.Kill() }) // it has ended, unless the test has failed
 	require.True(t, procs.Until(procs.Timeout, func() bool {
 		open, listing := w.open(), w.must("GET", "/files?prefix=/models/d/", "")
 		return len(open) == 1 && open[0].SizeBytes == 32<<20 && bytes.Count(listing, []byte(".json")) == 300

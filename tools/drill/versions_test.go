@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -97,9 +96,7 @@ func (b *versionedBucket) ids() (ids []string) {
 }
 
 func (b *versionedBucket) cli(args ...string) string {
-	out, err := exec.Command(build(b.t), append(args, "--server", b.cluster.Nodes[0].Server())...).CombinedOutput()
-	require.NoError(b.t, err, "%s", out)
-	return string(out)
+	return tiercel(b.t, b.cluster.Nodes[0], args...)
 }
 
 func (b *versionedBucket) asS3() {

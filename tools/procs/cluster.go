@@ -19,7 +19,8 @@ import (
 	"time"
 )
 
-// Options of a cluster.
+// Options of a cluster. By default it has the configuration that docs/operations/install.md and many-disks.md deploy:
+// --secure, credentials that are stored in the cluster, and several disks for each node.
 type Options struct {
 	Binary string // of tiercel, see Build
 	Dir    string // data directories and logs go below it
@@ -39,9 +40,16 @@ type Options struct {
 	// FirstUID runs node n as user FirstUID+n, so that a packet filter can tell the nodes apart. With 0, all run as the
 	// caller. It needs root.
 	FirstUID uint32
-	// Token, if set, is sent with each request. TLS is the client's configuration; nil means plain HTTP.
+	// Plain is the reason why the cluster serves plain HTTP. It has no authentication either, unless Args add some.
+	Plain string
+	// OneDisk is the reason why the data directory is each node's only disk. A node whose flags have --disk needs none.
+	OneDisk string
+	// CapacityOf returns the bytes of all disks of a node together, by its number; nil: 12 GiB.
+	CapacityOf func(number int) int64
+	// TLS is for a cluster that gets its certificates through Args. It is the client's configuration.
+	TLS *tls.Config
+	// Token is for a cluster that gets a token file through Args. It needs TLS or Plain.
 	Token string
-	TLS   *tls.Config
 	// ReadyWithin bounds each start; 0: Timeout.
 	ReadyWithin time.Duration
 }
@@ -53,6 +61,9 @@ type Cluster struct {
 	quick  *http.Client // for polling
 	Nodes  []*Node
 	later  []*Node
+	access atomic.Pointer[Access]
+	// joinToken is for the next starts of a secure cluster.
+	joinToken string
 	// Rejected counts the attempts of Upload and Download that were rejected as overloaded.
 	Rejected atomic.Int64
 }
@@ -79,8 +90,18 @@ const Timeout = 2 * time.Minute
 // prepare makes a cluster whose nodes have addresses and do not run yet.
 func prepare(opt Options) (*Cluster, error) {
 	opt.ReadyWithin = cmp.Or(opt.ReadyWithin, Timeout)
-	c := &Cluster{opt: opt, client: &http.Client{Timeout: time.Minute, Transport: opt.transport()}}
+	if opt.secure() && (opt.Token != "" || opt.Unjoined) {
+		return nil, errors.New("a cluster with a token file, or without a first node, needs Options.TLS or Options.Plain")
+	}
+	c := &Cluster{opt: opt}
+	c.setAccess(NewAccess(opt.Token, opt.TLS))
+	c.client = &http.Client{Timeout: time.Minute, Transport: currentAccess{c}}
 	c.quick = &http.Client{Timeout: 5 * time.Second, Transport: c.client.Transport}
+	if opt.hasLinkSecrets() {
+		if err := os.WriteFile(c.linkSecretsFile(), []byte("secrets: []"), 0o600); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.issueLicense(); err != nil {
 		return nil, err
 	}
@@ -125,6 +146,9 @@ func Start(opt Options) (*Cluster, error) {
 			// Wait for the bootstrap node first. The others may start concurrently.
 			err = n.WaitReady(c.opt.ReadyWithin)
 		}
+		if err == nil && i == 0 && opt.secure() {
+			err = c.authorize(n)
+		}
 		if err != nil {
 			c.Kill()
 			return nil, err
@@ -151,7 +175,7 @@ func (c *Cluster) Add() (*Node, error) {
 
 // Move gives stopped nodes new addresses.
 func Move(nodes ...*Node) error {
-	ports, err := FreePorts(2 * len(nodes))
+	ports, err := FreePorts(3 * len(nodes))
 	if err != nil {
 		return err
 	}
@@ -160,13 +184,23 @@ func Move(nodes ...*Node) error {
 		if host := n.host(); host != nil {
 			ip = host.IP
 		}
-		n.HTTP, n.RPC = net.JoinHostPort(ip, strconv.Itoa(ports[2*i])), net.JoinHostPort(ip, strconv.Itoa(ports[2*i+1]))
+		for j, address := range []*string{&n.HTTP, &n.RPC, &n.S3} {
+			*address = net.JoinHostPort(ip, strconv.Itoa(ports[3*i+j]))
+		}
 	}
 	return nil
 }
 
 // All returns Nodes and the nodes from Add.
 func (c *Cluster) All() []*Node { return slices.Concat(c.Nodes, c.later) }
+
+// Servers returns the URLs of Nodes.
+func (c *Cluster) Servers() (urls []string) {
+	for _, n := range c.Nodes {
+		urls = append(urls, n.Server())
+	}
+	return urls
+}
 
 // usedPorts has the ports that FreePorts has returned.
 var usedPorts sync.Map

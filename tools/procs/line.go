@@ -35,7 +35,7 @@ func NewLine(c *Cluster, roundTrip time.Duration) (*Line, error) {
 			return nil, err
 		}
 		l.listeners = append(l.listeners, listener)
-		l.Servers = append(l.Servers, c.opt.scheme()+"://"+listener.Addr().String())
+		l.Servers = append(l.Servers, c.Access().URL(listener.Addr().String()))
 		go l.accept(listener, n.HTTP)
 	}
 	return l, nil

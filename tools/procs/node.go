@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -24,7 +25,8 @@ type Node struct {
 	dir     string
 	HTTP    string // host:port
 	RPC     string
-	Join    *Node  // target of --join; nil means the first node
+	S3      string
+	Join    *Node  // target of --join; nil means the first node, and the node itself starts a restored cluster
 	JoinAll bool   // --join names all other nodes
 	Binary  string // program for the next start; empty: the cluster's
 
@@ -41,7 +43,20 @@ func (n *Node) String() string { return fmt.Sprintf("node-%d", n.number) }
 func (n *Node) URL() string { return n.Server() + "/api/v1/storage" }
 
 // Server returns the URL for --server.
-func (n *Node) Server() string { return n.cluster.opt.scheme() + "://" + n.HTTP }
+func (n *Node) Server() string { return n.Access().URL(n.HTTP) }
+
+// Access returns the admin's access to the node's cluster.
+func (n *Node) Access() *Access { return n.cluster.Access() }
+
+// Client returns an HTTP client that acts as the admin. It has no timeout.
+func (n *Node) Client() *http.Client { return &http.Client{Transport: n.cluster.client.Transport} }
+
+// Command prepares a command of the cluster's program that uses this node as the admin.
+func (n *Node) Command(args ...string) *exec.Cmd {
+	return n.Access().Command(n.cluster.opt.Binary, n.Server(), args...)
+}
+
+func (n *Node) program() string { return cmp.Or(n.Binary, n.cluster.opt.Binary) }
 
 func (n *Node) logName() string { return filepath.Join(n.cluster.opt.Dir, n.String()+".log") }
 
@@ -61,7 +76,9 @@ func (n *Node) Start() error {
 	if n.Running() {
 		return fmt.Errorf("%s runs already", n)
 	}
-	if err := os.MkdirAll(n.dir, 0o755); err != nil {
+	flags := n.flags()
+	disks := n.defaultDisks(flags)
+	if err := n.createDirs(disks); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(n.logName(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
@@ -69,13 +86,10 @@ func (n *Node) Start() error {
 		return err
 	}
 	defer func() { _ = log.Close() }() // the process has its own
-	cmd := exec.Command(cmp.Or(n.Binary, n.cluster.opt.Binary), n.args()...)
+	cmd := exec.Command(n.program(), slices.Concat(n.args(), n.diskArgs(disks), flags)...)
 	cmd.Stderr = log
 	if uid := n.UID(); uid != 0 {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: uid}}
-		if err := os.Chown(n.dir, int(uid), int(uid)); err != nil {
-			return err
-		}
 	}
 	return n.host().Do(func() error {
 		p, err := Launch(cmd)
@@ -94,11 +108,20 @@ func (n *Node) host() *Host {
 
 func (n *Node) args() []string {
 	args := []string{
-		"server", "--data-dir", n.dir, "--http", n.HTTP, "--rpc", n.RPC, "--host", fmt.Sprintf("host-%d", n.number),
-		"--rack", fmt.Sprintf("rack-%d", n.number%2), "--disk-type", diskTypes[n.number%len(diskTypes)],
+		"server", "--data-dir", n.dir, "--http", n.HTTP, "--rpc", n.RPC, "--s3", n.S3,
+		"--host", fmt.Sprintf("host-%d", n.number), "--rack", fmt.Sprintf("rack-%d", n.number%2),
+		"--disk-type", diskTypes[n.number%len(diskTypes)],
 	}
 	if n.host() != nil {
-		args = append(args, "--insecure", "--rack", "rack-1", "--disk-type", "ssd")
+		args = append(args, "--rack", "rack-1", "--disk-type", "ssd")
+	}
+	if n.cluster.opt.secure() {
+		args = append(args, "--secure")
+	} else if n.host() != nil {
+		args = append(args, "--insecure")
+	}
+	if n.cluster.opt.hasLinkSecrets() {
+		args = append(args, "--link-secrets", n.cluster.linkSecretsFile())
 	}
 	join := n.Join
 	if join == nil && n.number > 1 && !n.cluster.opt.Unjoined {
@@ -116,12 +139,11 @@ func (n *Node) args() []string {
 	case join != nil:
 		args = append(args, "--join", join.RPC)
 	}
+	if n.cluster.opt.secure() && join != nil && join != n {
+		args = append(args, "--join-token", n.cluster.joinToken)
+	}
 	if n.number == 1 {
 		args = append(args, n.cluster.licenseArgs()...)
-	}
-	args = append(args, n.cluster.opt.Args...)
-	if n.cluster.opt.ArgsOf != nil {
-		args = append(args, n.cluster.opt.ArgsOf(n.number)...)
 	}
 	return args
 }

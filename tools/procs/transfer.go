@@ -58,7 +58,7 @@ func (n *Node) Download(ctx context.Context, r Receipt) error {
 func (n *Node) transfer(
 	ctx context.Context, method, path string, size int64, open func() io.Reader,
 ) (io.ReadCloser, error) {
-	client := http.Client{Transport: n.cluster.client.Transport}
+	client := n.Client()
 	for {
 		req, err := http.NewRequestWithContext(ctx, method, n.URL()+"/files"+path, open())
 		if err != nil {
