@@ -34,7 +34,7 @@ def main() -> None:
     args = options.parse_args()
     if args.server:
         return measure(args)
-    with contextlib.closing(rig.Node()) as node:
+    with contextlib.closing(rig.Node(plain="the recorded results were measured without TLS")) as node:
         args.server, args.server_pid = node.http, node.process.pid
         measure(args)
 

@@ -113,7 +113,7 @@ class Liar(http.server.BaseHTTPRequestHandler):
     """A proxy that replaces bytes in the responses, as the dict `lies` of its server says."""
 
     def relay(self) -> None:
-        node = http.client.HTTPConnection(rig.shared().http)
+        node = http.client.HTTPSConnection(rig.shared().http, context=ssl.create_default_context(cafile=rig.shared().ca))
         node.request(self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)), self.headers)
         got = node.getresponse()
         headers = "".join(f"{name}: {value}\r\n" for name, value in got.getheaders())

@@ -177,7 +177,7 @@ class Installed(unittest.TestCase):
                 check=True,
                 cwd=place,
                 stdout=subprocess.DEVNULL,
-                env={**os.environ, "PYTHONPATH": place + "/site", "TIERCEL_SERVER": rig.shared().http},
+                env={**os.environ, "PYTHONPATH": place + "/site", **rig.shared().env()},
             )
 
 

@@ -50,14 +50,15 @@ class Cutter:
 
 
 class BrokenAnswers(unittest.TestCase):
-    """An answer may break off anywhere: in its first line, in its headers, in its body."""
+    """An answer may break off anywhere: in the handshake, or in a record of its body."""
+
+    scheme, node = "https", staticmethod(rig.shared)
 
     def each(self):
-        node = rig.shared().http
         for cuts in ([5], [100], [250], [350], [450], [600, 100], [20_000], [100_000]):
-            cutter = Cutter(node, cuts)
+            cutter = Cutter(self.node().http, cuts)
             with self.subTest(cuts):
-                yield tiercel.Client(cutter.address, patience=20)
+                yield self.node().client(f"{self.scheme}://{cutter.address}", patience=20)
             cutter.close()
 
     def test_a_writer_gets_over_it(self) -> None:
@@ -79,7 +80,7 @@ class BrokenAnswers(unittest.TestCase):
 
     def test_many_files_get_over_it(self) -> None:
         names = [f"/broken-many/{i}" for i in range(1500)]
-        with rig.shared().client().writer("/") as w:
+        with self.node().client().writer("/") as w:
             for name in names:
                 w.add(name[1:], name.encode())
         for c in self.each():
@@ -87,8 +88,20 @@ class BrokenAnswers(unittest.TestCase):
 
     def test_a_callback_that_fails_ends_the_writer(self) -> None:
         with self.assertRaisesRegex(tiercel.WriteFailed, "ZeroDivisionError"):
-            with rig.shared().client().writer("/callback/", progress=lambda n: 1 // 0) as w:
+            with self.node().client().writer("/callback/", progress=lambda n: 1 // 0) as w:
                 w.add("a", b"")
+
+
+class BrokenPlainAnswers(BrokenAnswers):
+    """Here the early cuts fall into the first line and the headers of an answer."""
+
+    scheme = "http"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        node = rig.Node(plain="TLS delivers the first line and the headers in one record, or not at all")
+        cls.addClassCleanup(node.close)
+        cls.node = staticmethod(lambda: node)
 
 
 class Stranded(unittest.TestCase):

@@ -87,7 +87,7 @@ class ThreeNodes(unittest.TestCase):
     def test_work_goes_on_at_the_next_node(self) -> None:
         cluster = rig.Cluster()
         self.addCleanup(cluster.close)
-        c = tiercel.Client(cluster.servers)
+        c = cluster.client(cluster.servers)
         with c.writer("/models/", max_inflight=1 << 20) as w:
             for i in range(3000):
                 w.add(str(i), b"%d " % i * 300)

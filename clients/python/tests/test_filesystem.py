@@ -25,7 +25,7 @@ except ImportError:
 
 class Case(unittest.TestCase):
     def setUp(self) -> None:
-        self.fs = TiercelFileSystem(rig.shared().http, skip_instance_cache=True)
+        self.fs = rig.shared().filesystem(skip_instance_cache=True)
         self.c = self.fs.client
         self.d = "/fs/" + uuid.uuid4().hex
 
@@ -118,7 +118,7 @@ class Reading(Case):
 
     def test_coroutines(self) -> None:
         async def run() -> None:
-            fs = TiercelFileSystem(rig.shared().http, asynchronous=True)
+            fs = rig.shared().filesystem(asynchronous=True)
             await fs._pipe({self.d + "/a": b"1", self.d + "/b": b"2"})
             async with await fs.open_async(self.d + "/c", "wb") as f:
                 await f.write(b"3")
@@ -137,7 +137,7 @@ class Reading(Case):
             return wait(backoff, *why) if node.process.returncode is None else node.start()
 
         with mock.patch("tiercel._calls.Backoff.wait", restart), self.assertLogs("tiercel"):
-            self.assertFalse(TiercelFileSystem(node.http).exists("/a"))
+            self.assertFalse(node.filesystem().exists("/a"))
 
 
 class Writing(Case):
@@ -191,8 +191,8 @@ class Writing(Case):
         self.assertEqual((self.stored(), self.uploads()), ({"a": b"first", "b": b"b"}, []))
 
     def test_a_transaction_does_not_capture_other_threads(self) -> None:
-        other = threading.Thread(target=lambda: TiercelFileSystem(rig.shared().http).pipe(self.d + "/a", b"a"))
-        with TiercelFileSystem(rig.shared().http).transaction:
+        other = threading.Thread(target=lambda: rig.shared().filesystem().pipe(self.d + "/a", b"a"))
+        with rig.shared().filesystem().transaction:
             other.start()
             other.join()
             self.assertEqual(self.stored(), {"a": b"a"})
@@ -257,7 +257,7 @@ class Releases(Case):
         return r.release
 
     def reader(self, release: str = "latest") -> "TiercelFileSystem":
-        return TiercelFileSystem(rig.shared().http, release=release)
+        return rig.shared().filesystem(release=release)
 
     def test_a_reader_keeps_its_release_although_it_is_replaced_and_deleted(self) -> None:
         one, fs = self.publish("one"), self.reader()

@@ -1,8 +1,8 @@
 """The client, the file system and the command line, each with only the grants that an operation needs."""
 
+import importlib.util
 import json
 import os
-import subprocess
 import tempfile
 import unittest
 import uuid
@@ -24,27 +24,19 @@ class MinimalGrants(unittest.TestCase):
         for name in FILES:
             (cls.local / "tree" / name).write_text(name)
         (cls.local / "large").write_bytes(os.urandom(1 << 20) * 33)  # it is sent in parts
-        create = "token create --file tokens.yaml --name ops --role admin --cluster".split()
-        cls.binary = os.path.abspath(rig.BINARY)
-        cls.admin = subprocess.run(
-            [cls.binary, *create], cwd=cls.local, capture_output=True, text=True, check=True
-        ).stdout.strip()
-        cls.node = rig.Node("--auth-tokens", str(cls.local / "tokens.yaml"))
+        cls.node = rig.Node()
         cls.addClassCleanup(cls.node.close)
 
     def setUp(self):
         self.dir = f"/teams/{uuid.uuid4().hex}/llm"
 
     def cli(self, token, line):
-        command = [self.binary, *line.split(), "--server", f"http://{self.node.http}", "--token", token]
-        done = subprocess.run(command, cwd=self.local, input="piped", capture_output=True, text=True)
         with self.subTest(line):
-            self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout
+            return self.node.run(*line.split(), "--token", token, cwd=self.local, input="piped")
 
     def token(self, actions):
         line = f"access token create t{uuid.uuid4().hex} --grant {actions}:{self.dir}/ -o json"
-        return json.loads(self.cli(self.admin, line))["token"]
+        return json.loads(self.cli(self.node.token, line))["token"]
 
     def client(self, actions):
         client = self.node.client(token=self.token(actions))
@@ -52,11 +44,9 @@ class MinimalGrants(unittest.TestCase):
         return client
 
     def filesystem(self, actions, **options):
-        try:
-            from tiercel.fs import TiercelFileSystem
-        except ImportError:
+        if not importlib.util.find_spec("fsspec"):
             self.skipTest("needs fsspec")
-        return TiercelFileSystem(self.node.http, token=self.token(actions), **options)
+        return self.node.filesystem(token=self.token(actions), **options)
 
     def stored(self):
         return [f.path[len(self.dir) + 1 :] for f in self.client("read").list(self.dir + "/")]

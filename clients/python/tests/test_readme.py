@@ -28,7 +28,7 @@ class Readme(unittest.TestCase):
                 cwd=place,
                 text=True,
                 capture_output=True,
-                env={**os.environ, "PYTHONPATH": HERE, "TIERCEL_SERVER": rig.shared().http},
+                env={**os.environ, "PYTHONPATH": HERE, **rig.shared().env()},
             )
         self.assertEqual(run.returncode, 0, run.stderr)
         self.assertIn("(precondition_failed, request ", run.stdout)

@@ -161,7 +161,7 @@ class Releases(WithDirectory):
 
     def test_asyncio(self) -> None:
         async def run():
-            async with tiercel.AsyncClient(rig.shared().http) as c:
+            async with tiercel.AsyncClient(rig.shared().url, **rig.shared().options()) as c:
                 async with c.release(self.dir, "v1") as r:
                     await c.put(r.path + "weights", b"one")
                 with self.assertRaises(KeyError):

@@ -46,7 +46,7 @@ class Spread(unittest.TestCase):
         return patcher.start()
 
     def probed(self, cluster):
-        c, deadline = tiercel.Client(cluster.servers[1]), time.monotonic() + rig.PATIENCE_SECONDS
+        c, deadline = cluster.client(cluster.servers[1]), time.monotonic() + rig.PATIENCE_SECONDS
         self.addCleanup(c.close)
         while c._calls.discover(1 << 20) < 3:
             self.assertLess(time.monotonic(), deadline)
@@ -71,7 +71,7 @@ class Spread(unittest.TestCase):
         gc.collect()
         gc.disable()
         self.addCleanup(gc.enable)
-        cycle = [tiercel.Client(self.cluster.servers[0])]
+        cycle = [self.cluster.client(self.cluster.servers[0])]
         cycle.append(cycle)
         gc.collect(0)  # younger objects, such as the socket, are now finalized first
         cycle[0].exists("/f")
@@ -82,7 +82,7 @@ class Spread(unittest.TestCase):
         self.assertEqual([], [str(w.message) for w in caught])
 
     def test_the_switch_leaves_one_request_for_each_file(self):
-        with tiercel.Client(self.cluster.servers[0], spread=False) as c:
+        with self.cluster.client(self.cluster.servers[0], spread=False) as c:
             c.put("/models/b", WEIGHTS)
             c.get("/models/b")
         self.assertEqual({_calls.BASE + "/files/models/b"}, {call.args[3] for call in self.sent.call_args_list})
@@ -125,7 +125,7 @@ class Spread(unittest.TestCase):
     def test_an_address_of_another_cluster_gets_no_request(self):
         c = self.probed(self.cluster)
         for peer in c._calls.peers.all:
-            peer.url = "http://" + rig.shared().http
+            peer.url = rig.shared().url
         c.put("/models/e", WEIGHTS[: 300 << 10])
         with rig.shared().client() as other:
             self.assertEqual((True, False), (c.exists("/models/e"), other.exists("/models/e")))

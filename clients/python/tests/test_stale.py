@@ -27,10 +27,10 @@ READS = {
 class NoMaster(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
-        cluster = rig.Cluster()
+        cluster = cls.cluster = rig.Cluster()
         cls.addClassCleanup(cluster.close)
         cls.server, cls.dead = cluster.servers[0], cluster.servers[1]
-        tiercel.Client(cls.server).put("/models/a", b"old")
+        cluster.client(cls.server).put("/models/a", b"old")
         cluster.kill(1)
         cluster.kill(2)
         deadline = time.monotonic() + rig.PATIENCE_SECONDS
@@ -38,28 +38,26 @@ class NoMaster(unittest.TestCase):
             warnings.simplefilter("always", tiercel.StaleReadWarning)
             while not any(w.category is tiercel.StaleReadWarning for w in seen):
                 assert time.monotonic() < deadline, "no read was reported as stale"
-                tiercel.Client(cls.server, allow_stale=True).stat("/models/a")
+                cluster.client(cls.server, allow_stale=True).stat("/models/a")
 
     def test_reads_fail_by_default(self) -> None:
         for name, read in READS.items():
             with self.subTest(name), self.assertRaisesRegex(tiercel.StaleRead, "allow_stale=True"):
-                read(tiercel.Client([self.server, self.dead], patience=0.2))
+                read(self.cluster.client([self.server, self.dead], patience=0.2))
 
     def test_allow_stale_accepts_them_with_a_warning(self) -> None:
-        c = pickle.loads(pickle.dumps(tiercel.Client(self.server, allow_stale=True)))
+        c = pickle.loads(pickle.dumps(self.cluster.client(self.server, allow_stale=True)))
         for name, read in READS.items():
             with self.subTest(name), self.assertWarns(tiercel.StaleReadWarning):
                 self.assertTrue(read(c))
 
     @unittest.skipUnless(importlib.util.find_spec("fsspec"), "needs fsspec")
     def test_the_file_system_does_not_report_a_stale_file_as_missing(self) -> None:
-        from tiercel.fs import TiercelFileSystem
-
         for name in ("cat", "ls", "info", "exists", "lexists", "isfile", "isdir", "find", "glob"):
             with self.subTest(name), self.assertRaises(tiercel.StaleRead):
-                getattr(TiercelFileSystem(self.server, patience=0.2), name)("/models/a")
+                getattr(self.cluster.filesystem(patience=0.2), name)("/models/a")
         with self.assertWarns(tiercel.StaleReadWarning):
-            self.assertEqual(TiercelFileSystem(self.server, allow_stale=True).cat("/models/a"), b"old")
+            self.assertEqual(self.cluster.filesystem(allow_stale=True).cat("/models/a"), b"old")
 
 
 def archive(*contents: bytes) -> io.BytesIO:

@@ -74,7 +74,7 @@ class Uploads(unittest.TestCase):
 
     def test_asyncio_and_an_empty_file(self):
         async def main():
-            async with tiercel.AsyncClient(rig.shared().http, tenant="uploads") as c:
+            async with tiercel.AsyncClient(rig.shared().url, **rig.shared().options(tenant="uploads")) as c:
                 u = await c.upload("/async")
                 await u.append(b"x")
                 return [(await u.complete()).size_bytes for u in (u, await c.upload("/empty"))]

@@ -77,7 +77,7 @@ class Writers(unittest.TestCase):
 class Async(unittest.TestCase):
     def test_the_same_names_are_awaited(self) -> None:
         async def story() -> None:
-            async with tiercel.AsyncClient(rig.shared().http, patience=10) as c:
+            async with tiercel.AsyncClient(rig.shared().url, **rig.shared().options(patience=10)) as c:
                 await c.put("/async/one", b"1")
                 async with c.writer("/async/many/", max_inflight=1 << 20) as w:
                     for i in range(2000):

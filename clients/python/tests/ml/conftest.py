@@ -10,7 +10,7 @@ import rig
 _home = tempfile.mkdtemp(prefix="tiercel-hf-")
 atexit.register(shutil.rmtree, _home, ignore_errors=True)
 os.environ.update(
-    HF_ENDPOINT=f"http://127.0.0.1:{rig.free_port()}/hub",  # test_hub.py starts a node there
+    HF_ENDPOINT=f"https://127.0.0.1:{rig.free_port()}/hub",  # test_hub.py starts a node there
     HF_HOME=_home,
     HF_HUB_DISABLE_PROGRESS_BARS="1",
     HF_UPDATE_DOWNLOAD_COUNTS="0",

@@ -48,22 +48,16 @@ def wait_for(condition):
 
 class Site:
     def __init__(self, stack, folder):
-        self.folder, self.nodes = folder, []
-        (folder / "license").write_text(run(rig.BINARY, "license", "issue", "--level", "enterprise"))
-        flags = ["--secure", "--license", str(folder / "license")]
-        for host in "abc":
-            flags += ["--proxy-protocol-from", "127.0.0.1"]  # also the address of the direct calls of admin
-            self.nodes.append(rig.Node("--host", host, "--s3", "127.0.0.1:0", "--tls-names", FRONT, *flags))
-            stack.callback(self.nodes[-1].close)
-            flags = self.admin("access join-token create").split()[2:]
-        wait_for(lambda: sorted(self.roles().values()) == ["master", "voter", "voter"])
-        self.ca = f"{self.nodes[0].dir}/data/tls/ca.crt"
+        # 127.0.0.1 is also the address of the direct calls of admin.
+        cluster = rig.Cluster("--s3", "127.0.0.1:0", "--tls-names", FRONT, "--proxy-protocol-from", "127.0.0.1")
+        stack.callback(cluster.close)
+        self.folder, self.nodes, self.ca = folder, cluster.nodes, cluster.ca
         self.token = self.admin("access token create pusher --role read-write")
         self.key = json.loads(self.admin("access key create loader --role read-write -o json"))
         self.start_haproxy(stack)
 
     def admin(self, line):
-        return run(rig.BINARY, *line.split(), env={"TIERCEL_DATA_DIR": f"{self.nodes[0].dir}/data"})
+        return run(rig.BINARY, *line.split(), env={"TIERCEL_DATA_DIR": self.nodes[0].data})
 
     def roles(self):
         return {w["address"]: w["role"] for w in json.loads(self.admin("workers -o json"))["workers"]}

@@ -28,7 +28,8 @@ ROWS = {"n": [1, 2, 3, 4], "part": ["a", "a", "b", "b"]}
 
 @pytest.fixture
 def fs(monkeypatch):
-    monkeypatch.setenv("TIERCEL_SERVER", rig.shared().http)
+    for name, value in rig.shared().env().items():
+        monkeypatch.setenv(name, value)
     return fsspec.filesystem("tiercel")
 
 

@@ -17,7 +17,7 @@ from tiercel.fs import TiercelFileSystem
 class Fixtures(abstract.AbstractFixtures):
     @pytest.fixture
     def fs(self):
-        return TiercelFileSystem(rig.shared().http)
+        return rig.shared().filesystem()
 
     @pytest.fixture
     def fs_path(self):

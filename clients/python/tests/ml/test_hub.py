@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import pathlib
+import ssl
 import subprocess
 import threading
 import urllib.parse
@@ -25,19 +26,14 @@ from huggingface_hub import errors
 ADDRESS = urllib.parse.urlsplit(os.environ["HF_ENDPOINT"]).netloc
 
 
-class HubNode(rig.Node):
-    def start(self):
-        self.http = ADDRESS
-        super().start()
-
-
 class Store:
     """Publishes through the REST API."""
 
-    def __init__(self, tokens):
+    def __init__(self, node, tokens):
         self.tokens = tokens
         self.http = httpx.Client(
-            base_url=f"http://{ADDRESS}/api/v1/storage",
+            base_url=node.url + "/api/v1/storage",
+            verify=ssl.create_default_context(cafile=node.ca),
             headers={"Authorization": "Bearer " + tokens["writer"]},
             timeout=rig.PATIENCE_SECONDS,
         )
@@ -63,22 +59,16 @@ class Store:
 
 
 @pytest.fixture(scope="module")
-def store(tmp_path_factory):
-    file = str(tmp_path_factory.mktemp("hub") / "tokens.yaml")
-
-    def token(name, role, tenant):
-        create = [rig.BINARY, "token", "create", "--file", file, "--name", name, "--role", role, "--tenant", tenant]
-        return subprocess.run(create, check=True, capture_output=True, text=True).stdout.strip()
-
-    tokens = {
-        "writer": token("writer", "read-write", "acme"),
-        "reader": token("reader", "read-only", "acme"),
-        "stranger": token("stranger", "read-only", "other"),
-    }
-    with mock.patch.dict(rig.SERVER_ENV, TIERCEL_AUTH_TOKENS=file):
-        node = HubNode()
-    with contextlib.closing(node), mock.patch.dict(os.environ, HF_TOKEN=tokens["reader"]):
-        yield Store(tokens)
+def store():
+    with contextlib.closing(rig.Node(http=ADDRESS)) as node:
+        rights = {"writer": ("read-write", "acme"), "reader": ("read-only", "acme"), "stranger": ("read-only", "other")}
+        tokens = {
+            name: node.run("access", "token", "create", "-q", name, "--role", role, "--tenant", tenant)
+            for name, (role, tenant) in rights.items()
+        }
+        with mock.patch.dict(os.environ, node.env(), HF_TOKEN=tokens["reader"]):
+            hf.close_session()  # it trusts the CA of an earlier node
+            yield Store(node, tokens)
 
 
 @contextlib.contextmanager

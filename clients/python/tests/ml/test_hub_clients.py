@@ -15,7 +15,7 @@ JAVASCRIPT = pathlib.Path(__file__).parents[4] / ".ci/hub"
 
 def run(directory, token, *command, fails=False):
     """Returns the output of a program of this environment."""
-    env = dict(os.environ, HF_HOME=str(directory / "home"), HF_HUB_DISABLE_UPDATE_CHECK="1", TIERCEL_SERVER=ADDRESS)
+    env = dict(os.environ, HF_HOME=str(directory / "home"), HF_HUB_DISABLE_UPDATE_CHECK="1")
     env.update(HF_TOKEN="hf_" + token.split("_", 1)[1], TIERCEL_TOKEN=token)
     env["PATH"] = os.path.dirname(sys.executable) + os.pathsep + env["PATH"]
     done = subprocess.run(command, cwd=directory, env=env, input=b"", capture_output=True, timeout=900)

@@ -5,6 +5,7 @@ import os
 import pathlib
 import socket
 import socketserver
+import ssl
 import subprocess
 import sys
 import threading
@@ -47,12 +48,6 @@ class Link(socketserver.ThreadingTCPServer):
             sink.shutdown(socket.SHUT_WR)
 
 
-def tiercel(server, *args):
-    done = subprocess.run([rig.BINARY, *args, "--server", server], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
 def wait_for(condition):
     deadline = time.monotonic() + rig.PATIENCE_SECONDS
     while not condition():
@@ -64,30 +59,40 @@ def read(directory):
     return {file.name: file.read_bytes() for file in pathlib.Path(directory).iterdir()}
 
 
+@contextlib.contextmanager
+def using(site):
+    """Gives the Hugging Face libraries the CA and the token of a node or a cluster."""
+    with mock.patch.dict(os.environ, site.env(), HF_TOKEN=site.token):
+        hf.close_session()  # it trusts an earlier CA
+        yield
+
+
 class Sites:
     def __init__(self, stack, directory):
         self.dir = directory
-        self.origin = stack.enter_context(contextlib.closing(rig.Node()))
+        self.origin = rig.Node(plain="it stands for a public hub, which needs no token and no CA")
+        stack.callback(self.origin.close)
         self.link = stack.enter_context(Link(self.origin.http))
         stack.callback(self.link.shutdown)
         upstream = f"http://127.0.0.1:{self.link.server_address[1]}/hub"
-        with mock.patch.dict(rig.SERVER_ENV, TIERCEL_HUB_UPSTREAM=upstream, TIERCEL_HUB_ALLOW="up/*,datasets/up/*"):
-            self.cluster = stack.enter_context(contextlib.closing(rig.Cluster()))
-        self.nodes = ["http://" + server.removeprefix("http://") for server in self.cluster.servers]
+        self.cluster = rig.Cluster("--hub-upstream", upstream, "--hub-allow", "up/*,datasets/up/*")
+        stack.callback(self.cluster.close)
+        self.nodes = self.cluster.servers
+        stack.enter_context(using(self.cluster))
 
     def publish(self, target, files):
         source = self.dir / target.strip("/")
         source.mkdir(parents=True)
         for name, content in files.items():
             (source / name).write_bytes(content)
-        tiercel(self.origin.http, "put", source, target, "--release", "v1")
+        self.origin.run("put", source, target, "--release", "v1")
         return files
 
     def snapshot(self, node, repo, cache):
         return read(hf.snapshot_download(repo, endpoint=self.nodes[node] + "/hub", cache_dir=self.dir / cache))
 
     def await_file(self, node, repo, name):
-        wait_for(lambda: f'/{name}"' in tiercel(self.nodes[node], "ls", "/models/" + repo, "-o", "json"))
+        wait_for(lambda: f'/{name}"' in self.cluster.nodes[node].run("ls", "/models/" + repo, "-o", "json"))
 
 
 @pytest.fixture
@@ -112,7 +117,8 @@ def test_a_fetch_resumes_after_the_death_of_the_master_that_ran_it(sites):
     files = sites.publish("/models/up/watched", {"w": os.urandom(20 * MIB)})
     sites.publish("/models/up/abandoned", {"w": os.urandom(20 * MIB)})
     for repo in "up/watched", "up/abandoned":
-        urllib.request.urlopen(f"{sites.nodes[0]}/hub/{repo}/resolve/main/w").close()
+        url, token = f"{sites.nodes[0]}/hub/{repo}/resolve/main/w", {"Authorization": "Bearer " + sites.cluster.token}
+        urllib.request.urlopen(urllib.request.Request(url, headers=token), context=ssl.create_default_context()).close()
     wait_for(lambda: sites.link.bytes > 6 * MIB)
     with ThreadPoolExecutor(1) as pool:
         load = pool.submit(lambda: sites.snapshot(1, "up/watched", "cache") == files)
@@ -126,7 +132,7 @@ def test_a_fetch_resumes_after_the_death_of_the_master_that_ran_it(sites):
 
 def test_a_fetch_is_charged_to_the_quota(sites):
     sites.publish("/models/up/m", {"w": os.urandom(4 * MIB)})
-    tiercel(sites.nodes[0], "quota", "set", "default", "2MiB")
+    sites.cluster.run("quota", "set", "default", "2MiB")
     with pytest.raises(HfHubHTTPError, match="507"):
         sites.snapshot(0, "up/m", "cache")
 
@@ -137,7 +143,8 @@ binary, origin, directory = sys.argv[1:]
 config = transformers.BertConfig(hidden_size=32, num_hidden_layers=1, num_attention_heads=1, intermediate_size=8)
 saved = transformers.BertModel(config)
 saved.save_pretrained(directory)
-subprocess.run([binary, "put", directory, "/models/up/bert", "--release", "v1", "--server", origin], check=True)
+put = [binary, "put", directory, "/models/up/bert", "--release", "v1", "--server", origin]
+subprocess.run(put, env={}, check=True)
 loaded = transformers.AutoModel.from_pretrained("up/bert")
 assert all(map(torch.equal, saved.parameters(), loaded.parameters()))
 assert list(datasets.load_dataset("up/words")["train"]["word"]) == ["a", "b"]
@@ -148,11 +155,11 @@ def test_the_first_load_succeeds_and_can_be_imported(sites):
     sites.link.rate = MIB / 20  # the model takes longer than all of the client's retries
     sites.publish("/datasets/up/words", {"train.csv": b"word\na\nb\n", "unused": os.urandom(MIB)})
     env = {**os.environ, "HF_ENDPOINT": sites.nodes[1] + "/hub", "HF_HOME": str(sites.dir / "home")}
-    subprocess.run([sys.executable, "-c", LOAD, rig.BINARY, sites.origin.http, sites.dir / "bert"], env=env, check=True)
-    origin = f"http://{sites.origin.http}/hub"
+    subprocess.run([sys.executable, "-c", LOAD, rig.BINARY, sites.origin.url, sites.dir / "bert"], env=env, check=True)
+    origin = sites.origin.url + "/hub"
     pin = hf.HfApi(origin).model_info("up/bert").sha
-    with contextlib.closing(rig.Node()) as third:
-        assert "(2 files" in tiercel(third.http, "hub", "import", "datasets/up/words", "--from", origin)
-        tiercel(third.http, "hub", "import", sites.dir / "home")
-        copy = hf.snapshot_download("up/bert", revision=pin, endpoint=f"http://{third.http}/hub", cache_dir=sites.dir)
+    with contextlib.closing(rig.Node()) as third, using(third):
+        assert "(2 files" in third.run("hub", "import", "datasets/up/words", "--from", origin)
+        third.run("hub", "import", sites.dir / "home")
+        copy = hf.snapshot_download("up/bert", revision=pin, endpoint=third.url + "/hub", cache_dir=sites.dir)
         assert read(copy) == read(sites.dir / "bert")

@@ -21,7 +21,7 @@ def train(node, tmp_path):
     entry_points.with_name("METADATA").write_text("Name: tiercel\nVersion: 0\n")
     run = subprocess.run(
         [*torchrun, f"{ROOT}/examples/training/train.py", "--steps=50"],
-        env={**os.environ, "TIERCEL_SERVER": node.http, "PYTHONPATH": f"{ROOT}/clients/python:{tmp_path}"},
+        env={**os.environ, **node.env(), "PYTHONPATH": f"{ROOT}/clients/python:{tmp_path}"},
         text=True,
         capture_output=True,
         timeout=2 * rig.PATIENCE_SECONDS,

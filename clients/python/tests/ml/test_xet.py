@@ -70,7 +70,8 @@ class Balancer(socketserver.ThreadingTCPServer):
 def hub(monkeypatch):
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_XET", False)
     assert is_xet_available()
-    with contextlib.closing(rig.Cluster()) as cluster, Balancer(cluster) as balancer:
+    reason = "the balancer reads the requests; test_push.py and test_balancer.py push with Xet over TLS"
+    with contextlib.closing(rig.Cluster(plain=reason)) as cluster, Balancer(cluster) as balancer:
         threading.Thread(target=balancer.serve_forever, daemon=True).start()
         yield balancer
         balancer.shutdown()
