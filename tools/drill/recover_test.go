@@ -228,10 +228,10 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	out, err = runVerb(t, "restore", file, "--data-dir", n.Dir())
 	require.NoError(t, err, out)
 	for _, says := range []string{
-		"absent      3 workers of the catalog", "1. start " + n.Dir() + " first",
-		"2. start the workers that were not named here",
+		"absent      3 workers of the catalog", "1. copy sealing.keys", "2. start " + n.Dir() + " first",
+		"tiercel access join-token create --rejoin", "4. start the workers that were not named here",
 		"tiercel recover --worker --discard-log --data-dir ITS-DIR --yes",
-		"3. a worker of the catalog that never comes back: 'tiercel workers rm WORKER'",
+		"5. a worker of the catalog that never comes back: 'tiercel workers rm WORKER'",
 	} {
 		require.Contains(t, out, says)
 	}
@@ -241,6 +241,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 		require.Contains(t, out, regexp.MustCompile(`n-[0-9a-f]{16}`).FindString(string(node)))
 	}
 	requireSameCount(t, out, n)
+	succeeds(t, exec.Command("cp", filepath.Join(c.Nodes[0].Dir(), "sealing.keys"), n.Dir()))
 	startWith(t, c, n)
 	status, answer := request(t, n, http.MethodGet, "/files/models/first-6", "")
 	assert.Equal(t, 503, status, "its content is on workers that are offline: %s", answer)

@@ -15,9 +15,9 @@ import (
 	"time"
 )
 
-// Load is a set of writers that use separate paths. If a connection breaks or a node reports that it is stopping, the
-// request is retried on another node with the same Idempotency-Key, as in a client library. So is one that timed out
-// while it waited for a master. Any other error is a failure.
+// Load is a set of writers that use separate paths. If a connection breaks or a node reports that it is starting or
+// stopping, the request is retried on another node with the same Idempotency-Key, as in a client library. So is one
+// that timed out while it waited for a master. Any other error is a failure.
 type Load struct {
 	cluster *Cluster
 	nodes   []*Node // targets of the requests
@@ -189,6 +189,10 @@ const queuedFor = 25 * time.Second
 // errStopping means that the node did nothing because it is stopping, for example to restart under a new Raft id.
 var errStopping = errors.New("the node is stopping")
 
+// errStarting means that the node did nothing because it has not read the cluster's credentials yet. That is allowed
+// only before its ready line, while /readyz keeps load balancers away.
+var errStarting = errors.New("the node is starting")
+
 // do sends one request until it is answered.
 func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool {
 	w.puts++
@@ -200,7 +204,7 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 			time.Sleep(time.Millisecond)
 			continue
 		}
-		sent := time.Now()
+		sent, starting := time.Now(), !n.process.Load().wasReady()
 		status, answer, err := w.send(n, method, f.path, body, key)
 		// The write timed out in the gateway's queue. On a slow machine an election can take that long.
 		late := status == http.StatusServiceUnavailable && time.Since(sent) > queuedFor
@@ -210,6 +214,10 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 		if err == nil && status == http.StatusServiceUnavailable &&
 			strings.Contains(answer, "is stopping; ask another node") {
 			err = errStopping
+		}
+		if err == nil && status == http.StatusServiceUnavailable && starting &&
+			strings.Contains(answer, "cannot check the credentials") {
+			err = errStarting
 		}
 		if (err != nil || late) && method == http.MethodDelete {
 			// A delete has no idempotency key, so an unanswered one may take effect at any later time. Stop using this

@@ -56,6 +56,19 @@ func (p *Process) WaitReady(within time.Duration) (string, error) {
 	}
 }
 
+// wasReady reports whether the process has printed its ready line.
+func (p *Process) wasReady() bool {
+	if p == nil {
+		return false
+	}
+	select {
+	case <-p.ready:
+		return true
+	default:
+		return false
+	}
+}
+
 // PID returns the process id, or 0 for a nil Process.
 func (p *Process) PID() int {
 	if p == nil {

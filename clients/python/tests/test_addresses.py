@@ -8,6 +8,7 @@ import io
 import os
 import pathlib
 import pickle
+import ssl
 import tempfile
 import threading
 from unittest import mock
@@ -113,7 +114,9 @@ class Liar(http.server.BaseHTTPRequestHandler):
     """A proxy that replaces bytes in the responses, as the dict `lies` of its server says."""
 
     def relay(self) -> None:
-        node = http.client.HTTPSConnection(rig.shared().http, context=ssl.create_default_context(cafile=rig.shared().ca))
+        tls = ssl.create_default_context(cafile=rig.shared().ca)
+        node = http.client.HTTPSConnection(rig.shared().http, context=tls)
+        self.headers["Authorization"] = "Bearer " + rig.shared().token
         node.request(self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)), self.headers)
         got = node.getresponse()
         headers = "".join(f"{name}: {value}\r\n" for name, value in got.getheaders())

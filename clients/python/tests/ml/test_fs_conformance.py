@@ -11,7 +11,6 @@ from fsspec.tests import abstract
 
 import rig
 from test_filesystem import Moving, Reading, Releases, Writing  # noqa: F401 (pytest collects them)
-from tiercel.fs import TiercelFileSystem
 
 
 class Fixtures(abstract.AbstractFixtures):

@@ -8,7 +8,6 @@ import json
 import os
 import pathlib
 import ssl
-import subprocess
 import threading
 import urllib.parse
 from unittest import mock

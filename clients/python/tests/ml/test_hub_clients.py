@@ -8,7 +8,7 @@ import sys
 
 import pytest
 import rig
-from test_hub import ADDRESS, store  # noqa: F401
+from test_hub import store  # noqa: F401
 
 JAVASCRIPT = pathlib.Path(__file__).parents[4] / ".ci/hub"
 
