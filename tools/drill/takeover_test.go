@@ -96,9 +96,9 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	assert.Equal(t, 1, status)
 	assert.Contains(t, c.Logs(5), "Restart this node with --join")
 	for _, disk := range old.Disks() { // as a new node it refuses them until they are erased
-require.NoError(t, os.RemoveAll(disk))
-}
-old.Join = standby
+		require.NoError(t, os.RemoveAll(disk))
+	}
+	old.Join = standby
 	require.NoError(t, old.Start())
 	require.NoError(t, old.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	requireFile(t, old, "/models/after", "alone")
