@@ -32,7 +32,7 @@ const (
 	RestoreVerdict_RESTORE_DONE        RestoreVerdict = 2
 	RestoreVerdict_RESTORE_EXISTS      RestoreVerdict = 3 // the cluster has something else there, and keeps that
 	RestoreVerdict_RESTORE_UNVERSIONED RestoreVerdict = 4 // an old version, in a directory without versioning
-	RestoreVerdict_RESTORE_ADAPTED     RestoreVerdict = 5 // done without a lock, a setting or an activation that the cluster cannot have
+	RestoreVerdict_RESTORE_ADAPTED     RestoreVerdict = 5 // done without a lock, an ACL, a setting or an activation that it cannot have
 	RestoreVerdict_RESTORE_UNHASHED    RestoreVerdict = 6 // a node must compute the SHA-256 of its part first
 	RestoreVerdict_RESTORE_REFUSED     RestoreVerdict = 7 // always the last one; CommandResult.refusal has the reason
 )
@@ -163,7 +163,7 @@ type Restore struct {
 	Name           string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`    // of the upload
 	Whole          bool                   `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"` // it restores a whole backup, and so needs an empty cluster
 	Overwrite      bool                   `protobuf:"varint,4,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
-	ClusterVersion uint32                 `protobuf:"varint,12,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // of BEGIN: that of the backup. An older cluster would ignore fields of its rows
+	ClusterVersion uint32                 `protobuf:"varint,12,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // that of the backup. An older cluster would ignore fields of its rows
 	Prefix         string                 `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`                                         // of all paths
 	NewestVersion  uint64                 `protobuf:"varint,6,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`     // of BEGIN
 	Entries        []*BackupEntry         `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`

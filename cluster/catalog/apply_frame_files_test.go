@@ -203,6 +203,9 @@ func (t tree) deleteVersion(m *messages.ChangeVersion) {
 		if len(all) > 1 && !all[1].DeleteMarker {
 			t.editVersion(m.Path, all[1], "version logged_at first_version replaced_stamp ages_from_ms",
 				restamped(all[1]))
+			if t.dropsACL(m.Path) {
+				t.editVersion(m.Path, all[1], "public")
+			}
 		}
 	}
 }
@@ -273,7 +276,7 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 		}
 	}
 	if !inPlace || file.LinkStamp != nil {
-		want.Meta, want.LinkStamp, want.Public = file.Meta, file.LinkStamp, file.Public
+		want.Meta, want.LinkStamp, want.Public = file.Meta, file.LinkStamp, file.Public && !t.dropsACL(file.Path)
 	}
 	if t.replicate(file.Path) && file.LinkStamp == nil {
 		except += " " + restamped(want)

@@ -84,6 +84,7 @@ func (t tree) installFile(m *messages.Restore, in *messages.BackupEntry, part *m
 	}
 	rule, _ := t.rules(path)
 	want.LoggedAt, want.Versioned = t.index, want.Versioned && rule != nil
+	want.Public = want.Public && !t.dropsACL(path)
 	if want.SizeBytes > 0 {
 		want.Extents, want.Manifest = part.Extents, part.Manifest
 	}

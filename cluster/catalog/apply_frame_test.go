@@ -58,6 +58,10 @@ func (r *rig) applyInFrame(cmd *messages.Command) *frame {
 		f.recordEffects()
 		allow(f)
 	}
+	if found := f.guardViolations(); len(found) > 0 {
+		r.t.Fatalf("entry %d (%s) has bypassed a guard:\n%s\ncommand: %.1000v", r.index, kindOf(cmd),
+			strings.Join(found, "\n"), cmd)
+	}
 	if found := f.violations(); len(found) > 0 {
 		r.t.Fatalf("entry %d (%s) made changes outside of its frame:\n%s\ncommand: %.1000v\nresult: %v",
 			r.index, kindOf(cmd), strings.Join(found[:min(len(found), 4)], "\n"), cmd, res)

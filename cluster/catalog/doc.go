@@ -45,7 +45,7 @@
 // Package principals, the access table, needs only core, and imports cluster/access.
 //
 // This package has the dispatch table, loading, Verify, and the commands that concern several layers. Its tests cover
-// all layers through Apply. Package refusal words the rejections.
+// all layers through Apply. Package refusal words the rejections, and package guard says which guards a file must pass.
 //
 // It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,

@@ -30,3 +30,6 @@ func SameCaches(a, b *Catalog) bool {
 	}
 	return reflect.DeepEqual(data(a), data(b))
 }
+
+// TablesOf returns the lowest layer of a catalog.
+func TablesOf(c *Catalog) *table.State { return c.state.Tables() }

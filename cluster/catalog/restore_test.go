@@ -16,6 +16,7 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -355,4 +356,22 @@ func TestRestore_KeepsSettingsThatTheOperatorHasChanged(t *testing.T) {
 	})
 	assert.EqualValues(t, 90_000, r.c.Cluster().Settings.BackupKeepSeconds)
 	assert.EqualValues(t, 92_000, r.c.Cluster().Settings.UploadExpirySeconds)
+}
+
+func TestRestore_KeepsTheSettingsThatAnOlderBackupLacks(t *testing.T) {
+	defer func(added upgrade.Additions) { upgrade.Added = added }(upgrade.Added)
+	upgrade.Added = upgrade.Additions{{Name: "tiercel.v1.Settings.backup_keep_seconds", Since: upgrade.Newest}}
+	initial := settings.Defaults().BackupKeepSeconds
+	for version, want := range map[uint32]uint64{0: initial, upgrade.Newest - 1: initial, upgrade.Newest: 0} {
+		r, saved := beginRestore(newRig(t)), settings.Defaults()
+		saved.BackupKeepSeconds, saved.UploadExpirySeconds = 0, 92_000
+		r.mustDo(withSettings(settings.Defaults()))
+		r.mustDo(restoreCommand(&messages.Restore{
+			Action: messages.Restore_INSTALL, ClusterVersion: version, Overwrite: true, Entries: []*messages.BackupEntry{
+				{Kind: &messages.BackupEntry_Settings{Settings: &messages.BackupSettings{Settings: saved}}},
+			},
+		}))
+		assert.Equal(t, want, r.c.Cluster().Settings.BackupKeepSeconds, "a backup of version %d", version)
+		assert.EqualValues(t, 92_000, r.c.Cluster().Settings.UploadExpirySeconds)
+	}
 }

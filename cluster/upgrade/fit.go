@@ -35,6 +35,11 @@ func (a Additions) of(d protoreflect.Descriptor) Addition {
 	return Addition{}
 }
 
+// Has reports whether a cluster version has a field. Version 0 stands for the first one.
+func (a Additions) Has(field protoreflect.Descriptor, version uint32) bool {
+	return a.of(field).Since <= version
+}
+
 // Fit adapts a command or an operator's request to a cluster version. It returns m itself, or a copy without newer
 // optional fields. It returns conflict if m requires a newer version.
 func Fit[M proto.Message](added Additions, m M, version uint32) (M, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
@@ -60,13 +61,14 @@ func (r *request) requestedACL(b *record) (public bool, err error) {
 	}
 }
 
-// allowsPublicACL returns why a bucket's settings forbid a new public ACL, or nil.
+// allowsPublicACL returns why a bucket's settings forbid a new public ACL, or nil. For an object this only rejects the
+// request early: the catalog decides, with settings that no cache has delayed.
 func (b *record) allowsPublicACL() error {
 	switch {
 	case b == nil:
 	case b.row.GetOwnership() == ownerEnforced:
 		return errOtherACL
-	case b.block.BlockPublicAcls:
+	case guard.ForbidsPublicACLs(b.row):
 		return s3err.Denied("the public access block of this bucket has BlockPublicAcls")
 	}
 	return nil

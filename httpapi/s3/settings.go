@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tiercel/cluster/access/policy"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/cors"
@@ -145,9 +146,9 @@ func (b publicAccessBlock) includes(other publicAccessBlock) bool {
 }
 
 // mayLift rejects a request that lifts a guard of an admin, unless it comes from an admin.
-func (r *request) mayLift(lifts bool, guard string) error {
+func (r *request) mayLift(lifts bool, setting string) error {
 	if lifts && !r.isAdmin() {
-		return s3err.Denied("an admin has set the %s; weakening or removing it needs the action admin", guard)
+		return s3err.Denied("an admin has set the %s; weakening or removing it needs the action admin", setting)
 	}
 	return nil
 }
@@ -176,7 +177,7 @@ func (r *request) checkKeyOf(a *attributes) error {
 const (
 	rootOwnership = "OwnershipControls"
 	// ownerEnforced disables ACLs. The other two values do not differ here: the tenant owns every object.
-	ownerEnforced = "BucketOwnerEnforced"
+	ownerEnforced = guard.OwnerEnforced
 )
 
 var (

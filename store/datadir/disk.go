@@ -42,7 +42,9 @@ func (d *Dir) FormatDisk(fsys vfs.FS, id string) (*Disk, error) {
 		return nil, err
 	}
 	node := d.Identity()
-	disk.file.Store(&DiskFile{ClusterID: node.ClusterID, NodeID: node.NodeID, DiskID: id})
+	disk.file.Store(&DiskFile{
+		Format: model.ContentFormat.Oldest, ClusterID: node.ClusterID, NodeID: node.NodeID, DiskID: id,
+	})
 	if err := disk.Prepare(); err != nil {
 		return nil, errors.Join(err, disk.Close())
 	}

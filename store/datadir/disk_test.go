@@ -112,3 +112,23 @@ func TestExamineDisk_TheSpareAloneIsAnEmptyDirectory(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, content)
 }
+
+func TestDisk_KeepsARaisedFormat(t *testing.T) {
+	defer func(f model.Format) { model.ContentFormat = f }(model.ContentFormat)
+	model.ContentFormat.Newest++
+	dir, disk := nodeWithDisk(t, 1)
+	raised := disk.Identity()
+	require.Equal(t, model.ContentFormat.Oldest, raised.Format)
+	raised.Format = model.ContentFormat.Newest
+	require.NoError(t, raised.write(disk.FS))
+	require.NoError(t, disk.Close())
+
+	disk, err := dir.OpenDisk(disk.FS)
+	require.NoError(t, err)
+	require.NoError(t, disk.Prepare())
+	for _, name := range []string{diskFile, spareDiskFile} {
+		file, err := readDiskFile(disk.FS, name)
+		require.NoError(t, err)
+		require.Equal(t, raised.Format, file.Format, name)
+	}
+}

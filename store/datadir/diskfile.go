@@ -22,6 +22,8 @@ const (
 
 // DiskFile is disk.yaml: the durable identity of a disk other than the data directory.
 type DiskFile struct {
+	// Format is a version of model.ContentFormat. No volume on the disk has a newer one, so it never falls.
+	Format       uint32          `yaml:"format"`
 	ClusterID    model.ClusterID `yaml:"cluster_id"`
 	NodeID       model.NodeID    `yaml:"node_id"`
 	DiskID       string          `yaml:"disk_id"`
@@ -51,14 +53,8 @@ type KnownDisk struct {
 	Removed     bool   `yaml:"removed,omitempty"` // from the cluster; it may still be mounted
 }
 
-// diskYAML is the content of disk.yaml.
-type diskYAML struct {
-	Format   uint32 `yaml:"format"` // version of model.ContentFormat; no volume on the disk has a newer one
-	DiskFile `yaml:",inline"`
-}
-
 func (f DiskFile) write(fsys vfs.FS) error {
-	data, err := encodeYAML(diskFileTitle, diskYAML{Format: model.ContentFormat.Oldest, DiskFile: f})
+	data, err := encodeYAML(diskFileTitle, f)
 	for _, name := range []string{spareDiskFile, diskFile} { // in this order, the spare never has an older epoch
 		if err == nil {
 			err = files.Replace(fsys, name, data)
@@ -68,7 +64,7 @@ func (f DiskFile) write(fsys vfs.FS) error {
 }
 
 func decodeDiskFile(data []byte) (*DiskFile, error) {
-	var y diskYAML
+	var y DiskFile
 	err := decodeYAML(data, &y)
 	if y.Format != 0 {
 		if err := model.ContentFormat.Check(opDisk, "the disk (file disk.yaml)", y.Format); err != nil {
@@ -78,7 +74,7 @@ func decodeDiskFile(data []byte) (*DiskFile, error) {
 	if err != nil || y.DiskID == "" || !isID(string(y.NodeID), "n-") {
 		return nil, model.Errorf(model.CodeCorrupt, opDisk, "disk.yaml is damaged; replace the disk, or erase it")
 	}
-	return &y.DiskFile, nil
+	return &y, nil
 }
 
 // Content is what a directory holds. If both fields are empty, it can become a new disk.

@@ -44,6 +44,7 @@ const (
 
 // volumeMeta is the content of a copy's .meta file.
 type volumeMeta struct {
+	format     uint32 // version of model.ContentFormat; it is chosen when the copy is created, and never changes
 	id         model.VolumeID
 	tier       model.Tier
 	fragment   model.Fragment
@@ -97,7 +98,7 @@ func decodeFragment(p []byte) model.Fragment {
 func (m *volumeMeta) fileHeader() []byte {
 	buf := make([]byte, 0, DataStart)
 	buf = append(buf, volumeMagic...)
-	buf = le.AppendUint32(buf, model.ContentFormat.Oldest)
+	buf = le.AppendUint32(buf, m.format)
 	buf = appendFragment(append(buf, byte(m.tier)), m.fragment)
 	buf = le.AppendUint64(buf, uint64(m.id))
 	buf = le.AppendUint32(buf, crc32.Checksum(buf, castagnoli))
@@ -108,7 +109,7 @@ func (m *volumeMeta) fileHeader() []byte {
 func (m *volumeMeta) encode() []byte {
 	buf := make([]byte, 0, metaFileBytes)
 	buf = append(buf, metaMagic...)
-	buf = le.AppendUint32(buf, model.ContentFormat.Oldest)
+	buf = le.AppendUint32(buf, m.format)
 	var flags byte
 	if m.fenced {
 		flags |= metaFenced
@@ -153,7 +154,8 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 	case le.Uint32(p[metaBodyBytes-4:]) != crc32.Checksum(p[:metaBodyBytes-4], castagnoli):
 		return m, errors.New("it does not match its checksum")
 	}
-	if err := model.ContentFormat.Check("open volume", "it", le.Uint32(p[8:])); err != nil {
+	m.format = le.Uint32(p[8:])
+	if err := model.ContentFormat.Check("open volume", "it", m.format); err != nil {
 		return m, err
 	}
 	m.tier = model.Tier(p[12])

@@ -92,7 +92,7 @@ func newVolume(
 	}
 	return &volume{tier: tier, id: id, meta: volumeMeta{
 		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
-		fragment: fragment,
+		fragment: fragment, format: model.ContentFormat.Oldest,
 	}}, nil
 }
 

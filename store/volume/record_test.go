@@ -99,6 +99,7 @@ func FuzzRecordDecoder(f *testing.F) {
 func FuzzVolumeMetaDecoder(f *testing.F) {
 	m := volumeMeta{
 		id: 7, tier: 2, generation: 3, start: DataStart, replicaGen: 4, watermark: 500, sealed: true, sealedEnd: 400,
+		format: model.ContentFormat.Oldest,
 	}
 	f.Add([]byte{})
 	f.Add(m.encode())

@@ -114,7 +114,9 @@ func (v *Store) openTier(tier model.Tier) error {
 
 // openVolume reads one copy. It returns nil for the leftover of an unfinished Create.
 func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta bool) (*volume, error) {
-	vol := &volume{tier: tier, id: id, meta: volumeMeta{id: id, tier: tier, start: DataStart, watermark: DataStart}}
+	vol := &volume{tier: tier, id: id, meta: volumeMeta{
+		format: model.ContentFormat.Oldest, id: id, tier: tier, start: DataStart, watermark: DataStart,
+	}}
 	if !hasMeta {
 		info, err := v.fs.Stat(volName(tier, id))
 		if err != nil {
@@ -195,13 +197,16 @@ func (v *volume) scanFile(f vfs.File, name string) (end uint64, damage string, e
 	expected := v.meta
 	if v.broken && size >= DataStart {
 		expected.fragment = decodeFragment(header[13:])
+		if format := le.Uint32(header[8:]); model.ContentFormat.Check("open volume", name, format) == nil {
+			expected.format = format
+		}
 	}
 	if !bytes.Equal(header, expected.fileHeader()) {
 		v.broken = true
 		return 0, fmt.Sprintf("%s is damaged: the first %d bytes are not the header of volume %d of tier %d",
 			name, DataStart, v.id, v.tier), nil
 	}
-	v.meta.fragment = expected.fragment
+	v.meta.fragment, v.meta.format = expected.fragment, expected.format
 	meta, from := v.meta, v.meta.watermark
 	if v.broken {
 		// Without the meta, accept records of any generation.

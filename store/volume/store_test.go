@@ -256,3 +256,32 @@ func TestVolume_OneBatchOfSmallRecordsIsOneWrite(t *testing.T) {
 	mustAppend(t, w, records(1, 1000, 4096, 60_000, 0, 7))
 	assert.Equal(t, 2, fsys.Mutations()-before, "one write and one sync")
 }
+
+func TestVolume_KeepsTheFormatInWhichItWasCreated(t *testing.T) {
+	defer func(f model.Format) { model.ContentFormat = f }(model.ContentFormat)
+	oldest, newer := model.ContentFormat.Oldest, model.ContentFormat.Newest+1
+	model.ContentFormat.Oldest, model.ContentFormat.Newest = newer, newer
+	fsys, recs := vfs.NewMemFS(1), records(10)
+	v := openVolumes(t, fsys)
+	w, err := v.Create(model.TierCritical, 9, 1, 1, model.Fragment{})
+	require.NoError(t, err)
+	placed := mustAppend(t, w, recs)
+	require.NoError(t, v.Close())
+
+	model.ContentFormat.Oldest = oldest
+	v = openVolumes(t, fsys)
+	_, err = v.Fence(9) // it writes the meta again
+	require.NoError(t, err)
+	assertReadable(t, v, 9, recs, placed)
+	require.NoError(t, v.Close())
+	meta, err := vfs.ReadFile(fsys, metaName(model.TierCritical, 9), maxMetaFile)
+	require.NoError(t, err)
+	assert.Equal(t, newer, le.Uint32(meta[8:]))
+
+	require.NoError(t, fsys.Remove(metaName(model.TierCritical, 9)))
+	vol := &volume{tier: model.TierCritical, id: 9, broken: true}
+	vol.meta = volumeMeta{format: oldest, id: 9, tier: model.TierCritical, start: DataStart, watermark: DataStart}
+	_, damage := vol.findEnd(fsys)
+	assert.Empty(t, damage)
+	assert.Equal(t, newer, vol.meta.format, "without the meta, the header of the file has the format")
+}

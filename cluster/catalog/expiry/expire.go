@@ -116,7 +116,7 @@ func (c *State) expireRows(e core.Entry) {
 		case row.Old():
 			if c.Purge(e, tenant, path, row) != nil {
 				row.Lock = lock.Recheck(row.Lock, c.Now(e))
-				c.SetRow(owner, row)
+				c.Amend(owner, row)
 				continue
 			}
 			gaps[tenant] = append(gaps[tenant], versions.GapOf(path, row))

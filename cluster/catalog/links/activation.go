@@ -198,7 +198,7 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 		row := c.FileAt(key)
 		row.LinkStamp = proto.CloneOf(a.Stamp)
 		row.LinkStamp.Content = f.Row.LinkStamp.GetContent()
-		c.SetRow(key, row)
+		c.Amend(key, row)
 		c.Remove(l.tombstoneKey(local.Path))
 	}
 	if unsent := c.dequeue(l, local.Path); unsent != nil && a.Kind == messages.ActivationRow_LINKED {

@@ -200,7 +200,7 @@ func (c *State) stampPath(e core.Entry, l *End, path string, row *messages.FileR
 		stamp.Content = cmp.Or(row.LinkStamp.GetContent(),
 			table.Scramble(stamp.Origin+e.Index)^xxhash.Sum64String(path))
 		row.LinkStamp = stamp
-		c.SetRow(namespace.FileKey(l.Row.Scope.Tenant, path), row)
+		c.Amend(namespace.FileKey(l.Row.Scope.Tenant, path), row)
 	}
 	c.noteStamp(l, path, stamp, row == nil)
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/releases"
@@ -101,7 +102,8 @@ func (c *State) keepConflict(e core.Entry, l *End, path string, row *messages.Fi
 	tenant, kept := l.Row.Scope.Tenant, link.ConflictPath(l.Row.Scope.Name, path, e.Index)
 	c.Renew(row, e.Index)
 	c.Share(row)
-	c.AddVersion(e, tenant, kept, c.FileAt(namespace.FileKey(tenant, kept)), row)
+	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Conflict, tenant, kept, row))
+	c.AddVersion(e, admitted, c.FileAt(namespace.FileKey(tenant, kept)), row)
 }
 
 // checkEntries refuses entries whose paths are outside of a link, or repeat.
@@ -208,6 +210,12 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	if in.Row != nil {
 		charge = c.ChargeFor(link.Attributes(tenant, in))
 	}
+	var store func(moves bool)
+	if in.Row != nil && verdict == messages.LinkVerdict_LINK_DONE {
+		if store = c.admitOffered(e, tenant, in, local, source); store == nil {
+			verdict = messages.LinkVerdict_LINK_SEND // this cluster encrypts what the link sends
+		}
+	}
 	if verdict != messages.LinkVerdict_LINK_DONE {
 		return c.awaitContent(l, in, local, charge, verdict)
 	}
@@ -225,10 +233,32 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 		// without a file, only the tombstone is left
 		c.DeleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path})
 	} else {
-		file := link.Attributes(tenant, in)
-		file.Conditions = &messages.Conditions{SameContent: c.changesInPlace(local.Row, in)}
-		file.Encryption = source.Row.Encryption
-		file.Digests = file.Digests.WithSHA256(source.Row.Digests.GetSha256()) // no node has verified that of an offer
+		store(moves)
+	}
+	c.received(e, l, in, local)
+	if moves {
+		c.applyOffered(e, l, removal, nil)
+	}
+	return messages.LinkVerdict_LINK_DONE
+}
+
+// admitOffered returns the function that stores an offered file with the records of source, or nil if a guard rejects
+// that. Its argument says whether the file leaves the path of source.
+func (c *State) admitOffered(e core.Entry, tenant string, in, local, source *messages.LinkEntry) func(moves bool) {
+	file := link.Attributes(tenant, in)
+	file.Conditions = &messages.Conditions{SameContent: c.changesInPlace(local.Row, in)}
+	file.Encryption = source.Row.Encryption
+	file.Digests = file.Digests.WithSHA256(source.Row.Digests.GetSha256()) // no node has verified that of an offer
+	arrival := c.ArrivalOf(e, guard.Offer, file, local.Row)
+	arrival.Shares = source.Row
+	if source == local {
+		arrival.Route |= guard.SameContent
+	}
+	admitted, refused := c.AdmitFile(e, arrival)
+	if refused != nil {
+		return nil
+	}
+	return func(moves bool) {
 		row := c.NewRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
@@ -236,13 +266,8 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 			row.Origin = source.Row.OriginAt(source.Path)
 		}
 		c.Share(row)
-		c.ReplaceFile(e, file, namespace.FileKey(tenant, in.Path), proto.CloneOf(local.Row), row)
+		c.ReplaceFile(e, admitted, file, proto.CloneOf(local.Row), row)
 	}
-	c.received(e, l, in, local)
-	if moves {
-		c.applyOffered(e, l, removal, nil)
-	}
-	return messages.LinkVerdict_LINK_DONE
 }
 
 // maxWholeBytes is the size above which content always arrives in parts.

@@ -94,7 +94,7 @@ func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
 	}
 	if stamp := link.ReleaseFileStamp(l.Row.Scope.Id, name); !proto.Equal(stamp, row.LinkStamp) {
 		row.LinkStamp = stamp
-		c.SetRow(namespace.FileKey(l.Row.Scope.Tenant, stored), row)
+		c.Amend(namespace.FileKey(l.Row.Scope.Tenant, stored), row)
 	}
 }
 

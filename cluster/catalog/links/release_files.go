@@ -5,6 +5,7 @@ import (
 	"maps"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/releases"
@@ -40,6 +41,8 @@ func hasHashedContent(row *messages.FileRow, in *messages.LinkEntry) bool {
 // maxSearchedReleases limits the releases in which an offered file is looked for.
 const maxSearchedReleases = 16
 
+const offeredReleaseFile = guard.Offer | guard.Link | guard.InRelease
+
 // applyOfferedReleaseFile stores a file of a release if the directory or one of its releases has the same file.
 func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkEntry) messages.LinkVerdict {
 	place, _ := release.Parse(in.Path)
@@ -63,6 +66,10 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 			!maps.Equal(same.Meta, in.Row.Meta) || !same.Encryption.Satisfies(in.Row.Encryption) || c.Unreadable(same) {
 			continue
 		}
+		admitted, refused := c.AdmitFile(e, namespace.CopyArrival(offeredReleaseFile, tenant, in.Path, same))
+		if refused != nil { // the link sends the content, which this cluster then encrypts
+			continue
+		}
 		if len(same.SHA256()) == 0 { // the node hashes the plain file, and the offer is repeated
 			return messages.LinkVerdict_LINK_REUSE
 		}
@@ -73,11 +80,11 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 			return messages.LinkVerdict_LINK_NO_QUOTA
 		}
 		if c.ShareCharge(e, tenant, same) {
-			c.SetRow(namespace.FileKey(tenant, path), same)
+			c.Amend(namespace.FileKey(tenant, path), same)
 		}
 		row := c.SharedCopy(e, same)
 		row.LinkStamp, row.ModifiedUnixMs = in.Stamp, in.Row.ModifiedUnixMs
-		c.AddVersion(e, tenant, in.Path, local.Row, row)
+		c.AddVersion(e, admitted, local.Row, row)
 		return messages.LinkVerdict_LINK_DONE
 	}
 	local.Stamp = in.Stamp // a repair is no conflict

@@ -17,33 +17,22 @@ import (
 	"tiercel/messages"
 )
 
-// CheckEncryption rejects the content of a new file or part if its key is retired, or if it lacks the encryption that
-// its rule requires. The replay of a lost write is always accepted.
-func (c *State) CheckEncryption(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
+// CheckKeys rejects new content whose key is retired. The replay of a lost write is always accepted.
+func (c *State) CheckKeys(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
 	for _, e := range extents {
 		if refused := c.CheckKey(e); refused != nil && file.ReplayOf == 0 {
 			return refused
 		}
 	}
-	return c.CheckEncryptionRule(file, extents)
+	return nil
 }
 
-// CheckEncryptionRule is CheckEncryption for the records of existing files or parts, whose key may be retired.
-func (c *State) CheckEncryptionRule(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
+// CheckPartEncryption rejects a new part that would make the completion of its upload fail for lack of encryption.
+func (c *State) CheckPartEncryption(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
 	if len(c.ClusterRow.Keys) == 0 || file.ReplayOf != 0 {
 		return nil
 	}
-	path := file.Path
-	if file.Part != nil {
-		path = c.Multipart(file.Tenant, file.Part).GetPath()
-	}
-	rule := c.EncodingFor(file.Tenant, path)
-	for _, e := range extents {
-		if rule.GetEncrypt() && e.Encoding.GetKey() == 0 && e.ContentBytes() > 0 {
-			return refusal.New(model.ReasonEncryptionRequired, "prefix", rule.Prefix)
-		}
-	}
-	return nil
+	return c.checkEncrypted(file.Tenant, c.Multipart(file.Tenant, file.Part).GetPath(), extents, nil)
 }
 
 // extentsFrom returns at most one chunk of a row's extents.
@@ -194,6 +183,6 @@ func (c *State) MarkEncrypted(m *messages.MarkEncrypted) *messages.CommandResult
 		}
 	}
 	row.Encryption = keys.EncryptionWith(name)
-	c.SetRow(m.Row, row)
+	c.Amend(m.Row, row)
 	return &messages.CommandResult{}
 }

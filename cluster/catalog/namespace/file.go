@@ -1,7 +1,10 @@
 package namespace
 
 import (
+	"cmp"
+
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -20,36 +23,41 @@ func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandRe
 	if put.FoundFor != nil {
 		return c.putFound(e, put)
 	}
-	key := FileKey(file.Tenant, file.Path)
-	old := c.FileAt(key)
+	old := c.FileAt(FileKey(file.Tenant, file.Path))
 	if put.Shares != nil {
 		return c.putShared(e, put, old)
 	}
 	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
 		return refused
 	}
-	row, refused := c.RowOfPut(e, put)
+	held, refused := c.CheckNewExtents(put)
 	if refused != nil {
 		return refused
 	}
-	return c.ReplaceFile(e, file, key, old, row)
+	in := c.ArrivalOf(e, guard.Write, file, old)
+	in.Extents = put.Extents
+	admitted, refused := c.AdmitFile(e, in)
+	if refused = cmp.Or(refused, CheckSize(file, held)); refused != nil {
+		return refused
+	}
+	return c.ReplaceFile(e, admitted, file, old, c.RowWith(e, file, put.Extents))
 }
 
-// RowOfPut checks the extents of a write, and returns its NewRow with them. The caller must store the row.
-func (c *State) RowOfPut(e core.Entry, put *messages.PutFile) (*messages.FileRow, *messages.CommandResult) {
-	file := put.File
-	held, refused := c.CheckExtents(put.Extents, file.Tier)
-	if refused != nil {
-		return nil, refused
+// CheckNewExtents checks the extents of a write and their keys, and returns the size of their content.
+func (c *State) CheckNewExtents(put *messages.PutFile) (held uint64, refused *messages.CommandResult) {
+	if held, refused = c.CheckExtents(put.Extents, put.File.Tier); refused != nil {
+		return 0, refused
 	}
-	if refused := c.CheckEncryption(file, put.Extents); refused != nil {
-		return nil, refused
+	return held, c.CheckKeys(put.File, put.Extents)
+}
+
+// CheckSize rejects a file whose extents hold another number of bytes than it states.
+func CheckSize(file *messages.FileAttributes, held uint64) *messages.CommandResult {
+	if held == file.SizeBytes {
+		return nil
 	}
-	if held != file.SizeBytes {
-		return nil, refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
-			refusal.Decimal(held))
-	}
-	return c.RowWith(e, file, put.Extents), nil
+	return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
+		refusal.Decimal(held))
 }
 
 // RowWith returns a NewRow with checked extents. The caller must store the row.
@@ -85,7 +93,10 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	case len(put.Extents) > 0:
 		return refusal.BadField("extents")
 	}
-	if refused := c.CheckEncryptionRule(file, c.extentsFrom(source, 0)); refused != nil {
+	in := c.ArrivalOf(e, guard.Copy, file, old)
+	in.Extents = c.extentsFrom(source, 0)
+	admitted, refused := c.AdmitFile(e, in)
+	if refused != nil {
 		return refused
 	}
 	row := c.NewRow(e, file)
@@ -93,12 +104,12 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	row.Encryption = source.Encryption
 	if sharesCharge {
 		if c.ShareCharge(e, file.Tenant, source) {
-			c.SetRow(FileKey(file.Tenant, put.Shares.Path), source)
+			c.Amend(FileKey(file.Tenant, put.Shares.Path), source)
 		}
 		row.SharedCharge = source.SharedCharge
 	}
 	c.Share(row)
-	return c.ReplaceFile(e, file, FileKey(file.Tenant, file.Path), old, row)
+	return c.ReplaceFile(e, admitted, file, old, row)
 }
 
 // DeleteFile removes a file and releases its extents.
@@ -159,22 +170,28 @@ func (c *State) MoveFile(e core.Entry, move *messages.MoveFile) *messages.Comman
 	if refused := c.CheckQuota(move.Tenant, c.ChargeForMove(move, row, old)); refused != nil {
 		return refused
 	}
-	return c.Relocate(e, move, row, old)
+	admitted, refused := c.AdmitFile(e, CopyArrival(guard.Move, move.Tenant, move.To, row))
+	if refused != nil {
+		return refused
+	}
+	return c.Relocate(e, admitted, move, row, old)
 }
 
 // Relocate carries out a checked move of row onto old, which may be nil.
-func (c *State) Relocate(e core.Entry, move *messages.MoveFile, row, old *messages.FileRow) *messages.CommandResult {
+func (c *State) Relocate(
+	e core.Entry, a Admission, move *messages.MoveFile, row, old *messages.FileRow,
+) *messages.CommandResult {
 	c.moving = row.Extents
 	defer func() { c.moving = nil }()
 	if c.RuleFor(move.Tenant, move.From) != nil || c.RuleFor(move.Tenant, move.To) != nil {
-		return c.moveVersioned(e, move, row, old)
+		return c.moveVersioned(e, a, move, row, old)
 	}
 	origin := row.OriginAt(move.From)
 	c.Renew(row, e.Index)
 	row.Origin = origin
 	c.Remove(FileKey(move.Tenant, move.From))
 	c.NoteRemoval(e, move.Tenant)
-	c.SetRow(FileKey(move.Tenant, move.To), row)
+	c.StoreVersion(a, row)
 	if old != nil {
 		c.ReleaseFile(old)
 		c.Charge(move.Tenant, nil, old)
@@ -196,8 +213,10 @@ func (c *State) CheckReplace(
 	if refused := c.Planner.CheckDueMove(file, old); refused != nil {
 		return refused
 	}
-	if refused := c.CheckRequestedTier(file); refused != nil {
-		return refused
+	if !c.Since(model.Version02) { // from then on, AdmitFile checks it
+		if refused := c.CheckRequestedTier(file.Tenant, file.TierAsked); refused != nil {
+			return refused
+		}
 	}
 	if file.Lock != nil && file.LinkStamp == nil {
 		if refused := c.CheckLock(file.Tenant, file.Path, file.Lock); refused != nil {
@@ -233,14 +252,14 @@ func (c *State) NewRow(e core.Entry, file *messages.FileAttributes) *messages.Fi
 	return row
 }
 
-// ReplaceFile stores a checked row and releases what old referred to, unless versioning keeps it.
+// ReplaceFile stores the row of a write, and releases what old referred to, unless versioning keeps it.
 func (c *State) ReplaceFile(
-	e core.Entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
+	e core.Entry, a Admission, file *messages.FileAttributes, old, row *messages.FileRow,
 ) *messages.CommandResult {
 	if SameContent(file, old) && file.LinkStamp == nil {
 		row.LinkStamp = old.LinkStamp
-		// its tags and ACL may have changed while the content was copied
-		row.Meta, row.ChargedMetaBytes, row.Public = old.Meta, old.ChargedMetaBytes, old.Public
+		// its tags may have changed while the content was copied
+		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
 	}
 	if SameContent(file, old) {
 		row.AgesFromMs, row.ModifiedUnixMs, row.ReplayOf = old.AgesFromMs, old.ModifiedUnixMs, old.ReplayOf
@@ -250,18 +269,16 @@ func (c *State) ReplaceFile(
 	switch {
 	case c.RuleFor(file.Tenant, file.Path) == nil:
 	case SameContent(file, old):
-		row.Versioned, row.StoredStamp = old.Versioned, old.StoredStamp
-		row.RestoredFrom, row.Lock = old.RestoredFrom, c.keptLock(e, file, old)
+		row.Versioned, row.StoredStamp, row.RestoredFrom = old.Versioned, old.StoredStamp, old.RestoredFrom
 	default:
-		row.Lock = c.guardedLock(e, file)
-		res := c.AddVersion(e, file.Tenant, file.Path, old, row)
+		res := c.AddVersion(e, a, old, row)
 		c.remember(e, file, res)
 		return res
 	}
 	if old != nil {
 		c.ReleaseFile(old)
 	}
-	c.SetRow(key, row)
+	c.StoreVersion(a, row)
 	c.Charge(file.Tenant, row, old)
 	res := FileResult(row, old)
 	c.remember(e, file, res)

@@ -3,6 +3,7 @@ package namespace
 import (
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/messages"
@@ -27,9 +28,13 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 		c.hasLive(put.FoundCopyOf), c.WasScanned(put.FoundCopyOf):
 		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
-	row := c.NewRow(e, file)
-	row.Extents = put.Extents
-	res := c.ReplaceFile(e, file, key, nil, row)
+	in := c.ArrivalOf(e, guard.Found, file, nil)
+	in.Extents = put.Extents
+	admitted, refused := c.AdmitFile(e, in)
+	if refused != nil {
+		return refused
+	}
+	res := c.ReplaceFile(e, admitted, file, nil, c.RowWith(e, file, put.Extents))
 	t := c.TenantOf(file.Tenant).Row
 	if t.Limited && t.UsedBytes > t.LimitBytes {
 		t.UsedWhenLimitedBytes = max(t.UsedWhenLimitedBytes, t.UsedBytes)

@@ -107,14 +107,12 @@ func SameContent(file *messages.FileAttributes, current *messages.FileRow) bool 
 		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
 }
 
-// AddVersion makes a row the newest of its path. The current file, which may be nil,
-// becomes an old version unless it is displaced. row.Lock is the requested lock.
-func (c *State) AddVersion(e core.Entry, tenant, path string, current, row *messages.FileRow) *messages.CommandResult {
+// AddVersion makes an admitted row the newest of its path. The current file, which may be nil, becomes an old version
+// unless it is displaced.
+func (c *State) AddVersion(e core.Entry, a Admission, current, row *messages.FileRow) *messages.CommandResult {
+	tenant, path := a.tenant, a.path
 	if rule := c.RuleFor(tenant, path); rule != nil {
 		row.StoredStamp, row.Versioned = c.NextStamp(e, tenant), Enabled(rule)
-	}
-	if !row.DeleteMarker {
-		row.Lock = lock.New(c.LockRuleFor(tenant, path), row.Lock, c.Now(e))
 	}
 	c.Charge(tenant, row, nil)
 	gone := c.Displaced(tenant, path, current)
@@ -124,25 +122,13 @@ func (c *State) AddVersion(e core.Entry, tenant, path string, current, row *mess
 	if current != nil && current != gone {
 		c.RemoveVersion(tenant, path, current)
 		current.ReplacedStamp = row.StoredStamp
-		c.StoreVersion(tenant, path, current)
+		c.putVersion(tenant, path, current)
 	}
-	c.StoreVersion(tenant, path, row)
+	c.StoreVersion(a, row)
 	return FileResult(row, current)
 }
 
-// StoreVersion stores a row as the current file or as an old version, as the row says.
-func (c *State) StoreVersion(tenant, path string, row *messages.FileRow) {
-	if row.Old() {
-		// older ones expire first
-		row.AgesFromMs = max(c.Clock.RunningMs, c.VersionBefore(tenant, path, row.VersionID()).GetAgesFromMs())
-		if !row.Versioned {
-			c.Set(nullKey(tenant, path), table.Hex(row.VersionID(), 16))
-		}
-	}
-	c.SetRow(RowKey(tenant, path, row), row)
-}
-
-// RemoveVersion is the inverse of link. Its manifest and its quota stay as they are.
+// RemoveVersion is the inverse of StoreVersion. Its manifest and its quota stay as they are.
 func (c *State) RemoveVersion(tenant, path string, row *messages.FileRow) {
 	c.Remove(RowKey(tenant, path, row))
 	if row.Old() && !row.Versioned {
@@ -165,7 +151,7 @@ func (c *State) MarkDeleted(e core.Entry, tenant, path string, current *messages
 		Tier: cmp.Or(current.GetTier(), uint32(model.TierCritical)),
 	}
 	c.SetVersion(marker, e.Index)
-	return c.AddVersion(e, tenant, path, current, marker)
+	return c.AddVersion(e, Admission{tenant: tenant, path: path}, current, marker) // no guard applies to a deletion
 }
 
 // Renew gives a row the version of a log index, and removes its place in a history, its lock and its ACL.
@@ -194,11 +180,11 @@ func (c *State) CopyOf(e core.Entry, row *messages.FileRow) *messages.FileRow {
 
 // moveVersioned moves a file from or to a versioned path. A versioned source keeps the file as an old version.
 func (c *State) moveVersioned(
-	e core.Entry, move *messages.MoveFile, source, target *messages.FileRow,
+	e core.Entry, a Admission, move *messages.MoveFile, source, target *messages.FileRow,
 ) *messages.CommandResult {
 	tenant, moved := move.Tenant, c.CopyOf(e, source)
 	moved.Origin = source.OriginAt(move.From)
-	res := c.AddVersion(e, tenant, move.To, target, moved)
+	res := c.AddVersion(e, a, target, moved)
 	c.RemoveFile(e, tenant, move.From, source)
 	return res
 }
@@ -289,15 +275,4 @@ func (c *State) AdminRule(tenant, prefix string) *messages.VersioningRow {
 		rule = c.RuleFor(tenant, strings.TrimSuffix(rule.Prefix, "/"))
 	}
 	return rule
-}
-
-// guardedLock returns the lock that a new version requests. One from a link has passed no interface of this cluster, so
-// it may be weaker than an admin's default. The peer chooses its modification time, so that does not count.
-func (c *State) guardedLock(e core.Entry, file *messages.FileAttributes) *messages.ObjectLock {
-	if file.LinkStamp != nil {
-		if guard := c.AdminRule(file.Tenant, file.Path); guard != nil {
-			return lock.AtLeast(c.LockRuleFor(file.Tenant, guard.Prefix), file.Lock, c.Now(e))
-		}
-	}
-	return file.Lock
 }

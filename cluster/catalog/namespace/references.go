@@ -243,7 +243,7 @@ func (c *State) moveReferences(
 			}
 			extents[i] = to
 		}
-		c.SetRow(owner, row)
+		c.Amend(owner, row)
 	}
 	return &messages.CommandResult{Tier: tier, Id: 1}
 }

@@ -17,6 +17,10 @@ func (c *State) CheckName(tenant, path string) *messages.CommandResult {
 	if core.CheckOwner(tenant) != nil {
 		return refusal.New("bad_tenant")
 	}
+	return c.checkPath(tenant, path)
+}
+
+func (c *State) checkPath(tenant, path string) *messages.CommandResult {
 	if model.CheckStoredPath(path) != nil {
 		return refusal.New("bad_path")
 	}
@@ -101,11 +105,11 @@ func ValidMeta(meta map[string]string) bool {
 
 // CheckRequestedTier refuses a file whose tier was requested by name and is not licensed. Files that get their tier
 // from their path are stored in any case, with as many copies as there are.
-func (c *State) CheckRequestedTier(file *messages.FileAttributes) *messages.CommandResult {
-	if file.TierAsked == 0 || file.Tenant == model.SystemTenant { // the archive of the catalog needs no licence
+func (c *State) CheckRequestedTier(tenant string, asked uint32) *messages.CommandResult {
+	if asked == 0 || tenant == model.SystemTenant { // the archive of the catalog needs no licence
 		return nil
 	}
-	return c.Unlicensed(c.Grant().DenyTier(model.Tier(file.TierAsked)))
+	return c.Unlicensed(c.Grant().DenyTier(model.Tier(asked)))
 }
 
 // refills reports whether a write only gives a file of a release another copy of its content, in its tier. A node that

@@ -8,6 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
@@ -19,7 +21,7 @@ import (
 
 // checkFile rejects a file that must not become a plain file of a tier, and adds up what the others need.
 func (c *State) checkFile(
-	a *activation, f *messages.ListedFile, want model.Tier, pause func() bool,
+	e core.Entry, a *activation, f *messages.ListedFile, want model.Tier, pause func() bool,
 ) *messages.CommandResult {
 	m, path := a.Request, cmp.Or(a.Request.From, a.Request.Directory)+f.Path
 	publishes, inherited := m.Action == messages.ChangeRelease_PUBLISH, c.inherited(a, f)
@@ -40,6 +42,12 @@ func (c *State) checkFile(
 	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0 && m.Restored == nil:
 		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
 			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))
+	}
+	if publishes { // no guard can reject the later passes
+		plain := namespace.CopyArrival(guard.Publish, m.Tenant, m.Directory+f.Path, f.Row)
+		if _, refused := c.AdmitFile(e, plain); refused != nil {
+			return refused
+		}
 	}
 	if !c.AnyVolumeFaulty() {
 		a.Chunk = 0

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
@@ -107,16 +108,17 @@ func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f P
 		return
 	}
 	if c.ShareCharge(e, tenant, f.Row) {
-		c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Key)+f.Path), f.Row)
+		c.Amend(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Key)+f.Path), f.Row)
 	}
 	if f.Unchanged { // lifecycle rules must not expire a part of the new content early
 		f.Plain.AgesFromMs = c.Clock.RunningMs
-		c.SetRow(namespace.FileKey(tenant, r.Directory+f.Path), f.Plain)
+		c.Amend(namespace.FileKey(tenant, r.Directory+f.Path), f.Plain)
 		return
 	}
 	row := c.SharedCopy(e, f.Row)
 	row.ModifiedUnixMs = e.Cmd.ProposedUnixMs // tools that compare times must see a change
-	c.AddVersion(e, tenant, r.Directory+f.Path, f.Plain, row)
+	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Activate, tenant, r.Directory+f.Path, row))
+	c.AddVersion(e, admitted, f.Plain, row)
 }
 
 // SharedCopy returns a new version with the content and attributes of a row that has passed ShareCharge. Only large

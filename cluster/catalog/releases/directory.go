@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
@@ -30,6 +31,7 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 		return refused
 	}
 	moves, targets := make([]*messages.MoveFile, len(files)), make([]*messages.FileRow, len(files))
+	admitted := make([]namespace.Admission, len(files))
 	from, to := c.ForecastFor(m.Tenant, m.From, e.Linked), c.ForecastFor(m.Tenant, m.To, e.Linked)
 	more, work, merges := quota.Usage{}, table.Work{}, c.Has(namespace.FileKey(m.Tenant, m.To))
 	for i, f := range files {
@@ -39,6 +41,10 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 		}
 		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) { // it could even be within the source
 			return cmp.Or(c.CheckStagingOpen(m.Tenant, moves[i].To), refusal.New("bad_path"))
+		}
+		admitted[i], refused = c.AdmitFile(e, namespace.CopyArrival(guard.Move, m.Tenant, moves[i].To, f.Row))
+		if refused != nil {
+			return refused
 		}
 		if merges {
 			targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
@@ -53,7 +59,7 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 		return refused
 	}
 	for i, f := range files {
-		c.Relocate(e, moves[i], f.Row, targets[i])
+		c.Relocate(e, admitted[i], moves[i], f.Row, targets[i])
 	}
 	c.EndStaging(e, m.Tenant, m.From)
 	return &messages.CommandResult{Version: e.Index, Id: uint64(len(source.Files))}

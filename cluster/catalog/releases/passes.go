@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
@@ -95,7 +96,7 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 			if refused := c.checkFolders(a, f, deleted); refused != nil {
 				return refused
 			}
-			return c.checkFile(a, f, tiers.For(a.Request.Directory+f.Path), pause)
+			return c.checkFile(e, a, f, tiers.For(a.Request.Directory+f.Path), pause)
 		}}
 	case messages.ActivationRow_COMPARE:
 		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
@@ -247,7 +248,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 		dir, row = m.Directory, plain // this one stays, so the release shares its charge
 	}
 	if c.ShareCharge(e, m.Tenant, row) || m.From == "" {
-		c.SetRow(namespace.FileKey(m.Tenant, dir+f.Path), row)
+		c.Amend(namespace.FileKey(m.Tenant, dir+f.Path), row)
 	}
 	stored := c.SharedCopy(e, row)
 	stored.Digests = stored.Digests.WithSHA256(f.Row.Digests.GetSha256()) // the plain file may lack it
@@ -255,7 +256,8 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 		stored.Version, stored.FirstVersion, stored.LoggedAt = f.Row.Version, f.Row.FirstVersion, e.Index
 		stored.ModifiedUnixMs, stored.Digests = f.Row.ModifiedUnixMs, f.Row.Digests
 	}
-	c.AddVersion(e, m.Tenant, storeOf(a)+f.Path, nil, stored)
+	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Activate, m.Tenant, storeOf(a)+f.Path, stored))
+	c.AddVersion(e, admitted, nil, stored)
 	AddNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
 	return nil
 }

@@ -76,7 +76,7 @@ func (c *State) recordHashes(m *messages.ChangeRelease) *messages.CommandResult 
 		key := namespace.FileKey(m.Tenant, cmp.Or(m.From, m.Directory)+h.Path)
 		if row := c.FileAt(key); row != nil && row.Version == h.Version && len(row.SHA256()) == 0 {
 			row.Digests = row.Digests.WithSHA256(h.Sha256)
-			c.SetRow(key, row)
+			c.Amend(key, row)
 		}
 	}
 	return &messages.CommandResult{}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/releases"
@@ -124,7 +125,7 @@ func (s step) refill(key string, row, part *messages.FileRow) (verdict, *result)
 	row.Extents, row.Manifest, row.ManifestExtents = part.Extents, part.Manifest, part.ManifestExtents
 	row.Encryption = part.Encryption
 	s.Share(row)
-	s.SetRow(key, row)
+	s.Amend(key, row)
 	return done, nil
 }
 
@@ -152,6 +153,9 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	case saved.Old() && !s.fitsHistory(tenant, path, saved, newest):
 		return exists, nil
 	case saved.Old():
+		if newest == nil && !saved.DeleteMarker && s.Since(model.Version02) {
+			freed.Files = -1 // store adds a delete marker
+		}
 	case newest.LogIndex() == s.e.Index, // an entry gives a path only one new version
 		in.GetFile().Release == nil && s.CheckIdle(tenant, path) != nil: // an activation would take it for an old file
 		return later, nil
@@ -171,22 +175,24 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	if refused := s.charge(in, row, part, freed); refused != nil {
 		return 0, refused
 	}
-	if saved.Lock != nil && row.Lock == nil {
+	admitted := s.admit(tenant, path, row, newest)
+	if saved.Lock != nil && row.Lock == nil || saved.Public && !admitted.Public() {
 		v = adapted
 	}
 	s.Share(row)
-	s.ChangePath(s.e, tenant, path, func() { s.store(tenant, path, row, current, newest) })
+	s.ChangePath(s.e, tenant, path, func() { s.store(admitted, tenant, row, current, newest) })
 	return v, nil
 }
 
 // contentOf returns the part that has the content of a file, or else why it cannot be used.
 func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *result) {
 	saved := in.GetFile().Attributes
-	if saved.SizeBytes == 0 {
-		return &messages.FileRow{}, done, nil
+	part, stated := &messages.FileRow{}, saved.SHA256()
+	if saved.SizeBytes > 0 {
+		part = table.Parts.Get(s, s.parts+in.GetFile().Part)
 	}
-	part, stated := table.Parts.Get(s, s.parts+in.GetFile().Part), saved.SHA256()
 	switch {
+	case saved.SizeBytes == 0:
 	case part.GetSizeBytes() != saved.SizeBytes, part.Tier != saved.Tier, s.lost(part),
 		!part.Encryption.Satisfies(saved.Encryption), part.NeedsCustomerKey() != saved.NeedsCustomerKey():
 		return nil, 0, refusal.New("restored_content")
@@ -195,11 +201,13 @@ func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *
 	case len(stated) > 0 && !bytes.Equal(stated, part.SHA256()):
 		return nil, 0, refusal.New("restored_content")
 	}
-	extents := part.Extents
-	if part.Manifest != 0 {
-		extents = s.Chunk(part.Manifest, 0)
+	arrival := namespace.Arrival{
+		Route: guard.Restore, Tenant: in.Tenant, Path: in.Path, TierAsked: saved.TierAsked, Extents: part.Extents,
 	}
-	if refused := s.CheckEncryptionRule(attributesOf(in), extents); refused != nil {
+	if part.Manifest != 0 {
+		arrival.Extents = s.Chunk(part.Manifest, 0)
+	}
+	if _, refused := s.AdmitFile(s.e, arrival); refused != nil {
 		return nil, 0, refused
 	}
 	return part, done, nil
@@ -242,24 +250,37 @@ func (s step) charge(in *messages.BackupEntry, row, part *messages.FileRow, free
 	return s.JoinCharge(in.Tenant, row, binary.BigEndian.Uint64(sum[:])|1<<63, freed)
 }
 
-// store adds a checked row to the versions of its path.
-func (s step) store(tenant, path string, row, current, newest *messages.FileRow) {
-	if newest != nil && !row.Old() {
-		id, requested, public := row.VersionID(), row.Lock, row.Public
+// renews reports whether a saved row becomes a new version. Otherwise it keeps its id.
+func renews(row, newest *messages.FileRow) bool { return newest != nil && !row.Old() }
+
+// admit decides on the ACL and the lock of a row whose content has passed the guards.
+func (s step) admit(tenant, path string, row, newest *messages.FileRow) namespace.Admission {
+	in := namespace.CopyArrival(guard.Install, tenant, path, row)
+	in.Public, in.Lock = row.Public, row.Lock
+	if row.DeleteMarker {
+		in.Route |= guard.Marker
+	}
+	if !renews(row, newest) {
+		in.Route |= guard.History
+		if s.m.Whole && !s.m.Overwrite {
+			in.Route |= guard.Recovery
+		}
+	}
+	return s.MustAdmitFile(s.e, in)
+}
+
+// store adds an admitted row to the versions of its path.
+func (s step) store(a namespace.Admission, tenant string, row, current, newest *messages.FileRow) {
+	if renews(row, newest) {
+		id := row.VersionID()
 		s.Renew(row, s.e.Index)
-		row.RestoredFrom, row.Lock, row.Public = id, requested, public
-		s.AddVersion(s.e, tenant, path, current, row)
+		row.RestoredFrom = id
+		s.AddVersion(s.e, a, current, row)
 		return
 	}
 	if newest == nil && row.Old() && !row.DeleteMarker { // its successor is unreadable, or was left out
-		marker := &messages.FileRow{
-			DeleteMarker: true, Versioned: true, Tier: row.Tier, ModifiedUnixMs: s.e.Cmd.ProposedUnixMs,
-			StoredStamp: row.ReplacedStamp,
-		}
-		s.SetVersion(marker, s.e.Index)
-		s.Charge(tenant, marker, nil)
-		s.StoreVersion(tenant, path, marker)
+		s.StoreMarker(s.e, a, row.Tier, row.ReplacedStamp)
 	}
 	s.Charge(tenant, row, nil)
-	s.StoreVersion(tenant, path, row)
+	s.StoreVersion(a, row)
 }

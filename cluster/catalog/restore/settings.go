@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -156,6 +157,9 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 	next, defaults := proto.CloneOf(now), settings.Defaults().ProtoReflect()
 	for i := range defaults.Descriptor().Fields().Len() {
 		field := defaults.Descriptor().Fields().Get(i)
+		if !upgrade.Added.Has(field, s.m.ClusterVersion) { // the zero in an older backup is no choice of its operator
+			continue
+		}
 		if s.m.Overwrite || now.ProtoReflect().Get(field).Equal(defaults.Get(field)) {
 			next.ProtoReflect().Set(field, saved.Settings.ProtoReflect().Get(field))
 		}

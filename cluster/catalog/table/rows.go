@@ -1,6 +1,8 @@
 package table
 
 import (
+	"strings"
+
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -33,18 +35,43 @@ func (c *State) Touch(r CachedRow) {
 	}
 }
 
-// Set stores a row, and updates the hash and all that is derived from the row.
+// Set stores a row, and updates the hash and all that is derived from the row. It halts on the key of a file, because
+// that row would have passed no guard: use namespace.State.AdmitFile for a new version, or Amend.
 func (c *State) Set(key, value string) {
-	previous, replaced := c.Index.Set(key, value)
+	if strings.HasPrefix(key, PrefixFile) {
+		c.Halt(model.CodeInternal, "the file row %q has not been admitted", key)
+		return
+	}
+	c.set(key, value)
+}
+
+// SetFile stores the row of a file. Only namespace/admission.go may call it.
+func (c *State) SetFile(key string, row *messages.FileRow) { c.set(key, c.Encode(row)) }
+
+// Amend changes an existing row, which may be that of a file. It halts if it would create the row, or make it public.
+func (c *State) Amend(key string, row proto.Message) {
+	previous, replaced := c.set(key, c.Encode(row))
+	if file, _ := row.(*messages.FileRow); replaced && file.GetPublic() {
+		old := &messages.FileRow{}
+		replaced = c.Decode(key, previous, old) && old.Public
+	}
+	if !replaced {
+		c.Halt(model.CodeInternal, "the change of row %q needs an admission", key)
+	}
+}
+
+func (c *State) set(key, value string) (previous string, replaced bool) {
+	previous, replaced = c.Index.Set(key, value)
 	c.count(key, value)
 	if replaced {
 		if previous == value {
-			return
+			return previous, true
 		}
 		c.Hash.remove(key, previous)
 	}
 	c.Hash.Add(key, value)
 	c.OnChange(key, previous, value)
+	return previous, replaced
 }
 
 // Remove is the inverse of set. It reports whether there was such a row.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
@@ -43,17 +44,24 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	if file.Part != nil {
 		return c.joinParts(e, u, m)
 	}
-	key := namespace.FileKey(file.Tenant, file.Path)
-	old := c.FileAt(key)
+	old := c.FileAt(namespace.FileKey(file.Tenant, file.Path))
 	s, refused := c.lastStep(e, u, m)
 	if refused = cmp.Or(refused, c.CheckReplace(file, old, u.charged)); refused != nil {
 		return refused
 	}
-	// A link would send the same parts again without end.
-	if refused := c.CheckEncryptionRule(file, s.added); refused != nil && file.LinkStamp == nil {
+	in := c.ArrivalOf(e, guard.Compose, file, old)
+	in.Extents = s.added
+	if earlier := s.Extents - uint64(len(s.added)); earlier > 0 && c.Since(model.Version02) {
+		in.Shares = &messages.FileRow{Manifest: s.Manifest, ManifestExtents: earlier} // the last step may add nothing
+	}
+	if file.LinkStamp != nil {
+		in.Route |= guard.LinkParts
+	}
+	admitted, refused := c.AdmitFile(e, in)
+	if refused != nil {
 		return refused
 	}
-	res := c.ReplaceFile(e, file, key, old, c.takeAssembly(u, s, c.NewRow(e, file)))
+	res := c.ReplaceFile(e, admitted, file, old, c.takeAssembly(u, s, c.NewRow(e, file)))
 	c.endMultipart(u)
 	return res
 }
@@ -78,8 +86,7 @@ func (c *State) joinParts(e core.Entry, u *multipart, m *messages.ComposeFile) *
 
 // changeAttributes stores a new version of a file that shares the records of the current one.
 func (c *State) changeAttributes(e core.Entry, file *messages.FileAttributes, version uint64) *messages.CommandResult {
-	key := namespace.FileKey(file.Tenant, file.Path)
-	old := c.FileAt(key)
+	old := c.FileAt(namespace.FileKey(file.Tenant, file.Path))
 	switch {
 	case old == nil || old.Version != version:
 		return refusal.New("source_changed", "current_version", refusal.Decimal(old.GetVersion()))
@@ -89,11 +96,17 @@ func (c *State) changeAttributes(e core.Entry, file *messages.FileAttributes, ve
 	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
 		return refused
 	}
+	in := c.ArrivalOf(e, guard.Relabel, file, old)
+	in.Shares = old
+	admitted, refused := c.AdmitFile(e, in)
+	if refused != nil {
+		return refused
+	}
 	row := c.NewRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = old.Extents, old.Manifest, old.ManifestExtents
 	row.Encryption = old.Encryption
 	c.Share(row)
-	return c.ReplaceFile(e, file, key, old, row)
+	return c.ReplaceFile(e, admitted, file, old, row)
 }
 
 // step is the state of an assembly after some more extents.
@@ -158,9 +171,8 @@ func (c *State) lastStep(e core.Entry, u *multipart, m *messages.ComposeFile) (s
 	case refused != nil:
 	case int(s.NextPart) < len(m.Parts):
 		refused = refusal.New(model.ReasonNotAssembled)
-	case s.SizeBytes != m.File.SizeBytes:
-		refused = refusal.New("size_mismatch", "size_bytes", refusal.Decimal(m.File.SizeBytes), "held_bytes",
-			refusal.Decimal(s.SizeBytes))
+	default:
+		refused = namespace.CheckSize(m.File, s.SizeBytes)
 	}
 	return s, refused
 }

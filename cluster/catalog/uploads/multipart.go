@@ -117,7 +117,8 @@ func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messa
 	if old := table.Multiparts.Get(c, name); old != nil {
 		return refusal.New("precondition", "current_version", refusal.Decimal(old.File.Version))
 	}
-	refused := cmp.Or(c.CheckRequestedTier(file), c.CheckPending(m.Tenant, c.Principal, c.ChargeFor(file)))
+	refused := cmp.Or(c.CheckRequestedTier(file.Tenant, file.TierAsked),
+		c.CheckPending(m.Tenant, c.Principal, c.ChargeFor(file)))
 	if refused != nil {
 		return refused
 	}

@@ -23,15 +23,19 @@ func (c *State) PutFileOrPart(e core.Entry, put *messages.PutFile) *messages.Com
 	if put.Shares != nil {
 		return refusal.BadField("shares")
 	}
-	store, refused := c.admitWrite(e, put.File)
+	u, refused := c.checkPart(put.File)
 	if refused != nil {
 		return refused
 	}
-	row, refused := c.RowOfPut(e, put)
+	held, refused := c.CheckNewExtents(put)
 	if refused != nil {
 		return refused
 	}
-	return store(row)
+	refused = cmp.Or(c.CheckPartEncryption(put.File, put.Extents), namespace.CheckSize(put.File, held))
+	if refused != nil {
+		return refused
+	}
+	return c.storePart(u, put.File.Part.Part, c.RowWith(e, put.File, put.Extents))
 }
 
 // sharePart stores a part that refers to some records of a file. It is charged like any other part. ComposeFile checks
@@ -64,23 +68,15 @@ func (c *State) sharePart(e core.Entry, u *multipart, m *messages.SharedPart) *m
 		return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(m.SizeBytes), "held_bytes",
 			refusal.Decimal(file.SizeBytes))
 	}
-	store, refused := c.admitWrite(e, file)
+	u, refused := c.checkPart(file)
 	if refused != nil {
 		return refused
 	}
-	return store(c.RowWith(e, file, extents))
+	return c.storePart(u, ref.Part, c.RowWith(e, file, extents))
 }
 
-// admitWrite checks the conditions and the quota of a new file or part, and returns the function that stores its row.
-func (c *State) admitWrite(
-	e core.Entry, file *messages.FileAttributes,
-) (store func(*messages.FileRow) *messages.CommandResult, refused *messages.CommandResult) {
-	if file.Part == nil {
-		key := namespace.FileKey(file.Tenant, file.Path)
-		old := c.FileAt(key)
-		store = func(row *messages.FileRow) *messages.CommandResult { return c.ReplaceFile(e, file, key, old, row) }
-		return store, c.CheckReplace(file, old, quota.Usage{})
-	}
+// checkPart checks the conditions and the quota of a new part, and returns its upload.
+func (c *State) checkPart(file *messages.FileAttributes) (*multipart, *messages.CommandResult) {
 	u, refused := c.findMultipart(file.Tenant, file.Part)
 	if refused != nil {
 		return nil, refused
@@ -89,8 +85,7 @@ func (c *State) admitWrite(
 		return nil, refusal.BadField("part")
 	}
 	old := table.Parts.Get(c, u.partName(file.Part.Part))
-	store = func(row *messages.FileRow) *messages.CommandResult { return c.storePart(u, file.Part.Part, row) }
-	return store, cmp.Or(namespace.CheckConditions(file.Conditions, old), c.CheckRequestedTier(file),
+	return u, cmp.Or(namespace.CheckConditions(file.Conditions, old), c.CheckRequestedTier(file.Tenant, file.TierAsked),
 		u.checkEncryption(file), c.CheckStagingOpen(u.tenant, u.Path),
 		c.CheckPending(file.Tenant, c.Holder(table.PrefixMultipart+u.name),
 			c.ChargeFor(file).Minus(quota.Charged(old))))

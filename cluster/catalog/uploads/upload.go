@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
@@ -122,11 +123,8 @@ func (c *State) CommitUpload(e core.Entry, commit *messages.CommitUpload) *messa
 	if u.Tier != 0 && u.Tier != file.Tier {
 		return refusal.BadField("tier")
 	}
-	store, refused := c.admitWrite(e, file)
+	store, refused := c.admitUpload(e, file, u)
 	if refused != nil {
-		return refused
-	}
-	if refused := c.CheckEncryption(file, c.Chunk(u.Id, 0)); refused != nil { // all its extents have one key
 		return refused
 	}
 	if volume := c.LostSince(u.Id, nil, u.Id); volume != 0 {
@@ -136,6 +134,34 @@ func (c *State) CommitUpload(e core.Entry, commit *messages.CommitUpload) *messa
 	c.takeManifest(u.Id, u.Row.Extents, row)
 	c.closeUpload(u)
 	return store(row)
+}
+
+// admitUpload checks the file or part that an upload becomes, and returns the function that stores its row. All extents
+// of an upload have one key, so the first ones stand for the others.
+func (c *State) admitUpload(
+	e core.Entry, file *messages.FileAttributes, u *Upload,
+) (store func(*messages.FileRow) *messages.CommandResult, refused *messages.CommandResult) {
+	if file.Part != nil {
+		to, refused := c.checkPart(file)
+		if refused != nil {
+			return nil, refused
+		}
+		first := c.Chunk(u.Id, 0)
+		if refused := c.CheckKeys(file, first); refused != nil {
+			return nil, refused
+		}
+		store = func(row *messages.FileRow) *messages.CommandResult { return c.storePart(to, file.Part.Part, row) }
+		return store, c.CheckPartEncryption(file, first)
+	}
+	old := c.FileAt(namespace.FileKey(file.Tenant, file.Path))
+	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
+		return nil, refused
+	}
+	in := c.ArrivalOf(e, guard.Write, file, old)
+	in.Extents = c.Chunk(u.Id, 0)
+	admitted, refused := c.AdmitFile(e, in)
+	store = func(row *messages.FileRow) *messages.CommandResult { return c.ReplaceFile(e, admitted, file, old, row) }
+	return store, cmp.Or(c.CheckKeys(file, in.Extents), refused)
 }
 
 // takeManifest gives a manifest to a row, or its extents if they fit inline.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
@@ -33,13 +34,23 @@ func (c *State) ChangeVersion(e core.Entry, change *messages.ChangeVersion) *mes
 	case change.Action == messages.ChangeVersion_SET_META:
 		return c.setMeta(change, row)
 	case change.Action == messages.ChangeVersion_SET_ACL:
-		row.Public = change.Public
-		c.SetRow(namespace.RowKey(tenant, path, row), row)
-		return namespace.FileResult(row, row)
+		return c.setACL(e, change, row)
 	case change.Action == messages.ChangeVersion_SET_LOCK:
 		return c.setLock(e, change, row)
 	}
 	return refusal.BadField("action")
+}
+
+// setACL makes a version public or private. Version and time stay.
+func (c *State) setACL(e core.Entry, change *messages.ChangeVersion, row *messages.FileRow) *messages.CommandResult {
+	in := namespace.CopyArrival(guard.SetACL, change.Tenant, change.Path, row)
+	in.Public = change.Public
+	admitted, refused := c.AdmitFile(e, in)
+	if refused != nil {
+		return refused
+	}
+	c.StoreACL(admitted, row)
+	return namespace.FileResult(row, row)
 }
 
 // deleteVersion permanently removes a version or a delete marker. If that leaves an old version as the newest of its
@@ -61,7 +72,9 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 		next.FirstVersion = next.VersionID()
 		c.SetVersion(next, e.Index)
 		next.ReplacedStamp, next.AgesFromMs = 0, c.Clock.RunningMs
-		c.StoreVersion(tenant, path, next)
+		in := namespace.CopyArrival(guard.Undelete, tenant, path, next)
+		in.Public, in.Lock = next.Public, next.Lock
+		c.StoreVersion(c.MustAdmitFile(e, in), next)
 	}
 	return &messages.CommandResult{
 		Version: c.VersionAt(e.Index), Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,
@@ -86,7 +99,8 @@ func (c *State) rollBack(e core.Entry, tenant string, steps []*messages.ChangeVe
 			restored := c.CopyOf(e, row)
 			restored.RestoredFrom = row.VersionID()
 			restored.ModifiedUnixMs = e.Cmd.ProposedUnixMs // tools that compare times must see a change
-			res = c.AddVersion(e, tenant, step.Path, current, restored)
+			admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Rollback, tenant, step.Path, row))
+			res = c.AddVersion(e, admitted, current, restored)
 		}
 	}
 	return res
@@ -135,6 +149,6 @@ func (c *State) setMeta(change *messages.ChangeVersion, row *messages.FileRow) *
 	if refused := c.RechargeMeta(change.Tenant, row, before); refused != nil {
 		return refused
 	}
-	c.SetRow(namespace.RowKey(change.Tenant, change.Path, row), row)
+	c.Amend(namespace.RowKey(change.Tenant, change.Path, row), row)
 	return namespace.FileResult(row, row)
 }

@@ -50,7 +50,7 @@ func (c *State) setLock(e core.Entry, change *messages.ChangeVersion, row *messa
 	}
 	row.Lock = lock.Hold(row.Lock, change.Lock)
 	c.NoteEdit(e, change.Tenant)
-	c.SetRow(namespace.RowKey(change.Tenant, change.Path, row), row)
+	c.Amend(namespace.RowKey(change.Tenant, change.Path, row), row)
 	return namespace.FileResult(row, row)
 }
 

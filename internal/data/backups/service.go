@@ -57,10 +57,14 @@ func (s *Service) Serve(ctx context.Context, call *messages.BackupCall) (_ *mess
 	case *messages.BackupCall_Hash:
 		answer.Unfinished, err = s.hash(ctx, k.Hash)
 	case *messages.BackupCall_Restore:
-		if k.Restore.Action == messages.Restore_HASH { // ids of releases rely on these hashes
+		switch k.Restore.Action {
+		case messages.Restore_HASH: // ids of releases rely on these hashes
 			return nil, errInvalid
+		case messages.Restore_INSTALL:
+			answer.Result, err = s.install(ctx, k.Restore)
+		default:
+			answer.Result, err = s.Cluster.Restore(ctx, k.Restore)
 		}
-		answer.Result, err = s.Cluster.Restore(ctx, k.Restore)
 	default:
 		err = errInvalid
 	}

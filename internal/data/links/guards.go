@@ -2,9 +2,8 @@ package links
 
 import (
 	"context"
-	"encoding/xml"
-	"strings"
 
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/keys"
 	"tiercel/cluster/release"
@@ -12,7 +11,7 @@ import (
 )
 
 // importer imports the entries of one call, and makes their files meet the guards of this cluster's admins. It reads
-// each setting once, and only if it needs it. The catalog guards the retention, which concerns only new versions.
+// each setting once, and only if it needs it. The catalog applies the guards that need no key.
 type importer struct {
 	*Service
 	tenant  string
@@ -37,7 +36,7 @@ func (m *importer) entry(ctx context.Context, sent *messages.LinkEntry) (*messag
 	}
 	// A plain file must ask for the key, too. Otherwise a rename or a release could share unencrypted records.
 	path, rules := release.UserPath(e.Path), m.rules.GetRules()
-	if guard := encoding.Guard(rules, path); guard != nil && (guard.KeyName != "" || e.Row.Encryption == nil) {
+	if rule := encoding.Guard(rules, path); rule != nil && (rule.KeyName != "" || e.Row.Encryption == nil) {
 		e.Row.Encryption = keys.EncryptionWith(encoding.For(rules, path).GetKeyName())
 	}
 	if e.Row.Public {
@@ -50,17 +49,15 @@ func (m *importer) entry(ctx context.Context, sent *messages.LinkEntry) (*messag
 	return e, nil
 }
 
-// blocksPublicACLs reports whether an admin has set BlockPublicAcls for the bucket of a path.
+// blocksPublicACLs reports whether the bucket of a path forbids public ACLs. The catalog drops them only from cluster
+// version 31 on. Delete this function with the support for version 30.
 func (m *importer) blocksPublicACLs(ctx context.Context, path string) (bool, error) {
-	name, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	name := guard.BucketOf(path)
 	if blocked, known := m.blocked[name]; known {
 		return blocked, nil
 	}
 	page, err := messages.Ask(ctx, m.cfg.Cluster, m.tenant, &messages.BucketsQuery{NamePrefix: name, Limit: 1})
-	var block struct{ BlockPublicAcls bool }
-	if found := page.GetBuckets(); len(found) > 0 && found[0].Name == name && found[0].Row.GetBlockByAdmin() {
-		err = xml.Unmarshal([]byte(found[0].Row.PublicAccessBlock), &block)
-	}
-	m.blocked[name] = block.BlockPublicAcls
-	return block.BlockPublicAcls, err
+	found := page.GetBuckets()
+	m.blocked[name] = len(found) > 0 && found[0].Name == name && guard.ForbidsPublicACLs(found[0].Row)
+	return m.blocked[name], err
 }

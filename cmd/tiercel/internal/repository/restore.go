@@ -34,6 +34,7 @@ type Restored struct {
 	Credentials int64 `json:"suspended_credentials"`
 	Unversioned int64 `json:"skipped_old_versions"` // their directory has no versioning
 	Unlocked    int64 `json:"dropped_locks"`        // their directory has no object lock
+	Private     int64 `json:"dropped_acls"`         // their bucket forbids public ACLs
 	Paused      bool  `json:"lifecycle_paused"`
 }
 
@@ -84,10 +85,7 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 			return r.Restored, err
 		}
 	}
-	begin := &messages.Restore{
-		Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion,
-		ClusterVersion: b.contents.ClusterVersion,
-	}
+	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion}
 	if _, err := r.step(ctx, begin); err != nil {
 		return r.Restored, err
 	}
@@ -113,6 +111,9 @@ func (b *Backup) errNothing(scope Scope) error {
 
 func (r *restoring) step(ctx context.Context, m *messages.Restore) (*messages.CommandResult, error) {
 	m.Name, m.Whole, m.Overwrite = r.name, r.o.Scope == Scope{}, r.o.Overwrite
+	if r.Backup != nil {
+		m.ClusterVersion = r.contents.ClusterVersion
+	}
 	m.Prefix = cmp.Or(r.o.Into, r.o.Prefix, "/")
 	answer, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Restore{Restore: m}}, 0)
 	return answer.GetResult(), err
@@ -271,7 +272,14 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 	switch f := it.GetFile(); {
 	case f != nil:
 		r.Files, r.Bytes = r.Files+1, r.Bytes+int64(f.Attributes.SizeBytes)
-		if adapted {
+		switch public, locked := f.Attributes.Public, f.Attributes.Lock != nil; {
+		case !adapted:
+		case public && locked: // the verdict does not say which
+			r.Note("%s has lost its public ACL, which its bucket forbids, or its lock, for lack of object lock",
+				describe(it.BackupEntry))
+		case public:
+			r.Private++
+		default:
 			r.Unlocked++
 		}
 	case it.GetRelease() != nil:

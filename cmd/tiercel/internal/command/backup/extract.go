@@ -82,6 +82,7 @@ func printRestored(c *cli.Call, r repository.Restored) {
 	line(r.Credentials, "credential", "suspended %s; review them, and see 'tiercel access resume --help'")
 	line(r.Unversioned, "old version", "skipped %s; to get them, enable versioning in the destination first")
 	line(r.Unlocked, "lock", "dropped %s, because the destination has no object lock")
+	line(r.Private, "public ACL", "dropped %s, because the settings of the bucket forbid that")
 	if r.Paused {
 		fmt.Fprintln(c, "lifecycle rules are paused for restored data until you run 'tiercel lifecycle resume'")
 	}
