@@ -19,7 +19,7 @@
 //   - One entry does a bounded amount of work, however large the file is that it deletes or replaces.
 //
 // A command changes only the rows and fields of its frame, which apply_frame_table_test.go lists. The test rig checks
-// that after each command.
+// that after each command, and that each file that became visible has met its guards (guard_check_test.go).
 //
 // Volumes, tenants, sessions and uploads are cached as structs. New derives them from the rows, and each batch writes
 // the changed ones back.

@@ -30,7 +30,9 @@ var guardSetups = []struct {
 	name, guard string
 	setUp       func(*rig)
 }{
-	{"block", noACL, func(r *rig) { r.mustDo(changeBucket("m", &messages.BucketRow{PublicAccessBlock: blockACLs}, nil)) }},
+	{"block", noACL, func(r *rig) {
+		r.mustDo(changeBucket("m", &messages.BucketRow{PublicAccessBlock: blockACLs}, nil))
+	}},
 	{"ownership", noACL, func(r *rig) {
 		r.mustDo(changeBucket("m", &messages.BucketRow{Ownership: "BucketOwnerEnforced"}, nil))
 	}},
@@ -118,7 +120,7 @@ var routes = []route{
 		return changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a")
 	}},
 	{"abandoned activation", "SSXSX", func(r, _ *rig) *messages.Command {
-		r.published("a", 10)
+		r.mustDo(publishFrom(r.areaWith(llm, 10, "first", "w"), llm, "a"))
 		r.published("b", 20)
 		r.pauseIn(messages.ActivationRow_WRITE, changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a"))
 		return r.expire(time.Minute)
@@ -139,6 +141,18 @@ var routes = []route{
 		in := peer.fresh(0).Entries[0]
 		in.Pending.MovedFrom = "/m/a"
 		return offer(in)
+	}},
+	{"unchanged file of a release over a link", "SSRSR", func(r, peer *rig) *messages.Command {
+		peer.published("a", 10)
+		shipReleases(peer, r)
+		peer.mustDo(publishFrom("", llm, "b"))
+		record := peer.fresh(0).Entries[0]
+		r.verdictOn(record)
+		page, err := peer.c.ReadLink(linkRef, &messages.LinkQuery{
+			Of: messages.LinkQuery_RELEASE, Paths: []string{record.Path},
+		}, 0)
+		require.NoError(r.t, err)
+		return offer(page.Entries...)
 	}},
 	{"replay", "SSXSR", func(r, _ *rig) *messages.Command {
 		cmd := public(r.put(guardedPath, 10))
@@ -179,7 +193,14 @@ func (way route) outcome(t *testing.T, guard string, setUp func(*rig)) (letter, 
 	r.mustDo(versioning("/m/", enabled))
 	cmd := way.prepare(r, peer)
 	setUp(r)
-	arrived, broken := r.applyInFrame(cmd).arrivedFiles()
+	// This is applyInFrame without the frame, which does not cover the later steps of an activation.
+	r.index, r.ix.undo = r.index+1, map[string]storedValue{}
+	res, err := r.c.Apply(r.index, cmd)
+	require.NoError(t, err)
+	f := &frame{ix: r.ix, index: r.index, cmd: cmd, res: res, changes: map[string]*rowChange{}}
+	f.collect()
+	assert.Empty(t, f.guardViolations())
+	arrived, broken := f.arrivedFiles()
 	require.Empty(t, r.c.Verify())
 	switch {
 	case len(arrived) == 0:

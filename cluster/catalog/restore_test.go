@@ -367,7 +367,8 @@ func TestRestore_KeepsTheSettingsThatAnOlderBackupLacks(t *testing.T) {
 		saved.BackupKeepSeconds, saved.UploadExpirySeconds = 0, 92_000
 		r.mustDo(withSettings(settings.Defaults()))
 		r.mustDo(restoreCommand(&messages.Restore{
-			Action: messages.Restore_INSTALL, ClusterVersion: version, Overwrite: true, Entries: []*messages.BackupEntry{
+			Action: messages.Restore_INSTALL, ClusterVersion: version, Overwrite: true,
+			Entries: []*messages.BackupEntry{
 				{Kind: &messages.BackupEntry_Settings{Settings: &messages.BackupSettings{Settings: saved}}},
 			},
 		}))

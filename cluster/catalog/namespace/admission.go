@@ -37,8 +37,8 @@ type Admission struct {
 // Public reports whether the version gets a public ACL.
 func (a Admission) Public() bool { return a.public }
 
-// AdmitFile applies all guards to a version, or returns the refusal of the first one that rejects it. It changes nothing.
-// The quota is not among them, because it concerns the sum of a command's changes (CheckQuota).
+// AdmitFile applies all guards to a version, and changes nothing. It returns the refusal of the first one that rejects
+// it. The quota is not among them, because it concerns the sum of a command's changes (CheckQuota).
 func (c *State) AdmitFile(e core.Entry, in Arrival) (Admission, *messages.CommandResult) {
 	action := func(g guard.Guard) guard.Action { return g.ActionOn(in.Route, c.ClusterRow.GetClusterVersion()) }
 	enforces := func(g guard.Guard) bool { return action(g) == guard.Enforce }

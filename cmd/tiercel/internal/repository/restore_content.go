@@ -53,6 +53,9 @@ func (r *restoring) prepare(ctx context.Context, it *item) error {
 	switch row := f.Attributes; {
 	case row.NeedsCustomerKey():
 		row.Digests = row.Digests.WithSHA256(nil) // no node can verify it
+	// Like a file from a link, it gets the named key of an admin's rule. A whole tenant is restored as it was.
+	case r.o.Prefix != "" && row.SizeBytes > 0 && encoding.Guard(r.rules[it.Tenant], it.Path).GetKeyName() != "":
+		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
 	case row.Encryption == nil && row.SizeBytes > 0 && (rule.GetEncrypt() || slices.ContainsFunc(f.Records, encrypted)):
 		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
 	}
