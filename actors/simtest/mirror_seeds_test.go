@@ -144,7 +144,7 @@ func (w *mirrorSeed) find(n *siteNode, revision string) (*mirror.Commit, error) 
 	ctx, cancel := n.Timeout(n.ctx, 10*time.Second)
 	defer cancel()
 	req := mirror.Request{Tenant: clientTenant, Repo: hubRepo, Revision: revision}
-	if err := w.mirrors[n].Ensure(ctx, req); err != nil {
+	if _, err := w.mirrors[n].Ensure(ctx, req); err != nil {
 		return nil, err
 	}
 	if revision == mirroring.Main {

@@ -99,6 +99,7 @@ func (t tree) indexTags(dir string, tags ...string) {
 	for _, tag := range tags {
 		t.may(t.key("K/", dir+"\x00"+tag), "+ - value")
 		t.may(t.bindingKey(dir, tag), "+")
+		t.may(t.bindingKey(dir, "/branch/"+tag), "+")
 	}
 }
 

@@ -113,9 +113,13 @@ type rig struct {
 	ends    map[uint64]uint64 // next offset by volume, as the primary would give it
 }
 
-func newRig(t *testing.T) *rig {
-	r := emptyRig(t)
-	r.mustDo(bootstrap())
+func newRig(t *testing.T) *rig { return newRigAt(t, upgrade.Newest) }
+
+// newRigAt is newRig with a cluster version.
+func newRigAt(t *testing.T, version uint32) *rig {
+	r, boot := emptyRig(t), bootstrap()
+	boot.GetBootstrap().ClusterVersion = version
+	r.mustDo(boot)
 	for _, volTier := range model.Tiers {
 		r.mustDo(createVolume(volTier, "n-1"))
 	}

@@ -208,7 +208,7 @@ func TestResolve_NoReleaseShadowsAnotherOfItsName(t *testing.T) {
 	assert.Equal(t, llm+"b", resolve("latest"), "the outer release lacks the file")
 	path = llm + "w"
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, "/m/", "c"))
-	assert.Equal(t, llm+"b", resolve("latest"), "the outer directory has no current release")
+	assert.Equal(t, "ambiguous_release", resolve("latest"), "the outer directory has lost its current release")
 	path = llm
 	assert.Equal(t, llm+"b", resolve("latest"))
 	assert.Equal(t, llm+"a", resolve("a"), "the exact directory")

@@ -29,10 +29,14 @@ func Follows(current *messages.Release, commit string) bool {
 	return current.Name == commit || slices.Contains(current.Tags, MainTag)
 }
 
-// IsTag reports whether an upstream revision is kept as a tag of its commit.
+// minAbbreviation is the number of digits from which Git expands the beginning of a commit, in either case.
+const minAbbreviation = 4
+
+// IsTag reports whether an upstream revision is kept as a tag of its commit. An abbreviation is not: a reader could
+// otherwise give its own commit the name of a tag that the upstream will create later.
 func IsTag(revision, commit string) bool {
-	return model.CheckReleaseTag(revision) == nil && revision != MainTag &&
-		(!model.IsShortID(revision) || !strings.HasPrefix(commit, revision))
+	abbreviates := len(revision) >= minAbbreviation && strings.HasPrefix(commit, strings.ToLower(revision))
+	return model.CheckReleaseTag(revision) == nil && revision != MainTag && !abbreviates
 }
 
 // Forward adds a mirror's id to the list of those that a request has passed. It reports false if the request is in a

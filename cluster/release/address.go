@@ -15,9 +15,11 @@ type Address struct{ Directory, Ref string }
 // Prefix returns the address as a path that ends with "/".
 func (a Address) Prefix() string { return strings.TrimSuffix(a.Directory, "/") + "@" + a.Ref + "/" }
 
-// Reserved reports whether the address is one as soon as its directory has any release. Plain files therefore cannot
-// stand in for the id of a deleted release.
-func (a Address) Reserved() bool { return a.Ref == model.LatestRelease || model.IsReleaseID(a.Ref) }
+// Reserved reports whether a ref forms an address with every directory that has ever had a release. Plain files
+// therefore cannot stand in for the current release, or for an id that this cluster has no record of.
+func Reserved(ref string) bool {
+	return ref == model.LatestRelease || ref == Main || model.IsReleaseID(ref)
+}
 
 // Addresses returns the first directories of a path that have the form of an address, outermost first.
 func Addresses(path string) (found []Address) {
@@ -25,7 +27,7 @@ func Addresses(path string) (found []Address) {
 	for segment := range strings.SplitAfterSeq(path, "/") {
 		if at := strings.LastIndexByte(segment, '@'); at > 0 && strings.HasSuffix(segment, "/") {
 			a := Address{path[:end+at] + "/", segment[at+1 : len(segment)-1]}
-			if model.CheckReleaseRef(a.Ref) == nil && model.CheckReleaseDirectory(a.Directory) == nil {
+			if (a.Ref == Main || model.CheckReleaseRef(a.Ref) == nil) && model.CheckReleaseDirectory(a.Directory) == nil {
 				found = append(found, a)
 			}
 		}

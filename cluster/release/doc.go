@@ -6,5 +6,6 @@
 //	files/<key>/<relative path>  a file, which shares the records of the published one
 //	names/<name>                 the release itself, in the queues and walks of a link
 //
-// It refuses malformed commands. Read first: paths.go. It imports cluster/model and messages.
+// It refuses malformed commands, and decides what a ref means. Read first: paths.go, then resolve.go. It imports
+// cluster/model and messages.
 package release

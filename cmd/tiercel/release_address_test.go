@@ -87,7 +87,7 @@ func (c *releaseShell) s3Address() {
 		require.NoError(t, err)
 	}
 	assert.Equal(t, "old", b.get("llm@v1/a"))
-	assert.Equal(t, "plain", b.get("llm@"+id[:8]+"/a"))
+	assert.Contains(t, b.get("llm@"+id[:8]+"/a"), "needs the full id")
 	assert.Contains(t, b.get("llm@v1/planted"), "NoSuchKey")
 	assert.Contains(t, b.get("llm@"+strings.Repeat("0", 40)+"/a"), "NoSuchKey")
 	assert.Contains(t, b.get("llm@latest/a"), "could change")

@@ -325,14 +325,11 @@ func Lease(c *request.Call) error {
 		return err
 	}
 	ctx, service := c.Context(), Releases(c)
-	lease, err := service.Lease(ctx, dir, ref, renew, seconds)
-	if model.ReasonOf(err) == model.ReasonNoRelease { // dir may be a path in the release
-		if r, unresolved := service.Resolve(ctx, dir, ref); unresolved == nil {
-			lease, err = service.Lease(ctx, r.Directory, ref, renew, seconds)
-		} else if model.CodeOf(unresolved) == model.CodeConflict {
-			err = unresolved
-		}
+	found, err := service.Resolve(ctx, model.AsDirectory(dir), ref) // dir may be a path in the release
+	if err != nil {
+		return err
 	}
+	lease, err := service.Lease(ctx, found.Directory, ref, renew, seconds)
 	if err != nil {
 		return err
 	}

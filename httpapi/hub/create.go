@@ -74,8 +74,8 @@ func (c call) duplicateRepo() (err error) {
 			return err
 		}
 	}
-	return to.create(req.audience, func(ctx context.Context, draft *commit.Draft) error {
-		if err := c.ensureMirrored(); err != nil {
+	return to.create(req.audience, func(ctx context.Context, draft *commit.Draft) (err error) {
+		if c.expanded, err = c.ensureMirrored(); err != nil {
 			return err
 		}
 		source, err := c.releaseAt(c.revision)

@@ -24,7 +24,7 @@ func (c call) read() (err error) {
 	if c.step, err = c.nextStep(); err != nil {
 		return err
 	}
-	if err := c.ensureMirrored(); err != nil {
+	if c.expanded, err = c.ensureMirrored(); err != nil {
 		c.recordStep(c.step, nil, err)
 		return err
 	}

@@ -48,12 +48,12 @@ func (c call) mirrorRequest() mirror.Request {
 	}
 }
 
-// ensureMirrored lets the mirror create the release of the request's revision.
-func (c call) ensureMirrored() error {
+// ensureMirrored lets the mirror create the release of the request's revision. It returns what Mirror.Ensure returns.
+func (c call) ensureMirrored() (commit string, err error) {
 	if m := c.Env.Config.Mirror; m.Allows(c.Tenant(), c.upstreamRepo()) {
-		return c.explainFetch(m.Ensure(c.Context(), c.mirrorRequest()))
+		commit, err = m.Ensure(c.Context(), c.mirrorRequest())
 	}
-	return nil
+	return commit, c.explainFetch(err)
 }
 
 // explainFetch returns an error of the mirror, which may be nil, in the form that clients show.
@@ -74,7 +74,7 @@ func (c call) explainFetch(err error) error {
 
 // sendMirroredRefs is sendRefs for a repository that may not be mirrored yet.
 func (c call) sendMirroredRefs() error {
-	if err := c.ensureMirrored(); err != nil {
+	if _, err := c.ensureMirrored(); err != nil {
 		if all, _ := c.releases.List(c.Context(), c.directory()); len(all) == 0 {
 			return err
 		}

@@ -96,9 +96,9 @@ func (c call) sendCommits(head *messages.Release) error {
 // releaseAt returns the release that a revision means.
 func (c call) releaseAt(revision string) (*messages.Release, error) {
 	c.revision = revision
-	r, err := c.getRelease(c.directory(), c.ref())
-	if isGone(err) || r.GetDeleted() {
-		return nil, c.explainMissing(c.ref())
+	r, err := c.getRelease(c.directory(), cmp.Or(c.expanded, c.ref()))
+	if isGone(err) || err == nil && (r.Deleted || !c.admits(r)) {
+		return nil, c.explainMissing(revision)
 	}
 	return r, err
 }

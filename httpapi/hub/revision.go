@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/releases"
@@ -22,27 +23,25 @@ type call struct {
 	step     loadStep
 	permit   permit.Permit // for the file that a read names
 	mirrored *upstreamTree // nil unless a mirrored release is read
+	expanded string        // the commit that the upstream has returned for a revision that is not stored
 }
 
 // ref returns the request's revision in the form that package releases accepts.
-func (c call) ref() string {
-	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
-	if ref == mainRevision || c.revision == "HEAD" {
-		return model.LatestRelease
-	}
-	return ref
-}
+func (c call) ref() string { return release.Revision(c.revision).Ref() }
+
+// admits reports whether the request's revision means the release that its ref was resolved to.
+func (c call) admits(r *messages.Release) bool { return release.Revision(c.revision).Admits(r) }
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.
 func (h *Hub) resolve(c call) (*messages.Release, error) {
 	ref, ofLoad := c.ref(), c.step.release
-	r, err := h.leasedRelease(c, cmp.Or(ofLoad, ref))
+	r, err := h.leasedRelease(c, cmp.Or(ofLoad, c.expanded, ref))
 	switch {
 	case isGone(err) && ofLoad != "":
 		return nil, notFound(c.Call, revisionNotFound,
 			"the release of %s with which this load began has been deleted; load it again", c.directory())
-	case isGone(err):
-		return nil, c.explainMissing(ref)
+	case isGone(err), err == nil && !c.admits(r):
+		return nil, c.explainMissing(c.revision)
 	case err != nil:
 		return nil, err
 	}
@@ -56,16 +55,16 @@ func (*Hub) leasedRelease(c call, ref string) (*messages.Release, error) {
 	return c.Env.Leases.Get(c.Context(), c.releases, c.directory(), ref)
 }
 
-// explainMissing returns the error for a ref that the repository does not have.
-func (c call) explainMissing(ref string) error {
+// explainMissing returns the error for a revision that the repository does not have.
+func (c call) explainMissing(revision string) error {
 	all, err := c.allReleases()
 	if err != nil {
 		return err
 	}
 	dir := strings.TrimSuffix(c.directory(), "/")
-	if ref != model.LatestRelease {
+	if release.Revision(revision).Ref() != model.LatestRelease {
 		return notFound(c.Call, revisionNotFound,
-			"%s has no release, tag or branch %q; list them with: tiercel release ls %s", dir, parse.Clip(ref), dir)
+			"%s has no release, tag or branch %q; list them with: tiercel release ls %[1]s", dir, parse.Clip(revision))
 	}
 	return c.advise("%s has no current release; choose one with: tiercel release activate %s %s", dir, dir, all[0].Name)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/parse"
 )
 
@@ -12,7 +13,7 @@ import (
 const Prefix = "/hub"
 
 // mainRevision stands for the current release.
-const mainRevision = "main"
+const mainRevision = release.Main
 
 // noOrganization makes "_/name" mean the repository "name". Clients need an organization in order to push.
 const noOrganization = "_"

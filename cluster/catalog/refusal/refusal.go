@@ -145,7 +145,7 @@ var refusals = map[Reason]refusal{
 	"name_taken_above": {model.CodeConflict,
 		"{outer} has a release {release}, which includes this directory; choose another name"},
 	"ambiguous_release": {model.CodeConflict,
-		"both {outer} and {inner} have a release {release}; read it by its id, or delete one of them"},
+		"{release} has meant releases of both {outer} and {inner}; read the one that you want by its id"},
 	model.ReasonStagingEnded: {model.CodeConflict,
 		"the staging area {directory} was published or discarded, or has expired; it accepts no changes"},
 	model.ReasonStagingSealed: {model.CodeConflict,

@@ -12,8 +12,9 @@ import (
 	"tiercel/messages"
 )
 
-// A binding remembers that a directory has had an id, a name or a tag, also after its release is gone (invariant 26).
-// A path can be read through the releases of any directory above it, so the rules cover inner and outer directories.
+// A binding remembers that a directory has had an id, a name, a tag or a branch, also after its release is gone
+// (invariant 26). A path can be read through the releases of any directory above it, so the rules cover inner and outer
+// directories.
 
 // bindingName keeps names that look like short ids apart, so that the search for an id does not pass them.
 func bindingName(tenant, dir, ref string) string {
@@ -28,7 +29,23 @@ func (c *State) Binding(tenant, dir, ref string) *messages.BindingRow {
 	return table.Bindings.Get(c, bindingName(tenant, dir, ref))
 }
 
-// bind records the id, the name and the tags of a stored release. Branches are meant to move, so they have no bindings.
+// branchRef returns the ref of a branch's binding. It differs from that of a tag, because any publisher may create a
+// branch again, just as it may move one.
+func branchRef(branch string) string { return "/branch/" + branch }
+
+// bindBranch records that a directory has had a branch. It is called when a release gains or loses one, so it also
+// covers the end of a branch that was created at cluster version 30, which has no such bindings.
+func (c *State) bindBranch(tenant, dir, branch string) {
+	if c.lacksBranchBinding(tenant, dir, branch) {
+		table.Bindings.Put(c, bindingName(tenant, dir, branchRef(branch)), &messages.BindingRow{Name: true})
+	}
+}
+
+func (c *State) lacksBranchBinding(tenant, dir, branch string) bool {
+	return c.Since(model.Version02) && c.Binding(tenant, dir, branchRef(branch)) == nil
+}
+
+// bind records the id, the name and the tags of a stored release.
 func (c *State) bind(tenant string, r *messages.Release) {
 	c.bindOrigin(tenant, r)
 	for _, ref := range append([]string{r.Id, r.Name}, r.Tags...) {
@@ -84,9 +101,13 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 		return refusal.New(model.ReasonIDBound, "release", r.Id)
 	}
 	// A publisher can choose the first digits of an id, and would make a name such as 20260101 ambiguous.
+	branches := c.Since(model.Version02) && c.mayHaveBranch(tenant, r.Directory, r.Id[:model.MinShortIDDigits])
 	for digits := model.MinShortIDDigits; digits < len(r.Id); digits++ {
-		if c.boundNear(tenant, r.Directory, r.Id[:digits]) && c.Binding(tenant, r.Directory, r.Id) == nil {
-			return refusal.New(model.ReasonIDBound, "release", r.Id[:digits])
+		short := r.Id[:digits]
+		taken := c.boundNear(tenant, r.Directory, short) ||
+			branches && (c.boundNear(tenant, r.Directory, branchRef(short)) || c.Tagged(tenant, r.Directory, short) != nil)
+		if taken && c.Binding(tenant, r.Directory, r.Id) == nil {
+			return refusal.New(model.ReasonIDBound, "release", short)
 		}
 	}
 	for _, ref := range []string{r.Id, r.Name} {
@@ -105,17 +126,37 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 	return c.CheckHolding(tenant, table.Bindings.Prefix, 2) // the id and the name
 }
 
-// checkReuse rejects a new name, tag or branch that has meant a release which the sender may not delete.
-func (c *State) checkReuse(m *messages.ChangeRelease, ref string) *messages.CommandResult {
-	dir, own := m.Undeletable, m.Undeletable == m.Directory
-	switch {
-	case m.ByMirror:
+// mayHaveBranch reports false if no branch with a prefix can concern a directory. That saves a lookup for each digit.
+func (c *State) mayHaveBranch(tenant, dir, prefix string) bool {
+	return c.Has(table.Bindings.Prefix+tenant+"\x00"+branchRef(prefix)) ||
+		c.Has(table.ReleaseTags.Prefix+memberName(tenant, dir, prefix))
+}
+
+// checkReuse rejects a new name, tag or branch that has meant a release which the sender may not delete. The exception
+// is a branch that the same directory has had.
+func (c *State) checkReuse(m *messages.ChangeRelease, ref string, isBranch bool) *messages.CommandResult {
+	if m.ByMirror {
 		return c.checkUpstreamTag(m, ref)
-	case dir == "":
+	}
+	dir := m.Undeletable
+	if dir == "" {
 		return nil
-	case c.Binding(m.Tenant, dir, ref) != nil, c.boundAbove(m.Tenant, dir, ref),
-		own && c.boundBelow(m.Tenant, dir, ref),
-		model.IsShortID(ref) && c.completions(m.Tenant, m.Directory, ref) != nil:
+	}
+	bound := func(ref string) bool {
+		return c.Binding(m.Tenant, dir, ref) != nil || c.boundAbove(m.Tenant, dir, ref) ||
+			dir == m.Directory && c.boundBelow(m.Tenant, dir, ref)
+	}
+	used := bound(ref)
+	switch {
+	case used:
+	case !c.Since(model.Version02):
+		used = model.IsShortID(ref) && c.completions30(m.Tenant, m.Directory, ref) != nil
+	case bound(branchRef(ref)) && (!isBranch || c.lacksBranchBinding(m.Tenant, m.Directory, ref)):
+		used = true
+	case model.IsShortID(ref):
+		used = c.completions(m.Tenant, ref, func(other string) bool { return release.Overlap(m.Directory, other) }) != nil
+	}
+	if used {
 		return refusal.New(model.ReasonNameUsed, "release", ref)
 	}
 	return nil
@@ -147,13 +188,15 @@ func (c *State) checkImport(m *messages.ChangeRelease) *messages.CommandResult {
 	return nil
 }
 
-// completions returns up to two ids with a prefix that dir, or an inner or outer directory, has had. If the budget ends
-// the search, it adds an id that no release has.
-func (c *State) completions(tenant, dir, short string) (ids []string) {
-	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
-		if id, other, _ := strings.Cut(short+rest, "\x00"); c.Work().Rows > 2*table.BudgetRows {
+// completions returns up to two ids with a prefix that the accepted directories have had. It omits those of mirrored
+// releases, which any reader can cause. If the budget ends the search, it adds an id that no release has.
+func (c *State) completions(tenant, short string, accept func(dir string) bool) (ids []string) {
+	prefix := table.Bindings.Prefix + tenant + "\x00" + short
+	c.Ascend(prefix, func(rest, value string) bool {
+		id, dir, _ := strings.Cut(short+rest, "\x00")
+		if row := new(messages.BindingRow); c.Work().Rows > 2*table.BudgetRows {
 			ids = append(ids, "")
-		} else if release.Overlap(dir, other) {
+		} else if accept(dir) && c.Decode(prefix+rest, value, row) && row.UpstreamFiles == 0 {
 			ids = append(ids, id)
 		}
 		return len(ids) < 2

@@ -45,7 +45,7 @@ func (c *State) observeRecord(e core.Entry, tenant, dir string, old, r *messages
 	name, replaced := cmp.Or(r, old).Name, old.GetKey() != r.GetKey()
 	if replaced {
 		c.observe(e, tenant, dir, messages.AuditEffect_PUBLISH, name)
-		c.observe(e, tenant, dir, messages.AuditEffect_MAIN, mainRef)
+		c.observe(e, tenant, dir, messages.AuditEffect_MAIN, release.Main)
 	}
 	if old.GetKeep() != r.GetKeep() {
 		c.observe(e, tenant, dir, messages.AuditEffect_KEEP, name)
@@ -64,9 +64,6 @@ func (c *State) observeRecord(e core.Entry, tenant, dir string, old, r *messages
 		refs(nil, []string{name}) // a release hides a ref of its name
 	}
 }
-
-// mainRef is the name under which changes of the current release are recorded.
-const mainRef = "main"
 
 // meaning returns the record that a name means now, or nil.
 func (c *State) meaning(tenant, dir string, n observedName) *messages.Release {

@@ -75,8 +75,11 @@ func (c *State) checkUpstreamTag(m *messages.ChangeRelease, ref string) *message
 	if model.IsReleaseID(ref) { // CheckBindings decides
 		return nil
 	}
-	if c.boundBelow(m.Tenant, m.Directory, ref) ||
-		c.boundAbove(m.Tenant, m.Directory, ref) && c.directoryAbove(m.Tenant, m.Directory, ref) == "" {
+	used := func(bound string) bool {
+		return c.boundBelow(m.Tenant, m.Directory, bound) ||
+			c.boundAbove(m.Tenant, m.Directory, bound) && c.directoryAbove(m.Tenant, m.Directory, ref) == ""
+	}
+	if used(ref) || c.Since(model.Version02) && used(branchRef(ref)) {
 		return refusal.New("upstream_tag_used", "release", ref)
 	}
 	return nil

@@ -13,7 +13,8 @@ import (
 
 // checkNewName returns a refusal unless the directory of a command can get a further release with its name.
 func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult {
-	refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Name, never), c.checkImport(m), c.checkReuse(m, m.Name))
+	refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Name, never), c.checkImport(m),
+		c.checkReuse(m, m.Name, false))
 	if refused != nil {
 		return refused
 	}
@@ -53,21 +54,18 @@ func (c *State) checkAnnounced(m *messages.ChangeRelease) *messages.CommandResul
 // maxSiblings limits the search for plain files at the addresses that a directory's first release reserves.
 const maxSiblings = 100
 
-// checkAddress rejects a new name or tag if it would hide plain files or releases (decision 81).
-func (c *State) checkAddress(tenant string, a release.Address) *messages.CommandResult {
-	taken := c.Has(namespace.FileKey(tenant, a.Prefix())) || c.Has(DirKey(tenant, a.Prefix()))
-	if taken && c.tagOwner(tenant, a.Directory, a.Ref) == "" {
-		return refusal.New("address_taken", "address", a.Prefix())
-	}
-	if c.Exists(DirKey(tenant, a.Directory)) {
-		return nil
-	}
-	stem := a.Directory[:len(a.Directory)-1] + "@"
+// occupied reports whether an address would hide plain files or releases (decision 81).
+func (c *State) occupied(tenant string, a release.Address) bool {
+	return c.Has(namespace.FileKey(tenant, a.Prefix())) || c.Has(DirKey(tenant, a.Prefix()))
+}
+
+// checkReserved rejects the first release of a directory if plain files are at an address that it reserves.
+func (c *State) checkReserved(tenant, dir string, reserved func(ref string) bool) *messages.CommandResult {
+	stem := dir[:len(dir)-1] + "@"
 	_, siblings, _ := c.List(tenant, stem, "/", "", maxSiblings)
-	for _, dir := range siblings {
-		a.Ref = dir[len(stem) : len(dir)-1]
-		if a.Reserved() {
-			return refusal.New("address_taken", "address", dir)
+	for _, sibling := range siblings {
+		if reserved(sibling[len(stem) : len(sibling)-1]) {
+			return refusal.New("address_taken", "address", sibling)
 		}
 	}
 	return nil

@@ -37,11 +37,11 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 	var refused *messages.CommandResult
 	switch {
 	case m.Directory == "":
-		r, refused = c.resolveRelease(tenant, m.Prefix, m.Ref)
+		r, refused = releaseOf(c.resolvePath(tenant, m.Prefix, m.Ref), m.Prefix, m.Ref)
 	case m.Key != "":
 		r, refused = c.ReleaseWithKey(tenant, m.Directory, m.Key), noRelease(m.Directory, "with these files")
 	default:
-		r, refused = c.lookUp(tenant, m.Directory, m.Ref)
+		r, refused = releaseOf(c.resolve(tenant, m.Directory, m.Ref), m.Directory, m.Ref)
 	}
 	if r == nil {
 		return nil, refused.Err("find release")

@@ -139,7 +139,7 @@ func (c *State) indexRecord(e core.Entry, tenant, dir string, old, r *messages.R
 // SetCurrent records which release of a directory is current; with an empty name, none. It removes the row of a
 // directory that has lost its last release.
 func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
-	c.observe(e, tenant, dir, messages.AuditEffect_MAIN, mainRef)
+	c.observe(e, tenant, dir, messages.AuditEffect_MAIN, release.Main)
 	switch row := c.DirRow(tenant, dir); {
 	case row.GetReleases() == 0:
 		c.removeCounted(tenant, DirKey(tenant, dir))

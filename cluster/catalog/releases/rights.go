@@ -53,13 +53,13 @@ func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref
 		}
 		fixed := ref == r.Name || slices.Contains(r.Tags, ref) && !slices.Contains(known.GetTags(), ref)
 		if fixed && m.Undeletable == r.Directory && slices.Contains(meant.GetBranches(), ref) && meant.Name != r.Name {
-			return true // it would hide a branch, which has no binding
+			return true // it would hide a branch, which may have no binding
 		}
 		unchanged := meant.GetId() == r.Id || slices.Contains(known.GetTags(), ref)
 		if slices.Contains(r.Branches, ref) { // anybody can move it, so it must not take the place of a tag
 			unchanged = slices.Contains(meant.GetBranches(), ref) || slices.Contains(known.GetBranches(), ref)
 		}
-		return !unchanged && c.checkReuse(m, ref) != nil
+		return !unchanged && c.checkReuse(m, ref, slices.Contains(r.Branches, ref)) != nil
 	})
 }
 

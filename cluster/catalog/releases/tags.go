@@ -42,8 +42,13 @@ func (c *State) hideLostRefs(tenant, dir string, r *messages.Release) {
 	r.Tags, r.Branches = slices.DeleteFunc(r.Tags, lost), slices.DeleteFunc(r.Branches, lost)
 }
 
-// indexRefs updates the tag rows of a record. Either record may be nil.
+// indexRefs updates the tag rows of a record, and binds its branches. Either record may be nil.
 func (c *State) indexRefs(tenant, dir string, old, r *messages.Release) {
+	for _, branch := range slices.Concat(old.GetBranches(), r.GetBranches()) {
+		if slices.Contains(old.GetBranches(), branch) != slices.Contains(r.GetBranches(), branch) {
+			c.bindBranch(tenant, dir, branch)
+		}
+	}
 	before, after := release.Refs(old), release.Refs(r)
 	for _, ref := range slices.Concat(before, after) {
 		has := slices.Contains(after, ref)
@@ -202,7 +207,7 @@ func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags .
 		}
 		refused := c.checkUnused(m.Tenant, m.Directory, tag, yields)
 		if len(c.Tagged(m.Tenant, m.Directory, tag)) == 0 {
-			refused = cmp.Or(refused, c.checkReuse(m, tag))
+			refused = cmp.Or(refused, c.checkReuse(m, tag, false))
 		}
 		if refused != nil {
 			return refused
@@ -222,7 +227,11 @@ func (c *State) checkBranch(m *messages.ChangeRelease, r *messages.Release) *mes
 	case hasRef(c.head(m), m):
 		return nil
 	}
-	return cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Branch, never), c.checkReuse(m, m.Branch))
+	refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Branch, never), c.checkReuse(m, m.Branch, true))
+	if c.lacksBranchBinding(m.Tenant, m.Directory, m.Branch) {
+		refused = cmp.Or(refused, c.CheckHolding(m.Tenant, table.Bindings.Prefix, 1))
+	}
+	return refused
 }
 
 func never(*messages.Release) bool { return false }

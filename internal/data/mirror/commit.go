@@ -88,9 +88,11 @@ func (c *Commit) SizeBytes() (sum int64) {
 	return sum
 }
 
-// AreaOf returns the staging area of a commit. Every node derives the same one.
+// AreaOf returns the staging area of a commit. Every node derives the same one. Anybody can search for a commit with the
+// same 47-bit id of an area, and would then add files to this one. So the commit is also the area's owner, whose hash
+// is too long for that.
 func AreaOf(repo mirroring.Repo, commit string) string {
-	return model.PrivateStaging(repo.Directory(), xxhash.Sum64String(op+commit))
+	return model.PrivateStaging(repo.Directory(), xxhash.Sum64String(op+commit), model.StagingWriter(op, commit))
 }
 
 func (c *Commit) area() string { return AreaOf(c.req.Repo, c.ID) }

@@ -2,8 +2,10 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -106,7 +108,8 @@ func TestEnsure_SendsNothingUpstreamThatItMustNot(t *testing.T) {
 			{Tenant: tenant, Repo: repo, Revision: "a/b"},
 			{Tenant: tenant, Repo: repo, Revision: model.LatestRelease},
 		} {
-			assert.NoError(t, m.Ensure(t.Context(), req))
+			_, err := m.Ensure(t.Context(), req)
+			assert.NoError(t, err)
 		}
 		stop(m)
 		_, err := w.find(m, "main")
@@ -194,11 +197,39 @@ func TestLookup_PublishesAndTagsCountAgainstTheReader(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.commit("v1", "weights")
 		req := Request{Tenant: tenant, Repo: repo, Revision: "v1", Owner: credit.Owner(tenant, "ann")}
-		require.NoError(t, w.start().Ensure(t.Context(), req))
+		_, err := w.start().Ensure(t.Context(), req)
+		require.NoError(t, err)
 		pass(time.Second)
 		for _, action := range []string{"PUBLISH", "TAG"} {
 			sender, _ := w.senders.Load(action)
 			assert.Equal(t, "ann", sender, action)
 		}
 	})
+}
+
+func TestEnsure_ACommitNeverTakesTheNameOfATag(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, planted := w.start(), w.commit("pull", "planted")
+		revisions := []string{planted[:4], planted[:8], strings.ToUpper(planted[:39])}
+		for _, revision := range revisions {
+			w.hub.Handle("/revision/"+revision, func(to http.ResponseWriter, _ *http.Request) {
+				_, _ = fmt.Fprintf(to, `{"sha":%q}`, planted)
+			})
+			assert.Equal(t, "planted", w.load(m, revision), "the upstream expands it")
+			assert.Empty(t, w.resolve(revision))
+			w.hub.Handle("/revision/"+revision, nil)
+		}
+		pass(lookupTTL)
+		for _, tag := range revisions {
+			commit := w.commit(tag, "genuine")
+			assert.Equal(t, "genuine", w.load(m, tag))
+			assert.Equal(t, commit, w.resolve(tag))
+		}
+	})
+}
+
+func TestAreaOf_DoesNotRelyOnTheIDOfTheArea(t *testing.T) {
+	a, b := AreaOf(repo, strings.Repeat("a", 40)), AreaOf(repo, strings.Repeat("b", 40))
+	assert.True(t, model.InPrivateStaging(a))
+	assert.NotEqual(t, model.WritersOf(a), model.WritersOf(b))
 }

@@ -13,6 +13,7 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
@@ -169,11 +170,8 @@ func (m *Mirror) putRequest(ctx context.Context, tenant, path string) (*model.Pu
 func (m *Mirror) age(unixMs int64) time.Duration { return m.env.Now().Sub(time.UnixMilli(unixMs)) }
 
 // release returns a release of the request's repository, or nil.
-func (m *Mirror) release(ctx context.Context, req Request, ref string) (*messages.Release, error) {
-	if ref == mirroring.Main {
-		ref = model.LatestRelease
-	}
-	r, err := m.releases(req.Tenant).Get(ctx, req.Repo.Directory(), ref)
+func (m *Mirror) release(ctx context.Context, req Request, revision string) (*messages.Release, error) {
+	r, err := m.releases(req.Tenant).Get(ctx, req.Repo.Directory(), release.Revision(revision).Ref())
 	if releases.IsGone(err) {
 		return nil, nil
 	}

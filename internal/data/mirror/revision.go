@@ -19,21 +19,22 @@ const (
 )
 
 // Ensure creates the release of a request's revision, unless it exists or the mirror does not own the repository. It
-// fetches only the listing.
-func (m *Mirror) Ensure(ctx context.Context, req Request) error {
+// fetches only the listing. If the revision does not name that release afterwards, it returns the commit. That is the
+// case for an abbreviation, which only the upstream can tell from a tag.
+func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ error) {
 	wellFormed := req.Revision == mirroring.Main || model.CheckReleaseName(req.Revision) == nil
 	if !m.forwards(req) || !wellFormed {
-		return nil
+		return "", nil
 	}
 	r, err := m.release(ctx, req, req.Revision)
 	if r != nil && req.Revision == mirroring.Main {
 		m.refresh(req, r)
 	}
 	if r != nil || err != nil {
-		return err
+		return "", err
 	}
 	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns {
-		return err
+		return "", err
 	}
 	commit, err := m.lookups.share(m, req.Owner, req.key(req.Revision), func(ctx context.Context) (string, error) {
 		commit, err := m.resolve(ctx, req)
@@ -43,12 +44,19 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) error {
 		return commit, err
 	}).wait(ctx, m)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if _, err = m.obtain(ctx, req, commit); err != nil {
-		return err
+		return "", err
 	}
-	return m.setRevision(ctx, req, commit, "")
+	err = m.setRevision(ctx, req, commit, "")
+	if err != nil || req.Revision == mirroring.Main || req.Revision == mirroring.MainTag {
+		return "", err
+	}
+	if r, err := m.release(ctx, req, req.Revision); r != nil || err != nil {
+		return "", err
+	}
+	return commit, nil
 }
 
 func (m *Mirror) resolve(ctx context.Context, req Request) (string, error) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"log/slog"
@@ -213,10 +214,11 @@ func (w *world) find(m *Mirror, revision string) (*Commit, error) {
 	defer cancel()
 	defer pass(time.Second)
 	req := Request{Tenant: tenant, Repo: repo, Revision: revision}
-	if err := m.Ensure(ctx, req); err != nil {
+	expanded, err := m.Ensure(ctx, req)
+	if err != nil {
 		return nil, err
 	}
-	r, err := m.release(ctx, req, revision)
+	r, err := m.release(ctx, req, cmp.Or(expanded, revision))
 	if r == nil {
 		return nil, err
 	}

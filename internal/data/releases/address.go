@@ -12,39 +12,55 @@ import (
 // Address is a resolved address, such as /models/llm@v2/ (decision 81).
 type Address struct {
 	release.Address
-	Release *messages.Release // nil if the address is reserved, and no release has it
+	Release *messages.Release // nil if the address serves no files. It hides plain files all the same
+
+	abbreviates string // the id of the release, if Ref is a short id
 }
 
 // AddressOf returns the address with which a path begins, or nil for a plain path.
 func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 	for _, a := range release.Addresses(path) {
-		r, err := s.Get(ctx, a.Directory, a.Ref)
-		switch {
-		case err == nil:
-			if a.Reserved() || a.Ref == r.Name || slices.Contains(release.Refs(r), a.Ref) { // a short id is no address
-				return &Address{a, r}, nil
-			}
-		case !IsGone(err):
-			return nil, err
-		case messages.FromError(err).Details[model.DetailGone] != "": // plain files must not stand in for it
-			return &Address{Address: a}, nil
-		case a.Reserved():
-			page, err := messages.Ask(ctx, s.Store, s.Tenant,
-				&messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
-			if err != nil {
-				return nil, err
-			}
-			if slices.Contains(page.GetDirectories(), a.Directory) {
-				return &Address{Address: a}, nil
-			}
+		if found, err := s.resolveAddress(ctx, a); found != nil || err != nil {
+			return found, err
 		}
 	}
 	return nil, nil
 }
 
+// resolveAddress returns nil only if the ref has never had a meaning in the directory.
+func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Address, error) {
+	if a.Ref != release.Main {
+		switch r, err := s.Get(ctx, a.Directory, a.Ref); {
+		case err == nil && release.KindOf(r, a.Ref) == release.ByShortID:
+			return &Address{Address: a, abbreviates: r.Id}, nil
+		case err == nil:
+			return &Address{Address: a, Release: r}, nil
+		case !IsGone(err):
+			return nil, err
+		case messages.FromError(err).Details[model.DetailGone] != "":
+			return &Address{Address: a}, nil
+		}
+	}
+	if !release.Reserved(a.Ref) {
+		return nil, nil
+	}
+	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
+	if page.GetOrigin() == messages.Origin_ORIGIN_NONE && !slices.Contains(page.GetDirectories(), a.Directory) {
+		return nil, err
+	}
+	return &Address{Address: a}, nil
+}
+
 // HoldAddress is Hold for the release of an address.
 func (l *Leases) HoldAddress(ctx context.Context, s Service, a *Address) error {
-	if a.Release == nil {
+	switch {
+	case a.Ref == release.Main:
+		return model.Errorf(model.CodeInvalidArgument, "resolve", "only the Hugging Face interface calls the current "+
+			"release %q; use a name or an id that 'tiercel release ls %s' shows", a.Ref, a.Directory)
+	case a.abbreviates != "":
+		return model.Errorf(model.CodeInvalidArgument, "resolve", "an address needs the full id: %s",
+			release.Address{Directory: a.Directory, Ref: a.abbreviates}.Prefix())
+	case a.Release == nil:
 		return model.Errorf(model.CodeNotFound, "resolve",
 			"%s has no release %s; list them with: tiercel release ls %[1]s", a.Directory, a.Ref).
 			With(model.DetailReason, model.ReasonNoRelease)

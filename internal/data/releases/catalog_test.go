@@ -123,6 +123,27 @@ func TestCommit_ARepeatTakesEffectOnce(t *testing.T) {
 	assert.Equal(t, model.CodeOutcomeUnknown, model.CodeOf(err), "its release is gone, but it has not failed")
 }
 
+func TestCommit_DoesNotTrustItsGeneratedName(t *testing.T) {
+	for _, squat := range []string{"release", "tag", "plain file"} {
+		store, s := newCatalogStore(t)
+		ctx, must := t.Context(), store.must
+		store.put(llm + "w")
+		parent := must(s.Publish(ctx, Publication{Directory: llm, Name: "a"})).Id
+		name, want := commitName("k", parent, "ann", ""), ""
+		switch squat {
+		case "release":
+			must(s.Publish(ctx, Publication{Directory: llm, Name: name, Author: "eve"}))
+			want = model.ReasonIfCurrent
+		case "tag":
+			must(s.Tag(ctx, llm, "a", name, false))
+		default:
+			store.put("/m/llm@" + name + "/w")
+		}
+		_, err := s.Commit(ctx, Commit{Directory: llm, Parent: &parent, Key: "k", Author: "ann"})
+		assert.Equal(t, want, model.ReasonOf(err), squat)
+	}
+}
+
 func TestGet_ResolvesEveryKindOfRef(t *testing.T) {
 	store, s := newCatalogStore(t)
 	commit := strings.Repeat("0a", 20)

@@ -64,17 +64,24 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	}
 	keyed := commitName(c.Key, *c.Parent, c.Author, c.Branch)
 	r, err := s.commitAs(ctx, c, keyed)
-	if model.ReasonOf(err) == model.ReasonNameUsed { // the earlier one was deleted
+	switch model.ReasonOf(err) {
+	case model.ReasonReleaseExists:
+	// The earlier one was deleted, or somebody who knows the change has taken its name.
+	case model.ReasonNameUsed, model.ReasonTagExists, "name_taken_above", "address_taken":
 		return s.commitAs(ctx, c, unique)
-	}
-	if model.ReasonOf(err) != model.ReasonReleaseExists {
+	default:
 		return r, err
 	}
 	r, err = s.commitAs(ctx, c, unique) // after a rollback to the parent, it is not a repeat
 	if model.ReasonOf(err) != model.ReasonIfCurrent {
 		return r, err
 	}
-	if r, err = s.Get(ctx, c.Directory, keyed); err != nil {
+	r, unread := s.Get(ctx, c.Directory, keyed)
+	if unread != nil {
+		return nil, unread
+	}
+	// Any publisher can use the name, but the server sets the author.
+	if r.Name != keyed || r.Author != truncate(c.Author, model.MaxReleaseAuthorBytes) {
 		return nil, err
 	}
 	if err := s.Confirm(ctx, c.Directory); err != nil {

@@ -2,7 +2,7 @@
 // "Releases"). Each change is one log command, and the catalog decides it.
 //
 // A directory may be given with or without its last slash. A ref is the name of a release, a tag, a branch, its id, a
-// unique prefix of at least 7 digits of its id or upstream commit, or model.LatestRelease.
+// unique prefix of at least 7 digits of its id or imported commit, or model.LatestRelease.
 //
 // Errors are model.Error; cluster/model/releases.go lists their reasons. Every method returns
 // invalid_argument for a malformed argument. A missing release is not_found with

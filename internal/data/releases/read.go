@@ -63,9 +63,8 @@ func (s Service) WithKey(ctx context.Context, dir, key string) (*messages.Releas
 	return messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseQuery{Directory: dir, Key: key})
 }
 
-// Resolve returns the release of the deepest directory that has it, among those with which path begins. The path
-// "/models/llm/" includes that directory, and "/models/llm" does not. It returns conflict if two of them have a release
-// of this name, or any releases if ref is model.LatestRelease, unless path is the inner one.
+// Resolve returns the release that a ref means for a path, as release.ResolvePath decides. It returns conflict if the
+// ref is ambiguous, or if two directories claim it.
 func (s Service) Resolve(ctx context.Context, path, ref string) (*messages.Release, error) {
 	return s.find(ctx, &messages.ReleaseQuery{Prefix: path, Ref: ref})
 }

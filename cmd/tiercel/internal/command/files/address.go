@@ -31,3 +31,14 @@ func rejectAddress(c *cli.Call, target string) error {
 	}
 	return err
 }
+
+// rejectSourceAddress returns an error if the source of a copy is at the address of a release. The copy would read the
+// plain files there, which are no part of the release.
+func rejectSourceAddress(c *cli.Call, source string) error {
+	address, err := c.Conn.AddressOf(c.Context(), source)
+	if address != nil {
+		return model.Errorf(model.CodeInvalidArgument, "copy "+source,
+			"%s is a release; fetch it with 'tiercel get', or copy it with an S3 tool", address.Root)
+	}
+	return err
+}

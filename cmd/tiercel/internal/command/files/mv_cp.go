@@ -38,6 +38,11 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
 		if err := rejectAddress(c, c.Args[1]); err != nil {
 			return err
 		}
+		if isCopy {
+			if err := rejectSourceAddress(c, c.Args[0]); err != nil {
+				return err
+			}
+		}
 		if !isCopy && !o.Recursive && strings.HasSuffix(c.Args[0], "/") {
 			to := strings.TrimSuffix(c.Args[1], "/") + "/"
 			moved, err := c.Conn.MoveDirectory(c.Context(), c.Args[0], to, o.Overwrite)

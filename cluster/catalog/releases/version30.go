@@ -1,0 +1,107 @@
+package releases
+
+import (
+	"slices"
+	"strings"
+
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// This file has the rules by which commands resolve refs at cluster version 30. Queries never use it. Even the number
+// of rows that it reads must not change, because that decides where a large publish pauses.
+
+// matches30 returns the releases of a directory that a ref can mean. There are several only if it is ambiguous.
+func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
+	add := func(r *messages.Release) {
+		if r != nil && !slices.ContainsFunc(found, func(x *messages.Release) bool { return x.Id == r.Id }) {
+			found = append(found, r)
+		}
+	}
+	add(c.FindRelease(tenant, dir, ref))
+	if found == nil {
+		add(c.NamedRelease(tenant, dir, c.tagOwner(tenant, dir, ref)))
+	}
+	if !model.IsShortID(ref) {
+		return found
+	}
+	ids := c.completions30(tenant, dir, ref)
+	meanings := len(ids)
+	if found != nil || ids != nil && c.boundNear(tenant, dir, ref) {
+		meanings++
+	}
+	for _, id := range ids {
+		add(c.FindRelease(tenant, dir, id))
+	}
+	if len(found) == 1 && meanings > 1 { // the other release is gone, or in an inner or outer directory
+		found = append(found, found[0])
+	}
+	return found
+}
+
+// completions30 is completions for dir and its inner and outer directories, including mirrored commits.
+func (c *State) completions30(tenant, dir, short string) (ids []string) {
+	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
+		if id, other, _ := strings.Cut(short+rest, "\x00"); c.Work().Rows > 2*table.BudgetRows {
+			ids = append(ids, "")
+		} else if release.Overlap(dir, other) {
+			ids = append(ids, id)
+		}
+		return len(ids) < 2
+	})
+	return ids
+}
+
+func (c *State) lookUp30(tenant, dir, ref string) (*messages.Release, *messages.CommandResult) {
+	switch found := c.matches30(tenant, dir, ref); {
+	case len(found) == 1:
+		return found[0], nil
+	case len(found) > 1:
+		return nil, refusal.New(model.ReasonAmbiguousRef, "release", ref)
+	}
+	refused := noRelease(dir, ref)
+	if c.Binding(tenant, dir, ref) != nil {
+		refused.Details[model.DetailGone] = "true"
+	}
+	return nil, refused
+}
+
+// directoryAbove30 is directoryAbove. ref is not model.LatestRelease.
+func (c *State) directoryAbove30(tenant, inner, ref string) string {
+	path := strings.TrimSuffix(inner, "/")
+	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
+		dir := path[:end+1]
+		if model.CheckReleaseDirectory(dir) != nil {
+			continue
+		}
+		if found := c.matches30(tenant, dir, ref); found != nil {
+			return found[0].Directory
+		}
+		if model.IsShortID(ref) && c.Exhausted() ||
+			!model.IsReleaseID(ref) && c.Origin(tenant, dir) == messages.Origin_ORIGIN_MIRROR {
+			break
+		}
+	}
+	return ""
+}
+
+func (c *State) checkUnused30(tenant, dir, ref string, yields func(*messages.Release) bool) *messages.CommandResult {
+	if len(slices.DeleteFunc(c.matches30(tenant, dir, ref), yields)) > 0 {
+		return refusal.New(model.ReasonTagExists, "release", ref)
+	}
+	outer := c.directoryAbove30(tenant, dir, ref)
+	if outer != "" && c.Origin(tenant, dir) != messages.Origin_ORIGIN_MIRROR {
+		return refusal.New("name_taken_above", "release", ref, "outer", outer)
+	}
+	a := release.Address{Directory: dir, Ref: ref}
+	if c.occupied(tenant, a) && c.tagOwner(tenant, dir, ref) == "" {
+		return refusal.New("address_taken", "address", a.Prefix())
+	}
+	if c.Exists(DirKey(tenant, dir)) {
+		return nil
+	}
+	return c.checkReserved(tenant, dir, func(ref string) bool { return ref != release.Main && release.Reserved(ref) })
+}
