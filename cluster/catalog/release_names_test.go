@@ -166,7 +166,7 @@ func TestBranch_IsRememberedFromVersion31HoweverItEnds(t *testing.T) {
 
 func TestBranch_ThatEndsOverALinkIsRemembered(t *testing.T) {
 	a, b := releaseRigs(t, false)
-	a.published("v1", 1)
+	a.published("v1", 10)
 	for _, head := range []string{"first", "second"} {
 		a.mustDo(mayNotDelete(llm, publishFrom(a.areaWith(llm, 20, head), llm, head, onBranch("prod"))))
 		shipReleases(a, b)
@@ -179,7 +179,15 @@ func TestBranch_ThatEndsOverALinkIsRemembered(t *testing.T) {
 }
 
 func TestBranch_KeepsAnIDFromItsDigits(t *testing.T) {
-	short := newRig(t).published("a", 1).Id[:8]
+	publish := func(r *rig) *messages.Command {
+		from := r.staging(llm)
+		put := r.put(from+"w", 1)
+		put.GetPutFile().File.Digests.Sha256 = make([]byte, 32)
+		r.mustDo(put)
+		return publishFrom(from, llm, "a")
+	}
+	other := newRig(t)
+	short := other.mustDo(publish(other)).Release.Id[:8]
 	for _, ended := range []bool{false, true} {
 		r := newRigAt(t, model.FirstVersion)
 		r.mustDo(publishFrom(r.areaWith(llm, 2, "w"), llm, "b", onBranch(short)))
@@ -187,9 +195,7 @@ func TestBranch_KeepsAnIDFromItsDigits(t *testing.T) {
 		if ended {
 			r.mustDo(endBranch(llm, short))
 		}
-		from := r.staging(llm)
-		r.mustDo(r.put(from+"w", 1))
-		r.refusesFor(model.ReasonIDBound, publishFrom(from, llm, "a"))
+		r.refusesFor(model.ReasonIDBound, publish(r))
 	}
 }
 

@@ -41,7 +41,7 @@ var refRoutes = []refRoute{
 	{method: "GET", path: "/files/{path}?release={ref}"},
 	{method: "HEAD", path: "/files/{path}?release={ref}"},
 	{method: "GET", path: "/files?prefix={dir}sub/deep/&release={ref}"},
-	{method: "POST", path: "/copy", body: `{"from":"/{path}","to":"/copies/{repo}","from_release":"{ref}"}`},
+	{method: "POST", path: "/copy", body: `{"from":"/{path}","to":"/models/copies/{repo}","from_release":"{ref}"}`},
 	{method: "POST", path: "/batch/stat?release={ref}", body: `{"paths":["/{path}"]}`},
 	{method: "GET", path: "/releases?directory=/models/{repo}@{ref}/&address=true"},
 	{method: "GET", path: "/releases/diff?directory={dir}&from={ref}&to={ref}"},
@@ -85,7 +85,7 @@ var refRoutes = []refRoute{
 // withoutRef has the other routes of the hub, and those of REST that concern releases.
 var withoutRef = []string{
 	"GET /api/models", "GET /api/datasets", "GET refs", "GET auth-check", "POST /api/repos/create",
-	"DELETE /api/repos/delete", "POST duplicate", "PUT lfs", "POST lfs", "GET xet", "POST xet",
+	"DELETE /api/repos/delete", "POST duplicate", "PUT lfs-upload", "POST lfs-upload", "GET xet", "POST xet",
 	"DELETE /releases/staging", "GET /releases/staging", "DELETE /releases/leases",
 	"POST /move",     // shares its schema with /copy, but rejects from_release
 	"POST /download", // GET /files/{path} for a form
@@ -190,6 +190,9 @@ func (w refRepo) named(name string, before func(refRepo)) refRepo {
 
 func (w refRepo) remove(route string) { w.owner.succeed("DELETE", w.fill(route, ""), "") }
 
+// squatted are the refs that the publisher of the inner directory takes before their owner uses them.
+var squatted = []string{"old", "best", "20260101"}
+
 // refEndings has the ways to end refs, with the kinds that each ends.
 var refEndings = map[string]struct {
 	kinds []release.RefKind
@@ -203,7 +206,10 @@ var refEndings = map[string]struct {
 	},
 	"renamed": {[]release.RefKind{release.ByLatest, release.ByTag, release.ByBranch}, func(w refRepo) {
 		w.remove("/releases?directory={dir}&name=old")
-		w.owner.try("POST", "/move", w.fill(`{"from":"{dir}","to":"/moved{dir}"}`, ""))
+		for _, name := range squatted {
+			w.remove("/releases?directory={dir}sub/&name=" + name)
+		}
+		w.owner.succeed("POST", "/move", w.fill(`{"from":"{dir}","to":"/models/moved/{repo}/"}`, ""))
 	}},
 	"untag":    {[]release.RefKind{release.ByTag}, func(w refRepo) { w.remove(refAPI + "tag/best") }},
 	"unbranch": {[]release.RefKind{release.ByBranch}, func(w refRepo) { w.remove(refAPI + "branch/20260101") }},
@@ -247,7 +253,7 @@ func TestRefs_NoRouteFallsBackAfterARefHasEnded(t *testing.T) {
 	tried := map[release.RefKind]bool{}
 	for _, how := range slices.Sorted(maps.Keys(refEndings)) {
 		w := base.named(how, func(w refRepo) {
-			for _, ref := range []string{"old", "best", "20260101"} {
+			for _, ref := range squatted {
 				w.squat(ref, false)
 			}
 		})

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -26,8 +27,12 @@ func (s *oneRelease) Query(ctx context.Context, q *messages.Query) (*messages.Qu
 		return s.rowStore.Query(ctx, q)
 	}
 	s.lookups++
+	missing := model.Errorf(model.CodeNotFound, "list", "none").With(model.DetailReason, model.ReasonNoRelease)
+	if req.Ref == "ended" {
+		return nil, missing.With(model.DetailGone, "true")
+	}
 	if req.Directory != s.release.Directory || req.Ref != "v1" && req.Ref != s.release.Id {
-		return nil, model.Errorf(model.CodeNotFound, "list", "none").With(model.DetailReason, model.ReasonNoRelease)
+		return nil, missing
 	}
 	return &messages.QueryReply{Release: s.release}, nil
 }
@@ -115,4 +120,31 @@ func TestAddress_APolicyMustAllowVersions(t *testing.T) {
 		s.setPolicy(says(allow, "*", c.versions, c.resource))
 		s.want("", "", c.request, "")
 	}
+}
+
+func TestEveryOperation_IgnoresPlainFilesAtAnEndedAddress(t *testing.T) {
+	eachOperation(t, func(outer *site, op *operation) {
+		lists := strings.HasPrefix(op.name, "ListObject")
+		older := op.name == "AbortMultipartUpload" || op.name == "ListParts" // the upload may precede the release
+		if !lists && !strings.Contains(op.route, " object") || older || op.action == "" {
+			return
+		}
+		edits := []func(*http.Request){func(req *http.Request) { req.URL.Path = "/pail/shut@ended/a" }}
+		if lists {
+			edits[0] = func(req *http.Request) { req.URL.RawQuery += "&prefix=shut%40ended%2F" }
+		}
+		if op.access == copiesObject {
+			edits = append(edits, func(req *http.Request) { req.Header.Set("X-Amz-Copy-Source", "pail/shut@ended/a") })
+		}
+		for _, edit := range edits {
+			s, store := releasedSite(outer.t)
+			store.rows[model.DefaultTenant+"/pail/shut@ended/a"] = &messages.FileRow{Version: 1}
+			req, writes := s.requestFor(op, "", ""), store.writes
+			edit(req)
+			response, _ := s.send(s.signNow(req, "writer"))
+			assert.Contains(s.t, []int{http.StatusNotFound, http.StatusMethodNotAllowed}, response.StatusCode())
+			assert.Equal(s.t, writes, store.writes)
+			assert.Positive(s.t, store.lookups)
+		}
+	})
 }

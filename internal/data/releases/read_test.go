@@ -170,7 +170,9 @@ func TestAddressOf_ReportsAPlainPathOnlyIfThatIsCertain(t *testing.T) {
 		err     error
 	}{
 		{"best", []any{found}, true, nil},
-		{"0123abcd", []any{found}, false, nil},
+		{"0123abcd", []any{found}, true, nil},
+		{"main", []any{releasesIn("/m/")}, true, nil},
+		{"main", []any{releasesIn("/m/below/")}, false, nil},
 		{"v2", []any{gone}, false, nil},
 		{"latest", []any{gone, releasesIn("/m/")}, true, nil},
 		{"latest", []any{gone, releasesIn("/m/below/")}, false, nil},
