@@ -13,7 +13,6 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -95,7 +94,7 @@ func (m *nameModel) checkDirectories(mayDelete bool) {
 			old, now := m.meant[refIn{dir, ref}], m.find(dir, ref)
 			require.False(m.t, old != nil && m.isPlain(dir, ref), "%s@%s falls back to plain files", dir, ref)
 			if old != nil && now != nil && old.Key != now.Key && !mayDelete {
-				require.True(m.t, release.KindOf(old, ref) == release.ByBranch && release.KindOf(now, ref) == release.ByBranch,
+				require.True(m.t, slices.Contains(old.Branches, ref) && slices.Contains(now.Branches, ref),
 					"a publisher has given %s@%s other content", dir, ref)
 			}
 			if now != nil {
@@ -115,7 +114,8 @@ func (m *nameModel) checkPath() {
 			continue
 		}
 		for _, dir := range nestedDirs {
-			require.True(m.t, dir == r.Directory || m.meant[refIn{dir, ref}] == nil || m.byOwner[refIn{r.Directory, ref}],
+			moved := dir != r.Directory && m.meant[refIn{dir, ref}] != nil
+			require.True(m.t, !moved || m.byOwner[refIn{r.Directory, ref}],
 				"%s of %s falls back to that of a publisher in %s", ref, dir, r.Directory)
 		}
 	}

@@ -27,7 +27,8 @@ func Addresses(path string) (found []Address) {
 	for segment := range strings.SplitAfterSeq(path, "/") {
 		if at := strings.LastIndexByte(segment, '@'); at > 0 && strings.HasSuffix(segment, "/") {
 			a := Address{path[:end+at] + "/", segment[at+1 : len(segment)-1]}
-			if (a.Ref == Main || model.CheckReleaseRef(a.Ref) == nil) && model.CheckReleaseDirectory(a.Directory) == nil {
+			isRef := a.Ref == Main || model.CheckReleaseRef(a.Ref) == nil
+			if isRef && model.CheckReleaseDirectory(a.Directory) == nil {
 				found = append(found, a)
 			}
 		}

@@ -160,7 +160,7 @@ func contests(other, found Meaning, path, ref string) bool {
 	case other.Live():
 		return true
 	}
-	// The ref may have been waiting for the other one to end. It succeeds that one only if its author could have ended it.
+	// The other ref has ended. This one takes its place only if its author may delete in both directories.
 	return len(Undeletable(found.Release, ref)) >= min(len(other.Directory), len(found.Directory))
 }
 

@@ -24,8 +24,8 @@ import (
 
 // This file combines each kind of ref, each way to end it, and each route that takes a ref (invariant 26).
 
-// refRoute is a request with the placeholders {dir}, {repo} and {ref}. Unless control is ByLatest, it is the kind of
-// ref with which the request is shown to succeed; otherwise that is a branch.
+// refRoute is a request with the placeholders {dir}, {repo}, {path} and {ref}. control is the kind of ref with which
+// it must succeed; if that is not set, a branch.
 type refRoute struct {
 	method, path, body string
 	control            release.RefKind
@@ -120,7 +120,8 @@ func TestRefs_EveryRouteIsListed(t *testing.T) {
 		path = strings.TrimPrefix(path, "/api/v1/storage")
 		for method, op := range operations {
 			mentions := func(text string) bool { return strings.Contains(string(op), text) }
-			if method != "parameters" && (strings.HasPrefix(path, "/releases") || slices.ContainsFunc(takesRef, mentions)) {
+			concerned := strings.HasPrefix(path, "/releases") || slices.ContainsFunc(takesRef, mentions)
+			if concerned && method != "parameters" {
 				assert.Contains(t, listed, strings.ToUpper(method)+" "+path)
 				found++
 			}
@@ -138,7 +139,8 @@ type refRepo struct {
 }
 
 func (w refRepo) fill(text, ref string) string {
-	return strings.NewReplacer("{dir}", w.dir, "{repo}", w.name, "{ref}", ref, "{path}", w.dir[1:]+refFile).Replace(text)
+	path := w.dir[1:] + refFile
+	return strings.NewReplacer("{dir}", w.dir, "{repo}", w.name, "{ref}", ref, "{path}", path).Replace(text)
 }
 
 // send returns the response of a route, and whether it has succeeded.
@@ -179,7 +181,8 @@ func (w refRepo) named(name string, before func(refRepo)) refRepo {
 	w.name, w.dir = "o/"+name, "/models/o/"+name+"/"
 	before(w)
 	w.owner.succeed("PUT", "/files"+w.dir+refFile, "genuine")
-	r := decoded[api.Release](w.owner.t, w.owner.succeed("POST", "/releases", releaseBody(w.dir, "old", `,"tags":["best"]`)))
+	published := w.owner.succeed("POST", "/releases", releaseBody(w.dir, "old", `,"tags":["best"]`))
+	r := decoded[api.Release](w.owner.t, published)
 	w.owner.succeed("POST", "/releases/branches", releaseBody(w.dir, "old", `,"branch":"20260101"`))
 	w.refs = [...]string{
 		release.ByLatest: "latest", release.ByID: r.ID, release.ByName: "old", release.ByTag: "best",

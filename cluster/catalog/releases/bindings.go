@@ -104,8 +104,10 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 	branches := c.Since(model.Version02) && c.mayHaveBranch(tenant, r.Directory, r.Id[:model.MinShortIDDigits])
 	for digits := model.MinShortIDDigits; digits < len(r.Id); digits++ {
 		short := r.Id[:digits]
-		taken := c.boundNear(tenant, r.Directory, short) ||
-			branches && (c.boundNear(tenant, r.Directory, branchRef(short)) || c.Tagged(tenant, r.Directory, short) != nil)
+		taken := c.boundNear(tenant, r.Directory, short)
+		if branches && !taken { // a branch from cluster version 30 has no binding until it moves or ends
+			taken = c.boundNear(tenant, r.Directory, branchRef(short)) || c.Tagged(tenant, r.Directory, short) != nil
+		}
 		if taken && c.Binding(tenant, r.Directory, r.Id) == nil {
 			return refusal.New(model.ReasonIDBound, "release", short)
 		}
@@ -154,7 +156,8 @@ func (c *State) checkReuse(m *messages.ChangeRelease, ref string, isBranch bool)
 	case bound(branchRef(ref)) && (!isBranch || c.lacksBranchBinding(m.Tenant, m.Directory, ref)):
 		used = true
 	case model.IsShortID(ref):
-		used = c.completions(m.Tenant, ref, func(other string) bool { return release.Overlap(m.Directory, other) }) != nil
+		near := func(other string) bool { return release.Overlap(m.Directory, other) }
+		used = c.completions(m.Tenant, ref, near) != nil
 	}
 	if used {
 		return refusal.New(model.ReasonNameUsed, "release", ref)

@@ -36,8 +36,8 @@ func (n tenantNames) Completions(dir, short string) []string {
 }
 
 func (n tenantNames) Newest(dir string) *messages.Release {
-	name := ""
-	table.ReleaseOrder.Scan(n.c, memberName(n.tenant, dir, byRank), "", func(_ string, x *messages.ReleaseOrderRow) bool {
+	name, ranked := "", memberName(n.tenant, dir, byRank)
+	table.ReleaseOrder.Scan(n.c, ranked, "", func(_ string, x *messages.ReleaseOrderRow) bool {
 		name = x.Name
 		return false
 	})

@@ -88,9 +88,8 @@ func (c *Commit) SizeBytes() (sum int64) {
 	return sum
 }
 
-// AreaOf returns the staging area of a commit. Every node derives the same one. Anybody can search for a commit with the
-// same 47-bit id of an area, and would then add files to this one. So the commit is also the area's owner, whose hash
-// is too long for that.
+// AreaOf returns the staging area of a commit. Every node derives the same one. The id of an area has only 47 bits, so
+// an attacker could find another commit with the same one, and add its files. The owner's hash is too long for that.
 func AreaOf(repo mirroring.Repo, commit string) string {
 	return model.PrivateStaging(repo.Directory(), xxhash.Sum64String(op+commit), model.StagingWriter(op, commit))
 }
