@@ -75,6 +75,9 @@ func (t Audit) received(e *messages.LinkEntry) {
 		a.Kind, a.Body = api.AuditRoutine, fmt.Sprintf("public:%t lock:{%v}", row.Public, row.Lock)
 		t.Write(a)
 	}
+	if from := e.GetPending().GetMovedFrom(); from != "" { // a rename takes the content of this cluster's file
+		t.access(model.ActionRead|model.ActionDelete, from)
+	}
 	if e.Present() {
 		t.access(model.ActionWrite, a.Subject)
 	} else {
