@@ -57,8 +57,9 @@ func shortName(field protoreflect.FieldDescriptor) string {
 	return strings.TrimPrefix(string(field.FullName()), "tiercel.v1.")
 }
 
-// playSites runs two linked clusters. Each seed concentrates on one subject.
-func playSites(t *testing.T, seed uint64, seen map[string]bool) {
+// playSites runs two linked clusters. Each seed concentrates on one subject. Without seen, it checks nothing, and
+// returns the log of the first cluster for the fuzzer.
+func playSites(t *testing.T, seed uint64, seen map[string]bool) []loggedCommand {
 	rng := rand.New(rand.NewPCG(seed, 40))
 	a := &randomSite{rig: emptyRig(t), rng: rng, seen: seen, name: "a"}
 	b := &randomSite{rig: emptyRig(t), rng: rng, seen: seen, name: "b", peer: a}
@@ -85,11 +86,14 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) {
 		if step%50 == 0 {
 			s.changeAccess(rand.New(rand.NewPCG(seed, uint64(step))))
 			s.changeTerms(rand.New(rand.NewPCG(seed, uint64(step))))
+		}
+		if step%50 == 0 && seen != nil {
 			require.Empty(t, append(a.c.Verify(), b.c.Verify()...))
 			s.compareListings()
 			s.c = catalog.NewAs(s.ix, nextVersion)
 		}
 	}
+	return a.log
 }
 
 // compareListings checks that a view, which lacks most caches, lists the same as the catalog.
@@ -128,6 +132,7 @@ type randomSite struct {
 	tenant string // of the next command
 	nowMs  int64
 	clock  uint64 // the expiry clock
+	log    []loggedCommand
 }
 
 func oneOf[T any](s *randomSite, from ...T) (chosen T) {
@@ -185,6 +190,9 @@ func (s *randomSite) send(kind proto.Message) *messages.CommandResult {
 		cmd.IdempotencyKey = fmt.Sprint(oneOf(s, "k", model.BatchKeyMark), s.some(30))
 	}
 	cmd.Principal = []string{"", "ann", "bob"}[s.index%3]
+	if s.seen == nil {
+		return s.record(cmd)
+	}
 	f := s.applyInFrame(cmd)
 	s.seen[kindOf(cmd)] = s.seen[kindOf(cmd)] || f.res.Code == ""
 	for _, change := range f.changes {
