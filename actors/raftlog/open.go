@@ -164,7 +164,8 @@ func needsRebuild(w *wal.Log, m *messages.CatalogLoaded) (bool, error) {
 // decodeVoters decodes the voters of the snapshot and those at the catalog's position.
 func (b *startState) decodeVoters(t logconf.Takeover) error {
 	m, inSnapshot, applied := b.loaded, &raftpb.ConfState{}, &raftpb.ConfState{}
-	err := errors.Join(messages.DecodeStored(m.ConfState, inSnapshot), messages.DecodeStored(m.AppliedConfState, applied))
+	err := errors.Join(messages.DecodeStored(m.ConfState, inSnapshot),
+		messages.DecodeStored(m.AppliedConfState, applied))
 	if err != nil {
 		return model.Errorf(model.CodeCorrupt, "open log", "the catalog's voters cannot be read: %w", err)
 	}

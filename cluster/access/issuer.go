@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -150,7 +151,7 @@ func verifiesAllOf(a, b *messages.IssuerRow) bool {
 // hasAllKeys reports whether the JWKS a has each key of b, in the same spelling.
 func hasAllKeys(a, b string) bool {
 	var ofA, ofB struct{ Keys []json.RawMessage }
-	return a == b || json.Unmarshal([]byte(a), &ofA) == nil && json.Unmarshal([]byte(b), &ofB) == nil &&
+	return a == b || decode.Small.JSON([]byte(a), &ofA) == nil && decode.Small.JSON([]byte(b), &ofB) == nil &&
 		containsAll(ofA.Keys, ofB.Keys, func(x, y json.RawMessage) bool { return bytes.Equal(x, y) })
 }
 

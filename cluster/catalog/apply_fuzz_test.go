@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/catalog/storage"
@@ -19,14 +21,13 @@ import (
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/messages/messagetest"
-	"tiercel/store/snapshot"
 )
 
 // The fuzzer checks that no command that the master admits can stop a voter. Random bytes would fail the first check
 // of every rule. So it replays a history of valid commands, and before each of them it proposes mutants of it, and
 // commands of any kind that are built from the values of that history.
 const (
-	fuzzHistories = 8  // one for each subject of playSites
+	fuzzHistories = 32 // seeds of playSites
 	fuzzGap       = 6  // free log indexes before each command of a history. Ids are indexes, so these must not shift
 	fuzzWindow    = 40 // commands between two checkpoints of a history
 )
@@ -53,6 +54,7 @@ type history struct {
 	checkpoints []*memIndex // before every fuzzWindow-th command
 	mutator     *messagetest.Mutator
 	records     map[storage.Record]*messages.Extent // that its commands name
+	accepted    map[string]bool                     // by kindOf
 }
 
 var (
@@ -76,7 +78,7 @@ func historyOf(t *testing.T, seed uint64, version uint32) *history {
 		h.mutator.Learn(e.cmd)
 		require.NoError(t, v.propose(e.index, proto.CloneOf(e.cmd)))
 	}
-	h.records = v.records
+	h.records, h.accepted = v.records, v.accepted
 	require.Equal(t, version, v.c.Cluster().ClusterVersion)
 	histories[[2]uint64{seed, uint64(version)}] = h
 	return h
@@ -92,15 +94,15 @@ type fuzzedVoter struct {
 	ix       *memIndex
 	c        *catalog.Catalog
 	records  map[storage.Record]*messages.Extent
-	thorough bool           // it checks the whole state after each command
-	admitted map[string]int // by kindOf
-	accepted map[string]int
+	thorough bool              // it checks the whole state after each command
+	applied  map[uint64]string // the kindOf each command, by index
+	accepted map[string]bool   // by kindOf
 }
 
 func (h *history) voter(ix *memIndex) *fuzzedVoter {
 	v := &fuzzedVoter{
 		version: h.version, ix: ix, c: catalog.New(ix), records: map[storage.Record]*messages.Extent{},
-		admitted: map[string]int{}, accepted: map[string]int{},
+		applied: map[uint64]string{}, accepted: map[string]bool{},
 	}
 	maps.Copy(v.records, h.records)
 	return v
@@ -108,8 +110,14 @@ func (h *history) voter(ix *memIndex) *fuzzedVoter {
 
 // stateFacts corrects the fields that no client can influence. The master takes versions and hashes from its own
 // program and state, and a voter is meant to stop if it disagrees. An extent describes a record on a disk, which has
-// one body and one encoding.
+// one body and one encoding. Volumes are placed on registered workers.
 func (v *fuzzedVoter) stateFacts(cmd *messages.Command) {
+	if m := cmd.GetCreateVolume(); m != nil {
+		nodes, _ := v.c.Workers()
+		m.Members = slices.DeleteFunc(m.Members, func(disk string) bool {
+			return !slices.Contains(nodes, messages.NodeOf(disk))
+		})
+	}
 	for _, e := range slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents(), cmd.MovedTo()) {
 		if first := v.records[storage.RecordAt(e)]; first != nil && e != nil {
 			e.BodyBytes, e.Encoding = first.BodyBytes, first.Encoding
@@ -152,9 +160,9 @@ func (v *fuzzedVoter) propose(index uint64, cmd *messages.Command) (err error) {
 	if err != nil {
 		return err
 	}
-	v.admitted[kindOf(cmd)]++
+	v.applied[index] = kindOf(cmd)
 	if res.GetCode() == "" {
-		v.accepted[kindOf(cmd)]++
+		v.accepted[kindOf(cmd)] = true
 	}
 	if err := v.checkOutput(logged, res); err != nil || !v.thorough {
 		return err
@@ -174,8 +182,8 @@ func (v *fuzzedVoter) checkOutput(cmd *messages.Command, res *messages.CommandRe
 	}
 	for key := range v.ix.undo {
 		value := v.ix.rows[key]
-		if len(key)+len(value) > snapshot.MaxPairBytes {
-			return fmt.Errorf("row %.200q does not fit into a snapshot", key)
+		if len(key)+len(value) > maxRowBytes {
+			return fmt.Errorf("row %.200q has %d bytes", key, len(key)+len(value))
 		}
 		if kind := rowTypes[key[0]]; kind != nil {
 			if _, err := messages.FromOutside.Measure([]byte(value), kind); err != nil {
@@ -186,8 +194,10 @@ func (v *fuzzedVoter) checkOutput(cmd *messages.Command, res *messages.CommandRe
 	return nil
 }
 
-// maxResultBytes lets a result share a message with others.
-const maxResultBytes = 64 << 10
+const (
+	maxResultBytes = 64 << 10 // a result shares its message with others
+	maxRowBytes    = 1 << 20  // a row must fit into a message, and into a snapshot
+)
 
 // checkState checks the invariants, also as a restarted voter sees them.
 func (v *fuzzedVoter) checkState() error {
@@ -245,9 +255,8 @@ func (h *history) mutant(valid *messages.Command, choices *messagetest.Choices) 
 		h.mutator.Mutate(m, choices)
 		return cmd
 	case 1, 2, 3:
-		kind := kinds.Fields().Get(choices.Of(kinds.Fields().Len()))
 		m.Clear(m.WhichOneof(kinds))
-		h.mutator.Build(m.Mutable(kind).Message(), choices)
+		h.build(m, commandKinds[choices.Of(len(commandKinds))], choices)
 	}
 	for range []int{1, 1, 2, 3}[choices.Of(4)] {
 		h.mutator.Mutate(m.Mutable(m.WhichOneof(kinds)).Message(), choices)
@@ -256,6 +265,25 @@ func (h *history) mutant(valid *messages.Command, choices *messagetest.Choices) 
 		cmd.Session, cmd.Sequence, cmd.LowWater = 0, 0, 0
 	}
 	return cmd
+}
+
+var commandKinds = allKinds(new(messages.Command).ProtoReflect().Descriptor())
+
+// build gives a message a kind, which is a result of kindOf such as "change_version/DELETE".
+func (h *history) build(m protoreflect.Message, kind string, choices *messagetest.Choices) {
+	name, rest, _ := strings.Cut(kind, "/")
+	switch field := m.Descriptor().Fields().ByName(protoreflect.Name(name)); {
+	case name == "":
+	case field == nil:
+		action := m.Descriptor().Fields().ByName("action")
+		m.Set(action, protoreflect.ValueOfEnum(action.Enum().Values().ByName(protoreflect.Name(name)).Number()))
+	case field.Message() == nil:
+		m.Set(field, field.Default())
+	default:
+		m.Clear(field)
+		h.mutator.Build(m.Mutable(field).Message(), choices)
+		h.build(m.Mutable(field).Message(), rest, choices)
+	}
 }
 
 // fuzz plays one input. If it fails, it plays it again to find the first command that did harm.
@@ -279,21 +307,30 @@ func randomChoices(seed, stream uint64) []byte {
 }
 
 func TestApply_NoAdmittedCommandHarmsAVoter(t *testing.T) {
+	const subjects, stride = 8, 7 // of playSites; between the checkpoints that are played
 	for version := uint32(model.FirstVersion); version <= upgrade.Newest; version++ {
-		admitted, accepted := map[string]int{}, map[string]int{}
+		mutated, accepted := map[string]bool{}, map[string]bool{}
+		missing := func(kind string) bool { return !mutated[kind] || !accepted[kind] }
 		for seed := range uint64(fuzzHistories) {
+			if seed >= subjects && !slices.ContainsFunc(commandKinds, missing) {
+				break
+			}
 			h := historyOf(t, seed, version)
-			for checkpoint := int(version+uint32(seed)) % 2; checkpoint < len(h.checkpoints); checkpoint += 2 {
-				v := h.fuzz(t, checkpoint, randomChoices(seed, uint64(checkpoint)))
-				for kind, count := range v.admitted {
-					admitted[kind] += count
-					accepted[kind] += v.accepted[kind]
+			maps.Copy(accepted, h.accepted)
+			for at := (int(version) + int(seed)) % stride; at < len(h.checkpoints); at += stride {
+				v := h.fuzz(t, at, randomChoices(seed, uint64(at)))
+				maps.Copy(accepted, v.accepted)
+				for _, valid := range h.log {
+					delete(v.applied, valid.index)
+				}
+				for _, kind := range v.applied {
+					mutated[kind] = true
 				}
 			}
 		}
-		for _, kind := range allKinds((&messages.Command{}).ProtoReflect().Descriptor()) {
-			assert.Positive(t, admitted[kind], "version %d: no %s was applied", version, kind)
-			assert.Positive(t, accepted[kind], "version %d: every %s was rejected", version, kind)
+		for _, kind := range commandKinds {
+			assert.True(t, mutated[kind], "version %d: no mutant of %s was applied", version, kind)
+			assert.True(t, accepted[kind], "version %d: every %s was rejected; add it to playSites", version, kind)
 		}
 	}
 }
@@ -303,7 +340,8 @@ func FuzzApply(f *testing.F) {
 		f.Add(seed, seed, uint8(10), randomChoices(uint64(seed), 0)[:500])
 	}
 	f.Fuzz(func(t *testing.T, seed, version, checkpoint uint8, choices []byte) {
-		h := historyOf(t, uint64(seed%fuzzHistories), model.FirstVersion+uint32(version)%(upgrade.Newest-model.FirstVersion+1))
+		const versions = upgrade.Newest - model.FirstVersion + 1
+		h := historyOf(t, uint64(seed%fuzzHistories), model.FirstVersion+uint32(version)%versions)
 		h.fuzz(t, int(checkpoint)%len(h.checkpoints), choices)
 	})
 }

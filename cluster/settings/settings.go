@@ -1,13 +1,13 @@
 package settings
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 // Kind is the type of a setting's value.
@@ -65,7 +65,7 @@ func initially[T any](d *messages.ClusterSetting) (value T) {
 	if d.Initially == "" {
 		return value
 	}
-	if err := json.Unmarshal([]byte(d.Initially), &value); err != nil {
+	if err := decode.Small.JSON([]byte(d.Initially), &value); err != nil {
 		panic(fmt.Sprintf("setting %s is declared with the value %q: %v", d.Key, d.Initially, err))
 	}
 	return value

@@ -79,7 +79,7 @@ func parseTarget(raw string) (t target, err error) {
 	default:
 		return t, unknown
 	}
-	if t.repo, err = decode(segments[:n]); err != nil {
+	if t.repo, err = unescape(segments[:n]); err != nil {
 		return t, err
 	}
 	t.repo, t.padded = strings.CutPrefix(t.repo, noOrganization+"/")
@@ -90,18 +90,18 @@ func parseTarget(raw string) (t target, err error) {
 		t.resource = "resolve"
 	}
 	if len(segments) > n+1 {
-		if t.revision, err = decode(segments[n+1 : n+2]); err != nil {
+		if t.revision, err = unescape(segments[n+1 : n+2]); err != nil {
 			return t, err
 		}
 	}
 	if len(segments) > n+2 && (len(segments) > n+3 || segments[n+2] != "") {
-		t.path, err = decode(segments[n+2:])
+		t.path, err = unescape(segments[n+2:])
 	}
 	return t, err
 }
 
-// decode returns the relative path that segments spell, without a last slash. It rejects "..", also in escaped form.
-func decode(segments []string) (string, error) {
+// unescape returns the relative path that segments spell, without a last slash. It rejects "..", also in escaped form.
+func unescape(segments []string) (string, error) {
 	path, err := parse.DecodePath([]byte("/"+strings.Join(segments, "/")), func(path string) error {
 		return model.CheckPath(strings.TrimSuffix(path, "/"))
 	})

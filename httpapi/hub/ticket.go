@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/request"
+	"tiercel/messages/decode"
 )
 
 // Clients send content without their token, so they get a ticket for it: their credentials, encrypted with the
@@ -69,7 +70,7 @@ func (class Class) Credentials(c *request.Call) error {
 		return err
 	}
 	var t ticket
-	if err != nil || json.Unmarshal(text, &t) != nil || c.Start.Unix() >= t.Expires {
+	if err != nil || decode.Small.JSON(text, &t) != nil || c.Start.Unix() >= t.Expires {
 		return model.Errorf(model.CodeUnauthenticated, "authenticate",
 			"the upload URL is invalid or has expired; push again")
 	}

@@ -116,16 +116,6 @@ func TestAHashOfTheBodyInTheQueryIsVerified(t *testing.T) {
 	s.want("XAmzContentSHA256Mismatch", "", "PUT /pail/a?"+fieldBodyHash+"="+strings.Repeat("0", 64), "content")
 }
 
-func TestCheckShape_LimitsWhatDecodingCosts(t *testing.T) {
-	assert.NoError(t, checkShape([]byte("<a>"+strings.Repeat("<b/>", 99)+"</a>"), 100))
-	for _, text := range []string{
-		strings.Repeat("<b/>", 101), strings.Repeat("<a>", maxDepth+1), "<a" + strings.Repeat(` b=""`, 9) + "/>",
-		"<a" + strings.Repeat(" ", maxTagBytes) + "/>",
-	} {
-		assert.Error(t, checkShape([]byte(text), 100), "%.20s", text)
-	}
-}
-
 func TestDeleteObjects_DoesNotRepeatOversizedNames(t *testing.T) {
 	s, long := newSite(t), strings.Repeat(`"`, 2000)
 	for _, object := range []string{"<Key>" + long + "</Key>", "<Key>a</Key><VersionId>" + long + "</VersionId>"} {

@@ -61,9 +61,6 @@ func (r *request) changeLifecycle() (err error) {
 	}
 	var config []lifecyclexml.Rule
 	if r.method == http.MethodPut {
-		if err := checkShape(r.document, maxElements); err != nil {
-			return err
-		}
 		if config, err = lifecyclexml.Parse(r.document); err != nil {
 			return err
 		}

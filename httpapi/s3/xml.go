@@ -3,12 +3,12 @@ package s3
 import (
 	"bytes"
 	"encoding/xml"
-	"io"
 	"net/http"
 	"time"
 
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 const namespace = "http://s3.amazonaws.com/doc/2006-03-01/"
@@ -16,47 +16,19 @@ const namespace = "http://s3.amazonaws.com/doc/2006-03-01/"
 // decode reads the body, an XML document whose root has this name.
 func (r *request) decode(root string, into any) error { return decodeXML(r.document, root, into) }
 
-// Limits on a document, so that its decoded form is not many times its size.
-const (
-	maxElements   = 16_000
-	maxDepth      = 16
-	maxAttributes = 8
-	maxTagBytes   = 32 << 10 // of a tag and the text after it
-)
-
-// checkShape rejects a document that is malformed or beyond the limits.
-func checkShape(text []byte, elements int) error {
-	for tag := range bytes.SplitSeq(text, []byte("<")) {
-		if len(tag) > maxTagBytes {
-			return s3err.MalformedXML
-		}
-	}
-	for d, depth := xml.NewDecoder(bytes.NewReader(text)), 0; ; {
-		token, err := d.RawToken()
-		if err == io.EOF {
-			return nil
-		}
-		start, opens := token.(xml.StartElement)
-		if _, closes := token.(xml.EndElement); closes {
-			depth = max(depth-1, 0)
-		} else if opens {
-			depth, elements = depth+1, elements-1
-		}
-		if err != nil || depth > maxDepth || elements < 0 || len(start.Attr) > maxAttributes {
-			return s3err.MalformedXML
-		}
-	}
-}
+// xmlLimits keeps the decoded form of a document from being many times its size.
+var xmlLimits = decode.Limits{Depth: 16, Items: 16_000}
 
 func decodeXML(text []byte, root string, into any) error {
-	elements := maxElements
+	limits := xmlLimits
 	if root == "CompleteMultipartUpload" {
-		elements = 6 * maxParts
+		limits.Items = 6 * maxParts
 	}
-	if err := checkShape(text, elements); err != nil {
-		return err
+	d, err := limits.XMLDecoder(text)
+	if err != nil {
+		return s3err.MalformedXML
 	}
-	for d := xml.NewDecoder(bytes.NewReader(text)); ; {
+	for {
 		token, err := d.Token()
 		start, isRoot := token.(xml.StartElement)
 		if err != nil || isRoot && (start.Name.Local != root || d.DecodeElement(into, &start) != nil) {

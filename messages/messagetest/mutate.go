@@ -6,8 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-
-	"tiercel/messages"
 )
 
 // Choices turns the input of a fuzzer into decisions, so that a small change of the input changes one decision.
@@ -179,9 +177,10 @@ func (u *Mutator) value(f protoreflect.FieldDescriptor, old protoreflect.Value, 
 		if c.Of(4) > 0 {
 			u.Build(old.Message(), c)
 		}
-		if stamp, ok := old.Message().Interface().(*messages.LinkStamp); ok && c.Of(4) == 1 {
-			stamp.Activation = proto.CloneOf(stamp)
-			stamp.Activation = proto.CloneOf(stamp)
+		if f.Message() == f.ContainingMessage() { // a recursive field
+			for inner, depth := old.Message(), c.Of(4); depth > 0; depth-- {
+				inner = inner.Mutable(f).Message()
+			}
 		}
 		return old
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"io"
 	"net"
@@ -17,6 +16,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/internal/env"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -171,7 +171,7 @@ func (e *endpoint) broken(ctx context.Context, err error) error {
 func (e *endpoint) refusal(resp *http.Response) error {
 	var answer api.Error
 	text, err := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
-	if err != nil || json.Unmarshal(text, &answer) != nil ||
+	if err != nil || decode.Small.JSON(text, &answer) != nil ||
 		!slices.Contains(model.Codes[:], model.Code(answer.Error.Code)) {
 		return unavailable("%s does not answer like the HTTP API of Tiercel (status %d)", e.url, resp.StatusCode)
 	}

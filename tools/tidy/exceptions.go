@@ -12,6 +12,8 @@ type exception struct {
 	reason string
 }
 
+const operatorsYAML = "it reads a YAML file of the operator, who controls the process anyway"
+
 // exceptions is the only place where a rule is relaxed.
 var exceptions = []exception{
 	{"tools/tidy/references_test.go", []string{"reference"}, "its cases are broken references"},
@@ -72,6 +74,22 @@ var exceptions = []exception{
 		"internal/data/edge", []string{"lock"},
 		"the blocking facade through which code that is no actor talks to actors; no actor may import it",
 	},
+	{"actors/master/coordinator/commands.go", []string{"proposal"}, "it sends only what cluster/proposal has admitted"},
+	{"messages/commandlog", []string{"decoder"}, "only tests use it, to read what they have recorded"},
+	{"messages/decode", []string{"decoder"}, "the limited decoders of JSON and XML"},
+	{"messages/decode.go", []string{"decoder"}, "the limited decoder of protobuf"},
+	{"messages/shared.go", []string{"decoder"}, "it calls Measure first, and then decodes without copying content"},
+	{"messages/link_frames.go", []string{"decoder"}, "it calls Measure first, and charges the memory before decoding"},
+	{"httpapi/hub/card/yaml.go", []string{"decoder"}, "the limited decoder of YAML, which only model cards need"},
+	{"httpapi/hub/card/config.go", []string{"decoder"}, "it walks over the fields of large files, and builds no value"},
+	{"httpapi/hub/strict.go", []string{"decoder"}, "it first checks each token against a type, and limits each list"},
+	{"httpapi/parse/decoder.go", []string{"decoder"}, "it reads token by token, up to a fixed depth"},
+	{"internal/trust/keyring/ring.go", []string{"decoder"}, operatorsYAML},
+	{"internal/trust/tokens", []string{"decoder"}, operatorsYAML},
+	{"node/config/load.go", []string{"decoder"}, operatorsYAML},
+	{"node/peer/secrets.go", []string{"decoder"}, operatorsYAML},
+	{"node/localnode/find.go", []string{"decoder"}, "it reads a small YAML file that a node of this user has written"},
+	{"store/datadir/checksum.go", []string{"decoder"}, "it reads the YAML files that identify this node and its disks"},
 }
 
 // excepted reports whether the table allows v.

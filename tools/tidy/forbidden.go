@@ -20,11 +20,19 @@ func (f *file) serverLogic() bool {
 	return !f.test && (under(f.dir, "internal") || under(f.dir, "node"))
 }
 
+// readsForeignBytes reports whether a file is part of the server, or reads backup targets.
+func (f *file) readsForeignBytes() bool {
+	return !f.test && (rank(f.dir) >= rank("node") || under(f.dir, "cmd/tiercel/internal/repository") ||
+		under(f.dir, "cmd/tiercel/internal/target") || under(f.dir, "cmd/tiercel/internal/command/backup"))
+}
+
 // obeys reports whether a rule of bans applies to a file. httpapi may use the real clock, which socket deadlines need.
 func (f *file) obeys(rule string) bool {
 	switch rule {
 	case "clock":
 		return f.confined() || f.serverLogic()
+	case "decoder":
+		return f.readsForeignBytes()
 	case "goroutine":
 		return f.confined() || f.serverLogic() || !f.test && under(f.dir, "httpapi")
 	case "callback": // of code that works for requests
@@ -35,6 +43,11 @@ func (f *file) obeys(rule string) bool {
 
 const insteadOfGoroutine = "an actor uses Offload; blocking code uses env.Each, the Go of its Env, or a task " +
 	"(docs/howto/task.md)"
+
+const (
+	insteadOfProtobuf = "it limits neither recursion nor count; use messages.Limits, or DecodeStored for our own data"
+	insteadOfText     = "it limits neither depth nor count; use messages/decode"
+)
 
 // ban refuses some names of one import path.
 type ban struct {
@@ -71,6 +84,18 @@ var bans = []ban{
 	{"network", "net", "Dial DialTimeout DialTCP DialUDP Dialer Listen ListenTCP ListenUDP ListenPacket ListenConfig",
 		"", "send a message; the runtime is the network"},
 	{"network", "net/http", "*", "", "send a message; HTTP ends in httpapi"},
+	{"decoder", "google.golang.org/protobuf/proto", "Unmarshal UnmarshalOptions", "", insteadOfProtobuf},
+	{"decoder", "google.golang.org/protobuf/encoding/protodelim", "UnmarshalFrom UnmarshalOptions", "",
+		insteadOfProtobuf},
+	{"decoder", "google.golang.org/protobuf/encoding/protojson", "Unmarshal UnmarshalOptions", "", insteadOfText},
+	{"decoder", "google.golang.org/protobuf/encoding/prototext", "Unmarshal UnmarshalOptions", "", insteadOfText},
+	{"decoder", "encoding/json", "Unmarshal NewDecoder", "", insteadOfText},
+	{"decoder", "encoding/xml", "Unmarshal NewDecoder NewTokenDecoder", "", insteadOfText},
+	{"decoder", "encoding/gob", "NewDecoder", "", insteadOfText},
+	{"decoder", "github.com/go-json-experiment/json", "Unmarshal UnmarshalRead UnmarshalDecode", "", insteadOfText},
+	{"decoder", "github.com/go-json-experiment/json/jsontext", "NewDecoder", "", insteadOfText},
+	{"decoder", "go.yaml.in/yaml/v3", "Unmarshal NewDecoder", "",
+		"aliases can expand without limit; httpapi/hub/card/yaml.go reads the YAML of users"},
 }
 
 // bansName reports whether b refuses name.
@@ -163,6 +188,16 @@ func checkFutures(t *Tree) []Violation {
 				(name == "Future" || name == "NewFuture") {
 				return "actor." + name + " is forbidden; " + instead
 			}
+		}
+		return ""
+	})
+}
+
+// checkProposals refuses a second way into the log, which could bypass cluster/proposal.
+func checkProposals(t *Tree) []Violation {
+	return inspect(t, func(f *file) bool { return !f.test }, func(f *file, n *ast.CompositeLit) string {
+		if pkg, name, _ := f.selected(n.Type); pkg == module+"/messages" && name == "Propose" {
+			return "only the coordinator passes commands to the log; send it a Commit"
 		}
 		return ""
 	})

@@ -59,7 +59,7 @@ var layers = []layer{
 	{dir: "cluster/volumes", may: []string{"cluster/model", "cluster/placement", "cluster/tier", "messages"},
 		outside: protoOnly},
 	{dir: "cluster", may: []string{"cluster/model", "messages"}, outside: protoOnly},
-	{dir: "messages", may: []string{"cluster/model"}, outside: protoOnly},
+	{dir: "messages", may: []string{"cluster/model"}, tests: []string{"messages/messagetest"}, outside: protoOnly},
 	{
 		dir: "store/vfs", may: []string{"cluster/model"},
 		tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless,

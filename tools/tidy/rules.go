@@ -37,6 +37,8 @@ var rules = []rule{
 	{"callback", forbid("callback")},
 	{"body", checkBodies},
 	{"future", checkFutures},
+	{"decoder", forbid("decoder")},
+	{"proposal", checkProposals},
 	{"map-order", checkMapOrder},
 	{"content", checkContent},
 	{"print", checkPrints},

@@ -126,6 +126,20 @@ func TestRules_CatchWhatTheyForbid(t *testing.T) {
 			sources{"actors/worker/a.go": body("tiercel/internal/data/recovery", "")}, "actors/worker/a.go:2: imports"},
 		{"a package without a row", sources{"util/a.go": body("", "")}, "util/a.go:1: imports"},
 
+		// Boundaries.
+		{"JSON without limits", sources{"httpapi/a.go": body("encoding/json", "json.Unmarshal(b, v)")},
+			"httpapi/a.go:4: decoder"},
+		{"XML without limits", sources{"internal/x/a.go": body("encoding/xml", "xml.NewDecoder(r)")},
+			"internal/x/a.go:4: decoder"},
+		{"YAML without limits", sources{"node/a.go": body("go.yaml.in/yaml/v3", "yaml.Unmarshal(b, v)")},
+			"node/a.go:4: decoder"},
+		{"a backup without limits", sources{
+			"cmd/tiercel/internal/repository/a.go": body("google.golang.org/protobuf/proto", "proto.Unmarshal(b, m)"),
+		}, "cmd/tiercel/internal/repository/a.go:4: decoder"},
+		{"a test may decode anything", sources{"httpapi/a_test.go": body("encoding/json", "json.Unmarshal(b, v)")}, ""},
+		{"a second way into the log", sources{"actors/worker/a.go": body("tiercel/messages", "f(messages.Propose{})")},
+			"actors/worker/a.go:4: proposal"},
+
 		// What a simulation could not repeat.
 		{"the wall clock", sources{"actors/worker/a.go": body("time", "time.Now()")}, "actors/worker/a.go:4: clock"},
 		{"the wall clock by another name",

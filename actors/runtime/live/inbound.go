@@ -68,6 +68,7 @@ const windowBytes = 16 << 20
 func (n *Node) serverOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxFrameBytes),
+		grpc.ForceServerCodecV2(newLimitedCodec()),
 		grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxStreamHeaderBytes),
 		grpc.ConnectionTimeout(handshakeTimeout),
@@ -160,17 +161,18 @@ func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (del
 		return false, fmt.Errorf("message to %s", target)
 	}
 	switch name := b.TypeNames[e.TypeId]; name {
-	case envelopeType:
-		return true, nil
+	case envelopeType: // protoactor decodes it without limits
+		_, err := frameLimits.Measure(e.MessageData, (*messages.Envelope)(nil))
+		return err == nil, err
 	case watchType:
 		var m actor.Watch
-		if err := messages.FromPeer.Decode(e.MessageData, &m); err != nil || m.Watcher == nil {
+		if err := frameLimits.Decode(e.MessageData, &m); err != nil || m.Watcher == nil {
 			return false, fmt.Errorf("malformed watch")
 		}
 		return true, nil
 	case terminatedType:
 		var m actor.Terminated
-		if err := messages.FromPeer.Decode(e.MessageData, &m); err != nil || m.Who == nil {
+		if err := frameLimits.Decode(e.MessageData, &m); err != nil || m.Who == nil {
 			return false, fmt.Errorf("malformed end of watch")
 		}
 		n.watchAnswered(target, &m)

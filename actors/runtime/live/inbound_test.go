@@ -83,6 +83,10 @@ func TestInbound_HostileFramesAreRefusedAndTheNodeLives(t *testing.T) {
 			&remote.MessageEnvelope{Sender: 3, MessageData: good}},
 		{"other serializer", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "sink"),
 			&remote.MessageEnvelope{SerializerId: 1, MessageData: good}},
+		{"countless parts", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "sink"),
+			&remote.MessageEnvelope{
+				MessageData: append(encode(t, &messages.Envelope{Parts: make([][]byte, 100_000)}), good...),
+			}},
 		{"to a guardian", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "guardian$1"),
 			&remote.MessageEnvelope{MessageData: good}},
 		{"to the supervisor", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "EndpointSupervisor/$1"),
@@ -121,6 +125,16 @@ func TestInbound_HostileFramesAreRefusedAndTheNodeLives(t *testing.T) {
 	assert.Zero(t, n.Stats().Panics)
 	_, err := remote.NewRemotingClient(conn).ListProcesses(context.Background(), &remote.ListProcessesRequest{})
 	assert.Equal(t, codes.Unimplemented, status.Code(err))
+}
+
+func TestInbound_AFrameOfCountlessEnvelopesIsNotDecoded(t *testing.T) {
+	stream, _ := hostile(t, start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0"}))
+	batch := &remote.MessageBatch{Envelopes: make([]*remote.MessageEnvelope, 100_000)}
+	require.NoError(t,
+		stream.Send(&remote.RemoteMessage{MessageType: &remote.RemoteMessage_MessageBatch{MessageBatch: batch}}))
+	require.NoError(t, stream.CloseSend())
+	_, err := stream.Recv()
+	assert.ErrorContains(t, err, "too many items")
 }
 
 // authority signs certificates for loopback.

@@ -95,7 +95,7 @@ func (n *Node) checkBatch(bound model.NodeID, b *remote.MessageBatch) error {
 			continue
 		}
 		var e messages.Envelope
-		if err := messages.FromPeer.Decode(sent.MessageData, &e); err != nil {
+		if err := frameLimits.Decode(sent.MessageData, &e); err != nil {
 			return err
 		}
 		if err := n.checkOrigin(bound, &e); err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/messages/decode"
 )
 
 // maxBytes is S3's limit on the text of a policy.
@@ -38,9 +39,12 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 		ID        string
 		Statement list[statementJSON]
 	}
-	err := decodeStrictly(text, &document)
+	names, err := decode.Small.JSONDecoder(text)
 	if err == nil {
-		err = checkNames(json.NewDecoder(bytes.NewReader(text)))
+		err = decodeStrictly(text, &document)
+	}
+	if err == nil {
+		err = checkNames(names)
 	}
 	switch version := document.Version; {
 	case err != nil:
@@ -161,7 +165,10 @@ func (p *principals) UnmarshalJSON(text []byte) error {
 }
 
 func decodeStrictly(text []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(text))
+	d, err := decode.Small.JSONDecoder(text)
+	if err != nil {
+		return err
+	}
 	d.DisallowUnknownFields()
 	d.UseNumber()
 	return d.Decode(into)

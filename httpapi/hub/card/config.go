@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"tiercel/messages/decode"
 )
 
 const (
@@ -118,6 +120,9 @@ func (r *reader) show(key string, value any) {
 	}
 }
 
+// valueLimits applies to a field that is shown. Its plain values count as one more level.
+var valueLimits = decode.Limits{Depth: maxDepth - 1, Items: maxValueBytes}
+
 // pick returns some fields of a JSON file. It leaves out those that are large or deep: Python limits its recursion.
 func (r *reader) pick(name string, keys ...string) (map[string]any, error) {
 	content, err := r.head(name, maxConfigBytes)
@@ -130,8 +135,7 @@ func (r *reader) pick(name string, keys ...string) (map[string]any, error) {
 	fields := map[string]any{}
 	err = eachField(nullNonFinite(content), func(key string, raw []byte) error {
 		var value any
-		if slices.Contains(keys, key) && len(raw) <= maxValueBytes && json.Unmarshal(raw, &value) == nil &&
-			depthOf(value) <= maxDepth {
+		if slices.Contains(keys, key) && len(raw) <= maxValueBytes && valueLimits.JSON(raw, &value) == nil {
 			fields[key] = value
 		}
 		return nil
@@ -150,17 +154,6 @@ func nullNonFinite(content []byte) []byte {
 
 var nonFinite = strings.NewReplacer(" Infinity\n", " null\n", " -Infinity\n", " null\n", " NaN\n", " null\n",
 	" Infinity,\n", " null,\n", " -Infinity,\n", " null,\n", " NaN,\n", " null,\n")
-
-func depthOf(value any) (depth int) {
-	list, _ := value.([]any)
-	for _, item := range list {
-		depth = max(depth, depthOf(item))
-	}
-	for _, item := range objectOf(value) {
-		depth = max(depth, depthOf(item))
-	}
-	return depth + 1
-}
 
 // eachField calls visit for the fields of a JSON object, without copying their values.
 func eachField(object []byte, visit func(key string, value []byte) error) error {

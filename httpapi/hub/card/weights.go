@@ -2,7 +2,6 @@ package card
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"maps"
 	"math/bits"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -95,7 +95,7 @@ func shardsOf(index []byte) ([]string, error) {
 	names := map[string]bool{}
 	add := func(_ string, value []byte) error {
 		var name string
-		if len(value) > maxTagBytes || json.Unmarshal(value, &name) != nil || model.CheckPath("/"+name) != nil {
+		if len(value) > maxTagBytes || decode.Small.JSON(value, &name) != nil || model.CheckPath("/"+name) != nil {
 			return errIndex
 		}
 		names[name] = true
@@ -148,7 +148,7 @@ func (w *Weights) add(name string, value []byte) error {
 		Type  string   `json:"dtype"`
 		Shape []uint64 `json:"shape"`
 	}
-	if len(value) > maxTensorBytes || json.Unmarshal(value, &tensor) != nil || !typeName.MatchString(tensor.Type) {
+	if len(value) > maxTensorBytes || decode.Small.JSON(value, &tensor) != nil || !typeName.MatchString(tensor.Type) {
 		return errHeader
 	}
 	elements := uint64(1)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages/decode"
 )
 
 // maxBytes is S3's limit on the text of a configuration.
@@ -35,7 +36,7 @@ type rule struct {
 // Parse reads a new or a stored configuration. Rejecting a text that it has accepted is a change of the format.
 func Parse(text []byte) (*Config, error) {
 	var d document
-	if len(text) > maxBytes || xml.Unmarshal(text, &d) != nil || len(d.Rules) == 0 {
+	if len(text) > maxBytes || decode.Small.XML(text, &d) != nil || len(d.Rules) == 0 {
 		return nil, s3err.MalformedXML
 	}
 	for i := range d.Rules {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages/decode"
 )
 
 // policy is the document that the signer of a form has signed.
@@ -44,7 +45,7 @@ func parsePolicy(encoded string) (*policy, error) {
 		return nil, invalid("invalid Base64 encoding.")
 	}
 	var document map[string]json.RawMessage // a struct would match names in any case
-	if json.Unmarshal(text, &document) != nil {
+	if decode.Small.JSON(text, &document) != nil {
 		return nil, errJSON
 	}
 	for _, name := range slices.Sorted(maps.Keys(document)) {
@@ -59,9 +60,9 @@ func parsePolicy(encoded string) (*policy, error) {
 		return nil, invalid("Policy missing expiration.")
 	case document["conditions"] == nil:
 		return nil, invalid("Policy missing conditions.")
-	case json.Unmarshal(document["expiration"], &expiration) != nil:
+	case decode.Small.JSON(document["expiration"], &expiration) != nil:
 		return nil, errJSON
-	case json.Unmarshal(document["conditions"], &conditions) != nil:
+	case decode.Small.JSON(document["conditions"], &conditions) != nil:
 		return nil, invalid("Invalid 'conditions' value: must be a List.")
 	}
 	p := &policy{maxBytes: math.MaxInt64}
@@ -87,7 +88,7 @@ func parsePolicy(encoded string) (*policy, error) {
 // addObject adds a condition of the form {"field": "value"}.
 func (p *policy) addObject(raw json.RawMessage) error {
 	var object map[string]any
-	if json.Unmarshal(raw, &object) != nil || len(object) != 1 {
+	if decode.Small.JSON(raw, &object) != nil || len(object) != 1 {
 		return invalid("Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.")
 	}
 	for field, value := range object {
@@ -106,10 +107,10 @@ func (p *policy) addObject(raw json.RawMessage) error {
 func (p *policy) addList(raw json.RawMessage) error {
 	var list []json.RawMessage
 	var operation, field, value string
-	if json.Unmarshal(raw, &list) != nil || len(list) == 0 {
+	if decode.Small.JSON(raw, &list) != nil || len(list) == 0 {
 		return invalid("Invalid Condition: missing operation identifier.")
 	}
-	if json.Unmarshal(list[0], &operation) != nil {
+	if decode.Small.JSON(list[0], &operation) != nil {
 		return errJSON
 	}
 	kind := strings.ToLower(operation)
@@ -126,7 +127,7 @@ func (p *policy) addList(raw json.RawMessage) error {
 		}
 		p.minBytes, p.maxBytes = max(p.minBytes, int64(least)), min(p.maxBytes, int64(most))
 		return nil
-	case json.Unmarshal(list[1], &field) != nil || json.Unmarshal(list[2], &value) != nil:
+	case decode.Small.JSON(list[1], &field) != nil || decode.Small.JSON(list[2], &value) != nil:
 		return errJSON
 	case !strings.HasPrefix(field, "$"):
 		return violation("Policy Condition failed: %s", raw)

@@ -1,7 +1,6 @@
 package lifecyclexml
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/xml"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
+	"tiercel/messages/decode"
 )
 
 const daySeconds = 24 * 3600
@@ -82,14 +82,20 @@ func badRule(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "read lifecycle configuration", format, args...)
 }
 
-// Parse returns the rules of a configuration. It rejects every element that it would not enforce. The caller must
-// limit the size and depth of the document.
+// limits has room for the most rules that a configuration may have.
+var limits = decode.Limits{Depth: 16, Items: 16_000}
+
+// Parse returns the rules of a configuration. It rejects every element that it would not enforce.
 func Parse(text []byte) ([]Rule, error) {
 	var config Configuration
-	if err := checkElements(xml.NewDecoder(bytes.NewReader(text)), ""); err != nil {
+	elements, err := limits.XMLDecoder(text)
+	if err != nil {
+		return nil, malformedRule(err.Error())
+	}
+	if err := checkElements(elements, ""); err != nil {
 		return nil, err
 	}
-	if err := xml.Unmarshal(text, &config); err != nil {
+	if err := limits.XML(text, &config); err != nil {
 		return nil, malformedRule(err.Error())
 	}
 	if n := len(config.Rules); n == 0 || n > model.MaxLifecycleRules {

@@ -16,6 +16,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/storageclass"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 // renderedID begins the ID of an S3 rule that stands for a rule set by other means.
@@ -129,7 +130,7 @@ func wholeDays(seconds uint64) *int64 { return new(int64((seconds + daySeconds -
 func FromRules(dir string, rules []*messages.LifecycleRule) (config []Rule) {
 	for _, rule := range rules {
 		var source []Rule
-		if json.Unmarshal(rule.Source, &source) != nil {
+		if decode.Small.JSON(rule.Source, &source) != nil {
 			source = nil
 		}
 		if !describes(source, rule) {

@@ -15,6 +15,7 @@ import (
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -145,7 +146,7 @@ func (s *Sessions) open(table uint64, token string) (*Opened, error) {
 	}
 	head, text, _ := bytes.Cut(plain, []byte("\n"))
 	o = &Opened{Session: access.Session{Policy: string(text)}}
-	if err = json.Unmarshal(head, &o.Session); err == nil && o.Policy != "" {
+	if err = decode.Small.JSON(head, &o.Session); err == nil && o.Policy != "" {
 		o.Parsed, err = policy.ParseSession(o.Policy)
 	}
 	if err != nil {

@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -14,6 +13,7 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -73,7 +73,7 @@ func (c Client) Resolve(ctx context.Context, repo mirroring.Repo, revision strin
 		return "", err
 	}
 	var info struct{ SHA string }
-	if json.Unmarshal(page, &info) != nil || !model.IsReleaseID(info.SHA) ||
+	if decode.Large.JSON(page, &info) != nil || !model.IsReleaseID(info.SHA) ||
 		model.IsReleaseID(revision) && info.SHA != revision {
 		return "", invalid("%.50q is not the commit of the revision", info.SHA)
 	}
@@ -92,7 +92,7 @@ func (c Client) Refs(ctx context.Context, repo mirroring.Repo) (refs Refs, _ err
 	if err != nil {
 		return refs, err
 	}
-	if len(page) > maxRefsBytes || json.Unmarshal(page, &refs) != nil {
+	if len(page) > maxRefsBytes || decode.Small.JSON(page, &refs) != nil {
 		return Refs{}, invalid("it is not a list of refs of at most %d bytes", maxRefsBytes)
 	}
 	unusable := func(r Ref) bool {
@@ -157,7 +157,7 @@ func ReadListing(listing io.Reader, repo mirroring.Repo, limit int) (files []Fil
 	lines := bufio.NewScanner(listing)
 	for previous := ""; lines.Scan(); {
 		var f File
-		if err := cmp.Or(lines.Err(), json.Unmarshal(lines.Bytes(), &f)); err != nil {
+		if err := cmp.Or(lines.Err(), decode.Small.JSON(lines.Bytes(), &f)); err != nil {
 			return nil, err
 		}
 		if err := f.check(repo); err != nil || f.Path <= previous || len(files) == limit {
@@ -180,7 +180,10 @@ func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, l
 		if page, next, err = c.getPage(ctx, next); err != nil {
 			return nil, err
 		}
-		entries := json.NewDecoder(bytes.NewReader(page))
+		entries, err := decode.Large.JSONDecoder(page)
+		if err != nil {
+			return nil, invalid("%v", err)
+		}
 		if open, _ := entries.Token(); open != json.Delim('[') {
 			return nil, invalid("the listing is not an array")
 		}
@@ -222,7 +225,7 @@ func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, l
 func (c Client) countSiblings(ctx context.Context, repo mirroring.Repo, commit string) int {
 	var info struct{ Siblings []struct{} }
 	page, _, err := c.getPage(ctx, c.apiURL(repo)+"revision/"+commit+"?expand=siblings")
-	if err != nil || json.Unmarshal(page, &info) != nil {
+	if err != nil || decode.Large.JSON(page, &info) != nil {
 		return 0
 	}
 	return len(info.Siblings)

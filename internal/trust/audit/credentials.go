@@ -2,7 +2,6 @@ package audit
 
 import (
 	"bytes"
-	"encoding/json"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/messages/decode"
 )
 
 // ShowsCredentials reports whether the audit log of a data directory shows that the node has authenticated clients. It
@@ -23,7 +23,7 @@ func ShowsCredentials(dataDir string) bool {
 		}
 		for line := range bytes.Lines(tailOf(filepath.Join(dir, entry.Name()))) {
 			var a api.AuditRecord
-			if json.Unmarshal(line, &a) == nil && needsCredentials(&a) {
+			if decode.Large.JSON(line, &a) == nil && needsCredentials(&a) {
 				return true
 			}
 		}

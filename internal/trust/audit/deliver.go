@@ -18,6 +18,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/internal/atomicfile"
 	"tiercel/internal/env"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -51,7 +52,7 @@ func (l *Log) Deliver(ctx context.Context, send Collector) {
 // readDelivered returns the progress of delivery by file name. If that is lost, all records are sent again.
 func (l *Log) readDelivered() (sent map[string]int64) {
 	text, err := os.ReadFile(filepath.Join(l.dir, deliveredName))
-	if err != nil || json.Unmarshal(text, &sent) != nil || sent == nil {
+	if err != nil || decode.Large.JSON(text, &sent) != nil || sent == nil {
 		return map[string]int64{}
 	}
 	return sent

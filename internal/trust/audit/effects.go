@@ -3,7 +3,6 @@ package audit
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/internal/env"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 // The catalog stores the effects of a log entry in its outbox, atomically with them (decision 94). This file moves them
@@ -114,7 +114,7 @@ func (l *Log) writeRows(rows []*messages.AuditRow) error {
 
 // recordOf returns the record of a row of the outbox.
 func recordOf(row *messages.AuditRow) (a api.AuditRecord) {
-	if json.Unmarshal(row.Author.GetCaller(), &a) != nil { // no request has caused the change
+	if decode.Large.JSON(row.Author.GetCaller(), &a) != nil { // no request has caused the change
 		a = api.AuditRecord{Name: "node"}
 	}
 	a.At, a.LogIndex, a.Affected = time.UnixMilli(row.AtUnixMs).UTC(), row.Index, cmp.Or(row.Tenant, a.Affected)

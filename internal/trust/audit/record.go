@@ -7,6 +7,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/httpapi/api"
+	"tiercel/messages/decode"
 )
 
 // Limits on the fields of a record.
@@ -42,9 +43,9 @@ func encode(a *api.AuditRecord) []byte {
 	return line.Bytes()
 }
 
-// decode reads a line. It returns false if the line is damaged.
-func decode(line []byte) (a api.AuditRecord, ok bool) {
-	ok = json.Unmarshal(line, &a) == nil && !a.At.IsZero()
+// decodeLine reads a line. It returns false if the line is damaged.
+func decodeLine(line []byte) (a api.AuditRecord, ok bool) {
+	ok = decode.Large.JSON(line, &a) == nil && !a.At.IsZero()
 	if a.Sequence == 0 {
 		a.Sequence = a.At.UnixMicro()
 	}

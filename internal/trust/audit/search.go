@@ -14,6 +14,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/internal/env"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 // Limits on the work for one page.
@@ -103,7 +104,7 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 // Serve answers the call that Search makes on another node.
 func (l *Log) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	var q api.AuditQuery
-	if err := json.Unmarshal(request, &q); err != nil {
+	if err := decode.Small.JSON(request, &q); err != nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, "read the audit log", "malformed query: %w", err)
 	}
 	found, err := l.search(ctx, q)
@@ -123,6 +124,9 @@ func (l *Log) Serve(ctx context.Context, request []byte) ([]byte, error) {
 		found.Next = found.Records[len(found.Records)-1].Sequence
 	}
 }
+
+// pageLimits applies to the response of another node, in which each value takes at least eight bytes.
+var pageLimits = decode.Limits{Depth: decode.Small.Depth, Items: maxCallBytes / 8}
 
 // Caller calls Serve on a node.
 type Caller func(ctx context.Context, node string, request []byte) ([]byte, error)
@@ -147,7 +151,7 @@ func (l *Log) Search(ctx context.Context, q api.AuditQuery, nodes []string, call
 		}
 		response, err := call(ctx, node, request)
 		if err == nil {
-			err = json.Unmarshal(response, &found)
+			err = pageLimits.JSON(response, &found)
 		}
 		return found, err
 	}

@@ -52,7 +52,7 @@ func (f *sortedFile) forward(from int64, visit func(offset, sequence int64, line
 			return
 		}
 		if at >= from {
-			if a, ok := decode(line); ok && !visit(at, a.Sequence, line) {
+			if a, ok := decodeLine(line); ok && !visit(at, a.Sequence, line) {
 				return
 			}
 		}
@@ -99,7 +99,7 @@ func (f *sortedFile) backward(end int64, visit func(*api.AuditRecord) bool) {
 			text = slices.Concat(block, text[:min(len(text), maxLineBytes)])
 			continue
 		}
-		if a, ok := decode(text[i+1:]); ok && !visit(&a) {
+		if a, ok := decodeLine(text[i+1:]); ok && !visit(&a) {
 			return
 		}
 		text = text[:max(i, 0)]

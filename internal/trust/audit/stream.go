@@ -3,13 +3,13 @@ package audit
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/messages/decode"
 )
 
 // maxLineBytes limits a line. It is large enough for any request, even when escaped.
@@ -103,7 +103,7 @@ func (s *stream) next() error {
 		s.more = false
 		if text = bytes.TrimSpace(text); len(text) > 0 {
 			s.line = api.AuditRecord{}
-			s.more = json.Unmarshal(text, &s.line) == nil && !s.line.At.IsZero()
+			s.more = decode.Large.JSON(text, &s.line) == nil && !s.line.At.IsZero()
 			switch {
 			case s.more:
 			case ends:

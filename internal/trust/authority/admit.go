@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"io"
 	"net"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -44,7 +44,7 @@ func (n *Node) JoinTLS(hello *tls.ClientHelloInfo) *tls.Config {
 // ServeJoin implements live.Joins.
 func (n *Node) ServeJoin(conn net.Conn) {
 	var r request
-	if json.NewDecoder(io.LimitReader(conn, maxRequestBytes)).Decode(&r) != nil || !nodeID.MatchString(string(r.Node)) {
+	if decode.Small.ReadJSON(conn, maxRequestBytes, &r) != nil || !nodeID.MatchString(string(r.Node)) {
 		return
 	}
 	ctx, cancel := n.cfg.Env.Timeout(context.Background(), admitTimeout)

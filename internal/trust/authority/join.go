@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
 	"tiercel/internal/trust/certs"
+	"tiercel/messages/decode"
 )
 
 // A join is one request and one response, in JSON, on a TLS connection to the rpc port that has negotiated protocol.
@@ -143,7 +143,7 @@ func exchange(ctx context.Context, e env.Env, address string, pin access.Hash, r
 	if err := json.NewEncoder(conn).Encode(r); err != nil {
 		return answer, err
 	}
-	err = json.NewDecoder(io.LimitReader(conn, maxResponseBytes)).Decode(&answer)
+	err = decode.Small.ReadJSON(conn, maxResponseBytes, &answer)
 	return answer, err
 }
 

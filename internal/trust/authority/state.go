@@ -15,6 +15,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/atomicfile"
 	"tiercel/internal/trust/sealing"
+	"tiercel/messages/decode"
 	"tiercel/store/datadir"
 )
 
@@ -74,7 +75,7 @@ func (s *state) unwrap(wrappers []model.Key) error {
 		for _, key := range wrappers {
 			if plain, err := sealing.Unwrap(key, wrapPurpose, wrapped); err == nil {
 				s.Wrapped = nil
-				return json.Unmarshal(plain, &s.secrets)
+				return decode.Large.JSON(plain, &s.secrets)
 			}
 		}
 	}
@@ -121,7 +122,7 @@ func readState(dataDir string) (s state, err error) {
 	} else if err != nil {
 		return s, err
 	}
-	if err = json.Unmarshal(text, &s); err == nil && len(s.Wrapped) == 0 {
+	if err = decode.Large.JSON(text, &s); err == nil && len(s.Wrapped) == 0 {
 		_, _, err = s.parse()
 	} else if err == nil {
 		_, err = x509.ParseCertificates(slices.Concat(slices.Concat(s.Chain, s.Roots)...))

@@ -8,6 +8,8 @@ import (
 	"fmt"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"tiercel/messages/decode"
 )
 
 // Limits of the work that one forged token causes for one issuer.
@@ -31,12 +33,12 @@ var errNoKeys = fmt.Errorf("it has no public signing key for RSA (%d to %d bits)
 // It skips unsupported keys, as RFC 7517 recommends.
 func parseKeys(jwks []byte) (keys []jose.JSONWebKey, hasSecret bool, err error) {
 	var set struct{ Keys []json.RawMessage }
-	if json.Unmarshal(jwks, &set) != nil || set.Keys == nil || len(set.Keys) > maxKeys {
+	if decode.Small.JSON(jwks, &set) != nil || set.Keys == nil || len(set.Keys) > maxKeys {
 		return nil, false, fmt.Errorf(`it is not a JSON object with a list of at most %d "keys"`, maxKeys)
 	}
 	for _, raw := range set.Keys {
 		var secret struct{ D, K any }
-		if json.Unmarshal(raw, &secret) == nil && (secret.D != nil || secret.K != nil) {
+		if decode.Small.JSON(raw, &secret) == nil && (secret.D != nil || secret.K != nil) {
 			hasSecret = true
 			continue
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +17,7 @@ import (
 
 	"tiercel/internal/env"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 const (
@@ -184,7 +184,7 @@ func (p *provider) discover(ctx context.Context, f *fetched) error {
 		return err
 	}
 	var found oidc.ProviderConfig
-	if json.Unmarshal(body, &found) != nil || !secureURL(found.JWKSURL, p.url) {
+	if decode.Small.JSON(body, &found) != nil || !secureURL(found.JWKSURL, p.url) {
 		return errors.New("its discovery document is not valid, or has no jwks_uri with https")
 	}
 	if found.IssuerURL != p.url {

@@ -1,7 +1,7 @@
 package issuers
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -15,6 +15,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 // token is a JWT that has not been verified.
@@ -25,28 +26,24 @@ type token struct {
 	issuerURL string
 }
 
-// maxHeaderValues limits the values in a token's header. go-jose decodes them all, recursively and several times.
-const maxHeaderValues = 32
-
-// countValues returns an upper bound of the number of values inside a JSON document.
-func countValues(text []byte) int {
-	return bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
-}
+// headerLimits applies to a token's header. go-jose decodes all its values, recursively and several times.
+var headerLimits = decode.Limits{Depth: 32, Items: 32}
 
 func parseToken(text string, hash access.Hash) (*token, error) {
 	encoded, _, _ := strings.Cut(text, ".")
 	plain, err := base64.RawURLEncoding.DecodeString(encoded)
-	if countValues(plain) > maxHeaderValues {
-		return nil, rejected("the token's header has more than %d values", maxHeaderValues)
-	}
 	// go-jose would validate a private key in the header, at a cost that the sender chooses.
 	var header struct{ JWK json.RawMessage }
-	if err != nil || json.Unmarshal(plain, &header) != nil || header.JWK != nil {
+	err = cmp.Or(headerLimits.JSON(plain, &header), err)
+	if errors.Is(err, decode.ErrTooComplex) {
+		return nil, rejected("the token's header has more than %d values", headerLimits.Items)
+	}
+	if err != nil || header.JWK != nil {
 		return nil, rejected("the token is not a JWT, or has an embedded key")
 	}
 	var claims struct{ Iss string }
 	signed, err := jose.ParseSignedCompact(text, algorithms)
-	if err != nil || json.Unmarshal(signed.UnsafePayloadWithoutVerification(), &claims) != nil {
+	if err != nil || decode.Small.JSON(signed.UnsafePayloadWithoutVerification(), &claims) != nil {
 		return nil, rejected("the token is not a JWT that is signed with RSA, ECDSA or Ed25519")
 	}
 	return &token{text, hash, signed, claims.Iss}, nil
@@ -75,7 +72,10 @@ func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time
 		return nil, rejected("the token is for another service; get one with the audience %q", issuer.Audiences[0])
 	}
 	var claims access.Claims
-	decoder := json.NewDecoder(bytes.NewReader(payload))
+	decoder, err := decode.Small.JSONDecoder(payload)
+	if err != nil {
+		return nil, rejected("the token is not valid: %w", err)
+	}
 	decoder.UseNumber()
 	if decoder.Decode(&claims) != nil || claims.Subject() == "" {
 		return nil, rejected("the token's claim sub is missing or too long")

@@ -10,6 +10,7 @@ import (
 	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 )
 
 // Service takes the caller's list, and returns the union with the node's own once that is on disk.
@@ -115,7 +116,7 @@ func (l *List) Serve(_ context.Context, _ model.NodeID, request []byte) ([]byte,
 
 func (l *List) merge(text []byte) error {
 	var more nodes
-	if err := json.Unmarshal(text, &more); err != nil {
+	if err := decode.Large.JSON(text, &more); err != nil {
 		return err
 	}
 	l.add(more)

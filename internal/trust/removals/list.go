@@ -17,6 +17,7 @@ import (
 	"tiercel/internal/atomicfile"
 	"tiercel/internal/env"
 	"tiercel/messages"
+	"tiercel/messages/decode"
 	"tiercel/store/datadir"
 )
 
@@ -69,7 +70,7 @@ func Open(cfg Config) (*List, error) {
 	var stored file
 	var err error
 	if l.written, err = os.ReadFile(l.path); err == nil {
-		err = json.Unmarshal(l.written, &stored)
+		err = decode.Large.JSON(l.written, &stored)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("cannot read %s (%w); delete it, and the node fetches it again", l.path, err)
