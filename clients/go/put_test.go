@@ -1,12 +1,15 @@
 package tiercel
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -66,6 +69,18 @@ func TestPut_SendsAStreamOfUnknownLength(t *testing.T) {
 	_, err := newClient(t, s, time.Minute).Put(t.Context(), "/x", src, PutOptions{})
 	require.NoError(t, err)
 	assert.Equal(t, large, s.Files()["/x"])
+}
+
+func TestPut_OfAStreamThatFailsSendsNoLastChunk(t *testing.T) {
+	for _, failure := range []error{io.ErrUnexpectedEOF, context.Canceled, fmt.Errorf("wrapped: %w", io.EOF)} {
+		s := clienttest.New(t)
+		src := Source{Size: -1, Open: func() (io.ReadCloser, error) {
+			return io.NopCloser(io.MultiReader(strings.NewReader(large), iotest.ErrReader(failure))), nil
+		}}
+		_, err := newClient(t, s, time.Minute).Put(t.Context(), "/x", src, PutOptions{})
+		require.Error(t, err)
+		assert.Empty(t, s.Files(), "%v", failure)
+	}
 }
 
 func TestPut_OfASourceThatEndsEarlyStoresNothing(t *testing.T) {

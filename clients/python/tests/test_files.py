@@ -151,6 +151,17 @@ class Files(unittest.TestCase):
             with self.assertRaises(tiercel.PreconditionFailed):
                 f.raw.read(3)
 
+    def test_a_source_that_fails_leaves_the_old_file(self) -> None:
+        def pieces(failure: BaseException):
+            yield b"half" * 100_000
+            raise failure
+
+        self.c.put("/files/kept", b"old")
+        for failure in (KeyboardInterrupt(), BrokenPipeError(), KeyError()):
+            with self.subTest(failure), self.assertRaises(BaseException):
+                self.c.put("/files/kept", pieces(failure))
+        self.assertEqual(self.c.get("/files/kept"), b"old")
+
     def test_a_stream_is_stored_when_it_is_closed_and_not_after_an_exception(self) -> None:
         self.c.delete("/files/stream", missing_ok=True)
         with self.assertRaises(KeyError), self.c.open("/files/stream", "wb") as f:

@@ -161,6 +161,29 @@ func (r *pipeReader) Read(b []byte) (int, error) {
 	}
 }
 
+// signalDelay is how long a signal may take to cancel the command's context.
+const signalDelay = 50 * time.Millisecond
+
+// confirmedEnd is a stream whose end counts only if no interruption follows it. Ctrl-C ends all processes of a shell's
+// pipeline at the same time, so the producer may close the pipe before this process has handled its own signal.
+type confirmedEnd struct {
+	ctx  context.Context
+	from io.Reader
+}
+
+// Read implements io.Reader.
+func (r confirmedEnd) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	if err != io.EOF {
+		return n, err
+	}
+	select {
+	case <-r.ctx.Done():
+	case <-time.After(signalDelay):
+	}
+	return n, cmp.Or(r.ctx.Err(), err)
+}
+
 // openStream opens a pipe or device to read from it. A pipe opens when somebody writes to it.
 func openStream(ctx context.Context, name string) (*os.File, error) {
 	return openWhenReady(ctx, func() (*os.File, error) { return os.Open(name) })

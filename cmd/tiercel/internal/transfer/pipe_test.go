@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -67,6 +69,19 @@ func TestPipe_AnInterruptionEndsAReadOfASilentSource(t *testing.T) {
 	require.NoError(t, w.Close()) // the same Ctrl-C ends what feeds the pipe
 	_, err = body.Read(make([]byte, 1))
 	assert.ErrorIs(t, err, context.Canceled, "never the end of a file")
+}
+
+func TestConfirmedEnd_AnInterruptionRightAfterTheEndWins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		all, err := io.ReadAll(confirmedEnd{ctx, strings.NewReader("all of it")})
+		require.NoError(t, err)
+		assert.Equal(t, "all of it", string(all))
+
+		time.AfterFunc(signalDelay/2, cancel)
+		_, err = io.ReadAll(confirmedEnd{ctx, strings.NewReader("some of it")})
+		assert.ErrorIs(t, err, context.Canceled)
+	})
 }
 
 func TestReadHead_GivesUpWithASilentSource(t *testing.T) {

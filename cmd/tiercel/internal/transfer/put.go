@@ -226,6 +226,7 @@ func (p *putter) stream(ctx context.Context, name string, r io.Reader, dst strin
 		p.tally.fail(name, err)
 		return
 	}
+	r = confirmedEnd{ctx, r}
 	head, err := readHead(ctx, r, bufferedInput+1)
 	if err != nil {
 		p.tally.fail(name, plain(err))
