@@ -232,6 +232,16 @@ func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
 // Metrics returns all that /metrics can show.
 func (s *Server) Metrics() prometheus.Collector { return s.allMetrics }
 
+// Use is what requests hold of a server.
+type Use struct {
+	Connections, Requests, StreamBuffers, Turns, MemoryBytes int64
+}
+
+// InUse returns what requests hold at the moment. It is zero without connections.
+func (s *Server) InUse() Use {
+	return Use{s.connections(), s.env.InFlight.Load(), s.env.Streams.Load(), s.env.TurnsHeld(), s.env.BytesHeld()}
+}
+
 // BeginShutdown makes /readyz fail and closes each connection after its next answer, so that clients move to other
 // nodes. Requests are served until Shutdown.
 func (s *Server) BeginShutdown() { s.env.Stopping.Store(true) }

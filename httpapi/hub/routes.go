@@ -80,6 +80,14 @@ func init() {
 	}
 }
 
+// Routes returns the method and the resource of each route, for the tests that try all of them.
+func Routes() (all []string) {
+	for _, r := range routes {
+		all = append(all, r.method+" "+r.resource)
+	}
+	return all
+}
+
 // isResource reports whether some route has a resource.
 func isResource(name string) bool {
 	return slices.ContainsFunc(routes, func(r route) bool { return r.resource == name })

@@ -59,7 +59,7 @@ type Env struct {
 	ScanTurns *credit.Pool // one for each stored file that a push rereads, and for each publish that hashes
 
 	ListingTurns *credit.Pool // one for each read that makes its response from pages of the catalog
-	ReleaseTurns releases.Pool
+	ReleaseTurns *credit.Pool
 	Leases       *releases.Leases
 	leaseChanges *credit.Rate
 	PendingSpace pending.Space
@@ -89,6 +89,20 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))
 	s.operators = NewMemory("the memory for operators", s.Config.BatchMemory/8, nil)
 	return s
+}
+
+// TurnsHeld returns how many turns of all pools are taken.
+func (s *Env) TurnsHeld() (total int64) {
+	for _, p := range []*credit.Pool{s.LinkTurns, s.ScanTurns, s.ListingTurns, s.ReleaseTurns} {
+		held, _ := p.Use()
+		total += held
+	}
+	return total
+}
+
+// BytesHeld returns how much memory and disk space requests hold, without file content.
+func (s *Env) BytesHeld() int64 {
+	return s.Batches.Held.Load() + s.Spooled.Held.Load() + s.anonymous.Held.Load() + s.operators.Held.Load()
 }
 
 func newIDPrefix() string {

@@ -64,6 +64,23 @@ func operations() []operation {
 	return slices.Concat(bucketOperations(), objectOperations(), absentOperations())
 }
 
+// Route describes an operation for the tests that try all of them.
+type Route struct {
+	Name, Route       string // as in operation
+	TakesBody, Copies bool
+	Absent            bool // it belongs to one of absentFeatures
+}
+
+// Routes returns all operations.
+func Routes() (all []Route) {
+	table := operations()
+	present := len(table) - len(absentOperations())
+	for i, op := range table {
+		all = append(all, Route{op.name, op.route, op.body != bodyNone, op.access == copiesObject, i >= present})
+	}
+	return all
+}
+
 func bucketOperations() []operation {
 	type r = *request
 	return []operation{

@@ -30,16 +30,43 @@ const heartbeat = 5 * time.Second
 // OpenRepo returns the repository at its current release, as the caller sees it.
 type OpenRepo func() (commit.Repo, error)
 
+// route is one method of a resource. GET includes HEAD.
+type route struct {
+	method, resource string
+	named            bool // the resource is followed by /PREFIX/NAME
+	serve            func(c *request.Call, s *xet.Session, name string, current OpenRepo) error
+}
+
+var routes = []route{
+	{"GET", "v1/chunks", true, serveChunk},
+	{"POST", "v1/xorbs", true, serveXorb},
+	{"POST", "shards", false, serveShard},
+	{"POST", "v1/shards", false, serveShard},
+	{"POST", streamedShards, false, serveShard},
+}
+
+// streamedShards is answered with a stream of events.
+const streamedShards = "v2/shards"
+
+// Routes returns the method and the resource of each route, for the tests that try all of them.
+func Routes() (all []string) {
+	for _, r := range routes {
+		all = append(all, r.method+" "+r.resource)
+	}
+	return all
+}
+
 // Serve answers an authorized request. resource is its path below the session's URL.
 func Serve(c *request.Call, s *xet.Session, resource string, current OpenRepo) error {
 	dir, name := path.Split(resource)
-	switch post := c.HTTP.IsPost(); {
-	case post && (resource == "v2/shards" || resource == "v1/shards" || resource == "shards"):
-		return serveShard(c, s, resource == "v2/shards", current)
-	case post && path.Dir(path.Clean(dir)) == "v1/xorbs":
-		return serveXorb(c, s, name)
-	case !post && path.Dir(path.Clean(dir)) == "v1/chunks":
-		return serveChunk(c, s, name, current)
+	for _, r := range routes {
+		switch {
+		case c.HTTP.IsPost() != (r.method == "POST"):
+		case r.named && r.resource == path.Dir(path.Clean(dir)):
+			return r.serve(c, s, name, current)
+		case !r.named && r.resource == resource:
+			return r.serve(c, s, resource, current)
+		}
 	}
 	return model.Errorf(model.CodeNotFound, "route request",
 		"%q is not served: Tiercel uses Xet only for uploads", parse.Clip(resource))
@@ -57,7 +84,7 @@ func receive(c *request.Call, s *xet.Session, store func(ctx context.Context, si
 	return cmp.Or(body.Failure(), s.EndIfOverQuota(c.Context(), err))
 }
 
-func serveXorb(c *request.Call, s *xet.Session, name string) error {
+func serveXorb(c *request.Call, s *xet.Session, name string, _ OpenRepo) error {
 	held := c.Share(credit.Shared)
 	defer held.Close()
 	hash, err := wire.ParseHash(name)
@@ -167,7 +194,7 @@ func logSkipped(ctx context.Context, log *slog.Logger, err error) {
 	}
 }
 
-func serveShard(c *request.Call, s *xet.Session, streamed bool, current OpenRepo) error {
+func serveShard(c *request.Call, s *xet.Session, resource string, current OpenRepo) error {
 	var name string
 	err := receive(c, s, func(ctx context.Context, size int64, body io.Reader) (err error) {
 		name, err = s.PutShard(ctx, size, body)
@@ -185,7 +212,7 @@ func serveShard(c *request.Call, s *xet.Session, streamed bool, current OpenRepo
 		defer held.share.Close()
 		return s.StoreFiles(ctx, name, held.reserve, log)
 	}
-	if streamed {
+	if resource == streamedShards {
 		stream(c, "application/x-ndjson", func(w *bufio.Writer) { report(ctx, w, time.Tick(heartbeat), work) })
 		return nil
 	}

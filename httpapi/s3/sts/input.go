@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -38,6 +39,9 @@ var parameters = map[string][]string{
 	},
 	getCallerIdentity: {},
 }
+
+// Actions returns the names of all actions, sorted.
+func Actions() []string { return slices.Sorted(maps.Keys(parameters)) }
 
 var sessionName = regexp.MustCompile(`^[\w+=,.@-]{0,64}$`)
 
