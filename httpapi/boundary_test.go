@@ -155,7 +155,7 @@ func TestEveryRoute_APanicFailsOnlyItsRequest(t *testing.T) {
 	for name, serve := range map[string]func(*request.Call){
 		"in the handler":           func(*request.Call) { panic("bug") },
 		"in a goroutine":           func(c *request.Call) { c.Env.Config.Env.Go(func() { panic("bug") })() },
-		"in parallel calls":        func(c *request.Call) { env.Each(c.Env.Config.Env, 2, 2, func(int) { panic("bug") }) },
+		"in parallel calls":        func(c *request.Call) { env.Each(env.Live{}, 2, 2, func(int) { panic("bug") }) },
 		"after a stream was set":   func(c *request.Call) { stream(c, true); panic("bug") },
 		"in the Read of a stream":  func(c *request.Call) { stream(c, true) },
 		"in the Close of a stream": func(c *request.Call) { stream(c, false) },

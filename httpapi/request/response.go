@@ -92,11 +92,13 @@ func (c *Call) reserveResponse(size, capacity int64) error {
 // mayHaveChanged reports whether a request of the REST API may have had an effect. Its client would conclude from
 // overloaded that it had none. S3 and the hub have large responses only for requests that are safe to repeat.
 func (c *Call) mayHaveChanged() bool {
-	needs := c.Route.Needs
-	return strings.HasPrefix(c.Route.Pattern, BasePath) && !c.reads() && needs.Actions&model.ActionRead == 0
+	return strings.HasPrefix(c.Route.Pattern, BasePath) && !c.reads()
 }
 
-func (c *Call) reads() bool { return c.HTTP.IsGet() || c.HTTP.IsHead() }
+// reads reports whether a request only reads. Some of those use POST, for a list of paths.
+func (c *Call) reads() bool {
+	return c.HTTP.IsGet() || c.HTTP.IsHead() || c.Route.Needs.Actions&model.ActionRead != 0
+}
 
 // resetResponse drops all that a handler has written, and closes its body stream.
 func (c *Call) resetResponse() {

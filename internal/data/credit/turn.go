@@ -43,9 +43,15 @@ func (t *ListingTurn) End() {
 	t.of, t.held = nil, false
 }
 
-// AwaitListingTurn takes the turn of ctx. It returns nil immediately if ctx needs none or holds it already, and
-// overloaded if ctx ends first.
-func AwaitListingTurn(ctx context.Context, tenant string) error {
+// fewRows need no turn. Such lookups are part of reading a file.
+const fewRows = 16
+
+// AwaitListingTurn takes the turn of ctx before a request reads up to limit rows; 0 is a full page. It returns nil
+// immediately if ctx needs no turn or holds it already, and overloaded if ctx ends first.
+func AwaitListingTurn(ctx context.Context, tenant string, limit uint32) error {
+	if limit > 0 && limit <= fewRows {
+		return nil
+	}
 	t, _ := ctx.Value(listingTurnKey{}).(*ListingTurn)
 	pool := t.needs()
 	if pool == nil {

@@ -207,7 +207,7 @@ func (c *Client) mutate(ctx context.Context, op string, msg messages.Headed) (*m
 // List returns one page. Unless the request's header says checked_only, the page may come from this node's catalog
 // while there is no master, and is then marked unchecked.
 func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	if err := awaitPage(ctx, req.Tenant, req.Limit); err != nil {
+	if err := credit.AwaitListingTurn(ctx, req.Tenant, req.Limit); err != nil {
 		return nil, err
 	}
 	req.Header = &messages.Header{CheckedOnly: req.Header.GetCheckedOnly()}
@@ -217,21 +217,11 @@ func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListRe
 // Query is List for the other rows of the catalog. Most callers use it through messages.Ask.
 func (c *Client) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
 	if uploads := q.GetUploads(); uploads != nil { // they have paths, like files
-		if err := awaitPage(ctx, q.Tenant, uploads.Limit); err != nil {
+		if err := credit.AwaitListingTurn(ctx, q.Tenant, uploads.Limit); err != nil {
 			return nil, err
 		}
 	}
 	return consult[*messages.QueryReply](ctx, c, "query", q)
-}
-
-// awaitPage waits until the request may hold a page of limit entries. 0 is a full page. Lookups of a few entries are
-// part of reading a file, and never wait.
-func awaitPage(ctx context.Context, tenant string, limit uint32) error {
-	const few = 16
-	if limit > 0 && limit <= few {
-		return nil
-	}
-	return credit.AwaitListingTurn(ctx, tenant)
 }
 
 // Status returns the state of the cluster, with the totals of all volumes and at least the rows of those on the nodes.

@@ -58,8 +58,9 @@ func (r *rig) hubRequests() map[string]example {
 		"GET refs": bare("GET " + repo + "/refs"), "GET commits": bare("GET " + repo + "/commits/main"),
 		"GET auth-check": bare("GET " + repo + "/auth-check"), "GET /api/whoami-v2": bare("GET /hub/api/whoami-v2"),
 		"GET xet-write-token": bare("GET " + repo + "/xet-write-token/main"),
-		"DELETE tag":          bare("DELETE " + repo + "/tag/v1"), "DELETE branch": bare("DELETE " + repo + "/branch/dev"),
-		"POST discussions": bare("POST " + repo + "/discussions"), "PUT settings": bare("PUT " + repo + "/settings"),
+		"DELETE tag":          bare("DELETE " + repo + "/tag/v1"),
+		"DELETE branch":       bare("DELETE " + repo + "/branch/dev"),
+		"POST discussions":    bare("POST " + repo + "/discussions"), "PUT settings": bare("PUT " + repo + "/settings"),
 		"POST super-squash":    bare("POST " + repo + "/super-squash/main"),
 		"POST /api/repos/move": bare("POST /hub/api/repos/move"),
 

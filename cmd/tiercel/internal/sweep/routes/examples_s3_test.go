@@ -85,7 +85,9 @@ func (r *rig) s3Variants(route s3.Route, q request) []example {
 	plain := records(q.line, content[:1000], content[1000:70_000], content[70_000:]).to("s3")
 	switch text, known := s3Documents[route.Name]; {
 	case route.Name == "PutObject":
-		return []example{{variant: "unsigned", make: fixed(plain)}, {variant: "aws-chunked", make: fixed(awsChunked(q))}}
+		return []example{
+			{variant: "unsigned", make: fixed(plain)}, {variant: "aws-chunked", make: fixed(awsChunked(q))},
+		}
 	case route.Name == "UploadPart":
 		return []example{
 			{variant: "unsigned", make: func() request { return withUpload(plain) }},

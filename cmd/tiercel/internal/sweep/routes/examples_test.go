@@ -237,7 +237,8 @@ func (r *rig) batches(q request) (all []example) {
 	items := []string{content[:100], content[:20_000], content}
 	for format, encode := range map[string]func(path, content string) string{
 		"application/x-ndjson": func(path, content string) string {
-			return fmt.Sprintf(`{"path":%q,"data_base64":%q}`+"\n", path, base64.StdEncoding.EncodeToString([]byte(content)))
+			data := base64.StdEncoding.EncodeToString([]byte(content))
+			return fmt.Sprintf(`{"path":%q,"data_base64":%q}`+"\n", path, data)
 		},
 		"application/x-tar": func(path, content string) string {
 			var text strings.Builder

@@ -72,19 +72,25 @@ func TestPanics_EveryRouteSurvivesThemAndReleasesWhatItHolds(t *testing.T) {
 func TestListings_OnlyAFewAreBuiltAtATime(t *testing.T) {
 	t.Parallel()
 	const turns, clients = 3, 12 // of the four that this memory allows, a principal gets three
+	const paths = 20
 	r := newRig(t, options{batchMemory: 16 << 20})
 	r.examples() // they create the bucket and the repository
 	for _, q := range []request{
 		{line: "GET " + base + "/files"}, {line: "GET " + base + "/versions?prefix=/"},
 		{line: "GET " + repo + "/tree/main"}, {line: "GET /pail", service: "s3"},
 		{line: "GET /pail?versions", service: "s3"},
+		{line: "POST " + base + "/batch/stat", body: `{"paths":[` + strings.Repeat(`"/a",`, paths-1) + `"/a"]}`},
 	} {
 		r.put("/pail/key", "content")
 		var pages atomic.Int64
+		call, want := "List", int64(turns)
+		if q.body != "" {
+			call, want = "Stat", turns*paths
+		}
 		proceed := make(chan struct{})
 		r.calls.mu.Lock()
-		r.calls.onReply = func(name string) {
-			if name == "List" {
+		r.calls.onReply = func(name, path string) {
+			if name == call && (call == "List" || path == "/a") {
 				pages.Add(1)
 				<-proceed
 			}
@@ -92,12 +98,12 @@ func TestListings_OnlyAFewAreBuiltAtATime(t *testing.T) {
 		r.calls.mu.Unlock()
 		var waiting []connection
 		for range clients {
-			waiting = append(waiting, r.open(q, r.head(q)+"\r\n"))
+			waiting = append(waiting, r.open(q, r.head(q)+withLength(q).whole))
 		}
-		require.Eventually(t, func() bool { return r.server.InUse().Requests == clients && pages.Load() >= turns },
+		require.Eventually(t, func() bool { return r.server.InUse().Requests == clients && pages.Load() >= want },
 			patience, time.Millisecond, q.line)
 		r.must(request{line: "GET " + base + "/files/pail/key"}) // a download needs no turn
-		assert.EqualValues(t, turns, pages.Load(), q.line)
+		assert.EqualValues(t, want, pages.Load(), q.line)
 		close(proceed)
 		for i, c := range waiting {
 			assert.Equal(t, 200, c.finish(q).status, fmt.Sprint(q.line, i))

@@ -193,8 +193,8 @@ type recorder struct {
 
 	mu       sync.Mutex
 	names    []string
-	panicsAt int               // the number of a call, from 1
-	onReply  func(name string) // may be nil
+	panicsAt int                     // the number of a call, from 1
+	onReply  func(name, path string) // may be nil
 }
 
 // restart begins a new recording in which a call panics, or none for 0. It returns the previous recording.
@@ -206,7 +206,7 @@ func (c *recorder) restart(panicsAt int) []string {
 	return names
 }
 
-func (c *recorder) note(name string) (onReply func(string)) {
+func (c *recorder) note(name string) (onReply func(name, path string)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.names = append(c.names, name); len(c.names) == c.panicsAt {
@@ -218,7 +218,8 @@ func (c *recorder) note(name string) (onReply func(string)) {
 func (c *recorder) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
 	name := nameOf(msg.ProtoReflect())
 	if onReply := c.note(name); onReply != nil {
-		defer onReply(name)
+		stat, _ := msg.(*messages.Stat)
+		defer onReply(name, stat.GetPath())
 	}
 	return c.cluster.Ask(ctx, to, msg)
 }

@@ -81,7 +81,8 @@ func (r *rig) head(q request) string {
 		fallthrough
 	case "sts":
 		key := aws.Credentials{AccessKeyID: accessKey, SecretAccessKey: secretKey}
-		require.NoError(r.t, v4.NewSigner().SignHTTP(r.t.Context(), key, req, payload, q.service, "us-east-1", time.Now()))
+		err := v4.NewSigner().SignHTTP(r.t.Context(), key, req, payload, q.service, "us-east-1", time.Now())
+		require.NoError(r.t, err)
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s %s HTTP/1.1\r\nHost: localhost\r\n", method, req.URL.RequestURI())
