@@ -169,7 +169,8 @@ func TestEveryRoute_APanicFailsOnlyItsRequest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			handler := func(c *request.Call) error { serve(c); return nil }
-			withEveryRoute(t, Config{}, handler, func(w *world, raw string) {
+			quiet := env.Guard{Env: env.Live{}, Report: func(*env.Panic) {}}
+			withEveryRoute(t, Config{Env: quiet}, handler, func(w *world, raw string) {
 				method, _, _ := strings.Cut(raw, " ")
 				_, br := w.send(raw, false)
 				r, err := nextReply(br, method)
