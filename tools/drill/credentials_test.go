@@ -144,7 +144,8 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	assert.Regexp(t, `leaked .* suspended`, d.run("access token ls"))
 	assert.Equal(t, "resumed 1 token", d.run("access resume token kept"))
 	d.run("access principal rm leaked")
-	assert.Equal(t, "resumed 3 credentials", d.run("access resume --all"), "a key, and the two of the first admin")
+	assert.Equal(t, "resumed 5 credentials", d.run("access resume --all"),
+		"the key of kept, the token and the key of the first admin, and two join tokens")
 	d.run("put " + file + " /models/llm/b")
 	assert.Equal(t, works, d.answer(kept, "llm/b"))
 	assert.Equal(t, unknown, d.answer(leaked, "llm/b"))

@@ -42,18 +42,13 @@ type encrypted struct {
 }
 
 func TestEncryption(t *testing.T) {
-	d := startEncrypted(t)
+	d := startEncrypted(t, "")
 	d.write()
 	d.readAll()
 	require.NotEmpty(t, d.search(plainMarker), "the search finds unencrypted content")
 	require.Empty(t, d.search(d.secrets...))
 
-	other := filepath.Join(t.TempDir(), "other")
-	d.keyring("create", other)
-	d.withoutKey("lacks key")
-	d.withoutKey("a different secret for key default", "--keyring", other)
 	d.restartThird("--keyring-command", "cat "+d.ring)
-	d.waitWarning("key_missing", false)
 	before := d.readAll()
 
 	d.rotateAndRetire()
@@ -72,15 +67,30 @@ func TestEncryption(t *testing.T) {
 	assert.Empty(t, d.search(d.secrets...))
 }
 
-func startEncrypted(t *testing.T) *encrypted {
+func TestEncryption_ANodeWithoutTheKeyServesOnlyOtherFiles(t *testing.T) {
+	d := startEncrypted(t, "a secure node does not start without the default key, which encrypts its own")
+	d.write()
+	other := filepath.Join(t.TempDir(), "other")
+	d.keyring("create", other)
+	d.withoutKey("lacks key")
+	d.withoutKey("a different secret for key default", "--keyring", other)
+	d.restartThird("--keyring-command", "cat "+d.ring)
+	d.waitWarning("key_missing", false)
+	d.readAll()
+	require.NoError(t, d.c.Stop())
+	assert.Empty(t, d.search(d.secrets...))
+}
+
+// startEncrypted starts a cluster with a keyring. plain is procs.Options.Plain.
+func startEncrypted(t *testing.T, plain string) *encrypted {
 	d := &encrypted{
-		dir: t.TempDir(), ring: filepath.Join(t.TempDir(), "keyring"),
+		uploader: &uploader{contract: &contract{t: t}}, dir: t.TempDir(), ring: filepath.Join(t.TempDir(), "keyring"),
 		files: map[string]string{}, secrets: []string{secretMarker},
 	}
 	d.keyring("create", d.ring, "--name", "lab", "--tenants", "default")
 	d.third = []string{"--keyring", d.ring}
 	c := startCluster(t, procs.Options{
-		Dir: d.dir, Nodes: 3,
+		Dir: d.dir, Nodes: 3, Plain: plain,
 		Args: []string{"--heartbeat-interval", "2s", "--log-level", "debug", noReadCache},
 		ArgsOf: func(n int) []string {
 			return [][]string{{"--keyring", d.ring}, {"--keyring", d.ring}, d.third}[n-1]

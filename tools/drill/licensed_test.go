@@ -175,7 +175,8 @@ func TestLicense_DisksAreEvenedOutByThemselvesAtEnterpriseAndNotBelow(t *testing
 		Args: []string{"--heartbeat-interval", "300ms", "--log-level", "info"}, CapacityOf: capacity(1 << 30),
 	})
 	l := &ladder{t: t, c: c}
-	l.must("config", "set", "rebalance.spread=0.03")
+	// A merge of small volumes would move content to the empty node, too.
+	l.must("config", "set", "rebalance.spread=0.03", "compaction.merge_below_bytes=0")
 	h := &healing{t: t, c: c, via: c.Nodes[0]}
 	body := bytes.Repeat([]byte("x"), 8*mib)
 	for i := range 17 { // more than two volumes of 64 MiB take, so one is sealed and can be moved

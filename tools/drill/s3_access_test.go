@@ -52,7 +52,7 @@ func (n *guardedNode) start(t *testing.T) {
 	n.url = n.URL(n.rest)
 	n.web = &http.Client{Transport: &http.Transport{
 		TLSClientConfig: n.TLS,
-		DialContext:     func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", addresses[2]) },
+		DialContext:     func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", n.s3) },
 	}}
 	n.client = s3.New(s3Client(s3Endpoint{n.Access, "s3.test"}).Options(), func(o *s3.Options) {
 		o.UsePathStyle, o.HTTPClient = false, n.web

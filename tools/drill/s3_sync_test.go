@@ -23,10 +23,11 @@ func TestS3_ASyncSurvivesTheDeathOfTheMasterAndOfAnotherNode(t *testing.T) {
 	c, addresses := s3Cluster(t, 3)
 	var requests atomic.Int64
 	var target atomic.Pointer[s3Endpoint]
-	proxy := &httputil.ReverseProxy{Transport: c.Access().Anonymous().Transport, Rewrite: func(r *httputil.ProxyRequest) {
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "https", Host: target.Load().address})
 		r.Out.Host = r.In.Host // it is signed
 	}}
+	proxy.Transport = c.Access().Anonymous().Transport
 	due, killed := make(chan struct{}, 2), make(chan struct{}, 2)
 	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if n := requests.Add(1); n == 20 || n == 70 {

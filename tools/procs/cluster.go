@@ -91,7 +91,7 @@ const Timeout = 2 * time.Minute
 func prepare(opt Options) (*Cluster, error) {
 	opt.ReadyWithin = cmp.Or(opt.ReadyWithin, Timeout)
 	if opt.secure() && (opt.Token != "" || opt.Unjoined) {
-		return nil, errors.New("a cluster with a token file, or without a first node, needs Options.TLS or Options.Plain")
+		return nil, errors.New("the options Token and Unjoined need TLS or Plain")
 	}
 	c := &Cluster{opt: opt}
 	c.setAccess(NewAccess(opt.Token, opt.TLS))

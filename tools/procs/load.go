@@ -204,7 +204,7 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 			time.Sleep(time.Millisecond)
 			continue
 		}
-		sent, starting := time.Now(), !n.process.Load().wasReady()
+		sent := time.Now()
 		status, answer, err := w.send(n, method, f.path, body, key)
 		// The write timed out in the gateway's queue. On a slow machine an election can take that long.
 		late := status == http.StatusServiceUnavailable && time.Since(sent) > queuedFor
@@ -215,8 +215,8 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 			strings.Contains(answer, "is stopping; ask another node") {
 			err = errStopping
 		}
-		if err == nil && status == http.StatusServiceUnavailable && starting &&
-			strings.Contains(answer, "cannot check the credentials") {
+		if err == nil && status == http.StatusServiceUnavailable &&
+			strings.Contains(answer, "cannot check the credentials") && n.process.Load().wasStartingAt(sent) {
 			err = errStarting
 		}
 		if (err != nil || late) && method == http.MethodDelete {

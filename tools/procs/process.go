@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -17,6 +18,8 @@ type Process struct {
 	address string        // from the ready line
 	ready   chan struct{} // closed by the ready line
 	done    chan struct{} // closed when the process has exited
+
+	lastReady atomic.Pointer[time.Time] // when the newest ready line was read
 }
 
 // Launch starts cmd, and watches its standard output for the line "ready http=HOST:PORT".
@@ -32,10 +35,10 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 	go func() {
 		defer close(p.done)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
-			if rest, ok := strings.CutPrefix(lines.Text(), "ready http="); ok {
+			rest, ok := strings.CutPrefix(lines.Text(), "ready http=")
+			if ok && p.lastReady.Swap(new(time.Now())) == nil {
 				p.address, _, _ = strings.Cut(rest, " ")
 				close(p.ready)
-				break
 			}
 		}
 		_, _ = io.Copy(io.Discard, out)
@@ -56,17 +59,12 @@ func (p *Process) WaitReady(within time.Duration) (string, error) {
 	}
 }
 
-// wasReady reports whether the process has printed its ready line.
-func (p *Process) wasReady() bool {
-	if p == nil {
-		return false
-	}
-	select {
-	case <-p.ready:
-		return true
-	default:
-		return false
-	}
+// wasStartingAt reports whether the process was starting at a past moment. It waits for the next ready line to find
+// out, because a node that takes a new Raft id starts again within its process, and prints a second one.
+func (p *Process) wasStartingAt(moment time.Time) bool {
+	readyLater := func() bool { return p.lastReady.Load() != nil && p.lastReady.Load().After(moment) }
+	Until(Timeout, func() bool { return readyLater() || !p.Running() })
+	return readyLater() || p.lastReady.Load() == nil
 }
 
 // PID returns the process id, or 0 for a nil Process.
