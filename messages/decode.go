@@ -20,6 +20,8 @@ type Limits struct {
 	MemoryBytes int64
 	// MemoryPerByte adds to MemoryBytes for each byte of input. It allows large messages whose items are not empty.
 	MemoryPerByte int64
+	// Items bounds the number of messages and list items, however small they are. 0 leaves that to MemoryBytes.
+	Items int
 	// Strict rejects unknown fields and unknown enum values. Otherwise they are kept.
 	Strict bool
 }
@@ -29,7 +31,7 @@ const stampRecursion = 2
 
 var (
 	// FromOutside applies to the calls of clients, linked clusters and backups, and to their answers.
-	FromOutside = Limits{Recursion: stampRecursion, MemoryBytes: 64 << 20}
+	FromOutside = Limits{Recursion: stampRecursion, MemoryBytes: 64 << 20, Items: 1 << 18}
 	// FromBackup applies to the objects of a backup target. One of them lists all records of a huge file.
 	FromBackup = Limits{Recursion: stampRecursion, MemoryBytes: 64 << 20, MemoryPerByte: 12}
 	// FromPeer applies to other nodes of the cluster. It is wider than IntoLog, so that the master can reject one
@@ -72,6 +74,7 @@ type scan struct {
 	limits       Limits
 	memoryBytes  int64
 	allowedBytes int64
+	items        int
 }
 
 // message walks over the fields of a message. recursion is the number of recursive messages that enclose it.
@@ -117,6 +120,11 @@ func (s *scan) field(value []byte, f *fieldShape, wire protowire.Type, recursion
 	if s.memoryBytes += int64(items) * f.memoryBytes; s.memoryBytes > s.allowedBytes {
 		return fmt.Errorf("the message has too many items: at %s they take more than %d bytes of memory",
 			f.name, s.allowedBytes)
+	}
+	if f.memoryBytes > 0 && s.limits.Items > 0 {
+		if s.items += items; s.items > s.limits.Items {
+			return fmt.Errorf("the message has too many items: at %s there are more than %d", f.name, s.limits.Items)
+		}
 	}
 	if f.message != nil {
 		return s.message(value, f.message, recursion)
