@@ -91,6 +91,11 @@ func (d *backupDrill) start(t *testing.T, nodes int) {
 		}
 	})
 	d.t, d.c = t, c
+	// The admin's own S3 key would be an additional item in the listings of a restored cluster.
+	var list struct{ Keys []api.Credential }
+	d.rest("default").must("GET /keys?tenant=default", "").into(t, &list)
+	require.Len(t, list.Keys, 1)
+	d.run("access key revoke " + list.Keys[0].Name)
 }
 
 func (d *backupDrill) command(line string) *exec.Cmd {
