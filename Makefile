@@ -92,7 +92,7 @@ seeds:
 # Compares the catalog with that of the previous release, which is built from the Git history. Tests record their
 # commands in the directory COMMAND_LOGS, if that is set. The gate records its earlier stages that way.
 .PHONY: reference commands
-COMPARE := GOGC=400 go test -vet=all -count=1 -timeout 20m -v ./tools/reference
+COMPARE := GOGC=200 go test -vet=all -count=1 -timeout 20m -v ./tools/reference
 reference: $(if $(COMMAND_LOGS),,commands)
 	$(COMPARE) -logs "$(or $(COMMAND_LOGS),$(CURDIR)/bin/commands)"
 
@@ -257,9 +257,9 @@ kubernetes: build
 manifests:
 	go -C deploy/helm/test test -count=1 -run TestChart_ThePlainManifests -update
 
-# A test-only next version under load: upgrade, downgrade, finalization, and links between both.
+# The previous release and a test-only next version under load: upgrade, downgrade, finalization, and links.
 drill-upgrade:
-	$(DRILL_TEST) -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
+	$(DRILL_TEST) -timeout 40m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
 # A secure cluster with all features, random faults and an upgrade, for DRILL_MINUTES (90). It is not part of the soak.
 .PHONY: endurance

@@ -224,7 +224,8 @@ func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *
 	for _, ours := range []hashAt{previous, c.checked} {
 		if ours.index == at && ours.hash != nil && !bytes.Equal(ours.hash, theirs) {
 			c.state.Halt("corrupt", "the state after entry %d is %x here and %x at the master; "+
-				"this node has diverged, rebuild it from another voter's snapshot", at, ours.hash, theirs)
+				"this node has diverged. Start it with the master's program: see \"Voters diverge\" in "+
+				"docs/operations/recover.md", at, ours.hash, theirs)
 			return nil
 		}
 	}

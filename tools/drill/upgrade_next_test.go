@@ -22,16 +22,22 @@ import (
 //   - an optional field in the row that a node sends with its greetings and heartbeats;
 //   - a rule that starts with the new cluster version, and writes a second new field of the file's row;
 //   - a setting that needs the new cluster version;
-//   - the header X-Next, which shows both new fields of a file.
+//   - no rules of the versions before this program's;
+//   - the header X-Next, which shows both new fields of a file;
+//   - a fault that ungatedVariable activates: the new rule applies whatever the cluster version is.
 var nextEdits = []struct{ file, old, new string }{
 	{"cluster/model/format.go", "ClusterVersion = ", "ClusterVersion = 1 + "},
+	{"cluster/model/format.go", "const OldestRules = ", "const OldestRules = ClusterVersion - 1 // instead of "},
 	{"cluster/model/format.go", ", FirstVersion}", ", FirstVersion + 1}"},
-	{"cluster/upgrade/fit.go", "var Added = Additions{", `var Added = Additions{
+	{"cluster/upgrade/fit.go", "\n}\n\n// Additions is ordered", `
 		{Name: "tiercel.v1.FileAttributes.next_copied", Since: Newest, Optional: true},
 		{Name: "tiercel.v1.FileRow.next_copied", Since: Newest, Optional: true},
 		{Name: "tiercel.v1.FileRow.next_ruled", Since: Newest, Optional: true},
 		{Name: "tiercel.v1.WorkerRow.next_label", Since: Newest, Optional: true},
-		{Name: "tiercel.v1.Settings.next_enabled", Since: Newest},`},
+		{Name: "tiercel.v1.Settings.next_enabled", Since: Newest},
+	}
+
+	// Additions is ordered`},
 
 	{"messages/commands.proto", "message FileAttributes {", "message FileAttributes { bool next_copied = 900;"},
 	{"messages/rows.proto", "message FileRow {", "message FileRow { bool next_copied = 900; bool next_ruled = 901;"},
@@ -42,11 +48,16 @@ var nextEdits = []struct{ file, old, new string }{
 	{"actors/gateway/writes.go", "put := &messages.PutFile{", "o.file.NextCopied = true; put := &messages.PutFile{"},
 	{"actors/member/greet.go", "return &messages.WorkerRow{", `return &messages.WorkerRow{NextLabel: "next",`},
 	{"cluster/catalog/namespace/file.go", "row.SetAttributes(file)",
-		"row.SetAttributes(file); row.NextCopied, row.NextRuled = file.NextCopied, c.Since(model.ClusterVersion)"},
+		`row.SetAttributes(file)
+		row.NextCopied = file.NextCopied
+		row.NextRuled = c.Since(model.ClusterVersion) || os.Getenv("` + ungatedVariable + `") != ""`},
+	{"cluster/catalog/namespace/file.go", "package namespace\n", "package namespace\nimport \"os\"\n"},
 	{"httpapi/files/receipt.go", "h.SetCanonical(headerVersion,",
 		`h.Set("X-Next", strconv.FormatBool(row.NextCopied)+" "+strconv.FormatBool(row.NextRuled))
 		h.SetCanonical(headerVersion,`},
 }
+
+const ungatedVariable = "DRILL_UNGATED_RULE"
 
 var next struct {
 	once   sync.Once

@@ -17,18 +17,40 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/tools/procs"
+	"tiercel/tools/reference"
 )
+
+// programs are the two sides of an upgrade.
+type programs struct {
+	older, newer string
+	from         uint32 // the cluster version of the older one
+	testOnly     bool   // the newer one has the additions of nextEdits
+}
+
+// fromRelease is the upgrade that users perform.
+func fromRelease(t *testing.T) programs {
+	return programs{older: buildRelease(t), newer: build(t), from: reference.ClusterVersion}
+}
+
+// toNext has each kind of addition, whichever the real releases have.
+func toNext(t *testing.T) programs {
+	return programs{older: build(t), newer: buildNext(t), from: model.ClusterVersion, testOnly: true}
+}
 
 // upgrading is a cluster under load whose nodes change their programs.
 type upgrading struct {
 	*procs.Cluster
-	t            *testing.T
-	load         *procs.Load
-	older, newer string
+	programs
+	t       *testing.T
+	load    *procs.Load
+	clients *clients
 }
 
-func startUpgrading(t *testing.T, nodes int, prefixes ...string) *upgrading {
-	u := &upgrading{t: t, newer: buildNext(t), older: build(t), Cluster: cluster(t, nodes)}
+// startUpgrading starts a cluster of the older program. Its clients put name into their paths. The small writes go to
+// prefixes.
+func startUpgrading(t *testing.T, p programs, nodes int, name string, prefixes ...string) *upgrading {
+	u := &upgrading{t: t, programs: p, Cluster: clusterWith(t, procs.Options{Nodes: nodes, Binary: p.older})}
+	u.clients = startClients(t, u.Cluster, name)
 	u.load = procs.StartLoadIn(u.Cluster, 6, nextSeed(t), prefixes...)
 	t.Cleanup(func() {
 		u.load.Stop()
@@ -37,11 +59,20 @@ func startUpgrading(t *testing.T, nodes int, prefixes ...string) *upgrading {
 	return u
 }
 
+// verify stops all clients, and reads their files.
+func (u *upgrading) verify() {
+	u.t.Helper()
+	requireConverged(u.t, u.Cluster, u.load)
+	u.clients.verify()
+}
+
+const entriesBetweenHashes = 1024
+
 // work waits for enough writes that the voters compare their state hashes. A voter that has diverged exits.
 func (u *upgrading) work() {
 	u.t.Helper()
-	const entriesBetweenHashes = 1024
 	u.awaitWrites(entriesBetweenHashes * 5 / 4)
+	u.clients.await()
 }
 
 func (u *upgrading) awaitWrites(count int64) {
@@ -115,16 +146,34 @@ func (u *upgrading) newFields() string {
 	return resp.Header.Get("X-Next")
 }
 
-// finalize finalizes the upgrade, and waits until the new fields and the new rule are in use.
+// assertOldRules checks that the additions of the test-only version are not in use.
+func (u *upgrading) assertOldRules() {
+	u.t.Helper()
+	if u.testOnly {
+		assert.Equal(u.t, "false false", u.newFields())
+		u.says("this needs cluster version", "config", "set", "next.enabled=true")
+	}
+}
+
+// finalize finalizes the upgrade, and waits until the new fields and rules are in use.
 func (u *upgrading) finalize() {
 	u.t.Helper()
-	u.says(fmt.Sprint("version ", model.ClusterVersion+1), "upgrade", "finalize")
-	require.True(u.t, procs.Until(procs.Timeout, func() bool { return u.newFields() == "true true" }))
+	u.says(fmt.Sprint("version ", u.from+1), "upgrade", "finalize")
+	if u.testOnly {
+		require.True(u.t, procs.Until(procs.Timeout, func() bool { return u.newFields() == "true true" }))
+		_, err := u.try("config", "set", "next.enabled=true")
+		assert.NoError(u.t, err)
+	}
 	u.work()
 }
 
 func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
-	u := startUpgrading(t, 4, "/models", "/sessions", "/datasets") // three voters, and a worker without a log
+	t.Run("from the release", func(t *testing.T) { upgradeAndDowngrade(t, fromRelease(t)) })
+	t.Run("to the next version", func(t *testing.T) { upgradeAndDowngrade(t, toNext(t)) })
+}
+
+func upgradeAndDowngrade(t *testing.T, p programs) {
+	u := startUpgrading(t, p, 4, "acme", "/models", "/sessions", "/datasets") // three voters, and a worker without a log
 	first, others := u.Nodes[0], u.Nodes[1:]
 	u.work()
 
@@ -132,8 +181,7 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	u.restart(u.newer, first)
 	for _, newerMaster := range []bool{false, true} {
 		u.lead(newerMaster)
-		assert.Equal(t, "false false", u.newFields())
-		u.says("this needs cluster version", "config", "set", "next.enabled=true")
+		u.assertOldRules()
 		u.says("upgrade it first", "upgrade", "finalize")
 		u.says("the cluster is being upgraded", "upgrade")
 	}
@@ -141,7 +189,7 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	t.Log("all nodes are upgraded, and go back")
 	u.restart(u.newer, others...)
 	u.says("tiercel upgrade finalize", "status")
-	assert.Equal(t, "false false", u.newFields())
+	u.assertOldRules()
 	before := t.TempDir()
 	succeeds(t, u.command(u.newer, "backup", "create", "--to", before))
 	u.restart(u.older, u.Nodes...)
@@ -151,12 +199,15 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	u.restart(u.newer, u.Nodes...)
 	u.finalize()
 	u.says("already", "upgrade", "finalize")
-	_, err := u.try("config", "set", "next.enabled=true")
-	assert.NoError(t, err)
-	requireConverged(t, u.Cluster, u.load)
+	u.verify()
 	t.Logf("%d acknowledged writes; slowest request %v", u.load.Acknowledged.Load(), u.load.Slowest())
+	requireNoWayBack(u, before)
+}
 
-	t.Log("there is no way back")
+// requireNoWayBack checks that the older program rejects all data of a finalized cluster. before is a backup target
+// from before the finalization.
+func requireNoWayBack(u *upgrading, before string) {
+	t, first := u.t, u.Nodes[0]
 	requireRejected(t, before, "Upgrade this program", u.older,
 		asAdminOf(first, "backup", "create", "--to", before)...)
 	catalog := filepath.Join(t.TempDir(), "catalog")
@@ -164,8 +215,9 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	after := t.TempDir()
 	succeeds(t, u.command(u.newer, "backup", "create", "--to", after))
 	requireRejected(t, after, "Upgrade this program", u.older, "backup", "extract", "--from", after, t.TempDir())
+	old := clusterWith(t, procs.Options{Nodes: 1, Binary: u.older})
 	requireRejected(t, after, "the backup needs cluster version", u.newer,
-		asAdminOf(cluster(t, 1).Nodes[0], "backup", "restore", "--from", after)...)
+		asAdminOf(old.Nodes[0], "backup", "restore", "--from", after)...)
 	require.NoError(t, u.Stop())
 	for _, n := range u.Nodes {
 		requireDirRejected(t, n.Dir(), "Upgrade this program", u.older, catalog)
@@ -177,7 +229,7 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 	require.NoError(t, u.Stop())
 	args := []string{"recover", "--discard-log"}
 	for _, n := range u.Nodes { // as for directories that were created anew for their disks
-		version := fmt.Appendln(nil, model.ClusterVersion)
+		version := fmt.Appendln(nil, u.from)
 		require.NoError(t, os.WriteFile(filepath.Join(n.Dir(), "VERSION"), version, 0o600))
 		require.NoError(t, os.RemoveAll(filepath.Join(n.Dir(), "snapshots")))
 		args = append(args, "--data-dir", n.Dir())
@@ -217,12 +269,21 @@ func requireNotAdmitted(u *upgrading) {
 
 // Both clusters write below the linked prefix. The first one drives the link, so each program plays each role.
 func TestUpgrade_ALinkWorksBetweenAllStagesOfTwoClusters(t *testing.T) {
-	for _, first := range []string{"driver", "peer"} {
-		t.Run("the "+first+" is upgraded first", func(t *testing.T) {
-			driver, peer := startUpgrading(t, 3, "/models/east"), startUpgrading(t, 3, "/models/west")
+	for _, c := range []struct {
+		name      string
+		programs  func(*testing.T) programs
+		peerFirst bool
+	}{
+		{"the driver is upgraded first", fromRelease, false},
+		{"the peer is upgraded first", fromRelease, true},
+		{"the link format is raised", toNext, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			driver := startUpgrading(t, c.programs(t), 3, "east", "/models/east-load")
+			peer := startUpgrading(t, c.programs(t), 3, "west", "/models/west-load")
 			addLink(t, driver.Cluster, peer.Cluster, "default", peer.Servers(), "--prefix=/models/", "--mode=two_way")
 			early, late := driver, peer
-			if first == "peer" {
+			if c.peerFirst {
 				early, late = peer, driver
 			}
 			early.restart(early.newer, early.Nodes...)
@@ -235,8 +296,8 @@ func TestUpgrade_ALinkWorksBetweenAllStagesOfTwoClusters(t *testing.T) {
 			requireCrossing(driver, peer, "the other is upgraded")
 			late.finalize()
 
-			requireConverged(t, driver.Cluster, driver.load)
-			requireConverged(t, peer.Cluster, peer.load)
+			driver.verify()
+			peer.verify()
 			driver.says("no difference", "link", "compare", "dr")
 		})
 	}

@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/gob"
 	"flag"
@@ -48,11 +49,13 @@ func TestRelease_ComputesTheSameFromEveryLog(t *testing.T) {
 	for _, file := range files {
 		logs, err := commandlog.Read(file)
 		require.NoError(t, err)
-		for i, recorded := range logs {
+		// Short logs come first, so that a difference is found early, and in an example that is easy to read.
+		slices.SortStableFunc(logs, func(a, b []commandlog.Entry) int { return cmp.Compare(len(a), len(b)) })
+		for _, recorded := range logs {
 			entries := forRelease(t, recorded)
 			if sum := checksum(entries); !seen[sum] {
 				seen[sum] = true
-				c.compare(fmt.Sprintf("log %d of %s", i, filepath.Base(file)), entries)
+				c.compare(fmt.Sprintf("log %d of %s", recorded[0].Log, filepath.Base(file)), entries)
 			}
 		}
 	}
