@@ -216,10 +216,8 @@ func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListRe
 
 // Query is List for the other rows of the catalog. Most callers use it through messages.Ask.
 func (c *Client) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
-	if uploads := q.GetUploads(); uploads != nil { // they have paths, like files
-		if err := credit.AwaitListingTurn(ctx, q.Tenant, uploads.Limit); err != nil {
-			return nil, err
-		}
+	if err := awaitQueryTurn(ctx, q); err != nil {
+		return nil, err
 	}
 	return consult[*messages.QueryReply](ctx, c, "query", q)
 }
