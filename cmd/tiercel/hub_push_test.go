@@ -262,6 +262,10 @@ func preuploadFindsUnchangedFiles(t *testing.T, p pusher) {
 		{"path":"d/new.log","size":1,"uploadMode":"regular","shouldIgnore":true}]}`,
 		p.do(200, "POST", "preupload/main", "{"+files+"}"))
 	assert.NotContains(t, p.do(200, "POST", "preupload/main", `{"gitIgnore":"",`+files+"}"), "true")
+	const tracked = `{"path":"old.log","size":6}`
+	repeated := p.do(200, "POST", "preupload/main", `{"files":[`+strings.Repeat(tracked+",", 999)+tracked+"]}")
+	assert.Equal(t, 1, strings.Count(repeated, "oid"), "a repeated path is read and hashed once")
+	assert.NotContains(t, repeated, "true")
 	p.do(400, "POST", "preupload/main", `{"files":[`+strings.Repeat(`{"path":"a"},`, 1000)+`{"path":"a"}]}`)
 	assert.Contains(t, p.do(200, "POST", "preupload/main", `{"files":[{"path":"a.parquet","size":9}]}`), `"lfs"`)
 	p.do(413, "POST", "preupload/main", large+large+large)

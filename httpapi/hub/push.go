@@ -116,7 +116,16 @@ func (c call) mustCommit() bool {
 // OID, so the index must let Xet recognize an unchanged one. After an error of the index, it is sent again.
 func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 	index := xet.IndexOf(repo.Pending)
+	// A path is compared once, however often a request repeats it. Its repeats get no OID, so a client sends them.
+	first := map[string]*plannedFile{}
+	for i := range slices.Backward(planned) {
+		first[planned[i].Path] = &planned[i]
+	}
 	compare := func(ctx context.Context, f *plannedFile) error {
+		if first[f.Path] != f {
+			f.Sample = nil
+			return nil
+		}
 		old, err := repo.Stat(ctx, f.Path)
 		if err != nil {
 			return err
@@ -128,7 +137,13 @@ func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 		f.Sample = nil
 		return nil
 	}
-	return commit.Each(c.BaseContext(), env.Live{}, c.timeout(), planned, compare)
+	if err := commit.Each(c.BaseContext(), env.Live{}, c.timeout(), planned, compare); err != nil {
+		return err
+	}
+	for i := range planned {
+		planned[i].Ignore = first[planned[i].Path].Ignore
+	}
+	return nil
 }
 
 // copyContent writes a file of the repository to w.
