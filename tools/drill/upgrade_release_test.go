@@ -4,12 +4,16 @@ package drill
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -115,7 +119,7 @@ func TestUpgrade_VotersThatDivergeAreRecoveredWithoutLoss(t *testing.T) {
 		promote(t, c, master)
 		for end := acknowledged + 3*entriesBetweenHashes; slices.ContainsFunc(followers, (*procs.Node).Running); {
 			require.Less(t, acknowledged, end, "no voter notices the difference")
-			if c.Do(master, "PUT", fmt.Sprint("/files/models/", acknowledged), nil, fmt.Sprint(acknowledged), nil) == nil {
+			if tryPut(master, fmt.Sprint("/models/", acknowledged), fmt.Sprint(acknowledged)) {
 				acknowledged++
 			}
 		}
@@ -152,6 +156,20 @@ func TestUpgrade_VotersThatDivergeAreRecoveredWithoutLoss(t *testing.T) {
 	n.JoinAll = true
 	startAll(t, c, build(t), n)
 	verify()
+}
+
+// tryPut reports whether a write is acknowledged soon. Without a master, it would wait for half a minute.
+func tryPut(n *procs.Node, path, content string) bool {
+	client := n.Client()
+	client.Timeout = 5 * time.Second
+	req, _ := http.NewRequest(http.MethodPut, n.URL()+"/files"+path, strings.NewReader(content)) // the URL is valid
+	resp, err := client.Do(req)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	_, _ = io.Copy(io.Discard, resp.Body) // keeps the connection
+	return resp.StatusCode < 300
 }
 
 // promote makes a node the master.
