@@ -181,7 +181,9 @@ func (c *clients) objects() *protocol {
 	bucket := new("datasets-" + c.name)
 	key := func(number int) *string { return new(fmt.Sprint("shards/", number)) }
 	through := func(n *procs.Node) *s3.Client {
-		return s3.New(s3Client(s3Of(n)).Options(), func(o *s3.Options) { o.HTTPClient, o.Retryer = c, aws.NopRetryer{} })
+		return s3.New(s3Client(s3Of(n)).Options(), func(o *s3.Options) {
+			o.HTTPClient, o.Retryer = c, aws.NopRetryer{}
+		})
 	}
 	first := s3Client(s3Of(c.cluster.Nodes[0]))
 	_, err := first.CreateBucket(c.t.Context(), &s3.CreateBucketInput{Bucket: bucket})
@@ -200,7 +202,8 @@ func (c *clients) objects() *protocol {
 		},
 		write: func(ctx context.Context, n *procs.Node, number int, content []byte) error {
 			if len(content) > partBytes {
-				return putInParts(ctx, through(n), bucket, key(number), slices.Collect(slices.Chunk(content, partBytes)))
+				parts := slices.Collect(slices.Chunk(content, partBytes))
+				return putInParts(ctx, through(n), bucket, key(number), parts)
 			}
 			_, err := through(n).PutObject(ctx,
 				&s3.PutObjectInput{Bucket: bucket, Key: key(number), Body: bytes.NewReader(content)})

@@ -173,7 +173,8 @@ func TestUpgrade_UnderLoadWithADowngradeBeforeItIsFinalized(t *testing.T) {
 }
 
 func upgradeAndDowngrade(t *testing.T, p programs) {
-	u := startUpgrading(t, p, 4, "acme", "/models", "/sessions", "/datasets") // three voters, and a worker without a log
+	const nodes = 4 // three voters, and a worker without a log
+	u := startUpgrading(t, p, nodes, "acme", "/models", "/sessions", "/datasets")
 	first, others := u.Nodes[0], u.Nodes[1:]
 	u.work()
 

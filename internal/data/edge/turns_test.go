@@ -30,7 +30,8 @@ func TestQuery_EveryKindThatReturnsAPageWaitsForATurn(t *testing.T) {
 		}
 	}
 	assert.ElementsMatch(t, []string{
-		"versioning", "release", "upload_lease", "renamed", "access", "audit_outbox", "buckets", "encoding", "lifecycle",
+		"versioning", "release", "upload_lease", "renamed", "access", "audit_outbox",
+		"buckets", "encoding", "lifecycle",
 	}, exempt)
 
 	_, err := new(Client).Query(ctx, messages.NewQuery("acme", &messages.ReleasesQuery{Directory: "/models/m/"}))
