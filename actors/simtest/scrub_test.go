@@ -222,6 +222,8 @@ func TestStory_ACopyOfAWorkerThatWasGivenUpStaysNamedWhileTheOtherOneIsBad(t *te
 		&messages.DrainWorker{Header: p.header(), Node: string(drained.name)}).Job)
 	require.True(t,
 		p.story.world.RunUntil(func() bool { return len(drained.data.Volumes.States()) == 0 }, 5*time.Minute))
+	// The drain has just written some copies. For five ticks of repair they count as sound without another read.
+	p.story.world.Run(10 * time.Second)
 	liar, away := p.story.master(), p.other()
 	var row *messages.VolumeRow
 	for _, v := range p.catalogRows() {
