@@ -190,5 +190,6 @@ func TestRevision_AQualifiedOneMeansOnlyItsKind(t *testing.T) {
 		assert.Equal(t, want, revision.Admits(local), revision)
 	}
 	assert.True(t, Revision("refs/heads/t").Admits(&rel{Name: idB, Tags: []string{"t"}}), "a branch of an upstream")
+	assert.False(t, Revision("refs/tags/t").Admits(&rel{Name: idB, Tags: []string{"t"}, UpstreamFiles: 1}))
 	assert.Equal(t, model.LatestRelease, Revision("refs/heads/main").Ref())
 }

@@ -115,6 +115,7 @@ func TestMirror(t *testing.T) {
 		"caches-rejections":           (*mirrorShell).rejections,
 		"serves-a-partial-commit":     (*mirrorShell).partlyMirrored,
 		"every-read-can-be-the-first": (*mirrorShell).firstReads,
+		"a-branch-is-never-a-tag":     (*mirrorShell).branchIsNoTag,
 		"loops-end":                   (*mirrorShell).loop,
 	})
 	runOnHub(t, hub, node, map[string]func(*mirrorShell){"reports-a-gated-model": (*mirrorShell).gated})
@@ -173,6 +174,33 @@ func (c *mirrorShell) streams() {
 	assert.Contains(c.t, c.text("POST", "api/models/"+c.repo+"/commit/main"), "read-only")
 	c.awaitOutput("publish: main of "+c.hub.URL+" is "+commit, "audit", "--limit", "0")
 	c.awaitOutput(`"anybody"`, "audit", "--kind", "change", "--action", "mirror in "+c.dir+"/; publish "+commit)
+}
+
+// branchIsNoTag reads an upstream branch in each spelling. A tag of that name follows.
+func (c *mirrorShell) branchIsNoTag() {
+	answer := func(path, format string, args ...any) {
+		c.hub.Handle(c.repo+path, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, format, args...) })
+	}
+	branch := c.hub.Commit(c.repo, "v2", fileTree{"f": "planted"})
+	c.hub.Commit(c.repo, "main", fileTree{"f": "main"})
+	c.hub.Commit(c.repo, "v3", fileTree{"f": "planted"})
+	c.hub.Handle(c.repo+"/revision/refs/tags/v2", http.NotFound)
+	assert.NotContains(c.t, c.load("refs%2Ftags%2Fv2", "f"), "planted")
+	assert.Equal(c.t, "plantedplanted", c.load("v2", "f")+c.load("refs%2Fheads%2Fv3", "f"))
+	assert.NotContains(c.t, c.load("refs%2Ftags%2Fv2", "f"), "planted")
+
+	tag := c.hub.Commit(c.repo, "other", fileTree{"f": "genuine"})
+	answer("/revision/refs/tags/v3", `{"sha":%q}`, tag)
+	assert.Equal(c.t, "genuine", c.load("refs%2Ftags%2Fv3", "f"))
+	answer("/refs", `{"branches":[{"name":"v2","targetCommit":%q}],"tags":[{"name":"v3","targetCommit":%q}]}`,
+		branch, tag)
+	var refs string
+	c.await(func() bool { // the upstream's refs are left out if they are slow
+		refs = c.text("GET", "api/models/"+c.repo+"/refs")
+		return strings.Contains(refs, `"refs/tags/v3","targetCommit":"`+tag)
+	})
+	assert.Contains(c.t, refs, "refs/heads/v2")
+	assert.NotContains(c.t, refs, "refs/tags/v2")
 }
 
 func (c *mirrorShell) firstReads() {

@@ -15,6 +15,7 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/internal/data/mirror"
@@ -37,7 +38,9 @@ func (c call) checkNotMirrored() error {
 
 func (c call) mirrorRequest() mirror.Request {
 	revision := cmp.Or(c.step.release, c.ref())
-	if revision == model.LatestRelease {
+	if release.Revision(c.revision).IsTag() {
+		revision = c.revision
+	} else if revision == model.LatestRelease {
 		revision = mirroring.Main
 	}
 	by := *c.AuditAction()

@@ -30,15 +30,27 @@ func (c call) sendRefs(remote upstream.Refs) error {
 		return err
 	}
 	refs := map[string][]ref{"branches": {}, "tags": {}, "converts": {}, "pullRequests": {}}
-	mirrored := map[string]bool{}
+	// A mirror stores both kinds as tags. The upstream knows which is which, and resolves refs/tags/NAME.
+	mirrored, upstreamKind := map[string]bool{}, map[string]string{}
+	for _, r := range remote.Branches {
+		upstreamKind[r.Name] = "branch"
+	}
+	for _, r := range remote.Tags {
+		upstreamKind[r.Name] = "tag"
+	}
 	for _, r := range all {
 		names, id := r.Tags, releases.CommitID(r)
 		if releases.HasOwnName(r) && (r.Keep || len(r.Tags) > 0) && !slices.Contains(r.Tags, r.Name) {
 			names = append([]string{r.Name}, names...)
 		}
 		for _, name := range names {
-			mirrored[name] = true
-			refs["tags"] = append(refs["tags"], ref{name, "refs/tags/" + name, id})
+			switch upstreamKind[name] {
+			case "":
+				refs["tags"] = append(refs["tags"], ref{name, "refs/tags/" + name, id})
+			case "branch":
+				mirrored[name] = true
+				refs["branches"] = append(refs["branches"], ref{name, "refs/heads/" + name, id})
+			}
 		}
 		for _, name := range r.Branches {
 			refs["branches"] = append(refs["branches"], ref{name, "refs/heads/" + name, id})
@@ -53,9 +65,7 @@ func (c call) sendRefs(remote upstream.Refs) error {
 		}
 	}
 	for _, r := range remote.Tags {
-		if !mirrored[r.Name] {
-			refs["tags"] = append(refs["tags"], ref{r.Name, "refs/tags/" + r.Name, r.TargetCommit})
-		}
+		refs["tags"] = append(refs["tags"], ref{r.Name, "refs/tags/" + r.Name, r.TargetCommit})
 	}
 	return c.AnswerValue(refs)
 }

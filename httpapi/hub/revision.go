@@ -30,7 +30,10 @@ type call struct {
 func (c call) ref() string { return release.Revision(c.revision).Ref() }
 
 // admits reports whether the request's revision means the release that its ref was resolved to.
-func (c call) admits(r *messages.Release) bool { return release.Revision(c.revision).Admits(r) }
+func (c call) admits(r *messages.Release) bool {
+	revision := release.Revision(c.revision)
+	return revision.Admits(r) || revision.IsTag() && r.Name == c.expanded // the upstream has resolved the tag
+}
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.
 func (h *Hub) resolve(c call) (*messages.Release, error) {

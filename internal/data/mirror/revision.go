@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
@@ -20,10 +21,16 @@ const (
 
 // Ensure creates the release of a request's revision, unless it exists or the mirror does not own the repository. It
 // fetches only the listing. If the revision does not name that release afterwards, it returns the commit. That is the
-// case for an abbreviation, which only the upstream can tell from a tag.
+// case for an abbreviation, which only the upstream can tell from a tag, and for refs/tags/NAME, because the stored tag
+// NAME may have been a branch.
 func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ error) {
-	wellFormed := req.Revision == mirroring.Main || model.CheckReleaseName(req.Revision) == nil
-	if !m.forwards(req) || !wellFormed {
+	revision := release.Revision(req.Revision)
+	switch {
+	case !m.forwards(req):
+		return "", nil
+	case revision.IsTag() && model.CheckReleaseTag(revision.Ref()) == nil:
+		return m.lookUp(ctx, req)
+	case req.Revision != mirroring.Main && model.CheckReleaseName(req.Revision) != nil:
 		return "", nil
 	}
 	r, err := m.release(ctx, req, req.Revision)
@@ -33,6 +40,23 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ er
 	if r != nil || err != nil {
 		return "", err
 	}
+	commit, err := m.lookUp(ctx, req)
+	if commit == "" {
+		return "", err
+	}
+	err = m.setRevision(ctx, req, commit, "")
+	if err != nil || req.Revision == mirroring.Main || req.Revision == mirroring.MainTag {
+		return "", err
+	}
+	if r, err := m.release(ctx, req, req.Revision); r != nil || err != nil {
+		return "", err
+	}
+	return commit, nil
+}
+
+// lookUp asks the upstream for the commit of a revision, and creates its release. It returns "" after an error, or if
+// the mirror does not own the repository.
+func (m *Mirror) lookUp(ctx context.Context, req Request) (string, error) {
 	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns {
 		return "", err
 	}
@@ -47,13 +71,6 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ er
 		return "", err
 	}
 	if _, err = m.obtain(ctx, req, commit); err != nil {
-		return "", err
-	}
-	err = m.setRevision(ctx, req, commit, "")
-	if err != nil || req.Revision == mirroring.Main || req.Revision == mirroring.MainTag {
-		return "", err
-	}
-	if r, err := m.release(ctx, req, req.Revision); r != nil || err != nil {
 		return "", err
 	}
 	return commit, nil
