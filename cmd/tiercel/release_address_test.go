@@ -102,6 +102,26 @@ func (c *releaseShell) s3Address() {
 		assert.Equal(t, want, b.list(query[0], query[1], query[2]), query)
 	}
 
+	for _, ref := range []string{"@main", "@" + id[:9]} { // a file is not below the address of its name
+		put := func(suffix string) {
+			_, err := rest.Put(ctx, c.dir+ref+suffix, tiercel.BytesSource([]byte("plain")), tiercel.PutOptions{})
+			require.NoError(t, err)
+		}
+		put(".txt")
+		assert.NotZero(t, c.run("get", c.dir+ref, "-").status)
+		put("")
+		assert.Equal(t, "plain", c.must("get", c.dir+ref, "-"))
+		c.must("cp", c.dir+ref, c.dir+ref+"_copy")
+		put("/planted")
+		assert.Equal(t, "plain", b.get("llm"+ref))
+		assert.NotZero(t, c.run("cp", "-r", c.dir+ref, c.dir+"-copy").status)
+		for _, delimiter := range []string{"", "/"} {
+			assert.Equal(t, fmt.Sprintf("llm%s llm%[1]s.txt llm%[1]s_copy", ref), b.list("llm"+ref, delimiter, ""))
+		}
+		_, err := b.pages("llm"+ref+"/", "", "").NextPage(ctx)
+		assert.Error(t, err)
+	}
+
 	require.NoError(t, b.copy("llm@v1/a", "llm@v3/a"))
 	assert.Contains(t, c.run("release", "publish", c.dir, "v3").stderr, "would hide")
 	assert.Contains(t, c.run("release", "tag", c.dir, "v1", "v3").stderr, "would hide")

@@ -31,7 +31,8 @@ func allowCaching(c *request.Call, r *messages.Release, ref string) {
 }
 
 // resolveAddress answers GET /releases?address=true with the release at whose address a path is, or with none.
-func resolveAddress(c *request.Call, path string) error {
+func resolveAddress(c *request.Call, name string) error {
+	path := model.AsDirectory(name)
 	out, service := api.ReleaseList{Releases: []api.Release{}}, Releases(c)
 	readsPlain := c.May(access.Inspect, access.Somewhere, path)
 	a, err := service.AddressOf(c.Context(), path)
@@ -41,6 +42,13 @@ func resolveAddress(c *request.Call, path string) error {
 	if a == nil || !readsPlain && !c.May(access.Inspect, access.Somewhere, a.Directory) {
 		return c.AnswerValue(out)
 	}
+	if a.Unusable() && a.Prefix() == name+"/" && c.May(access.Inspect, access.Somewhere, name) {
+		if isFile, err := isOnlyAFile(c, name); err != nil {
+			return err
+		} else if isFile {
+			return c.AnswerValue(out)
+		}
+	}
 	if err := c.Authorize(access.Inspect, access.Somewhere, a.Directory); err != nil {
 		return err
 	}
@@ -49,6 +57,20 @@ func resolveAddress(c *request.Call, path string) error {
 	}
 	out.Releases = append(out.Releases, describeToReader(c, a.Release))
 	return c.AnswerValue(out)
+}
+
+// isOnlyAFile reports whether a path has a plain file, and none below it that a client would fetch with it.
+func isOnlyAFile(c *request.Call, path string) (bool, error) {
+	first := func(prefix string) ([]*messages.ListedFile, error) {
+		page, err := parse.ListVisible(c.Context(), c.Env.Gateway,
+			&messages.List{Tenant: c.Tenant(), Prefix: prefix, Limit: 1})
+		return page.GetFiles(), err
+	}
+	if at, err := first(path); err != nil || len(at) == 0 || at[0].Path != path {
+		return false, err
+	}
+	below, err := first(path + "/")
+	return len(below) == 0, err
 }
 
 // sendReleased answers with a file of a release. ref is a name, an id or model.LatestRelease.

@@ -194,7 +194,7 @@ func ListReleases(c *request.Call) error {
 	if address, err := parse.HasFlag(c.Query, "address"); err != nil {
 		return err
 	} else if address {
-		return resolveAddress(c, model.AsDirectory(dir))
+		return resolveAddress(c, dir)
 	}
 	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
 		return err

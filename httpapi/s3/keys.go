@@ -157,7 +157,11 @@ func (r *request) locateTarget() (err error) {
 	switch r.op.name {
 	case "AbortMultipartUpload", "ListParts": // the upload may be older than the release
 	case "ListObjects", "ListObjectVersions":
-		if r.address, err = r.addressOf(r.bucket, r.prefix+"/"); r.address != nil { // its slash may be missing
+		switch r.address, err = r.addressOf(r.bucket, r.prefix+"/"); { // its slash may be missing
+		case r.address == nil:
+		case r.address.Unusable() && r.address.shown == r.prefix+"/":
+			r.address, r.hidden = nil, r.address.Prefix()
+		default:
 			r.prefix = r.address.real + r.prefix[min(len(r.address.shown), len(r.prefix)):]
 		}
 	default:

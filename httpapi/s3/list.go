@@ -121,10 +121,11 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 }
 
 // matchingEntries is visibleEntries without the paths below emptySegment that a prefix such as "." also finds. Their
-// keys do not have the prefix, so their names must affect neither the marker nor the length of a page.
+// keys do not have the prefix, so their names must affect neither the marker nor the length of a page. It leaves out
+// r.hidden in the same way.
 func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, error) {
 	dir := req.Prefix[:strings.LastIndexByte(req.Prefix, '/')+1]
-	gap := dir + emptySegment + "/"
+	gap := cmp.Or(r.hidden, dir+emptySegment+"/")
 	if req.Prefix == dir || !strings.HasPrefix(gap, req.Prefix) {
 		return r.visibleEntries(req)
 	}

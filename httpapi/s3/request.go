@@ -44,6 +44,7 @@ type request struct {
 	op         *operation
 
 	prefix    string              // of a listing; at an address, the real one
+	hidden    string              // the path of an address that a plain listing leaves out
 	addresses map[string]*address // results of addressOf
 
 	form            *form.Form        // nil unless the body is one

@@ -17,6 +17,10 @@ type Address struct {
 	abbreviates string // the id of the release, if Ref is a short id
 }
 
+// Unusable reports whether an address can never serve a release. No reader depends on it, so a plain file whose name
+// only begins like it, such as llm@main or llm@main.txt, cannot pass for a release.
+func (a *Address) Unusable() bool { return a != nil && (a.Ref == release.Main || a.abbreviates != "") }
+
 // AddressOf returns the address with which a path begins, or nil for a plain path.
 func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 	for _, a := range release.Addresses(path) {
