@@ -123,6 +123,9 @@ func (l linked) receive(path string) {
 func (l linked) offer(m *messages.ChangeLink) {
 	for i, in := range m.GetOffer().GetEntries() {
 		l.receive(in.Path)
+		if a, hidden := link.HiddenAt(in); hidden {
+			l.may(l.bindingKey(a.Directory, "/reserved/"+a.Ref), "+")
+		}
 		switch place, _ := release.Parse(in.Path); {
 		case place.Kind == release.KindName:
 			l.offerRecord(in, place)

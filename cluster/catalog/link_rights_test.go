@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -231,4 +232,32 @@ func TestLink_AFileGetsAtLeastTheRetentionOfAnAdmin(t *testing.T) {
 			assert.Equal(t, byAdmin, got.UntilUnixMs == arrival+9_000_000, "from its arrival")
 		}
 	}
+}
+
+func TestLink_AFileAtAnAddressStaysHiddenAlthoughItsRefNeverArrives(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	id := a.published("v1", 10).Id
+	a.mustDo(tagRelease(llm, "v1", "ok", false))
+	a.mustDo(changeRelease(messages.ChangeRelease_TAG, llm, "v1", onBranch("prod")))
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "v1"))
+	ended := []string{"v1", "ok", "prod", id, "latest"}
+	for _, ref := range append([]string{"plain"}, ended...) {
+		a.mustDo(a.put(release.Address{Directory: llm, Ref: ref}.Prefix()+"d/w", 10))
+	}
+	b.mustDo(offer(a.fresh(0).Entries...))
+	for _, ref := range ended {
+		assert.False(t, b.isPlain(llm, ref), ref)
+	}
+	assert.True(t, b.isPlain(llm, "plain"))
+}
+
+func TestLink_AReservedAddressDoesNotBlockItsRelease(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.writerPublishes(llm, "v1")
+	a.mustDo(a.put(release.Address{Directory: llm, Ref: "v1"}.Prefix()+"w", 10))
+	entries := a.fresh(0).Entries
+	b.verdictOn(entries[slices.IndexFunc(entries, func(e *messages.LinkEntry) bool { return e.Row != nil })])
+	assert.False(t, b.isPlain(llm, "v1"), "the file has overtaken the release")
+	shipReleases(a, b)
+	assert.Equal(t, "v1", b.latest())
 }

@@ -103,6 +103,7 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 		if from := state.Pending.MovedFrom; from != "" {
 			state.MovedStamp = c.FileAt(l.tombstoneKey(from)).GetLinkStamp()
 		}
+		c.noteAddress(l, state)
 		page.Entries = append(page.Entries, state)
 		size += proto.Size(state)
 		content += state.Pending.Bytes

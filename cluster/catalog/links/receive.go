@@ -158,7 +158,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		switch {
 		case place.Kind == release.KindFile:
 			verdict = c.applyOfferedReleaseFile(e, l, in)
-		case c.checkTombstones(l, in.Path) != nil:
+		case c.checkTombstones(l, in.Path) != nil, !c.reserveAddress(l, in):
 			verdict = messages.LinkVerdict_LINK_NO_QUOTA
 		case place.Kind == release.KindName && in.Release == nil:
 			stored := c.Exists(releases.RecordKey(l.Row.Scope.Tenant, in.Path))

@@ -41,7 +41,11 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 	case m.Key != "":
 		r, refused = c.ReleaseWithKey(tenant, m.Directory, m.Key), noRelease(m.Directory, "with these files")
 	default:
-		r, refused = releaseOf(c.resolve(tenant, m.Directory, m.Ref), m.Directory, m.Ref)
+		meaning := c.resolve(tenant, m.Directory, m.Ref)
+		if meaning.Status == release.Unknown && c.Binding(tenant, m.Directory, reservedRef(m.Ref)) != nil {
+			meaning.Status = release.Gone
+		}
+		r, refused = releaseOf(meaning, m.Directory, m.Ref)
 	}
 	if r == nil {
 		return nil, refused.Err("find release")

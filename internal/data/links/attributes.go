@@ -22,6 +22,9 @@ func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
 		return e, nil
 	}
 	e.MovedStamp = sent.MovedStamp
+	if a, hidden := link.HiddenAt(sent); hidden {
+		link.HideAt(e, a)
+	}
 	e.Row.ContentType = model.DecodeContentType(e.Row.ContentType)
 	e.Row.ModifiedUnixMs = min(max(e.Row.ModifiedUnixMs, 0), lastUnixMs)
 	e.Row.Digests = messages.DigestsOf(e.Row.Digests.Request()) // without unknown fields

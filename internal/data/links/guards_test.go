@@ -116,3 +116,11 @@ func TestServe_TellsTheCatalogWhichReleasesTheLinkMayNotDelete(t *testing.T) {
 		assert.Equal(t, want, c.changes[0].GetOffer().Entries[0].Undeletable, dir)
 	}
 }
+
+func TestImported_KeepsOnlyAnAddressThatHasTheFile(t *testing.T) {
+	for sent, want := range map[string]string{"/m/llm@v1/": "/m/llm@v1/", "/m/llm@v2/": "", "/m/": ""} {
+		e, err := imported(&messages.LinkEntry{Path: "/m/llm@v1/w", Row: &messages.FileRow{}, Undeletable: sent})
+		assert.NoError(t, err)
+		assert.Equal(t, want, e.Undeletable)
+	}
+}
