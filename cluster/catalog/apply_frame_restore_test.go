@@ -66,6 +66,11 @@ func (t tree) install(m *messages.Restore, in *messages.BackupEntry, part *messa
 		t.may(t.key("o/", in.Path), "*")
 	case *messages.BackupEntry_Versioning:
 		t.may(t.key("p/", in.Path), "*")
+		if k.Versioning.GetLock().GetMode() != 0 {
+			owner, ref := t.frame.tree(messages.RestoreTenant), partOf(m.Name, "")
+			t.may(owner.key("U/", uploadName(ref)), "parts charged_bytes assembly file.ages_from_ms")
+			t.mayBelow(owner.partKey(ref, "retention-"), "*")
+		}
 	}
 }
 

@@ -51,7 +51,8 @@ var arrivals = map[string]func(*frame) []string{
 
 	"restore/INSTALL": func(f *frame) (all []string) {
 		m := f.cmd.GetRestore()
-		if m.Whole && !m.Overwrite {
+		notes := tree{f, messages.RestoreTenant}.partKey(partOf(m.Name, ""), "retention-")
+		if m.Whole && !m.Overwrite || len(rowsBefore[*messages.FileRow](f, notes)) > 0 { // it has set a default
 			all = append(all, noUnlocked)
 		}
 		if slices.ContainsFunc(m.Entries, func(in *messages.BackupEntry) bool { return in.GetRelease() != nil }) {

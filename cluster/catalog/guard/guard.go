@@ -47,7 +47,7 @@ const (
 	SameContent // the current file of the path has this content already
 	InRelease   // a link delivers a file of a release
 	History     // a restored version keeps its id
-	Recovery    // the restore of a whole backup into a cluster without files
+	Recovery    // the restore has brought the default retention, or fills a cluster without files
 	Marker      // a delete marker
 
 	routes

@@ -37,6 +37,9 @@ type Admission struct {
 // Public reports whether the version gets a public ACL.
 func (a Admission) Public() bool { return a.public }
 
+// RetainedUntil returns the end of the version's retention in Unix milliseconds, or 0.
+func (a Admission) RetainedUntil() int64 { return a.lock.GetUntilUnixMs() }
+
 // AdmitFile applies all guards to a version, and changes nothing. It returns the refusal of the first one that rejects
 // it. The quota is not among them, because it concerns the sum of a command's changes (CheckQuota).
 func (c *State) AdmitFile(e core.Entry, in Arrival) (Admission, *messages.CommandResult) {

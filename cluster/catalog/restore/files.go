@@ -181,6 +181,9 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	}
 	s.Share(row)
 	s.ChangePath(s.e, tenant, path, func() { s.store(admitted, tenant, row, current, newest) })
+	if s.Since(model.Version02) && admitted.RetainedUntil() > saved.Lock.GetUntilUnixMs() {
+		guard.Retained.Record(s.res, len(s.res.Verdicts))
+	}
 	return v, nil
 }
 
@@ -262,9 +265,11 @@ func (s step) admit(tenant, path string, row, newest *messages.FileRow) namespac
 	}
 	if !renews(row, newest) {
 		in.Route |= guard.History
-		if s.m.Whole && !s.m.Overwrite {
-			in.Route |= guard.Recovery
-		}
+	}
+	if !renews(row, newest) && s.m.Whole && !s.m.Overwrite {
+		in.Route |= guard.Recovery
+	} else if earlier, replaced := s.earlierDefault(tenant, path); replaced && !row.DeleteMarker {
+		in.Route, in.Lock = in.Route|guard.Recovery, lock.New(earlier, in.Lock, s.Now(s.e))
 	}
 	return s.MustAdmitFile(s.e, in)
 }

@@ -49,8 +49,10 @@ type step struct {
 	State
 	e      core.Entry
 	m      *messages.Restore
-	parts  string // the prefix of the names of the upload's part rows
-	frozen bool   // a missing setting stays missing
+	res    *result // of COMPARE and INSTALL, with the verdicts so far
+	upload string  // its name
+	parts  string  // the prefix of the names of the upload's part rows
+	frozen bool    // a missing setting stays missing
 }
 
 // Apply carries out one step of a restore.
@@ -59,7 +61,7 @@ func (c State) Apply(e core.Entry, m *messages.Restore) *result {
 	ref := &messages.MultipartRef{Name: m.GetName(), Part: m.GetPart()}
 	upload := c.Multipart(messages.RestoreTenant, ref)
 	name := namespace.MultipartName(messages.RestoreTenant, ref)
-	s := step{c, e, m, namespace.PartsOf(name, upload.GetFile().GetVersion()), false}
+	s := step{c, e, m, &result{}, ref.Name, namespace.PartsOf(name, upload.GetFile().GetVersion()), false}
 	switch action := m.GetAction(); {
 	case action == messages.Restore_RESUME_RULES:
 		return &result{Id: uint64(c.ResumeRules())}
@@ -144,7 +146,7 @@ func (s step) recordHash() *result {
 // each returns the verdicts on as many entries as the budget allows. Later entries may depend on earlier ones, so it
 // stops at one that must be sent again. The result's id is the number of pauses of lifecycle rules.
 func (s step) each(decide func(*messages.BackupEntry) (verdict, *result)) *result {
-	res := &result{}
+	res := s.res
 	for _, in := range s.m.Entries {
 		v, refused := later, s.check(in)
 		if refused == nil {

@@ -52,9 +52,13 @@ func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {
 		return v, nil
 	}
 	empty := !s.Has(namespace.FileKey(in.Tenant, in.Path))
+	earlier, _ := s.earlierDefault(in.Tenant, in.Path)
 	res := s.SetVersioning(s.e, &messages.SetVersioning{
 		Tenant: in.Tenant, Prefix: in.Path, State: saved.State, Lock: saved.Lock, ByAdmin: saved.ByAdmin,
 	})
+	if res.Code == "" {
+		s.noteDefault(in.Tenant, in.Path, saved.Lock, earlier)
+	}
 	if rule := proto.CloneOf(s.Versioning[in.Tenant][in.Path]); rule != nil && have == nil && empty && s.m.Whole {
 		rule.CompleteStamp = min(complete, s.NextStamp(s.e, in.Tenant)) // its history is the saved one
 		s.CacheRule(in.Tenant, rule)

@@ -104,6 +104,13 @@ func (c *State) storePart(u *multipart, name string, row *messages.FileRow) *mes
 	return namespace.FileResult(row, old)
 }
 
+// PutEmptyPart stores a part that has only metadata, if its upload exists.
+func (c *State) PutEmptyPart(e core.Entry, tenant string, ref *messages.MultipartRef, meta map[string]string) {
+	if u, _ := c.findMultipart(tenant, ref); u != nil {
+		c.storePart(u, ref.Part, c.NewRow(e, &messages.FileAttributes{Tier: u.File.Tier, Meta: meta}))
+	}
+}
+
 // removeParts removes the parts that still have the given versions.
 func (c *State) removeParts(u *multipart, parts []*messages.ComposePart) {
 	for _, p := range parts {

@@ -12,6 +12,7 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/access"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -35,6 +36,7 @@ type Restored struct {
 	Unversioned int64 `json:"skipped_old_versions"` // their directory has no versioning
 	Unlocked    int64 `json:"dropped_locks"`        // their directory has no object lock
 	Private     int64 `json:"dropped_acls"`         // their bucket forbids public ACLs
+	Retained    int64 `json:"added_retentions"`     // their directory had a default retention before the restore
 	Paused      bool  `json:"lifecycle_paused"`
 }
 
@@ -224,7 +226,10 @@ func (r *restoring) decide(
 			time.Sleep(busyPause)
 		}
 		why := refusal.Explain(&messages.CommandResult{Code: res.Refusal.GetCode(), Details: res.Refusal.GetDetails()})
-		for _, v := range res.Verdicts {
+		for i, v := range res.Verdicts {
+			if guard.Retained.On(res, i) {
+				r.Retained++
+			}
 			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
 				then(items[0], v, why.Message)
 				items = items[1:]

@@ -26,6 +26,10 @@ It deletes nothing. Files and rules that differ are named and kept, unless you g
 Restored credentials are suspended until 'tiercel access resume', and lifecycle rules are paused
 until 'tiercel lifecycle resume'.
 
+If a directory already has a default retention, restored versions get it unless their own is still
+running. In compliance mode that cannot be undone. A default that this restore brings from the
+backup locks nothing, and neither does a restore of everything without --overwrite.
+
 ` + targetHelp,
 		Example: `  tiercel backup restore --from s3://backups/tiercel
   tiercel backup restore --from /mnt/backups/tiercel --prefix /models/llm --into /restored/llm`,
@@ -82,6 +86,7 @@ func printRestored(c *cli.Call, r repository.Restored) {
 	line(r.Credentials, "credential", "suspended %s; review them, and see 'tiercel access resume --help'")
 	line(r.Unversioned, "old version", "skipped %s; to get them, enable versioning in the destination first")
 	line(r.Unlocked, "lock", "dropped %s, because the destination has no object lock")
+	line(r.Retained, "version", "locked %s with the default retention that the destination already had")
 	line(r.Private, "public ACL", "dropped %s, because the settings of the bucket forbid that")
 	if r.Paused {
 		fmt.Fprintln(c, "lifecycle rules are paused for restored data until you run 'tiercel lifecycle resume'")

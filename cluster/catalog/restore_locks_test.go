@@ -1,0 +1,75 @@
+package catalog_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/catalog/guard"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+func savedDefault(prefix string, seconds uint64) *messages.BackupEntry {
+	return &messages.BackupEntry{Tenant: "default", Path: prefix, Kind: &messages.BackupEntry_Versioning{
+		Versioning: &messages.VersioningRow{
+			Prefix: prefix, State: enabled, Lock: &messages.LockRule{Mode: uint32(model.Compliance), Seconds: seconds},
+		},
+	}}
+}
+
+func TestRestore_AppliesOnlyADefaultRetentionThatWasThereBefore(t *testing.T) {
+	const saved, live = 5000, 70
+	nothing := func(*rig) {}
+	lockIn := func(prefix string, seconds uint64) func(*rig) {
+		return func(r *rig) { r.mustDo(lockRule(prefix, model.Compliance, seconds)) }
+	}
+	for name, c := range map[string]struct {
+		before, between func(*rig) // before the restore, and between its rules and its files
+		overwrite       bool
+		want            int64 // seconds
+	}{
+		"empty":                 {nothing, nothing, false, 0},
+		"empty, with overwrite": {nothing, nothing, true, 0},
+		"interrupted":           {nothing, func(r *rig) { beginRestore(r) }, false, 0},
+		"a default elsewhere":   {lockIn("/other/", live), nothing, false, 0},
+		"a known path":          {func(r *rig) { r.mustDo(r.put(guardedPath, 1)) }, nothing, true, 0},
+		"the same default":      {lockIn(llm, saved), nothing, true, saved},
+		"a kept default":        {lockIn(llm, live), nothing, false, live},
+		"a replaced default":    {lockIn(llm, live), nothing, true, live},
+		"a default above":       {lockIn("/", live), nothing, false, live},
+		"a default meanwhile":   {nothing, lockIn(llm, live), false, live},
+		"a later restore": {nothing, func(r *rig) {
+			r.mustDo(restoreCommand(&messages.Restore{Action: messages.Restore_END}))
+			beginRestore(r)
+		}, false, saved},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			c.before(r)
+			beginRestore(r)
+			install := func(in *messages.BackupEntry) *messages.CommandResult {
+				return r.mustDo(restoreCommand(&messages.Restore{
+					Action: messages.Restore_INSTALL, Overwrite: c.overwrite, Entries: []*messages.BackupEntry{in},
+				}))
+			}
+			install(savedDefault("/m/", saved))
+			install(savedDefault(llm, saved))
+			c.between(r)
+			current, expired := savedFile(guardedPath, 900, 0), savedFile(guardedPath, 800, 0)
+			current.GetFile().Attributes.Versioned = true
+			old := expired.GetFile().Attributes
+			old.Versioned, old.ReplacedStamp = true, 1
+			old.Lock = &messages.ObjectLock{Mode: uint32(model.Compliance), UntilUnixMs: 1}
+			for id, in := range []*messages.BackupEntry{current, expired} {
+				res := install(in)
+				require.Equal(t, "DONE", verdictName(res.Verdicts[0]))
+				until := r.c.Version("default", guardedPath, uint64(id)*old.Version).Lock.GetUntilUnixMs()
+				assert.Equal(t, c.want, max(0, until-9000)/1000)
+				assert.Equal(t, c.want > 0, guard.Retained.On(res, 0))
+			}
+			require.Empty(t, r.c.Verify())
+		})
+	}
+}
