@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -291,7 +292,9 @@ func TestRestore_ReportsADroppedACLAndCountsTheMarkerThatItAdds(t *testing.T) {
 	r.mustDo(limitFiles(files + 1))
 	assert.Equal(t, "REFUSED", verdictName(r.mustDo(install).Verdicts[0]))
 	r.mustDo(limitFiles(files + 2))
-	assert.Equal(t, "ADAPTED", verdictName(r.mustDo(install).Verdicts[0]))
+	res := r.mustDo(install)
+	assert.Equal(t, "DONE", verdictName(res.Verdicts[0]))
+	assert.True(t, guard.Private.On(res, 0))
 	assert.Equal(t, "UNCHANGED", verdictName(r.mustDo(install).Verdicts[0]))
 }
 

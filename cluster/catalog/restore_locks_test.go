@@ -73,3 +73,23 @@ func TestRestore_AppliesOnlyADefaultRetentionThatWasThereBefore(t *testing.T) {
 		})
 	}
 }
+
+func TestRestore_ReportsADroppedLockApartFromADroppedACL(t *testing.T) {
+	r := beginRestore(versionedRig(t))
+	guardSetups[0].setUp(r.rig)
+	m := &messages.Restore{Action: messages.Restore_INSTALL}
+	for i, path := range []string{"/open/plain", "/m/plain", "/open/locked", "/m/locked"} {
+		in := savedFile(path, 900, 0)
+		row := in.GetFile().Attributes
+		row.Public = true
+		if i >= 2 {
+			row.Lock = legalHold(true)
+		}
+		m.Entries = append(m.Entries, in)
+	}
+	res := r.mustDo(restoreCommand(m))
+	for i, want := range []string{"DONE", "DONE", "ADAPTED", "ADAPTED"} {
+		assert.Equal(t, want, verdictName(res.Verdicts[i]), m.Entries[i].Path)
+		assert.Equal(t, i%2 == 1, guard.Private.On(res, i), m.Entries[i].Path)
+	}
+}

@@ -13,15 +13,17 @@ type Effect string
 // The effects.
 const (
 	Retained Effect = "retained" // it has got the default retention of its directory
+	Private  Effect = "private"  // it has lost its public ACL
 )
 
-// Record notes the effect on an entry. Call it in the order of the entries.
+// Record notes the effect on an entry.
 func (x Effect) Record(res *messages.CommandResult, entry int) {
 	if res.Details == nil {
 		res.Details = map[string]string{}
 	}
 	digits := res.Details[string(x)]
-	res.Details[string(x)] = digits + strings.Repeat("0", entry-len(digits)) + "1"
+	digits += strings.Repeat("0", max(0, entry+1-len(digits)))
+	res.Details[string(x)] = digits[:entry] + "1" + digits[entry+1:]
 }
 
 // On reports whether a result has the effect on an entry.

@@ -176,8 +176,11 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 		return 0, refused
 	}
 	admitted := s.admit(tenant, path, row, newest)
-	if saved.Lock != nil && row.Lock == nil || saved.Public && !admitted.Public() {
-		v = adapted
+	if saved.Lock != nil && row.Lock == nil {
+		v = adapted // for a file it means nothing else, also to release 0.1
+	}
+	if saved.Public && !admitted.Public() {
+		guard.Private.Record(s.res, len(s.res.Verdicts))
 	}
 	s.Share(row)
 	s.ChangePath(s.e, tenant, path, func() { s.store(admitted, tenant, row, current, newest) })

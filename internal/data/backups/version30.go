@@ -31,8 +31,11 @@ func (s *Service) install(ctx context.Context, step *messages.Restore) (*message
 	}
 	res, err := s.Cluster.Restore(ctx, step)
 	for i, v := range res.GetVerdicts() {
-		if dropped[i] && messages.RestoreVerdict(v) == messages.RestoreVerdict_RESTORE_DONE {
-			res.Verdicts[i] = byte(messages.RestoreVerdict_RESTORE_ADAPTED)
+		switch messages.RestoreVerdict(v) {
+		case messages.RestoreVerdict_RESTORE_DONE, messages.RestoreVerdict_RESTORE_ADAPTED:
+			if dropped[i] {
+				guard.Private.Record(res, i)
+			}
 		}
 	}
 	return res, err

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/catalog/guard"
 	"tiercel/messages"
 )
 
@@ -45,6 +46,8 @@ func TestServe_DropsForbiddenACLsBeforeAnUpgradeIsFinalized(t *testing.T) {
 	answer, err := (&Service{Cluster: c}).Serve(t.Context(), call)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"/block/a"}, c.public)
-	assert.Equal(t, []byte{byte(messages.RestoreVerdict_RESTORE_DONE), byte(messages.RestoreVerdict_RESTORE_ADAPTED)},
-		answer.Result.Verdicts)
+	for i, private := range []bool{false, true} {
+		assert.EqualValues(t, messages.RestoreVerdict_RESTORE_DONE, answer.Result.Verdicts[i], "no lock was dropped")
+		assert.Equal(t, private, guard.Private.On(answer.Result, i))
+	}
 }

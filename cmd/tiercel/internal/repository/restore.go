@@ -230,6 +230,9 @@ func (r *restoring) decide(
 			if guard.Retained.On(res, i) {
 				r.Retained++
 			}
+			if guard.Private.On(res, i) {
+				r.Private++
+			}
 			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
 				then(items[0], v, why.Message)
 				items = items[1:]
@@ -277,14 +280,7 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 	switch f := it.GetFile(); {
 	case f != nil:
 		r.Files, r.Bytes = r.Files+1, r.Bytes+int64(f.Attributes.SizeBytes)
-		switch public, locked := f.Attributes.Public, f.Attributes.Lock != nil; {
-		case !adapted:
-		case public && locked: // the verdict does not say which
-			r.Note("%s has lost its public ACL, which its bucket forbids, or its lock, for lack of object lock",
-				describe(it.BackupEntry))
-		case public:
-			r.Private++
-		default:
+		if adapted {
 			r.Unlocked++
 		}
 	case it.GetRelease() != nil:

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/httpapi/api"
+	"tiercel/messages"
 )
 
 func (n *node) retainByDefault(dir string) {
@@ -35,4 +36,36 @@ func TestRestore_LocksFilesOnlyWithADefaultThatWasThereBefore(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, locked, info.Lock != api.Lock{}, path)
 	}
+}
+
+// restoreEdited restores the newest backup as if it had other entries, which this release cannot save.
+func (g rig) restoreEdited(o RestoreOptions, edit func(*messages.BackupEntry)) Restored {
+	repository, ctx := g.repository(), g.t.Context()
+	defer repository.Close()
+	b, err := repository.Open(ctx, "", Scope{})
+	require.NoError(g.t, err)
+	r := &restoring{Backup: b, client: g.node.Client, o: o, name: "edited"}
+	r.rules = map[string][]*messages.EncodingRule{}
+	_, err = r.step(ctx, &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion})
+	require.NoError(g.t, err)
+	_, err = b.walk(ctx, defaultScope, func(e *messages.BackupEntry) error {
+		if e.GetFile() == nil {
+			return nil
+		}
+		edit(e)
+		return r.add(ctx, e)
+	})
+	require.NoError(g.t, err)
+	require.NoError(g.t, r.flush(ctx))
+	return r.Restored
+}
+
+func TestRestore_CountsTheDroppedLockOfAPublicFile(t *testing.T) {
+	g := newRig(t, startNode(t))
+	g.save(files{"a": "a"})
+	done := g.restoreEdited(RestoreOptions{Scope: defaultScope}, func(e *messages.BackupEntry) {
+		row := e.GetFile().Attributes
+		e.Path, row.Public, row.Lock = "/b/a", true, &messages.ObjectLock{LegalHold: new(true)}
+	})
+	assert.Equal(t, []int64{1, 1, 0}, []int64{done.Files, done.Unlocked, done.Private}, g.notes)
 }
