@@ -154,8 +154,8 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 	return nil
 }
 
-// rename moves a file or a release below Into, and reports false for any other entry. An id covers the directory and
-// the parent, so the releases get new ones.
+// rename moves a file, a release or a binding below Into, and reports false for any other entry. An id covers the
+// directory and the parent, so the releases get new ones. The bindings keep ended refs from serving plain files.
 func (r *restoring) rename(e *messages.BackupEntry) bool {
 	moved := func(path string) string {
 		return strings.TrimSuffix(r.o.Into, "/") + strings.TrimPrefix(path, r.o.Prefix)
@@ -163,7 +163,11 @@ func (r *restoring) rename(e *messages.BackupEntry) bool {
 	if e.Path == r.o.Prefix && r.o.IntoDirectory {
 		e.Path += "/" + path.Base(e.Path)
 	}
-	e.Path = moved(e.Path)
+	old := e.Path
+	e.Path = moved(old)
+	if b := e.GetBinding(); b != nil { // an id in an inner or outer directory would keep its release out of the old one
+		return !model.IsReleaseID(b.Ref) || !release.Overlap(old, e.Path)
+	}
 	if saved := e.GetRelease(); saved != nil {
 		saved.Parent = cmp.Or(r.newIDs[saved.Parent], saved.Parent)
 		r.newIDs[saved.Id] = model.CommitID(e.Path, saved.Digest, saved.Parent, saved.Message)

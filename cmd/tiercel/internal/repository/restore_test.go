@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/messages"
 )
@@ -68,4 +69,37 @@ func TestRestore_CountsTheDroppedLockOfAPublicFile(t *testing.T) {
 		e.Path, row.Public, row.Lock = "/b/a", true, &messages.ObjectLock{LegalHold: new(true)}
 	})
 	assert.Equal(t, []int64{1, 1, 0}, []int64{done.Files, done.Unlocked, done.Private}, g.notes)
+}
+
+func TestRestore_IntoAnotherPlaceKeepsEndedRefsReserved(t *testing.T) {
+	g, ctx := newRig(t, startNode(t)), t.Context()
+	publish := func(name, branch string) api.Release {
+		g.node.put(files{"m/llm/w": name})
+		r, err := g.node.Publish(ctx, api.PublishRequest{Directory: "/m/llm/", Name: name, Branch: branch})
+		require.NoError(t, err)
+		return r
+	}
+	publish("v1", "")
+	ended := publish("v2", "prod")
+	_, err := g.node.TagRelease(ctx, api.TagRequest{Directory: "/m/llm/", Name: "v2", Tag: "ok"})
+	require.NoError(t, err)
+	require.NoError(t, g.node.DeleteRelease(ctx, "/m/llm/", "v2"))
+	g.save(nil)
+
+	g.node = startNode(t)
+	for _, o := range []RestoreOptions{
+		{Scope: Scope{model.DefaultTenant, "/m"}, Into: "/other"},
+		{Scope: Scope{model.DefaultTenant, "/m/llm"}, Into: "/m/llm/inner"},
+		{Scope: Scope{model.DefaultTenant, "/m"}}, // the inner directory must not have taken its ids
+	} {
+		done, err := g.restore(o)
+		require.NoError(t, err)
+		assert.Equal(t, []int64{1, 0}, []int64{done.Releases, done.Failed}, "%+v: %s", o, g.takeNotes())
+	}
+	for _, ref := range []string{"v2", "prod", "ok", ended.ID[:12]} {
+		_, err := g.node.AddressOf(ctx, "/other/llm@"+ref+"/w")
+		assert.Equal(t, model.CodeNotFound, model.CodeOf(err), ref)
+	}
+	_, err = g.node.AddressOf(ctx, "/other/llm@never/w")
+	assert.NoError(t, err, "a plain path")
 }
