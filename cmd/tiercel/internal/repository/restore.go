@@ -140,6 +140,9 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 		r.Note("%s is not restored, because its principal is not", describe(e))
 		return nil
 	}
+	if e.GetFile() != nil && model.InRecordsDir(e.Path) && r.o.Prefix == "" && r.o.Into == "" {
+		r.moveOutOfReserved(e)
+	}
 	it := &item{BackupEntry: e}
 	if f := e.GetFile(); f != nil {
 		if err := r.prepare(ctx, it); err != nil {
@@ -181,6 +184,13 @@ func (r *restoring) rename(e *messages.BackupEntry) bool {
 		f.Attributes.Public = false // as for a copy
 	}
 	return f != nil
+}
+
+// moveOutOfReserved finds a place for a file that release 0.1 has let into the reserved directory.
+func (r *restoring) moveOutOfReserved(e *messages.BackupEntry) {
+	to := model.LostFoundDir + e.Path[1:]
+	r.Note("%s goes to %s, because %s is reserved", describe(e), to, model.RecordsDir)
+	e.Path, e.GetFile().Attributes.Public = to, false
 }
 
 // flush sends the content that the cluster lacks, and installs the batch.
@@ -257,6 +267,9 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 	switch v {
 	case messages.RestoreVerdict_RESTORE_REFUSED:
 		r.Failed++
+		if model.InRecordsDir("/" + strings.TrimPrefix(strings.TrimPrefix(it.Path, model.LostFoundDir), "/")) {
+			why += "; to get it, name its directory with --prefix and another place with --into"
+		}
 		r.Note("%s is not restored: %s", describe(it.BackupEntry), why)
 	case messages.RestoreVerdict_RESTORE_UNVERSIONED:
 		r.Unversioned++

@@ -103,3 +103,20 @@ func TestRestore_IntoAnotherPlaceKeepsEndedRefsReserved(t *testing.T) {
 	_, err = g.node.AddressOf(ctx, "/other/llm@never/w")
 	assert.NoError(t, err, "a plain path")
 }
+
+func TestRestore_FindsAPlaceForFilesOfTheReservedDirectory(t *testing.T) {
+	g := newRig(t, startNode(t))
+	g.save(files{"x/f": "old"})
+	g.node = startNode(t)
+	reserve := func(e *messages.BackupEntry) { e.Path = "/.s3" + e.Path }
+	part := Scope{model.DefaultTenant, "/.s3/x"}
+
+	assert.EqualValues(t, 1, g.restoreEdited(RestoreOptions{Scope: part}, reserve).Failed)
+	assert.Contains(t, g.takeNotes(), "--into")
+	for _, o := range []RestoreOptions{{}, {Scope: defaultScope}} {
+		assert.Zero(t, g.restoreEdited(o, reserve).Failed)
+		assert.Contains(t, g.takeNotes(), "default:/.s3/x/f goes to /lost+found/.s3/x/f")
+	}
+	assert.Zero(t, g.restoreEdited(RestoreOptions{Scope: part, Into: "/y"}, reserve).Failed)
+	assert.Equal(t, files{"lost+found/.s3/x/f": "old", "y/f": "old"}, g.node.files("/"))
+}
