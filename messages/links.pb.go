@@ -903,6 +903,7 @@ type LinkEntry struct {
 	Evicted       bool                   `protobuf:"varint,80,opt,name=evicted,proto3" json:"evicted,omitempty"`                       // there is no file, because this cluster has evicted the one with this stamp
 	Withheld      bool                   `protobuf:"varint,8,opt,name=withheld,proto3" json:"withheld,omitempty"`                      // a bucket policy denies reading it, so it has only path and pending
 	Undeletable   string                 `protobuf:"bytes,9,opt,name=undeletable,proto3" json:"undeletable,omitempty"`                 // of an offered release: as in ChangeRelease, for the link. Only the receiver sets it
+	HiddenAt      string                 `protobuf:"bytes,310,opt,name=hidden_at,json=hiddenAt,proto3" json:"hidden_at,omitempty"`     // of an offered file: the address of a release, such as /models/llm@prod/, that hides it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1003,6 +1004,13 @@ func (x *LinkEntry) GetWithheld() bool {
 func (x *LinkEntry) GetUndeletable() string {
 	if x != nil {
 		return x.Undeletable
+	}
+	return ""
+}
+
+func (x *LinkEntry) GetHiddenAt() string {
+	if x != nil {
+		return x.HiddenAt
 	}
 	return ""
 }
@@ -2534,7 +2542,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
 	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\x12\x16\n" +
-	"\x06cursor\x18\b \x01(\tR\x06cursor\"\xf9\x02\n" +
+	"\x06cursor\x18\b \x01(\tR\x06cursor\"\x97\x03\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
@@ -2546,7 +2554,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\arelease\x18\a \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
 	"\aevicted\x18P \x01(\bR\aevicted\x12\x1a\n" +
 	"\bwithheld\x18\b \x01(\bR\bwithheld\x12 \n" +
-	"\vundeletable\x18\t \x01(\tR\vundeletable\"\x86\x03\n" +
+	"\vundeletable\x18\t \x01(\tR\vundeletable\x12\x1c\n" +
+	"\thidden_at\x18\xb6\x02 \x01(\tR\bhiddenAt\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +

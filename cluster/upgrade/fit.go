@@ -13,6 +13,7 @@ const Newest = model.ClusterVersion
 // Added lists what the versions after the first have added to commands, rows and the requests of operators.
 var Added = Additions{
 	{Name: "tiercel.v1.ClusterRow.finalized_at", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
 }
 
 // Additions is ordered by version.

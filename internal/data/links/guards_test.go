@@ -119,8 +119,8 @@ func TestServe_TellsTheCatalogWhichReleasesTheLinkMayNotDelete(t *testing.T) {
 
 func TestImported_KeepsOnlyAnAddressThatHasTheFile(t *testing.T) {
 	for sent, want := range map[string]string{"/m/llm@v1/": "/m/llm@v1/", "/m/llm@v2/": "", "/m/": ""} {
-		e, err := imported(&messages.LinkEntry{Path: "/m/llm@v1/w", Row: &messages.FileRow{}, Undeletable: sent})
+		e, err := imported(&messages.LinkEntry{Path: "/m/llm@v1/w", Row: &messages.FileRow{}, HiddenAt: sent})
 		assert.NoError(t, err)
-		assert.Equal(t, want, e.Undeletable)
+		assert.Equal(t, want, e.HiddenAt)
 	}
 }
