@@ -111,7 +111,7 @@ func (c *comparison) startReplayer() {
 	c.requests, c.responses = gob.NewEncoder(in), gob.NewDecoder(out)
 }
 
-// replay runs a request on both catalogs at once. Only ours restarts, because voters restart at different entries.
+// replay runs a request on both catalogs concurrently. Only ours restarts: voters restart at different entries.
 func (c *comparison) replay(request replay.Request) (ours, released replay.Response) {
 	require.NoError(c.t, c.requests.Encode(request))
 	request.Restart = true

@@ -18,7 +18,7 @@ func TestQuery_EveryKindThatReturnsAPageWaitsForATurn(t *testing.T) {
 	var turn credit.ListingTurn
 	turn.Begin(turns)
 	ctx, cancel := context.WithCancel(credit.WithListingTurn(t.Context(), &turn))
-	cancel() // a query that waits fails at once
+	cancel() // a query that waits fails immediately
 
 	var exempt []string
 	kinds := new(messages.Query).ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()

@@ -25,7 +25,7 @@ type Request struct {
 	WantRows bool
 }
 
-// Outcome is what one entry did. Voters that disagree in any field diverge, at once or at a later entry.
+// Outcome is what one entry did. Voters that disagree in any field diverge, at this entry or a later one.
 type Outcome struct {
 	Halted string // the error or panic that stopped the catalog; the other fields are then empty
 
