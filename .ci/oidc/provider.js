@@ -18,6 +18,7 @@ const { values: flags } = parseArgs({
     seconds: { type: "string", default: "3600" }, // the lifetime of ID tokens from a sign-in or a refresh
     cert: { type: "string" },
     key: { type: "string" },
+    dashboard: { type: "string" }, // the URL to return to after a sign-in, in place of that of `tiercel login`
   },
 });
 console.info = console.error; // the provider's notices must not mix with the URL
@@ -32,9 +33,10 @@ const provider = new Provider(url, {
   clients: [
     {
       client_id: "tiercel",
-      application_type: "native", // allows any port in the redirect URIs
+      // A native client may use any port in its redirect URIs, but no HTTPS on loopback.
+      application_type: flags.dashboard ? "web" : "native",
       token_endpoint_auth_method: "none",
-      redirect_uris: ["http://127.0.0.1/callback", "http://127.0.0.1/"],
+      redirect_uris: [flags.dashboard ?? "http://127.0.0.1/callback"],
       grant_types: ["authorization_code", "refresh_token", "urn:ietf:params:oauth:grant-type:device_code"],
     },
   ],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { button, check, click, fill, open, page, see, signIn } from "./browser.js";
-import { api, nodes, put, tiercel, west } from "./cluster.js";
+import { admin, api, nodes, put, west } from "./cluster.js";
 
 test("a wrong token is refused", async () => {
   await open("");
@@ -27,8 +27,7 @@ test("a tenant sees only its pages and files, until its token is revoked", async
   await see("your token does not allow it");
   await open("tenants");
   await see("7 B");
-  tiercel("token revoke trainer");
-  nodes[0].process.kill("SIGHUP");
+  admin("access token revoke trainer --tenant acme");
   await button("Sign in").waitFor();
 });
 

@@ -14,7 +14,7 @@ export const problems = [];
 export async function startBrowser() {
   const executablePath = process.env.CHROMIUM || execSync("command -v chromium", { encoding: "utf8" }).trim();
   browser = await chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic"] });
-  const context = await browser.newContext({ viewport: { width: 1360, height: 860 } });
+  const context = await browser.newContext({ viewport: { width: 1360, height: 860 }, ignoreHTTPSErrors: true });
   context.setDefaultTimeout(patienceMs);
   page = await context.newPage();
   page.on("pageerror", (error) => problems.push(error.stack));
@@ -24,7 +24,7 @@ export async function startBrowser() {
       problems.push(message.text());
   });
   page.on("request", (request) => {
-    if (/^http(?!:\/\/127\.0\.0\.1:)|tiercel_/.test(request.url())) problems.push(`a request to ${request.url()}`);
+    if (/^http(?!s?:\/\/127\.0\.0\.1:)|tiercel_/.test(request.url())) problems.push(`a request to ${request.url()}`);
   });
 }
 

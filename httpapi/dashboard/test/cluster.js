@@ -1,7 +1,7 @@
-// Real nodes for the tests: a cluster of four with tokens, and a single node without.
+// Real nodes for the tests: a cluster of four with TLS, credentials and two disks each, and an open single node.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -16,7 +16,15 @@ export const west = { name: "west", flags: [] };
 const program = fileURLToPath(new URL("../../../bin/tiercel", import.meta.url));
 const cwd = mkdtempSync(join(tmpdir(), "tiercel-dashboard-"));
 
+// The cluster creates its CA after this process has started, and Node.js 20 cannot add a CA to fetch by then.
+// The drills verify the certificates.
+process.env.NODE_TLS_REJECT_UNAUTHORIZED = "0";
+
 export const tiercel = (line) => execFileSync(program, line.split(" "), { cwd, encoding: "utf8", stdio: "pipe" });
+
+/** Runs a command as the cluster's admin. */
+export const admin = (line) =>
+  tiercel(`${line} --server ${nodes[0].url} --token ${tokens.ops} --tls-ca ${nodes[0].name}/tls/ca.crt`);
 
 /** Repeats an attempt until it neither throws nor returns false. */
 export async function eventually(attempt) {
@@ -71,7 +79,7 @@ export async function start(node) {
   const [line] = await Promise.race([ready, node.ended]);
   const [, http, rpc, id] = /^ready http=(\S+) rpc=(\S+) node=(\S+)/.exec(line) ?? [];
   if (!id) throw new Error(`${node.name} did not start: ${log}`);
-  Object.assign(node, { url: `http://${http}`, rpc, id });
+  Object.assign(node, { url: `${node === west ? "http" : "https"}://${http}`, rpc, id });
 }
 
 export function kill(node) {
@@ -79,22 +87,37 @@ export function kill(node) {
   return node.ended;
 }
 
-export async function startCluster(authFlags = ["--auth-tokens=tokens.yaml"]) {
+/** Runs a subcommand of `tiercel access` with the first node's local token, and returns its result. */
+function access(line) {
+  const env = { TIERCEL_DATA_DIR: join(cwd, nodes[0].name) };
+  return JSON.parse(execFileSync(program, ["access", ...line.split(" "), "-o", "json"], { env, stdio: "pipe" }));
+}
+
+/** Creates two unequal disks for a node, and returns their flags. */
+const diskFlags = (name, type) =>
+  Object.entries({ a: "3GiB", b: "5GiB" }).map(([disk, capacity]) => {
+    const path = join(cwd, `${name}-${disk}`);
+    mkdirSync(path);
+    return `--disk=${path},type=${type},capacity=${capacity}`;
+  });
+
+export async function startCluster() {
   writeFileSync(
     join(cwd, "licence"),
     tiercel("license issue --level enterprise --valid-from 2020-01-01 --expires 2099-01-01"),
   );
-  const roles = { ops: "admin --cluster", viewer: "read-only --cluster", trainer: "read-write --tenant acme" };
-  for (const [name, role] of Object.entries(roles))
-    tokens[name] = /tiercel_\S{20,}/.exec(tiercel(`token create --name ${name} --role ${role}`))[0];
-  for (const [i, disk] of ["nvme", "ssd", "nvme", "hdd"].entries()) {
-    nodes.push({
-      name: `store-${i + 1}`,
-      flags: [...authFlags, "--dc=east", `--rack=rack-${i < 2 ? "a" : "b"}`, `--disk-type=${disk}`],
-    });
+  // The page also lists the tokens of a file, so there is one such token.
+  tiercel("token create --name monitoring --role read-only --cluster");
+  for (const [i, type] of ["nvme", "ssd", "nvme", "hdd"].entries()) {
+    const name = `store-${i + 1}`;
+    const location = ["--dc=east", `--rack=rack-${i < 2 ? "a" : "b"}`];
+    nodes.push({ name, flags: ["--secure", "--auth-tokens=tokens.yaml", ...location, ...diskFlags(name, type)] });
   }
   await Promise.all([start(nodes[0]), start(west)]);
-  for (const node of nodes.slice(1)) node.flags.push(`--join=${nodes[0].rpc}`);
+  const roles = { ops: "admin --cluster", viewer: "read-only --cluster", trainer: "read-write --tenant acme" };
+  for (const [name, role] of Object.entries(roles)) tokens[name] = access(`token create ${name} --role ${role}`).token;
+  // The command begins with "tiercel server".
+  for (const node of nodes.slice(1)) node.flags.push(...access("join-token create").command.split(" ").slice(2));
   await Promise.all(nodes.slice(1).map(start));
   await eventually(async () => (await get("/cluster/status")).workers.healthy === 4);
   // Compaction would empty a worker whose drain a test wants to stay blocked.

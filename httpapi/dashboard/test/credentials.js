@@ -10,7 +10,7 @@ async function write(token, path) {
 
 test("an admin creates a scoped token, which is shown once", async () => {
   await open("access");
-  await see("In the token file", row("ops", card("Tokens")));
+  await see("In the token file", row("monitoring", card("Tokens")));
   const fields = { Name: "loader", Tenant: "lab", Grants: "read,write:/models/llm/", "Expires after": "30d" };
   await act("Create a token", "Create", fields);
   tokens.loader = await dialog().locator("code").innerText();

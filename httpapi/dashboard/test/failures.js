@@ -18,6 +18,9 @@ import {
 } from "./browser.js";
 import { api, eventually, get, kill, nodes, put, start } from "./cluster.js";
 
+/** The rows of its disks have a worker's id, too. */
+const workerRow = (id) => row(id, card("All workers"));
+
 /** Returns a node with this role, other than the one that serves the page. */
 const nodeWith = (role) =>
   eventually(async () => {
@@ -36,17 +39,17 @@ test("a killed worker turns red, and heals when it returns", async () => {
   await see("The cluster is healthy: 4 of 4");
   await check("overview");
   await open("workers");
-  await see("Healthy", row(victim.id));
+  await see("Healthy", workerRow(victim.id));
   await kill(victim);
-  await row(victim.id).locator(".badge.critical").waitFor();
+  await workerRow(victim.id).locator(".badge.critical").waitFor();
   await check("workers");
   await open("overview");
   await see("3 of 4 workers");
   await check("overview-degraded");
   await start(victim);
   await open("workers");
-  await see("Healthy", row(victim.id));
-  await row(victim.id).getByRole("link").click();
+  await see("Healthy", workerRow(victim.id));
+  await workerRow(victim.id).getByRole("link").click();
   await card("Volumes").waitFor();
   await check("worker");
 });
@@ -89,7 +92,7 @@ test("a host enters maintenance, becomes safe to stop, and returns to service", 
   await open("workers");
   await act("Maintenance", "Start maintenance", {}, page.locator("tr.group").filter({ hasText: name }));
   await see("Safe to stop", card("Hosts in maintenance"));
-  await see("Maintenance", row(id));
+  await see("Maintenance", workerRow(id));
   await check("workers-maintenance");
   await act("End", "End maintenance", {}, card("Hosts in maintenance"));
   await gone(card("Hosts in maintenance"));
@@ -98,7 +101,7 @@ test("a host enters maintenance, becomes safe to stop, and returns to service", 
 test("a worker is promoted, and the timeline has the election and the failure", async () => {
   const next = await nodeWith(/voter/);
   await open("workers");
-  await act("Promote", "Promote", {}, row(next.id));
+  await act("Promote", "Promote", {}, workerRow(next.id));
   await open("timeline");
   await check("timeline");
   await fill({ Show: ["workers"] });
@@ -112,8 +115,8 @@ test("a dead worker is removed", async () => {
   const victim = await nodeWith(/learner|none|voter/);
   await kill(victim);
   await open("workers");
-  await act("Remove", "Remove", { "only copy": true }, row(victim.id));
-  await see("Left", row(victim.id));
+  await act("Remove", "Remove", { "only copy": true }, workerRow(victim.id));
+  await see("Left", workerRow(victim.id));
 });
 
 test("a drain has a preview, and its job is paused, resumed and cancelled", async () => {
@@ -123,14 +126,14 @@ test("a drain has a preview, and its job is paused, resumed and cancelled", asyn
   await eventually(async () => JSON.parse(await put("/models/everywhere", "x")).tier.copies_durable === 3);
   const { id } = await nodeWith(/voter/);
   await open("workers");
-  await click("Drain", row(id));
+  await click("Drain", workerRow(id));
   await see("To copy", dialog());
   await check("drain");
   assert.equal((await get(`/cluster/workers/${id}`)).draining, false);
   await confirm("Start the drain");
-  await see("Draining", row(id));
-  await press("Stop drain", /is cancelled/, row(id));
-  await act("Drain", "Start the drain", {}, row(id));
+  await see("Draining", workerRow(id));
+  await press("Stop drain", /is cancelled/, workerRow(id));
+  await act("Drain", "Start the drain", {}, workerRow(id));
   await open("jobs");
   await press("Pause", /is paused/, row(/^Drain/));
   await see(/^Paused$/);

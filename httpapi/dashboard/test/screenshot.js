@@ -1,14 +1,14 @@
 // node test/screenshot.js FILE writes a PNG of the overview of a real cluster under load.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { card, closeBrowser, open, page, see, startBrowser } from "./browser.js";
+import { card, closeBrowser, open, page, see, signIn, startBrowser } from "./browser.js";
 import { content, eventually, get, put, startCluster, stopNodes } from "./cluster.js";
 
 const maxBytes = 200_000;
 const chartPoints = 10;
 
 try {
-  await Promise.all([startCluster([]), startBrowser()]);
+  await Promise.all([startCluster(), startBrowser()]);
   let n = 0;
   await eventually(async () => {
     const path = `/${["models", "vectors", "cache"][n % 3]}/shard-${n++}.bin`;
@@ -18,6 +18,7 @@ try {
   });
   await page.setViewportSize({ width: 1360, height: 920 });
   await open("overview");
+  await signIn("ops");
   await see("The cluster is healthy");
   await see("1 of 1", card("Capacity"));
   await card("Throughput").locator("canvas").waitFor();

@@ -6,13 +6,12 @@ import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { button, card, check, click, confirm, open, page, row, see, signIn } from "./browser.js";
-import { api, eventually, get, nodes, put, tiercel, tokens } from "./cluster.js";
+import { admin, api, eventually, get, nodes, put } from "./cluster.js";
 
 let provider, issuerUrl;
 after(() => provider?.kill());
 
 const storedToken = () => page.evaluate(() => sessionStorage.getItem("token"));
-const admin = (line) => tiercel(`${line} --server ${nodes[0].url} --token ${tokens.ops}`);
 
 async function signInAs(name) {
   await click("Sign in with corp");
@@ -24,7 +23,8 @@ async function signInAs(name) {
 
 test("an admin sees the issuers, and the page may connect only to their token endpoints", async () => {
   const script = fileURLToPath(new URL("../../../.ci/oidc/provider.js", import.meta.url));
-  provider = spawn(process.execPath, [script, "--seconds=20"], { stdio: ["pipe", "pipe", "ignore"] });
+  const flags = ["--seconds=20", `--dashboard=${nodes[0].url}/`];
+  provider = spawn(process.execPath, [script, ...flags], { stdio: ["pipe", "pipe", "ignore"] });
   [issuerUrl] = await Promise.race([once(createInterface(provider.stdout), "line"), once(provider, "exit")]);
   admin("access principal set researchers --tenant lab --grant read,write:/models/llm/");
   admin(

@@ -6,6 +6,9 @@ import { healthOf } from "./worker";
 
 const forecast = (fullAt?: string | null) => fullAt && `runs out ${until(fullAt)}`;
 
+/** A worker's own type is that of its data directory, which need not hold content. */
+const typesOf = (w: Schema<"Worker">) => (w.disks.length ? w.disks.map((d) => d.disk_type) : [w.disk_type]);
+
 function WorkersUp({ workers }: { workers: Schema<"Worker">[] }) {
   const states = workers.map(healthOf);
   if (!workers.length || states.includes("unknown")) return <>–</>;
@@ -18,7 +21,7 @@ function WorkersUp({ workers }: { workers: Schema<"Worker">[] }) {
 export function Capacity({ status }: { status: Schema<"ClusterStatus"> }) {
   const workers = useGet("/cluster/workers", {}, 5000).value?.workers.filter((w) => w.state !== "left") ?? [];
   const capacity = status.capacity?.by_disk_type ?? {};
-  const types = new Set([...Object.keys(capacity), ...workers.map((w) => w.disk_type)]);
+  const types = new Set([...Object.keys(capacity), ...workers.flatMap(typesOf)]);
   const rows = [...types]
     .filter(Boolean)
     .sort()
@@ -31,7 +34,7 @@ export function Capacity({ status }: { status: Schema<"ClusterStatus"> }) {
         rows={rows}
         columns={[
           ["Disk type", ({ type }) => diskName(type)],
-          ["Workers up", ({ type }) => <WorkersUp workers={workers.filter((w) => w.disk_type === type)} />],
+          ["Workers up", ({ type }) => <WorkersUp workers={workers.filter((w) => typesOf(w).includes(type))} />],
           ["Space used", ({ disks }) => (disks ? <DiskUsage of={disks} /> : "–")],
           [
             "Free",
