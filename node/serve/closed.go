@@ -23,6 +23,7 @@ const checkRetry = 250 * time.Millisecond
 func (s *serving) prepareAuthentication() {
 	dir := s.data.Dir
 	switch id := dir.Identity(); {
+	case s.cfg.Managed(): // keepAuthentication decides
 	case s.cfg.HasHadCredentials():
 		_ = dir.MarkAuthRequired() // the node must start on a full disk; the task repeats this and reports a failure
 	case s.cfg.NoAuth:
@@ -35,10 +36,14 @@ func (s *serving) prepareAuthentication() {
 
 // keepAuthentication is the task that completes prepareAuthentication.
 func (s *serving) keepAuthentication(ctx context.Context, e env.Env) error {
+	reached := func(state <-chan struct{}) bool { return e.Wait(ctx, state) == nil }
 	switch {
+	case s.cfg.Managed() && !reached(s.certified):
+		// A cluster of several nodes rejects --secure. Such a start has served no client, and must not close the node.
+		return nil
 	case s.cfg.HasHadCredentials():
 		return s.data.Dir.MarkAuthRequired()
-	case s.cfg.NoAuth || e.Wait(ctx, s.ready) != nil:
+	case s.cfg.NoAuth || !reached(s.ready):
 		return nil
 	}
 	return s.checkCluster(ctx, e)
