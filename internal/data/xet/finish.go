@@ -54,7 +54,7 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 		return err
 	}
 	save := func(ctx context.Context, f *wire.File) error { return j.saveList(ctx, *f, v.entries) }
-	saved := commit.Each(ctx, j.objects.Env, 0, shard.Files, save)
+	saved := commit.Each(ctx, j.objects.Env, 0, j.assembled, save)
 	return errors.Join(saved, j.endInterrupted(ctx, shard), j.endIfDone(ctx, v))
 }
 

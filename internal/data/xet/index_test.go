@@ -143,3 +143,18 @@ func TestAnEntryGivesNothingOnceItsFileIsUnreadableOrReplaced(t *testing.T) {
 	}
 	assert.Equal(t, 1, c.preupload(replaced, files))
 }
+
+func TestTermsThatWereNotVerifiedStoreNoChunkList(t *testing.T) {
+	n := startNode(t)
+	c := n.client(t, "ann", repo, "1")
+	x := c.sendXorb(1)
+	small := file{}.with(x, 0, 1)
+	require.NoError(t, c.sendShard(shardOf([]xorb{x}, small)))
+
+	// The file is pending, so nothing reads the xorb that this shard claims it consists of.
+	unsent := xorb{wire.Hash{1}, randomBytes(32 * chunkBytes)}
+	claim := file{file{}.with(unsent, 0, 32).terms, small.content}
+	c = n.client(t, "ann", repo, "2")
+	require.NoError(t, c.sendShard(shardOf([]xorb{unsent}, claim)))
+	assert.True(t, c.isEmpty(c.index.lists.Area))
+}

@@ -50,6 +50,9 @@ type job struct {
 	lock                   sync.Mutex
 	sourceBytes, readBytes int64
 	sentBytes              int64 // of the sources that are xorbs
+	// assembled has the files whose terms this job has verified, by storing their content. The terms of any other file
+	// may describe anything, so they must not cause a write.
+	assembled []wire.File
 }
 
 // PutShard stores a shard, and returns its name. A repeat has the same name.
@@ -197,8 +200,12 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 	}
 	if err = j.assemble(ctx, id, f.Bytes, spans); err != nil {
 		_ = j.admit(-f.Bytes) // a retry counts the file again
+		return err
 	}
-	return err
+	j.lock.Lock()
+	defer j.lock.Unlock()
+	j.assembled = append(j.assembled, *f)
+	return nil
 }
 
 // rereads reports whether another file makes the job read more than the client has sent.
