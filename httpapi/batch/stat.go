@@ -76,11 +76,13 @@ func Stat(c *request.Call) error {
 // statAll describes those of paths that exist. stored returns the path of a file's row.
 func statAll(c *request.Call, paths []string, stored func(string) string) ([]api.FileDetails, error) {
 	tenant := c.Tenant()
-	if err := credit.AwaitListingTurn(c.Context(), tenant, uint32(max(1, len(paths)))); err != nil {
+	done, err := credit.AwaitListingTurn(c.Context(), tenant, uint32(max(1, len(paths))))
+	if err != nil {
 		return nil, err
 	}
+	defer done()
 	found := make([]api.FileDetails, len(paths))
-	err := env.All(c.Context(), c.Env.Config.Env, len(paths), statAhead, func(ctx context.Context, i int) (err error) {
+	err = env.All(c.Context(), c.Env.Config.Env, len(paths), statAhead, func(ctx context.Context, i int) (err error) {
 		if found[i], err = detailsOf(ctx, c.Env.Gateway, tenant, stored(paths[i])); found[i].Path != "" {
 			found[i].Path = paths[i]
 		}

@@ -127,9 +127,8 @@ func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
 	} else {
 		c.session = new(admission.Session)
 	}
-	if c.reads() { // changes have small responses, and may run for minutes
-		c.session.Listing.Begin(s.ListingTurns)
-	}
+	// A read makes its response from the pages. A change has a small response, and may run for minutes.
+	c.session.Listing.Begin(s.ListingTurns, c.reads())
 	s.InFlight.Add(1)
 	return c
 }

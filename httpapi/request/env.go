@@ -58,7 +58,7 @@ type Env struct {
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
 	ScanTurns *credit.Pool // one for each stored file that a push rereads, and for each publish that hashes
 
-	ListingTurns *credit.Pool // one for each read that makes its response from pages of the catalog
+	ListingTurns *credit.Pool // one for each request that holds pages of the catalog
 	ReleaseTurns *credit.Pool
 	Leases       *releases.Leases
 	leaseChanges *credit.Rate

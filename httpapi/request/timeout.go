@@ -39,8 +39,8 @@ func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Durati
 			return *c
 		}
 	}
-	c, cancel := context.WithDeadline(base, now.Add(d+d/32))
-	_ = cancel // no single request may end it; its deadline frees it
+	c, cancel := context.WithDeadline(base, now.Add(d+d/32)) //nolint:gosec // its deadline frees it
+	_ = cancel                                               // no single request may end it
 	t.current.Store(&c)
 	return c
 }

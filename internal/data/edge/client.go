@@ -207,45 +207,49 @@ func (c *Client) mutate(ctx context.Context, op string, msg messages.Headed) (*m
 // List returns one page. Unless the request's header says checked_only, the page may come from this node's catalog
 // while there is no master, and is then marked unchecked.
 func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	if err := credit.AwaitListingTurn(ctx, req.Tenant, req.Limit); err != nil {
+	done, err := credit.AwaitListingTurn(ctx, req.Tenant, req.Limit)
+	if err != nil {
 		return nil, err
 	}
+	defer done()
 	req.Header = &messages.Header{CheckedOnly: req.Header.GetCheckedOnly()}
 	return consult[*messages.ListReply](ctx, c, "list", req)
 }
 
 // Query is List for the other rows of the catalog. Most callers use it through messages.Ask.
 func (c *Client) Query(ctx context.Context, q *messages.Query) (*messages.QueryReply, error) {
-	if err := awaitQueryTurn(ctx, q); err != nil {
+	done, err := credit.AwaitListingTurn(ctx, q.Tenant, rowsOf(q))
+	if err != nil {
 		return nil, err
 	}
+	defer done()
 	return consult[*messages.QueryReply](ctx, c, "query", q)
 }
 
-// awaitQueryTurn takes the listing turn of a request before a query that can return a page of rows. That is the
-// default, so a new kind of query cannot let one caller occupy the catalog.
-func awaitQueryTurn(ctx context.Context, q *messages.Query) error {
+// rowsOf returns for how many rows a query needs a listing turn. The default is 0, a full page, so a new kind of query
+// cannot let one caller occupy the catalog.
+func rowsOf(q *messages.Query) uint32 {
+	const noTurn = 1
 	if traits := q.Traits(); traits.GetSmall() || traits.GetUrgent() {
-		return nil
+		return noTurn
 	}
-	var limit uint32 // 0 is a full page
 	switch kind := q.Kind.(type) {
 	case *messages.Query_Buckets, *messages.Query_Encoding, *messages.Query_Lifecycle:
 		// Downloads need these settings, and share their lookups. They must not wait behind listings.
-		return nil
+		return noTurn
 	case *messages.Query_Releases:
-		// The first page has taken the turn. A download from a mirror polls beyond the last page, for a long time.
+		// A listing holds the turn for all its pages. A mirror's download polls beyond the last one for minutes.
 		if kind.Releases.GetAfter() != "" {
-			return nil
+			return noTurn
 		}
 	case *messages.Query_ReleaseDirectories:
-		limit = kind.ReleaseDirectories.GetLimit()
+		return kind.ReleaseDirectories.GetLimit()
 	case *messages.Query_Uploads:
-		limit = kind.Uploads.GetLimit()
+		return kind.Uploads.GetLimit()
 	case *messages.Query_Parts:
-		limit = kind.Parts.GetLimit()
+		return kind.Parts.GetLimit()
 	}
-	return credit.AwaitListingTurn(ctx, q.Tenant, limit)
+	return 0
 }
 
 // Status returns the state of the cluster, with the totals of all volumes and at least the rows of those on the nodes.

@@ -16,7 +16,7 @@ func TestQuery_EveryKindThatReturnsAPageWaitsForATurn(t *testing.T) {
 	turns := credit.NewPool(env.Live{}, 1)
 	require.NoError(t, turns.Wait(t.Context(), "another", 1))
 	var turn credit.ListingTurn
-	turn.Begin(turns)
+	turn.Begin(turns, true)
 	ctx, cancel := context.WithCancel(credit.WithListingTurn(t.Context(), &turn))
 	cancel() // a query that waits fails immediately
 
@@ -25,7 +25,7 @@ func TestQuery_EveryKindThatReturnsAPageWaitsForATurn(t *testing.T) {
 	for i := range kinds.Len() {
 		q := &messages.Query{Tenant: "acme"}
 		q.ProtoReflect().Mutable(kinds.Get(i))
-		if awaitQueryTurn(ctx, q) == nil {
+		if _, err := credit.AwaitListingTurn(ctx, q.Tenant, rowsOf(q)); err == nil {
 			exempt = append(exempt, string(kinds.Get(i).Name()))
 		}
 	}
@@ -36,5 +36,5 @@ func TestQuery_EveryKindThatReturnsAPageWaitsForATurn(t *testing.T) {
 
 	_, err := new(Client).Query(ctx, messages.NewQuery("acme", &messages.ReleasesQuery{Directory: "/models/m/"}))
 	assert.ErrorContains(t, err, "busy with other listings")
-	assert.NoError(t, awaitQueryTurn(ctx, messages.NewQuery("acme", &messages.ReleaseDirectoriesQuery{Limit: 1})))
+	assert.EqualValues(t, 1, rowsOf(messages.NewQuery("acme", &messages.ReleaseDirectoriesQuery{Limit: 1})))
 }

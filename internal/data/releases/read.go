@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
+	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
 
@@ -18,9 +19,15 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 	if err := model.CheckReleaseDirectory(dir); err != nil {
 		return nil, err
 	}
+	// One turn covers all pages. Otherwise any number of requests could each hold a part of the list.
+	done, err := credit.AwaitListingTurn(ctx, s.Tenant, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
 	var all []*messages.Release
 	var current *messages.Release
-	err := messages.AskPages(ctx, s.Store, s.Tenant, &messages.ReleasesQuery{Directory: dir},
+	err = messages.AskPages(ctx, s.Store, s.Tenant, &messages.ReleasesQuery{Directory: dir},
 		func(page *messages.ReleasesPage) { all = append(all, page.GetReleases()...) })
 	if err != nil {
 		return nil, err
