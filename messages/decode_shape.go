@@ -12,7 +12,7 @@ import (
 // shape has the facts about a type of message that a scan needs. It is several times faster than the descriptor.
 type shape struct {
 	name      protoreflect.FullName
-	recursive bool          // the message can contain a message of its own type
+	recursive bool          // the message can contain a message of the same type
 	fields    []*fieldShape // by number; nil for unused numbers
 }
 

@@ -240,7 +240,7 @@ func TestLink_AFileAtAnAddressStaysHiddenAlthoughItsRefNeverArrives(t *testing.T
 	a.mustDo(tagRelease(llm, "v1", "ok", false))
 	a.mustDo(changeRelease(messages.ChangeRelease_TAG, llm, "v1", onBranch("prod")))
 	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "v1"))
-	ended := []string{"v1", "ok", "prod", id, "latest"}
+	ended := []string{"v1", "ok", "prod", id, id[:8], "latest", "main"}
 	for _, ref := range append([]string{"plain"}, ended...) {
 		a.mustDo(a.put(release.Address{Directory: llm, Ref: ref}.Prefix()+"d/w", 10))
 	}
@@ -260,4 +260,15 @@ func TestLink_AReservedAddressDoesNotBlockItsRelease(t *testing.T) {
 	assert.False(t, b.isPlain(llm, "v1"), "the file has overtaken the release")
 	shipReleases(a, b)
 	assert.Equal(t, "v1", b.latest())
+}
+
+func TestLink_ReservesNoAddressThatHasFilesInTheReceiver(t *testing.T) {
+	a, b := releaseRigs(t, true)
+	address := release.Address{Directory: llm, Ref: "v1"}.Prefix()
+	b.mustDo(b.put(address+"ledger", 10))
+	a.published("v1", 10)
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "v1"))
+	a.mustDo(a.put(address+"w", 10))
+	b.mustDo(offer(a.fresh(0).Entries...))
+	assert.True(t, b.isPlain(llm, "v1"))
 }

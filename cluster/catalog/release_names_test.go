@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -211,4 +212,54 @@ func TestMirrored_NeitherACommitNorAPlainFileTakesAnUpstreamTag(t *testing.T) {
 	cmd.GetChangeRelease().ByMirror = true
 	r.mustDo(cmd)
 	assert.NotNil(t, r.find(llm, tag))
+}
+
+func TestAddress_NoRouteHidesExistingFiles(t *testing.T) {
+	binding := func(ref string, row *messages.BindingRow) func(*rig) {
+		return func(r *rig) {
+			beginRestore(r).installs("REFUSED address_taken", &messages.BackupEntry{
+				Tenant: "default", Path: llm,
+				Kind: &messages.BackupEntry_Binding{Binding: &messages.BackupBinding{Ref: ref, Row: row}},
+			})
+		}
+	}
+	name := &messages.BindingRow{Name: true}
+	for _, c := range []struct {
+		route, ref string
+		try        func(*rig)
+	}{
+		{"mirror", "backup", func(r *rig) { r.refusesFor("address_taken", r.fetched(1, model.MirrorListing)) }},
+		{"saved name", "v1", binding("v1", name)},
+		{"saved name of digits", "20260101", binding("#20260101", name)},
+		{"saved branch", "dev", binding("/branch/dev", name)},
+		{"saved reservation", "v1", binding("/reserved/v1", name)},
+		{"saved origin", "main", binding("/", &messages.BindingRow{Origin: messages.Origin_ORIGIN_LOCAL})},
+		{"saved mirror", "backup", binding("/", &messages.BindingRow{Origin: messages.Origin_ORIGIN_MIRROR})},
+		{"tag of a saved release", "stable", func(r *rig) {
+			record, content := savedRelease(t)
+			beginRestore(r, content).installs("DONE EXISTS", content, record)
+		}},
+	} {
+		t.Run(c.route, func(t *testing.T) {
+			r := newRig(t)
+			r.mustDo(r.put(strings.TrimSuffix(llm, "/")+"@"+c.ref+"/w", 1))
+			c.try(r)
+			assert.True(t, r.isPlain(llm, c.ref))
+		})
+	}
+}
+
+func TestMirrored_TagsLeaveRoomForThatOfMain(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.fetched(1, model.MirrorListing))
+	tag := func(name string) *messages.Command {
+		cmd := tagRelease(llm, mirroredCommit, name, false)
+		cmd.GetChangeRelease().ByMirror = true
+		return cmd
+	}
+	for i := range model.MaxReleaseTags - 1 {
+		r.mustDo(tag(fmt.Sprint("t", i)))
+	}
+	r.refusesFor("tags_full", tag("more"))
+	r.mustDo(tag(mirroring.MainTag))
 }

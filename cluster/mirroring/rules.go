@@ -39,6 +39,17 @@ func IsTag(revision, commit string) bool {
 	return model.CheckReleaseTag(revision) == nil && revision != MainTag && !abbreviates
 }
 
+// IsAlwaysForwarded reports whether only the upstream may resolve a revision. The mirror stores tags and branches
+// alike, so it cannot answer for one that states its kind. "latest" means something else in this store.
+func IsAlwaysForwarded(revision string) bool {
+	for _, kind := range []string{"refs/tags/", "refs/heads/"} {
+		if name, qualified := strings.CutPrefix(revision, kind); qualified {
+			return name == model.LatestRelease || model.CheckReleaseTag(name) == nil
+		}
+	}
+	return revision == model.LatestRelease
+}
+
 // Forward adds a mirror's id to the list of those that a request has passed. It reports false if the request is in a
 // loop, or the list is malformed.
 func Forward(via, id string) (string, bool) {

@@ -186,12 +186,17 @@ func (c *mirrorShell) branchIsNoTag() {
 	c.hub.Commit(c.repo, "v3", fileTree{"f": "planted"})
 	c.hub.Handle(c.repo+"/revision/refs/tags/v2", http.NotFound)
 	assert.NotContains(c.t, c.load("refs%2Ftags%2Fv2", "f"), "planted")
-	assert.Equal(c.t, "plantedplanted", c.load("v2", "f")+c.load("refs%2Fheads%2Fv3", "f"))
+	assert.Equal(c.t, "plantedplanted", c.load("v2", "f")+c.load("v3", "f"))
 	assert.NotContains(c.t, c.load("refs%2Ftags%2Fv2", "f"), "planted")
 
 	tag := c.hub.Commit(c.repo, "other", fileTree{"f": "genuine"})
 	answer("/revision/refs/tags/v3", `{"sha":%q}`, tag)
 	assert.Equal(c.t, "genuine", c.load("refs%2Ftags%2Fv3", "f"))
+	answer("/revision/refs/heads/v2", `{"sha":%q}`, tag)
+	assert.Equal(c.t, "genuine", c.load("refs%2Fheads%2Fv2", "f"), "the stored v2 may have been a tag")
+	assert.Equal(c.t, "main", c.load("main", "f"))
+	c.hub.Commit(c.repo, "latest", fileTree{"f": "a tag"})
+	assert.Equal(c.t, "a tag", c.load("latest", "f"))
 	answer("/refs", `{"branches":[{"name":"v2","targetCommit":%q}],"tags":[{"name":"v3","targetCommit":%q}]}`,
 		branch, tag)
 	var refs string

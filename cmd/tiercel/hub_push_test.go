@@ -59,6 +59,7 @@ func commitsAreReleases(t *testing.T, p pusher) {
 	assert.Equal(t, "weights", p.read(200, "main", "copy"))
 	assert.Equal(t, "2", p.read(200, "main", "c"))
 	assert.Equal(t, "weights", p.read(200, "v1", "d/twin"))
+	p.do(404, "DELETE", "tag/refs%2Fheads%2Fv1", "")
 	p.do(204, "DELETE", "tag/v1", "")
 	p.do(404, "DELETE", "tag/v1", "")
 	assert.Contains(t, p.admin.must("audit", "--output", "json"), second)

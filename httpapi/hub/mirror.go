@@ -38,7 +38,7 @@ func (c call) checkNotMirrored() error {
 
 func (c call) mirrorRequest() mirror.Request {
 	revision := cmp.Or(c.step.release, c.ref())
-	if release.Revision(c.revision).IsTag() {
+	if release.Revision(c.revision).IsTag() || mirroring.IsAlwaysForwarded(c.revision) {
 		revision = c.revision
 	} else if revision == model.LatestRelease {
 		revision = mirroring.Main

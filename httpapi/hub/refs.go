@@ -199,17 +199,21 @@ func (c call) moveBranch(branch, from, to string) error {
 	return err
 }
 
-func (c call) deleteTag() error { return c.deleteRef(c.releases.Untag) }
+func (c call) deleteTag() error { return c.deleteRef(c.releases.Untag, "refs/heads/") }
 
-func (c call) deleteBranch() error { return c.deleteRef(c.releases.DeleteBranch) }
+func (c call) deleteBranch() error { return c.deleteRef(c.releases.DeleteBranch, "refs/tags/") }
 
-// deleteRef removes the tag or the branch that is the request's revision.
-func (c call) deleteRef(remove func(ctx context.Context, dir, ref string) error) error {
+// deleteRef removes the tag or the branch that is the request's revision. otherKind begins the revisions that
+// cannot mean it.
+func (c call) deleteRef(remove func(ctx context.Context, dir, ref string) error, otherKind string) error {
 	if err := c.authorizeChange(access.Publish, access.Destroy); err != nil {
 		return err
 	}
 	if c.ref() == model.LatestRelease {
 		return invalid("main cannot be deleted; move it with 'tiercel release activate', or delete the repository")
+	}
+	if strings.HasPrefix(c.revision, otherKind) {
+		return notFound(c.Call, revisionNotFound, "%q is not a %s", parse.Clip(c.revision), c.resource)
 	}
 	attempts := 0
 	return c.AnswerEmpty(c.retry(func(ctx context.Context) error {

@@ -31,8 +31,7 @@ func (c call) ref() string { return release.Revision(c.revision).Ref() }
 
 // admits reports whether the request's revision means the release that its ref was resolved to.
 func (c call) admits(r *messages.Release) bool {
-	revision := release.Revision(c.revision)
-	return revision.Admits(r) || revision.IsTag() && r.Name == c.expanded // the upstream has resolved the tag
+	return release.Revision(c.revision).Admits(r) || r.Name == c.expanded // the upstream has resolved it
 }
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.

@@ -112,7 +112,7 @@ func (o operator) authorize(caFile string) (*Access, error) {
 	if a.CAFile = caFile; !a.TLS.RootCAs.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("the CA of %s is not in PEM", o.dataDir)
 	}
-	if err := os.WriteFile(caFile, ca, 0o644); err != nil {
+	if err := os.WriteFile(caFile, ca, 0o644); err != nil { //nolint:gosec // the test chooses the path
 		return nil, err
 	}
 	if err := o.create("token", a, "--cluster", "--role", "admin"); err != nil {

@@ -19,7 +19,7 @@ func (c *State) noteAddress(l *End, out *messages.LinkEntry) {
 	}
 	tenant := l.Row.Scope.Tenant
 	for _, a := range release.Addresses(out.Path) {
-		if c.LinkOver(tenant, a.Directory) == l && c.HadAddress(tenant, a) {
+		if c.LinkOver(tenant, a.Directory) == l && c.IsAddress(tenant, a) {
 			link.HideAt(out, a)
 			return
 		}

@@ -16,10 +16,12 @@ import (
 // (invariant 26). A path can be read through the releases of any directory above it, so the rules cover inner and outer
 // directories.
 
-// bindingName keeps names that look like short ids apart, so that the search for an id does not pass them.
+// shortNamePrefix keeps names that look like short ids apart, so that the search for an id does not pass them.
+const shortNamePrefix = "#"
+
 func bindingName(tenant, dir, ref string) string {
 	if len(ref) >= model.MinShortIDDigits && model.IsShortID(ref[:model.MinShortIDDigits]) && !model.IsReleaseID(ref) {
-		ref = "#" + ref
+		ref = shortNamePrefix + ref
 	}
 	return tenant + "\x00" + ref + "\x00" + dir
 }
@@ -172,30 +174,6 @@ const linkedRef = "/linked"
 // is lost may have had ids that never arrived.
 func (c *State) NoteLinked(tenant string) {
 	table.Bindings.Put(c, bindingName(tenant, "/", linkedRef), &messages.BindingRow{Name: true})
-}
-
-// reservedRef returns the ref of the binding for a ref that only a linked cluster has had. It hides plain files, and
-// has no other effect: the release may still arrive, and must not count as a reuse of its own name.
-func reservedRef(ref string) string { return "/reserved/" + ref }
-
-// HadAddress reports whether an address has served a release, here or in a linked cluster.
-func (c *State) HadAddress(tenant string, a release.Address) bool {
-	n := tenantNames{c, tenant}
-	return n.Had(a.Directory, a.Ref) || c.Binding(tenant, a.Directory, reservedRef(a.Ref)) != nil ||
-		a.Ref == model.LatestRelease && n.Origin(a.Directory) != messages.Origin_ORIGIN_NONE ||
-		len(c.Tagged(tenant, a.Directory, a.Ref)) > 0 // a branch from cluster version 30 has no binding
-}
-
-// ReserveAddress records that an address has served a release in a linked cluster.
-func (c *State) ReserveAddress(tenant string, a release.Address) *messages.CommandResult {
-	if c.HadAddress(tenant, a) {
-		return nil
-	}
-	refused := c.CheckHolding(tenant, table.Bindings.Prefix, 1)
-	if refused == nil {
-		table.Bindings.Put(c, bindingName(tenant, a.Directory, reservedRef(a.Ref)), &messages.BindingRow{Name: true})
-	}
-	return refused
 }
 
 // checkImport rejects a name of 40 hex digits unless the sender may decide what that commit means. Nothing proves the

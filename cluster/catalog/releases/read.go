@@ -41,10 +41,7 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 	case m.Key != "":
 		r, refused = c.ReleaseWithKey(tenant, m.Directory, m.Key), noRelease(m.Directory, "with these files")
 	default:
-		meaning := c.resolve(tenant, m.Directory, m.Ref)
-		if meaning.Status == release.Unknown && c.Binding(tenant, m.Directory, reservedRef(m.Ref)) != nil {
-			meaning.Status = release.Gone
-		}
+		meaning := c.resolveAddress(tenant, release.Address{Directory: m.Directory, Ref: m.Ref})
 		r, refused = releaseOf(meaning, m.Directory, m.Ref)
 	}
 	if r == nil {

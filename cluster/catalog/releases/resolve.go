@@ -120,13 +120,5 @@ func (c *State) checkUnused(tenant, dir, ref string, yields func(*messages.Relea
 	if outer != "" && origin != messages.Origin_ORIGIN_MIRROR { // the upstream chooses those names
 		return refusal.New("name_taken_above", "release", ref, "outer", outer)
 	}
-	// Plain files block only a name that would hide them. At an address that is one already, they are hidden anyway.
-	a, first := release.Address{Directory: dir, Ref: ref}, origin == messages.Origin_ORIGIN_NONE
-	if m.Status == release.Unknown && (first || !release.Reserved(ref)) && c.occupied(tenant, a) {
-		return refusal.New("address_taken", "address", a.Prefix())
-	}
-	if first {
-		return c.checkReserved(tenant, dir, release.Reserved)
-	}
-	return nil
+	return c.checkAddress(tenant, release.Address{Directory: dir, Ref: ref})
 }

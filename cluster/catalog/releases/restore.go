@@ -46,7 +46,8 @@ func (c *State) RestoreRefs(e core.Entry, tenant string, r, saved *messages.Rele
 		switch {
 		case hasRef(r, m):
 		case full, len(others) > 2, len(others) > 0 && !move,
-			ref != r.Name && c.NamedRelease(tenant, r.Directory, ref) != nil:
+			ref != r.Name && c.NamedRelease(tenant, r.Directory, ref) != nil,
+			c.checkAddress(tenant, release.Address{Directory: r.Directory, Ref: ref}) != nil:
 			all = false
 		default:
 			for _, name := range others {

@@ -8,6 +8,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -195,8 +196,12 @@ func (c *State) setRef(e core.Entry, m *messages.ChangeRelease, r *messages.Rele
 
 // checkTags returns a refusal unless a command can give tags to a release. r is nil for a new release.
 func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags ...string) *messages.CommandResult {
-	if len(withTags(r.GetTags(), tags)) > model.MaxReleaseTags {
-		return refusal.New("tags_full", "limit", strconv.Itoa(model.MaxReleaseTags))
+	all, limit := withTags(r.GetTags(), tags), model.MaxReleaseTags
+	if c.Since(model.Version02) && m.ByMirror && len(tags) > 0 && !slices.Contains(all, mirroring.MainTag) {
+		limit-- // any reader can have tags mirrored, and must not use up the place of the one that main needs
+	}
+	if len(all) > limit {
+		return refusal.New("tags_full", "limit", strconv.Itoa(limit))
 	}
 	for _, tag := range tags {
 		if tag == r.GetName() { // it only exempts the release from keep_releases

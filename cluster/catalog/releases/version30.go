@@ -103,5 +103,10 @@ func (c *State) checkUnused30(tenant, dir, ref string, yields func(*messages.Rel
 	if c.Exists(DirKey(tenant, dir)) {
 		return nil
 	}
-	return c.checkReserved(tenant, dir, func(ref string) bool { return ref != release.Main && release.Reserved(ref) })
+	for _, a.Ref = range c.siblingRefs(tenant, dir) {
+		if a.Ref != release.Main && release.Reserved(a.Ref) {
+			return refusal.New("address_taken", "address", a.Prefix())
+		}
+	}
+	return nil
 }

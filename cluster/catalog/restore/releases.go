@@ -25,6 +25,9 @@ func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
 	if table.Bindings.Get(s, name) != nil {
 		return unchanged, nil
 	}
+	if refused := s.CheckSavedBinding(in.Tenant, in.Path, in.GetBinding()); refused != nil {
+		return 0, refused
+	}
 	row.Keys = nil
 	table.Bindings.Put(s, name, row)
 	return done, nil

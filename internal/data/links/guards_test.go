@@ -68,7 +68,7 @@ func TestServe_MakesFilesMeetTheGuardsOfAnAdmin(t *testing.T) {
 		offered := c.changes[0].GetOffer().Entries
 		for _, f := range []*messages.FileAttributes{c.files[0], c.commands[0].File, link.Attributes("t", offered[0])} {
 			assert.Equal(t, key, f.Encryption.GetKeyName())
-			assert.False(t, f.Public, "a block holds whoever has set it")
+			assert.False(t, f.Public, "a block holds, regardless of who has set it")
 		}
 		assert.Equal(t, byAdmin, offered[1].Row.Encryption != nil)
 	}

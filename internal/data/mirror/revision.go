@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/mirroring"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/internal/data/upstream"
 	"tiercel/messages"
 )
@@ -21,16 +20,16 @@ const (
 
 // Ensure creates the release of a request's revision, unless it exists or the mirror does not own the repository. It
 // fetches only the listing. If the revision does not name that release afterwards, it returns the commit. That is the
-// case for an abbreviation, which only the upstream can tell from a tag, and for refs/tags/NAME, because the stored tag
-// NAME may have been a branch.
+// case for an abbreviation, which only the upstream can tell from a tag, for one that is always forwarded, and
+// for a tag that does not fit into the release's record.
 func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ error) {
-	revision := release.Revision(req.Revision)
+	wellFormed := req.Revision == mirroring.Main || model.CheckReleaseName(req.Revision) == nil
 	switch {
 	case !m.forwards(req):
 		return "", nil
-	case revision.IsTag() && model.CheckReleaseTag(revision.Ref()) == nil:
+	case mirroring.IsAlwaysForwarded(req.Revision):
 		return m.lookUp(ctx, req)
-	case req.Revision != mirroring.Main && model.CheckReleaseName(req.Revision) != nil:
+	case !wellFormed:
 		return "", nil
 	}
 	r, err := m.release(ctx, req, req.Revision)
@@ -103,6 +102,9 @@ func (m *Mirror) setRevision(ctx context.Context, req Request, commit, current s
 		switch {
 		case mirroring.IsTag(req.Revision, commit):
 			_, err = service.Tag(req.authored(ctx), dir, commit, req.Revision, false)
+			if model.ReasonOf(err) == "tags_full" { // the upstream resolves it each time
+				return nil
+			}
 			m.record(req, commit, "tag", err)
 		case req.Revision == mirroring.Main:
 			_, err = service.Activate(req.authored(ctx), dir, commit, &current, mirroring.MainTag)

@@ -33,21 +33,19 @@ func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 
 // resolveAddress returns nil only if the ref has never had a meaning in the directory.
 func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Address, error) {
-	if a.Ref != release.Main {
-		switch r, err := s.Get(ctx, a.Directory, a.Ref); {
-		case err == nil && release.KindOf(r, a.Ref) == release.ByShortID:
-			return &Address{Address: a, abbreviates: r.Id}, nil
-		case err == nil:
-			return &Address{Address: a, Release: r}, nil
-		case !IsGone(err):
-			return nil, err
-		case messages.FromError(err).Details[model.DetailGone] != "":
-			return &Address{Address: a}, nil
-		}
-	}
-	if !release.Reserved(a.Ref) {
+	switch r, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseQuery{Directory: a.Directory, Ref: a.Ref}); {
+	case err == nil && release.KindOf(r, a.Ref) == release.ByShortID:
+		return &Address{Address: a, abbreviates: r.Id}, nil
+	case err == nil:
+		return &Address{Address: a, Release: r}, nil
+	case !IsGone(err):
+		return nil, err
+	case messages.FromError(err).Details[model.DetailGone] != "":
+		return &Address{Address: a}, nil
+	case !release.Reserved(a.Ref):
 		return nil, nil
 	}
+	// A catalog of release 0.1 does not report reserved addresses, and none reports them during a first publish.
 	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
 	if page.GetOrigin() == messages.Origin_ORIGIN_NONE && !slices.Contains(page.GetDirectories(), a.Directory) {
 		return nil, err

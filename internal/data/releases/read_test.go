@@ -171,8 +171,8 @@ func TestAddressOf_ReportsAPlainPathOnlyIfThatIsCertain(t *testing.T) {
 	}{
 		{"best", []any{found}, true, nil},
 		{"0123abcd", []any{found}, true, nil},
-		{"main", []any{releasesIn("/m/")}, true, nil},
-		{"main", []any{releasesIn("/m/below/")}, false, nil},
+		{"main", []any{gone, releasesIn("/m/")}, true, nil},
+		{"main", []any{gone, releasesIn("/m/below/")}, false, nil},
 		{"v2", []any{gone}, false, nil},
 		{"latest", []any{gone, releasesIn("/m/")}, true, nil},
 		{"latest", []any{gone, releasesIn("/m/below/")}, false, nil},

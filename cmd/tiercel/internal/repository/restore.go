@@ -14,6 +14,7 @@ import (
 	"tiercel/cluster/access"
 	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
@@ -168,8 +169,8 @@ func (r *restoring) rename(e *messages.BackupEntry) bool {
 	}
 	old := e.Path
 	e.Path = moved(old)
-	if b := e.GetBinding(); b != nil { // an id in an inner or outer directory would keep its release out of the old one
-		return !model.IsReleaseID(b.Ref) || !release.Overlap(old, e.Path)
+	if b := e.GetBinding(); b != nil {
+		return releases.MoveBinding(b, old, e.Path)
 	}
 	if saved := e.GetRelease(); saved != nil {
 		saved.Parent = cmp.Or(r.newIDs[saved.Parent], saved.Parent)

@@ -1,0 +1,132 @@
+package releases
+
+import (
+	"strings"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// An address hides the plain files below it from S3, permanently (decision 81). So a path may become an address only
+// while it has no files. A publish, a tag, the mirror, a restore and a link's reservation all decide that here.
+
+// maxSiblings limits the search for plain files at the addresses that a directory's first release reserves.
+const maxSiblings = 100
+
+// reservedPrefix begins the ref of a binding for a ref that only another place has had: a linked cluster, or the source
+// of a restore. It hides plain files, and has no other effect: the release may still arrive, and must not count as a
+// reuse of that name.
+const reservedPrefix = "/reserved/"
+
+// IsAddress reports whether plain files are hidden below an address.
+func (c *State) IsAddress(tenant string, a release.Address) bool {
+	return c.resolveAddress(tenant, a).Status != release.Unknown
+}
+
+// resolveAddress is resolve, but also knows the addresses that are reserved without a release.
+func (c *State) resolveAddress(tenant string, a release.Address) release.Meaning {
+	m := c.resolve(tenant, a.Directory, a.Ref)
+	if m.Status != release.Unknown {
+		return m
+	}
+	hasPublished := release.Reserved(a.Ref) && c.Origin(tenant, a.Directory) != messages.Origin_ORIGIN_NONE
+	if hasPublished || c.Binding(tenant, a.Directory, reservedPrefix+a.Ref) != nil {
+		m.Status = release.Gone
+	}
+	return m
+}
+
+// occupied reports whether there are plain files or releases below an address.
+func (c *State) occupied(tenant string, a release.Address) bool {
+	return c.Has(namespace.FileKey(tenant, a.Prefix())) || c.Has(DirKey(tenant, a.Prefix()))
+}
+
+// checkAddress rejects a new address that would hide files. Below an existing one, they are hidden already.
+func (c *State) checkAddress(tenant string, a release.Address) *messages.CommandResult {
+	if c.Since(model.Version02) && c.occupied(tenant, a) && !c.IsAddress(tenant, a) {
+		return refusal.New("address_taken", "address", a.Prefix())
+	}
+	return nil
+}
+
+// checkFirstRelease rejects the first release of a directory if one of the addresses that this reserves has files. A
+// mirrored directory reserves all of them.
+func (c *State) checkFirstRelease(tenant, dir string, mirrored bool) *messages.CommandResult {
+	if !c.Since(model.Version02) || c.Origin(tenant, dir) != messages.Origin_ORIGIN_NONE {
+		return nil
+	}
+	for _, ref := range append(c.siblingRefs(tenant, dir), model.LatestRelease, release.Main) {
+		if !release.Reserved(ref) && !(mirrored && model.CheckReleaseRef(ref) == nil) {
+			continue
+		}
+		if refused := c.checkAddress(tenant, release.Address{Directory: dir, Ref: ref}); refused != nil {
+			return refused
+		}
+	}
+	return nil
+}
+
+// siblingRefs returns what follows the "@" in the first directories that are named like addresses of dir.
+func (c *State) siblingRefs(tenant, dir string) (refs []string) {
+	stem := dir[:len(dir)-1] + "@"
+	_, siblings, _ := c.List(tenant, stem, "/", "", maxSiblings)
+	for _, sibling := range siblings {
+		refs = append(refs, sibling[len(stem):len(sibling)-1])
+	}
+	return refs
+}
+
+// ReserveAddress records that an address hides files in a linked cluster. It does nothing if the address has plain
+// files here, because a link must not take them from their readers.
+func (c *State) ReserveAddress(tenant string, a release.Address) *messages.CommandResult {
+	if c.IsAddress(tenant, a) || c.checkAddress(tenant, a) != nil {
+		return nil
+	}
+	refused := c.CheckHolding(tenant, table.Bindings.Prefix, 1)
+	if refused == nil {
+		table.Bindings.Put(c, bindingName(tenant, a.Directory, reservedPrefix+a.Ref), &messages.BindingRow{Name: true})
+	}
+	return refused
+}
+
+// refOfBinding returns the ref whose address a saved binding reserves. It reports false for other kinds of binding.
+func refOfBinding(saved string) (string, bool) {
+	for _, prefix := range []string{branchRef(""), reservedPrefix, shortNamePrefix} {
+		if ref, found := strings.CutPrefix(saved, prefix); found {
+			return ref, true
+		}
+	}
+	return saved, !strings.HasPrefix(saved, "/")
+}
+
+// CheckSavedBinding rejects a binding from a backup that would hide files.
+func (c *State) CheckSavedBinding(tenant, dir string, b *messages.BackupBinding) *messages.CommandResult {
+	if model.CheckReleaseDirectory(dir) != nil {
+		return nil
+	}
+	if b.Ref == originRef {
+		return c.checkFirstRelease(tenant, dir, b.Row.GetOrigin() == messages.Origin_ORIGIN_MIRROR)
+	}
+	if ref, reserves := refOfBinding(b.Ref); reserves {
+		return c.checkAddress(tenant, release.Address{Directory: dir, Ref: ref})
+	}
+	return nil
+}
+
+// MoveBinding adapts a saved binding to a restore from one directory into another, and reports whether it is needed
+// there. A name, a tag or a branch only reserves its address, so that its release passes the checks of a new name.
+func MoveBinding(b *messages.BackupBinding, from, to string) bool {
+	ref, reserves := refOfBinding(b.Ref)
+	switch {
+	case !reserves:
+		return b.Ref == originRef
+	case model.IsReleaseID(ref) && ref == b.Ref:
+		return !release.Overlap(from, to) // it would keep its release out of the old directory
+	}
+	b.Ref, b.Row = reservedPrefix+ref, &messages.BindingRow{Name: true}
+	return true
+}
