@@ -167,6 +167,6 @@ test("the page says so when there is no master, and when its node is gone", asyn
   await check("overview-no-master");
   await kill(nodes[0]);
   await see("The current state of the cluster is unknown");
-  await see(/The node does not answer. Last updated/);
+  await see(/The node does not answer, or its certificate is not valid. Last updated/);
   await check("overview-stale");
 });
