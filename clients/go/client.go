@@ -70,11 +70,12 @@ const DefaultTimeout = time.Minute
 // Client is safe for concurrent use.
 type Client struct {
 	*core
+	tenant   string   // "" is that of the token
 	release  string   // see InRelease
 	manifest Manifest // of that release, if Verified has checked it
 }
 
-// core is the state that a Client shares with those that InRelease derives from it.
+// core is the state that a Client shares with those that InTenant and InRelease derive from it.
 type core struct {
 	servers    *servers
 	life       context.Context // ends with Close
@@ -84,7 +85,6 @@ type core struct {
 	extraParts slots // for parts beyond partsAtOnce
 	learns     bool
 	learned    sync.Once
-	tenant     string
 	token      string
 	source     TokenSource
 	timeout    time.Duration
@@ -157,14 +157,18 @@ func New(o Options) (*Client, error) {
 		transport.TLSClientConfig.Certificates = []tls.Certificate{*o.Certificate}
 	}
 	life, end := context.WithCancel(context.Background())
-	return &Client{core: &core{
-		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout,
+	return &Client{tenant: o.Tenant, core: &core{
+		servers: nodes, life: life, end: end, learns: o.Learn, token: o.Token, timeout: o.Timeout,
 		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words, source: o.TokenSource,
 		allowStale: o.AllowStale, onStale: o.OnStale, staleTimeout: cmp.Or(o.StaleTimeout, o.Timeout),
 		http: newHTTPClient(transport), peers: newPeers(o.NoSpread, transport),
 		ahead: make(slots, maxPiecesAhead), extraParts: make(slots, maxExtraParts),
 	}}, nil
 }
+
+// InTenant returns a client that acts in another tenant, which needs a token of the cluster. Both clients share their
+// connections; close only one of them.
+func (c *Client) InTenant(tenant string) *Client { return &Client{core: c.core, tenant: tenant} }
 
 func newHTTPClient(transport *http.Transport) *http.Client {
 	return &http.Client{

@@ -12,7 +12,9 @@ import (
 // InRelease returns a client whose Get, Head, List, Find, Holds and StatMany read a release, and whose Copy copies from
 // it. release is a name, an id or api.LatestRelease. To read several files of one release, use the id that HoldRelease
 // returns. Both clients share their connections; close only one of them.
-func (c *Client) InRelease(release string) *Client { return &Client{core: c.core, release: release} }
+func (c *Client) InRelease(release string) *Client {
+	return &Client{core: c.core, tenant: c.tenant, release: release}
+}
 
 // postRelease sends a repeatable request below /releases.
 func postRelease[T any](ctx context.Context, c *Client, op, route string, body any) (T, error) {

@@ -134,6 +134,31 @@ func TestRestore_ReplacesAFileOnlyWithOverwrite(t *testing.T) {
 	assert.Greater(t, r.c.Version("default", "/a", 0).Version, written)
 }
 
+func TestRestore_ComparesEverythingThatWasSaved(t *testing.T) {
+	const farFuture = 1 << 42
+	for name, edit := range map[string]func(*messages.FileRow){
+		"metadata":     func(row *messages.FileRow) { row.Meta = map[string]string{"a": "b"} },
+		"content type": func(row *messages.FileRow) { row.ContentType = "text/plain" },
+		"tier":         func(row *messages.FileRow) { row.Tier = 2 },
+		"ACL":          func(row *messages.FileRow) { row.Public = true },
+		"legal hold":   func(row *messages.FileRow) { row.Lock = &messages.ObjectLock{LegalHold: new(true)} },
+		"retention": func(row *messages.FileRow) {
+			row.Lock = &messages.ObjectLock{Mode: uint32(model.Compliance), UntilUnixMs: farFuture}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := beginRestore(newRig(t))
+			r.installs("DONE", savedDefault("/", 1))
+			present := savedFile("/a", 900, 0)
+			saved := proto.CloneOf(present)
+			edit(saved.GetFile().Attributes)
+			r.installs("DONE UNCHANGED EXISTS", present, present, saved)
+			r.overwrite = true
+			r.installs("DONE UNCHANGED", saved, saved)
+		})
+	}
+}
+
 func TestRestore_RefillsLostContentOnlyWithTheSameBytes(t *testing.T) {
 	r := beginRestore(newRig(t))
 	putInto := func(volume uint64, content string) *messages.Command {

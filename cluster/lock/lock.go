@@ -84,6 +84,15 @@ func Hold(l, next *messages.ObjectLock) *messages.ObjectLock {
 	return orNil(out)
 }
 
+// Lacks reports whether a lock lacks a protection that another one would give now. Both may be nil.
+func Lacks(l, other *messages.ObjectLock, now Now) bool {
+	if other.GetLegalHold() && !l.GetLegalHold() {
+		return true
+	}
+	running := other.GetMode() != 0 && now.left(other.UntilUnixMs) > 0
+	return running && (l.GetMode() < other.Mode || l.GetUntilUnixMs() < other.UntilUnixMs)
+}
+
 // Weaker reports whether a rule protects new versions less than another in any respect. nil is no object lock.
 func Weaker(r, than *messages.LockRule) bool {
 	return than != nil && (r == nil || r.Mode < than.Mode || r.Seconds < than.Seconds)

@@ -85,7 +85,7 @@ var refusals = map[Reason]refusal{
 	"volume_pinned":  {model.CodeConflict, "a backup refers to volume {volume}"},
 	"not_empty": {model.CodeConflict,
 		"the cluster has files already, and a whole backup needs an empty one; " +
-			"choose a part with --prefix or --tenant, or add --overwrite"},
+			"add --keep-existing or --overwrite, or choose a part with --prefix or --tenant"},
 	"restore_ended":    {model.CodeConflict, "another process has ended this restore, or it has expired; run it again"},
 	"restored_content": {model.CodeConflict, "its content is missing, or is not what the backup describes"},
 	"restore_linked":   {model.CodeConflict, "it is in the target of a link; restore it in the source"},

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"strings"
 
 	"tiercel/cluster/catalog/guard"
@@ -63,6 +64,29 @@ func isSaved(row, saved *messages.FileRow) bool {
 		(row.VersionID() == saved.VersionID() || row.RestoredFrom == saved.VersionID())
 }
 
+// attributesDiffer reports whether a saved version was changed in place, which keeps its id and its time. It ignores
+// what a restore would drop here, so a repeated restore finds its own files unchanged. A stronger lock is no
+// difference, because nothing may weaken it.
+func (s step) attributesDiffer(in *messages.BackupEntry, row *messages.FileRow) bool {
+	tenant, path, saved := in.Tenant, s.pathOf(in), in.GetFile().Attributes
+	if row.DeleteMarker {
+		return false
+	}
+	if row.Tier != saved.Tier || row.ContentType != saved.ContentType || !maps.Equal(row.Meta, saved.Meta) {
+		return true
+	}
+	if len(row.SHA256()) > 0 && len(saved.SHA256()) > 0 && !bytes.Equal(row.SHA256(), saved.SHA256()) {
+		return true
+	}
+	if row.Public != saved.Public {
+		bucket := table.Buckets.Get(s, tenant+"\x00"+guard.BucketOf(path))
+		if row.Public || !guard.ForbidsPublicACLs(bucket) {
+			return true
+		}
+	}
+	return s.LockRuleFor(tenant, path) != nil && lock.Lacks(row.Lock, saved.Lock, s.Now(s.e))
+}
+
 // compare decides whether a file must be installed.
 func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 	if refused := s.checkFile(in); refused != nil {
@@ -77,8 +101,12 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 		return unchanged, nil // the entry of the release has the verdict
 	case saved.Old() && s.RuleFor(tenant, path) == nil:
 		return unversioned, nil
-	case saved.Old() && isSaved(s.Version(tenant, path, saved.VersionID()), saved),
-		!saved.Old() && isSaved(current, saved):
+	case saved.Old() && isSaved(s.Version(tenant, path, saved.VersionID()), saved):
+		if s.Since(model.Version02) && s.attributesDiffer(in, s.Version(tenant, path, saved.VersionID())) {
+			return exists, nil // a restore never rewrites history
+		}
+		return unchanged, nil
+	case !saved.Old() && isSaved(current, saved) && !(s.Since(model.Version02) && s.attributesDiffer(in, current)):
 		return unchanged, nil
 	case !saved.Old() && current != nil && !s.m.Overwrite:
 		return exists, nil

@@ -146,7 +146,12 @@ func (c *Client) recode(ctx context.Context, r *messages.RestoreRecords_Record, 
 		put.File.Digests = &messages.Digests{Sha256: sum[:]}
 	}
 	o := codec.Options{Compress: r.Rule.GetCompress()}
-	if o.Key, err = c.keyFor(ctx, r.Tenant, put.File.Encryption.Request()); err != nil {
+	// A tenant that was taken off the list of a named key keeps the files that it has stored with it.
+	user := r.Tenant
+	if r.Encoding.GetKey() != 0 {
+		user = messages.RestoreTenant
+	}
+	if o.Key, err = c.keyFor(ctx, user, put.File.Encryption.Request()); err != nil {
 		return err
 	}
 	put.Body, put.Encoding, err = c.encode(content, o)

@@ -98,12 +98,13 @@ func (l *Live) Defaults() (all []model.Key) {
 	return all
 }
 
-// Active implements model.Keys. If the key has no active version yet, it tries to activate one.
+// Active implements model.Keys. If the key has no active version yet, it tries to activate one. A restore may
+// use every key for content that was saved encrypted.
 func (l *Live) Active(ctx context.Context, tenant, name string) (model.Key, error) {
 	name = cmp.Or(name, model.DefaultKeyName)
 	own, now := l.ring().Newest(name), l.view.Load()
 	held := own.Number != 0
-	if held && !own.allows(tenant) {
+	if held && !own.allows(tenant) && tenant != messages.RestoreTenant {
 		return model.Key{}, l.noKey(name)
 	}
 	if keys.Active(now.versions, name) == nil && (held || now.round == 0) {

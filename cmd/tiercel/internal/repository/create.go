@@ -53,6 +53,7 @@ type creating struct {
 	tree     treeWriter
 	contents *messages.BackupContents
 
+	first   bool // the target had no backup when this one began
 	pin     *pin
 	hinted  map[string]bool // packs whose hints it has used; only produce changes it
 	keys    map[uint64]bool
@@ -111,10 +112,15 @@ func (c *creating) extendLocks(ctx context.Context) error {
 			names = append(names, packsDir+"/"+name, indexDir+"/"+name)
 		}
 	}
-	if err := locker.RetainLike(ctx, backupsDir+"/"+c.Id, names); err != nil {
+	weaker, err := locker.RetainLike(ctx, backupsDir+"/"+c.Id, names)
+	if err != nil {
 		return fmt.Errorf("the backup %s is stored, but the object lock of its packs was not extended: %w; "+
 			"allow s3:GetObjectRetention and, with object lock, s3:PutObjectRetention (in Tiercel: configure), "+
 			"and run the backup again", c.Id, err)
+	}
+	if weaker > 0 {
+		c.Note("warning: the backup %s is locked in compliance mode, but %d older objects that it needs only in "+
+			"governance mode; run one backup with the right to bypass governance retention", c.Id, weaker)
 	}
 	return nil
 }
@@ -131,44 +137,6 @@ func parseRecipients(keys []string) ([]age.Recipient, []byte, error) {
 		return nil, nil, invalid("--recipient must be a public age key, which begins with age1; age-keygen makes one")
 	}
 	return recipients, salted([]byte("tiercel backup salt\n"), []byte(text)), nil
-}
-
-// claim checks that the target has only backups of this cluster, for these recipients and this signing key.
-func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest) error {
-	own := &messages.BackupOwner{ClusterId: c.ClusterId}
-	if c.Encrypted {
-		own.Recipients = salted(c.contents.Salt, []byte("recipients"))
-	}
-	if c.SigningKey != nil {
-		own.Recipients = mac(c.SigningKey, append([]byte(ownerDir), own.Recipients...))
-	}
-	objects, err := c.list(ctx, ownerDir, idPattern)
-	if err != nil {
-		return err
-	}
-	var owner *messages.BackupOwner
-	for _, id := range slices.Sorted(maps.Keys(objects)) { // of several first backups, the oldest one decides
-		found := &messages.BackupOwner{}
-		if err := c.get(ctx, objects[id], found); err == nil {
-			owner = cmp.Or(owner, found)
-		} else if !isDamage(err) {
-			return err
-		}
-	}
-	switch cluster := cmp.Or(owner.GetClusterId(), cmp.Or(earlier...).GetClusterId(), c.ClusterId); {
-	case cluster != c.ClusterId:
-		return model.Errorf(model.CodeConflict, "", "%s has the backups of another cluster, %s; this one is %s. "+
-			"Give each cluster a separate directory or prefix", c.Name, cluster, c.ClusterId)
-	case owner != nil && !proto.Equal(owner, own), len(earlier) > 0 && earlier[0].Encrypted != c.Encrypted:
-		return model.Errorf(model.CodeConflict, "", "the backups in %s were made with another key, or without "+
-			"one; use --recipient and --signing-key exactly as for the first of them, or use a new target", c.Name)
-	case owner == nil:
-		if last := c.export.cluster.LastBackup; last.GetTarget() == c.Name && len(earlier) == 0 {
-			c.Note("warning: %s is empty, although the backup %s went there; is it mounted?", c.Name, last.Id)
-		}
-		return c.put(ctx, ownerDir, c.Id, own)
-	}
-	return nil
 }
 
 // dropSparse removes the packs of which the newest backups need less than a quarter. Their blobs are stored again, so a
@@ -190,6 +158,7 @@ func dropSparse(packs map[string]target.Object, earlier []*messages.BackupManife
 
 // save stores content, leaves and manifest.
 func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest, recipients []age.Recipient) error {
+	c.first = len(earlier) == 0
 	if err := c.claim(ctx, earlier); err != nil {
 		return err
 	}
@@ -228,25 +197,32 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 }
 
 // commit writes the manifest. A prune first lists the packs that it condemns, and then reads the manifests. This writes
-// first and reads then, so at least one of them sees the other.
+// first and reads then, so at least one of them sees the other. The same holds for the first backups of two clusters.
 func (c *creating) commit(ctx context.Context) error {
-	check := func() error {
-		packs, err := c.usablePacks(ctx, condemnedDir)
-		if err == nil && !hasPacks(c.BackupManifest, packs) {
-			return model.Errorf(model.CodeConflict, "", "a concurrent prune of %s removes content that this backup "+
-				"needs; run the backup again, and it stores only that. Earlier backups are not affected", c.Name)
-		}
-		return err
-	}
-	if err := check(); err != nil {
+	if err := c.checkConflicts(ctx); err != nil {
 		return err
 	}
 	if err := c.put(ctx, backupsDir, c.Id, c.BackupManifest); err != nil {
 		return err
 	}
-	err := check()
+	err := c.checkConflicts(ctx)
 	if model.CodeOf(err) == model.CodeConflict {
-		_ = c.Target.Delete(ctx, backupsDir+"/"+c.Id) // without that right it stays, and no prune counts it
+		_ = c.Target.Delete(ctx, backupsDir+"/"+c.Id) // without that right it stays, and displaces no other backup
+	}
+	return err
+}
+
+// checkConflicts returns a conflict if a concurrent command has made this backup unusable.
+func (c *creating) checkConflicts(ctx context.Context) error {
+	if c.first {
+		if err := c.checkStillOwner(ctx); err != nil {
+			return err
+		}
+	}
+	packs, err := c.usablePacks(ctx, condemnedDir)
+	if err == nil && !hasPacks(c.BackupManifest, packs) {
+		return model.Errorf(model.CodeConflict, "", "a concurrent prune of %s removes content that this backup "+
+			"needs; run the backup again, and it stores only that. Earlier backups are not affected", c.Name)
 	}
 	return err
 }

@@ -66,8 +66,15 @@ func TestCreate_LocksReusedPacksAsLongAsItsManifest(t *testing.T) {
 		return *at
 	}
 	g.node.put(files{"a": "content"})
-	for i, days := range []uint{1, 3, 2} {
-		require.NoError(t, s3.SetObjectLockConfig(ctx, "backups", new(minio.Compliance), &days, new(minio.Days)))
+	for i, rule := range []struct {
+		mode minio.RetentionMode
+		days uint
+	}{
+		{minio.Governance, 1}, {minio.Governance, 3}, {minio.Governance, 2},
+		{minio.Compliance, 2}, {minio.Compliance, 4}, {minio.Governance, 5},
+	} {
+		days := rule.days
+		require.NoError(t, s3.SetObjectLockConfig(ctx, "backups", &rule.mode, &days, new(minio.Days)))
 		r := g.repository()
 		r.Target = bucket
 		made, err := r.Create(ctx, g.node.Client, CreateOptions{})
@@ -79,6 +86,9 @@ func TestCreate_LocksReusedPacksAsLongAsItsManifest(t *testing.T) {
 				reused = reused || !strings.HasPrefix(name, made.Id)
 				assert.False(t, until(packsDir+"/"+name).Before(end), "%d days: %s", days, name)
 				assert.False(t, until(indexDir+"/"+name).Before(end), "%d days: %s", days, name)
+				mode, _, err := s3.GetObjectRetention(ctx, "backups", packsDir+"/"+name, "")
+				require.NoError(t, err)
+				assert.Contains(t, []minio.RetentionMode{rule.mode, minio.Compliance}, *mode, name)
 			}
 		}
 		assert.Equal(t, i > 0, reused)

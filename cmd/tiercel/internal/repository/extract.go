@@ -22,7 +22,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cmd/tiercel/internal/target"
 	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/internal/platform"
 	"tiercel/internal/trust/keyring"
@@ -89,6 +88,11 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 		return Tally{}, err
 	}
 	defer root.Close()
+	endLease, err := b.lease(ctx)
+	if err != nil {
+		return Tally{}, err
+	}
+	defer endLease()
 	x := &extracting{Backup: b, o: o, root: root, dirs: map[string]bool{}}
 	var lost int64
 	err = pipeline(ctx, func(add func(*piece) error) (err error) {
@@ -121,7 +125,7 @@ func (x *extracting) nameOf(e *messages.BackupEntry) string {
 
 // unfinishedName is the same in each run, so that a killed one leaves nothing behind.
 func unfinishedName(name string) string {
-	return path.Join(path.Dir(name), ".tiercel-"+release.Hash(name)+target.Unfinished)
+	return path.Join(path.Dir(name), transfer.TemporaryName(release.Hash(name)))
 }
 
 func (x *extracting) produce(e *messages.BackupEntry, add func(*piece) error) error {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -93,7 +94,8 @@ func extractForged(t *testing.T, entries []byte) (Tally, error) {
 	}
 	g, leaf := newRig(t, nil), compressor().EncodeAll(entries, []byte{0})
 	g.objects[packsDir+"/"+forgedPack] = append([]byte(forgedContent), leaf...)
-	b := &Backup{g.repository(), &messages.BackupManifest{}, &messages.BackupContents{
+	g.objects[backupsDir+"/"+path.Dir(forgedPack)] = []byte("it only has to exist")
+	b := &Backup{g.repository(), &messages.BackupManifest{Id: path.Dir(forgedPack)}, &messages.BackupContents{
 		Leaves: []*messages.BackupContents_Leaf{{Copies: []*messages.BlobRef{
 			{Id: salted(nil, leaf), Pack: forgedPack, Offset: uint64(len(forgedContent)), Bytes: uint32(len(leaf))},
 		}}},

@@ -5,15 +5,18 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/target"
 	"tiercel/httpapi/api"
 )
 
@@ -61,6 +64,13 @@ func (g rig) everyKill(run func(t *testing.T, g, killed rig)) {
 			run(t, g, g.with(killing(next, when == "after")))
 		})
 	}
+}
+
+// withoutLeases returns the objects of the target, except for what killed readers have left.
+func (g rig) withoutLeases() map[string][]byte {
+	objects := maps.Clone(g.objects)
+	maps.DeleteFunc(objects, func(name string, _ []byte) bool { return path.Dir(name) == readingDir })
+	return objects
 }
 
 // withGarbage returns a target with two backups. Only the first has "old content", which the node now has again.
@@ -141,7 +151,7 @@ func TestExtract_KilledAtEveryStepContinues(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, readDir(t, dir))
 		assert.Equal(t, first.Files, again.Unchanged)
-		assert.Equal(t, base.objects, g.objects)
+		assert.Equal(t, base.objects, g.withoutLeases())
 	})
 }
 
@@ -152,6 +162,7 @@ func TestRestore_KilledAtEveryStepContinues(t *testing.T) {
 		runs++
 		o := RestoreOptions{Scope: defaultScope, Into: fmt.Sprint("/run", runs)}
 		_, _ = killed.restore(o)
+		g.takeNotes()
 		finished := g.node.files(o.Into + "/")
 		again, err := g.restore(o)
 		require.NoError(t, err)
@@ -159,7 +170,7 @@ func TestRestore_KilledAtEveryStepContinues(t *testing.T) {
 		assert.Equal(t, want, g.node.files(o.Into+"/"))
 		assert.EqualValues(t, len(finished), again.Unchanged)
 		assert.EqualValues(t, len("shared"+"single"), g.sentBytes.Load(), "each record is sent once")
-		assert.Equal(t, base.objects, g.objects)
+		assert.Equal(t, base.objects, g.withoutLeases())
 	})
 }
 
@@ -221,5 +232,159 @@ func TestPruneAndCreate_InterleavedAtEveryStepLoseNothing(t *testing.T) {
 		_, err := g.with(interleaving(next, func() { id = g.save(nil) })).prune()
 		require.NoError(t, err)
 		assert.Contains(t, g.check(), id)
+	})
+}
+
+// extractAt extracts one backup, and returns its files.
+func (g rig) extractAt(id string) (files, error) {
+	r := g.repository()
+	defer r.Close()
+	b, err := r.Open(g.t.Context(), id, defaultScope)
+	if err != nil {
+		return nil, err
+	}
+	dir := g.t.TempDir()
+	_, err = b.Extract(g.t.Context(), dir, ExtractOptions{Scope: defaultScope})
+	return readDir(g.t, dir), err
+}
+
+func TestPruneAndReaders_InterleavedAtEveryStepSeeNoDamage(t *testing.T) {
+	base, newest := withGarbage(t)
+	oldest := base.check()[0]
+	prune := func(t *testing.T, g rig) func() {
+		return func() {
+			_, err := g.prune()
+			assert.NoError(t, err)
+		}
+	}
+	finished := 0
+	everyStep(t, "prune within extract", func(t *testing.T, next func(string) int64) {
+		g := base.fork(t)
+		got, err := g.with(interleaving(next, prune(t, g))).extractAt(oldest)
+		if model.CodeOf(err) != model.CodeNotFound { // otherwise the prune came first
+			finished++
+			require.NoError(t, err)
+			assert.Equal(t, g.saved[oldest], got)
+		}
+		prune(t, g)()
+		assert.Equal(t, []string{newest}, g.check())
+		assert.Zero(t, g.copies("old content"))
+	})
+	assert.Greater(t, finished, 3)
+	everyStep(t, "prune within verify", func(t *testing.T, next func(string) int64) {
+		g := base.fork(t)
+		v, err := g.with(interleaving(next, prune(t, g))).verify()
+		require.NoError(t, err)
+		assert.Empty(t, append(v.DamagedPacks, v.DamagedManifests...))
+		assert.Zero(t, v.LostFiles)
+		assert.NotContains(t, strings.Join(g.names(), " "), damagedDir)
+	})
+	everyStep(t, "prune within prune", func(t *testing.T, next func(string) int64) {
+		g := base.fork(t)
+		prune(t, g.with(interleaving(next, prune(t, g))))()
+		assert.Equal(t, []string{newest}, g.check())
+	})
+	everyStep(t, "a reader begins within prune", func(t *testing.T, next func(string) int64) {
+		g := base.fork(t)
+		r := g.repository()
+		defer r.Close()
+		b, err := r.Open(t.Context(), oldest, Scope{})
+		require.NoError(t, err)
+		var endLease func()
+		prune(t, g.with(interleaving(next, func() { endLease, _ = b.lease(t.Context()) })))()
+		if endLease != nil {
+			prune(t, g)()
+			assert.Equal(t, 1, g.copies("old content"))
+			endLease()
+		}
+		prune(t, g)()
+		assert.Zero(t, g.copies("old content"))
+	})
+}
+
+func TestLease_IsRenewedAndExpiresByTheClockOfTheTarget(t *testing.T) {
+	defer func(old time.Duration) { renewLeaseEvery = old }(renewLeaseEvery)
+	base, _ := withGarbage(t)
+	oldest, ctx, dir := base.check()[0], t.Context(), t.TempDir()
+	r := base.repository()
+	defer r.Close()
+	r.Target, _ = target.Open(dir, target.Options{})
+	for name, data := range base.objects {
+		require.NoError(t, r.Target.Put(ctx, name, data))
+	}
+	b, err := r.Open(ctx, oldest, Scope{})
+	require.NoError(t, err)
+	leases := func() []string {
+		names, _ := filepath.Glob(filepath.Join(dir, readingDir, "*[^p]")) // without unfinished ones
+		return names
+	}
+	renewLeaseEvery = time.Millisecond
+	end, err := b.lease(ctx)
+	require.NoError(t, err)
+	seen := map[string]bool{}
+	require.Eventually(t, func() bool {
+		for _, name := range leases() {
+			seen[name] = true
+		}
+		return len(seen) > 2
+	}, time.Minute, time.Millisecond)
+	end()
+	require.Empty(t, leases())
+
+	_, err = b.writeLease(ctx)
+	require.NoError(t, err)
+	manifests, _ := filepath.Glob(filepath.Join(dir, backupsDir, "*"))
+	lastYear := time.Now().AddDate(-1, 0, 0) // as if the clock of the prune were a year ahead
+	for _, c := range []struct {
+		sinceLease time.Duration // until the newest manifest
+		removed    int
+	}{{leaseLasts / 2, 0}, {2 * leaseLasts, 1}} {
+		require.NoError(t, os.Chtimes(leases()[0], time.Time{}, lastYear))
+		for _, name := range manifests {
+			require.NoError(t, os.Chtimes(name, time.Time{}, lastYear.Add(c.sinceLease)))
+		}
+		out, err := r.Prune(ctx, Policy{Last: 1}, false)
+		require.NoError(t, err)
+		assert.Len(t, out.Removed, c.removed)
+		assert.Len(t, leases(), 1-c.removed)
+	}
+}
+
+func TestExtract_ReadsATargetThatCannotBeWritten(t *testing.T) {
+	g, newest := withGarbage(t)
+	got, err := g.with(func(op string, do func() error) error {
+		if strings.HasPrefix(op, "put") || strings.HasPrefix(op, "delete") {
+			return os.ErrPermission
+		}
+		return do()
+	}).extractAt(newest)
+	require.NoError(t, err)
+	assert.Equal(t, g.saved[newest], got)
+	assert.Contains(t, g.takeNotes(), "a prune will not notice")
+}
+
+func TestCreate_OfTwoClustersInterleavedAtEveryStepGivesTheTargetToOne(t *testing.T) {
+	nodes := []*node{startNode(t), startNode(t)}
+	for i, n := range nodes {
+		n.put(files{"a": fmt.Sprint("content of ", i)})
+	}
+	everyStep(t, "create within create", func(t *testing.T, next func(string) int64) {
+		first := newRig(t, nodes[0])
+		second := first
+		second.node = nodes[1]
+		errOther := errors.New("it has not run")
+		_, err := first.with(interleaving(next, func() {
+			_, errOther = second.create(CreateOptions{})
+		})).create(CreateOptions{})
+		require.True(t, (err == nil) != (errOther == nil), "%v; %v", err, errOther)
+		winner, loser := first, second
+		if err != nil {
+			assert.ErrorContains(t, err, "another cluster")
+			winner, loser = second, first
+		}
+		_, err = loser.create(CreateOptions{})
+		assert.ErrorContains(t, err, "another cluster")
+		winner.save(nil)
+		assert.Len(t, winner.check(), 2)
 	})
 }

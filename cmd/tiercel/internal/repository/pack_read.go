@@ -35,19 +35,22 @@ func (r *Repository) learn(pack string, item *messages.PackIndex_Item) {
 	}
 }
 
-// loadIndexes learns the blobs of packs. Of two with the same id, the newer one counts. It skips a pack whose index is
-// damaged, or states another size.
-func (r *Repository) loadIndexes(ctx context.Context, packs map[string]target.Object) error {
+// readIndexes calls fn with the index of each pack, oldest first. It skips an index that is missing or damaged.
+func (r *Repository) readIndexes(ctx context.Context, packs []string, fn func(string, *messages.PackIndex)) error {
 	objects, err := r.list(ctx, indexDir, packPattern)
 	if err != nil {
 		return err
 	}
-	for names := range slices.Chunk(slices.Sorted(maps.Keys(packs)), indexReaders) {
+	for names := range slices.Chunk(slices.Sorted(slices.Values(packs)), indexReaders) {
 		var g errgroup.Group
-		indexes := make([]messages.PackIndex, len(names))
+		indexes := make([]*messages.PackIndex, len(names))
 		for i, name := range names {
 			g.Go(func() error {
-				if err := r.get(ctx, objects[name], &indexes[i]); !isDamage(err) {
+				index := &messages.PackIndex{}
+				err := r.get(ctx, objects[name], index)
+				if err == nil {
+					indexes[i] = index
+				} else if !isDamage(err) {
 					return err
 				}
 				return nil
@@ -56,41 +59,94 @@ func (r *Repository) loadIndexes(ctx context.Context, packs map[string]target.Ob
 		if err := g.Wait(); err != nil {
 			return err
 		}
-		for i, name := range names {
-			if int64(indexes[i].PackBytes) == packs[name].Bytes {
-				for _, item := range indexes[i].Items {
-					r.learn(name, item)
-				}
+		for i, index := range indexes {
+			if index != nil {
+				fn(names[i], index)
 			}
 		}
+	}
+	return nil
+}
+
+// loadIndexes learns the blobs of packs for a new backup. Of two with the same id, the newer one counts. It skips a
+// pack whose index is damaged, or states another size.
+func (r *Repository) loadIndexes(ctx context.Context, packs map[string]target.Object) error {
+	if err := r.readIndexes(ctx, slices.Collect(maps.Keys(packs)), func(name string, index *messages.PackIndex) {
+		if int64(index.PackBytes) == packs[name].Bytes {
+			for _, item := range index.Items {
+				r.learn(name, item)
+			}
+		}
+	}); err != nil {
+		return err
 	}
 	return r.scratch.err()
 }
 
-// readPieces gives each piece with a record its verified body, or the damage. If a later backup has replaced a damaged
-// blob, it reads that one.
+// loadCopies learns every place of every blob. It includes damaged and truncated packs, whose other blobs are intact.
+func (r *Repository) loadCopies(ctx context.Context) error {
+	packs, err := r.list(ctx, packsDir, packPattern)
+	if err != nil {
+		return err
+	}
+	return r.readIndexes(ctx, slices.Collect(maps.Keys(packs)), func(name string, index *messages.PackIndex) {
+		for _, item := range index.Items {
+			if b := item.Blob; b.GetBytes() > 0 {
+				ref := &messages.BlobRef{Id: b.Id, Pack: name, Offset: b.Offset, Bytes: b.Bytes}
+				r.scratch.set(copyKeys+string(b.Id)+name, ref)
+			}
+		}
+	})
+}
+
+// otherCopies returns the other places of a blob, newest first.
+func (r *Repository) otherCopies(ctx context.Context, blob *messages.BlobRef) (copies []*messages.BlobRef, _ error) {
+	r.indexed.Do(func() { r.indexErr = r.loadCopies(ctx) })
+	if r.indexErr != nil {
+		return nil, r.indexErr
+	}
+	err := each(r.scratch, copyKeys+string(blob.Id), func(other *messages.BlobRef) error {
+		if other.Pack != blob.Pack && other.Bytes == blob.Bytes && bytes.Equal(other.Id, blob.Id) {
+			copies = append(copies, other)
+		}
+		return nil
+	})
+	slices.Reverse(copies)
+	return copies, err
+}
+
+// readPieces gives each piece with a record its verified body, or the damage. For a damaged blob it tries every other
+// copy in the target. Reports of damage play no part, so a verification never makes a blob unreadable.
 func (b *Backup) readPieces(ctx context.Context, pieces []*piece) error {
 	if err := b.readInPlace(ctx, pieces); err != nil {
 		return err
 	}
-	var moved []*piece
+	untried := map[*piece][]*messages.BlobRef{}
 	for _, p := range pieces {
-		if p.err == nil {
-			continue
-		}
-		b.indexed.Do(func() {
-			packs, err := b.usablePacks(ctx, damagedDir)
-			b.indexErr = cmp.Or(err, b.loadIndexes(ctx, packs))
-		})
-		if b.indexErr != nil {
-			return b.indexErr
-		}
-		old, other := p.record.Blob, &messages.BlobRef{}
-		if b.scratch.get(blobKeys+string(old.Id), other) && other.Pack != old.Pack && other.Bytes == old.Bytes {
-			p.record, moved = &messages.BackupFile_Record{Blob: other, Encoding: p.record.Encoding}, append(moved, p)
+		if p.err != nil {
+			copies, err := b.otherCopies(ctx, p.record.Blob)
+			if err != nil {
+				return err
+			}
+			untried[p] = copies
 		}
 	}
-	return b.readInPlace(ctx, moved)
+	for {
+		var moved []*piece
+		for p, copies := range untried {
+			if p.err != nil && len(copies) > 0 {
+				p.record = &messages.BackupFile_Record{Blob: copies[0], Encoding: p.record.Encoding}
+				untried[p] = copies[1:]
+				moved = append(moved, p)
+			}
+		}
+		if len(moved) == 0 {
+			return nil
+		}
+		if err := b.readInPlace(ctx, moved); err != nil {
+			return err
+		}
+	}
 }
 
 // readInPlace is readPieces without replacements. It reads blobs that are close together with one request.

@@ -20,7 +20,7 @@ import (
 type Policy struct {
 	Last   int           // the newest ones that are complete; at least one stays
 	Within time.Duration // all that are younger
-	// Exclusive promises that no backup runs. The prune then writes nothing, and so works on a full target.
+	// Exclusive promises that no other command runs. The prune then writes nothing, and so works on a full target.
 	Exclusive bool
 }
 
@@ -36,11 +36,17 @@ type Pruned struct {
 // runningFor is how long after its last pack a backup without a manifest counts as running.
 const runningFor = time.Hour
 
+// trustClockFor is how long after the newest backup a prune counts ages by its own clock.
+const trustClockFor = 48 * time.Hour
+
+// maxDamagedBlobs limits the ids that a prune keeps in memory.
+const maxDamagedBlobs = 1 << 20
+
 // leftPattern also matches what an interrupted write has left.
 var leftPattern = regexp.MustCompile(strings.TrimSuffix(packPattern.String(), "$") + `(\.tmp)?$`)
 
 // seriesOf is equal for backups that can replace each other.
-func seriesOf(m *messages.BackupManifest) string { return fmt.Sprint(m.Scope, m.Tier3) }
+func seriesOf(m *messages.BackupManifest) string { return fmt.Sprint(m.ClusterId, m.Scope, m.Tier3) }
 
 // finishedAmong returns the ids in the names of packs whose backups have a manifest, or had one before a prune.
 func finishedAmong[T any](packs map[string]T, all []*messages.BackupManifest) (ids []string) {
@@ -58,9 +64,23 @@ func finishedAmong[T any](packs map[string]T, all []*messages.BackupManifest) (i
 	return ids
 }
 
+// referenceTime returns the time from which a policy counts ages. A clock that is far ahead must not make all backups
+// look old. That cannot be told from a pause of the backups, so in both cases the newest backup sets the time.
+func referenceTime(all []*messages.BackupManifest, now time.Time) time.Time {
+	var newest int64
+	for _, m := range all {
+		newest = max(newest, m.AtUnixMs)
+	}
+	if at := time.UnixMilli(newest); now.Sub(at) > trustClockFor {
+		return at
+	}
+	return now
+}
+
 // expired returns the ids of the backups that a policy removes. One that is empty, or lacks files or packs, never
 // counts, so it cannot displace a good one.
 func (p Policy) expired(all []*messages.BackupManifest, usable map[string]target.Object, now time.Time) []string {
+	now = referenceTime(all, now)
 	ids, good := []string{}, map[string]int{}
 	for _, m := range slices.Backward(all) {
 		young := p.Within > 0 && now.Sub(time.UnixMilli(m.AtUnixMs)) <= p.Within
@@ -74,7 +94,7 @@ func (p Policy) expired(all []*messages.BackupManifest, usable map[string]target
 }
 
 // Prune removes old backups, and then the packs that no backup needs. It needs no key. It can be interrupted, and can
-// run next to a backup; see commit.
+// run next to a backup (see commit) and next to a reader (see lease.go).
 func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pruned, error) {
 	out := Pruned{DryRun: dryRun}
 	all, err := r.allManifests(ctx)
@@ -85,11 +105,12 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 	if err != nil {
 		return out, err
 	}
-	intact, err := r.Intact(ctx)
-	if err != nil {
-		return out, err
-	}
 	out.Removed = policy.expired(all, usable, time.Now())
+	if !policy.Exclusive {
+		if out.Removed, err = r.withoutLeased(ctx, out.Removed); err != nil {
+			return out, err
+		}
+	}
 	garbage, err := r.finishedPacks(ctx, all, policy.Exclusive)
 	if err != nil {
 		return out, err
@@ -101,13 +122,11 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 			r.Note("warning: the backup %s lacks unreadable files, so it replaces no older one; "+
 				"restore or delete those files in the cluster", m.Id)
 		}
-		if !intact(m) {
-			r.Note("warning: the backup %s has damaged packs, so all newer packs stay: they may replace those. "+
-				"To give it up, delete %s/%[1]s", m.Id, backupsDir)
-			maps.DeleteFunc(garbage, func(name string, _ []target.Object) bool { return name > m.Id })
-		}
 	}
 	spare(garbage, all)
+	if err := r.spareCopies(ctx, garbage, all); err != nil {
+		return out, err
+	}
 	if !dryRun {
 		err = r.remove(ctx, out.Removed, garbage, policy.Exclusive)
 	}
@@ -118,6 +137,68 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 		}
 	}
 	return out, err
+}
+
+// withoutLeased returns the ids of those backups that no command is reading.
+func (r *Repository) withoutLeased(ctx context.Context, ids []string) ([]string, error) {
+	leased, _, err := r.leases(ctx)
+	return slices.DeleteFunc(ids, func(id string) bool {
+		if leased[id] != "" {
+			r.Note("the backup %s stays, because a restore or an extraction is reading it; if that has ended, "+
+				"delete %s", id, leased[id])
+		}
+		return leased[id] != ""
+	}), err
+}
+
+// spareCopies removes the packs from garbage that have a copy of a blob whose own pack is damaged or missing, and that
+// a kept backup needs. Readers use such copies; see readPieces.
+func (r *Repository) spareCopies(
+	ctx context.Context, garbage map[string][]target.Object, kept []*messages.BackupManifest,
+) error {
+	intact, err := r.usablePacks(ctx, damagedDir)
+	if err != nil {
+		return err
+	}
+	damaged := map[string]bool{}
+	for _, m := range kept {
+		for name, bytes := range m.Packs {
+			if _, found := intact[name]; !found && bytes > 0 {
+				damaged[name] = true
+			}
+		}
+		if !hasPacks(m, intact) {
+			r.Note("warning: the backup %s has damaged packs, so the packs that may replace those stay. "+
+				"To give it up, delete %s/%[1]s", m.Id, backupsDir)
+		}
+	}
+	if len(damaged) == 0 || len(garbage) == 0 {
+		return nil
+	}
+	wanted, indexed := map[string]bool{}, 0
+	if err := r.readIndexes(ctx, slices.Collect(maps.Keys(damaged)), func(_ string, index *messages.PackIndex) {
+		if len(wanted) > maxDamagedBlobs {
+			return
+		}
+		indexed++
+		for _, item := range index.Items {
+			wanted[string(item.Blob.GetId())] = true
+		}
+	}); err != nil {
+		return err
+	}
+	if indexed < len(damaged) { // any pack may have a copy
+		clear(garbage)
+		return nil
+	}
+	isCopy := func(item *messages.PackIndex_Item) bool {
+		return item.Blob.GetBytes() > 0 && wanted[string(item.Blob.Id)]
+	}
+	return r.readIndexes(ctx, slices.Collect(maps.Keys(garbage)), func(name string, index *messages.PackIndex) {
+		if slices.ContainsFunc(index.Items, isCopy) {
+			delete(garbage, name)
+		}
+	})
 }
 
 // allManifests fails unless it knows what each backup needs.
@@ -177,6 +258,9 @@ func (r *Repository) remove(
 			return err
 		}
 	}
+	if err := r.spareForLateReaders(ctx, garbage, exclusive); err != nil {
+		return err
+	}
 	if len(garbage) == 0 {
 		return r.removeLists(ctx)
 	}
@@ -202,6 +286,37 @@ func (r *Repository) remove(
 		r.Progress.Done()
 	}
 	return cmp.Or(r.delete(ctx, condemnedDir+"/"+list), r.removeLists(ctx))
+}
+
+// spareForLateReaders clears garbage if a command is reading a backup whose manifest is gone, because it is no longer
+// known which packs that needs. It also deletes the leases that have expired.
+func (r *Repository) spareForLateReaders(
+	ctx context.Context, garbage map[string][]target.Object, exclusive bool,
+) error {
+	leased, expired, err := r.leases(ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range expired {
+		if err := r.delete(ctx, o.Name); err != nil {
+			return err
+		}
+	}
+	if len(leased) == 0 || exclusive {
+		return nil
+	}
+	manifests, err := r.list(ctx, backupsDir, idPattern)
+	if err != nil {
+		return err
+	}
+	for id, lease := range leased {
+		if _, exists := manifests[id]; !exists && len(garbage) > 0 {
+			r.Note("no space is freed, because a command is still reading the removed backup %s; prune again "+
+				"later, or delete %s if that command has ended", id, lease)
+			clear(garbage)
+		}
+	}
+	return nil
 }
 
 // removeLists deletes the lists of packs that are all gone.

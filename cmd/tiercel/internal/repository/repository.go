@@ -24,12 +24,13 @@ import (
 
 // The directories of a target.
 const (
-	ownerDir     = "owner"
+	ownerDir     = target.OwnerDir
 	backupsDir   = "backups"
 	packsDir     = "packs"
 	indexDir     = "index"
 	damagedDir   = "damaged"
 	condemnedDir = "condemned"
+	readingDir   = "reading"
 )
 
 // Repository is the backups in one target. One command uses it, and then closes it.
@@ -87,6 +88,9 @@ func (r *Repository) list(ctx context.Context, dir string, pattern *regexp.Regex
 // Manifests returns the backups, oldest first, and the ids of those whose manifest is damaged or forged.
 func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManifest, damaged []string, _ error) {
 	objects, err := r.list(ctx, backupsDir, idPattern)
+	if err != nil {
+		return nil, nil, err
+	}
 	unsigned := false
 	for _, id := range slices.Sorted(maps.Keys(objects)) {
 		m := &messages.BackupManifest{}
@@ -99,12 +103,18 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 			all = append(all, m)
 		}
 	}
+	if len(damaged) > 0 { // a concurrent prune may have deleted them since the listing
+		if objects, err = r.list(ctx, backupsDir, idPattern); err != nil {
+			return nil, nil, err
+		}
+		damaged = slices.DeleteFunc(damaged, func(id string) bool { return objects[id].Name == "" })
+	}
 	if r.SigningKey != nil && len(all) == 0 && unsigned {
 		return nil, nil, model.Errorf(model.CodeConflict, "", "the backups in %s are not signed with this key; use "+
 			"--signing-key exactly as for the first of them", r.Name)
 	}
 	r.warnIfUnchecked(all)
-	return all, damaged, err
+	return all, damaged, nil
 }
 
 // noticed returns the packs that the lists in some directories name.

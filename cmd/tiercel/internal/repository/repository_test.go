@@ -76,6 +76,52 @@ func TestDamage_CostsOnlyItsFilesAndTheNextBackupHealsIt(t *testing.T) {
 	}
 }
 
+// flip damages some content in the packs of one backup.
+func (g rig) flip(id, content string) {
+	for name, data := range g.objects {
+		if at := bytes.Index(data, []byte(content)); at >= 0 && path.Dir(name) == packsDir+"/"+id {
+			g.objects[name] = bytes.Clone(data)
+			g.objects[name][at] ^= 1
+			return
+		}
+	}
+	require.Fail(g.t, "no pack has "+content)
+}
+
+func TestDamage_CostsNothingWhileEachBlobHasAnIntactCopy(t *testing.T) {
+	g := newRig(t, startNode(t))
+	verify := func(lost int64) {
+		v, err := g.verify()
+		require.NoError(t, err)
+		require.Equal(t, lost, v.LostFiles, g.takeNotes())
+	}
+	first := g.save(files{"a": "content of a", "b": "content of b", "c": "content of c"})
+	g.flip(first, "content of a")
+	verify(1)
+	second := g.save(nil)
+	g.flip(second, "content of b")
+	verify(0)
+	third := g.save(nil)
+	g.flip(third, "content of a") // only the middle copy is intact
+	g.flip(third, "content of b") // only the oldest one
+	verify(0)
+	assert.Len(t, g.check(), 3)
+
+	for _, id := range []string{first, second} { // as a prune that keeps only recent backups
+		delete(g.objects, backupsDir+"/"+id)
+	}
+	_, err := g.prune()
+	require.NoError(t, err)
+	assert.Equal(t, []string{third}, g.check())
+
+	require.NoError(t, g.node.Delete(t.Context(), "/a"))
+	fourth := g.save(nil)
+	_, err = g.prune()
+	require.NoError(t, err)
+	assert.Equal(t, []string{fourth}, g.check())
+	assert.Zero(t, g.copies("content of a"))
+}
+
 func TestCreate_RejectsAnUnsuitableTargetAndChangesNothing(t *testing.T) {
 	g := newRig(t, startNode(t)).encrypted()
 	g.save(files{"secret name": "secret content"})
@@ -202,8 +248,8 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, c := range []struct {
 		policy Policy
-		// Hourly backups until an hour ago: good, incomplete, damaged, empty, with tier 3, or of a prefix.
-		// Capitals are removed.
+		// Hourly backups until an hour ago: good, incomplete, damaged, empty, with tier 3, of a prefix, or of another
+		// cluster. Capitals are removed.
 		backups string
 	}{
 		{Policy{Last: 2}, "GGgg"},
@@ -214,6 +260,7 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 		{Policy{Last: 1}, "GIDgid"},
 		{Policy{Last: 1}, "GgPPp"},
 		{Policy{Last: 1}, "TtGgee"},
+		{Policy{Last: 1}, "cGg"},
 	} {
 		var all []*messages.BackupManifest
 		var want []string
@@ -221,7 +268,7 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 			m := map[byte]*messages.BackupManifest{
 				'g': {Packs: map[string]uint64{"usable": 1, "only hints": 0}}, 'i': {UnreadableFiles: 1},
 				'd': {Packs: map[string]uint64{"missing": 1}}, 'p': {Scope: []byte("p")},
-				'e': {}, 't': {Tier3: true},
+				'e': {}, 't': {Tier3: true}, 'c': {ClusterId: "other"},
 			}[kind]
 			if kind != 'e' {
 				m.Files = 1
@@ -233,4 +280,14 @@ func TestPolicy_CountsOnlyGoodBackupsOfEachScope(t *testing.T) {
 		}
 		assert.ElementsMatch(t, want, c.policy.expired(all, map[string]target.Object{"usable": {}}, now), "%+v", c)
 	}
+}
+
+func TestPolicy_CountsFromTheNewestBackupIfTheClockIsFarAhead(t *testing.T) {
+	const day = 24 * time.Hour
+	newest := time.Unix(1e9, 0)
+	var all []*messages.BackupManifest
+	for _, age := range []time.Duration{9 * day, 6 * day, day, 0} {
+		all = append(all, &messages.BackupManifest{Id: age.String(), Files: 1, AtUnixMs: newest.Add(-age).UnixMilli()})
+	}
+	assert.Equal(t, []string{all[0].Id}, Policy{Within: 7 * day}.expired(all, nil, newest.AddDate(1, 0, 0)))
 }

@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -27,12 +28,14 @@ type RestoreOptions struct {
 	Into          string // replaces the prefix; like it, or "/". Rules and buckets are not restored then
 	IntoDirectory bool   // if the prefix is a file, it keeps its name within Into
 	Overwrite     bool
+	KeepExisting  bool // restores everything into a cluster that has files, as a restore of each part would
 }
 
 // Restored is the outcome of a restore.
 type Restored struct {
 	Tally
 	Releases    int64 `json:"releases"`
+	Removed     int64 `json:"removed_files"` // plain files of a release that was replaced
 	Credentials int64 `json:"suspended_credentials"`
 	Unversioned int64 `json:"skipped_old_versions"` // their directory has no versioning
 	Unlocked    int64 `json:"dropped_locks"`        // their directory has no object lock
@@ -70,7 +73,8 @@ type restoring struct {
 
 	rules      map[string][]*messages.EncodingRule // of the cluster, by tenant
 	otherOwner map[string]bool                     // principals whose name another one has now
-	newIDs     map[string]string                   // with Into: of the releases, by their old ids
+	places     map[place]*releasesAt
+	newIDs     map[string]string // with Into: of the releases, by their old ids
 }
 
 // Restore writes a backup into a running cluster. Entries that fail are named and counted, and are no error. After an
@@ -79,17 +83,15 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 	r := &restoring{
 		Backup: b, client: client, o: o, name: release.Hash(b.Manifest.Id, o.Tenant, o.Prefix, o.Into),
 		otherOwner: map[string]bool{}, newIDs: map[string]string{}, rules: map[string][]*messages.EncodingRule{},
+		places: map[place]*releasesAt{},
 	}
 	r.Tally.Backup = b.Manifest.Id
-	if o.Scope == (Scope{}) {
-		b.Progress.Found(int64(b.Manifest.Files), int64(b.Manifest.ContentBytes))
-		keys := &messages.BackupCall_CheckKeys{CheckKeys: &messages.BackupCall_Keys{Keys: b.contents.Keys}}
-		if _, err := call(ctx, client, &messages.BackupCall{Kind: keys}, 0); err != nil {
-			return r.Restored, err
-		}
+	endLease, err := b.lease(ctx)
+	if err != nil {
+		return r.Restored, err
 	}
-	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion}
-	if _, err := r.step(ctx, begin); err != nil {
+	defer endLease()
+	if err := r.begin(ctx); err != nil {
 		return r.Restored, err
 	}
 	lost, err := b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error { return r.add(ctx, e) })
@@ -107,13 +109,38 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 	return r.Restored, err
 }
 
+func (r *restoring) begin(ctx context.Context) error {
+	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: r.contents.NewestVersion}
+	if _, err := r.step(ctx, begin); err != nil {
+		return err
+	}
+	if r.o.Scope == (Scope{}) {
+		r.Progress.Found(int64(r.Manifest.Files), int64(r.Manifest.ContentBytes))
+		keys := &messages.BackupCall_CheckKeys{CheckKeys: &messages.BackupCall_Keys{Keys: r.contents.Keys}}
+		_, err := call(ctx, r.client, &messages.BackupCall{Kind: keys}, 0)
+		if lacks, ok := errors.AsType[*model.Error](err); ok && lacks.Code == model.CodeInvalidArgument {
+			r.Note("warning: %s, and repeat the command. Meanwhile, all that needs no such key is restored",
+				lacks.Message)
+		} else if err != nil {
+			return err
+		}
+	}
+	if !r.mayMix() {
+		return nil
+	}
+	return r.surveyReleases(ctx)
+}
+
+// whole reports whether the backup takes the place of the cluster's content, which must be empty or overwritten.
+func (r *restoring) whole() bool { return r.o.Scope == Scope{} && !r.o.KeepExisting }
+
 func (b *Backup) errNothing(scope Scope) error {
 	return model.Errorf(model.CodeNotFound, "", "the backup %s has nothing in %s; its tenants are %s", b.Manifest.Id,
 		scope, strings.Join(b.Tenants()[:min(20, len(b.Tenants()))], ", "))
 }
 
 func (r *restoring) step(ctx context.Context, m *messages.Restore) (*messages.CommandResult, error) {
-	m.Name, m.Whole, m.Overwrite = r.name, r.o.Scope == Scope{}, r.o.Overwrite
+	m.Name, m.Whole, m.Overwrite = r.name, r.whole(), r.o.Overwrite
 	if r.Backup != nil {
 		m.ClusterVersion = r.contents.ClusterVersion
 	}
@@ -158,17 +185,22 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 	return nil
 }
 
+// destinationOf returns where a saved path of the scope goes.
+func (r *restoring) destinationOf(path string) string {
+	if r.o.Into == "" {
+		return path
+	}
+	return strings.TrimSuffix(r.o.Into, "/") + strings.TrimPrefix(path, r.o.Prefix)
+}
+
 // rename moves a file, a release or a binding below Into, and reports false for any other entry. An id covers the
 // directory and the parent, so the releases get new ones. The bindings keep ended refs from serving plain files.
 func (r *restoring) rename(e *messages.BackupEntry) bool {
-	moved := func(path string) string {
-		return strings.TrimSuffix(r.o.Into, "/") + strings.TrimPrefix(path, r.o.Prefix)
-	}
 	if e.Path == r.o.Prefix && r.o.IntoDirectory {
 		e.Path += "/" + path.Base(e.Path)
 	}
 	old := e.Path
-	e.Path = moved(old)
+	e.Path = r.destinationOf(old)
 	if b := e.GetBinding(); b != nil {
 		return releases.MoveBinding(b, old, e.Path)
 	}
@@ -179,7 +211,7 @@ func (r *restoring) rename(e *messages.BackupEntry) bool {
 	}
 	f := e.GetFile()
 	if f.GetRelease() != nil {
-		f.Release.Directory = moved(f.Release.Directory)
+		f.Release.Directory = r.destinationOf(f.Release.Directory)
 	}
 	if f != nil {
 		f.Attributes.Public = false // as for a copy
@@ -209,16 +241,29 @@ func (r *restoring) flush(ctx context.Context) error {
 		r.Progress.Moved(int64(it.GetFile().Attributes.SizeBytes))
 		r.count(it, v, why)
 	})
-	if err == nil {
-		err = r.sendContent(ctx, needed, func(it *item, failure error) {
-			ended[it] = true
-			r.count(it, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(failure))
-		})
-	}
 	if err != nil {
 		return err
 	}
-	batch = slices.DeleteFunc(batch, func(it *item) bool { return ended[it] })
+	hasEnded := func(it *item) bool { return ended[it] }
+	if r.mayMix() && !r.o.Overwrite {
+		held, err := r.holdBack(ctx, needed)
+		if err != nil {
+			return err
+		}
+		for _, it := range held {
+			ended[it] = true
+		}
+	}
+	if err := r.sendContent(ctx, slices.DeleteFunc(needed, hasEnded), func(it *item, failure error) {
+		ended[it] = true
+		r.count(it, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(failure))
+	}); err != nil {
+		return err
+	}
+	batch = slices.DeleteFunc(batch, hasEnded)
+	if err := r.makeRoom(ctx, batch); err != nil {
+		return err
+	}
 	return r.decide(ctx, messages.Restore_INSTALL, batch, r.count)
 }
 
@@ -251,7 +296,10 @@ func (r *restoring) decide(
 			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
 				then(items[0], v, why.Message)
 				items = items[1:]
-			} else if err := r.hash(ctx, items[0].GetFile().GetPart()); err != nil {
+			} else if err := r.hash(ctx, items[0].GetFile().GetPart()); concernsOneFile(err) {
+				then(items[0], messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(err))
+				items = items[1:]
+			} else if err != nil {
 				return err
 			}
 		}

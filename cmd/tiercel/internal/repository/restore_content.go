@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/keys"
+	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/cluster/settings"
 	"tiercel/internal/data/backups"
@@ -76,17 +77,40 @@ func (r *restoring) sendContent(ctx context.Context, files []*item, fail func(*i
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(loaders)
-	joined := map[string]bool{}
+	outcomes := map[string]*error{} // by the part of a file
 	for _, it := range files {
 		names, f := it.parts(), it.GetFile()
+		if outcomes[f.Part] != nil {
+			continue
+		}
+		outcome := new(error)
+		outcomes[f.Part] = outcome
 		if i := slices.IndexFunc(names, func(name string) bool { return failures[name] != nil }); i >= 0 {
-			fail(it, failures[names[i]])
-		} else if len(names) > 1 && !joined[f.Part] {
-			joined[f.Part] = true
-			g.Go(func() error { return r.join(ctx, f, names) })
+			*outcome = failures[names[i]]
+		} else if len(names) > 1 {
+			g.Go(func() error {
+				if *outcome = r.join(ctx, f, names); concernsOneFile(*outcome) {
+					return nil
+				}
+				return *outcome
+			})
 		}
 	}
-	return g.Wait()
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	for _, it := range files {
+		if failure := *outcomes[it.GetFile().Part]; failure != nil {
+			fail(it, failure)
+		}
+	}
+	return nil
+}
+
+// concernsOneFile reports whether the cluster has rejected the content of a file, so that the others can continue.
+func concernsOneFile(err error) bool {
+	code := model.CodeOf(err)
+	return code == model.CodeInvalidArgument || code == model.CodeTooLarge || code == model.CodeCorrupt
 }
 
 // sendRecords stores the records that the cluster lacks. It returns the errors of single records, by part.

@@ -1,13 +1,19 @@
 package repository
 
 import (
+	"cmp"
+	"maps"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/internal/trust/keyring"
 	"tiercel/messages"
 )
 
@@ -46,7 +52,7 @@ func (g rig) restoreEdited(o RestoreOptions, edit func(*messages.BackupEntry)) R
 	b, err := repository.Open(ctx, "", Scope{})
 	require.NoError(g.t, err)
 	r := &restoring{Backup: b, client: g.node.Client, o: o, name: "edited"}
-	r.rules = map[string][]*messages.EncodingRule{}
+	r.rules, r.places = map[string][]*messages.EncodingRule{}, map[place]*releasesAt{}
 	_, err = r.step(ctx, &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion})
 	require.NoError(g.t, err)
 	_, err = b.walk(ctx, defaultScope, func(e *messages.BackupEntry) error {
@@ -119,4 +125,150 @@ func TestRestore_FindsAPlaceForFilesOfTheReservedDirectory(t *testing.T) {
 	}
 	assert.Zero(t, g.restoreEdited(RestoreOptions{Scope: part, Into: "/y"}, reserve).Failed)
 	assert.Equal(t, files{"lost+found/.s3/x/f": "old", "y/f": "old"}, g.node.files("/"))
+}
+
+// publish makes some files the current release of a directory.
+func (n *node) publish(dir, name string, content files) {
+	from, err := n.Stage(n.t.Context(), api.StagingRequest{Directory: dir})
+	require.NoError(n.t, err)
+	for file, text := range content {
+		n.put(files{from[1:] + file: text})
+	}
+	_, err = n.Publish(n.t.Context(), api.PublishRequest{Directory: dir, Name: name, From: from})
+	require.NoError(n.t, err)
+}
+
+func (n *node) currentRelease(dir string) string {
+	list, err := n.Releases(n.t.Context(), dir)
+	require.NoError(n.t, err)
+	for _, r := range list.Releases {
+		if r.Current {
+			return r.Name
+		}
+	}
+	return ""
+}
+
+func TestRestore_KeepsADirectoryOneRelease(t *testing.T) {
+	v1 := files{"config": "same", "sub/weights": "old"}
+	v2 := files{"config": "same", "shard-1": "new", "shard-2": "new"}
+	with := func(content files, more files) files {
+		content = maps.Clone(content)
+		maps.Copy(content, more)
+		return content
+	}
+	saved := with(v1, files{"notes": "beside the release"})
+	base := newRig(t, startNode(t))
+	base.node.publish("/saved/", "v1", v1)
+	base.save(files{"saved/notes": saved["notes"]})
+	remove := func(n *node, paths ...string) {
+		for _, path := range paths {
+			require.NoError(t, n.Delete(t.Context(), path))
+		}
+	}
+	for name, c := range map[string]struct {
+		prepare   func(n *node, dir string)
+		overwrite bool
+		want      files
+		current   string
+		kept      bool
+	}{
+		"an empty directory": {prepare: func(*node, string) {}, want: saved, current: "v1"},
+		"the same release": {prepare: func(n *node, dir string) {
+			n.publish(dir, "v1", v1)
+			remove(n, dir+"config", dir+"sub/weights")
+		}, want: saved, current: "v1"},
+		"a newer release": {prepare: func(n *node, dir string) {
+			n.publish(dir, "v2", v2)
+			remove(n, dir+"config")
+		}, want: v2, current: "v2", kept: true},
+		"newer plain files": {prepare: func(n *node, dir string) {
+			n.put(files{dir[1:] + "shard-1": "new"})
+		}, want: files{"shard-1": "new"}, kept: true},
+		"a newer release that is overwritten": {prepare: func(n *node, dir string) {
+			n.publish(dir, "v2", v2)
+			n.put(files{dir[1:] + "shard-2": "edited", dir[1:] + "added": "since"})
+		}, overwrite: true, want: with(saved, files{"shard-2": "edited", "added": "since"}), current: "v1"},
+	} {
+		for how, o := range map[string]RestoreOptions{
+			"in place":  {Scope: defaultScope},
+			"elsewhere": {Scope: Scope{model.DefaultTenant, "/saved"}, Into: "/other/place"},
+		} {
+			t.Run(name+", "+how, func(t *testing.T) {
+				g, dir := base.fork(t), cmp.Or(o.Into, "/saved")+"/"
+				g.node, o.Overwrite = startNode(t), c.overwrite
+				c.prepare(g.node, dir)
+				for range 2 {
+					done, err := g.restore(o)
+					require.NoError(t, err)
+					assert.Zero(t, done.Failed, g.notes)
+					assert.Equal(t, c.kept, done.Kept > 0, g.notes)
+					assert.Equal(t, c.want, g.node.files(dir))
+					assert.Equal(t, c.current, g.node.currentRelease(dir))
+				}
+				released := &node{Client: g.node.InRelease("v1"), t: t}
+				assert.Equal(t, v1, released.files(dir), "the saved release is restored in any case")
+			})
+		}
+	}
+
+	remove(base.node, "/saved/notes")
+	one := RestoreOptions{Scope: Scope{model.DefaultTenant, "/saved/notes"}}
+	_, err := base.restore(one)
+	require.NoError(t, err)
+	assert.Equal(t, saved, base.node.files("/saved/"), "one file next to the saved release")
+	base.node.publish("/saved/", "v2", v2)
+	_, err = base.restore(one)
+	require.NoError(t, err)
+	assert.Equal(t, v2, base.node.files("/saved/"))
+	one.Overwrite = true
+	_, err = base.restore(one)
+	require.NoError(t, err)
+	assert.Equal(t, with(v2, files{"notes": saved["notes"]}), base.node.files("/saved/"), "only that file changes")
+}
+
+func TestRestore_OfEverythingCanFollowAnUrgentPart(t *testing.T) {
+	g := newRig(t, startNode(t))
+	g.save(files{"urgent/a": "saved", "later/b": "saved"})
+	g.node = startNode(t)
+	_, err := g.restore(RestoreOptions{Scope: Scope{model.DefaultTenant, "/urgent"}})
+	require.NoError(t, err)
+	g.node.put(files{"urgent/a": "newer"})
+	_, err = g.restore(RestoreOptions{})
+	require.ErrorContains(t, err, "--keep-existing")
+	done, err := g.restore(RestoreOptions{KeepExisting: true})
+	require.NoError(t, err)
+	assert.Equal(t, []int64{1, 1, 0}, []int64{done.Files, done.Kept, done.Failed}, g.notes)
+	assert.Equal(t, files{"urgent/a": "newer", "later/b": "saved"}, g.node.files("/"))
+}
+
+func TestRestore_NeedsOnlyTheKeyThatAFileWasSavedWith(t *testing.T) {
+	ring := filepath.Join(t.TempDir(), "keyring")
+	var text []byte
+	addKey := func(name string, version uint32, tenants ...string) {
+		var err error
+		text, _, err = keyring.Append(text, name, version, tenants)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(ring, text, 0o600))
+	}
+	addKey(model.DefaultKeyName, 1)
+	addKey("research", 1, model.DefaultTenant)
+	g := newRig(t, startNode(t, "--keyring", ring))
+	_, err := g.node.SetEncoding(t.Context(), api.EncodingRule{Prefix: "/a/", Encrypt: true, KeyName: "research"})
+	require.NoError(t, err)
+	want := g.saved[g.save(files{"a/secret": "encrypted", "b/plain": "plain"})]
+
+	g.node = startNode(t)
+	done, err := g.restore(RestoreOptions{})
+	require.NoError(t, err)
+	assert.EqualValues(t, 2, done.Failed, "the file and its rule: %v", g.notes)
+	assert.Equal(t, files{"b/plain": "plain"}, g.node.files("/"), "without a keyring")
+
+	addKey("research", 2, "others")
+	g.node = startNode(t, "--keyring", ring)
+	_, err = g.restore(RestoreOptions{})
+	require.NoError(t, err)
+	assert.Equal(t, want, g.node.files("/"), "the tenant is no longer listed: %v", g.notes)
+	_, err = g.node.Put(t.Context(), "/a/new", tiercel.BytesSource([]byte("new")), tiercel.PutOptions{})
+	assert.Error(t, err, "it may still not use the key")
 }

@@ -123,7 +123,7 @@ type stored struct {
 	mu      sync.Mutex
 	objects map[string][]byte
 	notes   []string
-	deletes int
+	deletes int // except for leases
 
 	readRecords, sentBytes, renewals atomic.Int64 // in calls that a node has answered
 }
@@ -202,7 +202,13 @@ func (g rig) List(_ context.Context, dir string) (found []target.Object, err err
 }
 
 func (g rig) Delete(_ context.Context, name string) error {
-	return g.step("delete "+name, func() error { g.deletes++; delete(g.objects, name); return nil })
+	return g.step("delete "+name, func() error {
+		if !strings.HasPrefix(name, readingDir) {
+			g.deletes++
+		}
+		delete(g.objects, name)
+		return nil
+	})
 }
 
 func (g rig) ServeHTTP(w http.ResponseWriter, in *http.Request) {

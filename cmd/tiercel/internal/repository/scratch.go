@@ -23,6 +23,7 @@ import (
 // The key prefixes of the scratch database.
 const (
 	blobKeys    = "b" // id -> BlobRef
+	copyKeys    = "c" // id and pack -> BlobRef
 	hintKeys    = "h" // hint -> the id of a blob, and the pack whose index has the hint
 	entryKeys   = "e" // keyOf -> BackupEntry, whose file still has its extents
 	rowKeys     = "r" // key of the catalog -> its row
@@ -30,6 +31,9 @@ const (
 	wantedKeys  = "w" // tenant, directory and name of a release that is saved
 	placeKeys   = "p" // pack and offset -> a BlobRef to verify
 	badKeys     = "x" // likewise, for a blob that is damaged
+	currentKeys = "u" // tenant and directory -> the saved Release that was current
+	foreignKeys = "o" // likewise -> a BackupEntry with the path of a file that is not in the backup
+	plainKeys   = "f" // tenant and path -> the saved FileRow of a current file
 )
 
 const scratchPattern = "tiercel-backup-*.scratch"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -17,7 +18,7 @@ import (
 type Verified struct {
 	Backups   int   `json:"backups"`
 	ReadBytes int64 `json:"read_bytes"`
-	// DamagedPacks have blobs that no later backup has replaced.
+	// DamagedPacks have blobs of which the target has no intact copy.
 	DamagedPacks     []string `json:"damaged_packs"`
 	DamagedManifests []string `json:"damaged_manifests"`
 	LostFiles        int64    `json:"lost_files"` // counted once for each backup; a lost list of files counts as one
@@ -50,6 +51,9 @@ func (r *Repository) Verify(ctx context.Context, id string, share float64) (Veri
 	leafPacks, malformed, err := v.collect(ctx, all)
 	if err == nil {
 		err = v.check(ctx, leafPacks, share)
+	}
+	if err == nil && (malformed || len(v.damaged) > 0) {
+		all, err = v.forgetPruned(ctx, all)
 	}
 	for i := 0; i < len(all) && err == nil && (malformed || len(v.damaged) > 0); i++ {
 		err = v.nameLost(ctx, all[i])
@@ -157,6 +161,27 @@ func (v *verifying) check(ctx context.Context, leafPacks map[string]bool, share 
 		b.Progress.Moved(int64(ref.Bytes))
 		return nil
 	})
+}
+
+// forgetPruned returns the backups that still exist, and forgets the packs that only the others needed. Otherwise the
+// deletions of a concurrent prune would count as damage.
+func (v *verifying) forgetPruned(ctx context.Context, all []*Backup) ([]*Backup, error) {
+	manifests, err := v.reader.list(ctx, backupsDir, idPattern)
+	if err != nil {
+		return nil, err
+	}
+	remaining := slices.DeleteFunc(all, func(b *Backup) bool { return manifests[b.Manifest.Id].Name == "" })
+	if len(remaining) == v.Backups {
+		return remaining, nil
+	}
+	if len(remaining) == 0 {
+		return nil, model.Errorf(model.CodeNotFound, "", "a prune has removed the backup during its verification")
+	}
+	v.Backups = len(remaining)
+	maps.DeleteFunc(v.damaged, func(pack string, _ bool) bool {
+		return !slices.ContainsFunc(remaining, func(b *Backup) bool { return b.Manifest.Packs[pack] > 0 })
+	})
+	return remaining, nil
 }
 
 func (v *verifying) nameLost(ctx context.Context, b *Backup) error {

@@ -118,28 +118,61 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 }
 
 // RetainLike implements Locker.
-func (b *bucket) RetainLike(ctx context.Context, model string, names []string) error {
+func (b *bucket) RetainLike(ctx context.Context, model string, names []string) (int64, error) {
 	mode, until, err := b.retention(ctx, model)
 	if err != nil || until.IsZero() {
-		return err
+		return 0, err
 	}
+	var weaker atomic.Int64
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(lockers)
 	for _, name := range names {
 		all.Go(func() error {
-			err := b.transfer(ctx, func(ctx context.Context, _ func()) error {
-				return b.client.PutObjectRetention(ctx, b.name, b.prefix+name,
-					minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until})
-			})
-			if err != nil { // a longer retention cannot be shortened
-				if _, has, _ := b.retention(ctx, name); has.Before(until) {
-					return fmt.Errorf("%s: %w", name, err)
-				}
+			got, err := b.retain(ctx, name, mode, until)
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+			if mode == minio.Compliance && got != mode {
+				weaker.Add(1)
 			}
 			return nil
 		})
 	}
-	return all.Wait()
+	err = all.Wait()
+	return weaker.Load(), err
+}
+
+// retain locks an object at least until a time, preferably in a mode. It returns the mode that the object has then.
+func (b *bucket) retain(
+	ctx context.Context, name string, mode minio.RetentionMode, until time.Time,
+) (minio.RetentionMode, error) {
+	set := func(mode minio.RetentionMode, until time.Time, bypass bool) error {
+		return b.transfer(ctx, func(ctx context.Context, _ func()) error {
+			return b.client.PutObjectRetention(ctx, b.name, b.prefix+name,
+				minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &until, GovernanceBypass: bypass})
+		})
+	}
+	refused := set(mode, until, false)
+	if refused == nil {
+		return mode, nil
+	}
+	// A service refuses to shorten a retention, and to change its mode.
+	hasMode, hasUntil, err := b.retention(ctx, name)
+	if err != nil || hasUntil.IsZero() {
+		return "", refused
+	}
+	if hasUntil.After(until) {
+		until = hasUntil // a bypass would also permit an earlier date
+	}
+	switch {
+	case hasMode == minio.Governance && mode == minio.Compliance && set(mode, until, true) == nil:
+		return mode, nil
+	case hasUntil.Equal(until):
+		return hasMode, nil
+	case hasMode == mode:
+		return "", refused
+	}
+	return hasMode, set(hasMode, until, false)
 }
 
 // retention returns the zero time for an object without one.

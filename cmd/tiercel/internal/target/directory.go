@@ -36,10 +36,7 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	defer root.Close()
-	if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
-		return err
-	}
-	f, err := root.OpenFile(name+Unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := create(root, name+Unfinished)
 	if err != nil {
 		return err
 	}
@@ -57,6 +54,26 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 		err = syncDir(root, path.Dir(name))
 	}
 	return err
+}
+
+// create returns a new, empty file. It never opens an existing one: that may be a link to a file of root.
+func create(root *os.Root, name string) (*os.File, error) {
+	owner, err := ownershipOf(root)
+	if err != nil {
+		return nil, err
+	}
+	if err := owner.mkdirAll(root, path.Dir(name)); err != nil {
+		return nil, err
+	}
+	_ = root.Remove(name) // if it stays, the next line fails
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := owner.apply(f); err != nil {
+		return nil, errors.Join(err, f.Close(), root.Remove(name))
+	}
+	return f, nil
 }
 
 func syncDir(root *os.Root, name string) error {

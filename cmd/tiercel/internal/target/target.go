@@ -29,8 +29,9 @@ type Target interface {
 // Locker is a Target that may have object lock.
 type Locker interface {
 	// RetainLike locks objects for at least as long as the object model. It does nothing if that has no retention,
-	// and fails if it may not find out.
-	RetainLike(ctx context.Context, model string, names []string) error
+	// and fails if it may not find out. It returns the number of objects that remain in governance mode, although the
+	// model is in compliance mode.
+	RetainLike(ctx context.Context, model string, names []string) (weaker int64, _ error)
 }
 
 // Object is an item of a listing.

@@ -129,6 +129,9 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 		dst = to
 	}
 	dir, name := localTarget(file.Path, dst, err == nil && info.IsDir())
+	if err := checkNotTemporary(name); err != nil {
+		return err
+	}
 	root, err := openRoot(dir)
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ import (
 )
 
 // releasePart is the directory in the target in which the files of a release are collected until all have arrived.
-const releasePart = ".tiercel-release.part"
+const releasePart = temporaryPrefix + "release" + partSuffix
 
 // pythonState is the directory in which download_release of the Python client keeps its state.
 const pythonState = ".tiercel"

@@ -124,9 +124,7 @@ func partName(dir string, id []byte) string {
 	return filepath.Join(dir, partPrefix(id)+hex.EncodeToString(id[8:12])+partSuffix)
 }
 
-func partPrefix(id []byte) string { return ".tiercel-" + hex.EncodeToString(id[:8]) + "-" }
-
-const partSuffix = ".part"
+func partPrefix(id []byte) string { return temporaryPrefix + hex.EncodeToString(id[:8]) + "-" }
 
 // reopenPart opens the part that an earlier run left of the same version, or creates it. It returns nil if another
 // process is writing it.

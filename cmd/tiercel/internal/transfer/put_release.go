@@ -146,7 +146,7 @@ func (r *publisher) walk(source string) (items []local, err error) {
 	w := &walker{follow: r.o.Follow, strict: true, tally: r.tally}
 	w.source(source, "", func(item local, _ error) bool {
 		top, _, below := strings.Cut(strings.TrimPrefix(item.target, "/"), "/")
-		if !below || top != releasePart && top != pythonState {
+		if !below || top != pythonState {
 			items = append(items, item)
 			r.check(item)
 		}

@@ -21,15 +21,21 @@ type Spellings struct {
 // probeAfter is the number of names from which it pays to ask the file system whether they need to be kept.
 const probeAfter = 10_000
 
-// Claim returns an error if a name leads to the same file in root as an earlier one.
+// fold returns the same text for all names that some file system takes for one.
+func fold(name string) string { return strings.ToLower(strings.ToUpper(norm.NFD.String(name))) }
+
+// Claim returns an error if a name leads to the same file in root as an earlier one, or as a temporary one may.
 func (s *Spellings) Claim(root *os.Root, name string) error {
+	if err := checkNotTemporary(name); err != nil {
+		return err
+	}
 	if len(s.first) == probeAfter && distinguishes(root, "a", "A") && distinguishes(root, "\u00e9", "e\u0301") {
 		s.first, s.distinct = nil, true
 	}
 	if s.distinct {
 		return nil
 	}
-	folded := strings.ToLower(strings.ToUpper(norm.NFD.String(name)))
+	folded := fold(name)
 	first, taken := s.first[folded]
 	if !taken {
 		if s.first == nil {
@@ -53,7 +59,7 @@ func distinguishes(root *os.Root, a, b string) bool {
 
 // sameName asks the file system, in a temporary directory. Tests replace it, because Linux distinguishes all names.
 var sameName = func(root *os.Root, a, b string) (bool, error) {
-	dir := ".tiercel-" + rand.Text() + ".part"
+	dir := TemporaryName(rand.Text())
 	created := root.MkdirAll(filepath.Join(dir, a), 0o700)
 	_, missing := root.Lstat(filepath.Join(dir, b))
 	return missing == nil, cmp.Or(created, root.RemoveAll(dir))

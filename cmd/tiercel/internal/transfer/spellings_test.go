@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cluster/model"
 )
 
 func TestGet_FailsForNamesThatWouldBeOneFile(t *testing.T) {
@@ -55,4 +57,36 @@ func TestSameName_AsksTheFileSystem(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, want, same, other)
 	}
+}
+
+func TestGet_WritesNoStoredFileUnderATemporaryName(t *testing.T) {
+	s := clienttest.New(t)
+	reserved := []string{
+		filepath.ToSlash(partName("sub", make([]byte, 12))), releasePart + "/a", ".TIERCEL-x.Part", ".tiercel-x.tmp",
+	}
+	ordinary := map[string]string{"a.part": "1", model.MirrorListing: "2"}
+	for _, name := range reserved {
+		s.Store("/d/"+name, "planted")
+	}
+	for name, content := range ordinary {
+		s.Store("/d/"+name, content)
+	}
+	dir := t.TempDir()
+	assert.Len(t, get(t, s, "/d/", dir).Failed, len(reserved))
+	assert.Equal(t, ordinary, read(t, dir))
+}
+
+func TestWalker_SkipsUnfinishedDownloads(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a", TemporaryName("x")} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	w := &walker{tally: &tally{}}
+	var targets []string
+	w.source(dir, "/d", func(item local, _ error) bool {
+		targets = append(targets, item.target)
+		return true
+	})
+	assert.Equal(t, []string{"/d/a"}, targets)
+	assert.Len(t, w.tally.sum.Notes, 1)
 }

@@ -93,6 +93,10 @@ func (w *walker) directory(dir, target string, above []fs.FileInfo, yield func(l
 }
 
 func (w *walker) entry(name, target string, kind fs.FileMode, above []fs.FileInfo, yield func(local, error) bool) bool {
+	if isTemporary(filepath.Base(name)) {
+		w.tally.note("skipped %s, which belongs to an unfinished download", shown(name))
+		return true
+	}
 	stat := os.Lstat
 	if kind&fs.ModeSymlink != 0 {
 		if !w.follow {

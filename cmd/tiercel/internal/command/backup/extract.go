@@ -22,7 +22,10 @@ func restoreContentCommand() *cli.Command {
 use. Files keep their versions, ETags, metadata and locks, and releases their ids. A new cluster
 needs the licence and the keyring of the old one. Run the command again after an interruption.
 
-It deletes nothing. Files and rules that differ are named and kept, unless you give --overwrite.
+Files and rules that differ are named and kept, and so is a directory that now has another release.
+With --overwrite they are replaced, and such a directory loses the plain files that only its other
+release has. Nothing else is deleted.
+
 Restored credentials are suspended until 'tiercel access resume', and lifecycle rules are paused
 until 'tiercel lifecycle resume'.
 
@@ -39,6 +42,9 @@ backup locks nothing, and neither does a restore of everything without --overwri
 		}
 		if c.Changed("into") && !c.Changed("prefix") {
 			return cli.Usagef("--into needs --prefix, which it replaces")
+		}
+		if o.KeepExisting && o.Overwrite {
+			return cli.Usagef("--keep-existing and --overwrite exclude each other")
 		}
 		o.IntoDirectory = strings.HasSuffix(o.Into, "/")
 		if o.Into, err = cleanPath(c, "into", o.Into); err != nil {
@@ -65,6 +71,8 @@ backup locks nothing, and neither does a restore of everything without --overwri
 	cmd.Flags().Lookup("tenant").Usage = "only this `TENANT` (default: all, or with --prefix the default tenant)"
 	cmd.Flags().StringVar(&o.Into, "into", "", "put the files of --prefix at this `PATH`, without its rules")
 	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace files, refs, rules and settings that differ")
+	cmd.Flags().BoolVar(&o.KeepExisting, "keep-existing", false,
+		"restore everything into a cluster that has files, and keep those")
 	return f.addTo(cmd, "from", "limit", "identity", "at", "prefix")
 }
 
@@ -83,6 +91,7 @@ func printRestored(c *cli.Call, r repository.Restored) {
 		}
 	}
 	line(r.Releases, "release", "restored %s")
+	line(r.Removed, "plain file", "removed %s of a replaced release; 'tiercel release activate' brings them back")
 	line(r.Credentials, "credential", "suspended %s; review them, and see 'tiercel access resume --help'")
 	line(r.Unversioned, "old version", "skipped %s; to get them, enable versioning in the destination first")
 	line(r.Unlocked, "lock", "dropped %s, because the destination has no object lock")
