@@ -74,13 +74,6 @@ func entries(p api.Listing) (all []Entry) {
 // Delete removes the file at path; not_found if there is none.
 func (c *Client) Delete(ctx context.Context, path string) error { return c.remove(ctx, path, nil) }
 
-// DeleteIfMatch removes the file at path if it has an ETag, quotes included; otherwise it returns precondition_failed.
-func (c *Client) DeleteIfMatch(ctx context.Context, path, etag string) error {
-	return c.delete(ctx, &call{
-		op: "rm " + path, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {etag}},
-	})
-}
-
 func (c *Client) remove(ctx context.Context, path string, query url.Values) error {
 	return c.delete(ctx, &call{op: "rm " + path, method: http.MethodDelete, path: "/files" + path, query: query})
 }
@@ -189,6 +182,7 @@ func (c *Client) explained(ctx context.Context, k *call, err error) error {
 // DropUnreadable permanently deletes one version of a file if it is in tier 3, is not locked, and a read of it fails
 // because it is stranded or corrupt. Otherwise it returns why the version is kept. With dryRun it only checks.
 func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64, dryRun bool) (string, error) {
+	op := "drop " + path
 	info, err := c.HeadVersion(ctx, path, version)
 	switch {
 	case model.CodeOf(err) == model.CodeNotFound:
@@ -212,7 +206,9 @@ func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64
 		return "", nil
 	}
 	// Delete the current file first. With versioning this leaves a marker, so that no older version becomes current.
-	err = c.DeleteIfMatch(ctx, path, info.ETag)
+	err = c.delete(ctx, &call{
+		op: op, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {info.ETag}},
+	})
 	if err == nil || model.CodeOf(err) == model.CodePreconditionFailed {
 		err = c.DeleteVersion(ctx, path, version)
 	}

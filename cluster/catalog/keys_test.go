@@ -220,4 +220,6 @@ func TestChangeKey_NeverStrandsASealingKey(t *testing.T) {
 	r.mustDo(wrap(12))
 	r.mustDo(retireKey(11))
 	r.refusesFor("key_retired", wrap(11))
+	saved := &messages.BackupEntry_Access{Access: wrap(11).GetChangeAccess().Put[0]}
+	beginRestore(r).installs("UNCHANGED", &messages.BackupEntry{Kind: saved})
 }

@@ -74,6 +74,25 @@ func TestRestore_AppliesOnlyADefaultRetentionThatWasThereBefore(t *testing.T) {
 	}
 }
 
+func TestRestore_OfEverythingLocksNoFileThatOnlyARepeatRestores(t *testing.T) {
+	r := newRig(t)
+	current, old := savedFile(guardedPath, 900, 0), savedFile(guardedPath, 800, 0)
+	current.GetFile().Attributes.Versioned = true
+	old.GetFile().Attributes.Versioned, old.GetFile().Attributes.ReplacedStamp = true, 1
+	for _, entries := range [][]*messages.BackupEntry{{savedDefault(llm, 5000)}, {old}, {current}} {
+		for _, m := range []*messages.Restore{
+			{Action: messages.Restore_BEGIN, NewestVersion: newestSaved},
+			{Action: messages.Restore_INSTALL, Entries: entries}, {Action: messages.Restore_END},
+		} {
+			m.Whole = true
+			r.mustDo(restoreCommand(m))
+		}
+	}
+	row := r.c.Version("default", guardedPath, 0)
+	require.NotNil(t, row)
+	assert.Nil(t, row.Lock)
+}
+
 func TestRestore_ReportsADroppedLockApartFromADroppedACL(t *testing.T) {
 	r := beginRestore(versionedRig(t))
 	guardSetups[0].setUp(r.rig)

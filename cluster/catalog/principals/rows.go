@@ -57,6 +57,12 @@ func uniqueKeys(row *messages.AccessRow) []string {
 	return keys
 }
 
+// HasID reports whether a row of any kind has an id.
+func (t Table) HasID(id uint64) bool {
+	_, found := t.c.Value(table.IDKey(byID, id))
+	return found
+}
+
 func indexKeys(row *messages.AccessRow) []string {
 	keys := append(uniqueKeys(row), table.IDKey(byVersion, row.Version))
 	if owner := access.OwnerKey(row); owner != "" {

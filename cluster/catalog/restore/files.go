@@ -297,7 +297,8 @@ func (s step) admit(tenant, path string, row, newest *messages.FileRow) namespac
 	if !renews(row, newest) {
 		in.Route |= guard.History
 	}
-	if !renews(row, newest) && s.m.Whole && !s.m.Overwrite {
+	// A whole restore renews a file if an earlier run could restore only its old versions, and has added a marker.
+	if s.m.Whole && !s.m.Overwrite && (!renews(row, newest) || s.Since(model.Version02)) {
 		in.Route |= guard.Recovery
 	} else if earlier, replaced := s.earlierDefault(tenant, path); replaced && !row.DeleteMarker {
 		in.Route, in.Lock = in.Route|guard.Recovery, lock.New(earlier, in.Lock, s.Now(s.e))

@@ -118,6 +118,10 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	case messages.AccessKind_ACCESS_NONE, messages.AccessKind_ACCESS_AUTHORITY, messages.AccessKind_ACCESS_JOIN_TOKEN:
 		return 0, refusal.BadField("access")
 	case messages.AccessKind_ACCESS_SEALING_KEY: // without a number it only opens secrets, until they are resealed
+		// The cluster may have wrapped the key anew, and retired the version that wraps the saved row.
+		if s.Since(model.Version02) && s.Access().HasID(row.Id) {
+			return unchanged, nil
+		}
 		row.Name = "restored-" + table.Hex(row.Id, 16)
 	}
 	switch have := table.Access.Get(s, access.RowKey(row)); {

@@ -137,7 +137,7 @@ func FuzzDecodeLeaf(f *testing.F) {
 			entries, err := decodeLeaf(blob)
 			require.True(t, err == nil || isDamage(err), err)
 			for _, e := range entries { // none of its users may panic
-				_, _, _ = keyOf(e), describe(e), (&item{e, e.GetFile().GetRecords()}).parts()
+				_, _, _ = keyOf(e), describe(e), (&item{BackupEntry: e, records: e.GetFile().GetRecords()}).parts()
 			}
 		}
 	})

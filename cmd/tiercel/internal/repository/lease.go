@@ -40,12 +40,15 @@ func (b *Backup) lease(ctx context.Context) (end func(), _ error) {
 		for {
 			select {
 			case <-renewing.Done():
-				b.dropLease(ctx, held)
+				if b.dropLease(ctx, held) != nil {
+					b.Note("%s/%s cannot be deleted, so prunes keep this backup until another one is made at least an "+
+						"hour from now", readingDir, held)
+				}
 				return
 			case <-time.After(renewLeaseEvery):
 			}
 			if next, err := b.writeLease(ctx); err == nil { // otherwise the old one lasts until the next try
-				b.dropLease(ctx, held)
+				_ = b.dropLease(ctx, held) // otherwise it expires
 				held = next
 			}
 		}
@@ -78,13 +81,13 @@ func (b *Backup) writeLease(ctx context.Context) (string, error) {
 }
 
 // dropLease also works after ctx has ended, as on Ctrl-C.
-func (b *Backup) dropLease(ctx context.Context, name string) {
+func (b *Backup) dropLease(ctx context.Context, name string) error {
 	if name == "" {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseTimeout)
 	defer cancel()
-	_ = b.Target.Delete(ctx, readingDir+"/"+name) // otherwise it expires
+	return b.Target.Delete(ctx, readingDir+"/"+name)
 }
 
 // leases returns the name of a live lease for each backup that has one, and the expired leases.

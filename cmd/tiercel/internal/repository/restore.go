@@ -35,7 +35,7 @@ type RestoreOptions struct {
 type Restored struct {
 	Tally
 	Releases    int64 `json:"releases"`
-	Removed     int64 `json:"removed_files"` // plain files of a release that was replaced
+	Activated   int64 `json:"activated_releases"` // in place of another one
 	Credentials int64 `json:"suspended_credentials"`
 	Unversioned int64 `json:"skipped_old_versions"` // their directory has no versioning
 	Unlocked    int64 `json:"dropped_locks"`        // their directory has no object lock
@@ -56,6 +56,7 @@ const (
 type item struct {
 	*messages.BackupEntry
 	records []*messages.BackupFile_Record
+	named   bool // the scope is exactly this file
 }
 
 // restoring is the state of Restore.
@@ -94,7 +95,19 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 	if err := r.begin(ctx); err != nil {
 		return r.Restored, err
 	}
-	lost, err := b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error { return r.add(ctx, e) })
+	mustSwitch := o.Overwrite
+	lost, err := b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error {
+		if mustSwitch && keyOf(e)[0] >= fileSection { // after the rules and the bindings, which releases need
+			mustSwitch = false
+			if err := r.switchReleases(ctx); err != nil {
+				return err
+			}
+		}
+		if o.Overwrite && r.restoredEarly(e) {
+			return nil
+		}
+		return r.add(ctx, e)
+	})
 	if err == nil {
 		err = r.flush(ctx)
 	}
@@ -151,6 +164,7 @@ func (r *restoring) step(ctx context.Context, m *messages.Restore) (*messages.Co
 
 // add appends an entry to the batch. A batch has one section, because later ones depend on the outcome.
 func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
+	named := e.Path == r.o.Prefix
 	r.seen = r.seen || r.o.has(e.Tenant, e.Path)
 	if section := keyOf(e)[0]; section != r.section || len(r.batch) == batchEntries || r.bytes > batchBytes ||
 		r.content > batchContentBytes {
@@ -171,7 +185,7 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 	if e.GetFile() != nil && model.InRecordsDir(e.Path) && r.o.Prefix == "" && r.o.Into == "" {
 		r.moveOutOfReserved(e)
 	}
-	it := &item{BackupEntry: e}
+	it := &item{BackupEntry: e, named: named}
 	if f := e.GetFile(); f != nil {
 		if err := r.prepare(ctx, it); err != nil {
 			return err
@@ -245,7 +259,7 @@ func (r *restoring) flush(ctx context.Context) error {
 		return err
 	}
 	hasEnded := func(it *item) bool { return ended[it] }
-	if r.mayMix() && !r.o.Overwrite {
+	if r.mayMix() {
 		held, err := r.holdBack(ctx, needed)
 		if err != nil {
 			return err
@@ -261,7 +275,7 @@ func (r *restoring) flush(ctx context.Context) error {
 		return err
 	}
 	batch = slices.DeleteFunc(batch, hasEnded)
-	if err := r.makeRoom(ctx, batch); err != nil {
+	if err := r.keepCurrent(ctx, batch); err != nil {
 		return err
 	}
 	return r.decide(ctx, messages.Restore_INSTALL, batch, r.count)

@@ -1,16 +1,14 @@
 package repository
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/messages"
@@ -20,10 +18,10 @@ import (
 // catalog decides on each file separately, so it would add the missing files of a saved release to those of a newer
 // one. This file keeps a directory one release:
 //
-//   - Without Overwrite, a directory that has other content gets no plain files, and its saved release does not become
-//     current. The release is still restored, so the operator can activate it.
-//   - With Overwrite, the plain files of the replaced release are removed unless the backup has them, too. That loses
-//     nothing, because the release keeps them.
+//   - A directory whose current release is not the saved one gets no plain files, except for those of that release.
+//     The saved releases are still restored, so the operator can activate one.
+//   - With Overwrite, the restore activates the saved release itself, before it writes plain files. It does so only if
+//     that loses no content. It never deletes single files: it cannot know which of them the backup has left out.
 
 // place is a directory of a tenant in the cluster. The path ends in "/".
 type place struct{ tenant, path string }
@@ -47,7 +45,6 @@ type releasesAt struct {
 	below   []string     // the directories further down that have releases, if complete
 	// complete is false if the place has releases itself, or too many below it.
 	complete bool
-	cleared  bool // removeReplaced has run
 }
 
 // maxKnownPlaces limits restoring.places. Entries arrive in the order of their paths, so old places are rarely needed.
@@ -92,8 +89,8 @@ func (r *restoring) otherRelease(ctx context.Context, at place) (*api.Release, e
 	if err != nil || found.current == nil {
 		return nil, err
 	}
-	saved := &messages.Release{}
-	if r.scratch.get(currentKeys+at.key(), saved) && saved.Digest == found.current.Digest {
+	saved := &messages.BackupEntry{}
+	if r.scratch.get(currentKeys+at.key(), saved) && saved.GetRelease().GetDigest() == found.current.Digest {
 		return nil, nil
 	}
 	return found.current, nil
@@ -112,16 +109,16 @@ func (r *restoring) surveyReleases(ctx context.Context) error {
 		}
 	}
 	for _, stem := range stems {
-		if _, err := r.scan(ctx, stem, func(e *messages.BackupEntry) error {
+		if err := r.scan(ctx, stem, func(e *messages.BackupEntry) error {
 			if !e.GetRelease().GetCurrent() {
 				return nil
 			}
 			at := place{e.Tenant, r.destinationOf(e.Path)}
-			r.scratch.set(currentKeys+at.key(), e.GetRelease())
+			r.scratch.set(currentKeys+at.key(), e)
 			if r.o.Overwrite || !r.o.includes(e) {
 				return nil
 			}
-			return r.noteForeignFile(ctx, at)
+			return r.noteForeignFile(ctx, at, e.Path)
 		}); err != nil {
 			return err
 		}
@@ -130,8 +127,8 @@ func (r *restoring) surveyReleases(ctx context.Context) error {
 }
 
 // noteForeignFile looks for a plain file that the backup lacks or has with other content, in a directory without a
-// current release.
-func (r *restoring) noteForeignFile(ctx context.Context, at place) error {
+// current release. source is the directory in the backup.
+func (r *restoring) noteForeignFile(ctx context.Context, at place, source string) error {
 	found, err := r.releasesAt(ctx, at)
 	if err != nil || found.current != nil {
 		return err
@@ -140,7 +137,7 @@ func (r *restoring) noteForeignFile(ctx context.Context, at place) error {
 	for files, err := range describeAll(ctx, r.client.InTenant(at.tenant), at.path) {
 		if err == nil && !loaded {
 			loaded = true
-			_, err = r.loadPlainFiles(ctx, at)
+			err = r.loadPlainFiles(ctx, place{at.tenant, source})
 		}
 		if err != nil {
 			return err
@@ -156,22 +153,17 @@ func (r *restoring) noteForeignFile(ctx context.Context, at place) error {
 	return nil
 }
 
-// loadPlainFiles notes the saved current files that go to a place in the scope. It reports whether it has seen all.
-func (r *restoring) loadPlainFiles(ctx context.Context, at place) (complete bool, _ error) {
-	source := at.path
-	if r.o.Into != "" {
-		source = r.o.Prefix + strings.TrimPrefix(at.path, strings.TrimSuffix(r.o.Into, "/"))
-	}
-	note := func(e *messages.BackupEntry) error {
-		if row := e.GetFile().GetAttributes(); row != nil && !row.Old() && !row.DeleteMarker {
-			r.scratch.set(plainKeys+place{e.Tenant, r.destinationOf(e.Path)}.key(), row)
+// loadPlainFiles notes the current files of a saved directory under their destinations.
+func (r *restoring) loadPlainFiles(ctx context.Context, source place) error {
+	return r.scan(ctx, string(rune(fileSection))+source.key(), func(e *messages.BackupEntry) error {
+		if isPlain(e) {
+			r.scratch.set(plainKeys+place{e.Tenant, r.destinationOf(e.Path)}.key(), e.GetFile().Attributes)
 		}
 		return nil
-	}
-	return r.scan(ctx, string(rune(fileSection))+place{at.tenant, source}.key(), note)
+	})
 }
 
-// describeAll yields the files below a directory, in groups.
+// describeAll yields the files below a directory in groups, without S3's directory markers.
 func describeAll(ctx context.Context, client *tiercel.Client, dir string) iter.Seq2[[]api.FileDetails, error] {
 	return func(yield func([]api.FileDetails, error) bool) {
 		var paths []string
@@ -180,7 +172,10 @@ func describeAll(ctx context.Context, client *tiercel.Client, dir string) iter.S
 				yield(nil, err)
 				return
 			}
-			if paths = append(paths, e.File.Path); len(paths) == model.MaxListLimit {
+			if !release.IsMarker(e.File.Path) {
+				paths = append(paths, e.File.Path)
+			}
+			if len(paths) == model.MaxListLimit {
 				if !yield(client.StatMany(ctx, paths)) {
 					return
 				}
@@ -199,7 +194,7 @@ func hasContentOf(f api.FileDetails, saved *messages.FileRow) bool {
 		return false
 	}
 	return uint64(f.SizeBytes) == saved.SizeBytes &&
-		bytes.Equal([]byte(f.ChecksumCRC32C), parse.AppendFileChecksum(nil, saved))
+		f.ChecksumCRC32C == string(parse.AppendFileChecksum(nil, saved))
 }
 
 // obstacle is the reason why a directory gets no plain files.
@@ -231,7 +226,7 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) (held []*item,
 	var obstacles []obstacle
 	blocked := map[obstacle][]*item{}
 	for _, it := range needed {
-		if !isPlain(it.BackupEntry) {
+		if !isPlain(it.BackupEntry) || (r.o.Overwrite && it.named) {
 			continue
 		}
 		o, err := r.obstacleTo(ctx, it.BackupEntry)
@@ -261,7 +256,8 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) (held []*item,
 			r.Kept++
 			r.Progress.Moved(int64(it.GetFile().Attributes.SizeBytes))
 			r.Progress.Done()
-			r.Note("%s is not restored, because %s; restore it with --into, or use 'tiercel release activate'",
+			r.Note("%s is not restored, because %s; activate its release, restore it elsewhere with --into, or "+
+				"name only this file with --prefix and add --overwrite",
 				describe(it.BackupEntry), o.text)
 		}
 		held = append(held, items...)
@@ -294,93 +290,128 @@ func describeByPath(ctx context.Context, client *tiercel.Client, paths []string)
 	return byPath, err
 }
 
-// makeRoom prepares the directories of some entries that are about to be installed.
-func (r *restoring) makeRoom(ctx context.Context, batch []*item) error {
+// keepCurrent prevents the releases of a batch from becoming current in a directory that has other content.
+func (r *restoring) keepCurrent(ctx context.Context, batch []*item) error {
 	for _, it := range batch {
-		var places []place
-		foreign := &messages.BackupEntry{}
-		switch at := (place{it.Tenant, it.Path}); {
-		case r.o.Overwrite && isPlain(it.BackupEntry):
-			places = slices.Collect(placesAbove(it.Tenant, it.Path))
-		case !it.GetRelease().GetCurrent():
-		case r.o.Overwrite:
-			places = []place{at}
-		case r.scratch.get(foreignKeys+at.key(), foreign):
+		if !it.GetRelease().GetCurrent() {
+			continue
+		}
+		at, foreign := place{it.Tenant, it.Path}, &messages.BackupEntry{}
+		if r.scratch.get(foreignKeys+at.key(), foreign) {
 			it.GetRelease().Current = false
-			r.Kept++
-			r.Note("%s does not become the current one, because the directory has other files, such as %s; "+
-				"'tiercel release activate' replaces them", describe(it.BackupEntry), foreign.Path)
+			r.noteNotCurrent(it.BackupEntry, "the directory has other files, such as "+foreign.Path)
 		}
-		for _, at := range places {
-			if err := r.removeReplaced(ctx, at); err != nil {
-				return err
-			}
+		if !r.o.Overwrite { // the catalog replaces no current release then
+			continue
+		}
+		if other, err := r.otherRelease(ctx, at); err != nil {
+			return err
+		} else if other != nil {
+			it.GetRelease().Current = false // switchRelease decides
 		}
 	}
 	return nil
 }
 
-// removeReplaced deletes the plain files that are unchanged copies from the release that the restore replaces, unless
-// the backup has their paths. It does nothing unless the whole directory is restored.
-func (r *restoring) removeReplaced(ctx context.Context, at place) error {
-	other, err := r.otherRelease(ctx, at)
-	if err != nil || other == nil || r.places[at].cleared {
-		return err
-	}
-	r.places[at].cleared = true
-	if !strings.HasPrefix(at.path, strings.TrimSuffix(cmp.Or(r.o.Into, r.o.Prefix), "/")+"/") {
-		return nil
-	}
-	complete, err := r.loadPlainFiles(ctx, at)
-	if err != nil || !complete { // a file may be in the lost part of the backup
-		return err
-	}
-	client := r.client.InTenant(at.tenant)
-	for released, err := range describeAll(ctx, client.InRelease(other.ID), at.path) {
-		if err != nil {
-			return err
-		}
-		released = slices.DeleteFunc(released, func(f api.FileDetails) bool {
-			return r.scratch.get(plainKeys+place{at.tenant, f.Path}.key(), nil)
-		})
-		if err := r.scratch.err(); err != nil { // it would have found nothing
-			return err
-		}
-		if err := r.removeCopies(ctx, client, released); err != nil {
-			return err
-		}
-	}
-	return nil
+func (r *restoring) noteNotCurrent(e *messages.BackupEntry, why string) {
+	r.Kept++
+	r.Note("%s does not become the current one, because %s", describe(e), why)
 }
 
-// removeCopies deletes the plain files that are equal to some files of a release.
-func (r *restoring) removeCopies(ctx context.Context, client *tiercel.Client, released []api.FileDetails) error {
-	if len(released) == 0 {
-		return nil
+// switchReleases runs switchRelease for each directory of the scope that has another current release.
+func (r *restoring) switchReleases(ctx context.Context) error {
+	if err := r.flush(ctx); err != nil {
+		return err
 	}
-	var paths []string
-	for _, f := range released {
-		paths = append(paths, f.Path)
+	return each(r.scratch, currentKeys, func(saved *messages.BackupEntry) error {
+		if !r.o.includes(saved) {
+			return nil
+		}
+		other, err := r.otherRelease(ctx, place{saved.Tenant, r.destinationOf(saved.Path)})
+		if err != nil || other == nil {
+			return err
+		}
+		return r.switchRelease(ctx, saved, other)
+	})
+}
+
+// switchRelease restores the releases of a directory ahead of their turn, and activates the saved current one in place
+// of another. If that is not possible, the plain files stay as they are.
+func (r *restoring) switchRelease(ctx context.Context, saved *messages.BackupEntry, other *api.Release) error {
+	source := place{saved.Tenant, saved.Path}
+	r.scratch.set(earlyKeys+source.key(), saved)
+	add := func(e *messages.BackupEntry) error { return r.add(ctx, e) }
+	if err := r.scan(ctx, string(rune(releaseSection))+source.key()+"\x00", add); err != nil {
+		return err
 	}
-	plain, err := describeByPath(ctx, client, paths)
+	if err := r.flush(ctx); err != nil {
+		return err
+	}
+	saved.Path = r.destinationOf(saved.Path)
+	client, wanted := r.client.InTenant(saved.Tenant), saved.GetRelease()
+	list, err := client.Releases(ctx, saved.Path)
 	if err != nil {
 		return err
 	}
-	for _, f := range released {
-		have, found := plain[f.Path]
-		if !found || have.ETag != f.ETag {
+	isWanted := func(have api.Release) bool { return have.Name == wanted.Name && have.Digest == wanted.Digest }
+	if !slices.ContainsFunc(list.Releases, isWanted) {
+		return nil // its entry has failed, and was named
+	}
+	unreleased, err := findUnreleased(ctx, client, other)
+	if err != nil {
+		return err
+	}
+	if unreleased != "" {
+		r.noteNotCurrent(saved, "that would delete or replace "+unreleased+", which was written after the release "+
+			other.Name+"; move such files away, or run 'tiercel release activate', and repeat this command")
+		return nil
+	}
+	_, err = client.Activate(ctx, api.ActivateRequest{Directory: saved.Path, Name: wanted.Name, IfCurrent: &other.Name})
+	switch model.CodeOf(err) {
+	case "":
+		r.Activated++
+	case model.CodeConflict, model.CodePreconditionFailed, model.CodeQuotaExceeded, model.CodeInvalidArgument:
+		r.noteNotCurrent(saved, "its activation has failed: "+tiercel.Message(err))
+	default:
+		return err
+	}
+	clear(r.places)
+	return nil
+}
+
+// restoredEarly reports whether switchRelease has handled an entry.
+func (r *restoring) restoredEarly(e *messages.BackupEntry) bool {
+	dir := e.GetFile().GetRelease().GetDirectory()
+	if e.GetRelease() != nil {
+		dir = e.Path
+	}
+	return dir != "" && r.scratch.get(earlyKeys+place{e.Tenant, dir}.key(), nil)
+}
+
+// findUnreleased returns a plain file in the directory of a release whose content the release lacks, or "".
+func findUnreleased(ctx context.Context, client *tiercel.Client, of *api.Release) (string, error) {
+	for plain, err := range describeAll(ctx, client, of.Directory) {
+		if err != nil {
+			return "", err
+		}
+		var paths []string
+		for _, f := range plain {
+			paths = append(paths, f.Path)
+		}
+		if len(paths) == 0 {
 			continue
 		}
-		switch err := client.DeleteIfMatch(ctx, f.Path, have.ETag); model.CodeOf(err) {
-		case "":
-			r.Removed++
-		case model.CodeNotFound, model.CodePreconditionFailed: // a client has changed it meanwhile
-		case model.CodeConflict, model.CodePermissionDenied:
-			r.Failed++
-			r.Note("%s belongs to the replaced release, but cannot be removed: %s", f.Path, tiercel.Message(err))
-		default:
-			return err
+		released, err := describeByPath(ctx, client.InRelease(of.ID), paths)
+		if err != nil {
+			return "", err
+		}
+		for _, f := range plain {
+			same, found := released[f.Path]
+			if !found || same.SizeBytes != f.SizeBytes || same.ChecksumCRC32C != f.ChecksumCRC32C ||
+				(f.SHA256 != "" && same.SHA256 != f.SHA256) {
+				return f.Path, nil
+			}
 		}
 	}
-	return nil
+	return "", nil
 }

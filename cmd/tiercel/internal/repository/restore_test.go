@@ -187,8 +187,12 @@ func TestRestore_KeepsADirectoryOneRelease(t *testing.T) {
 		}, want: files{"shard-1": "new"}, kept: true},
 		"a newer release that is overwritten": {prepare: func(n *node, dir string) {
 			n.publish(dir, "v2", v2)
-			n.put(files{dir[1:] + "shard-2": "edited", dir[1:] + "added": "since"})
-		}, overwrite: true, want: with(saved, files{"shard-2": "edited", "added": "since"}), current: "v1"},
+			n.publish(dir, "v3", with(v2, files{"config": "other"}))
+		}, overwrite: true, want: saved, current: "v1"},
+		"a newer release that was edited": {prepare: func(n *node, dir string) {
+			n.publish(dir, "v2", v2)
+			n.put(files{dir[1:] + "shard-2": "edited"})
+		}, overwrite: true, want: with(v2, files{"shard-2": "edited"}), current: "v2", kept: true},
 	} {
 		for how, o := range map[string]RestoreOptions{
 			"in place":  {Scope: defaultScope},
@@ -221,10 +225,38 @@ func TestRestore_KeepsADirectoryOneRelease(t *testing.T) {
 	_, err = base.restore(one)
 	require.NoError(t, err)
 	assert.Equal(t, v2, base.node.files("/saved/"))
+	for _, o := range []RestoreOptions{
+		{Scope: Scope{model.DefaultTenant, "/saved/sub"}, Overwrite: true},
+		{Scope: Scope{model.DefaultTenant, "/saved/sub"}, Into: "/saved", Overwrite: true},
+	} {
+		done, err := base.restore(o)
+		require.NoError(t, err)
+		assert.Positive(t, done.Kept)
+		assert.Equal(t, v2, base.node.files("/saved/"), "a part of a release")
+	}
 	one.Overwrite = true
 	_, err = base.restore(one)
 	require.NoError(t, err)
 	assert.Equal(t, with(v2, files{"notes": saved["notes"]}), base.node.files("/saved/"), "only that file changes")
+}
+
+func TestRestore_LeavesTheCurrentReleaseIfTheSavedOneFails(t *testing.T) {
+	base := newRig(t, startNode(t))
+	base.node.publish("/m/", "v1", files{"config": "old config", "weights": "old weights"})
+	id, newer := base.save(nil), files{"config": "new", "shard": "new"}
+	for name, damaged := range map[string]bool{"v2": true, "v1": false} { // or else its name is taken
+		g := base.fork(t)
+		g.node = startNode(t)
+		g.node.publish("/m/", name, newer)
+		if damaged {
+			g.flip(id, "old weights")
+		}
+		done, err := g.restore(RestoreOptions{Scope: defaultScope, Overwrite: true})
+		require.NoError(t, err)
+		assert.Positive(t, done.Failed+done.Kept)
+		assert.Equal(t, newer, g.node.files("/m/"), g.notes)
+		assert.Equal(t, name, g.node.currentRelease("/m/"))
+	}
 }
 
 func TestRestore_OfEverythingCanFollowAnUrgentPart(t *testing.T) {

@@ -31,7 +31,8 @@ const (
 	wantedKeys  = "w" // tenant, directory and name of a release that is saved
 	placeKeys   = "p" // pack and offset -> a BlobRef to verify
 	badKeys     = "x" // likewise, for a blob that is damaged
-	currentKeys = "u" // tenant and directory -> the saved Release that was current
+	currentKeys = "u" // tenant and directory -> the BackupEntry of the release that was current
+	earlyKeys   = "y" // likewise, if its releases were restored ahead of their turn
 	foreignKeys = "o" // likewise -> a BackupEntry with the path of a file that is not in the backup
 	plainKeys   = "f" // tenant and path -> the saved FileRow of a current file
 )

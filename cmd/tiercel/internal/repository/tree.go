@@ -254,30 +254,27 @@ func (b *Backup) walk(ctx context.Context, scope Scope, fn func(*messages.Backup
 	return lost, nil
 }
 
-// scan calls fn for the entries whose keys begin with a stem, in order. It reports false if it has skipped a lost leaf.
-func (b *Backup) scan(ctx context.Context, stem string, fn func(*messages.BackupEntry) error) (bool, error) {
-	complete := true
+// scan calls fn for the entries whose keys begin with a stem, in order. It skips lost leaves, which walk names.
+func (b *Backup) scan(ctx context.Context, stem string, fn func(*messages.BackupEntry) error) error {
 	for _, leaf := range b.contents.Leaves {
 		first, last := string(leaf.FirstKey), string(leaf.LastKey)
 		if last < stem || (first > stem && !strings.HasPrefix(first, stem)) {
 			continue
 		}
 		entries, err := b.readLeaf(ctx, leaf)
-		if isDamage(err) {
-			complete = false
-		} else if err != nil {
-			return false, err
+		if err != nil && !isDamage(err) {
+			return err
 		}
 		for _, e := range entries {
 			if !strings.HasPrefix(keyOf(e), stem) {
 				continue
 			}
 			if err := fn(e); err != nil {
-				return false, err
+				return err
 			}
 		}
 	}
-	return complete, nil
+	return nil
 }
 
 func nameInKey(key []byte) string {

@@ -22,9 +22,9 @@ func restoreContentCommand() *cli.Command {
 use. Files keep their versions, ETags, metadata and locks, and releases their ids. A new cluster
 needs the licence and the keyring of the old one. Run the command again after an interruption.
 
-Files and rules that differ are named and kept, and so is a directory that now has another release.
-With --overwrite they are replaced, and such a directory loses the plain files that only its other
-release has. Nothing else is deleted.
+Files and rules that differ are named and kept, unless you give --overwrite. A directory that now
+has another release gets no files of the saved one. With --overwrite the saved release is activated
+there, unless that would lose files that were written since. Nothing else is deleted.
 
 Restored credentials are suspended until 'tiercel access resume', and lifecycle rules are paused
 until 'tiercel lifecycle resume'.
@@ -66,7 +66,7 @@ backup locks nothing, and neither does a restore of everything without --overwri
 		if o.Into == "" { // a copy elsewhere is not expected to have them
 			done.Failed += done.Unversioned + done.Unlocked
 		}
-		return cmp.Or(err, incomplete(done.Tally))
+		return cmp.Or(err, incomplete(done.Tally, o.Overwrite))
 	}))
 	cmd.Flags().Lookup("tenant").Usage = "only this `TENANT` (default: all, or with --prefix the default tenant)"
 	cmd.Flags().StringVar(&o.Into, "into", "", "put the files of --prefix at this `PATH`, without its rules")
@@ -91,7 +91,7 @@ func printRestored(c *cli.Call, r repository.Restored) {
 		}
 	}
 	line(r.Releases, "release", "restored %s")
-	line(r.Removed, "plain file", "removed %s of a replaced release; 'tiercel release activate' brings them back")
+	line(r.Activated, "release", "activated %s in place of the current one")
 	line(r.Credentials, "credential", "suspended %s; review them, and see 'tiercel access resume --help'")
 	line(r.Unversioned, "old version", "skipped %s; to get them, enable versioning in the destination first")
 	line(r.Unlocked, "lock", "dropped %s, because the destination has no object lock")
@@ -103,10 +103,13 @@ func printRestored(c *cli.Call, r repository.Restored) {
 }
 
 // incomplete returns an error unless the destination has all that was asked for.
-func incomplete(t repository.Tally) error {
+func incomplete(t repository.Tally, overwrite bool) error {
 	switch {
 	case t.Failed > 0:
 		return model.Errorf(model.CodeUnavailable, "", "%s failed; see above", cli.Count(t.Failed, "item"))
+	case t.Kept > 0 && overwrite:
+		return model.Errorf(model.CodeConflict, "", "kept %s in place of the saved ones; see above",
+			cli.Count(t.Kept, "existing item"))
 	case t.Kept > 0:
 		return model.Errorf(model.CodeConflict, "", "kept %s in place of the saved ones; --overwrite replaces "+
 			"files and moves refs", cli.Count(t.Kept, "existing item"))
@@ -147,7 +150,7 @@ skipped, so the command continues after an interruption.
 			}
 			return b.Extract(c.Context(), c.Arg(), o)
 		})
-		return cmp.Or(c.Show(done, err, func() { printTally(c, "extracted", done) }), incomplete(done))
+		return cmp.Or(c.Show(done, err, func() { printTally(c, "extracted", done) }), incomplete(done, o.Overwrite))
 	})
 	cmd.Flags().String("tenant", "", "`TENANT` whose files to extract (default: the default tenant, or the only one)")
 	cmd.Flags().StringVar(&ring, "keyring", "", "`FILE` with the cluster's keys, for encrypted files")
