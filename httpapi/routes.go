@@ -95,7 +95,7 @@ func clusterRoutes() []declaration {
 		{"GET", "/cluster/history?range", request.NeedWatch, admin.ShowHistory, nil},
 		{"GET", "/cluster/workers", request.NeedWatch, admin.ListWorkers, nil},
 		{"GET", "/cluster/workers/{id}", request.NeedWatch, admin.ShowWorker, nil},
-		{"DELETE", "/cluster/workers/{id}?force", request.NeedManage, admin.RemoveWorker, nil},
+		{"DELETE", "/cluster/workers/{id}?force&risk_quorum", request.NeedManage, admin.RemoveWorker, nil},
 		{"GET", "/cluster/master", request.NeedWatch, admin.ShowMaster, nil},
 		{"POST", "/cluster/master/promote", request.NeedManage, admin.Promote, json},
 		{"POST", "/cluster/init", request.NeedManage, admin.InitCluster, nil},

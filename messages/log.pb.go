@@ -918,6 +918,7 @@ type StandbyMatch struct {
 	Standing      bool                   `protobuf:"varint,1,opt,name=standing,proto3" json:"standing,omitempty"` // there is a standby; false: nothing waits
 	Match         uint64                 `protobuf:"varint,2,opt,name=match,proto3" json:"match,omitempty"`       // log index
 	InContact     bool                   `protobuf:"varint,3,opt,name=in_contact,json=inContact,proto3" json:"in_contact,omitempty"`
+	StalledVoters []uint64               `protobuf:"varint,4,rep,packed,name=stalled_voters,json=stalledVoters,proto3" json:"stalled_voters,omitempty"` // Raft ids; durability.WorkingVoter has been false for ten heartbeats
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -971,6 +972,13 @@ func (x *StandbyMatch) GetInContact() bool {
 		return x.InContact
 	}
 	return false
+}
+
+func (x *StandbyMatch) GetStalledVoters() []uint64 {
+	if x != nil {
+		return x.StalledVoters
+	}
+	return nil
 }
 
 // Which node has which Raft id: catalog -> log, whenever a row changes, and at load.
@@ -1331,6 +1339,7 @@ type LogProgress struct {
 	Learner        bool                   `protobuf:"varint,4,opt,name=learner,proto3" json:"learner,omitempty"`
 	CaughtUp       bool                   `protobuf:"varint,5,opt,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	SilentMs       int64                  `protobuf:"varint,6,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	Behind         bool                   `protobuf:"varint,7,opt,name=behind,proto3" json:"behind,omitempty"` // it has not stored an entry that was committed three heartbeats of the log ago
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1405,6 +1414,13 @@ func (x *LogProgress) GetSilentMs() int64 {
 		return x.SilentMs
 	}
 	return 0
+}
+
+func (x *LogProgress) GetBehind() bool {
+	if x != nil {
+		return x.Behind
+	}
+	return false
 }
 
 type TransferLeadership struct {
@@ -1607,12 +1623,13 @@ const file_messages_log_proto_rawDesc = "" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12\x12\n" +
 	"\x04fork\x18\x03 \x01(\tR\x04fork\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\"_\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\"\x86\x01\n" +
 	"\fStandbyMatch\x12\x1a\n" +
 	"\bstanding\x18\x01 \x01(\bR\bstanding\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12\x1d\n" +
 	"\n" +
-	"in_contact\x18\x03 \x01(\bR\tinContact\"\x87\x01\n" +
+	"in_contact\x18\x03 \x01(\bR\tinContact\x12%\n" +
+	"\x0estalled_voters\x18\x04 \x03(\x04R\rstalledVoters\"\x87\x01\n" +
 	"\n" +
 	"LogMembers\x12&\n" +
 	"\x05peers\x18\x01 \x03(\v2\x10.tiercel.v1.PeerR\x05peers\x12\x1e\n" +
@@ -1644,14 +1661,15 @@ const file_messages_log_proto_rawDesc = "" +
 	"\bprogress\x18\x06 \x03(\v2\x17.tiercel.v1.LogProgressR\bprogress\x12\x1c\n" +
 	"\tcommitted\x18\a \x01(\x04R\tcommitted\x12\x18\n" +
 	"\aapplied\x18\b \x01(\x04R\aapplied\x12\x17\n" +
-	"\araft_id\x18\t \x01(\x04R\x06raftId\"\xb9\x01\n" +
+	"\araft_id\x18\t \x01(\x04R\x06raftId\"\xd1\x01\n" +
 	"\vLogProgress\x12\x17\n" +
 	"\araft_id\x18\x01 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05match\x18\x02 \x01(\x04R\x05match\x12'\n" +
 	"\x0frecently_active\x18\x03 \x01(\bR\x0erecentlyActive\x12\x18\n" +
 	"\alearner\x18\x04 \x01(\bR\alearner\x12\x1b\n" +
 	"\tcaught_up\x18\x05 \x01(\bR\bcaughtUp\x12\x1b\n" +
-	"\tsilent_ms\x18\x06 \x01(\x03R\bsilentMs\"Y\n" +
+	"\tsilent_ms\x18\x06 \x01(\x03R\bsilentMs\x12\x16\n" +
+	"\x06behind\x18\a \x01(\bR\x06behind\"Y\n" +
 	"\x12TransferLeadership\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x17\n" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\"n\n" +

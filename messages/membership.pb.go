@@ -1106,8 +1106,9 @@ type RemoveNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	Forced        bool                   `protobuf:"varint,3,opt,name=forced,proto3" json:"forced,omitempty"`
-	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"` // only this disk of the worker
+	Forced        bool                   `protobuf:"varint,3,opt,name=forced,proto3" json:"forced,omitempty"`                           // even if content is lost. Before cluster version 31 it includes risk_quorum
+	Disk          string                 `protobuf:"bytes,4,opt,name=disk,proto3" json:"disk,omitempty"`                                // only this disk of the worker
+	RiskQuorum    bool                   `protobuf:"varint,5,opt,name=risk_quorum,json=riskQuorum,proto3" json:"risk_quorum,omitempty"` // even if too few working voters remain
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1168,6 +1169,13 @@ func (x *RemoveNode) GetDisk() string {
 		return x.Disk
 	}
 	return ""
+}
+
+func (x *RemoveNode) GetRiskQuorum() bool {
+	if x != nil {
+		return x.RiskQuorum
+	}
+	return false
 }
 
 type RemoveNodeReply struct {
@@ -1426,13 +1434,15 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x10epoch_generation\x18\x04 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
 	"\n" +
 	"epoch_term\x18\x05 \x01(\x04R\tepochTerm\x12\x18\n" +
-	"\aalready\x18\x06 \x01(\bR\aalready\"\xa2\x01\n" +
+	"\aalready\x18\x06 \x01(\bR\aalready\"\xc3\x01\n" +
 	"\n" +
 	"RemoveNode\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06forced\x18\x03 \x01(\bR\x06forced\x12\x12\n" +
-	"\x04disk\x18\x04 \x01(\tR\x04disk:(\x92\xf4\x18$\b\x01\x12\x0fRemoveNodeReply\x1a\rremove worker \x02\"f\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\x12\x1f\n" +
+	"\vrisk_quorum\x18\x05 \x01(\bR\n" +
+	"riskQuorum:(\x92\xf4\x18$\b\x01\x12\x0fRemoveNodeReply\x1a\rremove worker \x02\"f\n" +
 	"\x0fRemoveNodeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"n\n" +

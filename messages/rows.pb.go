@@ -5769,6 +5769,7 @@ type Faults struct {
 	Disks         []string               `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`            // of other nodes: failing, failed or missing
 	Incomplete    bool                   `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // there are too many to list
 	Log           *Survival              `protobuf:"bytes,4,opt,name=log,proto3" json:"log,omitempty"`                // what the quorum of the log still survives
+	Voters        []string               `protobuf:"bytes,5,rep,name=voters,proto3" json:"voters,omitempty"`          // nodes that report, but do not store the log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5827,6 +5828,13 @@ func (x *Faults) GetIncomplete() bool {
 func (x *Faults) GetLog() *Survival {
 	if x != nil {
 		return x.Log
+	}
+	return nil
+}
+
+func (x *Faults) GetVoters() []string {
+	if x != nil {
+		return x.Voters
 	}
 	return nil
 }
@@ -6796,14 +6804,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05disks\x18\x01 \x01(\x11R\x05disks\x12\x14\n" +
 	"\x05hosts\x18\x02 \x01(\x11R\x05hosts\x12\x14\n" +
 	"\x05racks\x18\x03 \x01(\x11R\x05racks\x12 \n" +
-	"\vdatacenters\x18\x04 \x01(\x11R\vdatacenters\"|\n" +
+	"\vdatacenters\x18\x04 \x01(\x11R\vdatacenters\"\x94\x01\n" +
 	"\x06Faults\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
 	"\x05disks\x18\x02 \x03(\tR\x05disks\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
 	"incomplete\x12&\n" +
-	"\x03log\x18\x04 \x01(\v2\x14.tiercel.v1.SurvivalR\x03log\"{\n" +
+	"\x03log\x18\x04 \x01(\v2\x14.tiercel.v1.SurvivalR\x03log\x12\x16\n" +
+	"\x06voters\x18\x05 \x03(\tR\x06voters\"{\n" +
 	"\bHeldFile\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +

@@ -44,6 +44,12 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	degraded = degraded || g.master.SilentWorkers > 0
 	if f := g.faults(); f != nil && !s.Unchecked {
 		inventory.AddFaults(s, f, logconf.VoterSets(s.ConfState))
+		if len(f.Voters) > 0 {
+			degraded = true
+			s.Warnings = append(s.Warnings, warning.VoterBehind.Newf("%s runs, but does not keep up with the log, so "+
+				"its vote does not count; check the space and the speed of its data directory, and its network",
+				strings.Join(f.Voters, ", ")))
+		}
 	}
 	s.Warnings = append(s.Warnings, maintenance.Warnings(s.Cluster)...)
 	if silent, n := maintenance.Unplanned(s, g.master.Silent, int(g.master.SilentWorkers)); n > 0 {
@@ -75,6 +81,9 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		s.Network = g.master.Network
 		s.Warnings = append(s.Warnings, network.Warnings(s.Network)...)
 		degraded = degraded || s.Network.GetCut() > 0
+	}
+	if blocked := shortage.BlockedRepair(s); blocked != nil && !degraded { // otherwise another warning has the cause
+		s.Warnings, degraded = append(s.Warnings, blocked), true
 	}
 	if s.State == "healthy" && g.master.Reason == "" && allFull(s) {
 		degraded = true

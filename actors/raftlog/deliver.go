@@ -58,11 +58,15 @@ func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
 // delivers them all.
 func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 	direct := l.attached && l.delivered == l.committed
+	before := l.committed
 	out := make([]*messages.LogEntry, 0, len(entries))
 	for _, e := range entries {
 		index := e.GetIndex()
 		if index <= l.committed {
 			continue
+		}
+		if l.committed == before {
+			l.commitTimes.record(ctx.Now(), l.contactWindow(), index)
 		}
 		l.committed = index
 		l.history.CommitAdvanced()

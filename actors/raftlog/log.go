@@ -109,9 +109,12 @@ type Log struct {
 	leaderless  leaderless
 	silence     silence
 	loneVoter   restored.LoneVoter
-	install     *raftpb.Message // the leader's snapshot that the catalog is fetching, or nil
-	installed   bool            // the catalog has that snapshot, and Raft gets it after the pending Ready
-	standby     standbyState    // as last reported to the coordinator
+	install     *raftpb.Message       // the leader's snapshot that the catalog is fetching, or nil
+	installed   bool                  // the catalog has that snapshot, and Raft gets it after the pending Ready
+	standby     standbyState          // as last reported to the coordinator
+	stalled     []uint64              // likewise, the voters that have not worked for faultIntervals
+	faults      map[uint64]voterFault // of the voters that do not work now
+	commitTimes commitTimes
 	replacement logconf.Replacement
 
 	succession succession
@@ -257,6 +260,7 @@ func (l *Log) onTick(ctx *runtime.Context, m tick) {
 	}
 	l.advanceAll(ctx)
 	l.reportStandby(ctx)
+	l.reportStalls(ctx)
 }
 
 // onPropose appends commands that the coordinator has admitted, as one proposal. It replies only if they did not enter

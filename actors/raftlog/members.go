@@ -20,11 +20,13 @@ func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 	if l.node == nil || !l.leading {
 		return out
 	}
+	due := l.commitTimes.due(ctx.Now(), l.contactWindow(), l.committed)
 	l.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		out[id] = &messages.LogProgress{
 			RaftId: id, Match: p.Match, Learner: kind == raft.ProgressTypeLearner, RecentlyActive: l.inContact(ctx, id),
 			CaughtUp: p.Match+caughtUpEntries.Get(ctx) >= l.committed && p.State == tracker.StateReplicate ||
 				id == l.cfg.RaftID,
+			Behind: p.Match < due && id != l.cfg.RaftID,
 		}
 		if seenAt, ok := l.peers.lastSeen[id]; ok {
 			out[id].SilentMs = ctx.Now().Sub(seenAt).Milliseconds()

@@ -176,5 +176,5 @@ func (l *Log) withheld(ctx *runtime.Context, m *raftpb.Message) bool {
 }
 
 func (l *Log) inContact(ctx *runtime.Context, id uint64) bool {
-	return id == l.cfg.RaftID || ctx.Now().Sub(l.peers.lastSeen[id]) < silentIntervals*l.interval()
+	return id == l.cfg.RaftID || ctx.Now().Sub(l.peers.lastSeen[id]) < l.contactWindow()
 }

@@ -15,8 +15,17 @@ type standbyState struct {
 	match                uint64
 }
 
-func (s standbyState) message() *messages.StandbyMatch {
-	return &messages.StandbyMatch{Standing: s.isStandby, Match: s.match, InContact: s.inContact}
+func (l *Log) standbyMessage() *messages.StandbyMatch {
+	s := l.standby
+	return &messages.StandbyMatch{
+		Standing: s.isStandby, Match: s.match, InContact: s.inContact, StalledVoters: l.stalled,
+	}
+}
+
+func (l *Log) sendStandby(ctx *runtime.Context) {
+	if l.leading {
+		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), l.standbyMessage())
+	}
 }
 
 // currentStandby returns the state of the standby. If there are several, the longest log counts. A node that does not
@@ -40,7 +49,7 @@ func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 // onStandbyMatch answers a starting coordinator.
 func (l *Log) onStandbyMatch(ctx *runtime.Context) {
 	l.standby = l.currentStandby(ctx)
-	ctx.Reply(l.standby.message())
+	ctx.Reply(l.standbyMessage())
 }
 
 // reportStandby tells the coordinator when the state of the standby changes. Commits of tier 1 wait until the standby
@@ -48,6 +57,6 @@ func (l *Log) onStandbyMatch(ctx *runtime.Context) {
 func (l *Log) reportStandby(ctx *runtime.Context) {
 	if now := l.currentStandby(ctx); l.leading && now != l.standby {
 		l.standby = now
-		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), now.message())
+		l.sendStandby(ctx)
 	}
 }

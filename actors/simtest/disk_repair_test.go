@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -133,6 +134,9 @@ func TestStory_DiskRepair_OneDiskIsDrainedAndRemoved(t *testing.T) {
 		for _, row := range c.held() {
 			bytes += max(row.CommittedEnd, row.SealedEnd)
 		}
+		early := ask[*messages.RemoveNodeReply](c.probe, gatewayPath,
+			&messages.RemoveNode{Header: c.header(), Node: messages.NodeOf(c.id), Disk: c.id})
+		require.Equal(t, model.ReasonNotDrained, model.ReasonOf(early.Error.Err("remove")))
 		for _, dry := range []bool{true, false} {
 			r := ask[*messages.StartJobReply](c.probe, gatewayPath,
 				&messages.DrainWorker{Header: c.header(), Node: messages.NodeOf(c.id), Disk: c.id, DryRun: dry})

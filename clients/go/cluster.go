@@ -52,17 +52,22 @@ func (c *Client) Worker(ctx context.Context, id string) (api.Worker, error) {
 }
 
 // RemoveWorker permanently removes a worker from the cluster. It fails with conflict if the worker holds the only
-// copy of any data, unless force is set, in which case that data is lost.
+// copy of any data, unless force is set, in which case that data is lost. It also fails with conflict if too few
+// working voters would remain.
 func (c *Client) RemoveWorker(ctx context.Context, id string, force bool) error {
-	return c.removeFrom(ctx, "/cluster/workers", id, force)
+	return c.removeFrom(ctx, "/cluster/workers", id, force, url.Values{})
 }
 
-func (c *Client) removeFrom(ctx context.Context, collection, id string, force bool) error {
-	o := order{op: "remove " + id, method: http.MethodDelete, path: below(collection, id)}
+// RemoveNeededVoter is RemoveWorker even if too few working voters remain. The cluster may then have no master.
+func (c *Client) RemoveNeededVoter(ctx context.Context, id string, force bool) error {
+	return c.removeFrom(ctx, "/cluster/workers", id, force, url.Values{"risk_quorum": {"true"}})
+}
+
+func (c *Client) removeFrom(ctx context.Context, collection, id string, force bool, query url.Values) error {
 	if force {
-		o.query = url.Values{"force": {"true"}}
+		query.Set("force", "true")
 	}
-	return c.do(ctx, o)
+	return c.do(ctx, order{op: "remove " + id, method: http.MethodDelete, path: below(collection, id), query: query})
 }
 
 // AddDisk makes a running worker use a directory of its host as a disk, now and after restarts.
@@ -72,9 +77,10 @@ func (c *Client) AddDisk(ctx context.Context, worker string, disk api.DiskReques
 	})
 }
 
-// RemoveDisk is RemoveWorker for one disk, which is given by its id or as WORKER:PATH.
+// RemoveDisk is RemoveWorker for one disk, which is given by its id or as WORKER:PATH. Without force, a disk that
+// works must be drained first; otherwise the conflict has the reason "not_drained".
 func (c *Client) RemoveDisk(ctx context.Context, disk string, force bool) error {
-	return c.removeFrom(ctx, "/cluster/disks", disk, force)
+	return c.removeFrom(ctx, "/cluster/disks", disk, force, url.Values{})
 }
 
 // Master returns the master and the candidates to follow it.

@@ -120,8 +120,13 @@ func OfMembers(
 	return best
 }
 
+// WorkingVoter reports whether a member of the log counts for its quorum: it is in contact with the leader, and stores
+// the entries. A node that reports its capacity may do neither. Status, receipts, what-if, maintenance and removal all
+// rely on this function.
+func WorkingVoter(p *messages.LogProgress) bool { return p.GetRecentlyActive() && !p.GetBehind() }
+
 // OfLog returns what the quorum of the log survives. sets has the Raft ids of the voters: one set, or two during a
-// change. down has the nodes that do not report.
+// change. down has the nodes that do not report, or are no WorkingVoter.
 //
 // The level Disk concerns content disks. A data directory without content is a part of its host, so the result is
 // model.MaxFragments if a majority has such a directory.

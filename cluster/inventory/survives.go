@@ -46,7 +46,8 @@ func AddFaults(s *messages.ClusterStatusReply, f *messages.Faults, voters [][]ui
 	if s.VolumeTotals == nil {
 		return
 	}
-	lost, log := unlogged(s, f), durability.OfLog(voters, s.WorkerNodes, s.Workers, f.Nodes)
+	lost := unlogged(s, f)
+	log := durability.OfLog(voters, s.WorkerNodes, s.Workers, slices.Concat(f.Nodes, f.Voters))
 	after := func(survives int, l durability.Level) int { return max(min(survives, 0), survives-lost[l]) }
 	for l := range log {
 		log[l] = max(log[l], 0) // a quorum has confirmed this status

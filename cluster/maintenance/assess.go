@@ -120,7 +120,7 @@ func (a *assessment) checkLog() {
 			nodeOf[a.Workers[node].RaftId] = node
 		}
 	}
-	var voters, current int
+	var voters int
 	var votes, learns bool
 	for _, p := range a.Log {
 		node := nodeOf[p.RaftId]
@@ -130,22 +130,19 @@ func (a *assessment) checkLog() {
 			continue
 		}
 		voters, votes = voters+1, votes || here
-		if a.Votes(p) && p.CaughtUp {
-			current++
-		}
 	}
-	switch quorum, standby := durability.Quorum(voters).Need, voters == 1 && learns; {
+	switch standby := voters == 1 && learns; {
 	case votes && voters == 1:
 		addf(&a.out.Blockers, "it has the only voter, so the cluster would have no master")
-	case votes && a.WhyNoQuorum() != "":
-		a.out.Blockers = append(a.out.Blockers, a.WhyNoQuorum())
+	case votes && a.WhyNeverQuorum() != "":
+		a.out.Blockers = append(a.out.Blockers, a.WhyNeverQuorum())
 	case standby && a.WritableHosts(model.TierCritical) < 2:
 		addf(&a.out.Blockers, "it has the standby, without which tier 1 takes no writes")
 	case standby:
 		addf(&a.out.Pending, "the standby must move to another host")
 	case slices.Contains(a.host.Nodes, a.Cluster.Master):
 		addf(&a.out.Pending, "the master must move to another host")
-	case voters == 0 || a.Joint != nil || votes && current < quorum:
+	case voters == 0 || a.Joint != nil || (votes && a.WhyNoQuorum() != ""):
 		addf(&a.out.Pending, "the other voters must catch up")
 	}
 }

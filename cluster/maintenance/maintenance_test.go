@@ -80,7 +80,7 @@ func TestAssess_SaysWhatAStopWouldCost(t *testing.T) {
 		"the master":            {func(in *Input) { in.Cluster.Master = "a" }, "", "master must move", ""},
 		"the only voter":        {func(in *Input) { in.Log = in.Log[:1] }, "only voter", "", ""},
 		"a voter has just died": {func(in *Input) { in.Log[2].RecentlyActive = false }, "quorum", "", ""},
-		"a voter lags":          {func(in *Input) { in.Log[2].CaughtUp = false }, "", "voters must catch up", ""},
+		"a voter lags":          {func(in *Input) { in.Log[2].Behind = true }, "", "voters must catch up", ""},
 		"the standby of two":    {standby(2), "standby", "", "1 of 2 copies"},
 		"the standby of four":   {standby(4), "", "standby must move", ""},
 		"a worker is down": {

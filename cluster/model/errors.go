@@ -80,6 +80,8 @@ const (
 	ReasonBehind = "behind"
 	// ReasonStranded means that all copies are on workers that are down, so an immediate retry cannot succeed.
 	ReasonStranded = "stranded"
+	// ReasonNotDrained means that a disk cannot be removed yet, because it works and has content.
+	ReasonNotDrained = "not_drained"
 	// ReasonReclaiming means that the disks are full, and that space is being freed.
 	ReasonReclaiming = "reclaiming"
 	// ReasonAbsent means that a copy cannot be repaired: it is missing here, and no other worker could supply it.

@@ -40,6 +40,40 @@ func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.Worker
 	})
 }
 
+// BlockedRepair returns a warning if content has fewer copies or fragments than its rule asks for, and a job that would
+// restore them is paused or cannot continue. Otherwise it returns nil.
+func BlockedRepair(s *messages.ClusterStatusReply) *messages.Warning {
+	for _, job := range s.Jobs {
+		repairs := job.Kind == messages.JobKind_REPAIR || job.Kind == messages.JobKind_EVACUATION ||
+			job.Kind == messages.JobKind_ADAPT
+		if !repairs || !job.Active() {
+			continue
+		}
+		why := "its job is paused"
+		if len(job.Blockers) > 0 {
+			why = job.Blockers[0]
+		} else if job.State != messages.JobState_PAUSED {
+			continue
+		}
+		for _, c := range s.VolumeTotals.GetClasses() {
+			if (job.Tier == 0 || job.Tier == c.Tier) && lacksMembers(s.Cluster, c) {
+				return warning.RepairBlocked.Newf("content of tier %d has less redundancy than its rule asks for, and "+
+					"the repair cannot continue: %s", c.Tier, why)
+			}
+		}
+	}
+	return nil
+}
+
+func lacksMembers(cluster *messages.ClusterRow, c *messages.VolumeTotals_Class) bool {
+	t, scheme := model.Tier(c.Tier), model.Scheme(c.Erasure)
+	wanted := tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))
+	if scheme.Coded() {
+		wanted = scheme.Fragments()
+	}
+	return c.LiveBytes > 0 && int(c.VerifiedCopies) < wanted && license.Replicates(cluster, t)
+}
+
 // present counts the workers that stay, and the hosts on which they have a disk that stays.
 func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 	on := make(map[string]bool)

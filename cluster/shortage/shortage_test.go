@@ -100,3 +100,28 @@ func TestNew_IsWhatAChangeBringsAbout(t *testing.T) {
 	assert.Equal(t, []string{"b"}, shortage.New([]string{"a"}, []string{"a", "b"}))
 	assert.Empty(t, shortage.New([]string{"a"}, []string{"a"}))
 }
+
+func TestBlockedRepair_NeedsMissingCopiesAndAJobThatWaits(t *testing.T) {
+	const running, paused = messages.JobState_RUNNING, messages.JobState_PAUSED
+	const adapt, full = messages.JobKind_ADAPT, "the disks are full"
+	for name, c := range map[string]struct {
+		copies  uint32 // of tier 1, which wants 3
+		job     *messages.JobRow
+		blocked bool
+	}{
+		"blocked":      {2, &messages.JobRow{Kind: adapt, Tier: 1, State: running, Blockers: []string{full}}, true},
+		"paused":       {2, &messages.JobRow{Kind: messages.JobKind_REPAIR, State: paused}, true},
+		"in progress":  {2, &messages.JobRow{Kind: adapt, Tier: 1, State: running}, false},
+		"another tier": {2, &messages.JobRow{Kind: adapt, Tier: 2, State: paused}, false},
+		"no repair":    {2, &messages.JobRow{Kind: messages.JobKind_SCRUB, State: paused}, false},
+		"all copies":   {3, &messages.JobRow{Kind: adapt, Tier: 1, State: paused}, false},
+	} {
+		s := &messages.ClusterStatusReply{
+			Cluster: cluster(license.Enterprise, nil), Jobs: []*messages.JobRow{c.job},
+			VolumeTotals: &messages.VolumeTotals{
+				Classes: []*messages.VolumeTotals_Class{{Tier: 1, VerifiedCopies: c.copies, LiveBytes: 1}},
+			},
+		}
+		assert.Equal(t, c.blocked, shortage.BlockedRepair(s) != nil, name)
+	}
+}

@@ -7,6 +7,8 @@ var (
 	WritesBlocked       = declare("writes_blocked", Critical, "tiercel workers")
 	WorkersSilent       = declare("workers_silent", Warning, "tiercel workers")
 	WorkersUnreported   = declare("workers_unreported", Info, "tiercel workers")
+	VoterBehind         = declare("voter_behind", Warning, "tiercel master")
+	RepairBlocked       = declare("repair_blocked", Warning, "tiercel jobs")
 	Maintenance         = declare("maintenance", Info, "tiercel maintenance end HOST")
 	StormBrake          = declare("storm_brake", Critical, "tiercel workers release-brake")
 	TooFewHosts         = declare("too_few_hosts", Warning, "tiercel tier show")

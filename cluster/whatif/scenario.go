@@ -32,6 +32,14 @@ func (in *Input) Runs(node string) bool {
 	return in.Workers[node].GetState() < messages.WorkerState_UNREACHABLE && in.Responds(node)
 }
 
+// NeedsDrain reports whether a disk works and has live content. The catalog's knowledge of the other copies is only as
+// new as their last scrub, so such a disk may have the last intact one. A drain reads what it relies on.
+func (in *Input) NeedsDrain(disk string) bool {
+	node := messages.NodeOf(disk)
+	works := durability.Works(disk, in.Workers[node]) && in.Runs(node) && in.Disks[disk].GetReport().GetFailing() == ""
+	return works && slices.ContainsFunc(in.VolumesOn(disk), func(v *messages.VolumeRow) bool { return v.LiveBytes > 0 })
+}
+
 // Lagging returns the followers of tier 2 that are a second or more behind. Their copies of open volumes do not count.
 func Lagging(followers []*messages.FollowerLag) (disks []string) {
 	for _, f := range followers {
@@ -106,19 +114,47 @@ func (s *Scenario) Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool
 	return !lags && durability.Holds(row, m)
 }
 
-// Votes reports whether a member of the log remains, and is in contact with the master.
-func (s *Scenario) Votes(p *messages.LogProgress) bool { return s.voting[p.RaftId] && p.RecentlyActive }
+// Votes reports whether a member of the log remains, and works.
+func (s *Scenario) Votes(p *messages.LogProgress) bool {
+	return s.voting[p.RaftId] && durability.WorkingVoter(p)
+}
 
 // WhyNoQuorum says that the cluster would have no master, or returns "".
-func (s *Scenario) WhyNoQuorum() string {
-	sets := s.Joint
-	if sets == nil {
-		sets = [][]uint64{s.voters()}
+func (s *Scenario) WhyNoQuorum() string { return s.whyNoQuorum(s.Votes) }
+
+// WhyNeverQuorum is WhyNoQuorum for the time when all voters in contact have caught up.
+func (s *Scenario) WhyNeverQuorum() string {
+	return s.whyNoQuorum(func(p *messages.LogProgress) bool { return s.voting[p.RaftId] && p.RecentlyActive })
+}
+
+// WhyVoteIsNeeded says why the cluster cannot do without the vote of a node, or returns "".
+//
+// The node's vote is at stake even if it is in maintenance or behind, and so does not count in a Scenario: it may
+// confirm its own removal, after which the remaining voters have to continue alone.
+func WhyVoteIsNeeded(in Input, node string) string {
+	s := Without(in, Loss{Nodes: []string{node}})
+	id := in.Workers[node].GetRaftId()
+	inContact := slices.ContainsFunc(in.Log, func(p *messages.LogProgress) bool {
+		return p.RaftId == id && p.RecentlyActive
+	})
+	if !inContact || !slices.Contains(slices.Concat(s.voterSets()...), id) {
+		return ""
 	}
-	for _, set := range sets {
+	return s.WhyNoQuorum()
+}
+
+func (s *Scenario) voterSets() [][]uint64 {
+	if s.Joint != nil {
+		return s.Joint
+	}
+	return [][]uint64{s.voters()}
+}
+
+func (s *Scenario) whyNoQuorum(votes func(*messages.LogProgress) bool) string {
+	for _, set := range s.voterSets() {
 		remain := 0
 		for _, p := range s.Log {
-			if slices.Contains(set, p.RaftId) && s.Votes(p) {
+			if slices.Contains(set, p.RaftId) && votes(p) {
 				remain++
 			}
 		}
@@ -141,9 +177,7 @@ func (s *Scenario) voters() (ids []uint64) {
 
 // LacksStandby reports whether a sole voter would lose its standby, without which tier 1 takes no writes.
 func (s *Scenario) LacksStandby() bool {
-	standsBy := func(p *messages.LogProgress) bool {
-		return p.Learner && s.Votes(p) && (p.CaughtUp || len(s.Log) == 2) // one of several may still be empty
-	}
+	standsBy := func(p *messages.LogProgress) bool { return p.Learner && s.Votes(p) }
 	return len(s.voters()) == 1 && len(s.Log) > 1 && !slices.ContainsFunc(s.Log, standsBy)
 }
 

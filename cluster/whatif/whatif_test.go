@@ -87,7 +87,11 @@ func answer(change func(*Input), lose string, rows ...*messages.VolumeRow) *mess
 func TestAnswer_SaysWhichTiersTakeWrites(t *testing.T) {
 	joint := func(in *Input) { in.Joint = [][]uint64{{1, 2, 4}, {1, 2, 3}} }
 	standby := func(in *Input) { in.Log, in.Log[1].Learner = in.Log[:2], true }
-	standbys := func(in *Input) { in.Log[1].Learner, in.Log[2].Learner, in.Log[1].CaughtUp = true, true, true }
+	standbys := func(in *Input) { // only b has caught up
+		for i, p := range in.Log[1:] {
+			p.Learner, p.Behind = true, i > 0
+		}
+	}
 	planned := func(in *Input) { in.Cluster.Maintenance = []*messages.MaintenanceRow{{Host: "b"}} }
 	silent := func(in *Input) { in.Responds = func(node string) bool { return node != "b" } }
 	alone := func(in *Input) {
@@ -107,6 +111,7 @@ func TestAnswer_SaysWhichTiersTakeWrites(t *testing.T) {
 		lose, tiers string
 	}{
 		"one voter":                 {unchanged, "a d e", "123"},
+		"a voter stores nothing":    {func(in *Input) { in.Log[1].Behind = true }, "a", ""},
 		"learners do not vote":      {unchanged, "a b", ""},
 		"a voter is silent":         {silent, "a", ""},
 		"a voter has no contact":    {func(in *Input) { in.Log[1].RecentlyActive = false }, "a", ""},
@@ -215,5 +220,31 @@ func TestFiles_CountsEachFileOnce(t *testing.T) {
 		}
 		assert.Equal(t, want, strings.Join(got, ", "))
 		assert.Equal(t, more, r.Partial)
+	}
+}
+
+func TestWhyVoteIsNeeded_CountsOnlyWorkingVoters(t *testing.T) {
+	planned := func(in *Input) { in.Cluster.Maintenance = []*messages.MaintenanceRow{{Host: "b"}} }
+	down := func(in *Input) { in.Log[2].RecentlyActive = false }
+	for name, c := range map[string]struct {
+		changes []func(*Input)
+		needed  string // of b, c and the learner d
+	}{
+		"all work":                        {nil, ""},
+		"c is down":                       {[]func(*Input){down}, "b"},
+		"c is behind":                     {[]func(*Input){func(in *Input) { in.Log[2].Behind = true }}, "b"},
+		"b is in maintenance":             {[]func(*Input){planned}, "c"},
+		"b is in maintenance, and c down": {[]func(*Input){planned, down}, "b"},
+	} {
+		in, needed := fiveHosts(), ""
+		for _, change := range c.changes {
+			change(&in)
+		}
+		for _, node := range []string{"b", "c", "d"} {
+			if WhyVoteIsNeeded(in, node) != "" {
+				needed += node
+			}
+		}
+		assert.Equal(t, c.needed, needed, name)
 	}
 }

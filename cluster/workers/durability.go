@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"slices"
 	"time"
 
 	"tiercel/cluster/durability"
@@ -29,13 +30,17 @@ func (v *View) Survival(scheme model.Scheme, disks []string) durability.Survival
 const maxFaults = 64
 
 // Faults returns the nodes that have not reported since a time, and the disks of the others that do not work. voters is
-// as in durability.OfLog.
-func (v *View) Faults(voters [][]uint64, since time.Time) *messages.Faults {
-	var nodes, disks []string
+// as in durability.OfLog, and stalled has the Raft ids of those that do not store the log.
+func (v *View) Faults(voters [][]uint64, stalled []uint64, since time.Time) *messages.Faults {
+	var nodes, disks, behind []string
 	silent := func(node string) bool { return v.Space[node] == nil || !v.Space[node].At.After(since) }
 	for i, node := range v.Nodes {
-		if v.Rows[i].State != messages.WorkerState_LEFT && silent(node) {
+		switch {
+		case v.Rows[i].State == messages.WorkerState_LEFT:
+		case silent(node):
 			nodes = append(nodes, node)
+		case slices.Contains(stalled, v.Rows[i].RaftId):
+			behind = append(behind, node)
 		}
 	}
 	for i, disk := range v.Disks {
@@ -48,6 +53,7 @@ func (v *View) Faults(voters [][]uint64, since time.Time) *messages.Faults {
 	return &messages.Faults{
 		Nodes: nodes[:min(len(nodes), maxFaults)], Disks: disks[:min(len(disks), maxFaults)],
 		Incomplete: max(len(nodes), len(disks)) > maxFaults,
-		Log:        durability.OfLog(voters, v.Nodes, v.Rows, nodes).Message(),
+		Voters:     behind,
+		Log:        durability.OfLog(voters, v.Nodes, v.Rows, slices.Concat(nodes, behind)).Message(),
 	}
 }

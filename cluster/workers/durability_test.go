@@ -31,18 +31,22 @@ func TestFaults_ListsSilentNodesAndTheBrokenDisksOfOthers(t *testing.T) {
 	v.Space["08"], v.Space["09"], rows[9].State = nil, nil, messages.WorkerState_LEFT
 	v.SetWorkers(nodes, rows)
 	assert.Equal(t, 69, v.Staying().Hosts())
-	f := v.Faults(voters, now.Add(-time.Second))
+	f := v.Faults(voters, nil, now.Add(-time.Second))
 	assert.Equal(t, []string{"00", "08"}, f.Nodes)
 	assert.Equal(t, []string{"01.1", "02.1"}, f.Disks)
 	assert.EqualValues(t, 1, f.Log.Hosts)
 	assert.False(t, f.Incomplete)
 
-	f = v.Faults(voters, now.Add(time.Second))
+	f = v.Faults(voters, []uint64{1, 2}, now.Add(-time.Second))
+	assert.Equal(t, []string{"01"}, f.Voters, "the other one is silent")
+	assert.EqualValues(t, 0, f.Log.Hosts)
+
+	f = v.Faults(voters, nil, now.Add(time.Second))
 	assert.Len(t, f.Nodes, 64)
 	assert.True(t, f.Incomplete)
 
 	for _, node := range nodes {
 		v.Space[node+".1"] = v.Space["01.1"]
 	}
-	assert.True(t, v.Faults(voters, now.Add(-time.Second)).Incomplete, "too many disks")
+	assert.True(t, v.Faults(voters, nil, now.Add(-time.Second)).Incomplete, "too many disks")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func TestWorkers_ThoseThatLeftAreShownWhenAskedFor(t *testing.T) {
@@ -53,6 +54,22 @@ func TestWorkersRemove_ByForceSaysWhatIsLost(t *testing.T) {
 	assert.Equal(t, []string{
 		"DELETE /cluster/workers/n-1", "DELETE /cluster/workers/n-1?force=true", "DELETE /cluster/workers/n-1",
 	}, deletes)
+}
+
+func TestDisksRemove_WaitsForTheDrainOfADiskThatWorks(t *testing.T) {
+	for end, status := range map[string]int{"done": cli.ExitDone, "cancelled": cli.ExitFailed} {
+		c := newShell(t)
+		c.server.Say("DELETE /cluster/disks/n-1.a", clienttest.Answer{
+			Status: 409, Body: "conflict", Details: map[string]string{"reason": "not_drained"},
+		}, clienttest.Answer{Status: 204})
+		c.server.Say("POST /cluster/workers/n-1.a/drain", said("{}"),
+			clienttest.Answer{Status: 202, Body: aJob("running", "0")})
+		c.server.Say("GET /cluster/jobs/9", said(aJob(end, "4096")))
+		o := c.run("disks", "rm", "n-1.a")
+		assert.Equal(t, status, o.status, o.stderr)
+		last := c.server.Asked[len(c.server.Asked)-1].Line
+		assert.Equal(t, end == "done", strings.HasPrefix(last, "DELETE"), last)
+	}
 }
 
 func TestMaster_SaysThatAnOperatorPromotedIt(t *testing.T) {

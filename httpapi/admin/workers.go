@@ -153,7 +153,7 @@ func ShowWorker(c *request.Call) error {
 	return c.AnswerValue(a)
 }
 
-// RemoveWorker answers DELETE /cluster/workers/{id}?force=true: 204.
+// RemoveWorker answers DELETE /cluster/workers/{id}?force=true&risk_quorum=true: 204.
 func RemoveWorker(c *request.Call) error {
 	id, err := workerID(c)
 	if err != nil {
@@ -164,13 +164,15 @@ func RemoveWorker(c *request.Call) error {
 
 // remove removes a worker, or only its disk if one is given.
 func remove(c *request.Call, node, disk string) error {
-	force := c.Params["force"]
-	if force != "" && force != "true" && force != "false" {
-		return model.Errorf(model.CodeInvalidArgument, "remove",
-			"force must be true or false, not %q", parse.Clip(force))
+	for _, name := range []string{"force", "risk_quorum"} {
+		if value := c.Params[name]; value != "" && value != "true" && value != "false" {
+			return model.Errorf(model.CodeInvalidArgument, "remove",
+				"%s must be true or false, not %q", name, parse.Clip(value))
+		}
 	}
-	_, err := request.Operate[*messages.RemoveNodeReply](c,
-		&messages.RemoveNode{Node: node, Disk: disk, Forced: force == "true"})
+	_, err := request.Operate[*messages.RemoveNodeReply](c, &messages.RemoveNode{
+		Node: node, Disk: disk, Forced: c.Params["force"] == "true", RiskQuorum: c.Params["risk_quorum"] == "true",
+	})
 	if self := c.Env.Config.Node; err == nil && disk == "" && self != nil {
 		self.AwaitRemoval(c.Context(), model.NodeID(node))
 	}

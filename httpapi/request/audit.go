@@ -18,7 +18,9 @@ import (
 )
 
 // auditedParameters are the query parameters whose values are logged. Other values could be secrets.
-var auditedParameters = []string{"dry_run", "force", "version", ParamBypass, "prefix", "directory", "name", "tenant"}
+var auditedParameters = []string{
+	"dry_run", "force", "risk_quorum", "version", ParamBypass, "prefix", "directory", "name", "tenant",
+}
 
 // WithoutSecrets is access.ForLog for a short text.
 func WithoutSecrets(text []byte) string { return access.ForLog(string(text), maxLoggedBytes) }

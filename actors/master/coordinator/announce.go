@@ -59,7 +59,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 	}
 	m.Capacity, m.Roster, m.RosterAfter = c.capacity(ctx), c.roster.Newest(), after
 	m.Silent, m.SilentWorkers = c.silent(ctx.Now())
-	m.Faults = c.Faults(c.voters, ctx.Now().Add(-silentFor))
+	m.Faults = c.Faults(c.voters, c.standby.GetStalledVoters(), ctx.Now().Add(-silentFor))
 	var upTo uint64
 	if m.Peers, upTo = c.roster.After(after, limit); upTo < m.Roster {
 		m.Peers, m.RosterAfter = nil, m.Roster // the node asks another member for them

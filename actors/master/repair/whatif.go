@@ -54,13 +54,9 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 		return
 	}
 	now := whatif.Without(r.whatIfInput(), whatif.Loss{})
-	if m.Disk == "" && !m.Forced {
-		why := whatif.Without(now.Input, whatif.Loss{Nodes: []string{m.Node}}).WhyNoQuorum()
-		if why != now.WhyNoQuorum() {
-			answer(ctx, model.Errorf(model.CodeConflict, op,
-				"without %s, %s; start the other voters first", m.Node, why))
-			return
-		}
+	if err := r.checkRemoval(now.Input, m); err != nil {
+		answer(ctx, err)
+		return
 	}
 	remove := &messages.RemoveWorker{
 		Node: cmp.Or(m.Node, messages.NodeOf(m.Disk)), Disk: m.Disk, Forced: m.Forced, Cause: "removed by an operator",
@@ -72,4 +68,25 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 	}
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_RemoveWorker{RemoveWorker: remove}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) { answer(ctx, propose.Failure(op, o)) })
+}
+
+// checkRemoval refuses what the catalog cannot judge: a removal that ends the quorum, and that of a working disk whose
+// content nobody has read from the other copies.
+func (r *Repair) checkRemoval(in whatif.Input, m *messages.RemoveNode) error {
+	if m.Disk != "" {
+		if m.Forced || !in.NeedsDrain(m.Disk) {
+			return nil
+		}
+		return model.Errorf(model.CodeConflict, "remove disk", "%s works and has content, whose other copies may be "+
+			"damaged; drain it first", m.Disk).With(model.DetailReason, model.ReasonNotDrained)
+	}
+	flag, accepted := "--risk-quorum", m.RiskQuorum
+	if r.cluster().GetClusterVersion() < model.Version02 { // gateways omit RiskQuorum
+		flag, accepted = "--force", m.Forced
+	}
+	if why := whatif.WhyVoteIsNeeded(in, m.Node); why != "" && !accepted {
+		return model.Errorf(model.CodeConflict, "remove worker", "without %s, %s. Only voters count that run, have "+
+			"caught up and are not in maintenance; wait for those, or add %s", m.Node, why, flag)
+	}
+	return nil
 }

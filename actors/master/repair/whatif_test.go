@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -20,7 +21,8 @@ func TestRepair_RemovesANodeOnlyIfTheQuorumRemains(t *testing.T) {
 	}{
 		"a spare voter":            {&messages.RemoveNode{Node: "w-1"}, "w-5", true},
 		"a needed voter":           {&messages.RemoveNode{Node: "w-1"}, "w-2", false},
-		"by force":                 {&messages.RemoveNode{Node: "w-1", Forced: true}, "w-2", true},
+		"only files are given up":  {&messages.RemoveNode{Node: "w-1", Forced: true}, "w-2", false},
+		"the quorum is risked":     {&messages.RemoveNode{Node: "w-1", RiskQuorum: true}, "w-2", true},
 		"a disk of a needed voter": {&messages.RemoveNode{Node: "w-1", Disk: "w-1.1"}, "w-2", true},
 		"the silent voter":         {&messages.RemoveNode{Node: "w-2"}, "w-2", true},
 		"a learner":                {&messages.RemoveNode{Node: "w-5"}, "w-2", true},
@@ -28,6 +30,7 @@ func TestRepair_RemovesANodeOnlyIfTheQuorumRemains(t *testing.T) {
 		"the master":               {&messages.RemoveNode{Node: "m", Forced: true}, "w-5", false},
 	} {
 		y := newRepairRig(t, 5)
+		y.Status.Cluster.ClusterVersion = model.Version02
 		y.Conf.Voters, y.Conf.VotersOutgoing = []uint64{1, 100, 101, 102, 103}, []uint64{103}
 		y.World.Run((silentTicks + 1) * time.Second)
 		for i, node := range y.Status.WorkerNodes {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -170,16 +171,25 @@ func removeDiskCommand() *cli.Command {
 	cmd := cli.Client(&cli.Command{
 		Use:   "rm DISK",
 		Short: "Permanently remove a disk from the cluster",
-		Long: `Permanently removes a disk, which is given as WORKER:PATH or by its id. Empty it first with
-'tiercel drain'. The command is refused while the disk holds the only verified copy of any
-live data. --force removes it anyway, unless it is healthy, and reports how much is lost.
+		Long: `Permanently removes a disk, which is given as WORKER:PATH or by its id. A disk that works and
+has content is drained first, and the command waits for that. After an interruption the drain
+continues; run the command again, or cancel it with 'tiercel drain DISK --cancel'.
+
+The command is refused while a disk that does not work holds the only verified copy of any live
+data. --force removes it anyway, and reports how much is lost. --force also skips the drain of a
+disk that works, unless that has the only verified copy.
+
 The disk is not erased.
 If the worker's settings name the disk, delete it there, too.`,
 		Example: "  tiercel disks rm store-2:/mnt/e",
 	}, func(c *cli.Call) error {
-		warnings, err := removeOrForce(force, func(force bool) error {
-			return c.Conn.RemoveDisk(c.Context(), c.Args[0], force)
-		})
+		remove := func(force bool) error { return c.Conn.RemoveDisk(c.Context(), c.Args[0], force) }
+		warnings, err := removeOrForce(force, remove)
+		if model.ReasonOf(err) == model.ReasonNotDrained {
+			if err = drainDisk(c, c.Args[0]); err == nil {
+				err = remove(false)
+			}
+		}
 		return c.Show(map[string]any{"disk": c.Args[0], "removed": true, "warnings": warnings}, err, func() {
 			fmt.Fprintf(c, "disk %s was permanently removed from the cluster\n", c.Args[0])
 			cli.PrintWarnings(c, warnings)
@@ -188,6 +198,44 @@ If the worker's settings name the disk, delete it there, too.`,
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
 	return cmd
 }
+
+// drainDisk starts or joins the drain of a disk, and waits for its end. It starts none that would cost copies.
+func drainDisk(c *cli.Call, disk string) error {
+	trial, err := c.Conn.Drain(c.Context(), disk, true)
+	if err != nil {
+		return err
+	}
+	if trial.Plan != nil && len(trial.Plan.Warnings) > 0 {
+		return model.Errorf(model.CodeConflict, "", "%s must be drained first, but then %s; add a disk, or accept "+
+			"that with 'tiercel drain %[1]s --yes'", disk, strings.Join(trial.Plan.Warnings, "; "))
+	}
+	started, err := c.Conn.Drain(c.Context(), disk, false)
+	if err != nil || started.Job == nil {
+		return err
+	}
+	c.Notef("draining %s first; 'tiercel jobs' shows the progress of the job %s", disk, started.Job.JobID)
+	var said []string
+	for job := *started.Job; job.State != "done"; {
+		if job.State != "running" && job.State != "paused" {
+			return model.Errorf(model.CodeConflict, "", "the drain of %s is %s, so the disk stays", disk, job.State)
+		}
+		if len(job.Blockers) > 0 && !slices.Equal(job.Blockers, said) {
+			said = job.Blockers
+			c.Notef("the drain waits: %s", strings.Join(said, "; "))
+		}
+		select {
+		case <-c.Context().Done():
+			return c.Context().Err()
+		case <-time.After(drainPollEvery):
+		}
+		if job, err = c.Conn.Job(c.Context(), job.JobID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const drainPollEvery = 500 * time.Millisecond
 
 // removeOrForce forces a removal only after it was refused. It returns the refusal as a warning, because that names the
 // data that is lost.

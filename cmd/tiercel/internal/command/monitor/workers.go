@@ -245,7 +245,7 @@ func (w *worker) print(out io.Writer) {
 }
 
 func removeWorkerCommand() *cli.Command {
-	var force, yes bool
+	var force, riskQuorum, yes bool
 	cmd := cli.Client(&cli.Command{
 		Use:   "rm WORKER",
 		Short: "Permanently remove a worker from the cluster",
@@ -254,6 +254,9 @@ process stops when it learns of the removal. Empty it first with 'tiercel drain'
 command is refused while the worker holds the only verified copy of any live data. --force
 removes it anyway and reports how much is lost. Shortages that the removal causes are
 printed as warnings. On a terminal, a healthy worker that was not drained needs --yes.
+
+A voter is removed only if a majority of the voters remains that run, have caught up and are
+not in maintenance. --risk-quorum skips that check, and can leave the cluster without a master.
 
 A drain does not move the worker's audit log. Unless a collector has the records, copy
 audit/ from its data directory before you erase the disk.`,
@@ -265,7 +268,11 @@ audit/ from its data directory before you erase the disk.`,
 				"cannot be undone; run 'tiercel drain %[1]s' first, or confirm with --yes", c.Args[0])
 		}
 		id, already, before := cmp.Or(w.WorkerID, c.Args[0]), w.State == "left", warningsNow(c.Context(), c.Conn)
-		lost, err := removeOrForce(force, func(force bool) error { return c.Conn.RemoveWorker(c.Context(), id, force) })
+		remove := c.Conn.RemoveWorker
+		if riskQuorum {
+			remove = c.Conn.RemoveNeededVoter
+		}
+		lost, err := removeOrForce(force, func(force bool) error { return remove(c.Context(), id, force) })
 		if err != nil {
 			return err
 		}
@@ -285,6 +292,7 @@ audit/ from its data directory before you erase the disk.`,
 		})
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
+	cmd.Flags().BoolVar(&riskQuorum, "risk-quorum", false, "remove it even if too few working voters remain")
 	cmd.Flags().BoolVar(&yes, "yes", false, "remove it even if it is healthy and was not drained")
 	return cmd
 }
