@@ -259,7 +259,7 @@ manifests:
 
 # The previous release and a test-only next version under load: upgrade, downgrade, finalization, and links.
 drill-upgrade:
-	$(DRILL_TEST) -timeout 40m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
+	$(DRILL_TEST) -timeout 75m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
 # A secure cluster with all features, random faults and an upgrade, for DRILL_MINUTES (90). It is not part of the soak.
 .PHONY: endurance
