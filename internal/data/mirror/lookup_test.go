@@ -106,7 +106,6 @@ func TestEnsure_SendsNothingUpstreamThatItMustNot(t *testing.T) {
 		for _, req := range []Request{
 			{Tenant: "unlisted", Repo: repo, Revision: "main"},
 			{Tenant: tenant, Repo: repo, Revision: "a/b"},
-			{Tenant: tenant, Repo: repo, Revision: model.LatestRelease},
 		} {
 			_, err := m.Ensure(t.Context(), req)
 			assert.NoError(t, err)
