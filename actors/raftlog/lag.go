@@ -44,8 +44,8 @@ func (c commitTimes) due(now time.Time, window time.Duration, committed uint64) 
 // contactWindow is how long a member may be silent, or lack a committed entry.
 func (l *Log) contactWindow() time.Duration { return silentIntervals * l.interval() }
 
-// voterFault is a period in which a voter has not worked. A new one begins when the voter loses or regains contact, so that
-// a voter that returns has time to catch up.
+// voterFault is a period in which a voter has not worked. A new one begins when the voter loses or regains contact,
+// so that a voter that returns has time to catch up.
 type voterFault struct {
 	since     time.Time
 	inContact bool

@@ -1,0 +1,65 @@
+package repository
+
+import (
+	"strings"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// count records the final verdict on an item.
+func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
+	f, isRelease := it.GetFile(), it.GetRelease() != nil
+	if f != nil {
+		r.Progress.Done()
+	}
+	switch v {
+	case messages.RestoreVerdict_RESTORE_REFUSED:
+		r.Failed++
+		if model.InRecordsDir("/" + strings.TrimPrefix(strings.TrimPrefix(it.Path, model.LostFoundDir), "/")) {
+			why += "; to get it, name its directory with --prefix and another place with --into"
+		}
+		r.Note("%s is not restored: %s", describe(it.BackupEntry), why)
+	case messages.RestoreVerdict_RESTORE_UNVERSIONED:
+		r.Unversioned++
+	case messages.RestoreVerdict_RESTORE_EXISTS:
+		what := "the cluster has another one"
+		switch {
+		case isRelease:
+			r.Kept, what = r.Kept+1, "another release has its name or one of its refs, or is the current one"
+		case f != nil:
+			r.Kept++
+		case it.GetAccess() != nil:
+			r.otherOwner[access.RowKey(it.GetAccess())] = true
+		}
+		r.Note("%s: %s, which was kept", describe(it.BackupEntry), what)
+	case messages.RestoreVerdict_RESTORE_UNCHANGED:
+		if f != nil {
+			r.Unchanged++
+		}
+	default:
+		r.countRestored(it, v == messages.RestoreVerdict_RESTORE_ADAPTED)
+	}
+}
+
+func (r *restoring) countRestored(it *item, adapted bool) {
+	switch f := it.GetFile(); {
+	case f != nil:
+		r.Files, r.Bytes = r.Files+1, r.Bytes+int64(f.Attributes.SizeBytes)
+		if adapted {
+			r.Unlocked++
+		}
+	case it.GetRelease() != nil:
+		r.Releases++
+		if adapted {
+			r.Note("%s was the current one; in a linked directory, only 'tiercel release activate' can make it so",
+				describe(it.BackupEntry))
+		}
+	case it.GetAccess() != nil && access.Suspendable(access.KindOf(it.GetAccess())):
+		r.Credentials++
+	case adapted:
+		r.Note("warning: this cluster lacks the hosts or the licence for some saved settings; " +
+			"check 'tiercel tier' and 'tiercel config'")
+	}
+}
