@@ -280,6 +280,7 @@ func TestStory_AWorkerThatLeftIsNotTakenInAgain(t *testing.T) {
 	if leaver == m {
 		leaver = p.story.hosts[2]
 	}
+	p.story.world.Run(3 * time.Second) // a voter is removed only when the others have reported and caught up
 	r := ask[*messages.RemoveNodeReply](p, gatewayPath,
 		&messages.RemoveNode{Header: p.header(), Node: string(leaver.name)})
 	require.Nil(t, r.Error)
