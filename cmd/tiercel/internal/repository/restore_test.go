@@ -157,7 +157,7 @@ func TestRestore_KeepsADirectoryOneRelease(t *testing.T) {
 		maps.Copy(content, more)
 		return content
 	}
-	saved := with(v1, files{"notes": "beside the release"})
+	saved := with(v1, files{"notes": "next to the release"})
 	base := newRig(t, startNode(t))
 	base.node.publish("/saved/", "v1", v1)
 	base.save(files{"saved/notes": saved["notes"]})
