@@ -42,9 +42,9 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 				out.NotJoined = slices.DeleteFunc(out.NotJoined, func(a string) bool { return a == r.Address })
 			}
 		}
-		return len(out.NotJoined) == 0 && s.once.Load()
+		return len(out.NotJoined) == 0 && s.hasServed()
 	})
-	if own := s.node.Address(); !s.once.Load() && !slices.Contains(out.NotJoined, own) {
+	if own := s.node.Address(); !s.hasServed() && !slices.Contains(out.NotJoined, own) {
 		out.NotJoined = append(out.NotJoined, own)
 	}
 	if out.ClusterID == "" {

@@ -19,6 +19,9 @@ func (s *serving) ReadsAlone() bool {
 	return s.once.Load() && (id.HeldLog || !id.Joined) && !id.FormerVoter()
 }
 
+// hasServed reports whether the node has had a master, and has tried to open all its disks. It stays true.
+func (s *serving) hasServed() bool { return s.once.Load() && s.data.Worker.Started() }
+
 // lagEvery limits how often /startedz, which needs no token, causes a request to the master.
 const lagEvery = 500 * time.Millisecond
 
@@ -34,7 +37,7 @@ type catchUp struct {
 
 // Started implements httpapi.Node. Once it is true it stays true.
 func (s *serving) Started(ctx context.Context) (bool, string) {
-	if !s.once.Load() || !s.data.Worker.Started() {
+	if !s.hasServed() {
 		_, reason := s.isReady()
 		return false, reason
 	}
