@@ -133,7 +133,7 @@ func (p *planner) add(v *volume) {
 func (p *planner) addOn(v *volume, disk string, r reason, decision string) {
 	v.added = disk
 	p.reserve(disk)
-	p.free[disk] -= float64(v.row.SealedEnd)
+	p.free[disk] -= v.footprint()
 	s := v.step(AddReplica, disk, r.key, r.cause+": "+decision)
 	if sources := v.sources(""); len(sources) > 0 {
 		s.From = sources[0]

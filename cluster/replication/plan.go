@@ -143,11 +143,11 @@ func (p *planner) underWay(v *volume) {
 		if m.Job == 0 || waits && !p.in.Settling[Copy{v.row.Id, m.Disk}] {
 			continue
 		}
-		p.free[m.Disk] -= float64(v.row.SealedEnd)
-		p.unfinished[m.Disk] += float64(v.row.SealedEnd)
+		p.free[m.Disk] -= v.footprint()
+		p.unfinished[m.Disk] += v.footprint()
 		if p.isRebalance(m.Job) {
 			if from := p.surplus(v, append(disksOf(v.good), m.Disk), m.Disk); from != "" {
-				p.free[from] += float64(v.row.SealedEnd)
+				p.free[from] += v.footprint()
 			}
 		}
 	}

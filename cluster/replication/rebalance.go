@@ -25,6 +25,10 @@ const (
 	copyOverheadBytes = 12 << 10
 )
 
+// footprint returns the bytes that a copy takes on its disk. Without the overhead, several small volumes would seem to
+// change nothing, and could together reverse an imbalance, again and again.
+func (v *volume) footprint() float64 { return float64(v.row.SealedEnd + copyOverheadBytes) }
+
 var rebalanceKey = JobKey{Kind: messages.JobKind_REBALANCE}
 
 func threshold(s *messages.Settings) float64 {
@@ -133,7 +137,7 @@ func (p *planner) allMoves() (moves []move) {
 		if !ok {
 			break
 		}
-		bytes := float64(m.v.row.SealedEnd)
+		bytes := m.v.footprint()
 		p.addFree(held, m.from, bytes)
 		p.addFree(held, m.to, -bytes)
 		held.moved[m.v.row.Id] = true

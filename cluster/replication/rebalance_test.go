@@ -44,6 +44,17 @@ func TestPlan_RebalancesOnlyWhenAJobAsksForIt(t *testing.T) {
 	assert.Greater(t, out.Jobs[0].RemainingItems, uint64(30))
 }
 
+func TestPlan_SmallVolumesDoNotReverseAnImbalanceTogether(t *testing.T) {
+	const total, copyBytes = 2 << 20, 12<<10 + 32
+	disk := func(id string, used uint64) replication.Disk {
+		return worker(id, free(total-used), func(d *replication.Disk) { d.Total = total })
+	}
+	i := input(workers(disk("a", 2*copyBytes), disk("b", 0)),
+		volume(1, "a", tierOf(3), length(32)), volume(2, "a", tierOf(3), length(32)))
+	i.Jobs, i.Settings = jobsOf(running(90, rebalance, "")), &messages.Settings{RebalanceSpread: 0.02}
+	assert.Len(t, replication.Plan(ranked(i)).Steps, 1)
+}
+
 func TestPlan_AMoveEndsWithTheCopyOnTheFullWorker(t *testing.T) {
 	i := fullAndEmpty()
 	job := jobsOf(running(90, rebalance, ""))

@@ -221,7 +221,7 @@ func (p *planner) giveUp(v *volume, m *messages.VolumeMember, key JobKey, why st
 	v.removed = m.Disk
 	// The space counts as free while the other copy is read, too, or a rebalance would move further volumes for it.
 	if d := p.disks[m.Disk]; d != nil && present(d.State) && (m.Verified || m.Job != 0) {
-		p.free[m.Disk] += float64(v.row.SealedEnd)
+		p.free[m.Disk] += v.footprint()
 	}
 	if p.reliesOnFailing(v, m) {
 		return true
