@@ -59,6 +59,7 @@ type Coordinator struct {
 	routes        map[rules.Route][]uint64  // the usable volumes of each route
 	unrouted      map[rules.Route]time.Time // since when writes have waited for a route
 	gathers       map[model.Tier]gathering
+	homes         placement.Homes
 	grants        map[uint64]grant      // by volume
 	awaited       time.Time             // when critical writes began to wait for a volume with more copies
 	awaitedFrom   int                   // copies that the volumes had then

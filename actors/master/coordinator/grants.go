@@ -31,6 +31,7 @@ func (c *Coordinator) grant(
 	g := &messages.BeginGrant{Item: item.Item}
 	tier, now := model.Tier(item.Tier), ctx.Now()
 	open, full := c.candidates(item)
+	open = c.atHome(session, item, open)
 	narrow := false
 	if item.Keeps != nil && len(open) > 0 {
 		open, full = c.safeFor(item, open)
@@ -67,6 +68,7 @@ func (c *Coordinator) grant(
 		})
 		c.take(tier, open[i].Volume, item.Bytes)
 		c.granted(item)
+		c.noteHome(session, item, gr.replicas)
 		if item.Batch != 0 {
 			given[batchOf(session, item)] = open[i].Volume
 		}
