@@ -19,10 +19,69 @@ const (
 	waitsAlways
 )
 
-// waitsFor returns how a command of a gateway waits. An acknowledged write of tier 1 must survive a take-over by the
-// standby, so it always waits. So does a publish or a move out of a staging area. Deletes, other moves and version
-// changes proceed without the standby if it is offline. Writes of tier 2 and 3 do not wait.
+// waitsFor returns how the answer to a command waits. What is acknowledged must survive a takeover by the standby, so a
+// command always waits unless it is listed here.
 func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
+	if leavesStaging(cmd, tiers) || confirmsCritical(cmd, tiers) {
+		return waitsAlways
+	}
+	switch k := cmd.GetKind().(type) {
+	case *messages.Command_PutFile:
+		return waitsForFile(k.PutFile.GetFile())
+	case *messages.Command_CommitUpload:
+		return waitsForFile(k.CommitUpload.GetFile())
+	case *messages.Command_ComposeFile:
+		return waitsForFile(k.ComposeFile.GetFile())
+
+	// If a takeover undoes one of these, no content is lost. So they proceed while the standby is offline.
+	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink,
+		*messages.Command_ChangeBucket, *messages.Command_ChangeMultipart, *messages.Command_ChangeKey,
+		*messages.Command_SetLifecycle, *messages.Command_DeleteFile, *messages.Command_MoveFile,
+		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding,
+		*messages.Command_ChangeAccess, *messages.Command_Restore, *messages.Command_SetQuota,
+		*messages.Command_RemoveQuota, *messages.Command_SetFileLimit, *messages.Command_RaiseVersion:
+		return waitsIfHere
+
+	// These are preparations and housekeeping, which can be repeated, and barriers of tiers 2 and 3. A later command
+	// that waits also waits for them, because the standby stores entries in order.
+	case *messages.Command_Barrier, *messages.Command_OpenSession, *messages.Command_StageExtents,
+		*messages.Command_AbortUpload, *messages.Command_SetXetEntry, *messages.Command_SetPin,
+		*messages.Command_AckAudit, *messages.Command_Expire, *messages.Command_Evict,
+		*messages.Command_MarkEncrypted, *messages.Command_CheckStateHash, *messages.Command_NoteLicenseTime:
+		return waitsNot
+
+	// The master needs these to start, and to write and repair without the standby. A volume is dropped only
+	// when the standby knows why; see tooSoon.
+	case *messages.Command_Bootstrap, *messages.Command_MasterStarted, *messages.Command_RaiseGeneration,
+		*messages.Command_RecoverCatalog, *messages.Command_CreateVolume, *messages.Command_SealVolume,
+		*messages.Command_ReopenVolume, *messages.Command_RetireVolume, *messages.Command_DropVolume,
+		*messages.Command_TruncateVolume, *messages.Command_ExtendVolume, *messages.Command_AdoptCopy,
+		*messages.Command_AdoptVolume, *messages.Command_MarkScanned, *messages.Command_VerifyMember,
+		*messages.Command_ChangeMembers, *messages.Command_MarkDamaged, *messages.Command_MoveRecord,
+		*messages.Command_ReplaceRecord, *messages.Command_CreateJob, *messages.Command_UpdateJob,
+		*messages.Command_ChangeJobState:
+		return waitsNot
+
+	// These are needed to replace or give up a standby that is in contact but stores nothing.
+	case *messages.Command_RegisterWorker, *messages.Command_ChangeWorkerState, *messages.Command_ChangeDisks,
+		*messages.Command_RemoveWorker, *messages.Command_SetDraining, *messages.Command_SetMaintenance,
+		*messages.Command_SetStormBrake, *messages.Command_KeepMaster, *messages.Command_SetTier,
+		*messages.Command_SetSettings, *messages.Command_SetLicense:
+		return waitsNot
+	}
+	return waitsAlways
+}
+
+// waitsForFile returns how a write waits. Tiers 2 and 3 do not promise to survive a takeover.
+func waitsForFile(file *messages.FileAttributes) waits {
+	if model.Tier(file.GetTier()) == model.TierCritical {
+		return waitsAlways
+	}
+	return waitsNot
+}
+
+// leavesStaging reports whether a command takes files out of a staging area, and cannot be repeated from elsewhere.
+func leavesStaging(cmd *messages.Command, tiers []*messages.TierRow) bool {
 	// If a take-over undid a publish or a move out of a staging area, the files would expire with that area. An area in
 	// a directory of any tier can have files of tier 1. The mirror can fetch its files again.
 	from := cmp.Or(cmd.GetMoveFile().GetFrom(), cmd.GetMoveDirectory().GetFrom())
@@ -30,28 +89,7 @@ func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 		from = m.From
 	}
 	exempt := cmd.GetChangeRelease().GetByMirror() && tier.NewTable(tiers).For(from) != model.TierCritical
-	if model.StagingOf(from) != "" && !exempt || confirmsCritical(cmd, tiers) {
-		return waitsAlways
-	}
-	var file *messages.FileAttributes
-	switch k := cmd.GetKind().(type) {
-	case *messages.Command_PutFile:
-		file = k.PutFile.GetFile()
-	case *messages.Command_CommitUpload:
-		file = k.CommitUpload.GetFile()
-	case *messages.Command_ComposeFile:
-		file = k.ComposeFile.GetFile()
-	case *messages.Command_ChangeVersion, *messages.Command_SetVersioning, *messages.Command_ChangeLink,
-		*messages.Command_ChangeBucket, *messages.Command_ChangeMultipart, *messages.Command_ChangeKey,
-		*messages.Command_SetLifecycle, *messages.Command_DeleteFile, *messages.Command_MoveFile,
-		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding,
-		*messages.Command_ChangeAccess, *messages.Command_Restore:
-		return waitsIfHere
-	}
-	if model.Tier(file.GetTier()) == model.TierCritical {
-		return waitsAlways
-	}
-	return waitsNot
+	return model.StagingOf(from) != "" && !exempt
 }
 
 // confirmsCritical reports whether the success of a command tells its sender that earlier writes of tier 1 are done.

@@ -93,3 +93,16 @@ func TestCoordinator_ConfirmsEarlierWritesOfTier1OnlyWithTheStandby(t *testing.T
 		assert.Equal(t, want, waitsFor(cmd, tier.DefaultRows()), "%v", cmd)
 	}
 }
+
+// A new kind of command waits, and fails this test until someone has decided whether it should.
+func TestWaitsFor_EveryKindOfCommandIsListed(t *testing.T) {
+	assert.Equal(t, waitsAlways, waitsFor(&messages.Command{}, tier.DefaultRows()), "a kind that is not listed")
+	kinds := (&messages.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
+	for i := range kinds.Len() {
+		cmd := &messages.Command{}
+		cmd.ProtoReflect().Mutable(kinds.Get(i))
+		if cmd.GetBarrier() == nil { // without a path, it is for tier 1
+			assert.NotEqual(t, waitsAlways, waitsFor(cmd, tier.DefaultRows()), kinds.Get(i).Name())
+		}
+	}
+}
