@@ -49,6 +49,7 @@ func (t *tree) dataDir() runtime.Actor {
 	c.DiskType, c.FileSystem, c.DiskBusy = opt.Worker.DiskType, opt.FileSystem, opt.DiskBusy
 	c.CapacityBytes, c.ReserveBytes, c.KeepBallast = opt.CapacityBytes, opt.ReserveBytes, dir.KeepBallast
 	c.RaiseEpoch, c.Notices, c.TokenFile = dir.RaiseEpoch, t.notices, opt.TokenFile
+	c.Inherited = dir.Identity().Predecessor != ""
 	c.NodeEpoch = func() model.Epoch { return dir.Identity().HighestEpoch }
 	return disk.New(c)
 }
@@ -56,6 +57,7 @@ func (t *tree) dataDir() runtime.Actor {
 func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c, file := t.diskConfig(), o.Disk.Identity()
 	c.ID, c.Path, c.Attachment = file.DiskID, o.Path, o.Attachment
+	c.Inherited = file.AdoptedFrom != ""
 	c.Device, c.FS, c.Volumes = o.Device, o.Disk.FS, o.Volumes
 	c.DiskType = cmp.Or(o.DiskType, o.Hardware.DiskType, t.opt.Worker.DiskType)
 	c.FileSystem, c.DiskBusy = o.Hardware.FileSystem, o.Hardware.Busy

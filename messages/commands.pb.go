@@ -5237,8 +5237,9 @@ func (x *TruncateVolume) GetOutdated() bool {
 	return false
 }
 
-// Undoes a loss up to end, because the disk that lacked those bytes has them again: an outdated clone had been mounted
-// in its place. The disk becomes a member if it is none, and all members must be verified again.
+// Undoes a loss up to end, because a disk has those bytes: an outdated clone had been mounted in its place, or (from
+// version 31) it was removed and has been adopted. The disk becomes a member if it is none, and all members must be
+// verified again.
 type ExtendVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -5649,7 +5650,8 @@ func (x *RecoverCatalog) GetFounder() string {
 }
 
 // Makes a copy from before a recovery a member of its volume, if the recovered row does not list it or lists an older
-// state of it. The member starts unverified. Refused for a replica generation that was assigned since.
+// state of it. The member starts unverified. A copy whose replica generation was assigned since was a member once: it
+// is refused before version 31, and gets a new replica generation from then on.
 //
 // If the volume's only copy was reopened after the recovered state, copy_generation is higher and the row adopts it.
 type AdoptCopy struct {

@@ -3451,12 +3451,15 @@ type WorkerRow struct {
 	ChangedAt         uint64                 `protobuf:"varint,13,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`                           // log index of the newest change of address, incarnation or raft_id
 	Draining          bool                   `protobuf:"varint,14,opt,name=draining,proto3" json:"draining,omitempty"`                                              // it gets no new data, and its copies are moved away
 	// URL of the node's HTTP interface, as clients reach it; empty: not known.
-	Http          string     `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
-	DcAsked       string     `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"`                 // datacenter label of its newest start, if the licence does not allow that label yet
-	Name          string     `protobuf:"bytes,20,opt,name=name,proto3" json:"name,omitempty"`                                      // as configured; cluster/names validates it and makes it unique
-	Hostname      string     `protobuf:"bytes,21,opt,name=hostname,proto3" json:"hostname,omitempty"`                              // of the machine; empty if an operator has set the host label
-	Disks         []*DiskRow `protobuf:"bytes,22,rep,name=disks,proto3" json:"disks,omitempty"`                                    // ascending by id; read them with ContentDisks. RegisterWorker does not change them
-	MetadataOnly  bool       `protobuf:"varint,23,opt,name=metadata_only,json=metadataOnly,proto3" json:"metadata_only,omitempty"` // the data directory takes no volumes
+	Http         string     `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
+	DcAsked      string     `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"`                 // datacenter label of its newest start, if the licence does not allow that label yet
+	Name         string     `protobuf:"bytes,20,opt,name=name,proto3" json:"name,omitempty"`                                      // as configured; cluster/names validates it and makes it unique
+	Hostname     string     `protobuf:"bytes,21,opt,name=hostname,proto3" json:"hostname,omitempty"`                              // of the machine; empty if an operator has set the host label
+	Disks        []*DiskRow `protobuf:"bytes,22,rep,name=disks,proto3" json:"disks,omitempty"`                                    // ascending by id; read them with ContentDisks. RegisterWorker does not change them
+	MetadataOnly bool       `protobuf:"varint,23,opt,name=metadata_only,json=metadataOnly,proto3" json:"metadata_only,omitempty"` // the data directory takes no volumes
+	// A takeover has ended its membership, and no operator has given up its copies. Volumes that cannot be read without
+	// it keep it as a member.
+	Superseded    bool `protobuf:"varint,24,opt,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3627,6 +3630,13 @@ func (x *WorkerRow) GetDisks() []*DiskRow {
 func (x *WorkerRow) GetMetadataOnly() bool {
 	if x != nil {
 		return x.MetadataOnly
+	}
+	return false
+}
+
+func (x *WorkerRow) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
 	}
 	return false
 }
@@ -6485,7 +6495,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x16\n" +
 	"\x06result\x18\x05 \x01(\fR\x06result\x12 \n" +
-	"\vfingerprint\x18\x06 \x01(\x06R\vfingerprint\"\xfd\x04\n" +
+	"\vfingerprint\x18\x06 \x01(\x06R\vfingerprint\"\x9d\x05\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -6508,7 +6518,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04name\x18\x14 \x01(\tR\x04name\x12\x1a\n" +
 	"\bhostname\x18\x15 \x01(\tR\bhostname\x12)\n" +
 	"\x05disks\x18\x16 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12#\n" +
-	"\rmetadata_only\x18\x17 \x01(\bR\fmetadataOnly\"\x90\x02\n" +
+	"\rmetadata_only\x18\x17 \x01(\bR\fmetadataOnly\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\x18 \x01(\bR\n" +
+	"superseded\"\x90\x02\n" +
 	"\aDiskRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +

@@ -1010,6 +1010,128 @@ func (x *AddDiskReply) GetDisk() string {
 	return ""
 }
 
+// Worker -> membership: may this node adopt a disk of another node, or a removed one? requested is true if an operator
+// has just added its path. The reply has no error if it may.
+type CheckAdoption struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Disk          string                 `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
+	Requested     bool                   `protobuf:"varint,3,opt,name=requested,proto3" json:"requested,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckAdoption) Reset() {
+	*x = CheckAdoption{}
+	mi := &file_messages_worker_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckAdoption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckAdoption) ProtoMessage() {}
+
+func (x *CheckAdoption) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckAdoption.ProtoReflect.Descriptor instead.
+func (*CheckAdoption) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *CheckAdoption) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *CheckAdoption) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+func (x *CheckAdoption) GetRequested() bool {
+	if x != nil {
+		return x.Requested
+	}
+	return false
+}
+
+type CheckAdoptionReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Disk          string                 `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckAdoptionReply) Reset() {
+	*x = CheckAdoptionReply{}
+	mi := &file_messages_worker_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckAdoptionReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckAdoptionReply) ProtoMessage() {}
+
+func (x *CheckAdoptionReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckAdoptionReply.ProtoReflect.Descriptor instead.
+func (*CheckAdoptionReply) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CheckAdoptionReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *CheckAdoptionReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *CheckAdoptionReply) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
 // Member -> worker: the node's disks according to the log.
 type DisksChanged struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1020,7 +1142,7 @@ type DisksChanged struct {
 
 func (x *DisksChanged) Reset() {
 	*x = DisksChanged{}
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1154,7 @@ func (x *DisksChanged) String() string {
 func (*DisksChanged) ProtoMessage() {}
 
 func (x *DisksChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1167,7 @@ func (x *DisksChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisksChanged.ProtoReflect.Descriptor instead.
 func (*DisksChanged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+	return file_messages_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DisksChanged) GetDisks() []*DiskRow {
@@ -1102,7 +1224,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1236,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1249,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{13}
+	return file_messages_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CapacityReport) GetDisk() string {
@@ -1379,7 +1501,7 @@ type MetadataRoom struct {
 
 func (x *MetadataRoom) Reset() {
 	*x = MetadataRoom{}
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1391,7 +1513,7 @@ func (x *MetadataRoom) String() string {
 func (*MetadataRoom) ProtoMessage() {}
 
 func (x *MetadataRoom) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1404,7 +1526,7 @@ func (x *MetadataRoom) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataRoom.ProtoReflect.Descriptor instead.
 func (*MetadataRoom) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{14}
+	return file_messages_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MetadataRoom) GetLogBytes() int64 {
@@ -1432,7 +1554,7 @@ type TrimMetadata struct {
 
 func (x *TrimMetadata) Reset() {
 	*x = TrimMetadata{}
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1566,7 @@ func (x *TrimMetadata) String() string {
 func (*TrimMetadata) ProtoMessage() {}
 
 func (x *TrimMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1579,7 @@ func (x *TrimMetadata) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimMetadata.ProtoReflect.Descriptor instead.
 func (*TrimMetadata) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{15}
+	return file_messages_worker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TrimMetadata) GetCatalogBytes() uint64 {
@@ -1485,7 +1607,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1619,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1632,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{16}
+	return file_messages_worker_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -1537,7 +1659,7 @@ type ReadmitWorkers struct {
 
 func (x *ReadmitWorkers) Reset() {
 	*x = ReadmitWorkers{}
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1549,7 +1671,7 @@ func (x *ReadmitWorkers) String() string {
 func (*ReadmitWorkers) ProtoMessage() {}
 
 func (x *ReadmitWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1562,7 +1684,7 @@ func (x *ReadmitWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadmitWorkers.ProtoReflect.Descriptor instead.
 func (*ReadmitWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{17}
+	return file_messages_worker_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadmitWorkers) GetNodes() []string {
@@ -1582,7 +1704,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1716,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1729,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{18}
+	return file_messages_worker_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -1636,7 +1758,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1770,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1783,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{19}
+	return file_messages_worker_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -1733,7 +1855,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1867,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1880,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{20}
+	return file_messages_worker_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -1808,7 +1930,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +1942,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +1955,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{21}
+	return file_messages_worker_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -1873,7 +1995,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +2007,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +2020,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{22}
+	return file_messages_worker_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -1988,7 +2110,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2122,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2135,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{23}
+	return file_messages_worker_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -2145,7 +2267,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +2279,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +2292,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{24}
+	return file_messages_worker_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -2253,7 +2375,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2387,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2400,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{25}
+	return file_messages_worker_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -2344,7 +2466,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2478,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2491,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{26}
+	return file_messages_worker_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -2428,7 +2550,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2440,7 +2562,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2453,7 +2575,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{27}
+	return file_messages_worker_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -2505,7 +2627,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2639,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2652,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{28}
+	return file_messages_worker_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -2578,19 +2700,21 @@ func (x *ScanVolumeReply) GetSkipped() uint32 {
 // Deletes a copy that its row does not name (any more): exactly this replica_gen, or
 // none. set_aside moves it to quarantine instead.
 type DropCopy struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
-	ReplicaGen    uint64                 `protobuf:"varint,3,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
-	SetAside      bool                   `protobuf:"varint,4,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
-	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Volume     uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	ReplicaGen uint64                 `protobuf:"varint,3,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
+	SetAside   bool                   `protobuf:"varint,4,opt,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
+	Cause      string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The master knows that no content depends on this copy. Release 0.1.0 deletes every copy that a row does not list.
+	Checked       bool `protobuf:"varint,6,opt,name=checked,proto3" json:"checked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2726,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2739,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{29}
+	return file_messages_worker_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -2653,6 +2777,13 @@ func (x *DropCopy) GetCause() string {
 	return ""
 }
 
+func (x *DropCopy) GetChecked() bool {
+	if x != nil {
+		return x.Checked
+	}
+	return false
+}
+
 type DropCopyReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2666,7 +2797,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2809,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +2822,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{30}
+	return file_messages_worker_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -2743,7 +2874,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2755,7 +2886,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2768,7 +2899,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{31}
+	return file_messages_worker_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CopyDamaged) GetDisk() string {
@@ -2819,7 +2950,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +2962,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +2975,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{32}
+	return file_messages_worker_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -2886,7 +3017,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2898,7 +3029,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2911,7 +3042,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{33}
+	return file_messages_worker_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -2943,7 +3074,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2955,7 +3086,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2968,7 +3099,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{34}
+	return file_messages_worker_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -3019,7 +3150,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +3162,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +3175,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{35}
+	return file_messages_worker_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -3096,7 +3227,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3108,7 +3239,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3121,7 +3252,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{36}
+	return file_messages_worker_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -3169,7 +3300,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3181,7 +3312,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3194,7 +3325,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{37}
+	return file_messages_worker_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -3270,7 +3401,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_worker_proto_msgTypes[38]
+	mi := &file_messages_worker_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3282,7 +3413,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[38]
+	mi := &file_messages_worker_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3295,7 +3426,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{38}
+	return file_messages_worker_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -3322,7 +3453,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_worker_proto_msgTypes[39]
+	mi := &file_messages_worker_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3465,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[39]
+	mi := &file_messages_worker_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3478,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{39}
+	return file_messages_worker_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -3418,7 +3549,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_worker_proto_msgTypes[40]
+	mi := &file_messages_worker_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3561,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[40]
+	mi := &file_messages_worker_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3574,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{40}
+	return file_messages_worker_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -3537,7 +3668,7 @@ type CopyRecord struct {
 
 func (x *CopyRecord) Reset() {
 	*x = CopyRecord{}
-	mi := &file_messages_worker_proto_msgTypes[41]
+	mi := &file_messages_worker_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3549,7 +3680,7 @@ func (x *CopyRecord) String() string {
 func (*CopyRecord) ProtoMessage() {}
 
 func (x *CopyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[41]
+	mi := &file_messages_worker_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3562,7 +3693,7 @@ func (x *CopyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecord.ProtoReflect.Descriptor instead.
 func (*CopyRecord) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{41}
+	return file_messages_worker_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CopyRecord) GetHeader() *Header {
@@ -3649,7 +3780,7 @@ type CopyRecordReply struct {
 
 func (x *CopyRecordReply) Reset() {
 	*x = CopyRecordReply{}
-	mi := &file_messages_worker_proto_msgTypes[42]
+	mi := &file_messages_worker_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3792,7 @@ func (x *CopyRecordReply) String() string {
 func (*CopyRecordReply) ProtoMessage() {}
 
 func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[42]
+	mi := &file_messages_worker_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3805,7 @@ func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecordReply.ProtoReflect.Descriptor instead.
 func (*CopyRecordReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{42}
+	return file_messages_worker_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CopyRecordReply) GetHeader() *Header {
@@ -3734,7 +3865,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_worker_proto_msgTypes[43]
+	mi := &file_messages_worker_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3746,7 +3877,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[43]
+	mi := &file_messages_worker_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3759,7 +3890,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{43}
+	return file_messages_worker_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -3815,7 +3946,7 @@ type VolumeFilled struct {
 
 func (x *VolumeFilled) Reset() {
 	*x = VolumeFilled{}
-	mi := &file_messages_worker_proto_msgTypes[44]
+	mi := &file_messages_worker_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +3958,7 @@ func (x *VolumeFilled) String() string {
 func (*VolumeFilled) ProtoMessage() {}
 
 func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[44]
+	mi := &file_messages_worker_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +3971,7 @@ func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFilled.ProtoReflect.Descriptor instead.
 func (*VolumeFilled) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{44}
+	return file_messages_worker_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VolumeFilled) GetVolume() uint64 {
@@ -3871,7 +4002,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_worker_proto_msgTypes[45]
+	mi := &file_messages_worker_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +4014,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[45]
+	mi := &file_messages_worker_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +4027,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{28, 0}
+	return file_messages_worker_proto_rawDescGZIP(), []int{30, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -4036,6 +4167,14 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\tdisk_type\x18\x03 \x01(\tR\bdiskType\x12%\n" +
 	"\x0ecapacity_bytes\x18\x04 \x01(\x04R\rcapacityBytes\"w\n" +
 	"\fAddDiskReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
+	"\x04disk\x18\x03 \x01(\tR\x04disk\"m\n" +
+	"\rCheckAdoption\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x1c\n" +
+	"\trequested\x18\x03 \x01(\bR\trequested\"}\n" +
+	"\x12CheckAdoptionReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04disk\x18\x03 \x01(\tR\x04disk\"9\n" +
@@ -4220,14 +4359,15 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04part\x18\x03 \x01(\rR\x04part\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12*\n" +
 	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12+\n" +
-	"\acopy_of\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06copyOf\"\xa2\x01\n" +
+	"\acopy_of\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06copyOf\"\xbc\x01\n" +
 	"\bDropCopy\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1f\n" +
 	"\vreplica_gen\x18\x03 \x01(\x04R\n" +
 	"replicaGen\x12\x1b\n" +
 	"\tset_aside\x18\x04 \x01(\bR\bsetAside\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\tR\x05cause\"\xb1\x01\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x18\n" +
+	"\achecked\x18\x06 \x01(\bR\achecked\"\xb1\x01\n" +
 	"\rDropCopyReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1f\n" +
@@ -4361,7 +4501,7 @@ func file_messages_worker_proto_rawDescGZIP() []byte {
 	return file_messages_worker_proto_rawDescData
 }
 
-var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_messages_worker_proto_goTypes = []any{
 	(*AppendRecords)(nil),          // 0: tiercel.v1.AppendRecords
 	(*AppendItem)(nil),             // 1: tiercel.v1.AppendItem
@@ -4375,119 +4515,124 @@ var file_messages_worker_proto_goTypes = []any{
 	(*DiskReport)(nil),             // 9: tiercel.v1.DiskReport
 	(*AddDisk)(nil),                // 10: tiercel.v1.AddDisk
 	(*AddDiskReply)(nil),           // 11: tiercel.v1.AddDiskReply
-	(*DisksChanged)(nil),           // 12: tiercel.v1.DisksChanged
-	(*CapacityReport)(nil),         // 13: tiercel.v1.CapacityReport
-	(*MetadataRoom)(nil),           // 14: tiercel.v1.MetadataRoom
-	(*TrimMetadata)(nil),           // 15: tiercel.v1.TrimMetadata
-	(*SlowDisks)(nil),              // 16: tiercel.v1.SlowDisks
-	(*ReadmitWorkers)(nil),         // 17: tiercel.v1.ReadmitWorkers
-	(*WrongClocks)(nil),            // 18: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),             // 19: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),        // 20: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),            // 21: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),       // 22: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),           // 23: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),      // 24: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),             // 25: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),        // 26: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),             // 27: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),        // 28: tiercel.v1.ScanVolumeReply
-	(*DropCopy)(nil),               // 29: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),          // 30: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),            // 31: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),             // 32: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),              // 33: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),             // 34: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),        // 35: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),            // 36: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),       // 37: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),        // 38: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),             // 39: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),        // 40: tiercel.v1.ReadExtentReply
-	(*CopyRecord)(nil),             // 41: tiercel.v1.CopyRecord
-	(*CopyRecordReply)(nil),        // 42: tiercel.v1.CopyRecordReply
-	(*VolumeStopped)(nil),          // 43: tiercel.v1.VolumeStopped
-	(*VolumeFilled)(nil),           // 44: tiercel.v1.VolumeFilled
-	(*ScanVolumeReply_Record)(nil), // 45: tiercel.v1.ScanVolumeReply.Record
-	(*Header)(nil),                 // 46: tiercel.v1.Header
-	(*Encoding)(nil),               // 47: tiercel.v1.Encoding
-	(*FragmentChecksums)(nil),      // 48: tiercel.v1.FragmentChecksums
-	(*Error)(nil),                  // 49: tiercel.v1.Error
-	(*Extent)(nil),                 // 50: tiercel.v1.Extent
-	(*DiskRow)(nil),                // 51: tiercel.v1.DiskRow
-	(*Warning)(nil),                // 52: tiercel.v1.Warning
-	(*FragmentHolder)(nil),         // 53: tiercel.v1.FragmentHolder
-	(*Settings)(nil),               // 54: tiercel.v1.Settings
+	(*CheckAdoption)(nil),          // 12: tiercel.v1.CheckAdoption
+	(*CheckAdoptionReply)(nil),     // 13: tiercel.v1.CheckAdoptionReply
+	(*DisksChanged)(nil),           // 14: tiercel.v1.DisksChanged
+	(*CapacityReport)(nil),         // 15: tiercel.v1.CapacityReport
+	(*MetadataRoom)(nil),           // 16: tiercel.v1.MetadataRoom
+	(*TrimMetadata)(nil),           // 17: tiercel.v1.TrimMetadata
+	(*SlowDisks)(nil),              // 18: tiercel.v1.SlowDisks
+	(*ReadmitWorkers)(nil),         // 19: tiercel.v1.ReadmitWorkers
+	(*WrongClocks)(nil),            // 20: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),             // 21: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),        // 22: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),            // 23: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),       // 24: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),           // 25: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),      // 26: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),             // 27: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),        // 28: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),             // 29: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),        // 30: tiercel.v1.ScanVolumeReply
+	(*DropCopy)(nil),               // 31: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),          // 32: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),            // 33: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),             // 34: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),              // 35: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),             // 36: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),        // 37: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),            // 38: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),       // 39: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),        // 40: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),             // 41: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),        // 42: tiercel.v1.ReadExtentReply
+	(*CopyRecord)(nil),             // 43: tiercel.v1.CopyRecord
+	(*CopyRecordReply)(nil),        // 44: tiercel.v1.CopyRecordReply
+	(*VolumeStopped)(nil),          // 45: tiercel.v1.VolumeStopped
+	(*VolumeFilled)(nil),           // 46: tiercel.v1.VolumeFilled
+	(*ScanVolumeReply_Record)(nil), // 47: tiercel.v1.ScanVolumeReply.Record
+	(*Header)(nil),                 // 48: tiercel.v1.Header
+	(*Encoding)(nil),               // 49: tiercel.v1.Encoding
+	(*FragmentChecksums)(nil),      // 50: tiercel.v1.FragmentChecksums
+	(*Error)(nil),                  // 51: tiercel.v1.Error
+	(*Extent)(nil),                 // 52: tiercel.v1.Extent
+	(*DiskRow)(nil),                // 53: tiercel.v1.DiskRow
+	(*Warning)(nil),                // 54: tiercel.v1.Warning
+	(*FragmentHolder)(nil),         // 55: tiercel.v1.FragmentHolder
+	(*Settings)(nil),               // 56: tiercel.v1.Settings
 }
 var file_messages_worker_proto_depIdxs = []int32{
-	46, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	48, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	47, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
-	48, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
-	46, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	49, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
+	50, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
+	48, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	3,  // 5: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	49, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	50, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	46, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	46, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	51, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	52, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	48, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	48, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
 	6,  // 10: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	13, // 11: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	49, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	15, // 11: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	51, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	7,  // 13: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	13, // 14: tiercel.v1.WorkerReport.data_dir:type_name -> tiercel.v1.CapacityReport
-	13, // 15: tiercel.v1.WorkerReport.disks:type_name -> tiercel.v1.CapacityReport
-	13, // 16: tiercel.v1.DiskReport.capacity:type_name -> tiercel.v1.CapacityReport
-	46, // 17: tiercel.v1.AddDisk.header:type_name -> tiercel.v1.Header
-	46, // 18: tiercel.v1.AddDiskReply.header:type_name -> tiercel.v1.Header
-	49, // 19: tiercel.v1.AddDiskReply.error:type_name -> tiercel.v1.Error
-	51, // 20: tiercel.v1.DisksChanged.disks:type_name -> tiercel.v1.DiskRow
-	52, // 21: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	14, // 22: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
-	46, // 23: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	46, // 24: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	49, // 25: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	46, // 26: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	46, // 27: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	49, // 28: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	46, // 29: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	53, // 30: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
-	46, // 31: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	49, // 32: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	46, // 33: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	46, // 34: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	49, // 35: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	46, // 36: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	46, // 37: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	49, // 38: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	45, // 39: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	46, // 40: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	46, // 41: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	49, // 42: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	46, // 43: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	46, // 44: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	49, // 45: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	46, // 46: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	46, // 47: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	49, // 48: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	54, // 49: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	46, // 50: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	50, // 51: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	46, // 52: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	49, // 53: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	50, // 54: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
-	46, // 55: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	50, // 56: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	53, // 57: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
-	46, // 58: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	49, // 59: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	50, // 60: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	50, // 61: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	50, // 62: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	15, // 14: tiercel.v1.WorkerReport.data_dir:type_name -> tiercel.v1.CapacityReport
+	15, // 15: tiercel.v1.WorkerReport.disks:type_name -> tiercel.v1.CapacityReport
+	15, // 16: tiercel.v1.DiskReport.capacity:type_name -> tiercel.v1.CapacityReport
+	48, // 17: tiercel.v1.AddDisk.header:type_name -> tiercel.v1.Header
+	48, // 18: tiercel.v1.AddDiskReply.header:type_name -> tiercel.v1.Header
+	51, // 19: tiercel.v1.AddDiskReply.error:type_name -> tiercel.v1.Error
+	48, // 20: tiercel.v1.CheckAdoption.header:type_name -> tiercel.v1.Header
+	48, // 21: tiercel.v1.CheckAdoptionReply.header:type_name -> tiercel.v1.Header
+	51, // 22: tiercel.v1.CheckAdoptionReply.error:type_name -> tiercel.v1.Error
+	53, // 23: tiercel.v1.DisksChanged.disks:type_name -> tiercel.v1.DiskRow
+	54, // 24: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	16, // 25: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
+	48, // 26: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	48, // 27: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	51, // 28: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	48, // 29: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	48, // 30: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	51, // 31: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	48, // 32: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	55, // 33: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
+	48, // 34: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	51, // 35: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	48, // 36: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	48, // 37: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	51, // 38: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	48, // 39: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	48, // 40: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	51, // 41: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	47, // 42: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	48, // 43: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	48, // 44: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	51, // 45: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	48, // 46: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	48, // 47: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	51, // 48: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	48, // 49: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	48, // 50: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	51, // 51: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	56, // 52: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	48, // 53: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	52, // 54: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	48, // 55: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	51, // 56: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	52, // 57: tiercel.v1.ReadExtentReply.copy_of:type_name -> tiercel.v1.Extent
+	48, // 58: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	52, // 59: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	55, // 60: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
+	48, // 61: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	51, // 62: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	52, // 63: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	52, // 64: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	52, // 65: tiercel.v1.ScanVolumeReply.Record.copy_of:type_name -> tiercel.v1.Extent
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_messages_worker_proto_init() }
@@ -4500,14 +4645,14 @@ func file_messages_worker_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_watch_proto_init()
-	file_messages_worker_proto_msgTypes[39].OneofWrappers = []any{}
+	file_messages_worker_proto_msgTypes[41].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_worker_proto_rawDesc), len(file_messages_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -19,6 +19,7 @@ type Config struct {
 	ID              string // that of the node for the data directory
 	Path            string
 	MetadataOnly    bool    // a data directory that takes no volumes
+	Inherited       bool    // it has had another id, so its copies may have records that the catalog never knew
 	Attachment      uint64  // differs each time that the disk is opened
 	Budget          *Budget // shared by all disks of the node; nil: the disk has its own
 	Device          runtime.Device

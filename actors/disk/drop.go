@@ -38,17 +38,20 @@ func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCop
 		d.closeVolume(ctx, m.Volume)
 	}
 	volumes, fence := d.cfg.Volumes, named && !state.Fenced && !state.Broken
-	d.changeCopy(ctx, m.Volume, func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence)} })
+	// An inherited copy may be the only one of some records, unless the master has ruled that out. One of 0.1.0 never
+	// does.
+	setAside := m.SetAside || (d.cfg.Inherited && !m.Checked)
+	d.changeCopy(ctx, m.Volume, func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence, setAside)} })
 }
 
-func drop(volumes *volume.Store, m *messages.DropCopy, fence bool) error {
+func drop(volumes *volume.Store, m *messages.DropCopy, fence, setAside bool) error {
 	id := model.VolumeID(m.Volume)
 	if fence { // a volume actor, even one from before a restart of the Disk, may still append
 		if _, err := volumes.Fence(id); err != nil {
 			return err
 		}
 	}
-	if m.SetAside {
+	if setAside {
 		return volumes.SetAside(id, m.ReplicaGen, m.Cause)
 	}
 	return volumes.Drop(id, m.ReplicaGen)

@@ -75,8 +75,15 @@ func (d *Disk) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.Set
 	}
 	d.settling[m.Volume] = &settling{to: to, header: m.Header, req: m}
 	d.endAppends(ctx, m)
-	volumes := d.cfg.Volumes
-	d.changeCopy(ctx, m.Volume, func() any { return firstSettle(volumes, m) })
+	volumes, inherited := d.cfg.Volumes, d.cfg.Inherited
+	d.changeCopy(ctx, m.Volume, func() any {
+		if inherited {
+			if err := saveBeforeTrim(volumes, m); err != nil {
+				return &settled{req: m, err: err}
+			}
+		}
+		return firstSettle(volumes, m)
+	})
 }
 
 func sameSettle(a, b *messages.SettleVolume) bool {

@@ -50,6 +50,15 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 			return &settled{req: m, err: err}
 		}
 		adopted = true
+	case state.Generation+1 == m.Generation && m.SealedEnd <= m.GenerationStart:
+		// An adopted copy has missed a reopening after which nothing was committed.
+		if err := volumes.Adopt(id, state.Generation, m.ReplicaGen); err != nil {
+			return &settled{req: m, err: err}
+		}
+		if err := followReopening(volumes, m); err != nil {
+			return &settled{req: m, err: err}
+		}
+		adopted = true
 	case state.Generation < m.Generation:
 		return &settled{
 			req: m, absent: true,
@@ -75,6 +84,16 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	}
 	// An adopted or suspect copy is read again, even if it is already sealed.
 	return sealIfWhole(volumes, m, min(end, max(m.SealedEnd, volume.DataStart)), adopted || m.Replace)
+}
+
+// saveBeforeTrim quarantines a duplicate of an inherited copy that is longer than its volume. Its further records may
+// be writes that a takeover has lost, or live records that the old master has moved there.
+func saveBeforeTrim(volumes *volume.Store, m *messages.SettleVolume) error {
+	state, here := volumes.State(model.VolumeID(m.Volume))
+	if !here || state.Broken || state.ReplicaGen >= m.ReplicaGen || state.End <= max(m.SealedEnd, volume.DataStart) {
+		return nil
+	}
+	return volumes.CopyAside(state.ID, "it was adopted, and had records that the catalog does not know")
 }
 
 // noteRow rejects an order that a newer one has overtaken on its way here. A sealed volume can grow, so the older order

@@ -72,7 +72,7 @@ func (m *Member) restored(ctx *runtime.Context, refusal error) bool {
 func (m *Member) explainReturn(r *messages.GreetReply, refusal error) error {
 	id := m.cfg.Identity()
 	switch {
-	case !id.Returning() || model.CodeOf(refusal) != model.CodeConflict:
+	case !id.Returning() || model.CodeOf(refusal) != model.CodeConflict, model.ReasonOf(refusal) == model.ReasonRemoved:
 		return refusal
 	case r.ClusterId != string(id.DisksOf):
 		return model.Errorf(model.CodeConflict, "join", "a disk of this node belongs to another cluster, %s, and "+

@@ -222,9 +222,11 @@ func replicaOn(row *messages.VolumeRow, h *host) *messages.VolumeMember {
 
 // checkSeparateNodes checks that writes never count a node twice. A sealed volume may move between the disks of a node.
 func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
+	members := make(map[string]int)
 	for _, m := range row.Members {
-		if h := s.hostOf(m.Disk); h != nil && replicaOn(row, h) != m {
-			s.violate("the open volume %d has two members on %s: %v", row.Id, h.name, row)
+		node := messages.NodeOf(m.Disk)
+		if members[node]++; members[node] > row.Scheme().PerHost() {
+			s.violate("the open volume %d has %d members on %s: %v", row.Id, members[node], node, row)
 		}
 	}
 }

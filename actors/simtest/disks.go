@@ -113,9 +113,9 @@ func (d *disk) identity() *datadir.DiskFile {
 	return d.label
 }
 
-// id returns "" until the node has given the disk an identity. A power loss may take one that is not durable.
+// id returns "" until the node has formatted or adopted the disk. A power loss may take an id that is not durable.
 func (d *disk) id() string {
-	if d.knownID != "" || d.identity() == nil {
+	if d.knownID != "" || d.identity() == nil || messages.NodeOf(d.label.DiskID) != string(d.host.name) {
 		return d.knownID
 	}
 	if d.FS().DurableBytes("disk.yaml") > 0 {

@@ -89,7 +89,7 @@ func TestStory_AStandbyTakesOverByHandAndNothingCriticalIsLost(t *testing.T) {
 		assert.Equal(t, model.CodeStaleEpoch, model.CodeOf(old.node.Halted()), "seed %d: %v", seed, old.node.Halted())
 		old.turnOff(false)
 
-		// Started with --join it is a new node; its old data is quarantined.
+		// Started with --join it is a new node; its old log is quarantined.
 		back := p.story.addHostWith(old.node.FS())
 		require.True(t, p.story.world.RunUntil(func() bool { return back.ready && p.story.serving() }, 30*time.Second),
 			"seed %d: %s", seed, p.story.state())

@@ -100,12 +100,16 @@ func (h *handle) examine(path string, inspect func(string) Hardware) (found disk
 	return found, h.fs.Attached() // the place was looked up by path
 }
 
-// open locks or formats the examined directory, and opens its volumes. It blocks. Unless mustWrite is set, it also
-// opens a disk that cannot be written, so that its content can be saved.
-func (h *handle) open(dir *datadir.Dir, action disks.Action, mustWrite bool) (err error) {
-	if action == disks.Format {
+// open locks, formats or adopts the examined directory, and opens its volumes. It blocks. found is the id that the
+// examination has read. Unless mustWrite is set, it also opens a disk that cannot be written, so that its content can
+// be saved.
+func (h *handle) open(dir *datadir.Dir, action disks.Action, found string, mustWrite bool) (err error) {
+	switch action {
+	case disks.Format:
 		h.disk, err = dir.FormatDisk(h.fs, h.id)
-	} else {
+	case disks.Adopt:
+		h.disk, err = dir.AdoptDisk(h.fs, found, h.id)
+	default:
 		h.disk, err = dir.OpenDisk(h.fs)
 	}
 	if err != nil {

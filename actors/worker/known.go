@@ -61,6 +61,9 @@ func (w *Worker) onAddDisk(ctx *runtime.Context, req *messages.AddDisk) {
 		m = w.list(given)
 		m.Added = true
 	}
+	if m.adding == nil {
+		m.adoption = adoption{} // the request may change the master's answer
+	}
 	m.adding, m.nextAt = a, ctx.Now()
 	if d := w.disk(w.lastAt(m.Path).ID); d != nil && d.report != nil && !d.absent && !d.Removed {
 		m.answer(ctx, d.ID, nil)

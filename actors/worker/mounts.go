@@ -44,6 +44,7 @@ type mount struct {
 	tried    bool  // a whole attempt has ended or hangs
 	problem  error // why it has no open disk
 	adding   *addition
+	adoption adoption
 }
 
 func (s *State) mount(path string) *mount {
@@ -138,6 +139,9 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 	if other := w.holder(found.Label.Disk, m); other != nil {
 		known.Path, known.StillThere = other.Path, true
 	}
+	if !w.checkAdoption(ctx, m, found.Label, &known) {
+		return
+	}
 	action, err := disks.Decide(found, known)
 	if err == nil && d == nil && len(w.disks) >= maxKnown {
 		err = model.Errorf(model.CodeConflict, op, "%s is not used, because the node knows %d disks; remove the "+
@@ -148,12 +152,14 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		return
 	}
 	h.id = found.Label.Disk
-	if action == disks.Format {
+	if action != disks.Attach {
 		h.id = fmt.Sprintf("%s.%08x", ctx.Runtime().Node(), uint32(ctx.Rand()))
 	}
 	dir, mustWrite := w.cfg.Dir, d != nil && d.unused
 	m.examining, m.began = nil, ctx.Now()
-	m.opening = start(ctx, h, func() (disks.Found, error) { return found, h.open(dir, action, mustWrite) })
+	m.opening = start(ctx, h, func() (disks.Found, error) {
+		return found, h.open(dir, action, found.Label.Disk, mustWrite)
+	})
 }
 
 // holder returns the mount other than m at which a disk is open or being opened, or nil.
@@ -173,6 +179,10 @@ func (w *Worker) onOpened(ctx *runtime.Context, m *mount, found disks.Found, err
 	}
 	m.opening, m.abandoned, m.problem, m.tried = nil, 0, nil, true
 	m.MountPoint, m.Subdir, m.recorded = found.Place.MountPoint, found.Place.Subdir, true
+	m.adoption = adoption{}
+	if former := found.Label.Disk; former != "" && former != m.handle.id {
+		ctx.Log().Warn("adopted a disk with its copies", "disk", m.handle.id, "path", m.Path, "was", former)
+	}
 	ctx.Log().Info("opened a disk", "disk", m.handle.id, "path", m.Path, "new", found.Label.Disk == "")
 	w.attach(ctx, m)
 }

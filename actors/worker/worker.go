@@ -113,6 +113,8 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onDiskReport(ctx, m)
 	case *messages.AddDisk:
 		w.onAddDisk(ctx, m)
+	case *messages.CheckAdoptionReply:
+		w.onAdoptionChecked(ctx, m)
 	case *messages.DisksChanged:
 		w.rows = m.Disks
 	case *messages.WorkerInfo:

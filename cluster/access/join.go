@@ -98,7 +98,7 @@ func (t JoinToken) Admits(node model.NodeID, worker *messages.WorkerRow, running
 	case worker == nil:
 		return nil
 	case worker.State == messages.WorkerState_LEFT:
-		reason = "was permanently removed from this cluster; to add it again, use an empty data directory"
+		return model.NodeRemoved(model.CodePermissionDenied, "", node)
 	case !t.Rejoin:
 		reason = "is a member already; it needs a token of 'tiercel access join-token create --rejoin'"
 	case running:

@@ -18,7 +18,8 @@ var problems = [...]struct {
 }{
 	{
 		messages.ContentState_CONTENT_LOST, warning.ContentLost,
-		"are lost with the disks that held them", "store them again",
+		"are lost with the disks that held them",
+		"if those disks are intact, add them to a node; or store the files again",
 	},
 	{
 		messages.ContentState_CONTENT_STRANDED, warning.ContentStranded,

@@ -127,6 +127,7 @@ func (f *frame) transit(node string, to messages.WorkerState) {
 
 func (f *frame) leave(node string) {
 	f.transit(node, messages.WorkerState_LEFT)
+	f.may("w/"+node, "superseded")
 	f.relabel()
 	f.dropMembers(func(disk string) bool { return messages.NodeOf(disk) == node })
 }

@@ -184,6 +184,7 @@ var frames = map[string]func(*frame){
 		coded := f.volume(m.Volume).Scheme().Coded()
 		f.mayIf(!coded, volumeKey(m.Volume), "sealed_end digest lost.+")
 		f.mayIf(m.Outdated, volumeKey(m.Volume), memberFields("*", "verified fenced job"))
+		f.mayIf(!coded, volumeKey(m.Volume), memberFields(m.Disk, "fenced fenced_end"))
 		f.mayIf(coded, volumeKey(m.Volume), "sealed_end digest members.*.verified members.*.job")
 	}),
 	"extend_volume": frameFor(func(f *frame, m *messages.ExtendVolume) {
@@ -200,6 +201,7 @@ var frames = map[string]func(*frame){
 	"verify_member": frameFor(func(f *frame, m *messages.VerifyMember) {
 		f.may(volumeKey(m.Volume), memberFields(m.Disk, "verified damaged"))
 		f.mayIf(len(f.volume(m.Volume).Digest) == 0, volumeKey(m.Volume), "digest")
+		f.may(volumeKey(m.Volume), "lost.*.- lost.*.from")
 	}),
 	"mark_damaged": frameFor(func(f *frame, m *messages.MarkDamaged) {
 		f.may(volumeKey(m.Volume), memberFields(m.Disk, "verified damaged damaged_at"))
@@ -344,6 +346,9 @@ var frames = map[string]func(*frame){
 	"adopt_copy": frameFor(func(f *frame, m *messages.AdoptCopy) {
 		f.may(volumeKey(m.Volume), "generation", memberFields(m.Disk, "*"))
 		f.may("c", skippedReplicas)
+		for _, former := range f.volume(m.Volume).GetMembers() {
+			f.mayIf(former.ReplicaGen == m.ReplicaGen, volumeKey(m.Volume), memberFields(former.Disk, "-"))
+		}
 	}),
 	"adopt_volume": frameFor(func(f *frame, m *messages.AdoptVolume) {
 		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Disk, "*"))

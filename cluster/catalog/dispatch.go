@@ -58,7 +58,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetChangeWorkerState, s.ChangeWorkerState),
 		on((*command).GetChangeDisks, s.ChangeDisks),
 		on((*command).GetRemoveWorker, s.RemoveWorker),
-		on((*command).GetVerifyMember, anyEntry(s.VerifyMember)),
+		on((*command).GetVerifyMember, s.VerifyMember),
 		on((*command).GetSetStormBrake, s.SetStormBrake),
 		on((*command).GetRaiseGeneration, c.takeOver),
 		on((*command).GetChangeMembers, anyEntry(s.ChangeMembers)),

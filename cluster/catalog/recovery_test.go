@@ -78,7 +78,6 @@ func TestRecovery_TakesItsFounderInAtTheLicensedNumberOfWorkers(t *testing.T) {
 
 func TestRecovery_AdoptsACopyThatAMoveBroughtThereAfterTheRecoveredState(t *testing.T) {
 	r, volume := sealedRig(t)
-	r.refuses(model.CodeConflict, adoptCopy(volume, "w-4", 4))
 	r.mustDo(recoverTo(2))
 	r.mustDo(adoptCopy(volume, "w-4", 100))
 	assert.Equal(t, []string{"w-1?", "w-2?", "w-3?", "w-4?"}, r.members(volume))
@@ -88,7 +87,7 @@ func TestRecovery_AdoptsACopyThatAMoveBroughtThereAfterTheRecoveredState(t *test
 	r.refuses(model.CodeNotFound, adoptCopy(volume, "w-9", 100))
 	r.refuses(model.CodeNotFound, adoptCopy(99, "w-4", 100))
 	open := r.mustDo(createVolume(model.TierCritical, "w-1")).Id
-	r.refuses(model.CodeConflict, adoptCopy(volume, "w-5", r.volume(open).Members[0].ReplicaGen))
+	r.refuses(model.CodeConflict, adoptCopy(volume, "w-4", r.volume(open).Members[0].ReplicaGen))
 	r.refuses(model.CodeConflict, adoptCopy(open, "w-4", 100))
 	assert.Empty(t, r.c.Verify())
 }

@@ -285,9 +285,9 @@ func TestExtendVolume_WithdrawsALossAsFarAsItsDiskHasTheBytes(t *testing.T) {
 	r.mustDo(short)
 
 	r.refuses(model.CodeConflict, extendVolume("n-1", 2, 150))
-	r.mustDo(extendVolume("n-2", 1, 150))
+	r.refuses(model.CodeNotFound, extendVolume("n-2", 1, 150))
 	r.mustDo(extendVolume("n-1", 1, 50))
-	assert.True(t, r.volume(1).Members[0].Verified, "neither another disk nor the short copy changes anything")
+	assert.True(t, r.volume(1).Members[0].Verified, "neither an unknown disk nor the short copy changes anything")
 
 	r.mustDo(extendVolume("n-1", 1, 100))
 	assert.EqualValues(t, 100, r.volume(1).Lost[0].From)

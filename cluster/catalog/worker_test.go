@@ -158,8 +158,7 @@ func TestRaiseGeneration_ThoseLeftBehindLeaveAndOpenVolumesWaitForTheirFence(t *
 	assert.Equal(t, messages.WorkerState_HEALTHY, r.worker("n-3").State)
 	assert.Len(t, r.volume(open).Members, 2, "the fence says what the other holds")
 	assert.Equal(t, messages.VolumeState_OPEN, r.volume(open).State)
-	assert.Empty(t, r.volume(only).Members)
-	assert.Equal(t, messages.VolumeState_SEALED, r.volume(only).State)
+	assert.Len(t, r.volume(only).Members, 1, "its disk may return")
 	assert.Equal(t, "n-3", r.volume(sealed).Members[0].Disk)
 	assert.Empty(t, r.c.Verify())
 }

@@ -47,3 +47,15 @@ func TestKeeps_AConversionAwaitsOnlyAPossibleRepair(t *testing.T) {
 		assert.EqualValues(t, want, s.Keeps(row).Message().Hosts)
 	}
 }
+
+func TestNeedsSalvage_WhenThePrimaryFailedBeforeItsFollowerCaughtUp(t *testing.T) {
+	for member, want := range map[*messages.VolumeMember]bool{
+		{Fenced: true, FencedEnd: 999}: true, {Fenced: true, FencedEnd: 1000}: false, {}: false, {Job: 7}: false,
+	} {
+		for _, primary := range []messages.WorkerState{messages.WorkerState_UNREACHABLE, messages.WorkerState_HEALTHY} {
+			s, row := withFollower(primary, member)
+			row.Members[0].Verified = false // it missed the seal
+			assert.Equal(t, want && primary != messages.WorkerState_HEALTHY, s.NeedsSalvage(row), member)
+		}
+	}
+}

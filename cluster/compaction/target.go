@@ -167,7 +167,26 @@ func (s *Space) cramped(row *messages.VolumeRow) bool {
 // NeedsSalvage reports whether the working disks have only damaged or short copies. Repair has no whole source
 // for such a volume, so its readable records are moved one by one.
 func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool {
-	return damagedWithout(row, s.hosts.down) || onlyShortCopies(row, s.hosts.down)
+	return damagedWithout(row, s.hosts.down) || onlyShortCopies(row, s.hosts.down) || lacksTail(row, s.hosts.down)
+}
+
+// lacksTail reports whether every replica on a working disk is known to be short, and only a disk that is down may have
+// the rest. That happens when a primary fails before its followers have caught up. The newest records then wait for
+// that disk, but the older ones must not.
+func lacksTail(row *messages.VolumeRow, down map[string]bool) bool {
+	var short, awaited bool
+	for _, m := range row.GetMembers() {
+		switch {
+		case !hasRecords(m):
+		case down[m.Disk]:
+			awaited = true
+		case !m.Verified && m.Fenced && m.FencedEnd < row.SealedEnd:
+			short = true
+		default:
+			return false
+		}
+	}
+	return short && awaited && row.LiveBytes > 0 && !row.Scheme().Coded()
 }
 
 // onlyShortCopies reports whether all replicas that are known to reach the end of a volume are down or damaged, but

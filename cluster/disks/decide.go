@@ -49,16 +49,19 @@ type Known struct {
 	Incarnation uint64 // that was then stored on it
 	StillThere  bool   // the disk is open at Path, or was not seen to leave it
 	Removed     bool
+
+	Adoptable bool // the master has allowed its adoption
 }
 
 // Action is what a node does with a directory.
 type Action uint8
 
-// The actions. Refuse writes and erases nothing.
+// The actions. Refuse writes and erases nothing. Adopt gives a disk a new id on this node, and keeps its volumes.
 const (
 	Refuse Action = iota
 	Attach
 	Format
+	Adopt
 )
 
 // Decide returns the action for a directory. With Refuse, it returns a conflict error that says what to do.
@@ -78,10 +81,13 @@ func Decide(f Found, k Known) (Action, error) {
 		return Format, nil
 	case l.Cluster != k.Cluster:
 		return refuse("is a disk of another cluster, %s. Return it, or erase it to use it here", l.Cluster)
+	case k.Adoptable:
+		return Adopt, nil
 	case l.Node != k.Node:
 		return refuse("is a disk of another node, %s. Return it, or erase it to use it here", l.Node)
 	case k.Removed:
-		return refuse("has disk %s, which was removed from the cluster. Erase it to use it as a new disk", l.Disk)
+		return refuse("has disk %s, which was removed from the cluster. To use it again with its copies, add it with "+
+			"'tiercel disks add'; or erase it", l.Disk)
 	case f.Place.lostMount(k.Place) && (k.Taken && k.Path == "" || l.Incarnation < k.Incarnation):
 		return refuse("is not mounted, and the directory below the mount has old content of disk %s. Mount its disk. "+
 			"To use that content, move it to another directory and add that as a disk", l.Disk)

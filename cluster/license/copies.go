@@ -12,6 +12,11 @@ func Replicates(cluster *messages.ClusterRow, t model.Tier) bool {
 	return Of(cluster.GetLicense()).Kept().replicates(t) || tier.Row(cluster.GetTiers(), t).GetMinCopies() > 1
 }
 
+// AcceptsOneCopy reports whether the licence or an explicit min_copies lets a write of a tier succeed with one copy.
+func AcceptsOneCopy(cluster *messages.ClusterRow, t model.Tier) bool {
+	return !Replicates(cluster, t) || tier.Row(cluster.GetTiers(), t).GetMinCopies() == 1
+}
+
 // SingleCopyTiers returns the tiers whose new volumes the licence limits to one copy.
 func SingleCopyTiers(cluster *messages.ClusterRow) map[model.Tier]bool {
 	out := make(map[model.Tier]bool)

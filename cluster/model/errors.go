@@ -82,6 +82,10 @@ const (
 	ReasonStranded = "stranded"
 	// ReasonNotDrained means that a disk cannot be removed yet, because it works and has content.
 	ReasonNotDrained = "not_drained"
+	// ReasonInUse means that another process has locked a data directory.
+	ReasonInUse = "in_use"
+	// ReasonRemoved means that the cluster rejects a node, because that node's membership has ended.
+	ReasonRemoved = "removed"
 	// ReasonReclaiming means that the disks are full, and that space is being freed.
 	ReasonReclaiming = "reclaiming"
 	// ReasonAbsent means that a copy cannot be repaired: it is missing here, and no other worker could supply it.
@@ -128,4 +132,14 @@ func ReasonOf(err error) string {
 		return e.Details[DetailReason]
 	}
 	return ""
+}
+
+// RemovedAdvice tells the operator of a removed node how to use its machine again.
+const RemovedAdvice = "to add it again with its copies, run " +
+	"'tiercel recover --worker --new-id --discard-log --data-dir DIR --yes', and start it with --join"
+
+// NodeRemoved returns the error that rejects a removed node.
+func NodeRemoved(code Code, op string, node NodeID) *Error {
+	return Errorf(code, op, "the worker %s was permanently removed from this cluster; %s", node, RemovedAdvice).
+		With(DetailReason, ReasonRemoved)
 }

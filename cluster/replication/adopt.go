@@ -3,6 +3,8 @@ package replication
 import (
 	"slices"
 
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -43,9 +45,22 @@ func LostOn(row *messages.VolumeRow, disk string) bool {
 	return disk != "" && slices.ContainsFunc(row.GetLost(), func(l *messages.LostRange) bool { return l.Disk == disk })
 }
 
+// MayExtend reports whether a longer copy on a disk would undo the loss of a volume's end. row may be nil.
+func MayExtend(cluster *messages.ClusterRow, row *messages.VolumeRow, disk string) bool {
+	if LostOn(row, disk) {
+		return true
+	}
+	return cluster.GetClusterVersion() >= model.Version02 && lacksEnd(row) && row.MemberOn(disk) == nil
+}
+
+// lacksEnd reports whether a replicated volume was cut short because no member had its end. row may be nil.
+func lacksEnd(row *messages.VolumeRow) bool {
+	return len(row.GetLost()) > 0 && !row.Scheme().Coded() && row.SealedEnd < row.CommittedEnd
+}
+
 // HasLostContent reports whether a copy that a disk has reported has bytes that count as lost. row may be nil.
-func HasLostContent(row *messages.VolumeRow, disk string, r *messages.VolumeReport) bool {
-	return LostOn(row, disk) && r.Generation == row.Generation && r.End > row.SealedEnd
+func HasLostContent(cluster *messages.ClusterRow, row *messages.VolumeRow, disk string, r *messages.VolumeReport) bool {
+	return MayExtend(cluster, row, disk) && r.Generation == row.Generation && r.End > row.SealedEnd
 }
 
 // Outdated reports whether the only copy of a sealed volume is intact, but from a time before its last commit. It must
@@ -54,4 +69,58 @@ func Outdated(row *messages.VolumeRow, r *messages.VolumeReport) bool {
 	holder := SoleHolder(row)
 	return holder != nil && !row.Scheme().Coded() && row.LiveBytes > 0 && r.Damage == "" &&
 		r.ReplicaGen == holder.ReplicaGen && r.End < min(row.CommittedEnd, row.SealedEnd)
+}
+
+// Unmeasured reports whether a member took appends, and the log does not know how long its copy is.
+func Unmeasured(m *messages.VolumeMember) bool {
+	return m.Job == 0 && !m.Verified && !m.Damaged && !m.Fenced
+}
+
+// Verdict says what happens to a copy of a sealed volume that the volume's row does not list.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Delete Verdict = iota // nothing depends on it
+	Keep                  // it may be needed; a later sweep decides again
+	Adopt                 // the volume cannot be read without it
+)
+
+// Reach says which disks count when an unlisted copy is judged.
+type Reach struct {
+	Works   func(disk string) bool // the log has no fault of it
+	Reports func(disk string) bool // it has reported to this master
+}
+
+// JudgeUnlisted decides about a copy that was a member once. Its disk may have returned after its copies were replaced,
+// or may have been adopted. The copy is deleted only if a working disk has the same bytes (invariant 27).
+func JudgeUnlisted(
+	cluster *messages.ClusterRow, row *messages.VolumeRow, r *messages.VolumeReport, reach Reach,
+) Verdict {
+	inUse := row.LiveBytes > 0 || compaction.Pinned(cluster.GetPins(), row)
+	whole := func(m *messages.VolumeMember) bool { return m.Whole() && reach.Works(m.Disk) }
+	replaced := slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+		return m.Fragment == r.Fragment && whole(m) && reach.Reports(m.Disk)
+	})
+	hasLostEnd := lacksEnd(row) && r.End > row.SealedEnd
+	switch {
+	case !inUse, replaced && !hasLostEnd:
+		return Delete
+	case row.Tolerates(whole) >= 0, cluster.GetClusterVersion() < model.Version02, !matches(row, r):
+		return Keep
+	}
+	return Adopt
+}
+
+// matches reports whether a copy can have the committed bytes of its volume, as far as its generation shows.
+func matches(row *messages.VolumeRow, r *messages.VolumeReport) bool {
+	if r.ReplicaGen == 0 || r.Erasure != row.Erasure { // its files are broken
+		return false
+	}
+	if r.Generation > row.Generation { // only a volume with one member is reopened
+		isOther := func(m *messages.VolumeMember) bool { return m.ReplicaGen != r.ReplicaGen }
+		return !slices.ContainsFunc(row.Members, isOther)
+	}
+	missedReopening := r.Generation+1 == row.Generation && row.SealedEnd <= row.GenerationStart
+	return r.Generation == row.Generation || missedReopening
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -53,5 +54,58 @@ func TestAdoptable_OnlyWhatIsFromBeforeARecoveryAndNeeded(t *testing.T) {
 			assert.Equal(t, c.want, Adoptable(cluster, c.row, c.member, r, false))
 			assert.False(t, Adoptable(&messages.ClusterRow{}, c.row, c.member, r, false), "nothing was recovered")
 		})
+	}
+}
+
+func TestJudgeUnlisted_DeletesOnlyWhatAWorkingDiskHas(t *testing.T) {
+	type world struct {
+		cluster      *messages.ClusterRow
+		row          *messages.VolumeRow
+		copy         *messages.VolumeReport
+		down, silent bool
+	}
+	coded := func(w *world) {
+		w.row.Erasure, w.copy.Erasure = uint32(model.SchemeOf(2, 1)), uint32(model.SchemeOf(2, 1))
+		w.copy.Fragment = 2
+	}
+	for name, c := range map[string]struct {
+		change func(*world)
+		want   Verdict
+	}{
+		"a member has its bytes":       {func(*world) {}, Delete},
+		"nothing refers to the volume": {func(w *world) { w.down, w.row.LiveBytes = true, 0 }, Delete},
+		"the member has not reported":  {func(w *world) { w.silent = true }, Keep},
+		"the member is down":           {func(w *world) { w.down = true }, Adopt},
+		"the member is damaged":        {func(w *world) { w.row.Members[0].Damaged = true }, Adopt},
+		"all members were removed":     {func(w *world) { w.row.Members = nil }, Adopt},
+		"before the finalization":      {func(w *world) { w.down = true; w.cluster.ClusterVersion-- }, Keep},
+		"its files are broken":         {func(w *world) { w.down, w.copy.ReplicaGen = true, 0 }, Keep},
+		"it predates a reopening":      {func(w *world) { w.down, w.copy.Generation = true, 1 }, Keep},
+		"it missed an empty reopening": {func(w *world) {
+			w.down, w.copy.Generation, w.row.GenerationStart = true, 1, 100
+		}, Adopt},
+		"its only holder reopened it": {func(w *world) {
+			w.down, w.copy.Generation, w.copy.ReplicaGen = true, 3, 7
+		}, Adopt},
+		"it has a lost end": {func(w *world) {
+			w.row.SealedEnd, w.row.Lost = 50, []*messages.LostRange{{From: 50, To: 100}}
+		}, Keep},
+		"too few fragments remain": {coded, Adopt},
+		"its fragment is being rebuilt": {func(w *world) {
+			coded(w)
+			w.row.Members = append(w.row.Members, &messages.VolumeMember{Disk: "b", Verified: true, Fragment: 1})
+		}, Keep},
+	} {
+		w := world{
+			cluster: &messages.ClusterRow{ClusterVersion: model.Version02},
+			row: &messages.VolumeRow{
+				State: messages.VolumeState_SEALED, Generation: 2, LiveBytes: 1, SealedEnd: 100, CommittedEnd: 100,
+				Members: []*messages.VolumeMember{{Disk: "a", ReplicaGen: 7, Verified: true}},
+			},
+			copy: &messages.VolumeReport{Generation: 2, ReplicaGen: 5, End: 100},
+		}
+		c.change(&w)
+		reach := Reach{Works: func(string) bool { return !w.down }, Reports: func(string) bool { return !w.silent }}
+		assert.Equal(t, c.want, JudgeUnlisted(w.cluster, w.row, w.copy, reach), name)
 	}
 }

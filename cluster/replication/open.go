@@ -13,7 +13,7 @@ import (
 func (p *planner) openOnDraining() {
 	workers := make(map[string]bool)
 	for _, d := range p.disks { // a set: the order does not matter
-		if d.State < messages.WorkerState_DECOMMISSIONED {
+		if d.State != messages.WorkerState_LEFT {
 			workers[messages.NodeOf(d.ID)] = true
 		}
 	}

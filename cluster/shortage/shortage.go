@@ -22,7 +22,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 	grant := license.Of(cluster.License).Kept()
 	for _, t := range model.Tiers {
 		if license.Replicates(cluster, t) {
-			out = append(out, copies(cluster, t, hosts, stay)...)
+			out = append(out, copies(cluster, t, hosts, stay, decommissioned(rows))...)
 		}
 	}
 	if cluster.Failover && grant.Has(license.Failover) && hosts == 2 && voters.Size(hosts, true) == 1 {
@@ -36,7 +36,8 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) bool {
 	hosts, stay := present(nodes, rows)
 	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
-		return stay > 0 && license.Replicates(cluster, t) && hosts < tier.MinCopies(cluster.Tiers, t, stay)
+		least := tier.MinCopies(cluster.Tiers, t, stay+decommissioned(rows))
+		return stay > 0 && license.Replicates(cluster, t) && hosts < least
 	})
 }
 
@@ -90,17 +91,31 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 	return len(on), stay
 }
 
+// decommissioned counts the workers that are down for long, and that no operator has removed.
+func decommissioned(rows []*messages.WorkerRow) (n int) {
+	for _, row := range rows {
+		if row.State == messages.WorkerState_DECOMMISSIONED {
+			n++
+		}
+	}
+	return n
+}
+
 func stays(d *messages.DiskRow) bool {
 	return !d.Draining && d.State < messages.DiskState_DISK_REPLACED
 }
 
-func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) []*messages.Warning {
+func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down int) []*messages.Warning {
 	remedy := fmt.Sprintf("add workers, or lower the copies of tier %d", t)
 	if hosts < stay {
 		remedy = "add a worker on another host or, for a local test, restart each node with its own --host"
 	}
 	have := counted(stay, "worker is", "workers are") + " on " + counted(hosts, "host", "hosts")
-	if least := tier.MinCopies(cluster.Tiers, t, stay); hosts < least {
+	if least := tier.MinCopies(cluster.Tiers, t, stay+down); hosts < least {
+		if hosts >= tier.MinCopies(cluster.Tiers, t, stay) {
+			remedy = "start a worker that is down, or add one. To accept writes with one copy, remove the lost " +
+				"workers with 'tiercel workers rm', or run 'tiercel tier set 1 --min-copies 1'"
+		}
 		return warning.WritesBlocked.Each(fmt.Sprintf("writes to tier %d are blocked: they need %d separate hosts "+
 			"(min_copies), but %s; %s", t, least, have, remedy))
 	}

@@ -151,7 +151,8 @@ func Row(rows []*messages.TierRow, tier model.Tier) *messages.TierRow {
 }
 
 // MinCopies returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
-// are at least two workers, and one otherwise.
+// are at least two workers, and one otherwise. workers counts all that have not left, even decommissioned ones, so
+// that only an operator can lower tier 1 to one copy.
 func MinCopies(rows []*messages.TierRow, tier model.Tier, workers int) int {
 	for _, row := range rows {
 		if row.GetTier() == uint32(tier) && row.MinCopies > 0 {

@@ -15,6 +15,7 @@ var Added = Additions{
 	{Name: "tiercel.v1.ClusterRow.finalized_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RemoveNode.risk_quorum", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.WorkerRow.superseded", Since: model.Version02, Optional: true},
 }
 
 // Additions is ordered by version.

@@ -18,6 +18,8 @@ type Input struct {
 	Self     uint64 // the master's
 	Failover bool   // licensed
 	Progress map[uint64]*messages.LogProgress
+	// OneCopy is true if an operator or the licence accepts writes of tier 1 with one copy.
+	OneCopy bool
 }
 
 // Change is the next set of voters and learners.
@@ -169,11 +171,12 @@ func standby(in Input, byID map[uint64]election.Candidate, candidates []election
 		return nil
 	}
 	if len(candidates) == 0 {
-		// Writes wait for a standby, so remove the learners if none of them will come back.
+		// Writes of tier 1 wait for a standby. Without one they would depend on this log alone, so a standby that is
+		// merely down stays, however long that lasts.
 		var alone *Change
 		for _, id := range in.Learners {
 			switch w, known := byID[id]; {
-			case known && gone(w.State):
+			case known && w.State == messages.WorkerState_LEFT, known && gone(w.State) && in.OneCopy:
 				alone = &Change{Voters: in.Voters, Cause: w.Node + " is gone and nobody else can stand by"}
 			case known:
 				return nil

@@ -142,6 +142,16 @@ func TestPlan_AStandbyStaysUntilItsSuccessorHasCaughtUp(t *testing.T) {
 
 	in.Workers[1].State, in.Workers[2].State = messages.WorkerState_LEFT, messages.WorkerState_DEGRADED
 	assert.Nil(t, Plan(in), "one of them may come back")
-	in.Workers[2].State = messages.WorkerState_DECOMMISSIONED
+	in.Workers[2].State = messages.WorkerState_LEFT
 	assert.Empty(t, Plan(in).Learners)
+}
+
+func TestPlan_OnlyAnOperatorLetsASoleVoterContinueWithoutAStandby(t *testing.T) {
+	in := Input{Workers: workers(2), Self: 1, Voters: []uint64{1}, Learners: []uint64{2}}
+	in.Workers[1].State = messages.WorkerState_DECOMMISSIONED
+	assert.Nil(t, Plan(in))
+	in.OneCopy = true
+	assert.Empty(t, Plan(in).Learners)
+	in.Workers[1].State = messages.WorkerState_UNREACHABLE
+	assert.Nil(t, Plan(in), "it may be back soon")
 }

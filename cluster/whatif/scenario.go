@@ -197,7 +197,7 @@ func (s *Scenario) WritableHosts(t model.Tier) int {
 func (s *Scenario) WhyTooFewHosts(t model.Tier) string {
 	workers := 0
 	for _, w := range s.Workers { // a sum: the order does not matter
-		if w.State < messages.WorkerState_DECOMMISSIONED {
+		if w.State != messages.WorkerState_LEFT {
 			workers++
 		}
 	}

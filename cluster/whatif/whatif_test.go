@@ -94,10 +94,12 @@ func TestAnswer_SaysWhichTiersTakeWrites(t *testing.T) {
 	}
 	planned := func(in *Input) { in.Cluster.Maintenance = []*messages.MaintenanceRow{{Host: "b"}} }
 	silent := func(in *Input) { in.Responds = func(node string) bool { return node != "b" } }
-	alone := func(in *Input) {
-		in.Log = in.Log[:1]
-		for _, node := range strings.Fields("b c d e") {
-			in.Workers[node].State = messages.WorkerState_DECOMMISSIONED
+	alone := func(others messages.WorkerState) func(*Input) {
+		return func(in *Input) {
+			in.Log = in.Log[:1]
+			for _, node := range strings.Fields("b c d e") {
+				in.Workers[node].State = others
+			}
 		}
 	}
 	cut := func(in *Input) {
@@ -110,24 +112,25 @@ func TestAnswer_SaysWhichTiersTakeWrites(t *testing.T) {
 		change      func(*Input)
 		lose, tiers string
 	}{
-		"one voter":                 {unchanged, "a d e", "123"},
-		"a voter stores nothing":    {func(in *Input) { in.Log[1].Behind = true }, "a", ""},
-		"learners do not vote":      {unchanged, "a b", ""},
-		"a voter is silent":         {silent, "a", ""},
-		"a voter has no contact":    {func(in *Input) { in.Log[1].RecentlyActive = false }, "a", ""},
-		"a voter may stop":          {planned, "a", ""},
-		"the others are cut":        {cut, "c", ""},
-		"an end of the cut":         {cut, "a", "123"},
-		"one voter of each set":     {joint, "c d", "123"},
-		"the old majority":          {joint, "a c", ""},
-		"the new majority":          {joint, "a d", ""},
-		"the standby":               {standby, "b", "23"},
-		"the only worker left":      {alone, "", "123"},
-		"the only current standby":  {standbys, "b", "23"},
-		"a standby that is behind":  {standbys, "c", "123"},
-		"not the standby":           {standby, "c", "123"},
-		"room on only one host":     {free(0, "b b.1"), "c d e", "23"},
-		"the other host is drained": {func(in *Input) { in.Workers["b"].Draining = true }, "c d e", "23"},
+		"one voter":                    {unchanged, "a d e", "123"},
+		"a voter stores nothing":       {func(in *Input) { in.Log[1].Behind = true }, "a", ""},
+		"learners do not vote":         {unchanged, "a b", ""},
+		"a voter is silent":            {silent, "a", ""},
+		"a voter has no contact":       {func(in *Input) { in.Log[1].RecentlyActive = false }, "a", ""},
+		"a voter may stop":             {planned, "a", ""},
+		"the others are cut":           {cut, "c", ""},
+		"an end of the cut":            {cut, "a", "123"},
+		"one voter of each set":        {joint, "c d", "123"},
+		"the old majority":             {joint, "a c", ""},
+		"the new majority":             {joint, "a d", ""},
+		"the standby":                  {standby, "b", "23"},
+		"the only worker left":         {alone(messages.WorkerState_LEFT), "", "123"},
+		"the others are down for long": {alone(messages.WorkerState_DECOMMISSIONED), "", "23"},
+		"the only current standby":     {standbys, "b", "23"},
+		"a standby that is behind":     {standbys, "c", "123"},
+		"not the standby":              {standby, "c", "123"},
+		"room on only one host":        {free(0, "b b.1"), "c d e", "23"},
+		"the other host is drained":    {func(in *Input) { in.Workers["b"].Draining = true }, "c d e", "23"},
 	} {
 		r, tiers := answer(c.change, c.lose), ""
 		for i, e := range r.Tiers {

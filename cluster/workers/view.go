@@ -42,16 +42,6 @@ func (v *View) DiskRow(disk string) *messages.WorkerRow {
 	return nil
 }
 
-// CountWorkers returns how many workers have neither left nor been decommissioned.
-func (v *View) CountWorkers() (n int) {
-	for _, row := range v.Rows {
-		if row.State < messages.WorkerState_DECOMMISSIONED {
-			n++
-		}
-	}
-	return n
-}
-
 // Reporters yields the content disks and then the other data directories, each with its row.
 func (v *View) Reporters() iter.Seq2[string, *messages.WorkerRow] {
 	return func(yield func(string, *messages.WorkerRow) bool) {

@@ -16,11 +16,9 @@ func TestWarnSetAside_NamesTheQuarantinedData(t *testing.T) {
 	s := &serving{cfg: config.Server{DataDir: "/srv/t"}, log: slog.New(slog.NewTextHandler(&out, nil))}
 	s.warnSetAside(nil)
 	assert.Empty(t, out.String())
-	s.warnSetAside(&datadir.Aside{
-		Dir: "quarantine/superseded-2-1", Node: "n-1", Superseded: 2, Volumes: 3, Bytes: 4096,
-	})
+	s.warnSetAside(&datadir.Aside{Dir: "quarantine/superseded-2-1", Node: "n-1", Superseded: 2})
 	for _, say := range []string{
-		"level=WARN", "dir=/srv/t/quarantine/superseded-2-1", "was=n-1", "volumes=3", "bytes=4096", "taken over",
+		"level=WARN", "dir=/srv/t/quarantine/superseded-2-1", "was=n-1", "taken over",
 	} {
 		assert.Contains(t, out.String(), say)
 	}

@@ -2,10 +2,14 @@ package serve
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"time"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/internal/env"
 	"tiercel/store/datadir"
@@ -50,7 +54,20 @@ func (s *serving) warnSetAside(aside *datadir.Aside) {
 	if aside == nil {
 		return
 	}
-	s.log.Warn("the cluster was taken over without this node; its data is quarantined, and it joins as a new node",
-		"dir", filepath.Join(s.cfg.DataDir, aside.Dir), "was", aside.Node, "generation", aside.Superseded,
-		"volumes", aside.Volumes, "bytes", aside.Bytes)
+	s.log.Warn("the cluster was taken over without this node; its log is quarantined, and it joins as a new node",
+		"dir", filepath.Join(s.cfg.DataDir, aside.Dir), "was", aside.Node, "generation", aside.Superseded)
+}
+
+// succeedRemovedNode handles the error that ends this process. A node with a new data directory takes its id from its
+// disks. If the cluster has removed that node, this one restarts under a new id, and then adopts the disks.
+func (s *serving) succeedRemovedNode(reason error) error {
+	if s.data == nil || !s.data.Dir.Identity().Returning() || model.ReasonOf(reason) != model.ReasonRemoved {
+		return reason
+	}
+	former := s.data.Dir.Identity().NodeID
+	if err := s.data.Dir.TakeNewID(rand.Reader); err != nil {
+		return errors.Join(reason, err)
+	}
+	s.log.Warn("the node of these disks was removed from the cluster; this node joins as a new one", "was", former)
+	return &haltedError{fmt.Errorf("this node has a new id: %w", runtime.ErrStartAgain), s.samePorts()}
 }

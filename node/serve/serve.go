@@ -70,6 +70,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	floor := make([]byte, s.memory.floor)
 	defer goruntime.KeepAlive(floor)
 	defer func() {
+		err = s.succeedRemovedNode(err)
 		// A halted node exits without a clean stop: its disk may have failed, and its requests would never finish.
 		// Clients see a broken connection and try another node.
 		var halted *haltedError

@@ -70,7 +70,7 @@ type Dir struct {
 
 	nodeMu sync.Mutex // guards node; never held during writes, because actors call Identity
 	node   NodeFile   // as it is on disk
-	aside  *Aside     // data quarantined during this start, or nil
+	aside  *Aside     // the log that was quarantined during this start, or nil
 }
 
 // Open locks and checks a data directory, or creates a new one with ids drawn from random. It empties tmp/ and counts
@@ -94,7 +94,7 @@ func OpenToStart(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) 
 			return err
 		}
 		if n.Abandoned && joins {
-			return nil // all data will be quarantined
+			return nil // the log will be quarantined
 		}
 		if n.GaveUpLog != "" {
 			return nil // an interrupted start may have set a part of the log aside
@@ -123,6 +123,15 @@ func openDir(fsys vfs.FS, random io.Reader, joins bool, former []DiskFile, judge
 	return d, nil
 }
 
+// IsLocked reports whether another process has opened a data directory or a disk.
+func IsLocked(fsys vfs.FS) bool {
+	lock, err := fsys.Lock(lockFile)
+	if err == nil {
+		_ = lock.Close() // nothing was written under it
+	}
+	return errors.Is(err, syscall.EWOULDBLOCK)
+}
+
 // inUse returns the error for a directory that another process has locked, with the name of that process.
 func inUse(fsys vfs.FS, op string) error {
 	who := vfs.LockHolder(fsys, lockFile)
@@ -131,7 +140,7 @@ func inUse(fsys vfs.FS, op string) error {
 	}
 	return model.Errorf(model.CodeUnavailable, op,
 		"the data directory is in use by %s, which holds its LOCK; stop that process first, or name another directory",
-		who)
+		who).With(model.DetailReason, model.ReasonInUse)
 }
 
 // prepare checks the directory, creates its layout and counts the start. It changes nothing if a check fails.

@@ -51,6 +51,27 @@ func (d *Dir) FormatDisk(fsys vfs.FS, id string) (*Disk, error) {
 	return disk, nil
 }
 
+// AdoptDisk turns the disk with the id former into a disk of this node with a new id, and locks it. Its volumes stay.
+// The caller has made sure that the cluster no longer uses the former id. Its errors are like those of OpenDisk.
+func (d *Dir) AdoptDisk(fsys vfs.FS, former, id string) (*Disk, error) {
+	node := d.Identity()
+	disk, err := d.lockDisk(fsys, "the directory no longer has the disk "+former, func(c Content) bool {
+		return c.Disk != nil && c.Disk.DiskID == former && c.Disk.ClusterID == node.ClusterID
+	})
+	if err != nil {
+		return nil, err
+	}
+	// The incarnation counted the starts of another node. The epoch stays, because it belongs to the cluster.
+	file := disk.Identity()
+	file.NodeID, file.DiskID, file.Incarnation = node.NodeID, id, 0
+	file.AdoptedFrom = former
+	disk.file.Store(&file)
+	if err := disk.Prepare(); err != nil {
+		return nil, errors.Join(err, disk.Close())
+	}
+	return disk, nil
+}
+
 // lockDisk checks a directory before it takes the lock, which creates a file, and again afterwards.
 func (d *Dir) lockDisk(fsys vfs.FS, refusal string, accept func(Content) bool) (_ *Disk, err error) {
 	disk := &Disk{FS: fsys, dir: d}
@@ -170,7 +191,9 @@ func (n *NodeFile) adopt(disks []DiskFile) error {
 func (n NodeFile) Cluster() model.ClusterID { return cmp.Or(n.ClusterID, n.DisksOf) }
 
 // Returning reports whether the node has taken its id from its disks, and has not been admitted since.
-func (n NodeFile) Returning() bool { return n.ClusterID == "" && n.DisksOf != "" }
+func (n NodeFile) Returning() bool {
+	return n.ClusterID == "" && n.DisksOf != "" && n.Predecessor == ""
+}
 
 // NeedsDisks reports whether the identity of a data directory depends on the disks that OpenToStart is given.
 func NeedsDisks(fsys vfs.FS) bool {

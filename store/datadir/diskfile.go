@@ -29,6 +29,8 @@ type DiskFile struct {
 	DiskID       string          `yaml:"disk_id"`
 	Incarnation  uint64          `yaml:"incarnation"`   // at least that of the node when it last wrote this file
 	HighestEpoch model.Epoch     `yaml:"highest_epoch"` // the disk refuses orders of older epochs
+	// AdoptedFrom is the id that the disk had before its last adoption, or "".
+	AdoptedFrom string `yaml:"adopted_from,omitempty"`
 	// Mounts is a copy of NodeFile.Mounts, for a node that has lost its data directory.
 	Mounts []Mount `yaml:"mounts,omitempty"`
 }

@@ -53,7 +53,7 @@ type NodeFile struct {
 	WithoutLogAt uint64 `yaml:"without_log_at,omitempty"`
 	// SupersededBy is the higher generation that this node has met, or 0. The node must not start again with its log.
 	SupersededBy uint64 `yaml:"superseded_by,omitempty"`
-	// Abandoned is true if that generation is known to come from a takeover, which has no use for this node's volumes.
+	// Abandoned is true if that generation is known to come from a takeover, which has ended this node's membership.
 	Abandoned bool `yaml:"abandoned,omitempty"`
 	// StaleAt is set when this directory was refused as a copy or an old backup, because its node had been started more
 	// often elsewhere: it is that number of starts. Later starts of this directory do not make it newer.
@@ -69,8 +69,10 @@ type NodeFile struct {
 	// ReplacedFrom is the first entry that was committed in the log that was given up and is not in the cluster's log,
 	// or 0.
 	ReplacedFrom uint64 `yaml:"replaced_from,omitempty"`
-	// DisksOf is the cluster of the disks from which a new directory has taken NodeID. The node joins no other.
+	// DisksOf is the cluster of the volumes that a node had before it was admitted. The node joins no other.
 	DisksOf model.ClusterID `yaml:"disks_of,omitempty"`
+	// Predecessor is the removed node whose volumes this one has kept, or "".
+	Predecessor model.NodeID `yaml:"predecessor,omitempty"`
 	// Mounts and Disks are replaced, never changed in place. Disks is ascending by id.
 	Mounts []Mount     `yaml:"mounts,omitempty"`
 	Disks  []KnownDisk `yaml:"disks,omitempty"`
@@ -183,7 +185,7 @@ func (d *Dir) readNode(random io.Reader, joins bool, former []DiskFile) error {
 }
 
 // countStart counts this start in node.yaml. If the cluster was taken over without this node, and the node shall join
-// again, it first sets the old data aside.
+// again, it first quarantines the old log and takes a new id.
 func (d *Dir) countStart(random io.Reader, joins bool) error {
 	if d.node.Abandoned && joins {
 		if err := d.setAside(random); err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
-	"tiercel/store/vfs"
 )
 
 // The id of a fork begins with the command that created it.
@@ -31,39 +30,60 @@ func (n NodeFile) SupersededError() *model.Error {
 	if n.Abandoned {
 		return model.Errorf(model.CodeStaleEpoch, "join",
 			"the cluster was taken over without this node, and is at generation %d. Restart this node with --join: "+
-				"it moves its data, volumes included, to quarantine/ and joins as a new node", n.SupersededBy)
+				"it moves its log to quarantine/, and joins as a new node with its volumes", n.SupersededBy)
 	}
 	return model.Errorf(model.CodeStaleEpoch, "join",
 		"the cluster has continued without this node, and is at generation %d. After a recovery or a restore, run "+
 			"'tiercel recover --worker --data-dir DIR --yes' to keep this node's volumes in use, then start it with "+
-			"--join. If a takeover has removed this node, start it with an empty data directory instead",
+			"--join. If a takeover has removed this node, add --new-id to that command",
 		n.SupersededBy)
 }
 
-// setAside moves the data of a node whose cluster was taken over without it to quarantine/superseded-<generation>-<raft
-// id>/, with its node.yaml and the reason. The directory then belongs to a new node, which joins. If it is interrupted,
-// the next start finds the old node.yaml and continues.
+// setAside moves the log of a node whose cluster was taken over without it to quarantine/superseded-<generation>-<raft
+// id>/, with its node.yaml and the reason. The directory then belongs to a new node, which joins with the old volumes.
+// If it is interrupted, the next start finds the old node.yaml and continues.
 func (d *Dir) setAside(random io.Reader) error {
 	const op = "set superseded data aside"
 	old := d.node
 	target := path.Join(files.QuarantineDir, fmt.Sprintf("superseded-%d-%016x", old.SupersededBy, old.RaftID))
 	text := fmt.Sprintf(
 		"%s was at generation %d of cluster %s, which was taken over without it as generation %d.\n"+
-			"It was then started with --join, as a new node.\n"+
-			"This directory holds the log, the snapshots and the volumes of %s. They may hold writes that the\n"+
+			"It was then started with --join, as a new node that has kept the volumes.\n"+
+			"This directory holds the log and the snapshots of %s. They may hold writes that the\n"+
 			"new generation does not have. Nothing here is used or deleted.\n",
 		old.NodeID, old.Generation, old.ClusterID, old.SupersededBy, old.NodeID)
-	if err := d.moveAside(op, target, text, old, files.LogDir, files.SnapshotsDir, files.VolumesDir); err != nil {
+	if err := d.moveAside(op, target, text, old, files.LogDir, files.SnapshotsDir); err != nil {
 		return err
 	}
+	next, err := old.successor(random)
+	if err != nil {
+		return err
+	}
+	d.node = next
+	d.aside = &Aside{Dir: target, Node: old.NodeID, Superseded: old.SupersededBy}
+	return nil
+}
+
+// successor returns the identity of a new node that keeps the volumes and the disks of n. It has none of n's rights: it
+// must be admitted like any other node.
+func (n NodeFile) successor(random io.Reader) (NodeFile, error) {
 	next, err := newNodeFile(random, true)
 	if err != nil {
-		return files.Unavailable(err, op, "no random numbers for the node's identity")
+		return next, files.Unavailable(err, "draw a node id", "there are no random numbers")
 	}
-	next.Peers, next.Mounts = old.Peers, old.Mounts
-	d.node = next
-	d.aside, err = countAside(d.FS, target, old)
-	return err
+	next.Predecessor, next.DisksOf = n.NodeID, n.Cluster()
+	next.Peers, next.Mounts = n.Peers, n.Mounts
+	return next, nil
+}
+
+// TakeNewID makes the directory that of a new node, which joins the same cluster with the same volumes and disks. It is
+// for a node whose membership has ended. The directory must have no log.
+func (d *Dir) TakeNewID(random io.Reader) error {
+	next, err := d.Identity().successor(random)
+	if err != nil {
+		return err
+	}
+	return d.UpdateNode(func(n *NodeFile) { *n = next })
 }
 
 // moveAside moves directories to target, with the reason and node.yaml. It writes these two first, so that no data is
@@ -92,36 +112,15 @@ func (d *Dir) moveAside(op, target, reason string, node NodeFile, dirs ...string
 	return nil
 }
 
-// Aside describes the data that was quarantined at startup.
+// Aside describes the log that was quarantined at startup.
 type Aside struct {
 	Dir        string // below the data directory
 	Node       model.NodeID
 	Superseded uint64 // the higher generation that the node had met
-	Volumes    int
-	Bytes      int64 // of the volumes
 }
 
-// SetAside returns the data quarantined during this start, or nil. Later starts do not report it.
+// SetAside returns the log quarantined during this start, or nil. Later starts do not report it.
 func (d *Dir) SetAside() *Aside { return d.aside }
-
-// countAside counts the volumes in target, including those that an interrupted start has moved there.
-func countAside(fsys vfs.FS, target string, old NodeFile) (*Aside, error) {
-	a := &Aside{Dir: target, Node: old.NodeID, Superseded: old.SupersededBy}
-	for _, tier := range model.Tiers {
-		dir := path.Join(target, files.TierDir(tier))
-		names, err := files.ListIfExists(fsys, dir)
-		if err != nil {
-			return nil, files.Unavailable(err, "set superseded data aside", "%s/ cannot be listed", dir)
-		}
-		for _, name := range names {
-			if info, err := fsys.Stat(path.Join(dir, name)); err == nil && strings.HasSuffix(name, ".vol") {
-				a.Volumes++
-				a.Bytes += info.Size
-			}
-		}
-	}
-	return a, nil
-}
 
 // moveTree moves all files below from to the same places below to, and keeps the directories of from. It makes the new
 // names durable before the removal of the old ones.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +22,7 @@ func superseded(fsys vfs.FS) (NodeFile, error) {
 	if err != nil {
 		return NodeFile{}, err
 	}
-	for _, name := range superseding {
+	for _, name := range slices.Concat(superseding, keptVolumes) {
 		if err := files.Replace(fsys, name, []byte("content of "+name)); err != nil {
 			return NodeFile{}, err
 		}
@@ -36,7 +37,19 @@ func superseded(fsys vfs.FS) (NodeFile, error) {
 	return d.Identity(), d.Close()
 }
 
-var superseding = []string{"log/1.wal", "snapshots/9.snap", "volumes/t1/4.vol", "volumes/t1/4.meta", "volumes/t3/5.vol"}
+var (
+	superseding = []string{"log/1.wal", "snapshots/9.snap"}
+	keptVolumes = []string{"volumes/t1/4.vol", "volumes/t1/4.meta", "volumes/t3/5.vol"}
+)
+
+func requireVolumesInPlace(t *testing.T, fsys vfs.FS) {
+	t.Helper()
+	for _, name := range keptVolumes {
+		data, err := vfs.ReadFile(fsys, name, 1<<10)
+		require.NoError(t, err)
+		require.Equal(t, "content of "+name, string(data))
+	}
+}
 
 func (n NodeFile) asideDir() string { return fmt.Sprintf("quarantine/superseded-7-%016x", n.RaftID) }
 
@@ -56,6 +69,9 @@ func TestSetAside_KeepsEverythingAndMakesANewNode(t *testing.T) {
 		assert.True(t, d.node.Joined)
 		assert.Empty(t, d.node.ClusterID)
 		assert.Equal(t, old.Peers, d.node.Peers)
+		assert.Equal(t, old.NodeID, d.node.Predecessor)
+		assert.Equal(t, old.ClusterID, d.node.Cluster(), "its volumes must not reach another cluster")
+		requireVolumesInPlace(t, fsys)
 		for _, name := range superseding {
 			data, err := vfs.ReadFile(fsys, path.Join(old.asideDir(), name), 1<<10)
 			require.NoError(t, err)
@@ -70,13 +86,11 @@ func TestSetAside_KeepsEverythingAndMakesANewNode(t *testing.T) {
 		assert.Equal(t, old.NodeID, was.NodeID)
 		aside := d.SetAside()
 		require.NotNil(t, aside)
-		assert.Equal(t, Aside{
-			Dir: old.asideDir(), Node: old.NodeID, Superseded: 7, Volumes: 2,
-			Bytes: 2 * int64(len("content of volumes/t1/4.vol")),
-		}, *aside)
+		assert.Equal(t, Aside{Dir: old.asideDir(), Node: old.NodeID, Superseded: 7}, *aside)
 		require.NoError(t, d.Close())
-		again, err := Open(fsys, strings.NewReader(someRandom[30:]), true)
+		again, err := OpenToStart(fsys, strings.NewReader(someRandom), true)
 		require.NoError(t, err)
+		assert.Equal(t, d.node.NodeID, again.node.NodeID, "it keeps the new id until it is admitted")
 		assert.Nil(t, again.SetAside(), "it is told once")
 		require.NoError(t, again.Close())
 	})
@@ -109,6 +123,7 @@ func TestSetAside_SurvivesACrashAnywhere(t *testing.T) {
 				return // it stopped before anything had to be quarantined
 			}
 			require.Empty(t, d.node.ClusterID)
+			requireVolumesInPlace(t, fsys)
 			for _, name := range superseding {
 				here, herr := vfs.ReadFile(fsys, name, 1<<10)
 				aside, aerr := vfs.ReadFile(fsys, path.Join(old.asideDir(), name), 1<<10)

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -55,4 +56,59 @@ func (v *Store) readAside(id model.VolumeID, at Placed, from, to uint64, use fun
 		}
 	}
 	return model.Errorf(model.CodeNotFound, op, "no copy of volume %d on this node has the record", id)
+}
+
+// CopyAside writes a duplicate of a copy to quarantine/volume-<id>.<n>/, together with the reason, and makes it
+// durable. The copy itself stays in use, and must take no appends meanwhile.
+func (v *Store) CopyAside(id model.VolumeID, reason string) error {
+	const op = "quarantine a duplicate"
+	v.opening.Lock()
+	defer v.opening.Unlock()
+	vol, err := v.locked(op, id)
+	if err != nil {
+		return err
+	}
+	defer vol.work.Unlock()
+	return files.Unavailable(v.copyAside(vol.tier, id, reason), op, "volume %d cannot be copied to %s/", id,
+		files.QuarantineDir)
+}
+
+func (v *Store) copyAside(tier model.Tier, id model.VolumeID, reason string) error {
+	if err := v.prepareAside(tier, id, reason); err != nil {
+		return err
+	}
+	dir, _, err := v.newestAside(id)
+	if err != nil {
+		return err
+	}
+	for _, ext := range []string{extVol, extMeta} {
+		if err := v.copyFile(copyName(tier, id, ext), path.Join(dir, id.String()+"."+ext)); err != nil {
+			return err
+		}
+	}
+	return v.fs.SyncDir(dir)
+}
+
+// copyFile creates a durable duplicate of a file. After an error it removes the duplicate, which may fill the disk.
+func (v *Store) copyFile(from, to string) (err error) {
+	src, err := v.fs.OpenReadOnly(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	size, err := src.Size()
+	if err != nil {
+		return err
+	}
+	dst, err := v.fs.Create(to)
+	if err != nil {
+		return err
+	}
+	if err = files.CopyRange(dst, src, 0, size); err == nil {
+		err = dst.Sync()
+	}
+	if err = errors.Join(err, dst.Close()); err != nil {
+		return errors.Join(err, v.fs.Remove(to))
+	}
+	return nil
 }

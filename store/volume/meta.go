@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
-	"tiercel/store/vfs"
 )
 
 // DataStart is the size of a volume file's own header: the offset of the first
@@ -69,15 +68,6 @@ const (
 	extAside = "aside"
 	extIn    = "in"
 )
-
-// Size returns the size of a volume's file without opening it, or 0 if there is no copy.
-func Size(fsys vfs.FS, tier model.Tier, id model.VolumeID) uint64 {
-	info, err := fsys.Stat(volName(tier, id))
-	if err != nil {
-		return 0
-	}
-	return uint64(max(0, info.Size))
-}
 
 func volName(tier model.Tier, id model.VolumeID) string  { return copyName(tier, id, extVol) }
 func metaName(tier model.Tier, id model.VolumeID) string { return copyName(tier, id, extMeta) }

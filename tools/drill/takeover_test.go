@@ -95,10 +95,7 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	require.NoError(t, err)
 	assert.Equal(t, 1, status)
 	assert.Contains(t, c.Logs(5), "Restart this node with --join")
-	for _, disk := range old.Disks() { // as a new node it refuses them until they are erased
-		require.NoError(t, os.RemoveAll(disk))
-	}
-	old.Join = standby
+	old.Join = standby // as a new node it adopts its disks
 	require.NoError(t, old.Start())
 	require.NoError(t, old.WaitReady(procs.Timeout), "%s", c.Logs(30))
 	requireFile(t, old, "/models/after", "alone")

@@ -274,7 +274,7 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 	for _, m := range row.Members {
 		ctx.Request(runtime.DiskActor(ctx.Runtime(), m.Disk), &messages.DropCopy{
 			Header: &messages.Header{EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term},
-			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped",
+			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped", Checked: true,
 		})
 	}
 }

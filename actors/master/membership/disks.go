@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/capacity"
+	"tiercel/cluster/disks"
 	"tiercel/cluster/health"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -45,9 +46,9 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 		leaving := d.Draining || d.State != messages.DiskState_DISK_HEALTHY
 		return leaving && d.Id != node && health.ReportOf(m, d.Id) != nil
 	}) { // the worker closes such a disk once it has no volumes
-		disks, _ := ms.describeDisks(node, row)
+		infos, _ := ms.describeDisks(node, row)
 		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath),
-			&messages.WorkerInfo{Node: node, Row: row, Disks: disks})
+			&messages.WorkerInfo{Node: node, Row: row, Disks: infos})
 	}
 }
 
@@ -155,4 +156,15 @@ func sumOf(dataDir *messages.CapacityReport, disks []*messages.CapacityReport) *
 		sum.OldestCheckSeconds = max(sum.OldestCheckSeconds, r.OldestCheckSeconds)
 	}
 	return sum
+}
+
+// onCheckAdoption tells a worker whether it may adopt a disk.
+func (ms *Membership) onCheckAdoption(ctx *runtime.Context, m *messages.CheckAdoption) {
+	if ms.cluster == nil {
+		return // the worker asks again
+	}
+	err := disks.CheckAdoption(ms.cluster, ms.row(messages.NodeOf(m.Disk)), m.Disk, m.Requested)
+	ctx.Reply(&messages.CheckAdoptionReply{
+		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Disk: m.Disk,
+	})
 }

@@ -18,9 +18,7 @@ import (
 func (ms *Membership) onHeartbeat(ctx *runtime.Context, m *messages.Heartbeat) {
 	row := ms.row(m.Node)
 	if row.GetState() == messages.WorkerState_LEFT {
-		ms.refuseBeat(ctx, ctx.Sender(), m, model.Errorf(model.CodeConflict, "heartbeat",
-			"the worker %s was permanently removed from this cluster; to add it again, use an empty data directory",
-			m.Node))
+		ms.refuseBeat(ctx, ctx.Sender(), m, model.NodeRemoved(model.CodeConflict, "heartbeat", model.NodeID(m.Node)))
 		return
 	}
 	if id := ms.cluster.GetClusterId(); id != "" && m.ClusterId != id {
@@ -86,6 +84,10 @@ func (ms *Membership) onGreet(ctx *runtime.Context, m *messages.Greet) {
 	id := ms.cluster.ClusterId
 	if m.ClusterId != "" && m.ClusterId != id {
 		ctx.Reply(ms.greetReply(ctx, m, foreign(m.Node, m.ClusterId, id)))
+		return
+	}
+	if ms.row(m.Node).GetState() == messages.WorkerState_LEFT {
+		ctx.Reply(ms.greetReply(ctx, m, model.NodeRemoved(model.CodeConflict, "join", model.NodeID(m.Node))))
 		return
 	}
 	claim := health.Claim{Address: m.Address, Incarnation: m.Incarnation, Boot: m.Boot}

@@ -11,8 +11,10 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/election"
 	"tiercel/cluster/health"
+	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
 	"tiercel/cluster/maintenance"
+	"tiercel/cluster/model"
 	"tiercel/cluster/roster"
 	"tiercel/cluster/voters"
 	"tiercel/messages"
@@ -125,6 +127,8 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 		ms.onDisks(ctx, m.DataDir.GetDisk(), m, true)
 	case *messages.Greet:
 		ms.onGreet(ctx, m)
+	case *messages.CheckAdoption:
+		ms.onCheckAdoption(ctx, m)
 	case *messages.IAmHere:
 		ms.onIAmHere(ctx, m)
 	case claimDue:
@@ -323,6 +327,7 @@ func (ms *Membership) adjustVoters(ctx *runtime.Context) {
 	change := voters.Plan(voters.Input{
 		Workers: ms.workers, Voters: ms.conf.Voters, Learners: ms.conf.Learners, Joint: len(ms.conf.VotersOutgoing) > 0,
 		Self: ms.cfg.RaftID, Failover: ms.licensedFailover(), Progress: progress,
+		OneCopy: license.AcceptsOneCopy(ms.cluster, model.TierCritical),
 	})
 	if change == nil {
 		return

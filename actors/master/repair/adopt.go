@@ -3,6 +3,7 @@ package repair
 import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
@@ -15,16 +16,50 @@ func (r *Repair) adopt(
 	if !replication.Adoptable(r.cluster(), row, m, report, !storage.IssuedGeneration(r.cluster(), report.ReplicaGen)) {
 		return false
 	}
-	// If the volume is busy, the next sweep finds the copy again.
-	r.edit(ctx, row.Id, "adopt a copy", &messages.Command{Kind: &messages.Command_AdoptCopy{
+	r.proposeAdoption(ctx, disk, row, report)
+	return true
+}
+
+// resolveUnlisted deletes, keeps or adopts a copy that has stopped being a member.
+func (r *Repair) resolveUnlisted(
+	ctx *runtime.Context, disk string, row *messages.VolumeRow, report *messages.VolumeReport,
+) replication.Verdict {
+	reach := replication.Reach{
+		Works:   func(other string) bool { return durability.Works(other, r.workerOf(other)) },
+		Reports: r.reached,
+	}
+	verdict := replication.JudgeUnlisted(r.cluster(), row, report, reach)
+	switch verdict {
+	case replication.Adopt:
+		r.proposeAdoption(ctx, disk, row, report)
+	case replication.Delete:
+		const cause = "the catalog does not list it as a replica of its volume"
+		if report.End > row.SealedEnd {
+			r.dropUnchecked(ctx, disk, row.Id, report.ReplicaGen, cause)
+		} else {
+			r.drop(ctx, disk, row.Id, report.ReplicaGen, false, cause)
+		}
+	case replication.Keep:
+	}
+	return verdict
+}
+
+// proposeAdoption makes a copy a member. Unlike an edit, it does not yield to other changes of the volume: the disks of
+// a host return together, each with a fragment. If it fails, the next sweep finds the copy again.
+func (r *Repair) proposeAdoption(
+	ctx *runtime.Context, disk string, row *messages.VolumeRow, report *messages.VolumeReport,
+) {
+	r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptCopy{
 		AdoptCopy: &messages.AdoptCopy{
 			Volume: row.Id, Generation: row.Generation, Disk: disk, ReplicaGen: report.ReplicaGen,
 			CopyGeneration: report.Generation, Fragment: report.Fragment,
 		},
-	}}, func(ctx *runtime.Context) {
-		ctx.Log().Info("a copy that the catalog had forgotten is adopted", "volume", row.Id, "disk", disk)
+	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		if took(ctx, "adopt a copy", o) {
+			ctx.Log().Info("a copy that the catalog had forgotten is adopted", "volume", row.Id, "disk", disk)
+			r.report(ctx, &messages.StepReport{Succeeded: true})
+		}
 	})
-	return true
 }
 
 // extend proposes to withdraw a loss. If the volume is busy, the next sweep finds the copy again.

@@ -90,7 +90,16 @@ func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)]
 func (e *editor) drop(ctx *runtime.Context, disk string, volume, replicaGen uint64, setAside bool, cause string) {
 	ctx.Request(e.diskActor(ctx, disk), &messages.DropCopy{
 		Header: e.header(), Volume: volume, ReplicaGen: replicaGen, SetAside: setAside, Cause: clipText(cause),
+		Checked: true,
 	})
+}
+
+// dropUnchecked is drop for a copy that may have records which the catalog never knew. Usually those were never
+// committed. But on a disk that a takeover had left behind, the old master may have moved live records there, so such a
+// disk quarantines the copy.
+func (e *editor) dropUnchecked(ctx *runtime.Context, disk string, volume, replicaGen uint64, cause string) {
+	ctx.Request(e.diskActor(ctx, disk),
+		&messages.DropCopy{Header: e.header(), Volume: volume, ReplicaGen: replicaGen, Cause: cause})
 }
 
 func (e *editor) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {

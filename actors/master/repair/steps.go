@@ -148,6 +148,8 @@ func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 			j.cutTail(ctx, c, m)
 		} else if !slices.ContainsFunc(c.offline, func(disk string) bool { return disk != m.Disk }) {
 			j.truncate(ctx, c.row, m)
+		} else {
+			j.recordLength(ctx, c.row, m)
 		}
 		j.missing(ctx, c.row, m)
 		return
@@ -202,6 +204,23 @@ func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *message
 		return
 	}
 	j.recordLoss(ctx, row, holder, m.End)
+}
+
+// recordLength logs the length of a short copy that missed its seal and cannot be completed now. Compaction then knows
+// that no working disk has the whole volume, and moves the records that this copy has.
+func (j *job) recordLength(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
+	member := row.MemberOn(m.Disk)
+	if !m.Intact || m.End >= row.SealedEnd || member.ReplicaGen != m.ReplicaGen || !replication.Unmeasured(member) ||
+		replication.SoleHolder(row) != nil {
+		return
+	}
+	j.edit(ctx, row.Id, "record the length of a copy", &messages.Command{Kind: &messages.Command_TruncateVolume{
+		TruncateVolume: &messages.TruncateVolume{
+			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: m.End,
+		},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Warn("a copy lacks the end of its volume", "volume", row.Id, "disk", m.Disk, "from", m.End)
+	})
 }
 
 // cutTail drops the uncommitted end of a coded volume if too few members have it to complete a short one.

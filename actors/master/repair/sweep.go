@@ -58,11 +58,11 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		}
 		switch {
 		case s.whole && r.lookup > s.after:
-			r.reconcileSweep(ctx, disk, s)
-			*s = sweep{
-				next:       now.Add(time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick),
-				finishedAt: cmp.Or(s.finishedAt, now), attachment: s.attachment,
+			pause := time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick
+			if r.reconcileSweep(ctx, disk, s) {
+				pause = min(pause, orderAgain.Get(ctx)) // in case the proposal fails
 			}
+			*s = sweep{next: now.Add(pause), finishedAt: cmp.Or(s.finishedAt, now), attachment: s.attachment}
 		case s.whole:
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
 		case now.Before(s.next), waits:
@@ -134,9 +134,10 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 }
 
 // reconcileSweep acts on the differences between a disk's copies and the catalog. The rows are newer than the
-// reports, so a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log
-// never created may be newer than the rows, so it is adopted or quarantined, never deleted.
-func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
+// reports, so a copy whose volume was dropped can be deleted, and so can a copy that others have replaced. A copy or
+// volume that this log never created may be newer than the rows, so it is adopted or quarantined, never deleted.
+// It reports whether an unreadable volume needs one of the copies.
+func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (needed bool) {
 	r.reportAbsent(ctx, disk, s)
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report, row := s.reports[id], r.rows[id]
@@ -144,8 +145,9 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
 		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
-		case replication.HasLostContent(row, disk, report):
+		case replication.HasLostContent(r.cluster(), row, disk, report):
 			r.extend(ctx, disk, row, report.End)
+			needed = true
 		case r.adoptRecovered(ctx, disk, row, report, unknown):
 		case r.adopt(ctx, disk, row, m, report):
 		case row == nil && storage.MayBeData(r.cluster(), id):
@@ -155,14 +157,16 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
 		case row == nil && unknown:
 			r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
 		case row == nil:
-			r.drop(ctx, disk, id, report.ReplicaGen, false, "its volume was dropped")
+			r.dropUnchecked(ctx, disk, id, report.ReplicaGen, "its volume was dropped")
 		case row.State == messages.VolumeState_OPEN:
 		case unknown && !m.GetVerified():
 			if r.seenElsewhere(row, disk, s.requestedAt) {
 				r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
 			}
 		case m == nil:
-			r.drop(ctx, disk, id, report.ReplicaGen, false, "the catalog does not list it as a replica of its volume")
+			if r.resolveUnlisted(ctx, disk, row, report) == replication.Adopt {
+				needed = true
+			}
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
 			if replication.Outdated(row, report) {
 				r.recordLoss(ctx, row, m, report.End)
@@ -179,6 +183,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) {
 			r.markDamaged(ctx, row, m, "its file is gone")
 		}
 	}
+	return needed
 }
 
 // lostPart is the reason for setting aside a copy that this log never created.

@@ -67,8 +67,7 @@ func (n *Node) haltIfRemoved(cause error) {
 		return
 	}
 	go func() {
-		var reason error = model.Errorf(model.CodeConflict, "connect to a peer", "the worker %s was permanently "+
-			"removed from this cluster; to add it again, use an empty data directory", n.config.Node)
+		var reason error = model.NodeRemoved(model.CodeConflict, "connect to a peer", n.config.Node)
 		if member && peer.Generation > own.Generation {
 			reason = cmp.Or(n.config.Fence.Supersede(peer), reason)
 		}

@@ -310,7 +310,7 @@ var refusals = map[Reason]refusal{
 		"volume {volume} has {members} members; it is sealed, not reopened"},
 	"no_worker": {model.CodeNotFound, "there is no worker {node}"},
 	"worker_left": {model.CodeConflict,
-		"the worker {node} was permanently removed; to add it again, use an empty data directory"},
+		"the worker {node} was permanently removed; " + model.RemovedAdvice},
 	"worker_state": {model.CodeConflict, "the worker {node} is {state}"},
 	"no_disk":      {model.CodeNotFound, "there is no disk {disk}"},
 	"disk_removed": {model.CodeConflict, "the disk {disk} was permanently removed; to add it again, erase it"},

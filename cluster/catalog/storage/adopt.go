@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -32,27 +33,31 @@ func MayBeData(cluster *messages.ClusterRow, volume uint64) bool {
 		})
 }
 
-// AdoptCopy makes a copy a member of its volume that was made before a recovery, or in a part of the log that is lost.
-// The rows do not know that it was moved there.
+// AdoptCopy makes a copy a member of its volume. The row does not list the copy because it was made before a recovery
+// or in a part of the log that is lost, or because it has stopped being a member.
 func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	v, refused := c.volumeAt(adopt.GetVolume(), adopt.GetGeneration())
 	if refused != nil {
 		return refused
 	}
 	row := v.Row
+	wasMember := adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case !hasFragment(row, adopt.Fragment):
 		return refusal.BadField("fragment")
-	case adopt.ReplicaGen == 0 ||
-		adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen),
+	case adopt.ReplicaGen == 0,
+		wasMember && !c.Since(model.Version02),
 		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap:
 		return refusal.New("copy_too_new", "node", adopt.Disk, "volume", refusal.Decimal(row.Id),
 			"replica_gen", refusal.Decimal(adopt.ReplicaGen))
 	}
 	if refused := c.checkDisk(adopt.Disk); refused != nil {
 		return refused
+	}
+	if wasMember {
+		return c.adoptAgain(v, adopt)
 	}
 	adopted := &messages.VolumeMember{Disk: adopt.Disk, ReplicaGen: adopt.ReplicaGen, Fragment: adopt.Fragment}
 	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Disk == adopt.Disk })
@@ -79,5 +84,31 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		SkipReplicaGens(cluster, adopt.ReplicaGen+1)
 		c.SetCluster(cluster)
 	}
+	return volumeResult(row)
+}
+
+// adoptAgain adopts a copy that was a member before, on this disk or on the disk that it was adopted from. The copy
+// gets a new replica generation, because an order to delete the old one may still be in flight.
+func (c *State) adoptAgain(v *Volume, adopt *messages.AdoptCopy) *messages.CommandResult {
+	row := v.Row
+	// A superseded worker's member with this number is the same file, under the disk's former id.
+	others := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
+		return m.ReplicaGen == adopt.ReplicaGen && c.hasLeft(m)
+	})
+	// A superseded master may have reopened a volume that only it held. Committed bytes stay in place when it does.
+	reopened := adopt.CopyGeneration > row.Generation
+	switch {
+	case row.MemberOn(adopt.Disk) != nil, reopened && len(others) > 0:
+		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id))
+	case len(others) >= 2*core.MaxReplicas:
+		return refusal.BadField("node")
+	}
+	cluster := c.NextCluster()
+	row.Members = append(others,
+		&messages.VolumeMember{Disk: adopt.Disk, ReplicaGen: cluster.NextReplicaGen, Fragment: adopt.Fragment})
+	row.Generation = max(row.Generation, adopt.CopyGeneration)
+	cluster.NextReplicaGen++
+	c.SetCluster(cluster)
+	c.VolumeChanged(v)
 	return volumeResult(row)
 }

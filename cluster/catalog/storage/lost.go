@@ -18,7 +18,7 @@ func (c *State) lose(e core.Entry, row *messages.VolumeRow, from uint64, disk st
 		&core.Event{Number: row.Id, Subject: refusal.Decimal(uint64(row.Tier))})
 }
 
-// ExtendVolume withdraws a loss as far as the disk that caused it has the bytes again. They are the committed ones,
+// ExtendVolume withdraws the loss of a volume's end as far as a disk has the bytes. They are the committed ones,
 // because a loss seals the volume, so their offsets were not reused. A repeated command changes nothing.
 func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messages.CommandResult {
 	v, refused := c.volumeAt(extend.GetVolume(), extend.GetGeneration())
@@ -26,7 +26,7 @@ func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messa
 		return refused
 	}
 	row := v.Row
-	if !replication.LostOn(row, extend.Disk) || extend.End <= row.SealedEnd {
+	if !replication.MayExtend(c.ClusterRow, row, extend.Disk) || extend.End <= row.SealedEnd {
 		return volumeResult(row)
 	}
 	if row.MemberOn(extend.Disk) == nil { // the short copy was moved meanwhile
@@ -47,14 +47,19 @@ func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messa
 		other.Fenced, other.FencedEnd = true, row.SealedEnd
 	}
 	row.SealedEnd, row.Digest = max(row.SealedEnd, min(extend.End, row.CommittedEnd)), nil
+	c.withdrawLoss(e, row)
+	c.VolumeChanged(v)
+	return volumeResult(row)
+}
+
+// withdrawLoss records that the content up to the volume's end exists again.
+func (c *State) withdrawLoss(e core.Entry, row *messages.VolumeRow) {
 	for _, lost := range row.Lost {
 		lost.From = max(lost.From, row.SealedEnd)
 	}
 	row.Lost = slices.DeleteFunc(row.Lost, func(lost *messages.LostRange) bool { return lost.From >= lost.To })
 	c.recomputeLostAt()
 	c.DamagedAt = e.Index // links compare again, because they have skipped the lost files
-	c.VolumeChanged(v)
-	return volumeResult(row)
 }
 
 // unverifyResized forgets which copies of a replicated volume are complete, because its length has changed.

@@ -214,7 +214,8 @@ func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messa
 	return volumeResult(row)
 }
 
-// TruncateVolume records what the only holder of a sealed volume has lost, or cuts the tail of a coded volume.
+// TruncateVolume records what the only holder of a sealed volume has lost, or cuts the tail of a coded volume. If a
+// replicated volume has other holders, it only records the length of this copy.
 func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *messages.CommandResult {
 	v, refused := c.volumeAt(cut.GetVolume(), cut.GetGeneration())
 	if refused != nil {
@@ -226,6 +227,11 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return refuseState(row)
 	case row.Scheme().Coded():
 		return c.cutTail(v, cut)
+	case holder == nil && c.Since(model.Version02) && isUnmeasured(row.MemberOn(cut.Disk), cut.ReplicaGen):
+		m := row.MemberOn(cut.Disk)
+		m.Fenced, m.FencedEnd = true, min(cut.End, row.SealedEnd)
+		c.VolumeChanged(v)
+		return volumeResult(row)
 	case holder == nil:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
 	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || holder.Verified && !cut.Outdated:
@@ -242,6 +248,11 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 	}
 	c.VolumeChanged(v)
 	return volumeResult(row)
+}
+
+// isUnmeasured reports whether m is the copy with this number, and is replication.Unmeasured. m may be nil.
+func isUnmeasured(m *messages.VolumeMember, replicaGen uint64) bool {
+	return m != nil && m.ReplicaGen == replicaGen && replication.Unmeasured(m)
 }
 
 // volumeAt returns a volume for a command that names its generation.

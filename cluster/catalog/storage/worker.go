@@ -8,17 +8,12 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
-	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
-	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
 // MaxWorkerTransitions is how many transitions are kept of each worker, the newest last.
 const MaxWorkerTransitions = 16
-
-// MaxSuperseded limits RaiseGeneration.superseded, the members of one log.
-const MaxSuperseded = 256
 
 // SetWorker replaces a worker's row. The old row stays unchanged for its readers.
 func (c *State) SetWorker(node string, row *messages.WorkerRow) {
@@ -96,7 +91,7 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 		}
 	}
 	next := proto.CloneOf(row)
-	next.DcAsked = ""
+	next.DcAsked, next.Superseded = "", false
 	if old != nil && row.Dc != old.Dc && c.checkDC(node, row.Dc) != nil {
 		// A registered worker is never refused: it stays in its old datacenter.
 		next.Dc, next.DcAsked = old.Dc, row.Dc
@@ -192,120 +187,9 @@ func (c *State) transit(e core.Entry, node string, to messages.WorkerState, miss
 	}
 }
 
-// RemoveWorker permanently removes a worker, or one of its disks. If that has the only verified copy of content in use,
-// the command must be forced, and that content is recorded as lost.
-func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messages.CommandResult {
-	node := remove.GetNode()
-	old := c.WorkerByNode[node]
-	switch {
-	case old == nil:
-		return refusal.New("no_worker", "node", node)
-	case old.State == messages.WorkerState_LEFT:
-		return &messages.CommandResult{Version: e.Index}
-	case !core.ValidText(remove.Cause, core.MaxDecisionBytes):
-		return refusal.BadField("cause")
-	case remove.Disk != "":
-		return c.removeDisk(e, remove)
-	}
-	if refused := c.checkNoLoss("worker", node, onNode(node), remove.Down); refused != nil && !remove.Forced {
-		return refused
-	}
-	c.leave(e, node, remove.Cause)
-	return &messages.CommandResult{Version: e.Index}
-}
-
-func onNode(node string) func(*messages.VolumeMember) bool {
-	return func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == node }
-}
-
-// checkNoLoss refuses the removal of a worker or disk whose members may have the only copy of content in use. As in a
-// what-if, only copies on working disks are a substitute. down is as in RemoveWorker.
-func (c *State) checkNoLoss(
-	kind, name string, leaves func(*messages.VolumeMember) bool, down []string,
-) *messages.CommandResult {
-	reports := durability.Listed(nil, down)
-	remains := func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
-		_, up := reports(m.Disk)
-		return up && !leaves(m) && durability.Holds(row, m)
-	}
-	alone, live, ahead := 0, int64(0), 0
-	for _, id := range c.VolumeIDs {
-		row := c.VolumeByID[id].Row
-		if row.LiveBytes != 0 && slices.ContainsFunc(row.Members, leaves) &&
-			durability.OfMembers(row, c.Locate, remains) == durability.Unavailable {
-			alone++
-			live += row.LiveBytes
-		}
-		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
-			len(row.Members) > 1 && leaves(row.Members[0]) && !row.Scheme().Coded() {
-			ahead++
-		}
-	}
-	if alone > 0 {
-		return refusal.New("sole_holder", "kind", kind, "node", name, "volumes", refusal.Decimal(uint64(alone)),
-			"live_bytes", refusal.Decimal(uint64(live)))
-	}
-	if ahead > 0 {
-		return refusal.New("followers_behind", "kind", kind, "node", name, "volumes", refusal.Decimal(uint64(ahead)))
-	}
-	return nil
-}
-
-// leave records that a worker has left, and removes it from its volumes.
-func (c *State) leave(e core.Entry, node, cause string) {
-	c.transit(e, node, messages.WorkerState_LEFT, 0, cause)
-	c.dropMembers(e, onNode(node))
-	c.Relabel() // this worker may have been the reason why others kept their datacenter
-}
-
-// dropMembers applies dropLeft to the volumes with a member that has just left.
-func (c *State) dropMembers(e core.Entry, left func(*messages.VolumeMember) bool) {
-	for _, id := range c.VolumeIDs {
-		if v := c.VolumeByID[id]; slices.ContainsFunc(v.Row.Members, left) {
-			c.dropLeft(e, v)
-		}
-	}
-}
-
-// dropLeft removes members that have left from a volume. An open volume keeps them until it is sealed, because only the
-// fences show what the remaining members have. Exactly the content that no remaining member can have is recorded as
-// lost.
-func (c *State) dropLeft(e core.Entry, v *Volume) {
-	row := v.Row
-	var stay []*messages.VolumeMember
-	verified, known, end := false, true, uint64(0)
-	for _, m := range row.Members {
-		if c.ReadState(m.Disk) == messages.WorkerState_LEFT {
-			continue
-		}
-		stay = append(stay, m)
-		verified, known, end = verified || m.Verified, known && m.Fenced, max(end, m.FencedEnd)
-	}
-	switch {
-	case len(stay) < len(row.Members) && row.Scheme().Coded():
-		c.keepFragments(e, v, stay)
-		return
-	case len(stay) == len(row.Members) || row.State == messages.VolumeState_OPEN && len(stay) > 0:
-		return
-	case !slices.ContainsFunc(stay, replication.Filled):
-		stay = nil // unfinished copies have no source any more
-		if row.State == messages.VolumeState_OPEN {
-			row.State, row.SealedEnd = messages.VolumeState_SEALED, row.CommittedEnd
-		}
-		if row.LiveBytes > 0 {
-			c.lose(e, row, 0, "")
-		}
-	case !verified && known && end < row.CommittedEnd:
-		// The volume now ends where the longest remaining copy ends.
-		c.lose(e, row, end, "")
-		row.SealedEnd, row.Digest = end, nil
-	}
-	row.Members = stay
-	c.VolumeChanged(v)
-}
-
-// VerifyMember records that a member's copy of a sealed volume is whole.
-func (c *State) VerifyMember(verify *messages.VerifyMember) *messages.CommandResult {
+// VerifyMember records that a member's copy of a sealed volume is whole. If an adopted copy makes lost content
+// readable, the loss is withdrawn.
+func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messages.CommandResult {
 	v, refused := c.volumeAt(verify.GetVolume(), verify.GetGeneration())
 	if refused != nil {
 		return refused
@@ -326,6 +210,10 @@ func (c *State) VerifyMember(verify *messages.VerifyMember) *messages.CommandRes
 	}
 	row.Digest = slices.Clone(verify.Digest)
 	m.Verified, m.Damaged = true, false
+	lostBelowEnd := slices.ContainsFunc(row.Lost, func(l *messages.LostRange) bool { return l.From < row.SealedEnd })
+	if c.Since(model.Version02) && lostBelowEnd && row.Tolerates((*messages.VolumeMember).Whole) >= 0 {
+		c.withdrawLoss(e, row)
+	}
 	c.VolumeChanged(v)
 	return volumeResult(row)
 }
@@ -344,33 +232,5 @@ func (c *State) SetStormBrake(e core.Entry, set *messages.SetStormBrake) *messag
 		c.RecordEvent(e, messages.EventRow_BRAKE_RELEASED, &core.Event{Cause: row.Brake.Reason})
 	}
 	c.SetCluster(row)
-	return &messages.CommandResult{Version: e.Index}
-}
-
-// RaiseGeneration starts a new generation. It is the first entry after a take-over.
-func (c *State) RaiseGeneration(e core.Entry, raise *messages.RaiseGeneration) *messages.CommandResult {
-	switch {
-	case !core.ValidName(raise.GetFork()):
-		return refusal.BadField("fork")
-	case raise.Generation == c.ClusterRow.Generation && raise.Fork == c.ClusterRow.Fork:
-		return &messages.CommandResult{Version: e.Index}
-	case raise.Generation <= c.ClusterRow.Generation:
-		return refusal.New("stale_generation_of_cluster", "generation", refusal.Decimal(c.ClusterRow.Generation))
-	case len(raise.Superseded) > MaxSuperseded:
-		return refusal.BadField("superseded")
-	}
-	row := c.NextCluster()
-	row.Generation, row.Fork = raise.Generation, raise.Fork
-	c.SetCluster(row)
-	c.RecordEvent(e, messages.EventRow_TAKEN_OVER, &core.Event{Number: raise.Generation})
-	nodes, rows := c.Workers()
-	for i, node := range nodes {
-		w := rows[i]
-		if node == raise.Node || w.RaftId == 0 || w.State == messages.WorkerState_LEFT ||
-			!slices.Contains(raise.Superseded, w.RaftId) {
-			continue
-		}
-		c.leave(e, node, "left behind by the take-over of generation "+refusal.Decimal(raise.Generation))
-	}
 	return &messages.CommandResult{Version: e.Index}
 }

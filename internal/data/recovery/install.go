@@ -37,9 +37,12 @@ func (s *sources) install(opt Options, b *base) (err error) {
 		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err
 		}
-		if report.Dirs[i].Voter {
+		switch {
+		case report.Dirs[i].Voter:
 			err = newLog(d.dir, b, report, opt.Random)
-		} else {
+		case opt.NewID:
+			err = d.dir.TakeNewID(opt.Random)
+		default:
 			err = becomeWorker(d.dir, report.Generation, opt.Random)
 		}
 		if err != nil {

@@ -82,8 +82,8 @@ func refuseRecovery(logs []*source) error {
 	return model.Errorf(model.CodeConflict, op,
 		"%s intact, and with that %d of %d voters: too few for a majority. If other voters have their logs, "+
 			"start them together, and the cluster continues with all its data. "+
-			"If not, there are two ways. `tiercel takeover --data-dir %s` keeps every change of that log, "+
-			"the most complete of these, but gives up the other voters and the data that only they hold. "+
-			"--discard-log keeps the volumes of all named directories, but only the changes that were journaled",
+			"If not, `tiercel takeover --data-dir %s` keeps every change of that log, the most complete of "+
+			"these, and says what happens to the data of the other voters. "+
+			"--discard-log recovers anyway, but only the changes that were journaled",
 		subject, s.Voting, s.Voters, best.name)
 }

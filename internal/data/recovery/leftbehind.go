@@ -8,7 +8,6 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
-	"tiercel/store/volume"
 )
 
 // Left counts the content that exists only on the members that a takeover leaves behind. It is computed from this
@@ -16,7 +15,10 @@ import (
 type Left struct {
 	Volumes int    `json:"volumes"`
 	Bytes   uint64 `json:"bytes_in_use"`
-	Files   int64  `json:"files"` // files of tenants that would be lost in part or completely
+	Files   int64  `json:"files"` // files of tenants that would be unreadable in part or completely
+	// Adoptable is true if the content stays known, and can be read again when its disks return. Before cluster version
+	// 31, a takeover records it as lost.
+	Adoptable bool `json:"adoptable"`
 }
 
 // LeftBehind returns the content that a takeover on this stopped node would lose with the members in gone. raftID and
@@ -53,13 +55,15 @@ func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 			var end uint64
 			for _, d := range disks {
 				if d.Path == "" || row.MemberOn(d.DiskID) != nil {
-					end = max(end, volume.Size(d.FS, model.Tier(row.Tier), model.VolumeID(row.Id)))
+					state, _ := d.Volumes.State(model.VolumeID(row.Id)) // the file may be longer, with a torn record
+					end = max(end, state.End)
 				}
 			}
 			return end
 		}
 		return 0
 	})
+	left.Adoptable = b.cat.Cluster().GetClusterVersion() >= model.Version02
 	return left
 }
 
@@ -81,7 +85,8 @@ func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint6
 				continue
 			}
 			affected[n.Extent.Volume] = true
-			left.Bytes += n.Extent.RecordBytes
+			row, _ := cat.Volume(n.Extent.Volume)
+			left.Bytes += n.Extent.RecordBytes * uint64(row.Scheme().Data()) // the extent has the size of one fragment
 			file := n.Tenant + "\x00" + n.Path
 			if n.Upload == 0 && n.Tenant != model.SystemTenant && file != last {
 				if left.Files++; len(paths) < maxMissing {

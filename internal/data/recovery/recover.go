@@ -41,6 +41,8 @@ type Options struct {
 	Generation uint64
 	// DiscardLog recovers without checking whether a log is intact.
 	DiscardLog bool
+	// NewID makes AsWorker give each directory a new node id, because its node was removed from the cluster.
+	NewID bool
 	// Stop interrupts the recovery when it is closed, unless the catalog is already rebuilt. It may be nil.
 	Stop <-chan struct{}
 	// Step is told what the recovery does next. It may be nil.
@@ -169,7 +171,10 @@ func AsWorker(opt Options) (*Report, error) {
 	return withSources(opt, func(s *sources) error {
 		s.report.ClusterID = s.dirs[0].node.Cluster()
 		for _, d := range s.dirs[:len(opt.Dirs)] {
-			if d.node.SupersededBy == 0 {
+			if opt.NewID {
+				s.report.note("%s joins as a new node. The cluster adopts the copies that it needs, and deletes the "+
+					"others. If %s is still a member, remove it with 'tiercel workers rm'", d.name, d.id)
+			} else if d.node.SupersededBy == 0 {
 				s.report.note("%s has not heard that its cluster was recovered or restored elsewhere. It can also "+
 					"rejoin the original cluster with its volumes: it catches up and votes again under its new Raft "+
 					"id, which replaces the old one", d.name)

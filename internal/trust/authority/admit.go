@@ -58,7 +58,7 @@ func (n *Node) ServeJoin(conn net.Conn) {
 	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInvalidArgument:
 		record.Outcome, record.Detail = string(code), reasonOf(err)
 		n.cfg.Records.Refuse(record)
-		answer = response{Error: reasonOf(err), Final: true}
+		answer = response{Error: reasonOf(err), Final: true, Removed: model.ReasonOf(err) == model.ReasonRemoved}
 	default:
 		answer = response{Error: err.Error()}
 	}

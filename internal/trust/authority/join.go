@@ -40,7 +40,8 @@ type response struct {
 	Roots     [][]byte `json:"roots,omitempty"`
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	Error     string   `json:"error,omitempty"`
-	Final     bool     `json:"final,omitempty"` // no other member would accept the request
+	Final     bool     `json:"final,omitempty"`   // no other member would accept the request
+	Removed   bool     `json:"removed,omitempty"` // the membership of the node has ended
 }
 
 var errPin = errors.New("it is not a node of the authority that the join token pins, so the token was not sent. " +
@@ -84,6 +85,8 @@ func (n *Node) requestUntilDecided(ctx context.Context, pin access.Hash, r reque
 			case err != nil:
 			case answer.Error == "":
 				return answer, nil
+			case answer.Removed:
+				return answer, model.NodeRemoved(model.CodePermissionDenied, "", r.Node)
 			case answer.Final:
 				return answer, fmt.Errorf("%s rejects this node: %s", address, answer.Error)
 			default:

@@ -210,7 +210,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
 		Demand: k.measureLoad(ctx, r, entries), DemandUnknown: ctx.Now().Sub(k.firstPlan) < demandHold.Get(ctx),
 		Entries: entries, Closing: k.closing, Single: license.SingleCopyTiers(k.Cluster),
-		Workers: k.CountWorkers(), Ranking: placement.RankingOf(scores.Rankings),
+		Workers: license.CountWorkers(k.Rows), Ranking: placement.RankingOf(scores.Rankings),
 		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom), Owed: k.owed,
 	})
 	before := k.last

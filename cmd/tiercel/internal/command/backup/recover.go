@@ -19,9 +19,8 @@ recovers one node whose log is lost or damaged in a running cluster (see below).
 
 It first checks the logs in the given directories, and refuses if another way would lose less:
 - If a majority of the voters have their logs, start those voters. Nothing is lost.
-- If fewer do, run 'tiercel takeover' on the most complete log. That keeps its changes, but
-  gives up the other voters and the data that only they hold. To keep all volumes instead,
-  run recover with --discard-log; it restores only the changes that were journaled.
+- If fewer do, run 'tiercel takeover' on the most complete log. That keeps all its changes. The
+  other voters can join again as new nodes, with their volumes.
 
 While it runs, a cluster writes checkpoints of its catalog and a journal of all changes into
 volumes of tier 1 ('tiercel status' says how far behind they are at most, usually seconds).
@@ -56,6 +55,9 @@ Do the same for a node whose log is lost or damaged in a running cluster. It kee
 and its volumes, and votes again under a new Raft id. If its log is still readable and it has not
 met the recovered cluster, add --discard-log to confirm that the log must not be used.
 
+A node that was removed from the cluster needs --worker --new-id. It joins as a new node, and
+the cluster adopts those of its copies that it needs.
+
 With --catalog, a --secure cluster gets a new CA, as after 'tiercel restore'.
 
 No data is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
@@ -82,6 +84,9 @@ func recoverCommand() *cli.Command {
 	}, func(c *cli.Call) error {
 		if err := recoverModes(worker, export, opt.Apply, imports, catalog); err != nil {
 			return err
+		}
+		if opt.NewID && !worker {
+			return cli.Usagef("--new-id needs --worker")
 		}
 		if err := addDirs(&opt, dirs); err != nil {
 			return err
@@ -113,6 +118,7 @@ func recoverCommand() *cli.Command {
 		"read pieces from this `FILE` of another machine; may be given several times")
 	flags.BoolVar(&worker, "worker", false,
 		"only convert the directories to workers: the cluster runs without their logs, or was recovered elsewhere")
+	flags.BoolVar(&opt.NewID, "new-id", false, "with --worker: join as a new node, because this one was removed")
 	flags.BoolVar(&opt.DiscardLog, "discard-log", false,
 		"quarantine a log even if it is intact, is for a newer program, or this user may not read it")
 	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")

@@ -25,10 +25,9 @@ func takeoverCommand() *cli.Command {
 two nodes, or one bootstrapped with --failover=false. Run it on the data directory of the
 standby (role learner in 'tiercel workers') while that node is stopped, then start the node
 as before. It also works if a majority of the voters is permanently lost: then run it on the
-voter with the most complete log, which 'tiercel recover' reports. The other voters are
-given up, with the data that only they hold; the command reports how much that is. If their
-directories still exist, 'tiercel recover --discard-log' over all of them keeps their
-volumes.
+voter with the most complete log, which 'tiercel recover' reports. The other voters lose
+their membership. Files that only they hold are unreadable until their disks join again; the
+command reports how many that are.
 
 Do not take over from nodes that are only unreachable. Repair the network, or, if their
 addresses have changed, restart this node with their current addresses in --join.
@@ -44,8 +43,8 @@ is refused unless you add --longest-log.
 The standby continues from its own log. Every acknowledged write of tier 1 is in it; the
 newest writes of tiers 2 and 3 may not be. Keep the old master stopped: it would run as a
 second cluster until it contacts the new generation. At that point it stops, keeps its data,
-and tells you to start it with --join. Its data is then moved to quarantine/ and it rejoins
-as a new node. It refuses its old --disk directories until you erase them.`,
+and tells you to start it with --join. Its log is then moved to quarantine/, and it joins as
+a new node with its volumes and disks. So does a host that has lost only its data directory.`,
 		Example: `  tiercel takeover --data-dir /srv/tiercel
   tiercel takeover --data-dir /srv/tiercel --yes && tiercel server --data-dir /srv/tiercel`,
 	}, func(c *cli.Call) error {
@@ -118,8 +117,7 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 	if !t.LastWritten.IsZero() {
 		row("last write", "%s, by the clock of the node that took it", t.LastWritten.UTC().Format(time.RFC3339))
 	}
-	row("left behind", "%s: permanently removed, with the data that only they hold",
-		cli.Count(len(t.Superseded), "member"))
+	row("left behind", "%s: removed from the cluster", cli.Count(len(t.Superseded), "member"))
 	takeoverCosts(t, done, row)
 	if done {
 		row("done", "fork %s; start the node now", t.Fork)
@@ -132,10 +130,12 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 			cli.Count(t.OtherStandbys, "other standby node"))
 	}
 	row("compare", "if other nodes survive, run this preview on each, and take over on the longest log")
+	row("", "if this node stopped before the others, the files that compaction has moved since then are lost;")
+	row("", "'tiercel doctor' with the others' disks says whether 'tiercel recover' would keep more")
 	row("next", "nothing was changed; repeat with %s when the old master is permanently lost", confirm)
 }
 
-// takeoverCosts prints which data a takeover gives up, and how to keep it.
+// takeoverCosts prints which data a takeover makes unreadable, and how to keep it.
 func takeoverCosts(t *actors.Takeover, done bool, row func(name, format string, args ...any)) {
 	switch {
 	case t.Left == nil:
@@ -145,8 +145,13 @@ func takeoverCosts(t *actors.Takeover, done bool, row func(name, format string, 
 		row("", "by the catalog here they hold nothing alone: each volume in use has a copy on another node")
 		return
 	}
-	row("", "by the catalog here that is %s with %s in use, and content of %s",
+	row("", "by the catalog here they alone hold %s with %s in use, and content of %s",
 		cli.Count(t.Left.Volumes, "volume"), cli.Bytes(t.Left.Bytes), cli.Count(t.Left.Files, "file"))
+	if t.Left.Adoptable {
+		row("", "these files are unreadable until those hosts are started with their disks and --join")
+		row("", "if the disks are lost, give the files up with 'tiercel workers rm WORKER --force'")
+		return
+	}
 	if done {
 		row("", "that data is lost once this node starts; until then, 'tiercel recover' can still keep it:")
 	} else {
