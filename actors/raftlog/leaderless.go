@@ -78,7 +78,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 	}
 	if l.isStandby() {
 		return "the master is silent, and no other node votes; start it, or, if it is permanently lost, " +
-			"let this standby take over: 'tiercel takeover --help'"
+			"run 'tiercel takeover' on this standby ('tiercel doctor' shows what that loses)"
 	}
 	heard := func(id uint64) bool {
 		return id == l.cfg.RaftID || now.Sub(l.peers.lastSeen[id]) < l.leaderlessWindow()
@@ -99,6 +99,6 @@ func (l *Log) leaderlessReason(now time.Time) string {
 	slices.Sort(missing)
 	all := len(l.conf.Voters)
 	return fmt.Sprintf("there is no master: this node hears %d of the %d voters, and %d must agree; "+
-		"start the others: %s (if they are running or lost, see 'tiercel takeover --help')", all-len(missing), all,
+		"start the others: %s (if they are running or lost, run 'tiercel doctor')", all-len(missing), all,
 		all/2+1, strings.Join(missing, ", "))
 }

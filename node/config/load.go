@@ -307,3 +307,19 @@ func DataDirOf(path string) (dir string, err error) {
 	}
 	return dir, nil
 }
+
+// DisksOf returns the paths of the disks that a node's YAML file names.
+func DisksOf(path string) (paths []string, err error) {
+	file, problems := loadFile(path)
+	if len(problems) > 0 {
+		return nil, problems
+	}
+	s := Server{DataDir: file.values.String("data-dir")}
+	if err := parseDisks(&s, file.values.String("disk")); err != nil {
+		return nil, fmt.Errorf("disk (%s): %w", path, err)
+	}
+	for _, d := range s.Disks {
+		paths = append(paths, d.Path)
+	}
+	return paths, nil
+}

@@ -274,6 +274,19 @@ func (d *DirFS) Lock(name string) (io.Closer, error) {
 	return locked, nil
 }
 
+// isLocked reports whether another process holds a Lock. It writes nothing, and holds the lock only for a moment.
+func (d *DirFS) isLocked(name string) bool {
+	held := func(name string, flags int) bool {
+		f, err := d.openAt(name, flags)
+		if err != nil {
+			return false
+		}
+		defer f.Close()
+		return errors.Is(flock(f), syscall.EWOULDBLOCK)
+	}
+	return held(".", openDirectory) || held(name, os.O_RDONLY)
+}
+
 // lockedFiles are released when they are closed.
 type lockedFiles [2]*os.File
 

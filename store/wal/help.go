@@ -4,14 +4,14 @@ package wal
 const LostHelp = "If log/ and snapshots/ are available exactly as the node left them, restore both (an older copy is " +
 	"not enough). " +
 	rejoinAdvice + ". If all voters lost theirs, `tiercel recover` rebuilds the catalog from their volumes; " +
-	"if no majority is left, it lists the options"
+	"`tiercel doctor --data-dir DIR` says which applies"
 
 // DamagedHelp is the advice for a damaged or incomplete log. The node must use neither its remains nor an older copy,
 // because both lack entries that it has acknowledged.
 const DamagedHelp = "Do not move log/ away yourself, and do not put an older copy in its place: " +
 	"the node would have forgotten what it confirmed. " + rejoinAdvice +
 	"; if a piece is missing and the rest is readable, add --discard-log. " +
-	"If no majority of the voters is left, `tiercel recover` lists the options"
+	"If no majority of the voters is left, `tiercel doctor --data-dir DIR` lists the options"
 
 // rejoinAdvice explains how a node with an unusable log rejoins a cluster that still has a quorum: with its volumes, or
 // as a new, empty node.

@@ -5,6 +5,6 @@ import "tiercel/cmd/tiercel/internal/cli"
 // Commands returns the commands of this package.
 func Commands() []*cli.Command {
 	return []*cli.Command{
-		backupCommand(), restoreCommand(), recoverCommand(), takeoverCommand(), fsckCommand(),
+		doctorCommand(), backupCommand(), restoreCommand(), recoverCommand(), takeoverCommand(), fsckCommand(),
 	}
 }

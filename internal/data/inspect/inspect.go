@@ -1,0 +1,194 @@
+package inspect
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"tiercel/cluster/doctor"
+	"tiercel/cluster/logconf"
+	"tiercel/cluster/model"
+	"tiercel/internal/data/recovery"
+	"tiercel/messages"
+	"tiercel/store/datadir"
+	"tiercel/store/vfs"
+)
+
+const op = "doctor"
+
+// Machine has the directories to examine.
+type Machine struct {
+	DataDirs []string
+	Disks    []string // that have moved, or whose data directory is lost
+	Open     recovery.OpenPath
+	Random   io.Reader
+	Now      time.Time
+	Stop     <-chan struct{} // interrupts the preview of a recovery; may be nil
+}
+
+func (m Machine) open(path string) (vfs.FS, error) {
+	fsys, err := m.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return vfs.DryRun(fsys), nil
+}
+
+// Examine returns the findings about the directories and the disks. Whatever cannot be read is a finding, too.
+func (m Machine) Examine() doctor.Findings {
+	f := doctor.Findings{Directories: []doctor.Directory{}, Disks: []doctor.Disk{}}
+	for _, path := range m.DataDirs {
+		f.Directories = append(f.Directories, m.directory(path))
+	}
+	for _, path := range m.Disks {
+		disk := m.disk(path)
+		owned := func(d doctor.Directory) bool { return d.Node != "" && d.Node == disk.Node }
+		if !slices.ContainsFunc(f.Directories, owned) {
+			f.Disks = append(f.Disks, disk)
+		}
+	}
+	return f
+}
+
+func (m Machine) disk(path string) doctor.Disk {
+	fsys, err := m.open(path)
+	if err != nil {
+		return doctor.Disk{Path: path, Problem: text(err)}
+	}
+	defer fsys.Close()
+	switch content, err := datadir.ExamineDisk(fsys); {
+	case err != nil:
+		return doctor.Disk{Path: path, Problem: text(err)}
+	case content.Disk == nil:
+		return doctor.Disk{Path: path, Problem: "it has no disk.yaml"}
+	default:
+		return doctor.Disk{
+			Path: path, InUse: datadir.IsLocked(fsys), ID: content.Disk.DiskID, Node: string(content.Disk.NodeID),
+			ClusterID: string(content.Disk.ClusterID),
+		}
+	}
+}
+
+func (m Machine) directory(path string) doctor.Directory {
+	d := doctor.Directory{Path: path, State: doctor.Empty}
+	fsys, err := m.open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return d
+	}
+	if err == nil {
+		defer fsys.Close()
+		err = m.examine(&d, fsys)
+	}
+	switch {
+	case model.ReasonOf(err) == model.ReasonInUse:
+		d.State = doctor.Running
+	case err != nil:
+		d = doctor.Directory{Path: path, State: doctor.Unreadable, Problem: text(err)}
+	}
+	return d
+}
+
+// examine fills in d. It returns an error if the directory is in use, or if its state cannot be known.
+func (m Machine) examine(d *doctor.Directory, fsys vfs.FS) error {
+	if isNew, err := datadir.IsNew(fsys); err != nil || isNew {
+		return err
+	}
+	dir, err := datadir.Open(fsys, m.Random, false)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	node := dir.Identity()
+	d.State = doctor.Stopped
+	d.Node, d.ClusterID, d.Generation = string(node.NodeID), string(node.Cluster()), node.Generation
+	d.SupersededBy, d.ByTakeover = node.SupersededBy, node.Abandoned
+	d.Stale, d.Peers = node.StaleAt != 0, node.Peers
+	disks, err := recovery.OpenDisks(dir, m.open, m.Disks...)
+	if err != nil {
+		return err
+	}
+	defer disks.Close()
+	for _, missing := range disks.Missing {
+		d.MissingDisks = append(d.MissingDisks, disks.WhyMissing(missing))
+	}
+	return examineLog(d, fsys, node, disks.Open)
+}
+
+func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks []*recovery.Disk) error {
+	d.Log = doctor.NoLog
+	if node.Joined && !node.HeldLog {
+		return nil
+	}
+	end, err := recovery.ReadLog(op, fsys, node, true)
+	switch {
+	case errors.Is(err, fs.ErrPermission), model.ReasonOf(err) == model.ReasonFormat:
+		return err // the log may be intact
+	case err != nil:
+		d.Log, d.Problem = doctor.Unusable, whyUnusable(fsys, node, err)
+		return nil
+	case end.Last <= node.WithoutLogAt:
+		return nil // a former voter
+	}
+	d.Log, d.End = doctor.Intact, logconf.End{Self: node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
+	others := logconf.Others(end.Conf, node.RaftID)
+	if !logconf.Contains(end.Conf, node.RaftID) || len(others) == 0 {
+		return nil
+	}
+	d.Takeover = &doctor.Takeover{LogEnd: end.Last, LastWrite: end.LastWritten}
+	if left, err := recovery.LeftBehind(op, fsys, disks, node.RaftID, others); err != nil {
+		d.Takeover.Unknown = text(err)
+	} else {
+		d.Takeover.Files, d.Takeover.Bytes, d.Takeover.Adoptable = left.Files, left.Bytes, left.Adoptable
+	}
+	return nil
+}
+
+// whyUnusable describes an error of recovery.ReadLog without its advice, which may contradict that of the doctor.
+func whyUnusable(fsys vfs.FS, node datadir.NodeFile, err error) string {
+	if lost, _ := datadir.LostLog(fsys, node); lost != "" {
+		return lost
+	}
+	return firstSentence(text(err))
+}
+
+// PreviewRecovery runs `tiercel recover` without --yes over the stopped directories and the disks.
+func (m Machine) PreviewRecovery(f doctor.Findings) *doctor.Recovery {
+	opt := recovery.Options{OpenDisk: m.open, Random: m.Random, Now: m.Now, Stop: m.Stop, DiscardLog: true}
+	for _, d := range f.Directories {
+		if d.State != doctor.Stopped {
+			continue
+		}
+		fsys, err := m.open(d.Path)
+		if err != nil {
+			return &doctor.Recovery{Problem: text(err)}
+		}
+		defer fsys.Close()
+		opt.Dirs = append(opt.Dirs, recovery.Dir{Name: d.Path, FS: fsys})
+	}
+	if len(opt.Dirs) == 0 {
+		opt.Dirs = []recovery.Dir{{Name: "an empty directory", FS: vfs.NewMemFS(1)}}
+	}
+	for _, d := range f.Disks {
+		if d.Problem == "" {
+			opt.Disks = append(opt.Disks, d.Path)
+		}
+	}
+	report, err := recovery.Recover(opt)
+	if err != nil {
+		return &doctor.Recovery{Problem: text(err)}
+	}
+	return &doctor.Recovery{
+		LogIndex: report.JournalTo, Files: report.Files, Elsewhere: report.Elsewhere, LastWrite: report.LastWritten,
+	}
+}
+
+func firstSentence(s string) string {
+	first, _, _ := strings.Cut(s, ". ")
+	return first
+}
+
+// text returns an error without its operation and code.
+func text(err error) string { return messages.FromError(err).GetMessage() }
