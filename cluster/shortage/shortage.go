@@ -36,7 +36,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) bool {
 	hosts, stay := present(nodes, rows)
 	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
-		least := tier.MinCopies(cluster.Tiers, t, stay+decommissioned(rows))
+		least := tier.MinCopies(cluster.GetTiers(), t, stay+decommissioned(rows))
 		return stay > 0 && license.Replicates(cluster, t) && hosts < least
 	})
 }
