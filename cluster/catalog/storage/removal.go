@@ -187,17 +187,33 @@ func (c *State) RaiseGeneration(e core.Entry, raise *messages.RaiseGeneration) *
 	row.Generation, row.Fork = raise.Generation, raise.Fork
 	c.SetCluster(row)
 	c.RecordEvent(e, messages.EventRow_TAKEN_OVER, &core.Event{Number: raise.Generation})
+	var superseded []string
 	nodes, rows := c.Workers()
-	for i, node := range nodes {
-		w := rows[i]
-		if node == raise.Node || w.RaftId == 0 || w.State == messages.WorkerState_LEFT ||
-			!slices.Contains(raise.Superseded, w.RaftId) {
-			continue
+	for i, w := range rows {
+		if nodes[i] != raise.Node && w.RaftId != 0 && w.State != messages.WorkerState_LEFT &&
+			slices.Contains(raise.Superseded, w.RaftId) {
+			superseded = append(superseded, nodes[i])
 		}
-		if c.Since(model.Version02) {
-			c.setSuperseded(node, true)
-		}
-		c.leave(e, node, "left behind by the take-over of generation "+refusal.Decimal(raise.Generation))
 	}
+	c.supersede(e, superseded, "left behind by the take-over of generation "+refusal.Decimal(raise.Generation))
 	return &messages.CommandResult{Version: e.Index}
+}
+
+// supersede ends the membership of the workers that a takeover leaves behind.
+func (c *State) supersede(e core.Entry, nodes []string, cause string) {
+	if !c.Since(model.Version02) {
+		for _, node := range nodes {
+			c.leave(e, node, cause)
+		}
+		return
+	}
+	// All of them leave before any member is dropped. Otherwise the copies of one would seem to replace another's.
+	for _, node := range nodes {
+		c.setSuperseded(node, true)
+		c.transit(e, node, messages.WorkerState_LEFT, 0, cause)
+	}
+	for _, node := range nodes {
+		c.dropMembers(e, onNode(node))
+		c.Relabel()
+	}
 }
