@@ -274,6 +274,11 @@ func (f *fortress) tokensAreReadAgainAndABadFileChangesNothing() {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(f.tokens, append(bytes.Clone(good), "  - {name: oops}\n"...), 0o600))
 	require.True(t, procs.Until(procs.Timeout, warned), "%s", f.Logs(20))
+	require.True(t, procs.Until(procs.Timeout, func() bool { // the warning may be that of another node
+		done, _ := os.ReadFile(filepath.Join(first.Dir(), "audit", "audit.log"))
+		failed, _ := os.ReadFile(filepath.Join(first.Dir(), "audit", "failed.log"))
+		return bytes.Contains(done, []byte("oops")) || bytes.Contains(failed, []byte("oops"))
+	}), "%s", f.Logs(20))
 	assert.True(t, lets(f.acme), "the tokens read before work for a minute")
 	require.NoError(t, os.WriteFile(f.tokens, good, 0o600))
 	require.True(t, procs.Until(procs.Timeout, func() bool { return !warned() }))
