@@ -146,6 +146,7 @@ func TestCredentials_WorkAndEndOnAllNodesAndARestoreRevivesNone(t *testing.T) {
 	d.run("access principal rm leaked")
 	assert.Equal(t, "resumed 5 credentials", d.run("access resume --all"),
 		"the key of kept, the token and the key of the first admin, and two join tokens")
+	d.run("tier set 1 --min-copies 1") // the old workers stay members, and never return
 	d.run("put " + file + " /models/llm/b")
 	assert.Equal(t, works, d.answer(kept, "llm/b"))
 	assert.Equal(t, unknown, d.answer(leaked, "llm/b"))
