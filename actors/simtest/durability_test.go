@@ -114,6 +114,27 @@ func TestDurability_NoAmountOfDamageStopsTheSalvage(t *testing.T) {
 	}
 }
 
+// New coded volumes avoid the full disk, and so lose a rack. Replicas would keep it, but no rule asks for them.
+func TestDurability_ACodedMoveWaitsForItsWidestVolume(t *testing.T) {
+	w := newRackWorld(t, 6220, nil, inRacks("aaabb", 1)...)
+	w.setRule("/models/", model.SchemeOf(2, 2), false)
+	w.checkAtRest()
+	w.storeAll("/models/", 6, wholePartsBytes)
+	before := w.requireSurvival(losses{2, 2, 1, 0})
+	w.fillDisk(w.a.hosts[4].disks[0])
+	w.watch(20 * time.Second)
+	w.thinOut()
+	path := w.takeCensus().paths()[0]
+	old := before[path][0].volume.Id
+	w.until("the volume retires", func() bool {
+		row, _ := w.newest().catalog.Volume(old)
+		return row.GetState() == messages.VolumeState_RETIRING
+	})
+	w.watch(3 * time.Second) // less than the rest after a failed pass
+	moved := w.requireSurvival(losses{2, 2, 1, 0})[path][0].volume
+	require.True(t, moved.Id != old && moved.Widest && moved.Scheme().Coded(), "%v", moved)
+}
+
 func TestDurability_CompactionKeepsARackWhoseOnlyDiskIsAvoided(t *testing.T) {
 	for name, fault := range map[string]func(*rackWorld, *disk){
 		"full": (*rackWorld).fillDisk, "slow": (*rackWorld).slowDisk,

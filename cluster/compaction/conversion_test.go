@@ -127,10 +127,19 @@ func TestAccepts_NoFallbackAndNoLossOfRedundancy(t *testing.T) {
 	row := with(spread(1, fourTwo, 100, 100), away)
 	s := onHosts("uuuuuf", 3, row)
 	replicas := func(nodes ...string) *messages.BeginGrant { return &messages.BeginGrant{Members: nodes} }
-	assert.False(t, s.Accepts(row, compaction.Target{Scheme: fourTwo, Reserved: true}, replicas("0", "1", "2")))
-	assert.True(t, s.Accepts(row, compaction.Target{}, replicas("0", "1", "2")))
-	assert.False(t, s.Accepts(row, compaction.Target{}, replicas("0", "1")))
-	assert.False(t, s.Accepts(row, compaction.Target{}, replicas("0", "1", "5")), "it fills a disk")
+	coded, plain := compaction.Target{Scheme: fourTwo, Reserved: true}, compaction.Target{}
+	assert.False(t, s.Accepts(row, coded, fourTwo, replicas("0", "1", "2")))
+	assert.True(t, s.Accepts(row, plain, model.Replicated, replicas("0", "1", "2")))
+	assert.False(t, s.Accepts(row, plain, model.Replicated, replicas("0", "1")))
+	assert.False(t, s.Accepts(row, plain, model.Replicated, replicas("0", "1", "5")), "it fills a disk")
+}
+
+func TestAccepts_ReplicasInPlaceOfFragmentsIfTheRuleWantsThem(t *testing.T) {
+	row := with(spread(1, fourTwo, 100, 100), away)
+	s, coded := onHosts("uuuuuf", 3, row), compaction.Target{Scheme: fourTwo, Reserved: true}
+	assert.True(t, s.Accepts(row, coded, model.Replicated, &messages.BeginGrant{Members: []string{"0", "1", "2"}}))
+	assert.False(t, s.Accepts(row, coded, model.Replicated, &messages.BeginGrant{Members: []string{"0", "1", "5"}}),
+		"replicas take more space, so they must not use the reserve")
 }
 
 func TestConversions_NeedHostsAndRoom(t *testing.T) {

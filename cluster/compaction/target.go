@@ -96,10 +96,15 @@ func (s *Space) lacksTarget(row *messages.VolumeRow) bool {
 }
 
 // Accepts reports whether a record of a volume may move to the volume that was granted for a target. The coordinator
-// grants replicas if it cannot open a coded volume, and fewer replicas if hosts are missing.
-func (s *Space) Accepts(row *messages.VolumeRow, t Target, g *messages.BeginGrant) bool {
+// grants replicas if it cannot open a coded volume, and fewer replicas if hosts are missing. wanted is the scheme of
+// the record's rule.
+func (s *Space) Accepts(row *messages.VolumeRow, t Target, wanted model.Scheme, g *messages.BeginGrant) bool {
 	granted := model.Scheme(g.Erasure)
-	if granted != t.Scheme {
+	switch {
+	case granted == t.Scheme:
+	case granted == wanted && s.conversionObstacle(formOf(row).with(wanted)) == "":
+		t = Target{Scheme: wanted} // conversion skips retiring volumes, so nothing else would move the record
+	default:
 		var ok bool
 		if t, ok = s.fallBack(row); !ok || row.State != messages.VolumeState_RETIRING {
 			return false

@@ -34,7 +34,7 @@ func TestTargetOf_FallsBackOnlyToReplicasThatSurviveAsMuch(t *testing.T) {
 		assert.Equal(t, c.moves, len(s.Retirements(s.Movable())) > 0, name)
 		away(row)
 		replicas := &messages.BeginGrant{Members: []string{"2", "3", "4", "5"}[:c.copies]}
-		assert.Equal(t, c.moves, s.Accepts(row, compaction.Target{Scheme: c.scheme}, replicas), name)
+		assert.Equal(t, c.moves, s.Accepts(row, compaction.Target{Scheme: c.scheme}, c.scheme, replicas), name)
 	}
 }
 

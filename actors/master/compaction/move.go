@@ -181,7 +181,7 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			}
 			c.end(ctx, m) // there is no place now; the next pass tries again
 			continue
-		case !c.space.Accepts(m.row, m.form, g):
+		case !c.space.Accepts(m.row, m.form, model.Scheme(m.named.Erasure), g):
 			m.pass.failed[m.row.Id]++
 			c.end(ctx, m)
 			continue

@@ -49,6 +49,18 @@ func (c *Coordinator) keepWidest(ctx *runtime.Context, item *messages.BeginItem)
 	return class
 }
 
+// awaitWidest reports whether a moved record should wait for a widest volume of its scheme, instead of going to the
+// replicated volume that was chosen for it. Compaction would reject that one, or take more space.
+func (c *Coordinator) awaitWidest(ctx *runtime.Context, item *messages.BeginItem, chosen uint64) bool {
+	scheme := model.Scheme(item.Erasure)
+	if item.Keeps == nil || !scheme.Valid() || c.grants[chosen].scheme == scheme {
+		return false
+	}
+	class := rules.Class{Tier: model.Tier(item.Tier), Scheme: scheme, Widest: true}
+	c.volumes.Owe(class, c.owed(item))
+	return c.awaitRoute(ctx, item, rules.Route{Class: class})
+}
+
 // requestWidest has a widest volume opened for an item, and returns the error with which the item waits.
 func (c *Coordinator) requestWidest(ctx *runtime.Context, item *messages.BeginItem) error {
 	c.volumes.Owe(c.keepWidest(ctx, item), c.owed(item))

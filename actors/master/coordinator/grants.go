@@ -56,9 +56,12 @@ func (c *Coordinator) grant(
 			c.requestRoute(ctx, item, model.Replicated):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume for large writes is being opened"))
+	case ok && c.awaitWidest(ctx, item, open[i].Volume):
+		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
+			"a coded volume that survives enough losses is being opened"))
 	case ok:
 		gr := c.grants[open[i].Volume]
-		if gr.widest || item.Keeps != nil && uint32(gr.scheme) != item.Erasure {
+		if gr.widest {
 			c.keepWidest(ctx, item) // for the next records
 		}
 		c.volumes.Granted(ctx, &volumes.Write{

@@ -68,6 +68,11 @@ func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginIte
 	if !known || nodes == 1 || !r.Tier.Valid() {
 		return false
 	}
+	return c.awaitRoute(ctx, item, r)
+}
+
+// awaitRoute keeps volumes open for a route, and reports whether an item should wait because it has none yet.
+func (c *Coordinator) awaitRoute(ctx *runtime.Context, item *messages.BeginItem, r rules.Route) bool {
 	added := c.volumes.KeepRoute(ctx, r)
 	if len(c.routes[r]) > 0 {
 		return false
