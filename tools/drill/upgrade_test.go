@@ -217,8 +217,12 @@ func requireNoWayBack(u *upgrading, before string) {
 	succeeds(t, u.command(u.newer, "backup", "create", "--to", after))
 	requireRejected(t, after, "Upgrade this program", u.older, "backup", "extract", "--from", after, t.TempDir())
 	old := clusterWith(t, procs.Options{Nodes: 1, Binary: u.older})
-	requireRejected(t, after, "the backup needs cluster version", u.newer,
+	want := contentOf(t, after)
+	requireRejected(t, filepath.Join(after, "backups"), "the backup needs cluster version", u.newer,
 		asAdminOf(old.Nodes[0], "backup", "restore", "--from", after)...)
+	left := contentOf(t, after)
+	delete(left, filepath.Join(after, "reading")) // the directory of the restore's lease stays, but must be empty
+	assert.Equal(t, want, left)
 	require.NoError(t, u.Stop())
 	for _, n := range u.Nodes {
 		requireDirRejected(t, n.Dir(), "Upgrade this program", u.older, catalog)
