@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/whatif"
@@ -32,8 +31,7 @@ func racked(n int) (disks []placement.Disk) {
 func place(disks []placement.Disk, scheme model.Scheme, volumes int) (sets [][]string) {
 	random := rand.New(rand.NewPCG(1, 0))
 	req := placement.Request{
-		Tier: model.TierCritical, Copies: max(3, scheme.Fragments()),
-		Goal: placement.GoalFor(scheme, durability.Host, disks),
+		Tier: model.TierCritical, Copies: max(3, scheme.Fragments()), Goal: placement.GoalFor(scheme, disks),
 	}
 	for range volumes {
 		for i := range disks {

@@ -16,8 +16,7 @@ func LocationOf(disk string, w *messages.WorkerRow) Location {
 
 // ShapeIn returns the shape of a new volume of a tier.
 func ShapeIn(cluster *messages.ClusterRow, t model.Tier, s model.Scheme) Shape {
-	copies := tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))
-	return ShapeOf(s, copies).By(DomainIn(cluster))
+	return ShapeOf(s, tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor())))
 }
 
 // Works reports whether the log has no fault of a disk or of its worker, whose row may be nil.

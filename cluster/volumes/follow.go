@@ -59,12 +59,9 @@ func (p *planner) follow() {
 		p.routeLarge(Class{Tier: t}, plans[t])
 	}
 	for _, t := range p.classesOnDemand() {
-		switch {
-		case t.Archive:
-			p.routeLarge(t, p.planArchive(t))
-		case t.Widest:
+		if t.Widest {
 			p.routeLarge(t, p.planWidest(t))
-		default:
+		} else {
 			p.routeLarge(t, p.planCoded(t))
 		}
 	}

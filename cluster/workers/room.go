@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/tier"
@@ -77,27 +76,14 @@ func (v *View) AllFailing() (how string) {
 
 // OthersHaveRoom reports whether enough workers have so much room that the volumes of a tier will move there.
 func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
-	places := make(map[string]bool)
+	nodes := make(map[string]bool)
 	for disk, s := range v.reported() {
 		if r := s.Report; s.Present(now) && placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t) >=
 			int64(s.Granted+placement.Plenty(r.TotalBytes)) {
-			places[v.placeOf(disk)] = true
+			nodes[messages.NodeOf(disk)] = true
 		}
 	}
-	return len(places) >= tier.MinCopies(nil, t, tier.Domains(v.replicatesOnDisks(t), len(v.Nodes)))
-}
-
-// replicatesOnDisks reports whether the copies of a tier go to the disks of a single host.
-func (v *View) replicatesOnDisks(t model.Tier) bool {
-	return v.Cluster.GetSingleHost() && license.Replicates(v.Cluster, t)
-}
-
-// placeOf returns the node of a disk, or the disk itself if that is the failure domain.
-func (v *View) placeOf(disk string) string {
-	if v.Cluster.GetSingleHost() {
-		return disk
-	}
-	return messages.NodeOf(disk)
+	return len(nodes) >= tier.MinCopies(nil, t, len(v.Nodes))
 }
 
 // JobFits reports whether the disks together have room for a job to store a file in a tier.
@@ -106,20 +92,15 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 	if !scheme.Coded() {
 		members = tier.Wanted(v.Cluster.GetTiers(), t, int(v.Cluster.GetReplicationFactor()))
 	}
-	perPlace := scheme.PerHost()
-	if v.Cluster.GetSingleHost() {
-		perPlace = 1
-		members = license.Copies(v.Cluster, t, members)
-	}
 	var room int64
-	byPlace, most := make(map[string]int64), each*int64(perPlace)
+	byNode, most := make(map[string]int64), each*int64(scheme.PerHost())
 	for disk, s := range v.reported() {
-		place, free := v.placeOf(disk), placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())
-		more := min(most-byPlace[place], max(0, free))
-		byPlace[place] += more
+		node := messages.NodeOf(disk)
+		more := min(most-byNode[node], max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
+		byNode[node] += more
 		room += more
 	}
-	return room >= each*int64(min(members, len(byPlace)*perPlace))
+	return room >= each*int64(min(members, len(byNode)*scheme.PerHost()))
 }
 
 // MetadataRoom returns how many more bytes metadata may take: on a majority of the log's members, and on enough workers
