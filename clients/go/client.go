@@ -93,8 +93,9 @@ type core struct {
 	agent      string
 	words      *strings.Replacer
 	http       *http.Client
-	connected  atomic.Bool  // a server has accepted a connection, so the address is right
-	needed     atomic.Int64 // the timeout that the last successful call needed; the next one begins with it
+	connected  atomic.Bool   // a server has accepted a connection, so the address is right
+	firstStall time.Duration // firstStallTimeout, except in tests
+	needed     atomic.Int64  // the timeout that the last successful call needed; the next one begins with it
 
 	allowStale   bool
 	onStale      func(string)
@@ -162,7 +163,7 @@ func New(o Options) (*Client, error) {
 		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words, source: o.TokenSource,
 		allowStale: o.AllowStale, onStale: o.OnStale, staleTimeout: cmp.Or(o.StaleTimeout, o.Timeout),
 		http: newHTTPClient(transport), peers: newPeers(o.NoSpread, transport),
-		ahead: make(slots, maxPiecesAhead), extraParts: make(slots, maxExtraParts),
+		ahead: make(slots, maxPiecesAhead), extraParts: make(slots, maxExtraParts), firstStall: firstStallTimeout,
 	}}, nil
 }
 

@@ -31,7 +31,7 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 	var failingSince, staleSince time.Time
 	var last *failure // of an attempt that was answered
 	pause, elsewhere, resends := c.backOff, 0, 0
-	needed, stalls := max(firstStallTimeout, time.Duration(c.needed.Load())), 0
+	needed, stalls := max(c.firstStall, time.Duration(c.needed.Load())), 0
 	for number := 1; ; number++ {
 		began, timeout := time.Now(), min(c.timeout, max(needed, c.stallTimeout(number)))
 		progress, err := try(timeout)

@@ -106,7 +106,7 @@ func (c *Client) stallTimeout(number int) time.Duration {
 	if n == 1 {
 		return c.timeout
 	}
-	return min(c.timeout, firstStallTimeout<<min(20, (number-1)/n))
+	return min(c.timeout, c.firstStall<<min(20, (number-1)/n))
 }
 
 // unreached returns the error to report when all servers have failed.

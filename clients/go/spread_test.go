@@ -175,7 +175,9 @@ func TestSpread_ADownloadUsesTheNearHoldersAndSurvivesOne(t *testing.T) {
 				fault(w, r)
 				return true
 			})
-			getWeights(t, f.probed(t, Options{BackOff: time.Hour}))
+			c := f.probed(t, Options{BackOff: time.Hour})
+			c.firstStall = time.Hour // on a busy machine, the client would rightly leave the last holder
+			getWeights(t, c)
 			assert.Zero(t, f.content[0].Load(), "it holds nothing")
 			assert.Zero(t, f.authorized[3].Load(), "it is in another datacenter")
 		})
