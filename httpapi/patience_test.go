@@ -32,7 +32,8 @@ func (w *world) sendThenRead(head string, body io.Reader) (reply, error) {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		require.NoError(w.t, tcp.SetReadBuffer(64<<10))
 	}
-	require.NoError(w.t, c.SetDeadline(time.Now().Add(longEnough)))
+	// This covers all work for a large batch, which takes many times as long under the race detector.
+	require.NoError(w.t, c.SetDeadline(time.Now().Add(15*longEnough)))
 	if _, err := io.WriteString(c, head+"\r\n\r\n"); err != nil {
 		return reply{}, err
 	}
