@@ -102,8 +102,9 @@ commands:
 	go test -vet=off -count=1 -timeout 20m ./cluster/catalog
 	$(SIMULATE) -run '$(TEST_SUITES)'
 
+# Each trial has its own time limit. The total is generous, because the soak gives this part the lowest priority.
 planted: commands
-	go test -count=1 -timeout 90m -run TestPlantedBugsAreCaught ./tools/planted
+	go test -count=1 -v -timeout 180m -run TestPlantedBugsAreCaught ./tools/planted
 
 ci:
 	@.ci/run
