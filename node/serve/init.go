@@ -35,6 +35,7 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 	}
 	ctx, cancel := s.env.Timeout(ctx, joinTimeout)
 	defer cancel()
+	serves := func() bool { return s.hasServed() && s.tokensReady() == nil }
 	s.poll(ctx, func() bool {
 		for _, r := range s.survey(ctx, out.NotJoined, decision.Node) {
 			if r.GetClusterId() != "" {
@@ -42,9 +43,9 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 				out.NotJoined = slices.DeleteFunc(out.NotJoined, func(a string) bool { return a == r.Address })
 			}
 		}
-		return len(out.NotJoined) == 0 && s.hasServed()
+		return len(out.NotJoined) == 0 && serves()
 	})
-	if own := s.node.Address(); !s.hasServed() && !slices.Contains(out.NotJoined, own) {
+	if own := s.node.Address(); !serves() && !slices.Contains(out.NotJoined, own) {
 		out.NotJoined = append(out.NotJoined, own)
 	}
 	if out.ClusterID == "" {

@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -21,6 +22,19 @@ func (s *serving) ReadsAlone() bool {
 
 // hasServed reports whether the node has had a master, and has tried to open all its disks. It stays true.
 func (s *serving) hasServed() bool { return s.once.Load() && s.data.Worker.Started() }
+
+// tokensReady returns why this node cannot identify the cluster's clients at the moment.
+func (s *serving) tokensReady() error {
+	switch {
+	case s.secrets.managed != nil:
+		return errors.Join(s.secrets.managed.Ready(), s.identity.Ready())
+	case s.mayOpen != nil:
+		return s.checkDecided()
+	case s.cfg.Authenticates():
+		return s.identity.Ready()
+	}
+	return nil
+}
 
 // lagEvery limits how often /startedz, which needs no token, causes a request to the master.
 const lagEvery = 500 * time.Millisecond

@@ -162,20 +162,18 @@ func (s *serving) readAgain(what, path, changes string, err error) {
 
 // guard adds tokens, TLS and auditing to the HTTP configuration.
 func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
-	cfg.Access = clusterAccess{Directory: s.identity, Sealer: s.sealer}
+	cfg.Access, cfg.TokensReady = clusterAccess{Directory: s.identity, Sealer: s.sealer}, s.tokensReady
 	if s.cfg.Authenticates() {
-		cfg.Tokens, cfg.TokensReady = s.identity, s.identity.Ready
-		cfg.Issuers = s.issuers
+		cfg.Tokens, cfg.Issuers = s.identity, s.issuers
 	}
 	if s.mayOpen != nil {
-		cfg.AwaitOpen, cfg.TokensReady = s.awaitOpen, s.checkDecided
+		cfg.AwaitOpen = s.awaitOpen
 	}
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}
 	if s.secrets.managed != nil {
 		cfg.Authority = s.secrets.managed
-		cfg.TokensReady = func() error { return errors.Join(s.secrets.managed.Ready(), s.identity.Ready()) }
 	}
 	cfg.Hosts, cfg.Balancers = s.cfg.Hosts(), s.cfg.Balancers
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
