@@ -117,7 +117,8 @@ func (h *Harness) withSeed(ctx context.Context, mutant string, bug Bug) (Bug, er
 	var missed error
 	for seed := 1; seed <= bug.Seeds; seed++ {
 		one := bug
-		one.Env = append(slices.Clone(bug.Env), "TIERCEL_SEED="+strconv.Itoa(seed))
+		// A simulation uses one thread. With more, the scheduler and the collector only add processor time.
+		one.Env = append(slices.Clone(bug.Env), "GOMAXPROCS=1", "TIERCEL_SEED="+strconv.Itoa(seed))
 		output, err := h.run(ctx, mutant, one)
 		if err != nil {
 			return bug, err
