@@ -108,7 +108,6 @@ func TestCatalog_ADamagedSnapshotIsPassedOverForTheOneBefore(t *testing.T) {
 		require.Nil(t, s.Error)
 		taken = append(taken, s.Index)
 	}
-	assert.NotNil(t, m.snapshot().Error, "there is nothing new")
 	r.world.Run(time.Second)
 	kept, err := snapshot.List(m.node.FS())
 	require.NoError(t, err)

@@ -31,12 +31,13 @@ const (
 )
 
 // snapshotting is a snapshot in progress. It is written and then read back in steps, outside the mailbox, while entries
-// are applied. While a step runs, only that step reads walk, and uses out, check and verified.
+// are applied. While a step runs, only that step reads walk, and uses existing, out, check and verified.
 type snapshotting struct {
 	to       *actor.PID
 	walk     kv.Walk
 	flushed  func() error // waits until the index on disk includes the snapshot
 	meta     snapshot.Meta
+	existing *snapshot.Reader // of an earlier snapshot at the same index, until that turns out to be bad
 	out      *snapshot.Writer
 	check    *snapshot.Reader // nil until the file is complete
 	verified bool
@@ -59,10 +60,10 @@ type stepDone struct {
 type stepDue struct{ snap *snapshotting }
 
 func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
-	if c.cat == nil || c.snap != nil || c.cat.Applied() <= c.meta.Index {
+	if c.cat == nil || c.snap != nil || c.cat.Applied() == 0 {
 		ctx.Reply(&messages.SnapshotTaken{Error: messages.FromError(
 			model.Errorf(model.CodeUnavailable, "snapshot",
-				"nothing has changed since the last snapshot, or a snapshot is in progress"))})
+				"the catalog is not loaded or is empty, or a snapshot is in progress"))})
 		return
 	}
 	s := &snapshotting{to: ctx.Sender(), applied: c.cat.Applied(), reportedAt: ctx.Now()}
@@ -70,6 +71,10 @@ func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 	s.meta = snapshot.Meta{
 		Index: c.cat.Applied(), Term: c.term, Conf: c.encodedConf,
 		StateHash: c.cat.StateHash(), ClusterVersion: c.cat.Cluster().GetClusterVersion(),
+	}
+	if s.meta.Index == c.meta.Index {
+		// The log doubts the newest snapshot. A new file is verified only after its rename, so an intact one stays.
+		s.existing = snapshot.NewReader(ctx.Runtime().FS(), s.meta.Index, nil)
 	}
 	c.snap, s.flushed = s, c.ix.Flush()
 	c.nextStep(ctx, s)
@@ -105,6 +110,12 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 
 // advance writes a chunk of about that many bytes, or verifies one.
 func (s *snapshotting) advance(fs vfs.FS, bytes int) (err error) {
+	if s.existing != nil {
+		if s.verified, err = s.existing.Next(); err != nil {
+			s.existing, s.verified = nil, false
+		}
+		return nil
+	}
 	var pairs []kv.Pair
 	if s.out != nil && s.check == nil {
 		err = kv.Try(func() { pairs = s.walk.Next(bytes) })
@@ -160,7 +171,9 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 		Index: s.meta.Index, Term: s.meta.Term, ConfState: s.meta.Conf, Error: messages.FromError(err),
 	}
 	reply.Rows = uint64(c.ix.Len())
-	if err == nil {
+	switch {
+	case err == nil && s.meta.Index == previous: // the newest two are the same as before
+	case err == nil:
 		c.meta = s.meta
 		fs, log := ctx.Runtime().FS(), ctx.Log()
 		previous = c.pins.below(previous, ctx.Now())
@@ -170,7 +183,9 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 			}
 			return nil
 		})
-	} else if s.out != nil {
+	case s.existing != nil:
+		s.existing.Close()
+	case s.out != nil:
 		ctx.Offload(func() any {
 			if s.check != nil {
 				s.check.Close()

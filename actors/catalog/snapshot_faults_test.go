@@ -9,6 +9,7 @@ import (
 
 	"tiercel/messages"
 	"tiercel/store/snapshot"
+	"tiercel/store/vfs"
 )
 
 // withChanges returns a catalog whose next snapshot takes many steps.
@@ -66,4 +67,41 @@ func TestSnapshot_AHurryAfterItsEndIsIgnored(t *testing.T) {
 	m.catchUp()
 	m.ask(&messages.HurrySnapshot{})
 	require.Equal(t, r.last(), m.where())
+}
+
+func TestSnapshot_OfAnUnchangedCatalogIsWrittenOnlyIfTheFileIsBad(t *testing.T) {
+	for name, spoil := range map[string]func(fs *vfs.MemFS, name string) error{
+		"intact":  nil,
+		"damaged": func(fs *vfs.MemFS, name string) error { return fs.Damage(name, 200) },
+		"deleted": (*vfs.MemFS).Remove,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, m := withChanges(t)
+			older := m.snapshot().Index
+			r.sessions(10)
+			m.catchUp()
+			newest := m.snapshot().Index
+			r.world.Run(time.Second)
+			fs := m.node.FS()
+			names, err := fs.List("snapshots")
+			require.NoError(t, err)
+			if spoil != nil {
+				require.NoError(t, spoil(fs, "snapshots/"+slices.Max(names)))
+			}
+
+			before := fs.Mutations()
+			again := m.snapshot()
+			require.Nil(t, again.Error)
+			require.Equal(t, newest, again.Index)
+			r.world.Run(time.Second)
+			require.Equal(t, spoil != nil, fs.Mutations() > before, "whether it was written")
+			kept, err := snapshot.List(fs)
+			require.NoError(t, err)
+			require.Equal(t, []uint64{older, newest}, kept)
+			for check, done := snapshot.NewReader(fs, newest, nil), false; !done; {
+				done, err = check.Next()
+				require.NoError(t, err)
+			}
+		})
+	}
 }

@@ -96,6 +96,7 @@ type Log struct {
 	bytesSinceSnap  int64
 	snapshotAt      time.Time // when the last one began
 	snapshotting    bool
+	snapshotSuspect bool         // the file of the newest snapshot may be damaged or missing
 	hurried         bool         // the catalog was told to hurry with the snapshot in progress
 	previous        uint64       // index of the snapshot before the newest
 	snapshotWaiters []*actor.PID // get the outcome of the next snapshot

@@ -173,9 +173,31 @@ func TestLog_ReplacesASnapshotThatAFollowerFindsDamaged(t *testing.T) {
 	r, lagging := withLagging(t, 1)
 	last, m := r.commands(40), r.leader()
 	m.takeSnapshot()
-	r.damagedSnapshot = m.snapshots[len(m.snapshots)-1].applied
+	r.damagedSnapshot, r.damageCode = m.snapshots[len(m.snapshots)-1].applied, "corrupt"
 	r.command()
 	lagging.node.Restart()
 	r.until("it is offered the same snapshot for ever", func() bool { return lagging.applied(last) })
 	assert.Greater(t, lagging.installs, 1)
+}
+
+// Without the follower nothing is committed, so no later snapshot can supersede the bad one.
+func TestLog_ReplacesABadSnapshotThatTheMajorityDependsOn(t *testing.T) {
+	for _, code := range []string{"corrupt", "not_found", "unavailable"} {
+		t.Run(code, func(t *testing.T) {
+			r, lagging := withLagging(t, 1)
+			last, m := r.commands(40), r.leader()
+			m.takeSnapshot()
+			r.damagedSnapshot, r.damageCode = m.snapshots[len(m.snapshots)-1].applied, code
+			for _, other := range r.others(m) {
+				if other != lagging {
+					other.node.Crash(false)
+				}
+			}
+			r.world.Run(time.Second) // its last truncation ends
+			first := m.wal.First()
+			lagging.node.Restart()
+			r.until("it is offered the same snapshot for ever", func() bool { return lagging.applied(last) })
+			assert.Equal(t, first, m.wal.First(), "the previous snapshot has lost its entries")
+		})
+	}
 }

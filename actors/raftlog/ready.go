@@ -172,9 +172,8 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 		return
 	}
 	l.diskFull = false
-	if m.snapshotGone && !l.storage.wanted && !l.snapshotting {
-		ctx.Log().Warn("the newest snapshot was deleted while this node used it; another one is taken")
-		l.storage.wanted = true
+	if m.snapshotGone {
+		l.replaceSnapshot(ctx, "the newest snapshot was deleted while this node used it")
 	}
 	if err := l.stored(); err != nil {
 		ctx.Runtime().Halt(err)

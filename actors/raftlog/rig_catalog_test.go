@@ -51,6 +51,9 @@ func (m *member) catalog(ctx *runtime.Context, msg any) {
 			m.unheard--
 			return
 		}
+		if m.now.applied == m.rig.damagedSnapshot {
+			m.rig.damagedSnapshot = 0
+		}
 		m.snapshots = append(m.snapshots, m.now.clone())
 		m.writeSnapshot(ctx.Runtime().FS())
 		conf, _ := proto.Marshal(m.now.conf)
@@ -167,7 +170,7 @@ func (m *member) install(ctx *runtime.Context, x *messages.InstallSnapshot) {
 		return
 	}
 	if x.Index == m.rig.damagedSnapshot {
-		ctx.Reply(&messages.SnapshotInstalled{Index: x.Index, Error: &messages.Error{Code: "corrupt"}})
+		ctx.Reply(&messages.SnapshotInstalled{Index: x.Index, Error: &messages.Error{Code: m.rig.damageCode}})
 		return
 	}
 	for _, p := range m.rig.members {

@@ -37,7 +37,8 @@ type rig struct {
 	proposed uint64
 	logged   strings.Builder
 
-	damagedSnapshot uint64 // index of a snapshot that cannot be installed
+	damagedSnapshot uint64 // index of a snapshot that cannot be installed until it is taken again
+	damageCode      string // of the error that its installation gives
 }
 
 // state is what a played catalog knows.

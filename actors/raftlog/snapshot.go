@@ -28,12 +28,21 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted {
 		return
 	}
-	if l.applied <= l.storage.newest.GetIndex() {
+	if l.applied <= l.storage.newest.GetIndex() && !l.snapshotSuspect {
 		return
 	}
-	l.snapshotting, l.hurried, l.storage.wanted = true, false, false
+	l.snapshotting, l.hurried, l.storage.wanted, l.snapshotSuspect = true, false, false, false
 	l.bytesSinceSnap, l.snapshotAt = 0, ctx.Now()
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.TakeSnapshot{})
+}
+
+// replaceSnapshot asks for a snapshot in place of the newest one, even if no entry was applied since. The follower that
+// needs it may be part of the only majority, and then nothing is committed until it has one.
+func (l *Log) replaceSnapshot(ctx *runtime.Context, why string, args ...any) {
+	if !l.snapshotSuspect && !l.snapshotting {
+		ctx.Log().Warn(why+"; another one is taken", args...)
+		l.storage.wanted, l.snapshotSuspect = true, true
+	}
 }
 
 // On a disk that is short of space, a snapshot follows a part of the usual distance, or a pause that grows with the
@@ -89,6 +98,9 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 		return
 	}
 	l.snapshotRows = m.Rows
+	if m.Index <= l.previous {
+		return // a replacement, so the previous snapshot still needs its entries
+	}
 	below := l.retainForFollowers(ctx, l.previous)
 	l.previous = m.Index
 	if m.Index > l.storage.newest.GetIndex() {
@@ -173,15 +185,18 @@ func (l *Log) installFailed(ctx *runtime.Context, err error) {
 }
 
 // onSnapshotRefused lets Raft offer a snapshot again. A damaged one is replaced: a node that continues with its index
-// never reads its own snapshot.
+// never reads its own snapshot. Other errors, such as a failed read, may be the follower's. They count only if this
+// leader has not committed anything yet, and so may have no majority without that follower.
 func (l *Log) onSnapshotRefused(ctx *runtime.Context, m *messages.SnapshotRefused) {
 	if l.node == nil {
 		return
 	}
-	if err := m.Error.Err("install snapshot"); model.CodeOf(err) == model.CodeCorrupt &&
-		m.Index == l.storage.newest.GetIndex() && !l.storage.wanted && !l.snapshotting {
-		ctx.Log().Warn("a follower found the newest snapshot damaged; another one is taken", "error", err)
-		l.storage.wanted = true
+	switch err := m.Error.Err("install snapshot"); {
+	case err == nil || m.Index != l.storage.newest.GetIndex():
+	case model.CodeOf(err) == model.CodeCorrupt:
+		l.replaceSnapshot(ctx, "a follower found the newest snapshot damaged", "error", err)
+	case l.leading && l.ownTermIndex == 0:
+		l.replaceSnapshot(ctx, "a follower could not install the newest snapshot", "error", err)
 	}
 	delete(l.peers.fetching, m.From)
 	l.reportSnapshot(m.From, raft.SnapshotFailure)
