@@ -29,7 +29,13 @@ func aRecordedXetUploadIsCommitted(t *testing.T, p pusher) {
 		return c, strings.TrimPrefix(session.CasURL, c.node)
 	}
 	p.admin.must("encoding", "set", "/models/", "--encrypt", "--compress", "--tenant", p.name)
-	for offered, user := range map[int]pusher{200: p, 404: p.as("blind", "write,publish")} {
+	// The order matters. The server records chunks only for a file that it assembles, and it does not assemble one that
+	// the user can already read in the current release.
+	for _, push := range []struct {
+		user    pusher
+		offered int
+	}{{p, 200}, {p.as("blind", "write,publish"), 404}} {
+		user := push.user
 		c, url := begin(user)
 		c.do(404, "GET", url+firstChunk, "")
 		c.do(400, "POST", url+xorbURL, string(xorb[:len(xorb)-1]))
@@ -41,7 +47,7 @@ func aRecordedXetUploadIsCommitted(t *testing.T, p pusher) {
 
 		next, nextURL := begin(user)
 		c.do(401, "GET", nextURL+firstChunk, "")
-		next.do(offered, "GET", nextURL+firstChunk, "")
+		next.do(push.offered, "GET", nextURL+firstChunk, "")
 		assert.Contains(t, next.do(200, "POST", nextURL+"/v2/shards", string(shard[:100])), `"retryable":false`)
 	}
 }
