@@ -23,7 +23,8 @@ type Options struct {
 	CacheBytes int64
 	// OpenFiles limits the open files of one index; 0: 512. There is about one file for 30,000 rows.
 	OpenFiles int
-	// Tables are key prefixes, in order. Their rows are read from disk. All other rows are also in memory, in buntdb.
+	// Tables are non-empty key prefixes, in order. Their rows are read from disk. All other rows are also in memory, in
+	// buntdb.
 	Tables []string
 	Log    *slog.Logger
 }

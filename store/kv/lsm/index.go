@@ -3,7 +3,6 @@ package lsm
 import (
 	"cmp"
 	"encoding/binary"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,8 +26,8 @@ type index struct {
 	rows    int
 	state   func() []byte
 	gaps    gaps // with many tombstones
-	ahead   gaps // into which new rows may go
-	misses  int  // of lookups on disk
+	absent  absentKeys
+	misses  int // of lookups on disk
 	views   views
 	cache   rowCache
 	version uint64 // batches committed since the index was opened
@@ -68,7 +67,13 @@ func (x *index) resume() (state []byte, complete bool) {
 
 // table returns the position of a key's table in Options.Tables, or -1.
 func (x *index) table(key string) int {
-	return slices.IndexFunc(x.opt.Tables, func(table string) bool { return strings.HasPrefix(key, table) })
+	for i, table := range x.opt.Tables {
+		// This runs several times for each row. The first byte excludes most tables without a call.
+		if key != "" && key[0] == table[0] && strings.HasPrefix(key, table) {
+			return i
+		}
+	}
+	return -1
 }
 
 func (x *index) onDiskOnly(key string) bool { return x.table(key) >= 0 }
@@ -123,7 +128,7 @@ const probeEvery = 61
 // lookup reads a row from disk. Most new rows continue one of a few ascending sequences, so it learns the empty ranges
 // ahead of them, in which a lookup needs no disk.
 func (x *index) lookup(key string) (value string, found bool) {
-	if _, empty := x.ahead.end(key); empty {
+	if x.absent.has(key) {
 		x.check(nil)
 		return "", false
 	}
@@ -132,7 +137,7 @@ func (x *index) lookup(key string) (value string, found bool) {
 	}
 	if x.misses++; x.misses%probeEvery == 0 {
 		x.ascend(-1, key, func(next, _ string) bool {
-			x.ahead.add(key, next)
+			x.absent.add(key, next)
 			return false
 		})
 	}
@@ -181,7 +186,7 @@ func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
 	if x.check(batch.Set(x.encode(key), x.value, nil)); !replaces {
 		x.rows++
 		x.gaps.fill(key)
-		x.ahead.fill(key)
+		x.absent.fill(key)
 	}
 }
 

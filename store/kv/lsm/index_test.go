@@ -37,12 +37,12 @@ func TestGet_FindsTheRowsAtBothEndsOfAnEmptyRange(t *testing.T) {
 	r := start(t, vfs.NewMem())
 	x, _ := r.x.(*index)
 	x.Set("f/z", "end")
-	for n := 0; len(x.ahead.sorted) == 0; n++ {
+	for n := 0; len(x.absent.empty.sorted) == 0; n++ {
 		require.Less(t, n, probeEvery, "no range is learned")
 		x.Get(fmt.Sprintf("f/%03d", n))
 	}
 	r.requireRow("f/z", "end")
-	first := x.ahead.sorted[0].from
+	first := x.absent.empty.sorted[0].from
 	x.Set(first, "first")
 	x.Load([]kv.Pair{{Key: "f/m", Value: "loaded"}})
 	r.requireRow(first, "first")
@@ -61,7 +61,7 @@ func TestGet_LearnsAnAscendingSequenceBetweenRandomKeys(t *testing.T) {
 				x.Set(fmt.Sprintf("f/z%03d", n), "ascending")
 			}
 		}
-		_, learned := x.ahead.end("f/z999")
+		_, learned := x.absent.empty.end("f/z999")
 		require.True(t, learned, "offset %d", offset)
 	}
 }

@@ -23,7 +23,7 @@ func TestCursor_DoesNotCrossTheSameTombstonesForEachLookup(t *testing.T) {
 		x.Set(key(n), "v")
 		x.Delete(key(n))
 	}
-	x.ahead, x.gaps = gaps{}, gaps{}
+	x.absent, x.gaps = absentKeys{}, gaps{}
 	x.Ascend("f/z", func(string, string) bool { return false })
 	steps := 0
 	for n := rows - 1; n >= 0; n-- {
