@@ -240,12 +240,53 @@ func TestAddress_NoRouteHidesExistingFiles(t *testing.T) {
 			beginRestore(r, content).installs("DONE EXISTS", content, record)
 		}},
 	} {
-		t.Run(c.route, func(t *testing.T) {
-			r := newRig(t)
-			r.mustDo(r.put(strings.TrimSuffix(llm, "/")+"@"+c.ref+"/w", 1))
-			c.try(r)
-			assert.True(t, r.isPlain(llm, c.ref))
-		})
+		for _, state := range []string{"current", "deleted", "after many"} {
+			t.Run(c.route+"/"+state, func(t *testing.T) {
+				r, path := newRig(t), llmStem+c.ref+"/w"
+				r.mustDo(versioning("/", messages.VersioningState_VERSIONING_ENABLED))
+				r.mustDo(r.put(path, 1))
+				switch state {
+				case "deleted":
+					r.mustDo(deleteFile(path, nil))
+				case "after many":
+					r.putSiblings(150)
+				}
+				c.try(r)
+				assert.True(t, r.isPlain(llm, c.ref))
+			})
+		}
+	}
+}
+
+var llmStem = strings.TrimSuffix(llm, "/") + "@"
+
+// putSiblings stores files whose names begin like the addresses of llm, and sort before those of the tests.
+func (r *rig) putSiblings(count int) {
+	for i := range count {
+		r.mustDo(r.put(fmt.Sprintf("%s!%04d", llmStem, i), 1))
+	}
+}
+
+func TestAddress_AFirstReleaseNeedsACompleteSearch(t *testing.T) {
+	r := newRig(t)
+	r.putSiblings(1001)
+	r.refusesFor("too_many_siblings", r.fetched(1, model.MirrorListing))
+	r.mustDo(deleteFile(llmStem+"!0000", nil))
+	r.mustDo(r.fetched(1, model.MirrorListing))
+}
+
+func TestAddress_HidesOldVersionsOnlyBeforeTheFinalization(t *testing.T) {
+	for _, finalized := range []bool{false, true} {
+		r := newRigAt(t, model.FirstVersion)
+		r.mustDo(versioning("/", messages.VersioningState_VERSIONING_ENABLED))
+		r.mustDo(r.put(llmStem+"v1/w", 1))
+		r.mustDo(deleteFile(llmStem+"v1/w", nil))
+		if publish := publishFrom(r.areaWith(llm, 2, "w"), llm, "v1"); finalized {
+			r.finalize()
+			r.refusesFor("address_taken", publish)
+		} else {
+			r.mustDo(publish)
+		}
 	}
 }
 

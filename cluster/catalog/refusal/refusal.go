@@ -171,8 +171,11 @@ var refusals = map[Reason]refusal{
 	"name_exists": {model.CodeConflict,
 		"the release {release} exists; choose another name, or delete it first"},
 	"address_taken": {model.CodeConflict,
-		"{address} would become the address of a release, which would hide the plain files there; " +
-			"move them with 'tiercel mv', or choose a name with another address"},
+		"{address} would become the address of a release, which would hide the plain files or old versions there; " +
+			"move the files with 'tiercel mv' and delete the versions, or choose a name with another address"},
+	"too_many_siblings": {model.CodeConflict,
+		"too many names begin with {prefix} to check that the first release of {directory} hides no files; " +
+			"move them, or choose another directory"},
 	model.ReasonReleaseExists: {model.CodeConflict,
 		"the release {release} exists with other content; choose another name, or delete it first"},
 	model.ReasonStagedTier: {model.CodeConflict,

@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"slices"
 	"strings"
 
 	"tiercel/cluster/catalog/namespace"
@@ -14,8 +15,8 @@ import (
 // An address hides the plain files below it from S3, permanently (decision 81). So a path may become an address only
 // while it has no files. A publish, a tag, the mirror, a restore and a link's reservation all decide that here.
 
-// maxSiblings limits the search for plain files at the addresses that a directory's first release reserves.
-const maxSiblings = 100
+// maxSiblingSeeks limits the search for plain files at the addresses that a directory's first release reserves.
+const maxSiblingSeeks = 1000
 
 // reservedPrefix begins the ref of a binding for a ref that only another place has had: a linked cluster, or the source
 // of a restore. It hides plain files, and has no other effect: the release may still arrive, and must not count as a
@@ -40,9 +41,16 @@ func (c *State) resolveAddress(tenant string, a release.Address) release.Meaning
 	return m
 }
 
-// occupied reports whether there are plain files or releases below an address.
+// hideable returns the key prefixes of all that an address could hide below a path: files, old versions and releases.
+func hideable(tenant, path string) []string {
+	return []string{
+		namespace.FileKey(tenant, path), namespace.FileKey(tenant, namespace.OldBegin+path), DirKey(tenant, path),
+	}
+}
+
+// occupied reports whether an address would hide anything.
 func (c *State) occupied(tenant string, a release.Address) bool {
-	return c.Has(namespace.FileKey(tenant, a.Prefix())) || c.Has(DirKey(tenant, a.Prefix()))
+	return slices.ContainsFunc(hideable(tenant, a.Prefix()), c.Has)
 }
 
 // checkAddress rejects a new address that would hide files. Below an existing one, they are hidden already.
@@ -59,7 +67,12 @@ func (c *State) checkFirstRelease(tenant, dir string, mirrored bool) *messages.C
 	if !c.Since(model.Version02) || c.Origin(tenant, dir) != messages.Origin_ORIGIN_NONE {
 		return nil
 	}
-	for _, ref := range append(c.siblingRefs(tenant, dir), model.LatestRelease, release.Main) {
+	stem := dir[:len(dir)-1] + "@"
+	refs, complete := c.siblingRefs(tenant, stem)
+	if !complete {
+		return refusal.New("too_many_siblings", "directory", dir, "prefix", stem)
+	}
+	for _, ref := range refs {
 		if !release.Reserved(ref) && !(mirrored && model.CheckReleaseRef(ref) == nil) {
 			continue
 		}
@@ -70,14 +83,24 @@ func (c *State) checkFirstRelease(tenant, dir string, mirrored bool) *messages.C
 	return nil
 }
 
-// siblingRefs returns what follows the "@" in the first directories that are named like addresses of dir.
-func (c *State) siblingRefs(tenant, dir string) (refs []string) {
-	stem := dir[:len(dir)-1] + "@"
-	_, siblings, _ := c.List(tenant, stem, "/", "", maxSiblings)
-	for _, sibling := range siblings {
-		refs = append(refs, sibling[len(stem):len(sibling)-1])
+// siblingRefs returns what follows stem in the names of occupied directories. A name can occur more than once.
+func (c *State) siblingRefs(tenant, stem string) (refs []string, complete bool) {
+	seeks := 0
+	for _, prefix := range hideable(tenant, stem) {
+		for key, _ := c.Seek(prefix); strings.HasPrefix(key, prefix); {
+			if seeks++; seeks > maxSiblingSeeks {
+				return nil, false
+			}
+			path, _, _ := strings.Cut(key[len(prefix):], namespace.OldEnd)
+			next := prefix + path + namespace.PastPath
+			if ref, _, isDirectory := strings.Cut(path, "/"); isDirectory {
+				refs = append(refs, ref)
+				next, _ = table.Successor(prefix + ref + "/")
+			}
+			key, _ = c.Seek(next)
+		}
 	}
-	return refs
+	return refs, true
 }
 
 // ReserveAddress records that an address hides files in a linked cluster. It does nothing if the address has plain

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
@@ -13,6 +14,9 @@ import (
 
 // This file has the rules by which commands resolve refs at cluster version 30. Queries never use it. Even the number
 // of rows that it reads must not change, because that decides where a large publish pauses.
+
+// maxSiblings limits the search for plain files at the addresses that a directory's first release reserves.
+const maxSiblings = 100
 
 // matches30 returns the releases of a directory that a ref can mean. There are several only if it is ambiguous.
 func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
@@ -97,14 +101,17 @@ func (c *State) checkUnused30(tenant, dir, ref string, yields func(*messages.Rel
 		return refusal.New("name_taken_above", "release", ref, "outer", outer)
 	}
 	a := release.Address{Directory: dir, Ref: ref}
-	if c.occupied(tenant, a) && c.tagOwner(tenant, dir, ref) == "" {
+	occupied := c.Has(namespace.FileKey(tenant, a.Prefix())) || c.Has(DirKey(tenant, a.Prefix()))
+	if occupied && c.tagOwner(tenant, dir, ref) == "" {
 		return refusal.New("address_taken", "address", a.Prefix())
 	}
 	if c.Exists(DirKey(tenant, dir)) {
 		return nil
 	}
-	for _, a.Ref = range c.siblingRefs(tenant, dir) {
-		if a.Ref != release.Main && release.Reserved(a.Ref) {
+	stem := dir[:len(dir)-1] + "@"
+	_, siblings, _ := c.List(tenant, stem, "/", "", maxSiblings)
+	for _, sibling := range siblings {
+		if a.Ref = sibling[len(stem) : len(sibling)-1]; a.Ref != release.Main && release.Reserved(a.Ref) {
 			return refusal.New("address_taken", "address", a.Prefix())
 		}
 	}

@@ -91,7 +91,10 @@ func (s *Service) authorizeRead(ctx context.Context, ref *messages.LinkRef, d de
 func (d denials) denyChange(e *messages.LinkEntry) bool {
 	place, inStore := release.Parse(e.GetPath())
 	from := e.GetPending().GetMovedFrom()
+	address, reserves := link.HiddenAt(e)
 	switch record := inStore && place.Kind != release.KindFile; {
+	case reserves && (d.deny(access.Activate, address.Directory) || d.deny(access.Write, address.Prefix())):
+		return true // as a release would, the entry takes the whole address from S3
 	case d.denyRead(from) || d.deny(access.MoveFrom, from): // a rename needs no content, and could expose it
 		return true
 	case record && e.Present():

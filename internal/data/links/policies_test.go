@@ -75,6 +75,19 @@ func TestDenials_CoverTagsAndLocks(t *testing.T) {
 	}
 }
 
+func TestDenials_CoverTheAddressThatAFileReserves(t *testing.T) {
+	for resource, denied := range map[string]bool{"llm/*": true, "llm@v1/docs/*": true, "llm@v2/*": false} {
+		p, err := policy.Parse([]byte(`{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:PutObject",
+			"Resource":"arn:aws:s3:::m/`+resource+`"}]}`), "m")
+		require.NoError(t, err)
+		d := denials{policies: map[string]*policy.Policy{"m": p}, names: []string{"link:dr"}}
+		e := onlyPart(7, "/m/llm@v1/w").Entry
+		assert.False(t, d.denyChange(e), resource)
+		link.HideAt(e, release.Address{Directory: "/m/llm/", Ref: "v1"})
+		assert.Equal(t, denied, d.denyChange(e), resource)
+	}
+}
+
 // backlogged is a cluster whose queue begins with a file of 4711 bytes.
 type backlogged struct{ oneLink }
 
