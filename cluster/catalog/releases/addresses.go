@@ -140,6 +140,11 @@ func (c *State) CheckSavedBinding(tenant, dir string, b *messages.BackupBinding)
 	return nil
 }
 
+// BranchBinding returns the binding of a branch, as a backup has it.
+func BranchBinding(branch string) *messages.BackupBinding {
+	return &messages.BackupBinding{Ref: branchRef(branch), Row: &messages.BindingRow{Name: true}}
+}
+
 // MoveBinding adapts a saved binding to a restore from one directory into another, and reports whether it is needed
 // there. A name, a tag or a branch only reserves its address, so that its release passes the checks of a new name.
 func MoveBinding(b *messages.BackupBinding, from, to string) bool {

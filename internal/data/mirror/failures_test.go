@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
@@ -166,4 +167,26 @@ func TestWithLock_StopsTheWorkOnlyIfTheLockIsLost(t *testing.T) {
 			assert.Zero(t, s.terms[len(s.terms)-1], "the lock is released")
 		})
 	}
+}
+
+// The catalog rejects such a release only from cluster version 31 on, so the mirror must not propose it.
+func TestEnsure_PublishesNoFirstReleaseThatWouldHideFiles(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, hidden := w.start(), strings.TrimSuffix(repo.Directory(), "/")+"@backup/w"
+		put := func() {
+			req := &model.PutRequest{Tenant: tenant, Path: hidden, Body: strings.NewReader("")}
+			require.NoError(t, messages.PutError(w.Put(t.Context(), req)))
+		}
+		put()
+		_, err := m.Ensure(t.Context(), Request{Tenant: tenant, Repo: repo, Revision: w.commit("v1", "1")})
+		assert.ErrorContains(t, err, "@backup/ would become the address of a release")
+		_, proposed := w.senders.Load("PUBLISH")
+		assert.False(t, proposed)
+
+		_, err = w.Delete(t.Context(), tenant, hidden, nil)
+		require.NoError(t, err)
+		w.list(m, w.commit("v2", "2"))
+		put()
+		w.list(m, w.commit("v3", "3")) // a file that is hidden already must not block the mirror
+	})
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"strings"
 	"time"
 
+	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/releases"
 	"tiercel/internal/data/upstream"
@@ -52,6 +54,9 @@ func (m *Mirror) storeListing(
 		return nil, cmp.Or[error](err, model.Errorf(model.CodePermissionDenied, op,
 			"%s has received local content, so it is not mirrored", dir))
 	}
+	if err := m.checkAddresses(ctx, req.Tenant, dir); err != nil {
+		return nil, err
+	}
 	area, err := service.StagePrivately(ctx, dir)
 	if err != nil {
 		return nil, err
@@ -74,6 +79,29 @@ func (m *Mirror) storeListing(
 		Directory: dir, Name: commit, From: area, Inactive: true, UpstreamFiles: uint64(len(files)),
 		Author: model.MirrorAuthor, Message: "Mirror of " + m.settings.Upstream.URL.String() + "/" + req.Repo.String(),
 	})
+}
+
+// checkAddresses rejects the first release of a directory if its addresses would hide plain files. The catalog does
+// that only from cluster version 31 on. Delete this check together with the rules of version 30.
+func (m *Mirror) checkAddresses(ctx context.Context, tenant, dir string) error {
+	stem := strings.TrimSuffix(dir, "/") + "@"
+	siblings, err := m.list(ctx, tenant, &messages.List{Prefix: stem, Delimiter: "/", Limit: model.MaxListLimit})
+	if err != nil || len(siblings.Prefixes) == 0 && siblings.Next == "" {
+		return err
+	}
+	dirs, err := messages.Ask(ctx, m.store, tenant, &messages.ReleaseDirectoriesQuery{Prefix: dir, Limit: 1})
+	if err != nil || dirs.Origin != messages.Origin_ORIGIN_NONE {
+		return err
+	}
+	for _, address := range siblings.Prefixes {
+		if model.CheckReleaseRef(address[len(stem):len(address)-1]) == nil {
+			return refusal.New("address_taken", "address", address).Err(op)
+		}
+	}
+	if siblings.Next != "" {
+		return refusal.New("too_many_siblings", "directory", dir, "prefix", stem).Err(op)
+	}
+	return nil
 }
 
 // startPublishing adds the staged files to the release in the background, and then ends the staging area unless it is

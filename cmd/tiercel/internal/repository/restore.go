@@ -95,11 +95,11 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 	if err := r.begin(ctx); err != nil {
 		return r.Restored, err
 	}
-	mustSwitch := o.Overwrite
+	prepared := false
 	lost, err := b.walk(ctx, o.Scope, func(e *messages.BackupEntry) error {
-		if mustSwitch && keyOf(e)[0] >= fileSection { // after the rules and the bindings, which releases need
-			mustSwitch = false
-			if err := r.switchReleases(ctx); err != nil {
+		if !prepared && keyOf(e)[0] >= fileSection { // after the rules and the bindings, which releases need
+			prepared = true
+			if err := r.beforeFiles(ctx); err != nil {
 				return err
 			}
 		}
@@ -142,6 +142,14 @@ func (r *restoring) begin(ctx context.Context) error {
 		return nil
 	}
 	return r.surveyReleases(ctx)
+}
+
+// beforeFiles does the work for releases that must precede all plain files.
+func (r *restoring) beforeFiles(ctx context.Context) error {
+	if err := r.bindBranches(ctx); err != nil || !r.o.Overwrite {
+		return err
+	}
+	return r.switchReleases(ctx)
 }
 
 // whole reports whether the backup takes the place of the cluster's content, which must be empty or overwritten.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
@@ -96,13 +97,32 @@ func (r *restoring) otherRelease(ctx context.Context, at place) (*api.Release, e
 	return found.current, nil
 }
 
+// releasesStem begins the keys of the releases in the scope, and of their files.
+func (r *restoring) releasesStem() string {
+	if r.o.Tenant == "" {
+		return string(rune(releaseSection))
+	}
+	return string(rune(releaseSection)) + r.o.Tenant + "\x00" + r.o.Prefix + "/"
+}
+
+// bindBranches reserves the addresses of the saved branches. Those from cluster version 30 have no saved binding, so
+// the files that they hid would be restored first, and take their addresses.
+func (r *restoring) bindBranches(ctx context.Context) error {
+	return r.scan(ctx, r.releasesStem(), func(e *messages.BackupEntry) error {
+		for _, branch := range e.GetRelease().GetBranches() {
+			kind := &messages.BackupEntry_Binding{Binding: releases.BranchBinding(branch)}
+			if err := r.add(ctx, &messages.BackupEntry{Tenant: e.Tenant, Path: e.Path, Kind: kind}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // surveyReleases notes the saved current releases in and above the scope, and the directories in which those would
 // meet other plain files. It runs before anything is written.
 func (r *restoring) surveyReleases(ctx context.Context) error {
-	stems := []string{string(rune(releaseSection))}
-	if r.o.Tenant != "" {
-		stems[0] += r.o.Tenant + "\x00" + r.o.Prefix + "/"
-	}
+	stems := []string{r.releasesStem()}
 	if r.o.Into == "" {
 		for above := range placesAbove(r.o.Tenant, r.o.Prefix) {
 			stems = append(stems, string(rune(releaseSection))+above.key()+"\x00")

@@ -5,12 +5,14 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/internal/trust/keyring"
@@ -108,6 +110,28 @@ func TestRestore_IntoAnotherPlaceKeepsEndedRefsReserved(t *testing.T) {
 	}
 	_, err = g.node.AddressOf(ctx, "/other/llm@never/w")
 	assert.NoError(t, err, "a plain path")
+}
+
+func TestRestore_KeepsABranchThatHasNoBinding(t *testing.T) {
+	g, ctx := newRig(t, startNode(t)), t.Context()
+	g.node.put(files{"m/llm/w": "genuine"})
+	_, err := g.node.Publish(ctx, api.PublishRequest{Directory: "/m/llm/", Name: "v1", Branch: "prod"})
+	require.NoError(t, err)
+	// A branch of release 0.1 has no binding, so this backup leaves out their table.
+	defer func(all []string) { exported = all }(exported)
+	exported = slices.DeleteFunc(slices.Clone(exported), func(p string) bool { return p == table.Bindings.Prefix })
+	g.save(files{"m/llm@prod/w": "planted"})
+
+	part := Scope{model.DefaultTenant, "/m"}
+	for _, o := range []RestoreOptions{{}, {Overwrite: true}, {Scope: part}, {Scope: part, Into: "/other"}} {
+		g.node = startNode(t)
+		done, err := g.restore(o)
+		require.NoError(t, err)
+		assert.Equal(t, []int64{1, 0, 0}, []int64{done.Releases, done.Kept, done.Failed}, "%+v: %s", o, g.takeNotes())
+		list, err := g.node.Releases(ctx, cmp.Or(o.Into, "/m")+"/llm/")
+		require.NoError(t, err)
+		assert.Equal(t, []string{"prod"}, list.Releases[0].Branches, "%+v", o)
+	}
 }
 
 func TestRestore_FindsAPlaceForFilesOfTheReservedDirectory(t *testing.T) {
