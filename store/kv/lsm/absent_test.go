@@ -39,6 +39,26 @@ func TestGet_FindsAllRowsButRarelyLooksForNewOnesInAnyOrder(t *testing.T) {
 	require.Equal(t, 1+len(keys), x.Len())
 }
 
+func TestGet_SoonLearnsManyNewSequencesIfProbesHavePaidOff(t *testing.T) {
+	x, _ := start(t, vfs.NewMem()).x.(*index)
+	const dirs, rows = 64, 10_000
+	x.Begin()
+	defer x.End()
+	for dir := range dirs + 1 {
+		x.Set(fmt.Sprintf("f/%02d/z", dir), "ends the range of its directory")
+	}
+	for n := range rows {
+		x.Set(fmt.Sprintf("f/%02d/%05d", dirs, n), "one sequence earns the credit")
+	}
+
+	before := x.misses
+	for n := range rows {
+		x.Set(fmt.Sprintf("f/%02d/%05d", n%dirs, n), "in turn")
+	}
+	require.LessOrEqual(t, x.misses-before, 2*dirs)
+	require.Equal(t, dirs+1+2*rows, x.Len())
+}
+
 func TestAbsentKeys_HasNoKeyOfARow(t *testing.T) {
 	var a absentKeys
 	a.add("a", "b")

@@ -28,6 +28,7 @@ type index struct {
 	gaps    gaps // with many tombstones
 	absent  absentKeys
 	misses  int // of lookups on disk
+	credit  int // lookups that absent has saved, less those that were spent on probes
 	views   views
 	cache   rowCache
 	version uint64 // batches committed since the index was opened
@@ -125,23 +126,38 @@ func (x *index) Get(key string) (string, bool) {
 // that each of the rows that a command writes in turn is probed.
 const probeEvery = 61
 
+// maxCredit allows a burst of probes that replaces every range.
+const maxCredit = maxGaps * probeEvery
+
 // lookup reads a row from disk. Most new rows continue one of a few ascending sequences, so it learns the empty ranges
 // ahead of them, in which a lookup needs no disk.
 func (x *index) lookup(key string) (value string, found bool) {
 	if x.absent.has(key) {
 		x.check(nil)
+		x.credit = min(x.credit+1, maxCredit)
 		return "", false
 	}
 	if value, found = x.readRow(key); found {
 		return value, true
 	}
-	if x.misses++; x.misses%probeEvery == 0 {
+	if x.misses++; x.misses%probeEvery == 0 || x.spendCredit() {
 		x.ascend(-1, key, func(next, _ string) bool {
 			x.absent.add(key, next)
 			return false
 		})
 	}
 	return "", false
+}
+
+// spendCredit allows a further probe for each probeEvery lookups that earlier probes have saved. Many sequences can
+// leave their ranges at once, as in a job that writes to a set of directories in turn. At the basic rate, each of them
+// would cost probeEvery lookups. Keys that no range helps earn no credit, so they are rarely probed.
+func (x *index) spendCredit() bool {
+	if x.credit < probeEvery {
+		return false
+	}
+	x.credit -= probeEvery
+	return true
 }
 
 // readRow uses the table's cursor, unless a gap follows there: a seek for a missing row could cross it again.
