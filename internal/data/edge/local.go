@@ -50,12 +50,14 @@ func (l *localReads) end(slot int, now time.Time) {
 }
 
 // hangs reports whether a read has stalled for too long and no other read was answered lately. Once in each localPause
-// it returns false, so that one read tries the disk.
-func (l *localReads) hangs(now time.Time, disk vfs.Progress, timeout time.Duration) bool {
+// it returns false, so that one read tries the disk. It calls progress only if the disk is in doubt, because that reads
+// the counters of the device.
+func (l *localReads) hangs(now time.Time, progress func() vfs.Progress, timeout time.Duration) bool {
 	at := now.UnixNano()
 	if at-l.ended.Load() < int64(localPause) {
 		return false
 	}
+	disk := progress()
 	for i := range l.slots {
 		if began := l.slots[i].Load(); began != 0 && disk.ReadStall(time.Unix(0, began), now) > timeout {
 			tried := l.tried.Load()
@@ -123,7 +125,7 @@ func (c *Client) readHere(id string, read extentRead, dst []byte, others bool) (
 // awaitRead reads on another goroutine. It returns nil if the disk makes no progress within the timeout.
 func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration) *diskRead {
 	began := c.cfg.Env.Now()
-	if d.abandoned.Load() >= maxAbandoned || d.reads.hangs(began, d.Progress(), timeout) {
+	if d.abandoned.Load() >= maxAbandoned || d.reads.hangs(began, d.Progress, timeout) {
 		return nil
 	}
 	slot, r := d.reads.begin(began), c.diskReads.Get().(*diskRead)

@@ -12,7 +12,8 @@ import (
 func TestLocalReads_OneThatHangsSendsTheNextElsewhere(t *testing.T) {
 	var l localReads
 	now := time.Now()
-	hangs := func(at time.Time) bool { return l.hangs(at, vfs.Progress{}, localTimeout) }
+	var disk vfs.Progress
+	hangs := func(at time.Time) bool { return l.hangs(at, func() vfs.Progress { return disk }, localTimeout) }
 	after := func(d time.Duration) time.Time { return now.Add(d) }
 	assert.False(t, hangs(now), "nothing was read yet")
 	stuck := l.begin(now)
@@ -23,7 +24,9 @@ func TestLocalReads_OneThatHangsSendsTheNextElsewhere(t *testing.T) {
 	l.begin(late)
 	assert.True(t, hangs(late.Add(time.Millisecond)), "and the others are not")
 	assert.True(t, hangs(late.Add(localPause/2)))
-	assert.False(t, l.hangs(late.Add(localPause/2), vfs.Progress{Wrote: late}, localTimeout), "it is busy with writes")
+	disk.Wrote = late
+	assert.False(t, hangs(late.Add(localPause/2)), "it is busy with writes")
+	disk = vfs.Progress{}
 	assert.False(t, hangs(late.Add(localPause)), "now and then one is tried again")
 
 	other := l.begin(late)
