@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"reflect"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -107,24 +109,31 @@ type rule struct {
 	proposer proposer
 }
 
-type rules map[protoreflect.MessageDescriptor]rule
+// rules has the rule for each type of Command.Kind. That type is much cheaper to find than the field of the oneof.
+type rules map[reflect.Type]rule
 
 func (all rules) add(by proposer, added ...rule) {
 	for _, r := range added {
 		r.proposer = by
-		all[r.kind] = r
+		all[kindType(r.kind)] = r
 	}
 }
 
-var commandKinds = new(command).ProtoReflect().Descriptor().Oneofs().ByName("kind")
+// kindType returns the type that Command.Kind has when it holds a message of a kind.
+func kindType(kind protoreflect.MessageDescriptor) reflect.Type {
+	cmd := new(command)
+	fields := cmd.ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
+	for i := range fields.Len() {
+		if fields.Get(i).Message() == kind {
+			cmd.ProtoReflect().Mutable(fields.Get(i))
+		}
+	}
+	return reflect.TypeOf(cmd.Kind)
+}
 
 // find returns the rule for a command, and whether there is one.
 func (all rules) find(cmd *command) (rule, bool) {
-	field := cmd.ProtoReflect().WhichOneof(commandKinds)
-	if field == nil {
-		return rule{}, false
-	}
-	r, found := all[field.Message()]
+	r, found := all[reflect.TypeOf(cmd.GetKind())]
 	return r, found
 }
 

@@ -50,9 +50,12 @@ func Listed(locations []*messages.NodeLocation, down ...[]string) Locator {
 				at.DC, at.Rack, at.Host = l.Dc, l.Rack, cmp.Or(l.Host, node)
 			}
 		}
-		return at, !slices.ContainsFunc(down, func(ids []string) bool {
-			return slices.Contains(ids, disk) || slices.Contains(ids, node)
-		})
+		for _, ids := range down {
+			if slices.Contains(ids, disk) || slices.Contains(ids, node) {
+				return at, false
+			}
+		}
+		return at, true
 	}
 }
 

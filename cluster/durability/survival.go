@@ -52,6 +52,9 @@ func Of(need int, members []Location) (s Survival) {
 	if len(members) < need {
 		return Unavailable
 	}
+	if len(members) == need { // none can be lost
+		return Survival{}
+	}
 	var buffer [16]int
 	for l := range levels {
 		// The worst case is to lose the domains with the most members.

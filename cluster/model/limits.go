@@ -112,14 +112,25 @@ func checkPrefix(prefix string, most int) error {
 	return checkSegments(op, body, prefix)
 }
 
-func checkSegments(op, body, whole string) error {
-	if !utf8.ValidString(whole) {
+func checkCharacters(op, path string) error {
+	// A write checks its path several times. Most paths are printable ASCII, which needs no decoding.
+	for path != "" && path[0] >= ' ' && path[0] <= '~' {
+		path = path[1:]
+	}
+	if !utf8.ValidString(path) {
 		return Errorf(CodeInvalidArgument, op, "the path is not valid UTF-8")
 	}
-	for _, r := range whole {
+	for _, r := range path {
 		if unicode.IsControl(r) {
 			return Errorf(CodeInvalidArgument, op, "the path has a control character (U+%04X)", r)
 		}
+	}
+	return nil
+}
+
+func checkSegments(op, body, whole string) error {
+	if err := checkCharacters(op, whole); err != nil {
+		return err
 	}
 	for seg := range strings.SplitSeq(body, "/") {
 		switch seg {

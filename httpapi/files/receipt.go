@@ -93,7 +93,8 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 		}
 		synced, durableHere := !open || tier.Synced(), uint32(0)
 		for _, m := range v.Members {
-			copies = addReplica(copies, replica{m.Disk, synced && inSync(v, m), inSync(v, m), coded})
+			current := inSync(v, m)
+			copies = addReplica(copies, replica{m.Disk, synced && current, current, coded})
 		}
 		if synced || coded {
 			durableHere = uint32(1 + r.place().HostsOf(v, locate, inSync))

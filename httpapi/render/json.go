@@ -74,6 +74,10 @@ func AppendJSONTime(dst []byte, unixMS int64) []byte {
 		return append(dst, "null"...)
 	}
 	dst = append(dst, '"')
-	dst = time.UnixMilli(unixMS).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000Z")
-	return append(dst, '"')
+	// Each receipt has a time. The library has a fast path for RFC3339, but not for a layout with milliseconds.
+	t := time.UnixMilli(unixMS).UTC()
+	dst = t.AppendFormat(dst, time.RFC3339)
+	dst[len(dst)-1] = '.' // in place of the zone
+	ms := t.Nanosecond() / int(time.Millisecond)
+	return append(dst, byte('0'+ms/100), byte('0'+ms/10%10), byte('0'+ms%10), 'Z', '"')
 }

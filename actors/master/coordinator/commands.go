@@ -148,7 +148,10 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 
 // arrived subtracts the content of a command from the outstanding bytes of its volumes.
 func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
-	extents := slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents(), cmd.MovedTo())
+	extents := cmd.GetPutFile().GetExtents()
+	if extents == nil {
+		extents = slices.Concat(cmd.GetStageExtents().GetExtents(), cmd.MovedTo())
+	}
 	for _, e := range extents {
 		c.volumes.Arrived(ctx, e.GetVolume())
 		for _, tier := range model.Tiers {

@@ -31,15 +31,18 @@ type flight struct {
 }
 
 // addLoad counts a granted write.
-func (k *Keeper) addLoad(ctx *runtime.Context, w *Write) {
+func (k *Keeper) addLoad(ctx *runtime.Context, now time.Time, w *Write) {
 	f, local := k.flights[w.Volume], k.Traffic.Local(w.Entry, w.Replicas[0], int64(w.Bytes))
 	k.flights[w.Volume] = flight{w.Lane, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes), f.local + local}
 	k.Traffic.Add(w.Replicas, int64(w.Bytes), local)
-	if k.meters[w.Lane] == nil {
-		k.meters[w.Lane], k.lanes = &rules.Meter{}, append(k.lanes, w.Lane)
+	meter := k.meters[w.Lane]
+	if meter == nil {
+		meter = &rules.Meter{}
+		k.meters[w.Lane] = meter
+		k.lanes = append(k.lanes, w.Lane)
 	}
-	k.meters[w.Lane].Add(1, ctx.Now())
-	if !w.Internal && k.meters[w.Lane].Begin(ctx.Now(), demandHold.Get(ctx)) && len(k.Disks) > len(k.Nodes) {
+	meter.Add(1, now)
+	if !w.Internal && meter.Begin(now, demandHold.Get(ctx)) && len(k.Disks) > len(k.Nodes) {
 		k.Reconcile(ctx)
 	}
 }

@@ -21,8 +21,9 @@ type use struct {
 
 // Granted notes that a write is on its way to a volume.
 func (k *Keeper) Granted(ctx *runtime.Context, w *Write) {
-	k.uses[w.Volume] = use{k.uses[w.Volume].writes + 1, ctx.Now()}
-	k.addLoad(ctx, w)
+	now := ctx.Now()
+	k.uses[w.Volume] = use{k.uses[w.Volume].writes + 1, now}
+	k.addLoad(ctx, now, w)
 }
 
 // Arrived notes that the commit of a granted write has arrived.
