@@ -20,10 +20,14 @@ type fetching struct {
 	number      uint64 // identifies this fetch; replies to earlier ones are ignored
 	offset      uint64
 	lastReplyAt time.Time
-	busy        bool // a piece is being written, or the whole verified
+	repeatAfter time.Duration // without progress
+	busy        bool          // a piece is being written, or the whole verified
 }
 
-const fetchGiveUp = 15 * time.Second // without progress
+const (
+	fetchGiveUp    = 15 * time.Second // without progress
+	maxRepeatAfter = fetchGiveUp / 3
+)
 
 type fetchDue struct{ number uint64 }
 
@@ -47,9 +51,9 @@ func (c *Catalog) onInstallSnapshot(ctx *runtime.Context, m *messages.InstallSna
 		return
 	}
 	c.fetches++
-	c.fetch = &fetching{req: m, number: c.fetches, lastReplyAt: ctx.Now()}
+	c.fetch = &fetching{req: m, number: c.fetches, lastReplyAt: ctx.Now(), repeatAfter: fetchTimeout.Get(ctx)}
 	c.requestPiece(ctx)
-	ctx.After(fetchTimeout.Get(ctx), fetchDue{c.fetches})
+	ctx.After(c.fetch.repeatAfter, fetchDue{c.fetches})
 }
 
 func (c *Catalog) requestPiece(ctx *runtime.Context) {
@@ -75,10 +79,10 @@ func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 			"%s sent no piece of it for %v", f.req.Node, fetchGiveUp))
 		return
 	}
-	if !f.busy && ctx.Now().Sub(f.lastReplyAt) >= fetchTimeout.Get(ctx) {
+	if !f.busy && ctx.Now().Sub(f.lastReplyAt) >= f.repeatAfter {
 		c.requestPiece(ctx)
 	}
-	ctx.After(fetchTimeout.Get(ctx), fetchDue{f.number})
+	ctx.After(f.repeatAfter, fetchDue{f.number})
 }
 
 // onFetchSnapshot reads a piece of a snapshot file for another catalog.
@@ -98,7 +102,14 @@ func (c *Catalog) onFetchSnapshot(ctx *runtime.Context, m *messages.FetchSnapsho
 // onPiece writes the piece that is next in line.
 func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
 	f := c.fetch
-	if f == nil || m.Header.GetRequest() != f.number || m.Index != f.req.Index || m.Offset != f.offset || f.busy {
+	if f == nil || m.Header.GetRequest() != f.number || m.Index != f.req.Index {
+		return
+	}
+	if m.Offset != f.offset || f.busy {
+		// The piece has come twice, so the sender's disk or link is slow, and nothing was lost. Each needless repeat
+		// delays the next piece. If they came faster than the sender answers them, the download would never end.
+		f.repeatAfter = min(2*f.repeatAfter, maxRepeatAfter)
+		f.lastReplyAt = ctx.Now()
 		return
 	}
 	if err := m.Error.Err("fetch snapshot"); err != nil {

@@ -14,7 +14,8 @@ var (
 	// maxWaiting limits the waiting lookups. Those without a listing have as much room again, so that listings cannot
 	// crowd them out.
 	maxWaiting = runtime.NewKnob("catalog.maxWaiting", 4096, 2)
-	// fetchTimeout is the time without progress after which a piece of a snapshot is requested again.
+	// fetchTimeout is the time without progress after which a piece of a snapshot is requested again. It grows
+	// during a download if that was needless.
 	fetchTimeout = runtime.NewKnob("catalog.fetchTimeout", time.Second, 20*time.Millisecond)
 	fetchPiece   = runtime.NewKnob("catalog.fetchPiece", 1<<20, 1<<10)
 	// feedPage bounds the volume rows of one page of the change feed. Log entries are applied between two pages.

@@ -1,13 +1,18 @@
 package catalog
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/kv"
+	"tiercel/store/snapshot"
 )
 
 func (m *member) snapshotEnded() bool {
@@ -103,4 +108,29 @@ func TestCatalog_ALatePieceOfAnAbandonedDownloadDoesNotReplaceTheNextOne(t *test
 	left, err := to.node.FS().List("tmp")
 	require.NoError(t, err)
 	assert.Empty(t, left, "the first download wrote to the file after the second one")
+}
+
+// Each repeated request makes the sender read and send the piece again, which delays the following pieces.
+func TestCatalog_ADownloadFromASlowSenderStopsRepeatingItsRequests(t *testing.T) {
+	const index, pieces, pieceBytes = 100, 8, 1 << 20
+	r := newRig(t, 1, 1)
+	from, to := r.members[0], r.members[1]
+	require.Zero(t, to.where())
+	from.catchUp()
+	// A catalog of this size takes too long to fill. The rows are examined only after the last piece.
+	out, err := snapshot.Create(from.node.FS(), snapshot.Meta{Index: index, Term: 2})
+	require.NoError(t, err)
+	noise := make([]byte, pieceBytes/2)
+	for i := range 2 * pieces {
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(noise) // it never fails
+		require.NoError(t, out.WriteChunk([]kv.Pair{{Key: fmt.Sprintf("no table/%02d", i), Value: string(noise)}}))
+	}
+	require.NoError(t, out.Finish())
+
+	from.node.SetDiskBandwidth(pieceBytes / 3) // a piece takes three times the timeout
+	to.ask(&messages.InstallSnapshot{Node: "n-1", Index: index, Term: 2})
+	r.until("it never ends", func() bool { _, ok := answer[*messages.SnapshotInstalled](to); return ok })
+	installed, _ := answer[*messages.SnapshotInstalled](to)
+	err = installed.Error.Err("install")
+	require.Equal(t, model.CodeCorrupt, model.CodeOf(err), "the download was not completed: %v", err)
 }
