@@ -151,6 +151,9 @@ func (w *spaceWorld) sendParts(n *siteNode, f *modelFile, p *payload, partBytes 
 	compose := &messages.ComposeFile{Upload: u.Ref(""), File: &messages.FileAttributes{
 		Tenant: clientTenant, Path: f.path, Tier: uint32(f.dir.tier), SizeBytes: uint64(len(p.body)), Crc32C: p.crc,
 	}}
+	if w.mix.encrypt { // as in multipart.Join, the file has the encryption of its parts, so that copies can share them
+		compose.File.Encryption = messages.StoredEncryption(model.Encryption{Mode: model.WithDefaultKey})
+	}
 	for body := range slices.Chunk(p.body, partBytes) {
 		name := multipart.PartName(int32(len(compose.Parts)))
 		part, err := n.putBytes(model.PutRequest{

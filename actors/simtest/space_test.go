@@ -211,3 +211,11 @@ func TestSpace_ACacheUnderAnEvictRuleNeverFillsTheDisk(t *testing.T) {
 	w.settle()
 	require.NotZero(t, w.a.fired["file evicted"])
 }
+
+func TestSpace_ACopyOfAnEncryptedMultipartUploadSharesItsRecords(t *testing.T) {
+	mix := encodingMix{on: true, encrypt: true}
+	w := newSpaceWorld(t, spaceParams{seed: 1, disk: largeDisk, dirs: plainDirs(), mix: mix})
+	w.must(w.multipart("/models/a", 2, 8<<10))
+	w.must(w.copy("/models/a", "/models/b"))
+	w.checkStoredOnce()
+}
