@@ -20,7 +20,7 @@ type fetching struct {
 	number      uint64 // identifies this fetch; replies to earlier ones are ignored
 	offset      uint64
 	lastReplyAt time.Time
-	repeatAfter time.Duration // without progress
+	repeatAfter time.Duration // a piece is requested again after this time without progress
 	busy        bool          // a piece is being written, or the whole verified
 }
 
@@ -109,7 +109,7 @@ func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 		// The piece has come twice, so the sender's disk or link is slow, and nothing was lost. Each needless repeat
 		// delays the next piece. If they came faster than the sender answers them, the download would never end.
 		f.repeatAfter = min(2*f.repeatAfter, maxRepeatAfter)
-		f.lastReplyAt = ctx.Now()
+		f.lastReplyAt = ctx.Now() // the sender is working towards the request that matters
 		return
 	}
 	if err := m.Error.Err("fetch snapshot"); err != nil {

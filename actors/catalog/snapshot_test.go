@@ -111,7 +111,7 @@ func TestCatalog_ALatePieceOfAnAbandonedDownloadDoesNotReplaceTheNextOne(t *test
 }
 
 // Each repeated request makes the sender read and send the piece again, which delays the following pieces.
-func TestCatalog_ADownloadFromASlowSenderStopsRepeatingItsRequests(t *testing.T) {
+func TestCatalog_ADownloadFromASlowSenderReachesItsEnd(t *testing.T) {
 	const index, pieces, pieceBytes = 100, 8, 1 << 20
 	r := newRig(t, 1, 1)
 	from, to := r.members[0], r.members[1]

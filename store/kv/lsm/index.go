@@ -150,7 +150,7 @@ func (x *index) lookup(key string) (value string, found bool) {
 }
 
 // spendCredit allows a further probe for each probeEvery lookups that earlier probes have saved. Many sequences can
-// leave their ranges at once, as in a job that writes to a set of directories in turn. At the basic rate, each of them
+// leave their ranges together, as in a job that writes to a set of directories in turn. At the basic rate, each of them
 // would cost probeEvery lookups. Keys that no range helps earn no credit, so they are rarely probed.
 func (x *index) spendCredit() bool {
 	if x.credit < probeEvery {
