@@ -167,7 +167,7 @@ race:
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
 SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
-SIMS += sim-uploads sim-reads sim-hub sim-disks sim-durability sim-operator
+SIMS += sim-uploads sim-reads sim-hub sim-disks sim-durability sim-operator sim-single-host
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
@@ -185,6 +185,7 @@ sim-hub:      SUITES := Mirror|Lease
 sim-releases: SUITES := Release|SteppedRelease|Commit
 sim-durability: SUITES := Durability
 sim-operator: SUITES := Operator
+sim-single-host: SUITES := SingleHost
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'
@@ -201,7 +202,7 @@ sim-coverage:
 RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 sim-durability SEEDS=100 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40 \
-	sim-operator SEEDS=100
+	sim-operator SEEDS=100 sim-single-host SEEDS=30
 sim-random: export COMMAND_LOGS := $(CURDIR)/bin/commands-random
 sim-random:
 	@rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"

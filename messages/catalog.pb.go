@@ -1298,8 +1298,9 @@ type VolumeTotals struct {
 	ByWorker         []uint64               `protobuf:"varint,5,rep,packed,name=by_worker,json=byWorker,proto3" json:"by_worker,omitempty"`                                                              // number of volumes, parallel to worker_nodes
 	ByDisk           map[string]uint64      `protobuf:"bytes,6,rep,name=by_disk,json=byDisk,proto3" json:"by_disk,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // number of volumes
 	ByScheme         []*ContentByScheme     `protobuf:"bytes,230,rep,name=by_scheme,json=byScheme,proto3" json:"by_scheme,omitempty"`
-	ByKey            []*ContentByKey        `protobuf:"bytes,231,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty"` // ascending. Key 0 has the unencrypted content of clients
-	Survives         []*Survival            `protobuf:"bytes,7,rep,name=survives,proto3" json:"survives,omitempty"`          // of the weakest volume of each tier, by the log
+	ByKey            []*ContentByKey        `protobuf:"bytes,231,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`                       // ascending. Key 0 has the unencrypted content of clients
+	Survives         []*Survival            `protobuf:"bytes,7,rep,name=survives,proto3" json:"survives,omitempty"`                                // of the weakest volume of each tier, by the log
+	SharingHosts     int64                  `protobuf:"varint,320,opt,name=sharing_hosts,json=sharingHosts,proto3" json:"sharing_hosts,omitempty"` // volumes with VolumeRow.shares_hosts
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1395,6 +1396,13 @@ func (x *VolumeTotals) GetSurvives() []*Survival {
 		return x.Survives
 	}
 	return nil
+}
+
+func (x *VolumeTotals) GetSharingHosts() int64 {
+	if x != nil {
+		return x.SharingHosts
+	}
+	return 0
 }
 
 type ClusterStatusReply struct {
@@ -5055,7 +5063,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tcontinues\x18\x01 \x01(\bR\tcontinues\x12\x18\n" +
 	"\adropped\x18\x02 \x03(\x04R\adropped\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.tiercel.v1.VolumeCursorR\x04next\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\x9c\x05\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xc2\x05\n" +
 	"\fVolumeTotals\x128\n" +
 	"\aclasses\x18\x01 \x03(\v2\x1e.tiercel.v1.VolumeTotals.ClassR\aclasses\x12\x1b\n" +
 	"\traw_bytes\x18\x02 \x01(\x03R\brawBytes\x12+\n" +
@@ -5066,7 +5074,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\aby_disk\x18\x06 \x03(\v2$.tiercel.v1.VolumeTotals.ByDiskEntryR\x06byDisk\x129\n" +
 	"\tby_scheme\x18\xe6\x01 \x03(\v2\x1b.tiercel.v1.ContentBySchemeR\bbyScheme\x120\n" +
 	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x120\n" +
-	"\bsurvives\x18\a \x03(\v2\x14.tiercel.v1.SurvivalR\bsurvives\x1a\xb2\x01\n" +
+	"\bsurvives\x18\a \x03(\v2\x14.tiercel.v1.SurvivalR\bsurvives\x12$\n" +
+	"\rsharing_hosts\x18\xc0\x02 \x01(\x03R\fsharingHosts\x1a\xb2\x01\n" +
 	"\x05Class\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12'\n" +
 	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +

@@ -3157,6 +3157,8 @@ type CreateVolume struct {
 	Large         bool                   `protobuf:"varint,4,opt,name=large,proto3" json:"large,omitempty"`
 	Erasure       uint32                 `protobuf:"varint,5,opt,name=erasure,proto3" json:"erasure,omitempty"` // members[i] gets fragment i
 	Widest        bool                   `protobuf:"varint,6,opt,name=widest,proto3" json:"widest,omitempty"`
+	Archive       bool                   `protobuf:"varint,320,opt,name=archive,proto3" json:"archive,omitempty"`
+	SharesHosts   bool                   `protobuf:"varint,321,opt,name=shares_hosts,json=sharesHosts,proto3" json:"shares_hosts,omitempty"` // members may share a host, although the cluster has several
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3229,6 +3231,20 @@ func (x *CreateVolume) GetErasure() uint32 {
 func (x *CreateVolume) GetWidest() bool {
 	if x != nil {
 		return x.Widest
+	}
+	return false
+}
+
+func (x *CreateVolume) GetArchive() bool {
+	if x != nil {
+		return x.Archive
+	}
+	return false
+}
+
+func (x *CreateVolume) GetSharesHosts() bool {
+	if x != nil {
+		return x.SharesHosts
 	}
 	return false
 }
@@ -6305,14 +6321,16 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06replay\x18\x05 \x01(\bR\x06replay\";\n" +
 	"\vAbortUpload\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x14\n" +
-	"\x05begun\x18\x02 \x01(\x04R\x05begun\"\xa0\x01\n" +
+	"\x05begun\x18\x02 \x01(\x04R\x05begun\"\xdf\x01\n" +
 	"\fCreateVolume\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x12\x1a\n" +
 	"\bdecision\x18\x03 \x01(\tR\bdecision\x12\x14\n" +
 	"\x05large\x18\x04 \x01(\bR\x05large\x12\x18\n" +
 	"\aerasure\x18\x05 \x01(\rR\aerasure\x12\x16\n" +
-	"\x06widest\x18\x06 \x01(\bR\x06widest\"\xdd\x01\n" +
+	"\x06widest\x18\x06 \x01(\bR\x06widest\x12\x19\n" +
+	"\aarchive\x18\xc0\x02 \x01(\bR\aarchive\x12\"\n" +
+	"\fshares_hosts\x18\xc1\x02 \x01(\bR\vsharesHosts\"\xdd\x01\n" +
 	"\n" +
 	"SealVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +

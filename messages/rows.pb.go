@@ -1576,8 +1576,9 @@ type ListedFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Row           *FileRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
-	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"`         // among VERSIONS: the path has no newer version or delete marker
-	Unreadable    bool                   `protobuf:"varint,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"` // only for the system's tenant: content is lost, or all its copies are damaged
+	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"`                             // among VERSIONS: the path has no newer version or delete marker
+	Unreadable    bool                   `protobuf:"varint,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                     // only for the system's tenant: content is lost, or all its copies are damaged
+	SingleCopy    bool                   `protobuf:"varint,320,opt,name=single_copy,json=singleCopy,proto3" json:"single_copy,omitempty"` // only for the system's tenant: it is in a volume that never gets a second copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1636,6 +1637,13 @@ func (x *ListedFile) GetNewest() bool {
 func (x *ListedFile) GetUnreadable() bool {
 	if x != nil {
 		return x.Unreadable
+	}
+	return false
+}
+
+func (x *ListedFile) GetSingleCopy() bool {
+	if x != nil {
+		return x.SingleCopy
 	}
 	return false
 }
@@ -2403,13 +2411,17 @@ type VolumeRow struct {
 	Gaps []*VolumeRange `protobuf:"bytes,120,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// It may hold records that are newer than a recovered catalog, so a longer copy extends it and is never trimmed.
 	// When it is dropped, the row q/<id 16 hex> keeps sealed_end and unscanned for copies that are reported later.
-	Recovered     bool             `protobuf:"varint,121,opt,name=recovered,proto3" json:"recovered,omitempty"`
-	Unscanned     []*VolumeRange   `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"`                                                                                                       // byte ranges whose records are not under /lost+found yet. Ascending
-	Erasure       uint32           `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`                                                                                                           // of a coded volume. Its offsets and live_bytes are those of one member
-	ConvertBytes  map[uint32]int64 `protobuf:"bytes,220,rep,name=convert_bytes,json=convertBytes,proto3" json:"convert_bytes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the live bytes that should have another scheme, by that scheme
-	Merges        uint32           `protobuf:"varint,21,opt,name=merges,proto3" json:"merges,omitempty"`                                                                                                             // at least the number of times that any of its records was merged
-	Merging       bool             `protobuf:"varint,22,opt,name=merging,proto3" json:"merging,omitempty"`                                                                                                           // it was retired because it is small
-	Widest        bool             `protobuf:"varint,23,opt,name=widest,proto3" json:"widest,omitempty"`                                                                                                             // while it is open, it takes only moved records that no other volume is safe enough for
+	Recovered    bool             `protobuf:"varint,121,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	Unscanned    []*VolumeRange   `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"`                                                                                                       // byte ranges whose records are not under /lost+found yet. Ascending
+	Erasure      uint32           `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`                                                                                                           // of a coded volume. Its offsets and live_bytes are those of one member
+	ConvertBytes map[uint32]int64 `protobuf:"bytes,220,rep,name=convert_bytes,json=convertBytes,proto3" json:"convert_bytes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the live bytes that should have another scheme, by that scheme
+	Merges       uint32           `protobuf:"varint,21,opt,name=merges,proto3" json:"merges,omitempty"`                                                                                                             // at least the number of times that any of its records was merged
+	Merging      bool             `protobuf:"varint,22,opt,name=merging,proto3" json:"merging,omitempty"`                                                                                                           // it was retired because it is small
+	Widest       bool             `protobuf:"varint,23,opt,name=widest,proto3" json:"widest,omitempty"`                                                                                                             // while it is open, it takes only moved records that no other volume is safe enough for
+	// Members were put on one host because the cluster had no other. Until they have spread over hosts, the volume needs
+	// only a separate disk for each. See durability.DomainOf.
+	SharesHosts   bool `protobuf:"varint,320,opt,name=shares_hosts,json=sharesHosts,proto3" json:"shares_hosts,omitempty"`
+	Archive       bool `protobuf:"varint,321,opt,name=archive,proto3" json:"archive,omitempty"` // it takes only the archive of the catalog, and has two copies at every licence level
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2650,6 +2662,20 @@ func (x *VolumeRow) GetMerging() bool {
 func (x *VolumeRow) GetWidest() bool {
 	if x != nil {
 		return x.Widest
+	}
+	return false
+}
+
+func (x *VolumeRow) GetSharesHosts() bool {
+	if x != nil {
+		return x.SharesHosts
+	}
+	return false
+}
+
+func (x *VolumeRow) GetArchive() bool {
+	if x != nil {
+		return x.Archive
 	}
 	return false
 }
@@ -3877,8 +3903,11 @@ type ClusterRow struct {
 	Restored        string            `protobuf:"bytes,96,opt,name=restored,proto3" json:"restored,omitempty"`                                       // Restore.name of the newest restore of a whole backup
 	Paused          []*PausedRules    `protobuf:"bytes,97,rep,name=paused,proto3" json:"paused,omitempty"`
 	LastBackup      *SavedBackup      `protobuf:"bytes,98,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"` // the newest complete one, without its keys
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Disks are the failure domain: Settings.across_disks is on, and there is one worker, with several disks that stay.
+	// The catalog derives it after each entry.
+	SingleHost    bool `protobuf:"varint,320,opt,name=single_host,json=singleHost,proto3" json:"single_host,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterRow) Reset() {
@@ -4133,6 +4162,13 @@ func (x *ClusterRow) GetLastBackup() *SavedBackup {
 		return x.LastBackup
 	}
 	return nil
+}
+
+func (x *ClusterRow) GetSingleHost() bool {
+	if x != nil {
+		return x.SingleHost
+	}
+	return false
 }
 
 // No lifecycle rule acts on these paths, because a restore has written there. An empty tenant stands for all.
@@ -4557,6 +4593,7 @@ type Settings struct {
 	WeightDisk                   float64                `protobuf:"fixed64,6,opt,name=weight_disk,json=weightDisk,proto3" json:"weight_disk,omitempty"`
 	WeightLoad                   float64                `protobuf:"fixed64,7,opt,name=weight_load,json=weightLoad,proto3" json:"weight_load,omitempty"`
 	WeightLatency                float64                `protobuf:"fixed64,8,opt,name=weight_latency,json=weightLatency,proto3" json:"weight_latency,omitempty"`
+	AcrossDisks                  bool                   `protobuf:"varint,320,opt,name=across_disks,json=acrossDisks,proto3" json:"across_disks,omitempty"`
 	WarnUsedShare                float64                `protobuf:"fixed64,9,opt,name=warn_used_share,json=warnUsedShare,proto3" json:"warn_used_share,omitempty"`
 	FullUsedShare                float64                `protobuf:"fixed64,10,opt,name=full_used_share,json=fullUsedShare,proto3" json:"full_used_share,omitempty"`
 	ReadOnlyUsedShare            float64                `protobuf:"fixed64,11,opt,name=read_only_used_share,json=readOnlyUsedShare,proto3" json:"read_only_used_share,omitempty"`
@@ -4665,6 +4702,13 @@ func (x *Settings) GetWeightLatency() float64 {
 		return x.WeightLatency
 	}
 	return 0
+}
+
+func (x *Settings) GetAcrossDisks() bool {
+	if x != nil {
+		return x.AcrossDisks
+	}
+	return false
 }
 
 func (x *Settings) GetWarnUsedShare() float64 {
@@ -6287,7 +6331,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06origin\x18\x18 \x01(\fR\x06origin\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x7f\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -6295,7 +6339,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06newest\x18\x03 \x01(\bR\x06newest\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x04 \x01(\bR\n" +
-	"unreadable\"\xcd\x01\n" +
+	"unreadable\x12 \n" +
+	"\vsingle_copy\x18\xc0\x02 \x01(\bR\n" +
+	"singleCopy\"\xcd\x01\n" +
 	"\aDigests\x12\x10\n" +
 	"\x03md5\x18\x01 \x01(\fR\x03md5\x12\x14\n" +
 	"\x05parts\x18\x02 \x01(\rR\x05parts\x12-\n" +
@@ -6371,7 +6417,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
 	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\x12\x12\n" +
-	"\x04disk\x18\x04 \x01(\tR\x04disk\"\xf8\b\n" +
+	"\x04disk\x18\x04 \x01(\tR\x04disk\"\xb7\t\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -6411,7 +6457,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\rconvert_bytes\x18\xdc\x01 \x03(\v2'.tiercel.v1.VolumeRow.ConvertBytesEntryR\fconvertBytes\x12\x16\n" +
 	"\x06merges\x18\x15 \x01(\rR\x06merges\x12\x18\n" +
 	"\amerging\x18\x16 \x01(\bR\amerging\x12\x16\n" +
-	"\x06widest\x18\x17 \x01(\bR\x06widest\x1a?\n" +
+	"\x06widest\x18\x17 \x01(\bR\x06widest\x12\"\n" +
+	"\fshares_hosts\x18\xc0\x02 \x01(\bR\vsharesHosts\x12\x19\n" +
+	"\aarchive\x18\xc1\x02 \x01(\bR\aarchive\x1a?\n" +
 	"\x11ConvertBytesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
@@ -6542,7 +6590,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xc0\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xe2\n" +
 	"\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
@@ -6587,7 +6635,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\brestored\x18` \x01(\tR\brestored\x12/\n" +
 	"\x06paused\x18a \x03(\v2\x17.tiercel.v1.PausedRulesR\x06paused\x128\n" +
 	"\vlast_backup\x18b \x01(\v2\x17.tiercel.v1.SavedBackupR\n" +
-	"lastBackup\"=\n" +
+	"lastBackup\x12 \n" +
+	"\vsingle_host\x18\xc0\x02 \x01(\bR\n" +
+	"singleHost\"=\n" +
 	"\vPausedRules\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"\x9c\x01\n" +
@@ -6626,7 +6676,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fpeak_workers\x18\x11 \x01(\x04R\vpeakWorkers\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xea\x1d\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\x8f \n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -6647,7 +6697,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x19placement.weights.io_load\x12\x18Weight of low disk load.\x1a\x030.2R\n" +
 	"weightLoad\x12k\n" +
 	"\x0eweight_latency\x18\b \x01(\x01BD\xe2\xf4\x18@\n" +
-	"\x19placement.weights.latency\x12\x1eWeight of low network latency.\x1a\x030.1R\rweightLatency\x12\xa4\x01\n" +
+	"\x19placement.weights.latency\x12\x1eWeight of low network latency.\x1a\x030.1R\rweightLatency\x12\xa2\x02\n" +
+	"\facross_disks\x18\xc0\x02 \x01(\bB\xfd\x01\xe2\xf4\x18\xf8\x01\n" +
+	"\x16placement.across_disks\x12\xd7\x01Whether a cluster of one worker keeps copies and fragments on its separate disks, and the archive of the catalog has two copies where tier 1 has one. An upgrade from 0.1.0 leaves it off, because it takes more space.\x1a\x04trueR\vacrossDisks\x12\xa4\x01\n" +
 	"\x0fwarn_used_share\x18\t \x01(\x01B|\xe2\xf4\x18x\n" +
 	"\x14disk.warn_used_share\x12[Used share of a disk at which the status shows a warning; 0: none. The three shares ascend.\x1a\x030.8R\rwarnUsedShare\x12\xb9\x01\n" +
 	"\x0ffull_used_share\x18\n" +

@@ -36,7 +36,9 @@ func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 		reply := c.cat.Page(m)
 		if m.Tenant == model.SystemTenant { // the archive replaces such files
 			for _, f := range reply.Files {
-				f.Unreadable = f.Unreadable || slices.ContainsFunc(c.volumesOf(f.Row.GetExtents()), c.onFailedDisks)
+				volumes := c.volumesOf(f.Row.GetExtents())
+				f.Unreadable = f.Unreadable || slices.ContainsFunc(volumes, c.onFailedDisks)
+				f.SingleCopy = slices.ContainsFunc(volumes, c.wantsOneCopy)
 			}
 		}
 		reply.Header = messages.ReplyHeader(m.Header)
@@ -51,6 +53,11 @@ func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m)}}
 	}
 	return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Manifest{Manifest: c.manifest(item.GetManifest())}}
+}
+
+func (c files) wantsOneCopy(v *messages.VolumeRow) bool {
+	cluster := c.cat.Cluster()
+	return tier.WantedOf(v, cluster.GetTiers(), int(cluster.GetReplicationFactor())) == 1
 }
 
 func (c files) stat(m *messages.Stat) *messages.StatReply {

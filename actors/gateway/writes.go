@@ -112,6 +112,7 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 	if !license.Replicates(g.master.GetCluster(), model.Tier(o.file.Tier)) && len(o.replicas) == 1 {
 		v.LicensedCopies = 1 // as in the catalog's row
 	}
+	v.SharesHosts = g.master.GetCluster().GetSingleHost() && len(o.replicas) > o.scheme.PerHost() // likewise
 	for i, node := range o.replicas {
 		v.Members = append(v.Members, &messages.VolumeMember{
 			Disk: node, Verified: slices.Contains(o.durableOn, node), Fragment: uint32(i % o.scheme.Fragments()),

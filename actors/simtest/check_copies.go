@@ -105,13 +105,14 @@ func (s *story) whole() (bool, string) {
 	if c == nil {
 		return false, "there is no master"
 	}
-	able, hostOf := make(map[string]bool), make(map[string]string)
+	able, hostOf, ableDisks := make(map[string]bool), make(map[string]string), 0
 	ids, disks := messages.DisksOf(c.Workers())
 	for i, w := range disks {
 		hostOf[ids[i]] = w.Host
 		if w.State == messages.WorkerState_HEALTHY && !w.Draining &&
 			w.Disks[0].State == messages.DiskState_DISK_HEALTHY {
 			able[w.Host] = true
+			ableDisks++
 		}
 	}
 	for _, row := range c.Volumes() {
@@ -133,8 +134,10 @@ func (s *story) whole() (bool, string) {
 				kept++
 			}
 		}
-		wanted := min(len(able), byTier)
-		if row.Scheme().Coded() {
+		wanted, onDisks := min(len(able), byTier), row.SharesHosts || row.Archive || c.Cluster().SingleHost
+		if onDisks {
+			wanted = min(ableDisks, byTier)
+		} else if row.Scheme().Coded() {
 			// With fewer hosts, compaction must empty it, unless replicas would survive less than its fragments.
 			wanted = row.Scheme().Fragments()
 			copies := tier.Wanted(c.Cluster().Tiers, model.Tier(row.Tier), int(c.Cluster().ReplicationFactor))
@@ -146,7 +149,7 @@ func (s *story) whole() (bool, string) {
 		case row.Scheme().Coded() && row.Distinct((*messages.VolumeMember).GetVerified) < wanted:
 			return false, fmt.Sprintf("volume %d lacks a fragment: %v", row.Id, row)
 		case good == 0 && !row.Scheme().Coded() && s.mayBeGone(row):
-		case len(hosts) < good:
+		case len(hosts) < good && !onDisks:
 			return false, fmt.Sprintf("volume %d has two copies on one machine: %v", row.Id, row)
 		case good < wanted:
 			return false, fmt.Sprintf("volume %d has %d good copies of %d: %v", row.Id, good, wanted, row)
@@ -222,6 +225,9 @@ func replicaOn(row *messages.VolumeRow, h *host) *messages.VolumeMember {
 
 // checkSeparateNodes checks that writes never count a node twice. A sealed volume may move between the disks of a node.
 func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
+	if row.SharesHosts {
+		return // check_durability_test.go checks that receipts and the status say so
+	}
 	members := make(map[string]int)
 	for _, m := range row.Members {
 		node := messages.NodeOf(m.Disk)

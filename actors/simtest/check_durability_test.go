@@ -144,7 +144,7 @@ func (w *rackWorld) checkNoStepDown(all census) {
 func (w *rackWorld) survivesAtRest(counts func(share) bool, sets []shareSet) losses {
 	least := w.survives(counts, sets...)
 	for _, set := range sets {
-		if set.layout.need == 1 {
+		if set.layout.need == 1 && set.layout.perHost == 1 {
 			least[0] = min(least[0], w.survives(counts, set)[hostLevel])
 		}
 	}

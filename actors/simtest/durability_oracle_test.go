@@ -111,6 +111,9 @@ func (w *rackWorld) takeCensus() census {
 func (w *rackWorld) readShares(c *rules.Catalog, e *messages.Extent) shareSet {
 	row, _ := c.Volume(e.Volume)
 	set := shareSet{layout: layoutOf(row.Tier, row.Scheme()), extent: e, volume: row}
+	if row.SharesHosts || w.isSingleHost() {
+		set.layout.perHost = set.layout.shares
+	}
 	name, record := fileOfVolume(row), make([]byte, e.RecordBytes)
 	for i, m := range row.Members {
 		one := share{disk: w.a.diskOf(m.Disk), piece: i, trusted: !m.Damaged && (m.Verified || m.Job == 0)}
@@ -131,6 +134,11 @@ func (w *rackWorld) readShares(c *rules.Catalog, e *messages.Extent) shareSet {
 		}
 	}
 	return set
+}
+
+// isSingleHost reports whether the disks of the only host are the failure domain.
+func (w *rackWorld) isSingleHost() bool {
+	return len(w.a.hosts) == 1 && w.newest().catalog.Cluster().Settings.AcrossDisks
 }
 
 func fileOfVolume(row *messages.VolumeRow) string {
@@ -234,6 +242,9 @@ func (w *rackWorld) tryLosses(need int, shares []share) losses {
 // placements tries every way to put as many shares of a layout as fit on some disks, which are ordered by host. It
 // returns that number and the distinct results, the best last: by datacenters, then racks, hosts and disks.
 func (w *rackWorld) placements(l layout, disks []*disk) (fit int, results []losses) {
+	if w.isSingleHost() {
+		l.perHost = l.shares
+	}
 	var places []*disk
 	key := fmt.Sprint(l)
 	for i, d := range disks {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/whatif"
@@ -31,7 +32,8 @@ func racked(n int) (disks []placement.Disk) {
 func place(disks []placement.Disk, scheme model.Scheme, volumes int) (sets [][]string) {
 	random := rand.New(rand.NewPCG(1, 0))
 	req := placement.Request{
-		Tier: model.TierCritical, Copies: max(3, scheme.Fragments()), Goal: placement.GoalFor(scheme, disks),
+		Tier: model.TierCritical, Copies: max(3, scheme.Fragments()),
+		Goal: placement.GoalFor(scheme, durability.Host, disks),
 	}
 	for range volumes {
 		for i := range disks {

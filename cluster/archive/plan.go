@@ -36,6 +36,8 @@ type Input struct {
 	FinalizedAt uint64
 	// Unreadable are the items whose content is lost, damaged, or only on failed disks.
 	Unreadable []Item
+	// SingleCopy are the items that have one copy, although new ones get more.
+	SingleCopy []Item
 }
 
 // Output is the state of the archive and the work that is due.
@@ -47,6 +49,8 @@ type Output struct {
 	Journaled uint64
 	// Checkpoint says that another one is due.
 	Checkpoint bool
+	// SingleCopy says that the newest checkpoint or its journal has an item of Input.SingleCopy.
+	SingleCopy bool
 	// Merge are consecutive segments that one segment should replace.
 	Merge []Item
 	// Retire are files that no recovery needs any more, the oldest first.
@@ -148,7 +152,11 @@ func Plan(in Input) Output {
 	most := cmp.Or(in.Segments, max(MaxSegments, int(out.Bytes/bytesPerSegment)))
 	needed := func(i Item) bool { return slices.Contains(points, i.whole()) || neededBy(points, i) }
 	broken := to < in.Gone || out.Newest < in.FinalizedAt || slices.ContainsFunc(in.Unreadable, needed)
-	out.Checkpoint = in.Under == 0 && (broken || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
+	out.SingleCopy = slices.ContainsFunc(in.SingleCopy, func(i Item) bool {
+		return i.whole() == points[0] || slices.Contains(segments, i)
+	})
+	long := len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes)
+	out.Checkpoint = in.Under == 0 && (broken || out.SingleCopy || long)
 	// A journal that has outgrown its checkpoint is not merged: it has paid for the next one.
 	if in.Under == 0 && !out.Checkpoint && bytes < out.Bytes {
 		out.Merge = merge(segments, in.MergeAfter)

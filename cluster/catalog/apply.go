@@ -52,6 +52,7 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	c.state.NoRoom = cmd.NoRoom
 	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd, Author: cmd.Author}, c.state.DispatchLinked)
 	c.state.RecordObserved()
+	c.state.NoteSingleHost()
 	c.state.NoRoom = false
 	if err := c.finishEntry(index); err != nil {
 		return nil, err

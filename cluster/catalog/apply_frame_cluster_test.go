@@ -16,6 +16,7 @@ import (
 // anyEntry allows what every entry may change, including a rejected or repeated command.
 func (f *frame) anyEntry() {
 	f.may("a", "+ value")
+	f.may("c", "single_host") // domain_test.go checks its value
 	f.mayIf(f.cmd.RunningMs > rowBefore[*messages.ExpiryRow](f, "x").GetRunningMs(), "x", "running_ms")
 	session := "s/" + hex16(f.cmd.Session)
 	f.may(session, "low_water", elementFields("results", f.cmd.Sequence, "+"))

@@ -42,6 +42,7 @@ func TestFrame_RandomCommandsChangeOnlyWhatTheyName(t *testing.T) {
 	if passed < seeds { // one has failed, or -run has selected some
 		return
 	}
+	playSingleHost(t, seen)
 	for kind := range frames {
 		assert.True(t, seen[kind], "no %s was accepted", kind)
 	}
@@ -94,6 +95,24 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) []loggedCommand 
 		}
 	}
 	return a.log
+}
+
+// playSingleHost changes the volumes and workers of a cluster that begins as one host with several disks.
+func playSingleHost(t *testing.T, seen map[string]bool) {
+	s := &randomSite{rig: emptyRig(t), rng: rand.New(rand.NewPCG(0, 41)), seen: seen, name: "a", tenant: siteTenants[0]}
+	s.c, s.nowMs = catalog.NewAs(s.ix, nextVersion), 1_700_000_000_000
+	boot := bootstrap().GetBootstrap()
+	boot.Settings = s.settings()
+	boot.Settings.AcrossDisks = true
+	s.send(boot)
+	s.register("n-1")
+	s.send(&messages.ChangeDisks{Node: "n-1", Disks: []*messages.DiskRow{{Id: "n-1.1"}, {Id: "n-1.2"}}})
+	s.send(&messages.CreateVolume{Tier: 1, Members: []string{"n-1.1", "n-1.2"}, Archive: true})
+	s.send(&messages.CreateVolume{Tier: 1, Members: []string{"n-1", "n-1.1", "n-1.2"}})
+	for range 100 {
+		oneOf(s, (*randomSite).volumes, (*randomSite).volumes, (*randomSite).workers)(s)
+	}
+	require.Empty(t, s.c.Verify())
 }
 
 // compareListings checks that a view, which lacks most caches, lists the same as the catalog.

@@ -207,6 +207,7 @@ var frames = map[string]func(*frame){
 		f.may(volumeKey(m.Volume), memberFields(m.Disk, "verified damaged damaged_at"))
 	}),
 	"change_members": frameFor(func(f *frame, m *messages.ChangeMembers) {
+		f.may(volumeKey(m.Volume), "shares_hosts")
 		for _, node := range m.Add {
 			f.may(volumeKey(m.Volume), memberFields(node, "+"))
 			f.may("c", "next_replica_gen")

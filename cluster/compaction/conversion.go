@@ -118,9 +118,8 @@ func (s *Space) ConversionReport() *messages.ConversionReport {
 		r.RemainingBytes += uint64(left.bytes[to])
 		why := s.conversionObstacle(to)
 		if why == "" && !s.hosts.roomy.Fits(s.hosts.shape(to)) {
-			why = s.hosts.tooFew(
-				"that needs room on %d hosts, and %d have it; delete files, release backups or add space",
-				to, &s.hosts.roomy)
+			why = tooFew("that needs room on %s, and %d have it; delete files, release backups or add space",
+				s.hosts.shape(to), &s.hosts.roomy)
 		}
 		if why != "" {
 			r.Blockers = append(r.Blockers, fmt.Sprintf("records of tier %d wait to be stored as %s: %s",

@@ -85,13 +85,14 @@ func (f form) with(scheme model.Scheme) form { return form{f.tier, scheme} }
 
 // shape returns the shape that a new volume must have to take converted records.
 func (h *hosts) shape(f form) durability.Shape {
-	return durability.ShapeOf(f.scheme, max(1, min(h.staying.Hosts(), h.copies(f.tier))))
+	domain := durability.DomainIn(h.cluster)
+	return durability.ShapeOf(f.scheme, max(1, min(h.staying.Count(domain), h.copies(f.tier)))).By(domain)
 }
 
-// tooFew formats the number of hosts that a form needs, and how many of them a set of disks has.
-func (h *hosts) tooFew(format string, f form, disks *durability.Topology) string {
-	s := h.shape(f)
-	return fmt.Sprintf(format, (s.Members+s.PerHost-1)/s.PerHost, disks.Places(s)/s.PerHost)
+// tooFew formats how many failure domains a shape needs, as in "6 hosts", and how many of them a set of disks has.
+func tooFew(format string, s durability.Shape, disks *durability.Topology) string {
+	needs, has := disks.Shortfall(s)
+	return fmt.Sprintf(format, fmt.Sprintf("%d %ss", needs, s.Domain()), has)
 }
 
 func (h *hosts) copies(t model.Tier) int {
@@ -108,7 +109,7 @@ func (h *hosts) allows(f form) bool {
 func (h *hosts) obstacle(f form) string {
 	why := h.hardObstacle(f)
 	if why == "" && f.scheme.Coded() && !h.fast.Fits(h.shape(f)) {
-		return h.tooFew("that needs %d hosts, and only %d are not slow", f, &h.fast)
+		return tooFew("that needs %s, and only %d are not slow", h.shape(f), &h.fast)
 	}
 	return why
 }
@@ -121,9 +122,18 @@ func (h *hosts) hardObstacle(f form) string {
 	case !h.allows(f):
 		return "that scheme survives fewer lost hosts than the tier promises"
 	case !h.online.Fits(h.shape(f)):
-		return h.tooFew("that needs %d hosts, and %d take writes", f, &h.online)
+		return tooFew("that needs %s, and %d take writes", h.shape(f), &h.online)
 	}
 	return ""
+}
+
+// fitsSharing reports whether the records of a coded volume whose members share hosts can move to another such volume.
+// That is a widest volume, so slow disks count.
+func (h *hosts) fitsSharing(row *messages.VolumeRow) bool {
+	f := formOf(row)
+	return !h.cluster.GetSingleHost() && durability.DomainOf(h.cluster, row) == durability.Disk &&
+		license.Replicates(h.cluster, f.tier) && h.allows(f) &&
+		h.online.Fits(durability.ShapeOf(f.scheme, 0).By(durability.Disk))
 }
 
 // unfit says why repair cannot give a coded volume the redundancy that it should have, or returns "". A host that is
@@ -137,11 +147,12 @@ func (h *hosts) unfit(row *messages.VolumeRow) string {
 	if scheme.PerHost() > 1 { // such a cluster is small, and replicas would fill the disks of its other hosts
 		remain = &h.owned
 	}
+	shape := durability.ShapeOf(scheme, 0).By(durability.DomainOf(h.cluster, row))
 	switch {
 	case !h.allows(formOf(row)):
 		return fmt.Sprintf("its scheme %v survives fewer lost hosts than its tier promises", scheme)
-	case !remain.Fits(h.shape(formOf(row))):
-		return h.tooFew("its scheme "+scheme.Label()+" needs %d hosts, and %d remain", formOf(row), remain)
+	case !remain.Fits(shape):
+		return tooFew("its scheme "+scheme.Label()+" needs %s, and %d remain", shape, remain)
 	}
 	return ""
 }

@@ -44,7 +44,7 @@ func (r *Rest) Fits(s *Space) bool {
 	}
 	return r != nil && r.deadShare == DeadShareOf(s.Settings) && r.mergeBelow == s.Settings.GetMergeBelowBytes() &&
 		r.purge == PurgeOf(s.Settings) && r.evictable == s.Evictable && slices.EqualFunc(r.backups, s.Backups, same) &&
-		slices.EqualFunc(r.lasting, s.lasting(), same) &&
+		slices.EqualFunc(r.lasting, s.lasting(), same) && durability.SameDomains(r.hosts.cluster, s.hosts.cluster) &&
 		samePlaces(&r.hosts.staying, &s.hosts.staying) && samePlaces(&r.hosts.owned, &s.hosts.owned) &&
 		!slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return r.hosts.copies(t) != s.hosts.copies(t) })
 }
@@ -56,7 +56,8 @@ func samePlaces(a, b *durability.Topology) bool {
 			return false
 		}
 	}
-	return true
+	byDisk := durability.Shape{Members: model.MaxFragments}.By(durability.Disk)
+	return a.Places(byDisk) == b.Places(byDisk)
 }
 
 // Learn takes the disks of s, and returns the disks whose volumes must be checked again.

@@ -20,7 +20,7 @@ type Target struct {
 // possible. wanted is the scheme of its rule.
 func (s *Space) TargetOf(row *messages.VolumeRow, wanted model.Scheme) (Target, bool) {
 	own := formOf(row)
-	if !own.scheme.Coded() || s.hosts.obstacle(own) == "" {
+	if !own.scheme.Coded() || s.hosts.obstacle(own) == "" || s.hosts.fitsSharing(row) {
 		return Target{own.scheme, true}, true
 	}
 	if t, ok := s.escape(row, wanted); ok {

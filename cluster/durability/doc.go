@@ -3,5 +3,5 @@
 // copies or votes use it.
 //
 // It is pure, and imports cluster/model, cluster/tier (the copies of a tier) and messages. Read survival.go, then
-// goal.go. rows.go applies both to the rows of the catalog.
+// goal.go and domain.go. rows.go applies them to the rows of the catalog.
 package durability

@@ -69,7 +69,9 @@ func (g Goal) Crowding(at Location, others []Location) (crowding int) {
 // Topology is a set of disks that can hold members. The zero value is empty. It caches its goals, and so is not safe
 // for concurrent use.
 type Topology struct {
-	disks  []Location // of each host, only as many as one volume can use
+	disks  []Location // of each host, only as many as a scheme can put there
+	more   []Location // the further ones that a volume can use if its failure domain is the disk
+	count  int        // all disks
 	onHost map[string]int
 	goals  map[Shape][]Goal
 }
@@ -79,10 +81,22 @@ func (t *Topology) Add(at Location) {
 	if t.onHost == nil {
 		t.onHost = make(map[string]int)
 	}
+	t.count++
 	t.onHost[at.Host]++
-	if t.onHost[at.Host] <= model.MaxParityFragments {
+	switch n := t.onHost[at.Host]; {
+	case n <= model.MaxParityFragments:
 		t.disks, t.goals = append(t.disks, at), nil
+	case n <= unlimitedPerHost:
+		t.more, t.goals = append(t.more, at), nil
 	}
+}
+
+// usable returns enough of the disks to place a shape in every distinct way.
+func (t *Topology) usable(s Shape) []Location {
+	if s.Domain() == Disk {
+		return slices.Concat(t.disks, t.more)
+	}
+	return t.disks
 }
 
 // Hosts returns the number of hosts.
@@ -107,7 +121,7 @@ func (t *Topology) Fits(s Shape) bool { return t.Places(s) == s.Members }
 
 // Takes reports whether some disk can hold a member of a shape in addition to others.
 func (t *Topology) Takes(s Shape, others []Location) bool {
-	return Goal{Shape: s}.LeastCrowded(t.disks, others) >= 0
+	return Goal{Shape: s}.LeastCrowded(t.usable(s), others) >= 0
 }
 
 // Best returns the goal for a new volume, with as many members as fit.
@@ -157,7 +171,7 @@ func (t *Topology) goalsOf(s Shape) []Goal {
 			perDC = append(perDC, n)
 		}
 	}
-	if s.PerHost > 1 {
+	if s.PerHost > 1 && s.Need > 1 {
 		for n := 2; n <= spare; n++ {
 			perRack = append(perRack, n)
 		}
@@ -181,12 +195,13 @@ func (t *Topology) goalsOf(s Shape) []Goal {
 
 // place returns locations that reach a goal.
 func (t *Topology) place(g Goal) (members []Location) {
+	disks := t.usable(g.Shape)
 	for len(members) < g.Members {
-		i := g.LeastCrowded(t.disks, members)
+		i := g.LeastCrowded(disks, members)
 		if i < 0 {
 			break
 		}
-		members = append(members, t.disks[i])
+		members = append(members, disks[i])
 	}
 	return members
 }

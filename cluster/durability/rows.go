@@ -16,7 +16,8 @@ func LocationOf(disk string, w *messages.WorkerRow) Location {
 
 // ShapeIn returns the shape of a new volume of a tier.
 func ShapeIn(cluster *messages.ClusterRow, t model.Tier, s model.Scheme) Shape {
-	return ShapeOf(s, tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor())))
+	copies := tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))
+	return ShapeOf(s, copies).By(DomainIn(cluster))
 }
 
 // Works reports whether the log has no fault of a disk or of its worker, whose row may be nil.

@@ -82,6 +82,9 @@ func unlogged(s *messages.ClusterStatusReply, f *messages.Faults) durability.Sur
 	for _, c := range s.VolumeTotals.Classes {
 		perHost = max(perHost, model.Scheme(c.Erasure).PerHost())
 	}
+	if s.VolumeTotals.SharingHosts > 0 {
+		perHost = math.MaxInt
+	}
 	var down []durability.Location
 	for i, node := range s.WorkerNodes {
 		taken, silent := 0, slices.Contains(f.Nodes, node)

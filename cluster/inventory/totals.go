@@ -19,6 +19,7 @@ type Share struct {
 	unverified int32 // 0 if it is retiring
 	awaitsScan bool
 	unreadable bool
+	sharing    bool // VolumeRow.SharesHosts
 	content    contentShare
 	risk       risk
 }
@@ -54,6 +55,7 @@ func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
 	s := Share{
 		class: class{tier: row.Tier, erasure: row.Erasure}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
 		awaitsScan: row.AwaitsScan(), content: contentOf(row, survives[durability.Host]), risk: riskOf(row, survives),
+		sharing: row.SharesHosts,
 	}
 	counts := func(m *messages.VolumeMember) bool { return state(m.Disk) != messages.WorkerState_DECOMMISSIONED }
 	for _, m := range row.Members {
@@ -66,10 +68,10 @@ func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
 	}
 	verified := func(m *messages.VolumeMember) bool { return m.Verified && counts(m) }
 	s.class.verified = uint32(row.Distinct(verified))
-	if !row.Scheme().Coded() { // replicas on one host count once
+	if !row.Scheme().Coded() { // replicas in one failure domain count once
 		anywhere := func(id string) (durability.Location, bool) { return disks(id).Location, true }
 		holds := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return verified(m) }
-		s.class.verified = uint32(1 + durability.OfMembers(row, anywhere, holds)[durability.Host])
+		s.class.verified = uint32(1 + durability.OfMembers(row, anywhere, holds)[durability.Counted(row)])
 	}
 	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
 	s.unreadable = damaged || stands.Lost || stands.Stranded
@@ -89,6 +91,7 @@ func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
 type Totals struct {
 	classes                          map[class]classSum
 	rawBytes, unverified, awaitsScan int64
+	sharing                          int64
 	content                          contentTotals
 	risks                            map[risk]int64 // volumes
 }
@@ -103,6 +106,9 @@ func (t *Totals) Add(s Share, sign int64) {
 	if s.awaitsScan {
 		t.awaitsScan += sign
 	}
+	if s.sharing {
+		t.sharing += sign
+	}
 	if t.classes == nil {
 		t.classes, t.risks = make(map[class]classSum), make(map[risk]int64)
 	}
@@ -116,7 +122,7 @@ func (t *Totals) Add(s Share, sign int64) {
 // Message returns the totals, and how many copies each disk and each of the nodes has.
 func (t *Totals) Message(nodes []string, byDisk ByDisk) *messages.VolumeTotals {
 	m := &messages.VolumeTotals{
-		RawBytes: t.rawBytes, UnverifiedCopies: t.unverified, AwaitScan: t.awaitsScan,
+		RawBytes: t.rawBytes, UnverifiedCopies: t.unverified, AwaitScan: t.awaitsScan, SharingHosts: t.sharing,
 		ByWorker: make([]uint64, len(nodes)), ByDisk: make(map[string]uint64, len(byDisk)),
 	}
 	t.content.fill(m)

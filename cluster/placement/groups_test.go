@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 )
@@ -45,7 +46,7 @@ func TestPick_FragmentsStayInOneGroupAndSurviveARack(t *testing.T) {
 		for i := range disks {
 			disks[i].Free = disks[i].Total / 100 * (20 + random.Uint64N(80))
 		}
-		goal := placement.GoalFor(model.SchemeOf(4, 2), disks)
+		goal := placement.GoalFor(model.SchemeOf(4, 2), durability.Host, disks)
 		members, _ := pick(placement.Request{Tier: 1, Copies: 6, Goal: goal}, disks)
 		groups, racks := map[placement.Group]bool{}, map[string]int{}
 		for _, d := range disks {

@@ -34,14 +34,16 @@ func lookUp(byID map[string]*Disk, lists ...[]string) (disks []*Disk) {
 }
 
 // GoalFor returns how to spread a new volume of a scheme over the disks that can take it.
-func GoalFor(scheme model.Scheme, disks []Disk) durability.Goal {
-	return GoalKeeping(durability.Unavailable, scheme, disks)
+func GoalFor(scheme model.Scheme, domain durability.Level, disks []Disk) durability.Goal {
+	return GoalKeeping(durability.Unavailable, scheme, domain, disks)
 }
 
 // GoalKeeping is GoalFor for a volume that should survive at least as much as given.
-func GoalKeeping(least durability.Survival, scheme model.Scheme, disks []Disk) durability.Goal {
+func GoalKeeping(
+	least durability.Survival, scheme model.Scheme, domain durability.Level, disks []Disk,
+) durability.Goal {
 	if !scheme.Coded() {
-		return durability.Goal{}
+		return durability.Goal{Shape: durability.Shape{}.By(domain)}
 	}
 	var t durability.Topology
 	for i := range disks {
@@ -49,7 +51,7 @@ func GoalKeeping(least durability.Survival, scheme model.Scheme, disks []Disk) d
 			t.Add(disks[i].Location())
 		}
 	}
-	return t.Keeping(durability.ShapeOf(scheme, 0), least)
+	return t.Keeping(durability.ShapeOf(scheme, 0).By(domain), least)
 }
 
 // choose adds disks to members until there are req.Copies, starting with req.First. It returns nothing if req.First

@@ -83,9 +83,9 @@ func (p *planner) drainReason(disk string) reason {
 	return reason{key, fmt.Sprintf("worker %s is being drained", key.Subject)}
 }
 
-// missing returns how many copies on different hosts a volume lacks, not counting those that are being made.
+// missing returns how many copies in separate failure domains a volume lacks, not counting those being made.
 func (p *planner) missing(v *volume) int {
-	return p.wantedNow(v) - p.hostsOf(v.good, v.pending)
+	return p.wantedNow(v) - p.domainsOf(v, v.good, v.pending)
 }
 
 // add plans at most one further copy of a volume.

@@ -24,8 +24,11 @@ func (p *planner) locations(ids []string) []durability.Location {
 	return placement.Locations(p.known(ids))
 }
 
-// hostsOf returns on how many hosts the members of some lists are.
-func (p *planner) hostsOf(lists ...[]*messages.VolumeMember) int {
+// domain returns the failure domain of new volumes.
+func (p *planner) domain() durability.Level { return durability.DomainIn(p.cluster) }
+
+// domainsOf returns in how many failure domains some members of a volume are.
+func (p *planner) domainsOf(v *volume, lists ...[]*messages.VolumeMember) int {
 	members := make([]durability.Location, 0, 8)
 	for _, list := range lists {
 		for _, m := range list {
@@ -34,7 +37,7 @@ func (p *planner) hostsOf(lists ...[]*messages.VolumeMember) int {
 			}
 		}
 	}
-	return durability.Domains(members)[durability.Host]
+	return durability.Domains(members)[v.domain]
 }
 
 // survival returns what a volume survives if v has its copies on these disks, and the other fragments stay as they are.
@@ -45,7 +48,9 @@ func (p *planner) survival(v *volume, disks []string) durability.Survival {
 	return durability.Of(v.row.Scheme().Data(), p.locations(disks))
 }
 
-func (v *volume) shape() durability.Shape { return durability.ShapeOf(v.row.Scheme(), v.wanted) }
+func (v *volume) shape() durability.Shape {
+	return durability.ShapeOf(v.row.Scheme(), v.wanted).By(v.domain)
+}
 
 // goal returns how to spread a volume, and whether it would then survive more than now.
 func (p *planner) goal(v *volume) (_ durability.Goal, narrow bool) {

@@ -98,7 +98,7 @@ func movesElsewhere(in *Input, row *messages.VolumeRow) bool {
 			others = append(others, in.Disks[i].Location())
 		}
 	}
-	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), 0)}
+	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), 0).By(durability.DomainOf(in.cluster(), row))}
 	return len(others) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
 		slices.ContainsFunc(in.Disks, func(d Disk) bool {
 			return canHold(&d) && goal.Crowding(d.Location(), others) != durability.Forbidden

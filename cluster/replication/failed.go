@@ -49,11 +49,11 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 }
 
 // removeFailed gives up a copy on a failed or missing disk once it has been replaced. If no disk can take its place,
-// the copy stays, because the disk may recover. With fewer hosts than copies, one on each is enough.
+// the copy stays, because the disk may recover. With fewer failure domains than copies, one on each is enough.
 func (p *planner) removeFailed(v *volume) bool {
-	needed := min(v.target, len(p.spare))
+	needed := min(v.target, p.staying.Count(v.domain))
 	for _, m := range v.failed {
-		if p.disks[m.Disk].Draining || p.hostsOf(v.good) < needed || !p.canGiveUp(v, m) {
+		if p.disks[m.Disk].Draining || p.domainsOf(v, v.good) < needed || !p.canGiveUp(v, m) {
 			continue
 		}
 		r := p.failedReason(m.Disk)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/messages"
 )
 
@@ -79,13 +80,15 @@ func (v *volume) otherSources() (disks []string) {
 	return disks
 }
 
-// noHostFor returns the blocker of a fragment for which all hosts are taken, or "".
+// noHostFor returns the blocker of a fragment for which all failure domains are taken, or "".
 func (p *planner) noHostFor(v *volume) string {
 	if !v.coded() || p.holders.Fits(v.shape()) || p.holders.Takes(v.shape(), p.locations(v.withOthers(nil))) {
 		return ""
 	}
 	scheme, next := v.row.Scheme(), "compaction moves the content to replicas"
 	switch {
+	case v.domain == durability.Disk && p.staying.Fits(v.shape()):
+		next = "replace the failed disk, or add one"
 	case p.replicasAreWeaker(v.row):
 		next = weakerReplicas
 	case !p.roomForReplicas(v.row):
@@ -95,6 +98,7 @@ func (p *planner) noHostFor(v *volume) string {
 	case p.staying.Fits(v.shape()):
 		next = "add a host, or " + next + " once the worker is decommissioned or draining"
 	}
-	return fmt.Sprintf("%s needs %d separate hosts, and %d can hold fragments; %s", scheme.Label(), scheme.Hosts(),
-		p.holders.Places(v.shape())/scheme.PerHost(), next)
+	needs, has := p.holders.Shortfall(v.shape())
+	return fmt.Sprintf("%s needs %d separate %ss, and %d can hold fragments; %s", scheme.Label(), needs, v.domain, has,
+		next)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"tiercel/cluster/compaction"
+	"tiercel/cluster/durability"
 	"tiercel/messages"
 )
 
@@ -21,7 +22,7 @@ func (p *planner) wantedNow(v *volume) int {
 	if len(v.excused) == 0 {
 		return v.wanted
 	}
-	wanted := v.target - p.hostsOf(v.excused)
+	wanted := v.target - p.domainsOf(v, v.excused)
 	if v.row.LiveBytes > 0 || compaction.Pinned(p.in.Pins, v.row) {
 		// Each reachable fragment beyond k-1 is worth one copy.
 		others := v.count(func(f *volume) bool { return f != v && (f.hasCopy() || len(f.pending) > 0) })
@@ -39,18 +40,18 @@ func lastCopyReason(disk string) reason {
 
 // awaitExcused adds a blocker to a job that cannot give up a copy of a volume until an excused copy is back.
 func (p *planner) awaitExcused(v *volume, key JobKey) {
-	if len(v.excused) > 0 && p.hostsOf(v.good) < v.wanted {
+	if len(v.excused) > 0 && p.domainsOf(v, v.good) < v.wanted {
 		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", messages.NodeOf(v.excused[0].Disk)))
 	}
 }
 
-// hostsInService counts the hosts that can hold copies and are not in maintenance.
-func (p *planner) hostsInService() int {
-	hosts := make(map[string]bool)
+// domainsInService counts the failure domains of new volumes that can hold copies and are not in maintenance.
+func (p *planner) domainsInService() int {
+	var inService durability.Topology
 	for i := range p.in.Disks {
-		if d := &p.in.Disks[i]; canHold(d) && d.Maintenance {
-			hosts[d.Machine()] = true
+		if d := &p.in.Disks[i]; canHold(d) && !d.Maintenance {
+			inService.Add(d.Location())
 		}
 	}
-	return p.hosts - len(hosts)
+	return inService.Count(p.domain())
 }

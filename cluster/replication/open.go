@@ -23,7 +23,7 @@ func (p *planner) openOnDraining() {
 		if row.State != messages.VolumeState_OPEN {
 			continue
 		}
-		least := tier.MinCopies(p.in.Tiers, model.Tier(row.Tier), len(workers))
+		least := tier.MinCopies(p.in.Tiers, model.Tier(row.Tier), tier.Domains(p.in.SingleHost, len(workers)))
 		if row.LicensedCopies > 0 {
 			least = min(least, int(row.LicensedCopies))
 		}
@@ -50,11 +50,14 @@ func (p *planner) openOnDraining() {
 			} else if !p.disks[disk].Reached {
 				why = awaitsDeadWorker(disk)
 			}
-			if p.hosts < o.least {
+			if able := p.holders.Count(p.domain()); able < o.least {
+				needed, added := "workers on separate hosts", "worker"
+				if p.in.SingleHost {
+					needed, added = "disks", "disk"
+				}
 				why = fmt.Sprintf("%d open volumes of the %s tier must stay open here: "+
-					"its writes need %d workers on separate hosts, but only %d can take them; "+
-					"add a worker, or lower min_copies of tier %d",
-					o.volumes, t.Name(), o.least, p.hosts, t)
+					"its writes need %d %s, but only %d can take them; add a %s, or lower min_copies of tier %d",
+					o.volumes, t.Name(), o.least, needed, able, added, t)
 			}
 			p.block(p.drainReason(disk).key, why)
 		}
@@ -103,17 +106,17 @@ func (p *planner) awaitDiskDrains() {
 // replaces and seals them, and then their copies are adapted. Without this the job would end too early, and a second
 // one would follow for the same change.
 func (p *planner) openToAdapt() {
-	hosts := p.hostsInService()
+	domains := p.domainsInService()
 	for _, row := range p.in.Rows {
 		if row.State != messages.VolumeState_OPEN || row.CommittedEnd == 0 || row.Scheme().Coded() {
 			continue
 		}
 		v := p.fragmentsOf(row)[0]
 		r := adaptReason(v, "fewer")
-		switch have := p.hostsOf(row.Members); {
+		switch have := p.domainsOf(v, row.Members); {
 		case have > v.target:
 			r = adaptReason(v, "more")
-		case have >= min(v.wanted, hosts):
+		case have >= min(v.wanted, domains):
 			continue
 		}
 		p.noteWork(r.key, r.cause, row.Id, 0)

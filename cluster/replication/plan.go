@@ -51,11 +51,11 @@ type planner struct {
 	disks   map[string]*Disk
 	ids     []string // of disks, sorted
 	volumes []*volume
-	hosts   int                 // of the disks that can hold copies
-	holders durability.Topology // those disks
-	staying durability.Topology // see stays
-	free    map[string]float64  // free bytes of each disk after all running and planned copies finish
-	spare   map[string]int64    // see spareByHost
+	cluster *messages.ClusterRow // see Input.cluster
+	holders durability.Topology  // the disks that can hold copies
+	staying durability.Topology  // see stays
+	free    map[string]float64   // free bytes of each disk after all running and planned copies finish
+	spare   map[string]int64     // see spareByDomain
 	jobs    jobs
 	// unfinished has the size of the copies that each disk is writing. free counts their written part twice, because
 	// the disk's report includes it already.
@@ -77,7 +77,8 @@ type planner struct {
 func newPlanner(in Input) *planner {
 	p := &planner{
 		in: in, disks: make(map[string]*Disk, len(in.Disks)), free: make(map[string]float64),
-		incoming: make(map[string]int), unfinished: make(map[string]float64), spare: spareByHost(in.Disks),
+		incoming: make(map[string]int), unfinished: make(map[string]float64),
+		cluster:   in.cluster(),
 		changedAt: make(map[string]uint64),
 		targets:   make(map[model.Tier]*targets), choices: make(map[model.Tier]int),
 	}
@@ -97,7 +98,7 @@ func newPlanner(in Input) *planner {
 		}
 	}
 	slices.Sort(p.ids)
-	p.hosts = p.holders.Hosts()
+	p.spare = spareByDomain(in.Disks, p.domain())
 	for c, on := range in.Settling { // sums: the order does not matter
 		if d := p.disks[c.Disk]; on && d != nil && present(d.State) && !d.DiskFailed { // others receive nothing
 			p.incoming[c.Disk]++

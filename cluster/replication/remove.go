@@ -36,7 +36,7 @@ func (p *planner) remove(v *volume) {
 	if v.changing() {
 		return
 	}
-	if p.removeCancelled(v) || p.hostsOf(v.good) < v.wanted {
+	if p.removeCancelled(v) || p.domainsOf(v, v.good) < v.wanted {
 		return
 	}
 	if !p.removeLeaving(v) && !p.removeFailed(v) && !p.removeUnfinished(v) {
@@ -47,7 +47,8 @@ func (p *planner) remove(v *volume) {
 // evacuated returns the members on disks that are gone, without the replicas that no host can replace. Those stay, and
 // no job waits for them, so that a decommissioned worker can return without copying them again.
 func (p *planner) evacuated(v *volume) []*messages.VolumeMember {
-	if p.hosts >= v.target || v.coded() || v.row.State != messages.VolumeState_SEALED || v.row.AwaitsScan() {
+	replaceable := p.holders.Count(v.domain) >= v.target
+	if replaceable || v.coded() || v.row.State != messages.VolumeState_SEALED || v.row.AwaitsScan() {
 		return v.gone
 	}
 	return slices.DeleteFunc(slices.Clone(v.gone), func(m *messages.VolumeMember) bool {
@@ -153,7 +154,7 @@ func (p *planner) surplus(v *volume, disks []string, keep string) (best string) 
 	var crowded, farthest int
 	for _, disk := range slices.Sorted(slices.Values(disks)) {
 		rest := without(disks, disk)
-		if durability.Domains(p.locations(rest))[durability.Host] < v.wanted {
+		if durability.Domains(p.locations(rest))[v.domain] < v.wanted {
 			continue
 		}
 		survives, crowding := p.survival(v, rest), 0
@@ -208,11 +209,13 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
 		return 1
 	}
-	hosts := p.hosts
-	if d := p.disks[m.Disk]; d != nil && canHold(d) && p.holders.DisksOn(d.Machine()) == 1 {
-		hosts--
+	domains := p.holders.Count(v.domain)
+	if d := p.disks[m.Disk]; d != nil && canHold(d) {
+		if lastOfDomain := v.domain == durability.Disk || p.holders.DisksOn(d.Machine()) == 1; lastOfDomain {
+			domains--
+		}
 	}
-	return max(1, min(v.byTier, hosts))
+	return max(1, min(v.byTier, domains))
 }
 
 // giveUp plans to give up a copy, or first to read another one. It always returns true, because only one copy of a

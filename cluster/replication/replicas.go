@@ -15,12 +15,12 @@ import (
 // stays reports whether a disk remains in the cluster, even if it is unreachable now.
 func stays(d *Disk) bool { return d.State < messages.WorkerState_DECOMMISSIONED && !d.Draining }
 
-// spareByHost returns the sum of Disk.Spare for each host that stays.
-func spareByHost(disks []Disk) map[string]int64 {
+// spareByDomain returns the sum of Disk.Spare for each host, or each disk, that stays.
+func spareByDomain(disks []Disk, domain durability.Level) map[string]int64 {
 	spare := make(map[string]int64)
 	for i := range disks {
 		if d := &disks[i]; stays(d) {
-			spare[d.Machine()] += max(0, d.Spare)
+			spare[d.Location().DomainID(domain)] += max(0, d.Spare)
 		}
 	}
 	return spare
@@ -48,7 +48,8 @@ func (p *planner) replicasAreWeaker(row *messages.VolumeRow) bool {
 		}
 		return durability.Location{}, false
 	})
-	return !p.staying.Best(durability.ShapeOf(model.Replicated, p.replicasOf(row))).Survives.Keeps(now)
+	replicas := durability.ShapeOf(model.Replicated, p.replicasOf(row)).By(p.domain())
+	return !p.staying.Best(replicas).Survives.Keeps(now)
 }
 
 const weakerReplicas = "replicas would survive less than the remaining fragments; add a host, or change the rule"
@@ -61,12 +62,12 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 	for _, row := range p.in.Rows {
 		from := slices.IndexFunc(drains, func(k JobKey) bool { return k.holds(row) })
 		if from < 0 || !row.Scheme().Coded() || row.LiveBytes <= 0 ||
-			p.staying.Fits(durability.ShapeOf(row.Scheme(), 0)) {
+			p.staying.Fits(durability.ShapeOf(row.Scheme(), 0).By(durability.DomainOf(p.cluster, row))) {
 			continue
 		}
 		if p.replicasAreWeaker(row) {
-			warnings = []string{fmt.Sprintf("the drain cannot finish: %d hosts are too few for %s; %s",
-				len(p.spare), row.Scheme().Label(), weakerReplicas)}
+			warnings = []string{fmt.Sprintf("the drain cannot finish: %d %ss are too few for %s; %s",
+				len(p.spare), p.domain(), row.Scheme().Label(), weakerReplicas)}
 			continue
 		}
 		bytes, length := row.LiveBytes*int64(row.Scheme().Data()), int64(max(row.SealedEnd, row.CommittedEnd))
@@ -75,13 +76,13 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 		for _, m := range row.Members {
 			before += length
 			if d := p.disks[m.Disk]; d != nil && stays(d) {
-				freed[d.Machine()] += length
+				freed[d.Location().DomainID(p.domain())] += length
 			}
 		}
 		moves = append(moves, Move{
 			Volume: row.Id, Tier: model.Tier(row.Tier), Bytes: uint64(bytes), From: drains[from].Subject,
 			Job: drains[from],
-			Why: fmt.Sprintf("too few hosts remain for %v: its content moves to replicas", row.Scheme()),
+			Why: fmt.Sprintf("too few %ss remain for %v: its content moves to replicas", p.domain(), row.Scheme()),
 		})
 	}
 	if len(moves) == 0 {
@@ -91,9 +92,9 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 		room += min(bytes+freed[host], content) // a host takes only one replica
 	}
 	warnings = append(warnings, fmt.Sprintf(
-		"%d hosts are too few for erasure-coded content, which moves to replicas and "+
-			"then takes %s of disk instead of %s; add a host first to avoid that",
-		len(p.spare), size(after), size(before)))
+		"%d %[2]ss are too few for erasure-coded content, which moves to replicas and "+
+			"then takes %s of disk instead of %s; add a %[2]s first to avoid that",
+		len(p.spare), p.domain(), size(after), size(before)))
 	if room < after || !starts {
 		warnings = append(warnings, noRoomForReplicas+", so the drain cannot finish; add a host or delete files")
 	}

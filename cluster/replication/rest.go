@@ -23,9 +23,13 @@ func NewRest(cluster *messages.ClusterRow) *Rest {
 	return &Rest{cluster: cluster, places: make(map[string]durability.Location)}
 }
 
-// Fits reports whether the tiers still want the same numbers of copies. A nil rule fits nothing.
+// Fits reports whether the tiers still want the same numbers of copies, in the same failure domains. A nil rule fits
+// nothing.
 func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
-	return r != nil && !slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
+	if r == nil || !durability.SameDomains(r.cluster, cluster) {
+		return false
+	}
+	return !slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
 		return tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor)) !=
 			tier.Wanted(r.cluster.Tiers, t, int(r.cluster.ReplicationFactor))
 	})
@@ -61,7 +65,8 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 		len(row.Members) != tier.WantedOf(row, r.cluster.Tiers, int(r.cluster.ReplicationFactor)) {
 		return false
 	}
-	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), len(row.Members))}
+	domain := durability.DomainOf(r.cluster, row)
+	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), len(row.Members)).By(domain)}
 	members := make([]durability.Location, 0, 8)
 	for _, m := range row.Members {
 		at := r.places[m.Disk]

@@ -119,6 +119,7 @@ func (p *planner) whyNoTarget(v *volume, holders []string, yields bool) string {
 	t := p.targetsFor(v)
 	if t.refusals == "" {
 		req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
+		req.Goal.Shape = req.Goal.By(v.domain)
 		_, judged := placement.Pick(req, p.candidates(v, yields, p.ids, nil), p.in.Ranking)
 		t.refusals = placement.Refusals(judged)
 	}

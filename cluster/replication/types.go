@@ -73,6 +73,7 @@ type Input struct {
 	Brake             bool               // mass repair is held
 	BrakeReason       string
 	Settings          *messages.Settings // may be nil
+	SingleHost        bool               // as in the cluster row
 	// Settling has the copies that disks are making or checking now. Failed has those that failed lately, with the
 	// reason; this plan does not try them again.
 	Settling map[Copy]bool
@@ -83,6 +84,11 @@ type Input struct {
 	JustVerified map[Copy]bool
 	// PerDisk limits the concurrent copies to one disk, and Total those to all disks; 0 means no limit.
 	PerDisk, Total int
+}
+
+// cluster returns the fields of the cluster row that decide about failure domains.
+func (in *Input) cluster() *messages.ClusterRow {
+	return &messages.ClusterRow{Settings: in.Settings, SingleHost: in.SingleHost}
 }
 
 // Kind says what a Step does.

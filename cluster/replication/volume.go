@@ -18,9 +18,10 @@ type volume struct {
 	tier     model.Tier
 	fragment uint32
 	all      []*volume           // the fragments of row, including this one
+	domain   durability.Level    // see durability.DomainOf
 	survives durability.Survival // of the whole volume, with its intact members that can be read
 	// Numbers of copies: byTier is what the tier wants, target what this volume should have, and wanted as much of
-	// target as there are hosts.
+	// target as there are failure domains.
 	byTier, target, wanted int
 	good                   []*messages.VolumeMember // verified, on a present disk that stays
 	leaving                []*messages.VolumeMember // on a present disk that is being drained
@@ -41,7 +42,7 @@ func present(s messages.WorkerState) bool {
 }
 
 func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
-	v := &volume{row: row, tier: model.Tier(row.Tier), fragment: fragment}
+	v := &volume{row: row, tier: model.Tier(row.Tier), fragment: fragment, domain: durability.DomainOf(p.cluster, row)}
 	v.byTier = tier.WantedOf(row, p.in.Tiers, p.in.ReplicationFactor) / row.Scheme().Fragments()
 	v.target = v.byTier
 	if row.State == messages.VolumeState_RETIRING {
@@ -49,7 +50,7 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 		v.target = min(v.target, max(1, len(row.Members)))
 	}
 	v.good = make([]*messages.VolumeMember, 0, v.target)
-	v.wanted = max(1, min(v.target, p.hosts))
+	v.wanted = max(1, min(v.target, p.holders.Count(v.domain)))
 	for _, m := range byDisk(row.Members) {
 		if m.Fragment != fragment {
 			continue

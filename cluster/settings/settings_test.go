@@ -14,6 +14,7 @@ func TestDefaults_AreThoseThatTheDesignNames(t *testing.T) {
 		ScrubBytesPerSecond: 8 << 20, WeightFree: 0.40, WeightDisk: 0.30, WeightLoad: 0.20, WeightLatency: 0.10,
 		WarnUsedShare: 0.80, FullUsedShare: 0.90, ReadOnlyUsedShare: 0.97,
 		CompactDeadShare: 0.30, MergeBelowBytes: 64 << 20, RebalanceSpread: 0.10, AutoRebalance: true,
+		AcrossDisks:         true,
 		UploadExpirySeconds: 7 * 24 * 3600, BackupKeepSeconds: 24 * 3600, ErasureMinBytes: 256 << 10,
 		AccessLeaseSeconds: 60, ScrubPeriodSeconds: 30 * 24 * 3600,
 	}

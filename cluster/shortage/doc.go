@@ -3,7 +3,7 @@
 //
 // It decides nothing, and is pure: rows come in, sentences go out. It asks cluster/license,
 // cluster/tier and cluster/voters for their rules instead of repeating them, and imports
-// cluster/model and messages besides. Read shortage.go.
+// cluster/model and messages besides. Read shortage.go, then log.go.
 //
 // The codes of its warnings are in cluster/warning.
 package shortage

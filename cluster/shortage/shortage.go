@@ -21,8 +21,12 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 	hosts, stay := present(nodes, rows)
 	grant := license.Of(cluster.License).Kept()
 	for _, t := range model.Tiers {
-		if license.Replicates(cluster, t) {
-			out = append(out, copies(cluster, t, hosts, stay, decommissioned(rows))...)
+		switch {
+		case !license.Replicates(cluster, t):
+		case cluster.SingleHost:
+			out = append(out, copiesOnDisks(cluster, t, workingDisks(nodes, rows))...)
+		default:
+			out = append(out, copies(cluster, t, hosts, stay, decommissioned(rows), workingDisks(nodes, rows))...)
 		}
 	}
 	if cluster.Failover && grant.Has(license.Failover) && hosts == 2 && voters.Size(hosts, true) == 1 {
@@ -34,10 +38,13 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 
 // Waits reports whether writes of any tier wait because there are too few workers.
 func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) bool {
-	hosts, stay := present(nodes, rows)
+	domains, stay := present(nodes, rows)
+	if cluster.GetSingleHost() {
+		domains = workingDisks(nodes, rows)
+	}
+	owned := tier.Domains(cluster.GetSingleHost(), stay+decommissioned(rows))
 	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
-		least := tier.MinCopies(cluster.GetTiers(), t, stay+decommissioned(rows))
-		return stay > 0 && license.Replicates(cluster, t) && hosts < least
+		return stay > 0 && license.Replicates(cluster, t) && domains < tier.MinCopies(cluster.GetTiers(), t, owned)
 	})
 }
 
@@ -105,8 +112,39 @@ func stays(d *messages.DiskRow) bool {
 	return !d.Draining && d.State < messages.DiskState_DISK_REPLACED
 }
 
-func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down int) []*messages.Warning {
+// workingDisks counts the disks that stay, and of which the log has no fault.
+func workingDisks(nodes []string, rows []*messages.WorkerRow) (n int) {
+	for i, row := range rows {
+		for _, d := range row.ContentDisks(nodes[i]) {
+			if row.State != messages.WorkerState_LEFT && !d.Draining && d.State == messages.DiskState_DISK_HEALTHY {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// copiesOnDisks is copies for a cluster whose failure domain is the disk.
+func copiesOnDisks(cluster *messages.ClusterRow, t model.Tier, disks int) []*messages.Warning {
+	have := counted(disks, "disk works", "disks work")
+	if least := tier.MinCopies(cluster.Tiers, t, tier.Domains(true, 1)); disks < least {
+		return warning.WritesBlocked.Each(fmt.Sprintf("writes to tier %d are blocked: they need %d separate disks "+
+			"(min_copies), but only %s; add or replace a disk. To accept writes with fewer copies, remove the lost "+
+			"disks with 'tiercel disks rm', or run 'tiercel tier set %[1]d --min-copies 1'", t, least, have))
+	}
+	if wanted := tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor)); disks < wanted {
+		return warning.TooFewHosts.Each(fmt.Sprintf("tier %d needs %d separate disks for its copies, but only %s; "+
+			"add disks or workers, or lower the copies of tier %[1]d", t, wanted, have))
+	}
+	return nil
+}
+
+func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down, disks int) []*messages.Warning {
 	remedy := fmt.Sprintf("add workers, or lower the copies of tier %d", t)
+	if stay == 1 && down == 0 && disks > 1 && !cluster.GetSettings().GetAcrossDisks() {
+		remedy = "add workers, or keep the copies on its separate disks, which takes that many times the space: " +
+			"'tiercel config set placement.across_disks=true'"
+	}
 	if hosts < stay {
 		remedy = "add a worker on another host or, for a local test, restart each node with its own --host"
 	}

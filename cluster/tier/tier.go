@@ -122,6 +122,9 @@ func AllowsScheme(rows []*messages.TierRow, tier model.Tier, replicationFactor i
 		s.Parity() >= Wanted(rows, tier, replicationFactor)-1
 }
 
+// ArchiveCopies is the least number of copies that the archive of the catalog should have, whatever the licence.
+const ArchiveCopies = 2
+
 // WantedOf returns how many copies a volume should have, capped by the licence under which it was created. A coded
 // volume wants one member for each fragment.
 func WantedOf(row *messages.VolumeRow, rows []*messages.TierRow, replicationFactor int) int {
@@ -130,7 +133,10 @@ func WantedOf(row *messages.VolumeRow, rows []*messages.TierRow, replicationFact
 	}
 	wanted := Wanted(rows, model.Tier(row.GetTier()), replicationFactor)
 	if most := int(row.GetLicensedCopies()); most > 0 {
-		return min(wanted, most)
+		wanted = min(wanted, most)
+	}
+	if row.GetArchive() {
+		return max(wanted, ArchiveCopies)
 	}
 	return wanted
 }
@@ -163,6 +169,15 @@ func MinCopies(rows []*messages.TierRow, tier model.Tier, workers int) int {
 		return 1
 	}
 	return max(1, min(2, workers))
+}
+
+// Domains returns the number that MinCopies takes in a cluster with this many workers. If disks are the failure domain,
+// there are at least two. Failed disks count like decommissioned workers.
+func Domains(singleHost bool, workers int) int {
+	if singleHost {
+		return 2
+	}
+	return workers
 }
 
 func appendRules(rules []rule, patterns []string, tier model.Tier) []rule {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tiercel/cluster/durability"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -14,15 +15,26 @@ func (p *planner) minCopies(t Class) int {
 	if t.Scheme.Coded() {
 		return t.Scheme.Fragments()
 	}
-	if p.in.Single[t.Tier] {
+	if p.in.Single[t.Tier] || t.Archive { // repair gives the archive its second copy when a disk returns
 		return 1
 	}
-	return tier.MinCopies(p.in.Tiers, t.Tier, p.in.Workers)
+	return tier.MinCopies(p.in.Tiers, t.Tier, tier.Domains(p.in.SingleHost, p.in.Workers))
+}
+
+// domain returns the failure domain of new volumes.
+func (p *planner) domain(t Class) durability.Level {
+	if p.in.SingleHost || t.Archive || p.in.Owed[t].SharesHosts {
+		return durability.Disk
+	}
+	return durability.Host
 }
 
 func (p *planner) wanted(t Class) int {
 	if t.Scheme.Coded() {
 		return t.Scheme.Fragments()
+	}
+	if t.Archive {
+		return tier.ArchiveCopies
 	}
 	if p.in.Single[t.Tier] {
 		return 1
@@ -78,6 +90,11 @@ func (p *planner) best(t Class) (members []string, judged []placement.Evaluation
 		p.reach[t] = withinClass
 	}
 	if least := p.minCopies(t); len(members) < least {
+		if p.in.SingleHost {
+			return nil, judged, fmt.Sprintf("the %s tier needs %d separate disks, but only %d can be used%s; "+
+				"add a disk or, to accept fewer copies, remove the lost one or lower min_copies",
+				t.Tier.Name(), least, len(members), placement.Refusals(judged))
+		}
 		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
 			t.Tier.Name(), least, len(members), p.in.Workers, placement.Refusals(judged))
 		sharesHost := func(j placement.Evaluation) bool {
@@ -171,6 +188,6 @@ func (p *planner) pickFrom(
 ) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
 		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
-		Goal: placement.GoalKeeping(p.in.Owed[t], t.Scheme, disks),
+		Goal: placement.GoalKeeping(p.in.Owed[t].Survives, t.Scheme, p.domain(t), disks),
 	}, disks, p.ranking)
 }

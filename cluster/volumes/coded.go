@@ -12,16 +12,19 @@ import (
 const CauseSchemeNotAllowed = "its tier or the licence no longer allows its erasure scheme"
 
 func compareClasses(a, b Class) int {
-	if a.Widest != b.Widest {
-		if a.Widest {
+	rank := func(t Class) int {
+		switch {
+		case t.Archive:
+			return 2
+		case t.Widest:
 			return 1
 		}
-		return -1
+		return 0
 	}
-	return cmp.Or(cmp.Compare(a.Tier, b.Tier), cmp.Compare(a.Scheme, b.Scheme))
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Tier, b.Tier), cmp.Compare(a.Scheme, b.Scheme))
 }
 
-// classesOnDemand returns the coded and the widest classes that have volumes or writes, in order.
+// classesOnDemand returns the classes of that kind that have volumes or writes, in order.
 func (p *planner) classesOnDemand() []Class {
 	classes := slices.Concat(slices.SortedFunc(maps.Keys(p.large), compareClasses),
 		slices.SortedFunc(maps.Keys(p.in.Entries), compareClasses))

@@ -10,8 +10,8 @@
 // Open volumes follow the disks: when a new one would be at a clearly better place, it
 // is made and takes over.
 //
-// It imports cluster/model, cluster/placement, cluster/tier and messages. Read plan.go,
-// then follow.go, place.go, large.go, spread.go and coded.go.
+// It imports cluster/license, cluster/model, cluster/placement, cluster/tier and messages. Read plan.go,
+// then follow.go, place.go, large.go, spread.go, coded.go and archive.go.
 //
 // It takes what members survive from cluster/durability.
 package volumes

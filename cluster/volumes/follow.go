@@ -59,9 +59,12 @@ func (p *planner) follow() {
 		p.routeLarge(Class{Tier: t}, plans[t])
 	}
 	for _, t := range p.classesOnDemand() {
-		if t.Widest {
+		switch {
+		case t.Archive:
+			p.routeLarge(t, p.planArchive(t))
+		case t.Widest:
 			p.routeLarge(t, p.planWidest(t))
-		} else {
+		default:
 			p.routeLarge(t, p.planCoded(t))
 		}
 	}

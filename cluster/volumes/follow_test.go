@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/volumes"
 	"tiercel/messages"
@@ -18,7 +17,7 @@ import (
 
 // cluster is a set of workers and their open volumes, of which every action succeeds.
 type cluster struct {
-	owed    map[volumes.Class]durability.Survival
+	owed    map[volumes.Class]volumes.Owed
 	workers []volumes.Disk
 	rows    []*messages.VolumeRow
 	tiers   []*messages.TierRow

@@ -74,6 +74,9 @@ func (p *planner) whyReplace(t Class, o *open, plan *tierPlan) (cause string) {
 	if plan == nil && t.Widest {
 		return causeNotWider
 	}
+	if t.Archive && len(p.in.Entries[t]) == 0 {
+		return causeArchiveNotApart
+	}
 	if plan != nil {
 		cause = p.whyMove(t, o.replicas, plan.best)
 	} else if t.Scheme.Coded() {
@@ -209,8 +212,8 @@ func (p *planner) createInTurn(l Lane, primary, after string, others []*open, be
 		members = p.rotateFollowers(members)
 	}
 	p.actions = append(p.actions, Action{
-		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: l.Large, Widest: t.Widest, Replicas: members,
-		Cause: placement.Decision(judged, p.wanted(t)),
+		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: l.Large, Widest: t.Widest, Archive: t.Archive,
+		SharesHosts: p.in.Owed[t].SharesHosts, Replicas: members, Cause: placement.Decision(judged, p.wanted(t)),
 	})
 	return members
 }

@@ -103,7 +103,7 @@ func scoresHigher(old, best []float64) bool {
 // placeOf rates a set of disks for a volume of a tier.
 func (p *planner) placeOf(t Class, members []string) (at place) {
 	var placed []durability.Location
-	goal := durability.Goal{Shape: durability.ShapeOf(t.Scheme, len(members))}
+	goal := durability.Goal{Shape: durability.ShapeOf(t.Scheme, len(members)).By(p.domain(t))}
 	for i, disk := range members {
 		d := p.byID[disk]
 		if d == nil {
@@ -130,7 +130,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 		}
 	}
 	at.copies, at.survives = len(placed), durability.Of(goal.Need, placed)
-	at.owes = !at.survives.Keeps(p.in.Owed[t])
+	at.owes = !at.survives.Keeps(p.in.Owed[t].Survives)
 	slices.SortFunc(at.scores, func(a, b float64) int { return cmp.Compare(b, a) })
 	return at
 }

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
@@ -12,13 +11,14 @@ import (
 
 // Class groups the volumes that can take the same writes.
 type Class struct {
-	Tier   model.Tier
-	Scheme model.Scheme
-	Widest bool // see widest.go
+	Tier    model.Tier
+	Scheme  model.Scheme
+	Widest  bool // see widest.go
+	Archive bool // see archive.go
 }
 
-// OnDemand reports whether the class has volumes only while it gets writes.
-func (t Class) OnDemand() bool { return t.Scheme.Coded() || t.Widest }
+// OnDemand reports whether the class has volumes only while it has a route.
+func (t Class) OnDemand() bool { return t.Scheme.Coded() || t.Widest || t.Archive }
 
 // Route identifies the large or coded writes that one node sends in one class.
 type Route struct {
@@ -28,20 +28,22 @@ type Route struct {
 
 // Action is one step towards a usable set of volumes.
 type Action struct {
-	Kind       Kind
-	Tier       model.Tier // Create, Open, Readmit
-	Scheme     model.Scheme
-	Volume     uint64
-	Generation uint64   // of the row
-	Start      uint64   // Open: where appends begin
-	Recovered  uint64   // Reopen: intact length of the member
-	Replicas   []string // Open, Seal: all of the row; Create, Readmit: the chosen ones
-	Reachable  []string // Seal: members that have a copy and can be fenced
-	Cause      string   // Seal, Create
-	Large      bool     // Create: for large writes
-	Widest     bool     // Create: as in Class
-	Planned    bool     // Seal: the volume works, so its writes in flight finish first
-	Urgent     bool     // Seal: planned, but its writes in flight are faster if they start again elsewhere
+	Kind        Kind
+	Tier        model.Tier // Create, Open, Readmit
+	Scheme      model.Scheme
+	Volume      uint64
+	Generation  uint64   // of the row
+	Start       uint64   // Open: where appends begin
+	Recovered   uint64   // Reopen: intact length of the member
+	Replicas    []string // Open, Seal: all of the row; Create, Readmit: the chosen ones
+	Reachable   []string // Seal: members that have a copy and can be fenced
+	Cause       string   // Seal, Create
+	Large       bool     // Create: for large writes
+	Widest      bool     // Create: as in Class
+	Archive     bool     // Create: as in Class
+	SharesHosts bool     // Create: as in Owed
+	Planned     bool     // Seal: the volume works, so its writes in flight finish first
+	Urgent      bool     // Seal: planned, but its writes in flight are faster if they start again elsewhere
 }
 
 // Kind says what an Action does.
@@ -77,8 +79,8 @@ type Usable struct {
 	Headroom bool
 	// Large: it takes only large writes. All coded volumes are large.
 	Large bool
-	// Widest is as in Class. Such volumes are large, too.
-	Widest bool
+	// Widest and Archive are as in Class. Such volumes are large, too.
+	Widest, Archive bool
 	// Routes are those whose writes it takes. An ordinary volume has the routes that cannot get their own.
 	Routes []Route
 }
@@ -96,6 +98,8 @@ type Input struct {
 	Disks []Disk
 	// Workers counts the nodes that have not left, including those without a disk.
 	Workers int
+	// SingleHost is as in the cluster row.
+	SingleHost bool
 	// Fresh are the volumes whose creation, or whose present generation, this master
 	// logged and for which the disks have not been asked to open a file yet.
 	Fresh map[uint64]bool
@@ -113,7 +117,7 @@ type Input struct {
 	// Entries are the nodes through which large or coded writes have arrived, as in Route.
 	Entries map[Class][]string
 	// Owed has, for each widest class, what the newest move that had to wait for it must survive.
-	Owed map[Class]durability.Survival
+	Owed map[Class]Owed
 	// Demand has the lanes under load. DemandUnknown is set while a new master cannot tell that a lane has none.
 	Demand        map[Lane]Demand
 	DemandUnknown bool
@@ -196,7 +200,7 @@ type planner struct {
 
 // row judges one open volume.
 func (p *planner) row(row *messages.VolumeRow) {
-	t, into := Class{model.Tier(row.Tier), row.Scheme(), row.Widest}, p.open
+	t, into := Class{model.Tier(row.Tier), row.Scheme(), row.Widest, row.Archive}, p.open
 	if row.Large {
 		into = p.large
 	}
@@ -247,7 +251,7 @@ func (p *planner) seal(u *Usable, cause string) {
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	u := Usable{
 		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Large: row.Large,
-		Widest: row.Widest,
+		Widest: row.Widest, Archive: row.Archive,
 	}
 	for i, m := range row.Members {
 		u.Replicas = append(u.Replicas, m.Disk)

@@ -7,6 +7,13 @@ import "tiercel/cluster/durability"
 // which uses those disks, too, and takes no writes of clients. It also serves records that would lose a host or a rack
 // where new volumes give that up for a larger domain.
 
+// Owed is what a moved record needs of a widest volume.
+type Owed struct {
+	Survives durability.Survival
+	// SharesHosts is true if that takes several members on one host. See durability.Topology.ForMove.
+	SharesHosts bool
+}
+
 const causeNotWider = "the other volumes of its tier survive as much"
 
 // planWidest returns where the volume of a widest class goes, or nil if it would survive no more than the others. It
@@ -18,7 +25,7 @@ func (p *planner) planWidest(t Class) *tierPlan {
 	if p.whyNotCoded(usual, at) != "" {
 		at.survives = durability.Unavailable
 	}
-	at.owes = !at.survives.Keeps(p.in.Owed[t])
+	at.owes = !at.survives.Keeps(p.in.Owed[t].Survives)
 	var plan *tierPlan
 	least := withinClass
 	for r := withinClass; r <= ontoSlowDisks; r++ {

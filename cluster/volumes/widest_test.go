@@ -57,7 +57,7 @@ func TestPlan_AWidestVolumeKeepsARackThatOthersGiveUpForADatacenter(t *testing.T
 	c.entries[class] = []string{""}
 	c.converge(t)
 	assert.Empty(t, c.coded())
-	c.owed = map[volumes.Class]durability.Survival{class: {2, 2, 2, 0}}
+	c.owed = map[volumes.Class]volumes.Owed{class: {Survives: durability.Survival{2, 2, 2, 0}}}
 	c.converge(t)
 	if assert.Len(t, c.coded(), 1) {
 		assert.Subset(t, c.coded()[0].Nodes(), []string{"a", "b", "c"})

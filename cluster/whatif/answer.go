@@ -46,7 +46,8 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 			unreadable[i] = append(unreadable[i], row.Id)
 			r.Tiers[i].UnreadableBytes += uint64(max(0, row.ContentBytes))
 		case have < wanted:
-			repairs[i].add(row, wanted, wanted-have, remain)
+			shape := durability.ShapeOf(row.Scheme(), wanted).By(durability.DomainOf(s.Cluster, row))
+			repairs[i].add(row, shape, wanted-have, remain)
 		}
 	}
 	all := newRepair()
@@ -128,8 +129,8 @@ func newRepair() repair {
 	return repair{shapes: make(map[durability.Shape]bool), barred: make(map[string]uint64)}
 }
 
-func (r *repair) add(row *messages.VolumeRow, wanted, missing int, remain []*disk) {
-	shape, length := durability.ShapeOf(row.Scheme(), wanted), max(row.SealedEnd, row.CommittedEnd)
+func (r *repair) add(row *messages.VolumeRow, shape durability.Shape, missing int, remain []*disk) {
+	length := max(row.SealedEnd, row.CommittedEnd)
 	most := min(missing, shape.PerHost)
 	r.bytes += uint64(missing) * length
 	r.perHost += uint64(most) * length

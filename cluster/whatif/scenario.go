@@ -181,7 +181,8 @@ func (s *Scenario) LacksStandby() bool {
 	return len(s.voters()) == 1 && len(s.Log) > 1 && !slices.ContainsFunc(s.Log, standsBy)
 }
 
-// WritableHosts returns how many hosts would have room for new content of a tier.
+// WritableHosts returns how many hosts would have room for new content of a tier. Where disks are the failure domain,
+// it counts those.
 func (s *Scenario) WritableHosts(t model.Tier) int {
 	var writable durability.Topology
 	for id, d := range s.disks { // a set: the order does not matter
@@ -190,7 +191,7 @@ func (s *Scenario) WritableHosts(t model.Tier) int {
 			writable.Add(d.Location)
 		}
 	}
-	return writable.Hosts()
+	return writable.Count(durability.DomainIn(s.Cluster))
 }
 
 // WhyTooFewHosts says that the writes of a tier would fail for lack of hosts, or returns "".
@@ -201,12 +202,13 @@ func (s *Scenario) WhyTooFewHosts(t model.Tier) string {
 			workers++
 		}
 	}
+	workers = tier.Domains(s.Cluster.GetSingleHost(), workers)
 	if !license.Replicates(s.Cluster, t) {
 		workers = 1
 	}
 	if least, hosts := tier.MinCopies(s.Cluster.Tiers, t, workers), s.WritableHosts(t); hosts < least {
-		return fmt.Sprintf("writes to tier %d would fail: they need %d hosts (min_copies), and %d would remain",
-			t, least, hosts)
+		return fmt.Sprintf("writes to tier %d would fail: they need %d %ss (min_copies), and %d would remain",
+			t, least, durability.DomainIn(s.Cluster), hosts)
 	}
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/tier"
@@ -76,14 +77,27 @@ func (v *View) AllFailing() (how string) {
 
 // OthersHaveRoom reports whether enough workers have so much room that the volumes of a tier will move there.
 func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
-	nodes := make(map[string]bool)
+	places := make(map[string]bool)
 	for disk, s := range v.reported() {
 		if r := s.Report; s.Present(now) && placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t) >=
 			int64(s.Granted+placement.Plenty(r.TotalBytes)) {
-			nodes[messages.NodeOf(disk)] = true
+			places[v.placeOf(disk)] = true
 		}
 	}
-	return len(nodes) >= tier.MinCopies(nil, t, len(v.Nodes))
+	return len(places) >= tier.MinCopies(nil, t, tier.Domains(v.replicatesOnDisks(t), len(v.Nodes)))
+}
+
+// replicatesOnDisks reports whether the copies of a tier go to the disks of a single host.
+func (v *View) replicatesOnDisks(t model.Tier) bool {
+	return v.Cluster.GetSingleHost() && license.Replicates(v.Cluster, t)
+}
+
+// placeOf returns the node of a disk, or the disk itself if that is the failure domain.
+func (v *View) placeOf(disk string) string {
+	if v.Cluster.GetSingleHost() {
+		return disk
+	}
+	return messages.NodeOf(disk)
 }
 
 // JobFits reports whether the disks together have room for a job to store a file in a tier.
@@ -92,15 +106,20 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 	if !scheme.Coded() {
 		members = tier.Wanted(v.Cluster.GetTiers(), t, int(v.Cluster.GetReplicationFactor()))
 	}
+	perPlace := scheme.PerHost()
+	if v.Cluster.GetSingleHost() {
+		perPlace = 1
+		members = license.Copies(v.Cluster, t, members)
+	}
 	var room int64
-	byNode, most := make(map[string]int64), each*int64(scheme.PerHost())
+	byPlace, most := make(map[string]int64), each*int64(perPlace)
 	for disk, s := range v.reported() {
-		node := messages.NodeOf(disk)
-		more := min(most-byNode[node], max(0, placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())))
-		byNode[node] += more
+		place, free := v.placeOf(disk), placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())
+		more := min(most-byPlace[place], max(0, free))
+		byPlace[place] += more
 		room += more
 	}
-	return room >= each*int64(min(members, len(byNode)*scheme.PerHost()))
+	return room >= each*int64(min(members, len(byPlace)*perPlace))
 }
 
 // MetadataRoom returns how many more bytes metadata may take: on a majority of the log's members, and on enough workers

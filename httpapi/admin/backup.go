@@ -10,6 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/shortage"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -169,6 +170,7 @@ func learnArchive(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStat
 		CheckpointIndex: reply.CheckpointIndex, CheckpointBytes: int64(reply.CheckpointBytes),
 		CheckpointAt: timeOf(reply.CheckpointUnixMs), JournalIndex: reply.JournalIndex,
 		LagSeconds: float64(reply.LagMs) / 1000, StoredBytes: int64(reply.StoredBytes),
+		Copies: int(reply.Copies), IfLogIsLost: shortage.LogLoss(r, reply),
 	}
 	if reply.Failure != "" {
 		a.Archive.Failure = &reply.Failure

@@ -5,7 +5,9 @@ import (
 	"strconv"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/license"
 	"tiercel/cluster/model"
+	tierrules "tiercel/cluster/tier"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -52,16 +54,11 @@ var tierTraits = map[model.Tier]struct{ replication, disk, consistency string }{
 	model.TierRebuildable: {"async", "hdd", "best_effort"},
 }
 
-// minCopiesOf returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
-// are at least two workers, and one otherwise.
-func minCopiesOf(status *messages.ClusterStatusReply, tier model.Tier) uint32 {
-	if row := tierRow(status.GetCluster(), tier); row.GetMinCopies() > 0 {
-		return row.MinCopies
-	}
-	if tier != model.TierCritical {
-		return 1
-	}
-	return max(1, min(2, uint32(WorkersOf(status).Total)))
+// minCopiesOf returns how many copies a write needs.
+func minCopiesOf(status *messages.ClusterStatusReply, t model.Tier) uint32 {
+	cluster := status.GetCluster()
+	onDisks := cluster.GetSingleHost() && license.Replicates(cluster, t)
+	return uint32(tierrules.MinCopies(cluster.GetTiers(), t, tierrules.Domains(onDisks, WorkersOf(status).Total)))
 }
 
 // ListTiers answers GET /tiers.

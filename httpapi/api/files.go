@@ -39,10 +39,12 @@ type Receipt struct {
 
 // ReceiptTier is the tier that was asked for and what has been achieved.
 type ReceiptTier struct {
-	Asked         int `json:"asked"` // that of the path if none was asked for
-	Achieved      int `json:"achieved"`
-	CopiesWanted  int `json:"copies_wanted"`
-	CopiesDurable int `json:"copies_durable"` // of coded content: the copies that survive as many losses
+	Asked        int `json:"asked"` // that of the path if none was asked for
+	Achieved     int `json:"achieved"`
+	CopiesWanted int `json:"copies_wanted"`
+	// CopiesDurable counts hosts, or disks if the file was written on a single host. Of coded content, it is the number
+	// of copies that would survive as many losses.
+	CopiesDurable int `json:"copies_durable"`
 	// LimitedBy is "license" if the licence limited the copies when the file was written.
 	LimitedBy string `json:"limited_by,omitempty"`
 	// Placement says why no replicas are named, in the answer to a repeated Idempotency-Key:

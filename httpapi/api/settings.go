@@ -31,7 +31,11 @@ type Config struct {
 
 // ConfigPlacement has the settings below placement.
 type ConfigPlacement struct {
-	Weights ConfigPlacementWeights `json:"weights"`
+	// Whether a cluster of one worker keeps copies and fragments on its separate disks, and
+	// the archive of the catalog has two copies where tier 1 has one. An upgrade from 0.1.0
+	// leaves it off, because it takes more space.
+	AcrossDisks bool                   `json:"across_disks"`
+	Weights     ConfigPlacementWeights `json:"weights"`
 }
 
 // ConfigPlacementWeights has the settings below placement.weights.

@@ -116,6 +116,10 @@ type StatusArchive struct {
 	LagSeconds      float64    `json:"lag_seconds"`
 	StoredBytes     int64      `json:"stored_bytes"`
 	Failure         *string    `json:"failure"` // why the newest try failed; null: it did not
+	// Copies is the number of disks that have the archive. It is absent until this master has written to it.
+	Copies int `json:"copies,omitempty"`
+	// IfLogIsLost says what the loss of the data directory would cost. Only a cluster of one worker has it.
+	IfLogIsLost string `json:"if_log_is_lost,omitempty"`
 }
 
 // Master is the node that leads the cluster, and the candidates to succeed it.

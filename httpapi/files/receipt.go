@@ -52,7 +52,7 @@ func CopiesWanted(tier model.Tier, factor uint32) uint32 {
 func (r *Receipt) copiesWanted() uint32 {
 	wanted := cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
 	for _, v := range r.volumes {
-		if s := v.Scheme(); s.PerHost() > 1 {
+		if s := v.Scheme(); s.PerHost() > 1 && !v.SharesHosts {
 			wanted = min(wanted, uint32(1+s.Parity()/s.PerHost()))
 		}
 	}
@@ -72,7 +72,8 @@ type replica struct {
 //   - an open one of tier 1: the write was acknowledged by every member's fsync;
 //   - of tier 2: by the primary's, and the log does not know how far the others are;
 //   - of tier 3: the primary has it, not yet fsynced;
-//   - a coded one counts as the number of copies that survives as many losses.
+//   - a coded one counts as the number of copies that survives as many losses: of hosts, or of disks if it was
+//     written on a single host.
 //
 // A copy on a disk or a worker that is known to be down does not count.
 func (r *Receipt) replicas() (copies []replica, durable uint32) {
@@ -96,7 +97,11 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 			current := inSync(v, m)
 			copies = addReplica(copies, replica{m.Disk, synced && current, current, coded})
 		}
-		if synced || coded {
+		switch {
+		case !synced && !coded:
+		case v.SharesHosts:
+			durableHere = uint32(1 + durability.OfMembers(v, locate, inSync)[durability.Disk])
+		default:
 			durableHere = uint32(1 + r.place().HostsOf(v, locate, inSync))
 		}
 		if durable = min(durable, durableHere); v == volumes[0] {

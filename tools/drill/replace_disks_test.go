@@ -116,6 +116,34 @@ func transferLargeFiles(ctx context.Context, nodes []*procs.Node) error {
 	return nil
 }
 
+// replace breaks a disk with the i-th fault, reads all files through a node, and mounts an empty disk in its place.
+func (h *healing) replace(b *bay, i int, reader *procs.Node, load *procs.Load) {
+	t, c := h.t, h.c
+	fault, old, began := diskFaults[i%len(diskFaults)], h.diskAt(b.at, "healthy", "slow"), time.Now()
+	require.NotNil(t, old, "%s\n%s", b.at, c.Logs(30))
+	fault.inject(b)
+	h.readAll(reader, nil)
+	h.until("a report that "+fault.name, procs.Timeout, func() bool {
+		return h.diskAt(b.at, "failed", "missing") != nil
+	})
+	reported := time.Since(began)
+	goesOn(t, load)
+	b.eject()
+	entries, err := os.ReadDir(b.at)
+	require.NoError(t, err)
+	require.Empty(t, entries, "the bare mount point")
+	b.insert()
+	h.until("a healthy cluster with the new disk after "+fault.name, procs.Timeout, func() bool {
+		var status struct{ State string }
+		d := h.diskAt(b.at, "healthy", "slow")
+		return d != nil && d.DiskID != old.DiskID && h.diskAt(b.at, "failed", "missing") == nil &&
+			c.Get(h.via, "/cluster/status", &status) == nil && status.State == "healthy"
+	})
+	t.Logf("disk %d with %d volumes, %s: reported within %v, healthy after %v", i, old.Volumes, fault.name,
+		reported, time.Since(began))
+	require.Empty(t, load.Failures(), "%s", c.Logs(30))
+}
+
 // In the end no original disk is left, so every file that can be read was repaired. The disks have one type, so
 // that all get content. The drill changes the cluster only through its mount points.
 func TestDisk_OneThatBreaksIsReplacedByMountingAnother(t *testing.T) {
@@ -144,29 +172,7 @@ func TestDisk_OneThatBreaksIsReplacedByMountingAnother(t *testing.T) {
 	go func() { transfers <- transferLargeFiles(ctx, c.Nodes) }()
 
 	for i, b := range bays {
-		fault, old, began := diskFaults[i%len(diskFaults)], h.diskAt(b.at, "healthy", "slow"), time.Now()
-		require.NotNil(t, old, "%s\n%s", b.at, c.Logs(30))
-		fault.inject(b)
-		h.readAll(c.Nodes[i%hosts], nil)
-		h.until("a report that "+fault.name, procs.Timeout, func() bool {
-			return h.diskAt(b.at, "failed", "missing") != nil
-		})
-		reported := time.Since(began)
-		goesOn(t, load)
-		b.eject()
-		entries, err := os.ReadDir(b.at)
-		require.NoError(t, err)
-		require.Empty(t, entries, "the bare mount point")
-		b.insert()
-		h.until("a healthy cluster with the new disk after "+fault.name, procs.Timeout, func() bool {
-			var status struct{ State string }
-			d := h.diskAt(b.at, "healthy", "slow")
-			return d != nil && d.DiskID != old.DiskID && h.diskAt(b.at, "failed", "missing") == nil &&
-				c.Get(h.via, "/cluster/status", &status) == nil && status.State == "healthy"
-		})
-		t.Logf("disk %d with %d volumes, %s: reported within %v, healthy after %v", i, old.Volumes, fault.name,
-			reported, time.Since(began))
-		require.Empty(t, load.Failures(), "%s", c.Logs(30))
+		h.replace(b, i, c.Nodes[i%hosts], load)
 	}
 	stop()
 	require.NoError(t, <-transfers, "%s", c.Logs(30))
@@ -178,4 +184,50 @@ func TestDisk_OneThatBreaksIsReplacedByMountingAnother(t *testing.T) {
 	}
 	t.Logf("%d acknowledged writes; slowest request %v: %s", load.Acknowledged.Load(), load.Slowest(),
 		load.SlowestWhat())
+}
+
+// The steps are those of "One host" in docs/operations/many-disks.md. The coded files have a fragment on every disk.
+func TestDisk_OneHostReplacesEachOfItsDisksAndGrowsToThreeHosts(t *testing.T) {
+	dir := t.TempDir()
+	var bays []*bay
+	args := make(map[int][]string)
+	for i := range 4 {
+		at := filepath.Join(dir, fmt.Sprintf("bay-%d", i))
+		b := &bay{disk: disk{t, at}, bytes: int64(2+i) * diskBytes, image: at + ".image"}
+		require.NoError(t, os.Mkdir(at, 0o755))
+		b.insert()
+		t.Cleanup(b.eject)
+		bays, args[1] = append(bays, b), append(args[1], "--disk", at+",type=ssd")
+	}
+	c := startCluster(t, procs.Options{
+		Dir: dir, Nodes: 1, Args: []string{"--heartbeat-interval", "2s", noReadCache},
+		ArgsOf: func(n int) []string { return args[n] },
+	})
+	first := c.Nodes[0]
+	h := &healing{t: t, c: c, via: first, sums: make(map[string][32]byte)}
+	tiercel(t, first, "encoding", "set", "/datasets", "--erasure", "2+2", "--per-host", "2")
+	h.fillIn(3, "models", "datasets")
+	require.Contains(t, tiercel(t, first, "status"), "2+2")
+	require.Contains(t, tiercel(t, first, "status"), "RAID 1")
+	load := procs.StartLoadIn(c, 2, nextSeed(t), "/models")
+	for i, b := range bays {
+		h.replace(b, i, first, load)
+	}
+
+	for range 2 {
+		n, err := c.Add()
+		require.NoError(t, err)
+		require.NoError(t, n.WaitReady(procs.Timeout), "%s", c.Logs(30))
+		goesOn(t, load)
+	}
+	h.until("tier 1 to survive the loss of the first host", 2*procs.Timeout, func() bool {
+		var effect api.WhatIf
+		err := c.Get(first, "/cluster/what-if?lose=worker:"+h.worker(first).ID, &effect)
+		return err == nil && effect.UnreadableFiles == 0 && effect.Writable && h.quiet()
+	})
+	load.Stop()
+	require.Empty(t, load.Failures(), "%s", c.Logs(30))
+	require.NoError(t, load.Verify())
+	first.Kill()
+	h.readAll(c.All()[1], nil)
 }

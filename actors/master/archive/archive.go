@@ -33,9 +33,12 @@ type Archive struct {
 	clusterID string
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
-	outdated  bool // since the newest listing began, a disk has lost content or an upgrade was finalized
+	outdated  bool // since the newest listing began, content was lost, writes got more copies or an upgrade ended
 	// unreadable are the items whose content could not be read at the newest listing.
 	unreadable []rules.Item
+	// singleCopy are the items that had one copy at the newest listing, and that repair will not give a second.
+	singleCopy []rules.Item
+	copies     int    // of the newest write; 0: there was none
 	mergeAfter uint64 // segments up to this log index cannot be merged
 	merges     int
 
@@ -229,7 +232,7 @@ func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
 func (a *Archive) list(ctx *runtime.Context, after string) {
 	a.task = &task{what: "list the archive"}
 	if after == "" {
-		a.unreadable, a.outdated = nil, false
+		a.unreadable, a.singleCopy, a.outdated = nil, nil, false
 		if !a.listed {
 			clear(a.items)
 		}
@@ -264,6 +267,9 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 			if f.Unreadable {
 				a.unreadable = append(a.unreadable, item)
 			}
+			if f.SingleCopy {
+				a.singleCopy = append(a.singleCopy, item)
+			}
 			a.written = max(a.written, f.Row.GetModifiedUnixMs())
 		}
 	}
@@ -285,6 +291,9 @@ func (a *Archive) plan() rules.Output {
 		Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone,
 		Segments: a.cfg.CheckpointAfter, MergeAfter: a.mergeAfter, Unreadable: a.unreadable,
 		FinalizedAt: a.finalizedAt,
+	}
+	if a.copies > 1 { // otherwise their replacements would be no safer
+		in.SingleCopy = a.singleCopy
 	}
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
 		in.Items = append(in.Items, a.items[path])
@@ -348,7 +357,10 @@ func (a *Archive) onDescribe(ctx *runtime.Context, m *messages.DescribeArchive) 
 	if !a.newest.IsZero() {
 		r.CheckpointUnixMs = a.newest.UnixMilli()
 	}
-	r.StoredBytes = a.storedBytes()
+	r.StoredBytes, r.Copies = a.storedBytes(), uint32(a.copies)
+	if plan.SingleCopy {
+		r.Copies = 1
+	}
 	ctx.Reply(r)
 }
 

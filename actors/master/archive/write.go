@@ -47,6 +47,7 @@ func (a *Archive) appendFile(
 			case !done.Durable || slices.ContainsFunc(g.Members, lacks):
 				a.fail(ctx, t, "not every replica of the volume has it on disk")
 			default:
+				a.noteCopies(len(g.Members))
 				a.commitFile(ctx, t, done.Extent, item, crc32.Checksum(body, castagnoli), then)
 			}
 		}
@@ -59,6 +60,15 @@ func (a *Archive) appendFile(
 				Part: item.Part, Parts: item.Of, Body: body,
 			}},
 		})
+}
+
+// noteCopies records the copies of a write. When they rise above one, the next round looks for the files that were
+// written before, to replace them.
+func (a *Archive) noteCopies(copies int) {
+	if a.copies == 1 && copies > 1 {
+		a.outdated = true
+	}
+	a.copies = copies
 }
 
 func (a *Archive) commitFile(

@@ -15,11 +15,12 @@ import (
 // preferred ones if there are any. full is true if there are such volumes, but none has room.
 func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Open) (fit []placement.Open, full bool) {
 	tier, scheme := model.Tier(item.Tier), model.Scheme(item.Erasure)
-	owed := c.owed(item)
+	owed := c.owed(item).Survives
 	among := func(open []placement.Open, scheme model.Scheme) []placement.Open {
 		return slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {
 			g := c.grants[o.Volume]
-			return g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
+			foreign := g.archive && item.Tenant != model.SystemTenant
+			return foreign || g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
 		})
 	}
 	for _, s := range slices.Compact([]model.Scheme{scheme, model.Replicated}) {
@@ -35,9 +36,12 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 	return nil, full
 }
 
-func (c *Coordinator) owed(item *messages.BeginItem) durability.Survival {
+// owed returns what an item that a job moves must survive in its new volume.
+func (c *Coordinator) owed(item *messages.BeginItem) rules.Owed {
+	now := durability.FromMessage(item.Keeps)
 	shape := durability.ShapeIn(c.Cluster, model.Tier(item.Tier), model.Scheme(item.Erasure))
-	return c.Staying().Owed(durability.FromMessage(item.Keeps), shape)
+	shape = c.Staying().ForMove(c.Cluster, now, shape)
+	return rules.Owed{Survives: c.Staying().Owed(now, shape), SharesHosts: shape.Domain() == durability.Disk}
 }
 
 // keepWidest keeps a widest volume open for items like this one, and returns its class.

@@ -19,7 +19,8 @@ type grant struct {
 	scheme             model.Scheme
 	replicas           []string
 	replacementPending bool // a volume with more copies will soon replace it
-	headroom, widest   bool // as in rules.Usable
+	// As in rules.Usable.
+	headroom, widest, archive bool
 }
 
 func (g grant) primaryNode() string { return messages.NodeOf(g.replicas[0]) }
@@ -51,6 +52,9 @@ func (c *Coordinator) grant(
 		ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume with more copies is being opened"))
+	case ok && c.awaitArchive(ctx, item):
+		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
+			"a volume for the archive of the catalog is being opened"))
 	case item.Erasure != 0 && c.requestRoute(ctx, item, model.Scheme(item.Erasure)),
 		ok && item.LargeFrom != "" && !c.grants[open[i].Volume].scheme.Coded() &&
 			c.requestRoute(ctx, item, model.Replicated):
@@ -164,7 +168,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 		})
 		c.grants[u.Volume] = grant{
 			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
-			headroom: u.Headroom, scheme: u.Scheme, widest: u.Widest,
+			headroom: u.Headroom, scheme: u.Scheme, widest: u.Widest, archive: u.Archive,
 		}
 	}
 }

@@ -19,6 +19,11 @@ func routeOf(item *messages.BeginItem, scheme model.Scheme) rules.Route {
 // candidates returns the volumes with room for an item. It prefers those of its coded route, then any of its scheme,
 // then those of its replicated route, and then the ordinary ones. full is as in withRoom.
 func (c *Coordinator) candidates(item *messages.BeginItem) (fit []placement.Open, full bool) {
+	if item.Tenant == model.SystemTenant {
+		if fit = c.forArchive(item); len(fit) > 0 {
+			return fit, false
+		}
+	}
 	if scheme := model.Scheme(item.Erasure); scheme.Coded() {
 		fit = c.fitting(item, scheme, true)
 		if len(fit) == 0 {
@@ -38,12 +43,36 @@ func (c *Coordinator) candidates(item *messages.BeginItem) (fit []placement.Open
 func (c *Coordinator) fitting(item *messages.BeginItem, scheme model.Scheme, onRoute bool) (fit []placement.Open) {
 	routed := c.routes[routeOf(item, scheme)]
 	for _, o := range c.usable[model.Tier(item.Tier)] {
-		if (!onRoute || slices.Contains(routed, o.Volume)) && c.grants[o.Volume].scheme == scheme &&
-			!c.grants[o.Volume].widest && !slices.Contains(item.Avoid, o.Volume) && c.hasRoom(o.Volume, item) {
+		g := c.grants[o.Volume]
+		if (!onRoute || slices.Contains(routed, o.Volume)) && g.scheme == scheme && !g.widest && !g.archive &&
+			!slices.Contains(item.Avoid, o.Volume) && c.hasRoom(o.Volume, item) {
 			fit = append(fit, o)
 		}
 	}
 	return fit
+}
+
+// forArchive returns the volumes of the archive that have room for an item. Without any, the item goes to an ordinary
+// volume: a journal with one copy is better than none, and the archive replaces it later.
+func (c *Coordinator) forArchive(item *messages.BeginItem) (fit []placement.Open) {
+	for _, o := range c.usable[model.Tier(item.Tier)] {
+		if c.grants[o.Volume].archive && c.hasRoom(o.Volume, item) {
+			fit = append(fit, o)
+		}
+	}
+	return fit
+}
+
+// awaitArchive reports whether an item of the archive should wait, because its volume is about to be opened.
+func (c *Coordinator) awaitArchive(ctx *runtime.Context, item *messages.BeginItem) bool {
+	r := rules.ArchiveRoute
+	if item.Tenant != model.SystemTenant || len(c.routes[r]) > 0 || !c.volumes.ArchiveApart() {
+		return false
+	}
+	if c.unrouted[r].IsZero() {
+		c.unrouted[r] = ctx.Now()
+	}
+	return ctx.Now().Sub(c.unrouted[r]) < routeTimeout.Get(ctx)
 }
 
 // ordinary returns the usable volumes of a tier that are not reserved for large writes, which the plan lists last.
@@ -56,7 +85,7 @@ func (c *Coordinator) ordinary(tier model.Tier) []placement.Open {
 }
 
 // requestRoute has volumes of a scheme opened for a large or coded item if its route has none, and reports whether the
-// item should wait for them. A retry after a failure does not wait. A single node needs no routes.
+// item should wait for them. A retry after a failure does not wait. A single node needs only coded routes.
 func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginItem, scheme model.Scheme) (wait bool) {
 	r := routeOf(item, scheme)
 	_, known := slices.BinarySearch(c.Nodes, r.Entry)
@@ -65,7 +94,8 @@ func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginIte
 		known = scheme.Valid() && (known || r.Entry == "" || !c.joined[r.Entry].IsZero())
 		nodes += len(c.joined)
 	}
-	if !known || nodes == 1 || !r.Tier.Valid() {
+	codedOnDisks := scheme.Coded() && c.Cluster.GetSingleHost()
+	if !known || (nodes == 1 && !codedOnDisks) || !r.Tier.Valid() {
 		return false
 	}
 	return c.awaitRoute(ctx, item, r)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	rules "tiercel/cluster/placement"
@@ -58,7 +59,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		for _, member := range row.Members {
 			open[member.Disk]++
 		}
-		if slices.Contains(e.Usable, row.Id) && !row.Widest {
+		if slices.Contains(e.Usable, row.Id) && !row.Widest && !row.Archive {
 			r.Volumes = append(r.Volumes, row)
 		}
 	}
@@ -72,13 +73,14 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	}
 	rules.AssignGroups(len(disks), func(i int) *rules.Disk { return &disks[i] })
 	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
+	req.Goal = rules.GoalFor(model.Replicated, durability.DomainIn(cluster), disks)
 	ranking := rules.RankingOf(rules.Rank(disks, cluster.GetTiers(), weights))
 	if scheme := model.Scheme(m.Erasure); scheme.Coded() {
 		members, fallback := explainCoded(r.Volumes, m, cluster, disks, ranking)
 		if r.Fallback = fallback; fallback == "" {
 			r.Erasure, r.Chosen = m.Erasure, members
 			req.Bytes, req.Copies = scheme.MemberBytes(m.Bytes), scheme.Fragments()
-			req.Goal = rules.GoalFor(scheme, disks)
+			req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), disks)
 		}
 	}
 	r.Volumes = slices.DeleteFunc(r.Volumes, func(v *messages.VolumeRow) bool { return v.Erasure != r.Erasure })
@@ -118,10 +120,18 @@ func explainCoded(
 	}
 	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
-	req.Goal = rules.GoalFor(scheme, fast)
+	req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), fast)
 	if members, _ = rules.Pick(req, fast, ranking); len(members) < req.Copies {
-		return nil, fmt.Sprintf("%s needs %d hosts, and only %d can take it now; it is converted later",
-			scheme.Label(), scheme.Hosts(), len(members)/scheme.PerHost())
+		var found durability.Topology
+		for i := range fast {
+			if slices.Contains(members, fast[i].ID) {
+				found.Add(fast[i].Location())
+			}
+		}
+		shape := durability.ShapeIn(cluster, t, scheme)
+		needs, has := found.Shortfall(shape)
+		return nil, fmt.Sprintf("%s needs %d %ss, and only %d can take it now; it is converted later",
+			scheme.Label(), needs, shape.Domain(), has)
 	}
 	return members, ""
 }

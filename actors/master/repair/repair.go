@@ -278,8 +278,8 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		Tiers: r.status.Cluster.Tiers, Pins: r.status.Cluster.Pins,
 		ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
 		Ranking:           placement.RankingOf(r.scores.GetRankings()), Jobs: r.remembered(now),
-		Settings: r.status.Cluster.Settings,
-		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
+		Settings: r.status.Cluster.Settings, SingleHost: r.status.Cluster.SingleHost,
+		Brake: r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),
 		JustVerified: make(map[replication.Copy]bool, len(r.verified)), Tried: make(map[replication.Copy]bool),
 	}

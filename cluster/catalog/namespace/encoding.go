@@ -153,11 +153,12 @@ func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.Co
 			}
 		}
 	}
-	if disks.Hosts() < scheme.Hosts() {
+	shape := durability.ShapeIn(c.ClusterRow, t, scheme)
+	if shape.Domain() == durability.Host && disks.Hosts() < scheme.Hosts() {
 		return refusal.New(model.ReasonTooFewHosts, "erasure", scheme.Label(), "hosts", strconv.Itoa(disks.Hosts()),
 			"hosts_needed", strconv.Itoa(scheme.Hosts()))
 	}
-	if places := disks.Places(durability.ShapeOf(scheme, 0)); places < scheme.Fragments() {
+	if places := disks.Places(shape); places < scheme.Fragments() {
 		return refusal.New("too_few_disks", "erasure", scheme.Label(), "places", strconv.Itoa(places))
 	}
 	if d := c.Grant().DenyCopies(t); d != nil {

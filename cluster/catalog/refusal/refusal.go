@@ -78,7 +78,8 @@ var refusals = map[Reason]refusal{
 		"{erasure} needs {hosts_needed} hosts, but the cluster has {hosts}; add hosts, use fewer fragments, " +
 			"or allow several on each host with per_host"},
 	"too_few_disks": {model.CodeInvalidArgument,
-		"{erasure} needs a separate disk for each fragment, but the hosts have disks for only {places}; add disks"},
+		"{erasure} needs a separate disk for each fragment, but there are disks for only {places}; " +
+			"add disks, or use fewer fragments"},
 	"lifecycle_full": {model.CodeConflict, "a tenant can have at most {rules} lifecycle rules; remove one first"},
 	"not_due":        {model.CodeConflict, "no lifecycle rule asks for this change of tier any more"},
 	"no_pin":         {model.CodeNotFound, "no space is kept for a backup {id}; 'tiercel backup ls' lists the backups"},

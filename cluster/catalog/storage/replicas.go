@@ -50,6 +50,7 @@ func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandR
 		c.SetCluster(cluster)
 	}
 	row.Members = stay
+	c.noteSharing(row)
 	c.VolumeChanged(v)
 	res := volumeResult(row)
 	if len(change.Add) > 0 {
@@ -133,7 +134,7 @@ func (c *State) presentVerified(members []*messages.VolumeMember) (out []*messag
 
 // enoughCopies reports whether enough copies remain when some are removed (invariant 7). To remove a copy that is not
 // known to be whole, one verified copy must remain. To remove a verified one, as many must remain as the tier wants, or
-// as there are hosts to hold them. Copies on one host count once.
+// as there are failure domains to hold them. Copies in one domain count once.
 func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.VolumeMember) bool {
 	if row.Scheme().Coded() {
 		return keepsFragments(row, c.presentVerified(stay), removed)
@@ -141,27 +142,27 @@ func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.
 	if row.LiveBytes == 0 && row.State == messages.VolumeState_RETIRING {
 		return true // its content is not used any more
 	}
-	have := 1 + durability.OfVolume(&messages.VolumeRow{Members: c.presentVerified(stay)}, c.Locate)[durability.Host]
+	domain := durability.DomainOf(c.ClusterRow, row)
+	have := 1 + durability.OfVolume(&messages.VolumeRow{Members: c.presentVerified(stay)}, c.Locate)[domain]
 	if !slices.ContainsFunc(removed, func(m *messages.VolumeMember) bool { return m.Verified }) {
 		return have >= 1
 	}
 	wanted := tier.WantedOf(row, c.ClusterRow.Tiers, int(c.ClusterRow.ReplicationFactor))
-	return have >= max(1, min(wanted, c.ableToHold(removed)))
+	return have >= max(1, min(wanted, c.ableToHold(domain, removed)))
 }
 
-// ableToHold counts the hosts that can hold a copy, without the disks whose copies are removed.
-func (c *State) ableToHold(without []*messages.VolumeMember) int {
-	hosts := make(map[string]bool)
+// ableToHold counts the hosts or the disks that can hold a copy, without the disks whose copies are removed.
+func (c *State) ableToHold(domain durability.Level, without []*messages.VolumeMember) int {
+	var able durability.Topology
 	for node, w := range c.WorkerByNode { // a set: the order does not matter
-		able := func(d *messages.DiskRow) bool {
-			return c.present(d.Id) && !d.Draining &&
-				!slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Disk == d.Id })
-		}
-		if !w.Draining && slices.ContainsFunc(w.ContentDisks(node), able) {
-			hosts[w.HostID(node)] = true
+		for _, d := range w.ContentDisks(node) {
+			removed := slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Disk == d.Id })
+			if !w.Draining && !d.Draining && !removed && c.present(d.Id) {
+				able.Add(durability.LocationOf(d.Id, w))
+			}
 		}
 	}
-	return len(hosts)
+	return able.Count(domain)
 }
 
 // MarkDamaged records that a member's copy differs from the sealed volume.

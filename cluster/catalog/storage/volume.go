@@ -106,8 +106,13 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		model.Tier(create.Tier), int(c.Cluster().GetReplicationFactor()), scheme)) {
 		return refusal.BadField("erasure")
 	}
+	archive := create.Archive && c.Since(model.Version02)
+	if archive && (scheme.Coded() || model.Tier(create.Tier) != model.TierCritical ||
+		len(create.Members) > tier.ArchiveCopies) {
+		return refusal.BadField("archive")
+	}
 	single := !license.Replicates(c.ClusterRow, model.Tier(create.Tier))
-	if single && len(create.Members) > 1 {
+	if single && len(create.Members) > 1 && !archive {
 		return c.Unlicensed(c.Grant().DenyCopies(model.Tier(create.Tier)))
 	}
 	cluster := c.NextCluster()
@@ -117,8 +122,9 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		State:      messages.VolumeState_OPEN,
 		Generation: 1,
 		Decision:   create.Decision,
-		Large:      create.Large || scheme.Coded() || create.Widest,
+		Large:      create.Large || scheme.Coded() || create.Widest || archive,
 		Widest:     create.Widest,
+		Archive:    archive,
 		Erasure:    create.Erasure,
 		CreatedAt:  e.Index,
 	}
@@ -133,6 +139,8 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		cluster.NextReplicaGen++
 	}
 	c.SetCluster(cluster)
+	row.SharesHosts = create.SharesHosts && c.Since(model.Version02)
+	c.noteSharing(row)
 	v := &Volume{Row: row}
 	c.AddVolume(v)
 	c.Touch(v)

@@ -6,7 +6,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	rules "tiercel/cluster/volumes"
@@ -67,11 +66,11 @@ type Keeper struct {
 	// replicaGens has the replica generations of the members of open volumes, as of the newest round.
 	replicaGens map[replicaKey]uint64
 
-	uses      map[uint64]use                      // by volume
-	closing   map[uint64]string                   // as in rules.Input
-	routes    map[rules.Route]time.Time           // when each was last requested
-	owed      map[rules.Class]durability.Survival // as in rules.Input
-	idleSince map[uint64]time.Time                // since when a coded volume has had no route
+	uses      map[uint64]use             // by volume
+	closing   map[uint64]string          // as in rules.Input
+	routes    map[rules.Route]time.Time  // when each was last requested
+	owed      map[rules.Class]rules.Owed // as in rules.Input
+	idleSince map[uint64]time.Time       // since when a coded volume has had no route
 
 	flights   map[uint64]flight // by volume
 	meters    map[rules.Lane]*rules.Meter
@@ -86,7 +85,7 @@ func New(cfg Config, view *workers.View, host Host) *Keeper {
 		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
 		finished: make(map[uint64]ended), uses: make(map[uint64]use), closing: make(map[uint64]string),
 		routes: make(map[rules.Route]time.Time), doubts: make(map[string]string),
-		owed:    make(map[rules.Class]durability.Survival),
+		owed:    make(map[rules.Class]rules.Owed),
 		flights: make(map[uint64]flight), meters: make(map[rules.Lane]*rules.Meter),
 	}
 }

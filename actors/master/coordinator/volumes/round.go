@@ -212,6 +212,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		Entries: entries, Closing: k.closing, Single: license.SingleCopyTiers(k.Cluster),
 		Workers: license.CountWorkers(k.Rows), Ranking: placement.RankingOf(scores.Rankings),
 		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom), Owed: k.owed,
+		SingleHost: k.Cluster.GetSingleHost(),
 	})
 	before := k.last
 	k.short = len(short) > 0
@@ -253,6 +254,7 @@ type creation struct {
 	replicas []string
 	large    bool
 	widest   bool
+	archive  bool
 	scheme   model.Scheme
 	volume   uint64 // its id; 0: it is not created yet
 	round    uint64 // number of the round in which it was created
@@ -272,7 +274,7 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 				continue
 			}
 			if v.large == large {
-				class := rules.Class{Tier: tier, Scheme: v.scheme, Widest: v.widest}
+				class := rules.Class{Tier: tier, Scheme: v.scheme, Widest: v.widest, Archive: v.archive}
 				out[class] = append(out[class], v.replicas)
 			}
 		}

@@ -76,11 +76,13 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 		k.creating[tier] = make(map[uint64]*creation)
 	}
 	number := ctx.Rand()
-	v := &creation{since: ctx.Now(), replicas: a.Replicas, large: a.Large, widest: a.Widest, scheme: a.Scheme}
+	v := &creation{
+		since: ctx.Now(), replicas: a.Replicas, large: a.Large, widest: a.Widest, archive: a.Archive, scheme: a.Scheme,
+	}
 	k.creating[tier][number] = v
 	cmd := &messages.CreateVolume{
 		Tier: uint32(tier), Members: a.Replicas, Decision: a.Cause, Large: a.Large, Erasure: uint32(a.Scheme),
-		Widest: a.Widest,
+		Widest: a.Widest, Archive: a.Archive, SharesHosts: a.SharesHosts,
 	}
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateVolume{CreateVolume: cmd}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {

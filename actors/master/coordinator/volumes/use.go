@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/durability"
+	"tiercel/cluster/license"
 	rules "tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -83,7 +83,7 @@ func (k *Keeper) KeepRoute(ctx *runtime.Context, r rules.Route) (added bool) {
 }
 
 // Owe sets what the volume of a widest class should survive.
-func (k *Keeper) Owe(class rules.Class, least durability.Survival) { k.owed[class] = least }
+func (k *Keeper) Owe(class rules.Class, least rules.Owed) { k.owed[class] = least }
 
 // entries ends the idle routes, and returns the others as in rules.Input.
 func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
@@ -95,7 +95,15 @@ func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
 	for _, r := range slices.SortedFunc(maps.Keys(k.routes), byEntry) {
 		out[r.Class] = append(out[r.Class], r.Entry)
 	}
+	if k.ArchiveApart() { // its route never ends, or an idle cluster would leave a small volume after each write
+		out[rules.ArchiveRoute.Class] = []string{rules.ArchiveRoute.Entry}
+	}
 	return out
+}
+
+// ArchiveApart reports whether the archive of the catalog has dedicated volumes.
+func (k *Keeper) ArchiveApart() bool {
+	return rules.ArchiveApart(k.Cluster, license.CountWorkers(k.Rows))
 }
 
 // sealIdle seals the coded and the widest volumes that have had no route for a while. A new master has no routes.

@@ -121,6 +121,9 @@ func (s clusterStatus) table(disks []disk) string {
 	if r := s.Archive; r != nil {
 		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,
 			cli.Seconds(r.LagSeconds))
+		if r.IfLogIsLost != "" {
+			row("log", "%s", r.IfLogIsLost)
+		}
 	}
 	if s.LastBackup != nil || s.Archive != nil {
 		row("backup", "%s", backupLine(s.LastBackup))

@@ -1,0 +1,37 @@
+package volumes
+
+import (
+	"tiercel/cluster/license"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// The archive of the catalog is stored in tier 1. Where that has one copy, the loss of one drive with the data
+// directory and a part of the archive would lose the names of all files, including those on the other disks. So the
+// archive then gets dedicated volumes, with two copies. They take no other content, which the licence may not cover.
+
+// ArchiveRoute is the route of all writes to the archive, including the records that compaction moves.
+var ArchiveRoute = Route{Class: Class{Tier: model.TierCritical, Archive: true}}
+
+const causeArchiveNotApart = "the archive needs no dedicated volume any more"
+
+// ArchiveApart reports whether the archive needs its own volumes. workers is as in Input.
+func ArchiveApart(cluster *messages.ClusterRow, workers int) bool {
+	wanted := tier.Wanted(cluster.GetTiers(), model.TierCritical, int(cluster.GetReplicationFactor()))
+	severalDisks := cluster.GetSingleHost() || workers > 1
+	return cluster.GetSettings().GetAcrossDisks() && severalDisks &&
+		license.Copies(cluster, model.TierCritical, wanted) < tier.ArchiveCopies
+}
+
+// planArchive returns where the volume of the archive goes, or nil if it needs none or no disk takes it.
+func (p *planner) planArchive(t Class) *tierPlan {
+	if len(p.in.Entries[t]) == 0 {
+		return nil
+	}
+	members, _, _ := p.best(t)
+	if len(members) == 0 {
+		return nil
+	}
+	return &tierPlan{best: p.placeOf(t, members), leaders: members[:1]}
+}
