@@ -49,7 +49,8 @@ func OpenData(fs vfs.FS, random io.Reader, joins bool, former ...datadir.DiskFil
 	return OpenDataWithDisks(fs, nil, random, joins, former...)
 }
 
-// OpenDataWithDisks is OpenData for a node that may have other disks. It opens them only to give up a log.
+// OpenDataWithDisks is OpenData for a node that may have other disks. It opens them only to give up a log, and to
+// read the log mark of a single node.
 func OpenDataWithDisks(
 	fs vfs.FS, open recovery.OpenPath, random io.Reader, joins bool, former ...datadir.DiskFile,
 ) (*Data, error) {
@@ -60,6 +61,9 @@ func OpenDataWithDisks(
 	d := &Data{Dir: dir}
 	if dir.Identity().GaveUpLog != "" {
 		d.GaveUp, err = recovery.GiveUpLog(dir, open, random)
+	}
+	if err == nil {
+		err = recovery.RaiseLogMark(dir, open)
 	}
 	if err == nil {
 		err = d.prepare()

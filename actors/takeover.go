@@ -78,7 +78,6 @@ func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, mode Takeover
 	}
 	return t, dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.Generation, n.Fork, n.TakenOverAt, n.Superseded = t.Generation, t.Fork, t.At, t.Superseded
-		n.WithoutLogAt = 0
 	})
 }
 
@@ -117,7 +116,7 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 func (t *Takeover) checkAllowed(conf *raftpb.ConfState, node datadir.NodeFile) error {
 	const op = "take over"
 	self := node.RaftID
-	if !logconf.Contains(conf, self) || t.At <= node.WithoutLogAt {
+	if !logconf.Contains(conf, self) || node.GaveUpLog == datadir.RemovedFromLog {
 		return model.Errorf(model.CodeConflict, op,
 			"this node no longer follows the log of its cluster; take over on the standby or on a voter")
 	}

@@ -216,7 +216,6 @@ func (t *tree) children() []node.Child {
 		{Name: "gateway", Producer: func() runtime.Actor {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{
-				FormerVoter:   func() bool { return data.Dir.Identity().FormerVoter() },
 				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys, Added: opt.Added,
 				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
@@ -238,7 +237,7 @@ func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(messages.CatalogPa
 
 // notices returns messages about this node for operators.
 func (t *tree) notices() (out []*messages.Warning) {
-	if g := t.data.GaveUp; g != nil {
+	if g := t.data.GaveUp; g != nil && !g.Removed {
 		out = append(out, warning.LogGivenUp.Newf("%s", g.Notice()))
 	}
 	if w := t.addressWarning.Load(); w != nil {

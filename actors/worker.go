@@ -57,7 +57,7 @@ func (t *tree) dataDir() runtime.Actor {
 func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c, file := t.diskConfig(), o.Disk.Identity()
 	c.ID, c.Path, c.Attachment = file.DiskID, o.Path, o.Attachment
-	c.Inherited = file.AdoptedFrom != ""
+	c.Inherited, c.LogMark = file.AdoptedFrom != "", t.data.Dir.LogMark
 	c.Device, c.FS, c.Volumes = o.Device, o.Disk.FS, o.Volumes
 	c.DiskType = cmp.Or(o.DiskType, o.Hardware.DiskType, t.opt.Worker.DiskType)
 	c.FileSystem, c.DiskBusy = o.Hardware.FileSystem, o.Hardware.Busy

@@ -249,8 +249,8 @@ func (g *fakeGateway) Delete(
 	return &messages.CommandResult{}, nil
 }
 
-func (g *fakeGateway) Barrier(_ context.Context, _, _ string, tier model.Tier) error {
-	if g.standbyDown && tier == model.TierCritical {
+func (g *fakeGateway) Barrier(context.Context, string) error {
+	if g.standbyDown {
 		return model.Errorf(model.CodeNoMaster, "barrier", "the standby is down")
 	}
 	return nil

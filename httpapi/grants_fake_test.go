@@ -39,7 +39,7 @@ func (g *tripwire) trip() error {
 	return model.Errorf(model.CodeConflict, "test", "reached")
 }
 
-func (g *tripwire) Barrier(context.Context, string, string, model.Tier) error { return g.trip() }
+func (g *tripwire) Barrier(context.Context, string) error { return g.trip() }
 
 func (g *tripwire) SetXetEntry(context.Context, *messages.SetXetEntry) error { return g.trip() }
 

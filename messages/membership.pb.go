@@ -289,7 +289,7 @@ type HeartbeatAck struct {
 	IntervalMs      int64                  `protobuf:"varint,9,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
 	Boot            uint64                 `protobuf:"varint,10,opt,name=boot,proto3" json:"boot,omitempty"`                                       // of the process whose heartbeat it was
 	Disks           []*DiskRow             `protobuf:"bytes,11,rep,name=disks,proto3" json:"disks,omitempty"`                                      // of the worker
-	WithoutLogAt    uint64                 `protobuf:"varint,12,opt,name=without_log_at,json=withoutLogAt,proto3" json:"without_log_at,omitempty"` // a log index at which the worker was neither voter nor learner; 0: it is one
+	WithoutLogAt    uint64                 `protobuf:"varint,12,opt,name=without_log_at,json=withoutLogAt,proto3" json:"without_log_at,omitempty"` // a log index at which the worker was neither voter nor learner; 0: none is known
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }

@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
@@ -60,6 +61,8 @@ type Config struct {
 	// NodeEpoch returns the durable epoch of the data directory, which content disks raise, too. It is required only
 	// for the data directory.
 	NodeEpoch func() model.Epoch
+	// LogMark, if not nil, returns the mark of the node's log, of which the disk keeps a copy. It must not block.
+	LogMark func() datadir.LogMark
 }
 
 // Disk is the actor.
@@ -68,6 +71,7 @@ type Disk struct {
 	claim   claim
 	rounds  rounds
 	probes  probes
+	logMark logMarkCopy
 	routine routine
 
 	cfg                  Config
@@ -236,6 +240,8 @@ func (d *Disk) onCheck(ctx *runtime.Context, msg any) {
 		d.onProbeDue(ctx)
 	case *readProbed:
 		d.onReadProbed(ctx, m)
+	case *logMarkCopied:
+		d.onLogMarkCopied(m)
 	case *writeProbed:
 		d.onWriteProbed(ctx, m)
 	case cursorSaved:

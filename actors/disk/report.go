@@ -53,6 +53,7 @@ func (d *Disk) onRoundDue(ctx *runtime.Context) {
 		d.reportCapacity(ctx, false)
 		d.probeIfDue(ctx)
 	}
+	d.copyLogMark(ctx)
 	d.rounds.regular = true
 	d.readCapacity(ctx, false)
 }

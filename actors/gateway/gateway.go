@@ -18,8 +18,6 @@ type Config struct {
 	Incarnation uint64 // of the session; grows with each restart of this actor
 	// Announced, if not nil, is called with whether this node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
-	// FormerVoter, if not nil, reports whether the catalog of this node no longer follows the log.
-	FormerVoter func() bool
 	// ShownDirectly, if not nil, returns the applied index of the newest lookup that bypassed this actor.
 	ShownDirectly func() uint64
 	Pins          *Pins // nil: the pins end with this actor

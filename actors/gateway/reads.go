@@ -183,13 +183,6 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	if g.reads.waiting = kept; len(items) == 0 {
 		return
 	}
-	if g.cfg.FormerVoter != nil && g.cfg.FormerVoter() {
-		refusal := messages.FromError(model.Errorf(model.CodeUnavailable, "lookup", "this node holds no catalog"))
-		for _, r := range items {
-			g.answerRead(ctx, r, messages.RefusedAnswer(r.item, refusal))
-		}
-		return
-	}
 	g.nextID++
 	b := &readBatch{id: g.nextID, items: items, since: ctx.Now(), unchecked: true}
 	b.index = max(1, g.reads.shown)

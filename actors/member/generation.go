@@ -1,8 +1,6 @@
 package member
 
 import (
-	"fmt"
-
 	"tiercel/actors/runtime"
 	"tiercel/messages"
 	"tiercel/store/datadir"
@@ -17,7 +15,6 @@ type adopted struct {
 
 // newer reports whether another node runs in a higher generation than this one, and starts to adopt that generation. A
 // node with a log ends, because its log may be a fork. A node that only stores volumes continues in the new generation.
-// So does a former voter, after a restart that quarantines its log.
 func (m *Member) newer(ctx *runtime.Context, generation uint64, fork string) bool {
 	if generation <= m.cfg.Identity().Generation {
 		return false
@@ -32,8 +29,6 @@ func (m *Member) newer(ctx *runtime.Context, generation uint64, fork string) boo
 		if err == nil {
 			err = update(func(n *datadir.NodeFile) {
 				switch {
-				case n.FormerVoter():
-					n.GaveUpLog = fmt.Sprintf("the cluster is at generation %d", generation)
 				case holder:
 					n.Supersede(generation, fork)
 				case generation > n.Generation:
@@ -50,8 +45,6 @@ func (m *Member) onAdopted(ctx *runtime.Context, a *adopted) {
 	switch {
 	case a.err != nil:
 		ctx.Runtime().Halt(a.err)
-	case m.cfg.Identity().GaveUpLog != "":
-		ctx.Runtime().Halt(fmt.Errorf("the log of this node is of an older generation: %w", runtime.ErrStartAgain))
 	case a.holder:
 		ctx.Runtime().Halt(m.cfg.Identity().SupersededError())
 	default:

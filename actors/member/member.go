@@ -84,7 +84,6 @@ type Member struct {
 	report      *messages.WorkerReport
 	savedPeers  []string // addresses in node.yaml
 	saving      bool
-	savingRole  bool
 	adopting    uint64 // a higher generation that is being made durable, or 0
 	checks      map[uint64]*check
 	rosterSync  rosterSync
@@ -171,8 +170,6 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.report = msg
 	case *adopted:
 		m.onAdopted(ctx, msg)
-	case *roleSaved:
-		m.onRoleSaved(ctx, msg)
 	case *versionSaved:
 		m.onVersionSaved(ctx, msg)
 	case *peersSaved:

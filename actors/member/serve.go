@@ -230,7 +230,9 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) 
 		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.DisksChanged{Disks: a.Disks})
 	}
 	m.keepInterval(ctx, time.Duration(a.IntervalMs)*time.Millisecond)
-	m.saveRole(ctx, a)
+	if a.WithoutLogAt != 0 && m.cfg.Identity().HeldLog {
+		ctx.Send(ctx.Runtime().Local(messages.LogPath), a)
+	}
 	if len(a.Candidates) > 0 {
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.CandidateRanks{
 			Candidates: a.Candidates, EpochGeneration: a.EpochGeneration, EpochTerm: a.EpochTerm,

@@ -26,7 +26,7 @@ const leaderlessAfter = 3 * time.Second
 // actor.
 func (l *Log) reportLeaderless(ctx *runtime.Context) {
 	s, now := &l.leaderless, ctx.Now()
-	if !l.hasNoLeader(now) || l.replaced() {
+	if !l.hasNoLeader(now) {
 		*s = leaderless{}
 		return
 	}

@@ -214,6 +214,8 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 		l.onLogMembers(m)
 	case *messages.CandidateRanks:
 		l.onCandidateRanks(m)
+	case *messages.HeartbeatAck:
+		l.onHeartbeatAck(ctx, m)
 	case *messages.MasterTerm:
 		l.onMasterTerm(ctx, m)
 	case *messages.ChangeVoters:

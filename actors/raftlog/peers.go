@@ -193,8 +193,7 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 // while this node was offline, and its log may be a fork.
 func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, fork string) {
 	id := l.cfg.Identity()
-	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) ||
-		l.replaced() {
+	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) {
 		return
 	}
 	update := l.cfg.UpdateNode

@@ -138,13 +138,7 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 // knows does not list it as a candidate: it was replaced while it was offline.
 func (l *Log) outOfDate() bool {
 	_, ranked := l.silence.ranks[l.cfg.RaftID]
-	return l.silence.epoch > l.term && len(l.silence.ranks) > 0 && !ranked || l.replaced()
-}
-
-// replaced reports whether the master has said that this node is no member of the log, and l.conf is not newer.
-func (l *Log) replaced() bool {
-	id := l.cfg.Identity()
-	return id.FormerVoter() && l.committed <= id.WithoutLogAt
+	return l.silence.epoch > l.term && len(l.silence.ranks) > 0 && !ranked
 }
 
 // checkContact stops a leader from serving as soon as it has no contact to a quorum, long before Raft makes it step

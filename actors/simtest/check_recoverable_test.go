@@ -1,141 +1,178 @@
 package simtest
 
 import (
-	"fmt"
 	"maps"
-	"path"
 	"slices"
+	"strings"
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
-// Invariant 27: if intact disks hold enough of a file that the catalog names, the documented procedure makes it
-// readable. The checker looks only at the files on the disks, so it does not depend on the members of any volume.
+// Invariant 27: if intact disks hold enough of a file that a catalog names, the documented procedure makes it readable.
+// The checker looks only at the records on the disks, so it does not depend on the members of any volume.
 
-// storedCopies has the copies of each volume on some disks.
-type storedCopies map[model.VolumeID][]volume.State
+// storedRecord is a client's record on some disks. Each file of these seeds has one record.
+type storedRecord struct {
+	value     string
+	copyOf    uint64       // the RecordID of the record that compaction has copied, or 0
+	fragments map[int]bool // that the disks have
+	needed    int          // the number of fragments that a read needs
+}
 
-// copiesOn reads the volumes of disks. It works on copies of them, and changes nothing.
-func (p *probe) copiesOn(disks []*vfs.MemFS) storedCopies {
-	found := storedCopies{}
-	for _, fs := range disks {
-		store, states, err := volume.Open(fs.Copy(), volume.Options{})
-		require.NoError(p.t, err)
-		require.NoError(p.t, store.Close())
-		for _, state := range states {
-			found[state.ID] = append(found[state.ID], state)
-		}
+func (r *storedRecord) readable() bool { return r != nil && len(r.fragments) >= r.needed }
+
+// storedRecords has the records on some disks, by their RecordID.
+type storedRecords map[uint64]*storedRecord
+
+// recordsOn reads the volumes of disks. It works on copies of them, and changes nothing.
+func (p *probe) recordsOn(disks []*disk) storedRecords {
+	found := storedRecords{}
+	for _, d := range disks {
+		p.addRecords(found, d.FS().Copy())
 	}
 	return found
 }
 
-// hold reports whether the copies have enough fragments of each extent of a file.
-func (c storedCopies) hold(file *messages.FileRow) bool {
-	for _, e := range file.Extents {
-		fragments, needed := map[int]bool{}, 1
-		for _, state := range c[model.VolumeID(e.Volume)] {
-			if !state.Broken && state.End >= e.Offset+e.RecordBytes {
-				fragments[state.Fragment.Index], needed = true, state.Fragment.Scheme.Data()
+func (p *probe) addRecords(found storedRecords, fs *vfs.MemFS) {
+	store, states, err := volume.Open(fs, volume.Options{})
+	require.NoError(p.t, err)
+	defer store.Close()
+	for _, state := range states {
+		if state.Broken {
+			continue
+		}
+		require.NoError(p.t, store.Walk(state.ID, 0, func(rec volume.Record, at volume.Placed) error {
+			if rec.Tenant != clientTenant || at.Offset+at.RecordBytes > state.End {
+				return nil
 			}
-		}
-		if len(fragments) < needed {
-			return false
-		}
+			id := (&messages.Extent{Volume: uint64(state.ID), Offset: at.Offset, HeaderCrc32C: at.HeaderCRC}).RecordID()
+			if found[id] == nil {
+				found[id] = &storedRecord{fragments: map[int]bool{}, needed: state.Fragment.Scheme.Data()}
+			}
+			r := found[id]
+			r.fragments[state.Fragment.Index] = true
+			if original := messages.OriginalOf(rec.Session, rec.Sequence, rec.Parts); original != nil {
+				r.copyOf = original.RecordID()
+			}
+			if rec.Coded == nil {
+				rec.Body, err = store.ReadBody(state.ID, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
+			}
+			r.value, _ = p.story.values.find(rec.ContentCRC(), at.BodyBytes)
+			return err
+		}))
 	}
-	return true
 }
 
-// missing returns the paths of the files that the copies do not hold, in order.
-func (c storedCopies) missing(files map[string]*messages.FileRow) (paths []string) {
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if !c.hold(files[name]) {
-			paths = append(paths, name)
-		}
-	}
-	return paths
+// hold reports whether the record that a file names can be read.
+func (all storedRecords) hold(file *messages.FileRow) bool {
+	return all[file.Extents[0].RecordID()].readable()
 }
 
-// namedFiles returns the clients' files in the master's catalog, by path.
-func (p *probe) namedFiles() map[string]*messages.FileRow {
-	listed, _, next := p.story.masterCatalog().List(clientTenant, "", "", "", 1000)
+// holdCopy reports whether a record can be read that compaction has copied from the one that a file names.
+func (all storedRecords) holdCopy(file *messages.FileRow) bool {
+	for _, r := range all {
+		if r.copyOf == file.Extents[0].RecordID() && r.readable() {
+			return true
+		}
+	}
+	return false
+}
+
+// holdUnrelated reports whether a record has a file's value, but names neither its record nor a copy of that. It comes
+// from a repeated write, or from a copy of a copy, and the catalog cannot know that it belongs to the file.
+func (all storedRecords) holdUnrelated(file *messages.FileRow, value string) bool {
+	own := file.Extents[0].RecordID()
+	for id, r := range all {
+		if r.value == value && id != own && r.copyOf != own {
+			return true
+		}
+	}
+	return false
+}
+
+// files has the clients' files of a catalog, by path.
+type files map[string]*messages.FileRow
+
+func (f files) paths() []string { return slices.Sorted(maps.Keys(f)) }
+
+// filesOf returns the files in the catalog of a running host.
+func (p *probe) filesOf(h *host) files {
+	listed, _, next := h.catalog.List(clientTenant, "", "", "", 1000)
 	require.Empty(p.t, next)
-	files := map[string]*messages.FileRow{}
+	all := files{}
 	for _, f := range listed {
-		require.Zero(p.t, f.Row.Manifest)
-		files[f.Path] = f.Row
-	}
-	return files
-}
-
-// checkRecovered compares the cluster with what the disks held. beyondRescue are the files that they did not hold. All
-// others must have their content on members of their volumes, and the cluster must report exactly those.
-func (p *probe) checkRecovered(beyondRescue []string) {
-	s, files := p.story, p.namedFiles()
-	reported := p.unreadablePaths()
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		switch hopeless := slices.Contains(beyondRescue, name); {
-		case hopeless && !slices.Contains(reported, name):
-			s.violate("%s is on no disk, but the cluster does not report it", name)
-		case hopeless:
-		case slices.Contains(reported, name) || !p.readsBack(files[name]):
-			row, _ := s.masterCatalog().Volume(files[name].Extents[0].Volume)
-			s.violate("intact disks hold %s, but it cannot be read (volume %v)", name, row)
-		}
-	}
-}
-
-// readsBack reports whether the members of a file's volumes have its content.
-func (p *probe) readsBack(file *messages.FileRow) bool {
-	var content []byte
-	for _, e := range file.Extents {
-		row, _ := p.story.masterCatalog().Volume(e.Volume)
-		body, err := p.story.readExtent(row, e)
-		if err != nil {
-			return false
-		}
-		content = append(content, body...)
-	}
-	return crcOf(content) == file.Crc32C
-}
-
-// unknownRecords is a copy that is longer than the catalog knows, or whose volume it does not know at all.
-type unknownRecords struct {
-	disk  *disk
-	state volume.State
-}
-
-// unknownRecordsOn returns such copies on a successor that has not joined yet.
-func (p *probe) unknownRecordsOn(h *host) (all []unknownRecords) {
-	for _, d := range h.allDisks() {
-		copies := p.copiesOn([]*vfs.MemFS{d.FS()})
-		for _, id := range slices.Sorted(maps.Keys(copies)) {
-			row, _ := p.story.masterCatalog().Volume(uint64(id))
-			known := max(row.GetSealedEnd(), row.GetCommittedEnd(), volume.DataStart)
-			if state := copies[id][0]; row.GetState() != messages.VolumeState_OPEN && state.End > known {
-				all = append(all, unknownRecords{d, state})
-			}
-		}
+		require.Len(p.t, f.Row.Extents, 1)
+		all[f.Path] = f.Row
 	}
 	return all
 }
 
-// checkNotDeleted checks that those copies still exist at their full length, in use or in quarantine. The old master
-// may have moved live records there, and deleted their originals.
-func (p *probe) checkNotDeleted(all []unknownRecords) {
-	for _, u := range all {
-		fs := u.disk.FS()
-		kept := slices.ContainsFunc(fs.Names(), func(name string) bool {
-			info, err := fs.Stat(name)
-			return err == nil && path.Base(name) == fmt.Sprint(u.state.ID, ".vol") && uint64(info.Size) >= u.state.End
-		})
-		if !kept {
-			p.story.violate("%s has deleted records of volume %d that the catalog never knew", u.disk.id(), u.state.ID)
+func (p *probe) valueOf(file *messages.FileRow) string {
+	value, _ := p.story.values.find(file.GetCrc32C(), file.GetSizeBytes())
+	return value
+}
+
+// survivors is what the checker knows about a disaster.
+type survivors struct {
+	named   files         // by the newest catalog before it
+	records storedRecords // on the disks that it has spared
+	deleted files         // by the operator, after it
+}
+
+// compareWithDisks returns the differences between the cluster and what the disks held, or none.
+func (p *probe) compareWithDisks(was survivors) (problems []string) {
+	now, reported := p.filesOf(p.story.master()), p.unreadablePaths()
+	readable := map[string]bool{} // values
+	for _, path := range now.paths() {
+		file, isReported := now[path], slices.Contains(reported, path)
+		switch {
+		case !isReported && p.readsBack(file):
+			readable[p.valueOf(file)] = true
+		case was.records.hold(file) || was.records.holdCopy(file):
+			problems = append(problems, "intact disks hold "+path+", but it cannot be read: "+p.describeVolumeOf(file))
+		case !isReported:
+			problems = append(problems, path+" is unreadable, but is not reported: "+p.describeVolumeOf(file))
 		}
-		p.story.count("unknown records kept")
 	}
+	// The new catalog may be older. Then a file is under /lost+found, or at the path that it had before.
+	for _, path := range was.named.paths() {
+		file := was.named[path]
+		value := p.valueOf(file)
+		if was.records.hold(file) && !readable[value] && p.valueOf(was.deleted[path]) != value {
+			problems = append(problems, "intact disks hold the newer "+path+", but it cannot be read anywhere: "+
+				p.describeVolumeOf(file))
+		}
+	}
+	for _, path := range was.deleted.paths() {
+		file := was.deleted[path]
+		if value := p.valueOf(file); readable[value] && !was.records.holdUnrelated(file, value) {
+			problems = append(problems, "the deleted file "+path+" has returned")
+		}
+	}
+	return problems
+}
+
+func (p *probe) describeVolumeOf(file *messages.FileRow) string {
+	row, _ := p.story.masterCatalog().Volume(file.Extents[0].Volume)
+	return file.Extents[0].String() + " in " + row.String()
+}
+
+// readsBack reports whether the members of a file's volume have its content.
+func (p *probe) readsBack(file *messages.FileRow) bool {
+	row, _ := p.story.masterCatalog().Volume(file.Extents[0].Volume)
+	content, err := p.story.readExtent(row, file.Extents[0])
+	return err == nil && crcOf(content) == file.Crc32C
+}
+
+// unreadablePaths returns the files that the cluster reports as stranded, damaged or lost, in order.
+func (p *probe) unreadablePaths() (paths []string) {
+	for _, entry := range p.affected() {
+		paths = append(paths, strings.Fields(entry)[0])
+	}
+	slices.Sort(paths)
+	return paths
 }

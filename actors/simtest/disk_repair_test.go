@@ -13,7 +13,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// diskRepair is an idle cluster with three disks on each host. victim has files of tier 3.
+// diskRepair is an idle cluster with several disks on each host. victim has files of tier 3.
 type diskRepair struct {
 	*probe
 	victim *disk
@@ -21,7 +21,11 @@ type diskRepair struct {
 }
 
 func newDiskRepair(t *testing.T, nodes int) *diskRepair {
-	p := newProbeOf(t, Params{Seed: 6150, Nodes: nodes, Disks: 3, Still: true, Alike: true})
+	disks := 3
+	if nodes == 1 {
+		disks = 4 // three have the copies of tier 1, and one can take those of the victim
+	}
+	p := newProbeOf(t, Params{Seed: 6150, Nodes: nodes, Disks: disks, Still: true, Alike: true})
 	p.fillTiers()
 	p.story.world.Run(5 * time.Second)
 	rows := p.catalogRows()

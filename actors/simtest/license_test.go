@@ -75,7 +75,7 @@ func TestStory_EachLevelTakesInItsNumberOfWorkersAndGivesDataItsCopies(t *testin
 	assert.Nil(t, p.asked("/y", model.TierImportant).Error)
 	p.wholeAgain("with two workers")
 	for _, row := range p.catalogRows() {
-		if row.Tier == uint32(model.TierCritical) {
+		if row.Tier == uint32(model.TierCritical) && !row.Archive {
 			assert.Len(t, row.Members, 1, "tier 1 has one copy by standard: %v", row)
 		}
 	}

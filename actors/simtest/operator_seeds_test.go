@@ -12,227 +12,244 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
+	"tiercel/internal/data/recovery"
 	"tiercel/messages"
-	"tiercel/store/vfs"
 )
 
 // fate is what a disaster leaves of a host.
-type fate string
+type fate int
 
 const (
-	fateIntact     fate = "intact"
-	fateSystemDisk fate = "system disk lost" // its data directory is gone; its other disks are intact
-	fateDestroyed  fate = "destroyed"
+	fateIntact     fate = iota
+	fateLog             // its log and its snapshots are gone
+	fateSystemDisk      // its data directory is gone; its other disks are intact
+	fateDestroyed
 )
 
-// disaster is one operator seed: all voters stop during writes, and an operator takes over on one of them. The others
-// return as far as they exist, in any order, and possibly after the operator has given up their files.
+// disaster is one operator seed. The operator drains, removes and maintains hosts during faults (operator_routine_test).
+// Then all hosts stop during writes, and lose more than any tier survives. The operator creates a new cluster from the
+// rest, by the advice of the doctor or by a mistake, and follows the doctor on each other machine (operator_doctor_test).
 type disaster struct {
 	*probe
 	random *rand.Rand
-	want   map[string]string // the values of the acknowledged changes of tier 1; "" for a deleted file
-	fates  map[*host]fate
-	lost   []*host // all but the new master, in the order of their return
-	// unknown has the returned copies with records that the new catalog does not know.
-	unknown []unknownRecords
+	// early has the values of the files of tier 1 that every log and the archive know; "" for a deleted file.
+	early   map[string]string
+	keepsIt bool          // the new cluster must have them
+	saved   *recovery.Dir // a backup of the catalog, or nil
+	written int           // counts the files of later writes
+	stale   *host         // it has stopped before the others, or nil
+	fates   map[*host]fate
+	nodeIDs map[string]*host // by the id in their node.yaml, which the simulator's catalog does not use
+	survivors
 }
 
 func TestOperatorSeeds(t *testing.T) {
 	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		d := newDisaster(t, seed)
+		for range d.random.IntN(5) {
+			d.routine()
+		}
 		d.strike()
-		d.takeOver()
-		beyondRescue := d.copiesOn(d.intactDisks()).missing(d.namedFiles())
-		d.bringBack()
-		d.check(beyondRescue)
+		if d.createCluster() {
+			d.deleteSome()
+			d.bringBack()
+			d.check()
+		}
 		return d.story.fired
 	})
-	if sum.wholeList || sum.seeds >= 100 {
+	if sum.seeds >= 100 {
 		for _, what := range []string{
-			"coded file rescued", "file rescued", "file beyond rescue", "forced removal", "unknown records kept",
+			"takeover", "recover", "restore", "majority survived", "drain", "maintenance", "removal", "forced removal",
+			"file beyond rescue", "coded file rescued", "moved file rescued", "file in lost+found",
 		} {
 			assert.NotZero(t, sum.fired[what], "never seen: %s", what)
 		}
 	}
 }
 
-// newDisaster returns a cluster in which all nodes hold the log, with files of all tiers.
+// newDisaster returns a cluster with files of all tiers. One of four nodes holds no log.
 func newDisaster(t *testing.T, seed uint64) *disaster {
 	random := rand.New(rand.NewPCG(seed, 0x6f70657261746f72))
 	params := Params{
-		Seed: seed, Nodes: []int{2, 3, 3, 5}[random.IntN(4)], Disks: 2 * random.IntN(2),
-		Still: true, Alike: true, Erasure: true, StoredIndex: usesStoredIndex(seed),
+		Seed: seed, Nodes: []int{1, 2, 3, 3, 3, 4, 5, 5}[random.IntN(8)], Disks: 2 * random.IntN(2),
+		Still: random.IntN(4) == 0, Alike: true, Erasure: true, StoredIndex: usesStoredIndex(seed),
 	}
-	d := &disaster{probe: newProbeOf(t, params), random: random, fates: map[*host]fate{}}
+	if params.Nodes == 1 {
+		params.Disks = 3
+	}
+	d := &disaster{
+		probe: newProbeOf(t, params), random: random, fates: map[*host]fate{}, nodeIDs: map[string]*host{},
+	}
 	d.story.world.Run(3 * time.Second) // the volumes that had fewer copies are sealed
 	switch {
-	case params.Nodes == 5:
-		d.setScheme("/datasets/", model.SchemeOf(2+random.IntN(2), 2))
+	case params.Nodes >= 4:
+		d.setScheme("/datasets/", model.SchemeOf(2+random.IntN(params.Nodes-3), 2))
 	case params.Nodes == 3 && params.Disks == 2:
 		scheme, err := model.SchemeOf(4, 2).WithPerHost(2)
 		require.NoError(t, err)
 		d.setScheme("/datasets/", scheme)
 	}
-	d.want = d.mixed(4 + random.IntN(5))
-	maps.DeleteFunc(d.want, func(path, _ string) bool { return !strings.HasPrefix(path, "/models/") })
-	for n := range 4 + random.IntN(20) {
-		path := fmt.Sprint("/datasets/", n)
+	d.early = d.mixed(4 + random.IntN(5))
+	maps.DeleteFunc(d.early, func(path, _ string) bool { return !strings.HasPrefix(path, "/models/") })
+	for n := range 8 + random.IntN(30) {
+		path := fmt.Sprint([]string{"/datasets/", "/datasets/", "/vectors/v", "/cache/c"}[random.IntN(4)], n)
 		d.large(path, "value of "+path, 4000+random.IntN(8000))
 	}
-	d.story.world.Run(time.Duration(random.IntN(2000)) * time.Millisecond)
+	d.journaled()
+	d.story.world.Run(time.Duration(300+random.IntN(2000)) * time.Millisecond)
+	if random.IntN(5) == 0 {
+		d.saved = new(d.backup())
+	}
 	return d
 }
 
-// strike stops all hosts while writes are in flight, and some followers lag.
+func (d *disaster) logf(format string, args ...any) {
+	d.t.Helper()
+	d.t.Logf("at %v: %s", d.story.world.Elapsed(), fmt.Sprintf(format, args...))
+}
+
+func (d *disaster) pause(atMost time.Duration) {
+	d.story.world.Run(time.Duration(d.random.Int64N(int64(atMost))))
+}
+
+// writeSome sends writes of all tiers without waiting for them.
+func (d *disaster) writeSome(count int) {
+	for range count {
+		d.written++
+		path := fmt.Sprint("/late/", d.written)
+		d.sendTier(path, "value of "+path, model.Tiers[d.random.IntN(len(model.Tiers))])
+		d.pause(3 * time.Millisecond)
+	}
+}
+
+// strike stops all hosts while writes are in flight and some followers lag, and draws what is left of each.
 func (d *disaster) strike() {
 	s := d.story
 	for range d.random.IntN(3) {
 		s.world.SetDelay(s.anyHost().name, s.anyHost().name, sim.Span{Max: 40 * time.Millisecond})
 	}
-	for n := range 30 {
-		path := fmt.Sprint("/late/", n)
-		d.sendTier(path, "value of "+path, model.Tiers[d.random.IntN(len(model.Tiers))])
-		s.world.Run(time.Duration(d.random.IntN(3000)) * time.Microsecond)
+	d.writeSome(30)
+	newest := uint64(0)
+	for _, h := range s.currentHosts() {
+		if h.node.Up() && h.catalog != nil && h.catalog.Applied() > newest {
+			newest, d.named = h.catalog.Applied(), d.filesOf(h)
+		}
 	}
+	var spared []*disk
 	for _, h := range s.hosts {
 		h.turnOff(d.random.IntN(2) == 0)
 		for _, other := range s.hosts {
 			s.world.SetDelay(h.name, other.name, ordinaryDelay)
 		}
+		d.nodeIDs[d.nodeID(h)] = h
+		d.fates[h] = []fate{fateIntact, fateIntact, fateLog, fateSystemDisk, fateDestroyed}[d.random.IntN(5)]
+		if h == d.stale && d.random.IntN(2) == 0 {
+			d.fates[h] = fateIntact
+		}
+		if d.fates[h] == fateSystemDisk && len(h.disks) == 0 {
+			d.fates[h] = fateDestroyed
+		}
+		d.logf("%s has fate %d", h.name, d.fates[h])
+		if d.fates[h] == fateLog {
+			h.wipe(d.t, "log", "snapshots")
+		}
+		spared = append(spared, d.sparedDisks(h)...)
+	}
+	d.records = d.recordsOn(spared)
+}
+
+// sparedDisks returns the disks of a host that the disaster has left intact.
+func (d *disaster) sparedDisks(h *host) []*disk {
+	switch d.fates[h] {
+	case fateSystemDisk:
+		return h.allDisks()[1:]
+	case fateDestroyed:
+		return nil
+	default:
+		return h.allDisks()
 	}
 }
 
-// takeOver makes any host the master, and checks the preview. Every log has the changes in want, which are older than
-// a heartbeat.
-func (d *disaster) takeOver() {
-	s := d.story
-	d.host = s.hosts[d.random.IntN(len(s.hosts))]
-	for _, i := range d.random.Perm(len(s.hosts)) {
-		if h := s.hosts[i]; h != d.host {
-			d.lost, d.fates[h] = append(d.lost, h), []fate{fateIntact, fateSystemDisk, fateDestroyed}[d.random.IntN(3)]
-		}
-	}
-	done, err := actors.TakeOver(d.host.node.FS(), d.host.openOffline, randomReader{s.random}, actors.TakeoverApply)
-	require.NoError(d.t, err)
-	require.NotNil(d.t, done.Left, done.LeftUnknown)
-	own := d.copiesOn(disksOf(d.host.allDisks()))
-	d.host.turnOn()
-	d.waitReady()
-
-	files := d.namedFiles()
-	elsewhere := own.missing(files)
-	assert.EqualValues(d.t, len(elsewhere), done.Left.Files, "the preview counts the files that need other hosts")
-	var bytes uint64
-	for _, path := range elsewhere {
-		bytes += files[path].SizeBytes
-	}
-	assert.GreaterOrEqual(d.t, done.Left.Bytes, bytes, "the preview understates the bytes")
-	intact := d.copiesOn(d.intactDisks())
-	for _, path := range elsewhere {
-		if intact.hold(files[path]) {
-			s.count("file rescued")
-			if s.erasureOf(path) != 0 {
-				s.count("coded file rescued")
-			}
-		}
-	}
+// shuffled returns the hosts in a random order.
+func (d *disaster) shuffled(hosts []*host) []*host {
+	hosts = slices.Clone(hosts)
+	d.random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
+	return hosts
 }
 
-func disksOf(disks []*disk) (all []*vfs.MemFS) {
-	for _, d := range disks {
-		all = append(all, d.FS())
-	}
-	return all
-}
-
-// intactDisks returns the disks that the disaster has spared.
-func (d *disaster) intactDisks() []*vfs.MemFS {
-	all := disksOf(d.host.allDisks())
-	for _, h := range d.lost {
-		switch d.fates[h] {
-		case fateIntact:
-			all = append(all, disksOf(h.allDisks())...)
-		case fateSystemDisk:
-			all = append(all, disksOf(h.disks)...)
-		case fateDestroyed:
-		}
-	}
-	return all
-}
-
-// bringBack starts what is left of the other hosts. The operator has sometimes given up on one too early.
-func (d *disaster) bringBack() {
-	s := d.story
-	for _, h := range d.lost {
-		s.world.Run(time.Duration(d.random.IntN(4000)) * time.Millisecond)
-		if d.random.IntN(4) == 0 {
-			s.count("forced removal")
-			require.Nil(d.t, ask[*messages.RemoveNodeReply](d.probe, gatewayPath,
-				&messages.RemoveNode{Header: d.header(), Node: string(h.name), Forced: true}).Error)
-		}
-		switch d.fates[h] {
-		case fateIntact:
-			d.meetNewGeneration(h)
-			s.succeed(h, h.node.FS())
-		case fateSystemDisk:
-			s.succeed(h, vfs.NewMemFS(s.params.Seed))
-		case fateDestroyed:
+// deleteSome deletes files before the other hosts return with their copies.
+func (d *disaster) deleteSome() {
+	d.deleted = files{}
+	all := d.filesOf(d.story.master())
+	for _, path := range all.paths() {
+		_, isEarly := d.early[path]
+		if isEarly || strings.HasPrefix(path, "/lost+found/") || d.random.IntN(8) != 0 {
 			continue
 		}
-		d.unknown = append(d.unknown, d.unknownRecordsOn(s.hosts[len(s.hosts)-1])...)
-		require.True(d.t, s.world.RunUntil(s.serving, time.Minute), "%s", s.state())
+		d.remove(path)
+		d.deleted[path] = all[path]
 	}
 }
 
-// meetNewGeneration runs a superseded host until it exits. Meanwhile, the master of a pair may change its volumes.
-func (d *disaster) meetNewGeneration(h *host) {
-	h.node.Restart()
-	require.True(d.t, d.story.world.RunUntil(func() bool { return !h.node.Up() }, time.Minute), "%s", d.story.state())
-	require.Equal(d.t, model.CodeStaleEpoch, model.CodeOf(h.node.Halted()), "%v", h.node.Halted())
-}
-
-// succeed starts a new node with the disks of a stopped host. The simulator names a node after its machine, so this is
-// a new machine.
-func (s *story) succeed(old *host, dataDir *vfs.MemFS) {
-	h := &host{story: s, number: len(s.hosts) + 1, mounts: old.mounts}
-	h.name = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number))
-	h.start(dataDir, nil)
-	for _, former := range old.disks {
-		moved := &disk{diskModel: former.diskModel, host: h, path: former.path}
-		moved.load(former.FS().Copy())
-		h.disks = append(h.disks, moved)
-		moved.putBack()
+// bringBack starts what is left of the other hosts, and then gives up the destroyed ones. The operator sometimes gives
+// up a host that is yet to return.
+func (d *disaster) bringBack() {
+	var destroyed []*host
+	for _, h := range d.shuffled(d.story.hosts) {
+		fate, struck := d.fates[h]
+		switch {
+		case !struck || !h.gone:
+		case fate == fateDestroyed:
+			destroyed = append(destroyed, h)
+		default:
+			d.pause(4 * time.Second)
+			if d.random.IntN(4) == 0 {
+				d.giveUp(h)
+			}
+			d.rejoin(h)
+		}
 	}
-	h.keepUp()
+	for _, h := range destroyed {
+		d.giveUp(h)
+	}
 }
 
-func (d *disaster) check(beyondRescue []string) {
+// giveUp removes a stopped host by force, if the catalog knows it.
+func (d *disaster) giveUp(h *host) {
+	d.logf("workers rm %s --force", h.name)
+	d.story.count("forced removal")
+	for tries := 0; ; tries++ {
+		r := ask[*messages.RemoveNodeReply](d.probe, gatewayPath,
+			&messages.RemoveNode{Header: d.header(), Node: string(h.name), Forced: true})
+		if r.Error == nil || r.Error.Code == string(model.CodeNotFound) {
+			return
+		}
+		require.Less(d.t, tries, 30, "%v", r.Error) // a voter that has just returned may not work yet
+		d.story.world.Run(time.Second)
+	}
+}
+
+func (d *disaster) check() {
 	s := d.story
-	for range beyondRescue {
-		s.count("file beyond rescue")
+	settled := func() bool {
+		return !slices.ContainsFunc(s.masterCatalog().Volumes(), (*messages.VolumeRow).AwaitsScan)
 	}
-	for waited := 0; waited < 60 && !slices.Equal(d.unreadablePaths(), beyondRescue); waited++ {
+	for waited := 0; waited < 90 && (len(d.compareWithDisks(d.survivors)) > 0 || !settled()); waited++ {
 		s.world.Run(time.Second)
 	}
 	s.world.Run(3 * time.Second) // nothing that was rescued is deleted again
-	d.checkRecovered(beyondRescue)
-	d.checkNotDeleted(d.unknown)
+	for _, problem := range d.compareWithDisks(d.survivors) {
+		s.violate("%s", problem)
+	}
 	require.Empty(d.t, s.bad)
-	files := d.namedFiles()
-	for _, path := range slices.Sorted(maps.Keys(d.want)) {
-		value, _ := s.values.find(files[path].GetCrc32C(), files[path].GetSizeBytes())
-		assert.Equal(d.t, d.want[path], value, path)
+	now := d.filesOf(s.master())
+	for _, path := range slices.Sorted(maps.Keys(d.early)) {
+		if d.keepsIt {
+			assert.Equal(d.t, d.early[path], d.valueOf(now[path]), path)
+		}
 	}
-}
-
-// unreadablePaths returns the files that the cluster reports as stranded, damaged or lost, in order.
-func (p *probe) unreadablePaths() (paths []string) {
-	for _, entry := range p.affected() {
-		paths = append(paths, strings.Fields(entry)[0])
-	}
-	slices.Sort(paths)
-	return paths
+	s.fired["file beyond rescue"] += len(d.unreadablePaths())
+	s.fired["file in lost+found"] += len(d.lostAndFound())
 }

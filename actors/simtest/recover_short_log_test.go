@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/internal/data/recovery"
 )
 
@@ -43,4 +44,29 @@ func TestStory_ASingleNodeWhoseLogLostItsEndRefusesToStartAndIsRecovered(t *test
 			}
 		}
 	}
+}
+
+// The data directory takes its own log mark with it, so only the disks show what the log has lost.
+func TestStory_ASingleNodeWhoseDataDirectoryWasRolledBackIsRecoveredFromItsDisks(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6104, Nodes: 1, Disks: 3})
+	h := p.host
+	require.Nil(t, p.put("/models/old", "old", nil).Error)
+	old := h.copyDisk()
+	require.Nil(t, p.put("/models/new", "new", nil).Error)
+	p.journaled()
+	p.story.world.Run(2 * time.Second)
+	h.turnOff(false)
+	h.node.ReplaceDisk(old.disk, old.incarnation)
+	h.index.close()
+	h.epoch, h.index, p.story.watch = model.Epoch{}, storedIndex{}, newWatched()
+
+	h.node.Restart()
+	require.True(t, p.story.world.RunUntil(func() bool { return !h.node.Up() }, 10*time.Second), "it has started")
+	require.ErrorContains(t, h.node.Halted(), "log/ has lost acknowledged changes")
+	opt := p.story.recoverOptions(h, true)
+	opt.OpenDisk = h.openOffline
+	_, err := recovery.Recover(opt)
+	require.NoError(t, err)
+	p.comeBack(h)
+	p.requireAll(map[string]string{"/models/old": "old", "/models/new": "new"})
 }

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
+	"tiercel/internal/data/barrier"
 	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
@@ -108,21 +110,21 @@ func (p *probe) takeOverOnLongestLog(hosts []*host) {
 
 // The master has applied a completion that its standby lacks, so reads show the file.
 func TestStory_ARequestThatFindsItsWorkDoneWaitsForTheStandby(t *testing.T) {
-	for name, repeat := range map[string]func(*probe, *multipart.Upload) error{
-		"complete": func(p *probe, u *multipart.Upload) error {
-			_, err := u.Complete(p.t.Context(), multipart.Completion{
+	for name, repeat := range map[string]func(context.Context, *probe, *multipart.Upload) error{
+		"complete": func(ctx context.Context, _ *probe, u *multipart.Upload) error {
+			_, err := u.Complete(ctx, multipart.Completion{
 				Path: "/models/whole", ID: "id", Verify: func(*messages.ListedFile) error { return nil },
 			})
 			return err
 		},
-		"retier a file": func(p *probe, _ *multipart.Upload) error {
+		"retier a file": func(ctx context.Context, p *probe, _ *multipart.Upload) error {
 			req := &model.RetierRequest{Tenant: clientTenant, Path: "/models/whole", Tier: model.TierCritical}
-			_, err := p.outsideEdge().Retier(p.t.Context(), req)
+			_, err := p.outsideEdge().Retier(ctx, req)
 			return err
 		},
-		"retier a prefix": func(p *probe, _ *multipart.Upload) error {
+		"retier a prefix": func(ctx context.Context, p *probe, _ *multipart.Upload) error {
 			req := &model.RetierRequest{Tenant: clientTenant, Prefix: "/models/", Tier: model.TierCritical}
-			_, err := p.outsideEdge().Retier(p.t.Context(), req)
+			_, err := p.outsideEdge().Retier(ctx, req)
 			return err
 		},
 	} {
@@ -137,7 +139,11 @@ func TestStory_ARequestThatFindsItsWorkDoneWaitsForTheStandby(t *testing.T) {
 			p.send(gatewayPath, &messages.Compose{Header: p.header(), Compose: compose})
 			s.world.Run(100 * time.Millisecond)
 
-			require.NoError(t, repeat(p, u))
+			var tracker barrier.Tracker
+			require.NoError(t, repeat(tracker.Attach(t.Context()), p, u))
+			if tenant, needed := tracker.Needed(); needed { // as the HTTP framework does
+				require.NoError(t, p.outsideEdge().Barrier(t.Context(), tenant))
+			}
 			p.host.turnOff(true)
 			standby.turnOff(true)
 			p.takeOverOnLongestLog([]*host{standby})

@@ -45,19 +45,19 @@ func TestStory_AVoteMovesToAnSSDAndBackWhenAVoterIsLost(t *testing.T) {
 	s.master().turnOff(false)
 	require.True(t, s.world.RunUntil(p.host.hasVote, time.Minute), s.state())
 	s.world.Run(2 * heartbeatInterval)
-	assert.False(t, p.host.data.Dir.Identity().FormerVoter())
 	require.Nil(t, p.put("/models/b", "b", nil).Error)
 	require.Empty(t, s.bad)
 }
 
-func TestStory_AFormerVoterHidesItsOldCatalogAndSurvivesATakeover(t *testing.T) {
+func TestStory_AReplacedVoterGivesUpItsLogAndSurvivesATakeover(t *testing.T) {
 	for _, uninformed := range []bool{false, true} {
 		p := afterVoteMoved(t, uninformed)
 		s, former, master := p.story, p.host, p.story.master()
 		p.remove("/models/a")
 		former.turnOff(false)
 		_, err := actors.TakeOver(former.node.FS(), nil, randomReader{s.random}, actors.TakeoverPlan)
-		require.ErrorContains(t, err, "no longer follows the log")
+		require.Error(t, err, "it has no log")
+		assert.Contains(t, former.node.FS().Names(), "quarantine/removed-from-log/reason.txt")
 		former.turnOn()
 		p.waitReady()
 
@@ -79,7 +79,6 @@ func TestStory_AFormerVoterHidesItsOldCatalogAndSurvivesATakeover(t *testing.T) 
 			return s.serving() && former.data.Dir.Identity().Generation == 2
 		}, time.Minute), s.state())
 		assert.Equal(t, before.NodeID, former.data.Dir.Identity().NodeID, "it keeps its volumes")
-		assert.NotEqual(t, before.RaftID, former.data.Dir.Identity().RaftID)
 		require.Nil(t, p.put("/models/b", "b", nil).Error)
 		require.Empty(t, s.bad)
 	}

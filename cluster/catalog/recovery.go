@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -37,20 +38,13 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	c.state.CancelStaleActivations()
 	row := c.state.NextCluster()
 	row.Generation, row.Fork = rec.Generation, rec.Fork
-	gap := c.GapBefore(rec.Generation)
-	row.SetAside = append(row.SetAside, &messages.VolumeRange{From: row.NextVolume, Below: row.NextVolume + gap})
-	row.NextVolume += gap
-	row.NextReplicaGen += gap
+	setAside(row, c.GapBefore(rec.Generation))
 	c.state.KeepRestored(e, row)
-	row.AdoptBelow = row.NextReplicaGen
 	row.Brake = nil // it was engaged because of workers of the old generation
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_RECOVERED, &core.Event{Number: rec.Generation, Cause: rec.Cause})
 	c.state.Access().SuspendAll()
 	c.awaitScan(e)
-	for _, id := range c.state.VolumeIDs {
-		c.state.Unverify(c.state.VolumeByID[id])
-	}
 	clear(c.state.RaftIDs)
 	nodes, rows := c.state.Workers()
 	for i, node := range nodes {
@@ -68,6 +62,19 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	return &messages.CommandResult{Version: e.Index}
 }
 
+// setAside skips the volume ids and replica generations that the lost part of the history may have used. Copies with
+// these numbers are adopted and scanned when their disks report them.
+func setAside(row *messages.ClusterRow, gap uint64) {
+	if len(row.SetAside) >= MaxRecoveries { // only a takeover gets here, because it must not be rejected
+		row.SetAside[1].From = row.SetAside[0].From
+		row.SetAside = row.SetAside[1:]
+	}
+	row.SetAside = append(row.SetAside, &messages.VolumeRange{From: row.NextVolume, Below: row.NextVolume + gap})
+	row.NextVolume += gap
+	row.NextReplicaGen += gap
+	row.AdoptBelow = row.NextReplicaGen
+}
+
 // GapBefore returns how many log indexes, volume ids and replica numbers a recovery to a later generation skips. Each
 // generation in between may have been a recovery, too, and must share no version with this one.
 func (c *Catalog) GapBefore(generation uint64) uint64 {
@@ -75,7 +82,8 @@ func (c *Catalog) GapBefore(generation uint64) uint64 {
 }
 
 // awaitScan seals the open volumes of a recovered catalog. It marks all volumes to which a later commit may have
-// referred: open and recently sealed ones, and those with parts of unfinished uploads.
+// referred: open and recently sealed ones, and those with parts of unfinished uploads. No copy counts as verified any
+// more: it may have been deleted since, and the scan must not skip a record because of it.
 func (c *Catalog) awaitScan(e core.Entry) {
 	newest := int64(0)
 	for _, id := range c.state.VolumeIDs {
@@ -106,15 +114,26 @@ func (c *Catalog) awaitScan(e core.Entry) {
 			storage.AwaitReports(row)
 		}
 	}
+	for _, id := range c.state.VolumeIDs {
+		c.state.Unverify(c.state.VolumeByID[id])
+	}
 }
 
-// takeOver applies a RaiseGeneration. As after a recovery, the catalog may lack the newest entries.
+// takeOver applies a RaiseGeneration. As after a recovery, the catalog may lack the newest entries, so the volumes are
+// scanned: this node may have been down while the others wrote files, or moved them to new volumes.
 func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messages.CommandResult {
-	before := c.state.ClusterRow.Generation
+	before, gap := c.state.ClusterRow.Generation, c.GapBefore(raise.GetGeneration())
 	res := c.state.RaiseGeneration(e, raise)
-	if c.state.ClusterRow.Generation != before {
-		c.state.CancelStaleActivations()
-		c.state.Access().SuspendAll()
+	if c.state.ClusterRow.Generation == before {
+		return res
+	}
+	c.state.CancelStaleActivations()
+	c.state.Access().SuspendAll()
+	if c.state.Since(model.Version02) {
+		row := c.state.NextCluster()
+		setAside(row, gap)
+		c.state.SetCluster(row)
+		c.awaitScan(e)
 	}
 	return res
 }

@@ -31,7 +31,7 @@ func Advise(f Findings) []Step {
 // without a usable log, and also if the disks of other nodes may have an archive that is newer than the logs.
 func (f Findings) NeedsRecovery() bool {
 	logs := f.logs()
-	withoutLog := len(f.stopped()) > len(logs) || len(f.usableDisks()) > 0
+	withoutLog := len(f.stopped()) > len(logs) || f.hasOrphans()
 	return withoutLog && len(f.clusterIDs()) == 1 && f.whyWait() == "" && len(f.superseded()) == 0 &&
 		(len(logs) == 0 || !summarize(logs).Majority)
 }
@@ -71,6 +71,13 @@ func (f Findings) stopped() []Directory { return f.inState(Stopped) }
 func (f Findings) usableDisks() []Disk {
 	return slices.DeleteFunc(slices.Clone(f.Disks), func(d Disk) bool { return d.Problem != "" || d.InUse })
 }
+
+// isOrphan reports whether a disk's data directory is not among the stopped ones.
+func (f Findings) isOrphan(disk Disk) bool {
+	return !slices.ContainsFunc(f.Directories, func(d Directory) bool { return d.Node == disk.Node })
+}
+
+func (f Findings) hasOrphans() bool { return slices.ContainsFunc(f.usableDisks(), f.isOrphan) }
 
 // newestGeneration returns the highest generation that anything has seen.
 func (f Findings) newestGeneration() (generation uint64) {
@@ -149,13 +156,17 @@ func (f Findings) rejoinSteps(dirs []Directory, master string) (steps []Step) {
 // diskSteps returns how unused disks return to a cluster that has a master.
 func (f Findings) diskSteps() (steps []Step) {
 	flags, nodes := map[string]string{}, []string{}
+	var removed []Step // they come last, because their node may have to start first
 	for _, d := range f.usableDisks() {
 		if own, member := f.Cluster.Members[d.Node]; member && !slices.Contains(own, d.ID) {
 			// A new data directory would take the identity of that node, and lock it out.
-			steps = append(steps, Step{
+			removed = append(removed, Step{
 				Text:    fmt.Sprintf("%s was removed. To use it again with its copies, add it to a node.", d.Path),
 				Command: "tiercel disks add WORKER " + quoted(d.Path),
 			})
+			continue
+		}
+		if !f.isOrphan(d) {
 			continue
 		}
 		if flags[d.Node] == "" {
@@ -170,7 +181,7 @@ func (f Findings) diskSteps() (steps []Step) {
 			Command: "tiercel server --data-dir " + f.emptyDir() + flags[node] + " --join " + f.Cluster.Master,
 		})
 	}
-	return steps
+	return append(steps, removed...)
 }
 
 func (f Findings) emptyDir() string {

@@ -9,7 +9,7 @@ import (
 // Findings is what Advise looks at.
 type Findings struct {
 	Directories []Directory `json:"directories"`
-	// Disks are the named disks whose data directory is not among the Directories.
+	// Disks are the disks that the operator has named.
 	Disks []Disk `json:"disks"`
 	// Cluster is nil if no node has reported a status.
 	Cluster *Cluster `json:"cluster"`

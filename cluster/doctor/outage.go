@@ -43,7 +43,7 @@ func (f Findings) stepsWithoutMaster() (steps []Step) {
 			Command: "tiercel server --data-dir " + quoted(d.Path),
 		})
 	}
-	logs, others := f.logs(), len(f.stopped()) > len(startable) || len(f.usableDisks()) > 0
+	logs, others := f.logs(), len(f.stopped()) > len(startable) || f.hasOrphans()
 	if len(logs) > 0 && summarize(logs).Majority {
 		if others {
 			steps = append(steps, Step{Text: "When the cluster has a master, run this command again for the rest."})

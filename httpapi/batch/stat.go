@@ -64,12 +64,10 @@ func Stat(c *request.Call) error {
 			return model.Tier(f.Tier) == model.TierCritical && writable(f.Path)
 		})
 	}
-	if err == nil && confirm {
-		err = c.Env.Gateway.Barrier(c.Context(), c.Tenant(), "", model.TierCritical)
-	}
 	if err != nil {
 		return err
 	}
+	c.Confirms = confirm
 	return c.AnswerValue(api.FileDetailsList{Files: found})
 }
 

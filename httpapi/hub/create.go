@@ -95,7 +95,8 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 	exists := model.Errorf(model.CodeConflict, "create repository",
 		"%s already exists; pass exist_ok=True to use it", c.repo).With(detailURL, c.repoURL())
 	if _, err := c.getRelease(c.directory(), model.LatestRelease); err == nil {
-		return cmp.Or[error](c.confirm(), exists)
+		c.Confirms = true // a client with exist_ok=True takes this error for a success
+		return exists
 	} else if !isGone(err) {
 		return err
 	}
@@ -104,7 +105,8 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 	}
 	switch err := commit.Create(c.BaseContext(), c.releases, c.pending(), c.Who.Name, fill); {
 	case model.ReasonOf(err) == model.ReasonIfCurrent:
-		return cmp.Or[error](c.confirm(), exists)
+		c.Confirms = true
+		return exists
 	case model.CodeOf(err) == model.CodeConflict: // a client would take it for an existing repository
 		return invalid("%s", parse.MessageOf(c.nameUnpublished(err)))
 	case err != nil:

@@ -95,17 +95,8 @@ func (c call) preupload() error {
 	if i := slices.IndexFunc(planned, func(f plannedFile) bool { return !f.Ignore }); i >= 0 && c.mustCommit() {
 		planned[i].OID = ""
 	}
-	if !slices.ContainsFunc(planned, func(f plannedFile) bool { return !f.Ignore && f.OID == "" }) {
-		// The client may report success without a commit.
-		if err := c.confirm(); err != nil {
-			return err
-		}
-	}
 	return c.AnswerValue(map[string]any{"files": planned})
 }
-
-// confirm waits until the releases that this request has seen are durable.
-func (c call) confirm() error { return c.releases.Confirm(c.BaseContext(), c.directory()) }
 
 // mustCommit reports whether the client fails if it finds no changed file: it then makes a URL that it cannot parse.
 func (c call) mustCommit() bool {

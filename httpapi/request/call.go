@@ -16,6 +16,7 @@ import (
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
+	"tiercel/internal/data/barrier"
 	"tiercel/internal/env"
 )
 
@@ -64,6 +65,10 @@ type Call struct {
 
 	// AuditRoutine makes the audit record routine. A handler sets it if it sends no change, as in a dry run.
 	AuditRoutine bool
+	// Confirms says that the client takes the response for a completed write, although it is an error or the response
+	// to a read. It then waits for the standby, like a successful write request that has committed nothing.
+	Confirms bool
+	tracker  *barrier.Tracker // nil until a write request calls the gateway
 }
 
 var calls = sync.Pool{New: func() any { return new(Call) }}
@@ -84,7 +89,7 @@ func (s *Env) Serve(ctx *fasthttp.RequestCtx, rt *Route) {
 	if err == nil {
 		err = c.checkDecided()
 	}
-	if err != nil {
+	if err = c.awaitStandby(err); err != nil {
 		c.fail(err)
 	}
 }
@@ -180,6 +185,7 @@ func (c *Call) release() {
 	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
 	c.Digests, c.body, c.longPath = nil, nil, false
 	c.reserved, c.constant = Share{}, nil
+	c.tracker, c.Confirms = nil, false
 	c.Params, c.AuditTenant, c.bypassed, c.expecting, c.AuditRoutine = nil, "", false, false, false
 	calls.Put(c)
 }

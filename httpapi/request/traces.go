@@ -55,10 +55,11 @@ func (r requestSpan) Close() error {
 // BaseContext returns the context from which the request's calls of the gateway derive. It may outlive the call, and
 // ends at a revocation or when the connection is closed.
 func (c *Call) BaseContext() context.Context {
-	if c.conn == nil {
-		return c.withAuthor(c.WithSpan(c.withPrincipal(c.Env.Base)))
+	base := c.Env.Base
+	if c.conn != nil {
+		base = c.session.Context(base)
 	}
-	return c.withAuthor(c.WithSpan(c.withPrincipal(c.session.Context(c.Env.Base))))
+	return c.withTracker(c.withAuthor(c.WithSpan(c.withPrincipal(base))))
 }
 
 // WithSpan adds the request's span to ctx, if it has one.

@@ -200,8 +200,6 @@ func (s *rowStore) ChangeMultipart(ctx context.Context, m *messages.ChangeMultip
 	return s.Uploads.ChangeMultipart(ctx, m)
 }
 
-func (*rowStore) Barrier(context.Context, string, string, model.Tier) error { return nil }
-
 func (s *rowStore) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
 	if m.Upload != nil {
 		if err := s.EndUpload(m.File.Tenant, m.Upload); err != nil {

@@ -17,7 +17,7 @@ import (
 // ReadsAlone implements httpapi.Node. That needs a current catalog, and contact with a master since the start.
 func (s *serving) ReadsAlone() bool {
 	id := s.data.Dir.Identity()
-	return s.once.Load() && (id.HeldLog || !id.Joined) && !id.FormerVoter()
+	return s.once.Load() && (id.HeldLog || !id.Joined)
 }
 
 // hasServed reports whether the node has had a master, and has tried to open all its disks. It stays true.

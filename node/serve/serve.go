@@ -209,7 +209,7 @@ func (s *serving) open(ctx context.Context) error {
 	createNewDisks(ctx, s.env, s.cfg.Disks, s.data.Dir.Identity().Mounts)
 	s.indexes = s.newIndexes()
 	s.warnSetAside(s.data.Dir.SetAside())
-	if g := s.data.GaveUp; g != nil {
+	if g := s.data.GaveUp; g != nil && !g.Removed {
 		s.log.Warn("this node had to discard its log", "notice", g.Notice())
 	}
 	s.openAudit()

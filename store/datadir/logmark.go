@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 
 	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
@@ -14,7 +15,8 @@ import (
 
 // The log mark is the index of the newest entry that a node made durable as the only voter. No other node can tell that
 // node when its log loses its end, so the mark is kept apart from the log, with the volumes. It is written after the
-// log's fsync and is not synced itself: after a power loss it may be behind the log, but never ahead.
+// log's fsync and is not synced itself: after a power loss it may be behind the log, but never ahead. The other
+// disks of the node get a copy about once a second.
 //
 // Layout: Raft id (8 bytes), index (8), crc32c (4), little-endian.
 const (
@@ -24,31 +26,63 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// LogMark says that the log with a Raft id is durable up to an index. The zero value says nothing.
+type LogMark struct{ RaftID, Index uint64 }
+
+func (m LogMark) writeTo(f vfs.File) error {
+	data := binary.LittleEndian.AppendUint64(make([]byte, 0, logMarkBytes), m.RaftID)
+	data = binary.LittleEndian.AppendUint64(data, m.Index)
+	_, err := f.WriteAt(binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli)), 0)
+	return err
+}
+
+// CopyTo writes the mark to a disk or a data directory, without a sync.
+func (m LogMark) CopyTo(fsys vfs.FS) error {
+	f, err := openLogMark(fsys)
+	if err != nil {
+		return err
+	}
+	return errors.Join(m.writeTo(f), f.Close())
+}
+
+func openLogMark(fsys vfs.FS) (vfs.File, error) {
+	f, err := fsys.Open(logMarkFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fsys.Create(logMarkFile)
+	}
+	return f, err
+}
+
 // logMark is the open file of the mark.
 type logMark struct {
 	mu   sync.Mutex
 	file vfs.File
+	// newest is read by the actors of other disks, which must not wait for this one.
+	newest atomic.Pointer[LogMark]
 }
 
 // MarkLog records that the log is durable up to index. After an error the mark keeps a lower index, which is safe.
-func (d *Dir) MarkLog(raftID, index uint64) (err error) {
-	m := &d.mark
+func (d *Dir) MarkLog(raftID, index uint64) error {
+	m, mark := &d.mark, LogMark{RaftID: raftID, Index: index}
+	m.newest.Store(&mark)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.file == nil {
-		f, err := d.FS.Open(logMarkFile)
-		if errors.Is(err, fs.ErrNotExist) {
-			f, err = d.FS.Create(logMarkFile)
-		}
+		f, err := openLogMark(d.FS)
 		if err != nil {
 			return err
 		}
 		m.file = f
 	}
-	data := binary.LittleEndian.AppendUint64(make([]byte, 0, logMarkBytes), raftID)
-	data = binary.LittleEndian.AppendUint64(data, index)
-	_, err = m.file.WriteAt(binary.LittleEndian.AppendUint32(data, crc32.Checksum(data, castagnoli)), 0)
-	return err
+	return mark.writeTo(m.file)
+}
+
+// LogMark returns the argument of the last MarkLog. It does not block.
+func (d *Dir) LogMark() LogMark {
+	if mark := d.mark.newest.Load(); mark != nil {
+		return *mark
+	}
+	return LogMark{}
 }
 
 func (m *logMark) close() {

@@ -48,8 +48,7 @@ type NodeFile struct {
 	// HeldLog is true if this node was a member of the log. If its log is lost, it must not vote under its Raft id
 	// again.
 	HeldLog bool `yaml:"held_log,omitempty"`
-	// WithoutLogAt is a committed index at which this node was no longer a member of the log, according to the master.
-	// It is 0 for a member, and for a node without a log.
+	// WithoutLogAt is ignored. Release 0.1.0 sets it on a node that has left the log, and the checksum covers it.
 	WithoutLogAt uint64 `yaml:"without_log_at,omitempty"`
 	// SupersededBy is the higher generation that this node has met, or 0. The node must not start again with its log.
 	SupersededBy uint64 `yaml:"superseded_by,omitempty"`
@@ -78,8 +77,8 @@ type NodeFile struct {
 	Disks  []KnownDisk `yaml:"disks,omitempty"`
 }
 
-// FormerVoter reports whether this node was a voter or learner and has been replaced, so its catalog is out of date.
-func (n NodeFile) FormerVoter() bool { return n.WithoutLogAt != 0 }
+// RemovedFromLog is the GaveUpLog of a node that has lost its vote, or its place as the standby, to another node.
+const RemovedFromLog = "the node was removed from the members of the log"
 
 func (n NodeFile) encode() ([]byte, error) { return encodeYAML(nodeFileTitle, n) }
 

@@ -154,3 +154,26 @@ func (d *Dir) moveTree(from, to string) error {
 	}
 	return d.FS.SyncDir(from)
 }
+
+// DeleteAside deletes a directory of quarantine/, if it exists.
+func (d *Dir) DeleteAside(name string) error {
+	target := path.Join(files.QuarantineDir, name)
+	return files.Unavailable(d.removeTree(target), "delete a quarantined log", "%s cannot be deleted", target)
+}
+
+func (d *Dir) removeTree(dir string) error {
+	names, err := files.ListIfExists(d.FS, dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		remove := d.FS.Remove
+		if strings.HasSuffix(name, "/") {
+			remove = d.removeTree
+		}
+		if err := remove(path.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return files.IgnoreMissing(d.FS.Remove(dir))
+}

@@ -53,6 +53,7 @@ type Membership struct {
 	volumes    []*messages.VolumeRow
 	log        *messages.DescribeLogReply
 	conf       *raftpb.ConfState
+	removals   *removals
 	workers    []election.Candidate                // all workers
 	candidates []*messages.Candidate               // the voters, the best first
 	logMembers []*messages.Peer                    // voters and learners
@@ -109,7 +110,7 @@ func New(cfg Config) *Membership {
 		cfg: cfg, beats: make(map[string]*messages.Heartbeat), lastSeen: make(map[string]time.Time),
 		conf: &raftpb.ConfState{}, Proposer: propose.New(), deciding: make(map[string]time.Time),
 		greets: make(map[string]*request[*messages.Greet]), claims: make(map[string]*claimant),
-		disks: make(map[string]*workerDisks),
+		disks: make(map[string]*workerDisks), removals: &removals{},
 		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
 	}
 }
@@ -245,7 +246,7 @@ func (ms *Membership) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) 
 	}
 	old := ms.conf
 	ms.log, ms.conf = m, conf
-	ms.announceRemovals(ctx, old)
+	ms.noteRemovals(ctx, old)
 }
 
 // updateWorkerStates proposes the changes of workers' states that are due.

@@ -127,7 +127,8 @@ func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent)
 		return false
 	}
 	expected := func(m *messages.VolumeMember) bool {
-		return (m.Verified || undecided(m)) && (r.reached(m.Disk) || waited < awaitWorkers)
+		mayJoin := waited < awaitWorkers && r.workerOf(m.Disk).GetState() != messages.WorkerState_LEFT
+		return (m.Verified || undecided(m)) && (r.reached(m.Disk) || mayJoin)
 	}
 	unverified := row.LiveBytes > 0 && row.Tolerates((*messages.VolumeMember).GetVerified) < 0
 	return (unverified || storage.Unscanned(row, original.Offset)) && row.Tolerates(expected) >= 0
@@ -207,17 +208,28 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 			Path: archive.LostPath(r.cfg.Generation, rec.Path, row.Id, rec.Extent.GetOffset(), rec.Part),
 			Meta: archive.LostMeta(rec.Path, rec.Part), Encryption: archive.LostEncryption(rec.Extent),
 		}
-		r.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
+		r.storeFound(ctx, &messages.PutFile{
 			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path, FoundCopyOf: rec.CopyOf,
-		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			if !took(ctx, "store a record under /lost+found", o) {
-				return
-			}
+		}, func(ctx *runtime.Context) {
 			if left--; left == 0 {
 				r.markScanned(ctx, s, m)
 			}
 		})
 	}
+}
+
+// storeFound proposes a found record, and calls done once the catalog has dealt with it.
+func (r *Repair) storeFound(ctx *runtime.Context, put *messages.PutFile, done func(*runtime.Context)) {
+	cmd := &messages.Command{Kind: &messages.Command_PutFile{PutFile: put}}
+	r.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		switch {
+		case !took(ctx, "store a record under /lost+found", o):
+		case o.Result.Id != 0: // it replaces its original, to which more files refer than one entry can change
+			r.storeFound(ctx, put, done)
+		default:
+			done(ctx)
+		}
+	})
 }
 
 func (r *Repair) markScanned(ctx *runtime.Context, s *scan, m *messages.ScanVolumeReply) {

@@ -73,7 +73,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	case len(row.Members) >= 2*core.MaxReplicas:
 		return refusal.BadField("node")
 	default:
-		row.Members = append(row.Members, adopted)
+		row.Members = append(c.withoutPredecessor(row.Members, adopt.ReplicaGen), adopted)
 	}
 	if adopt.CopyGeneration > row.Generation && len(row.Members) == 1 {
 		row.Generation = adopt.CopyGeneration
@@ -91,10 +91,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 // gets a new replica generation, because an order to delete the old one may still be in flight.
 func (c *State) adoptAgain(v *Volume, adopt *messages.AdoptCopy) *messages.CommandResult {
 	row := v.Row
-	// A superseded worker's member with this number is the same file, under the disk's former id.
-	others := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
-		return m.ReplicaGen == adopt.ReplicaGen && c.hasLeft(m)
-	})
+	others := c.withoutPredecessor(row.Members, adopt.ReplicaGen)
 	// A superseded master may have reopened a volume that only it held. Committed bytes stay in place when it does.
 	reopened := adopt.CopyGeneration > row.Generation
 	switch {
@@ -111,4 +108,12 @@ func (c *State) adoptAgain(v *Volume, adopt *messages.AdoptCopy) *messages.Comma
 	c.SetCluster(cluster)
 	c.VolumeChanged(v)
 	return volumeResult(row)
+}
+
+// withoutPredecessor returns the members without the one that is the same file as an adopted copy: that of a superseded
+// worker, under the former id of its disk.
+func (c *State) withoutPredecessor(members []*messages.VolumeMember, replicaGen uint64) []*messages.VolumeMember {
+	return slices.DeleteFunc(slices.Clone(members), func(m *messages.VolumeMember) bool {
+		return c.Since(model.Version02) && m.ReplicaGen == replicaGen && c.hasLeft(m)
+	})
 }

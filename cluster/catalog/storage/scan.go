@@ -109,7 +109,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	case m == nil && (ref.ReplicaGen == 0 || len(row.Members) >= 2*core.MaxReplicas):
 		return refusal.BadField("copies")
 	case m == nil:
-		row.Members = append(row.Members, adopted)
+		row.Members = append(c.withoutPredecessor(row.Members, ref.ReplicaGen), adopted)
 	case ref.ReplicaGen == 0 || ref.ReplicaGen == m.ReplicaGen:
 		m.Unreported, m.Absent = false, ref.ReplicaGen == 0
 	default:
@@ -188,8 +188,25 @@ func Unscanned(row *messages.VolumeRow, offset uint64) bool {
 		func(r *messages.VolumeRange) bool { return r.From <= offset && offset < min(r.Below, row.SealedEnd) })
 }
 
-// WasScanned reports whether the scan of the newest recovery has read a record, which may be nil, from an intact volume
-// that the catalog did not know. It has then stored the record, or found that the catalog has its content.
+// WasAccountedFor reports whether the catalog has known a record, or the scan has read it. If such a record is not
+// live, its content was deleted or is in another record.
+func (c *State) WasAccountedFor(x *messages.Extent) bool {
+	row := &messages.VolumeRow{}
+	if v := c.VolumeByID[x.Volume]; v != nil {
+		row = v.Row
+	} else {
+		row.Recovered = c.Get(table.IDKey(table.PrefixRecovered, x.Volume), row)
+	}
+	if !row.Recovered {
+		return !MayBeData(c.ClusterRow, x.Volume)
+	}
+	mayHaveSkipped := func(m *messages.VolumeMember) bool { return m.DamagedAt != 0 && !m.Absent }
+	return x.Offset < row.SealedEnd && !Unscanned(row, x.Offset) && !slices.ContainsFunc(row.Members, mayHaveSkipped)
+}
+
+// WasScanned is WasAccountedFor before cluster version 31.
+// It reports whether the scan of the newest recovery has read a record, which may be nil, from an intact volume that
+// the catalog did not know.
 func (c *State) WasScanned(x *messages.Extent) bool {
 	v, unknown := c.VolumeByID[x.GetVolume()], c.ClusterRow.SetAside
 	if v == nil || len(unknown) == 0 || x.Volume < unknown[len(unknown)-1].From {

@@ -232,7 +232,7 @@ func (a *Draft) stageGroup(ctx context.Context) error {
 
 func (a *Draft) publish(ctx context.Context) (*messages.Release, error) {
 	if parent := a.commit.Parent; !a.changed.Load() && (parent == nil || *parent == releases.CommitID(a.Current)) {
-		return a.Current, a.Releases.Confirm(ctx, a.commit.Directory)
+		return a.Current, nil
 	}
 	r, err := a.Releases.Commit(ctx, a.commit)
 	if err == nil {

@@ -254,5 +254,3 @@ func TestApply_ReportsWhyAnUnchangedFileCannotBeStaged(t *testing.T) {
 		assert.ErrorIs(t, s.apply(t.Context(), addWeights), errRejected, step)
 	}
 }
-
-func (*fakeStore) Barrier(context.Context, string, string, model.Tier) error { return nil }

@@ -14,6 +14,7 @@ import (
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
+	"tiercel/internal/data/barrier"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge/backlog"
 	"tiercel/internal/data/edge/fetch"
@@ -122,6 +123,7 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 	if !ok {
 		return none, model.Errorf(model.CodeInternal, "ask", "the gateway answered %T to %T", reply, msg)
 	}
+	barrier.Record(ctx, msg, r)
 	return r, nil
 }
 
@@ -154,6 +156,7 @@ func (c *Client) statChecked(ctx context.Context, tenant, path string) (*message
 
 func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.StatReply, err error) {
 	if r = c.statDirectly(ctx, msg); r != nil {
+		barrier.Record(ctx, msg, r)
 		err = r.Error.Err("stat")
 	} else {
 		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)

@@ -184,9 +184,6 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 		if err != nil {
 			return nil, err
 		}
-		if err := c.confirmTier(ctx, req, &messages.ListedFile{Row: s.Row}); err != nil {
-			return nil, err
-		}
 		return out, c.retierOne(ctx, req, req.Path, s.Row, out)
 	}
 	after := req.After
@@ -196,9 +193,6 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 			Limit: model.MaxListLimit,
 		})
 		if err != nil {
-			return nil, err
-		}
-		if err := c.confirmTier(ctx, req, page.Files...); err != nil {
 			return nil, err
 		}
 		for _, f := range page.Files {
@@ -218,16 +212,6 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 		after = page.Next
 	}
 	return out, nil
-}
-
-// confirmTier sends a Barrier if a request for tier 1 will report any of the files as unchanged.
-func (c *Client) confirmTier(ctx context.Context, req *model.RetierRequest, files ...*messages.ListedFile) error {
-	for _, f := range files {
-		if req.Tier == model.TierCritical && model.Tier(f.Row.Tier) == req.Tier {
-			return c.Barrier(ctx, req.Tenant, "", req.Tier)
-		}
-	}
-	return nil
 }
 
 func (c *Client) retierOne(

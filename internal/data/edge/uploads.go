@@ -33,11 +33,10 @@ func (c *Client) ChangeMultipart(ctx context.Context, m *messages.ChangeMultipar
 	})
 }
 
-// Barrier waits until all that the caller has read is as durable as an acknowledged write of a tier, or of the path's
-// tier if that is 0. A request needs it before it reports a write as done that it has only found, because reads can see
-// a write that still waits for the standby.
-func (c *Client) Barrier(ctx context.Context, tenant, path string, tier model.Tier) error {
-	barrier := &messages.Barrier{Tenant: tenant, Path: path, Tier: uint32(tier)}
+// Barrier waits until all that the caller has read is as durable as an acknowledged write of tier 1. Package barrier
+// says when a request needs it.
+func (c *Client) Barrier(ctx context.Context, tenant string) error {
+	barrier := &messages.Barrier{Tenant: tenant, Tier: uint32(model.TierCritical)}
 	_, err := c.mutate(ctx, "confirm write", &messages.EditVersions{
 		Header: &messages.Header{}, Kind: &messages.EditVersions_Barrier{Barrier: barrier},
 	})

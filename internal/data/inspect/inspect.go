@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,11 +43,7 @@ func (m Machine) Examine() doctor.Findings {
 		f.Directories = append(f.Directories, m.directory(path))
 	}
 	for _, path := range m.Disks {
-		disk := m.disk(path)
-		owned := func(d doctor.Directory) bool { return d.Node != "" && d.Node == disk.Node }
-		if !slices.ContainsFunc(f.Directories, owned) {
-			f.Disks = append(f.Disks, disk)
-		}
+		f.Disks = append(f.Disks, m.disk(path))
 	}
 	return f
 }
@@ -106,6 +101,9 @@ func (m Machine) examine(d *doctor.Directory, fsys vfs.FS) error {
 	d.Node, d.ClusterID, d.Generation = string(node.NodeID), string(node.Cluster()), node.Generation
 	d.SupersededBy, d.ByTakeover = node.SupersededBy, node.Abandoned
 	d.Stale, d.Peers = node.StaleAt != 0, node.Peers
+	if err := recovery.RaiseLogMark(dir, m.open, m.Disks...); err != nil {
+		return err
+	}
 	disks, err := recovery.OpenDisks(dir, m.open, m.Disks...)
 	if err != nil {
 		return err
@@ -129,8 +127,6 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 	case err != nil:
 		d.Log, d.Problem = doctor.Unusable, whyUnusable(fsys, node, err)
 		return nil
-	case end.Last <= node.WithoutLogAt:
-		return nil // a former voter
 	}
 	d.Log, d.End = doctor.Intact, logconf.End{Self: node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 	others := logconf.Others(end.Conf, node.RaftID)

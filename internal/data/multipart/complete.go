@@ -67,7 +67,7 @@ func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow,
 	if err := c.Verify(oldest); err != nil {
 		return nil, err
 	}
-	return oldest.Row, u.Store.Barrier(ctx, u.Tenant, c.Path, model.Tier(oldest.Row.Tier))
+	return oldest.Row, nil
 }
 
 func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileRow, error) {

@@ -41,8 +41,6 @@ func (s *store) Put(_ context.Context, req *model.PutRequest) (*messages.PutRepl
 	})
 }
 
-func (*store) Barrier(context.Context, string, string, model.Tier) error { return nil }
-
 func (s *store) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
 	if s.races--; s.races >= 0 {
 		return nil, ErrReplaced

@@ -22,7 +22,6 @@ type Store interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
-	Barrier(ctx context.Context, tenant, path string, tier model.Tier) error
 }
 
 // Upload is one upload, for the duration of a request.

@@ -42,8 +42,6 @@ func (s *script) ChangeMultipart(_ context.Context, m *messages.ChangeMultipart)
 	return next[*messages.CommandResult](s, m)
 }
 
-func (*script) Barrier(context.Context, string, string, model.Tier) error { return nil }
-
 func (s *script) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
 	return next[*messages.CommandResult](s, m)
 }

@@ -111,7 +111,7 @@ func (s *sources) fromBackup(file Dir) (*base, error) {
 // log may reach further than the journal, which is written with a delay.
 func (d *source) fromLog(scratch *lsm.Scratch) *base {
 	committed := datadir.ReadLogMark(d.dir.FS, d.node)
-	if committed <= d.node.WithoutLogAt { // there is no mark, or the log is that of a former voter
+	if committed == 0 {
 		return nil
 	}
 	b, err := newestSnapshot(op, scratch, d.dir.FS)

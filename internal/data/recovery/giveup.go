@@ -26,9 +26,9 @@ import (
 
 // GivenUp describes a log that was given up, because its node must not follow it any more.
 type GivenUp struct {
-	Reason string
-	Unused bool   // the node was a former voter
-	Aside  string // where the log and its snapshots are now, below the data directory; "" if there were none
+	Reason  string
+	Removed bool   // the master has removed the node from the log, which is routine
+	Aside   string // where the log and its snapshots are now, below the data directory; "" if there were none
 }
 
 // Notice returns what happened, for operators. Normally they have nothing to do.
@@ -36,9 +36,6 @@ func (g *GivenUp) Notice() string {
 	s := fmt.Sprintf(
 		"its log had lost entries or votes (%s), so it follows the log under a new Raft id; its volumes stay in use",
 		g.Reason)
-	if g.Unused {
-		s = fmt.Sprintf("it has quarantined the log from its time as a voter (%s); its volumes stay in use", g.Reason)
-	}
 	if g.Aside != "" {
 		s += ". The old log is in " + g.Aside + " of its data directory, and may be deleted"
 	}
@@ -50,7 +47,7 @@ func (g *GivenUp) Notice() string {
 // It deletes nothing. If it is interrupted, the next start continues.
 func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, error) {
 	id := dir.Identity()
-	out := &GivenUp{Reason: id.GaveUpLog, Unused: id.FormerVoter()}
+	out := &GivenUp{Reason: id.GaveUpLog, Removed: id.GaveUpLog == datadir.RemovedFromLog}
 	if id.ReplacedFrom != 0 {
 		if err := keepReplaced(dir, open); err != nil {
 			return nil, err
@@ -60,8 +57,15 @@ func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, err
 		"The log of %s was given up: %s.\nThis directory holds the log and the snapshots as they were. "+
 			"The node keeps its volumes and continues with\na new Raft id. Nothing here is used or deleted.",
 		id.NodeID, id.GaveUpLog)
+	name := fmt.Sprintf("given-up-%016x", id.RaftID)
 	var err error
-	if out.Aside, err = dir.SetLogAside(fmt.Sprintf("given-up-%016x", id.RaftID), reason); err != nil {
+	if out.Removed { // only the last such log is kept, because a node may lose its vote any number of times
+		name = "removed-from-log"
+		if err = dir.DeleteAside(name); err != nil {
+			return nil, err
+		}
+	}
+	if out.Aside, err = dir.SetLogAside(name, reason); err != nil {
 		return nil, err
 	}
 	return out, becomeWorker(dir, 0, random)

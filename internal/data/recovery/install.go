@@ -122,7 +122,7 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.ClusterID, n.RaftID, n.Generation, n.Fork = report.ClusterID, raftID, report.Generation, report.Fork
 		n.Joined, n.HeldLog, n.SupersededBy, n.TakenOverAt, n.Superseded, n.RestoredDisk = false, true, 0, 0, nil, ""
-		n.WithoutLogAt = 0
+		n.WithoutLogAt, n.GaveUpLog, n.ReplacedFrom = 0, "", 0
 		n.Abandoned = false
 		n.Peers = nil // an operator brings the other nodes to the new generation (recoverCatalog in cluster/catalog)
 	})

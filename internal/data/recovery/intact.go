@@ -28,7 +28,7 @@ func (s *sources) refuseIntact(worker bool) error {
 		case denied != nil && errors.Is(denied, fs.ErrPermission):
 			return model.Errorf(model.CodeUnavailable, op,
 				"the log of %s may be intact: %w; run this as the user of the node", d.name, denied)
-		case err == nil && len(end.Conf.Voters) > 0 && end.Last > d.node.WithoutLogAt:
+		case err == nil && len(end.Conf.Voters) > 0:
 			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 			logs = append(logs, d)
 		}

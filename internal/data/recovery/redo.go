@@ -27,6 +27,7 @@ type Cluster interface {
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
 	multipart.Store
+	Barrier(ctx context.Context, tenant string) error
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
@@ -243,7 +244,7 @@ func (r *redoing) confirm(ctx context.Context) error {
 	if r.unconfirmed == "" {
 		return nil
 	}
-	if err := r.cluster.Barrier(ctx, r.unconfirmed, "", model.TierCritical); err != nil {
+	if err := r.cluster.Barrier(ctx, r.unconfirmed); err != nil {
 		return err
 	}
 	r.unconfirmed = ""

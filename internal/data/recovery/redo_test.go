@@ -31,10 +31,7 @@ type playedCluster struct {
 	noStandby error // the result of a Barrier of tier 1
 }
 
-func (c *playedCluster) Barrier(_ context.Context, _, _ string, tier model.Tier) error {
-	if tier != model.TierCritical {
-		return nil
-	}
+func (c *playedCluster) Barrier(context.Context, string) error {
 	return c.noStandby
 }
 

@@ -82,6 +82,11 @@ func (s *sources) openAll(opt Options) error {
 		return err
 	}
 	if !opt.DiscardLog {
+		for _, d := range s.dirs {
+			if err := RaiseLogMark(d.dir, opt.OpenDisk, d.named...); err != nil {
+				return err
+			}
+		}
 		if err := s.refuseIntact(opt.worker); err != nil {
 			return err
 		}

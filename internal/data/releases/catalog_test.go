@@ -22,11 +22,10 @@ const llm = "/m/llm/"
 // catalogStore is a real catalog. It lists through a view, as a node does.
 type catalogStore struct {
 	Store
-	t        *testing.T
-	catalog  *catalog.Catalog
-	index    uint64
-	barriers []string // their paths
-	lose     func()   // if not nil, it runs after the next change, whose response is lost
+	t       *testing.T
+	catalog *catalog.Catalog
+	index   uint64
+	lose    func() // if not nil, it runs after the next change, whose response is lost
 }
 
 func newCatalogStore(t *testing.T) (*catalogStore, Service) {
@@ -37,12 +36,6 @@ func newCatalogStore(t *testing.T) (*catalogStore, Service) {
 	}}})
 	require.NoError(t, err)
 	return s, Service{Store: s, Tenant: "default"}
-}
-
-func (s *catalogStore) Barrier(_ context.Context, _, path string, tier model.Tier) error {
-	require.Equal(s.t, model.TierCritical, tier, "a publish waits for the standby in a directory of any tier")
-	s.barriers = append(s.barriers, path)
-	return nil
 }
 
 func (s *catalogStore) apply(cmd *messages.Command) (*messages.CommandResult, error) {
@@ -108,7 +101,6 @@ func TestCommit_ARepeatTakesEffectOnce(t *testing.T) {
 	}
 	first := must(commit("k", func() { must(s.Commit(ctx, Commit{Directory: llm})) }))
 	assert.Equal(t, first.Id, must(commit("k", nil)).Id)
-	assert.Equal(t, []string{llm}, store.barriers, "the repeat has only found the release")
 	assert.Len(t, store.catalog.Releases(s.Tenant, llm), 3)
 	_, err := s.Commit(ctx, Commit{Directory: llm, Parent: &parent, Key: "other"})
 	assert.Equal(t, model.ReasonIfCurrent, model.ReasonOf(err))

@@ -22,7 +22,6 @@ type Store interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	ChangeRelease(ctx context.Context, change *messages.ChangeRelease) (*messages.CommandResult, error)
 	MoveDirectory(ctx context.Context, move *messages.MoveDirectory) (*messages.CommandResult, error)
-	Barrier(ctx context.Context, tenant, path string, tier model.Tier) error
 }
 
 // Service acts on the releases of one tenant. It is safe for concurrent use.

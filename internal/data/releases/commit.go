@@ -84,19 +84,8 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	if r.Name != keyed || r.Author != truncate(c.Author, model.MaxReleaseAuthorBytes) {
 		return nil, err
 	}
-	if err := s.Confirm(ctx, c.Directory); err != nil {
-		return nil, err
-	}
 	_ = s.Discard(ctx, c.From)
 	return r, nil
-}
-
-// Confirm waits until the releases that the caller has seen in a directory are as durable as an acknowledged publish.
-// Call it before telling a client that its change exists already.
-func (s Service) Confirm(ctx context.Context, directory string) error {
-	ctx, cancel := s.stepContext(ctx)
-	defer cancel()
-	return s.Store.Barrier(ctx, s.Tenant, model.AsDirectory(directory), model.TierCritical)
 }
 
 func commitName(texts ...string) string { return "commit-" + release.Hash(texts...)[:12] }

@@ -331,24 +331,3 @@ func TestCheck_AWorkerThatHoldsNoLogIsCleanAndItsRecordsAreRead(t *testing.T) {
 	assert.Contains(t, problems(report), "record 1: damaged at byte")
 	assert.False(t, report.Clean())
 }
-
-func TestCheck_TheVolumesOfAFormerVoterAreNotComparedWithItsOutdatedCatalog(t *testing.T) {
-	replacedAt := func(index uint64) *rig {
-		r := filled(t)
-		require.NoError(t, r.dir.UpdateNode(func(n *datadir.NodeFile) { n.WithoutLogAt = index }))
-		r.stop(true)
-		for _, name := range namesIn(r, "volumes/t3/") { // they have moved to another node since then
-			require.NoError(t, r.fs.Remove(name))
-		}
-		return r
-	}
-	r := replacedAt(1000)
-	report := r.check(false)
-	assert.True(t, report.Clean(), problems(report)+report.Incomplete)
-	assert.False(t, report.HoldsLog)
-
-	flip(t, r.fs, "volumes/t1/1.vol", "content 07;")
-	assert.Contains(t, problems(r.check(false)), "record 1: damaged at byte")
-
-	assert.False(t, replacedAt(1).check(false).Clean(), "its log is newer than its removal, so it follows again")
-}

@@ -60,10 +60,6 @@ func (c *check) loadCatalog() error {
 	c.report.Snapshot, c.report.Applied = meta.Index, meta.Index
 	c.o.Step("replaying the log")
 	c.replay(meta)
-	if c.node.FormerVoter() && c.report.Applied <= c.node.WithoutLogAt {
-		// A start still reads the snapshot and the log, so their damage counts. But the volumes have changed since.
-		c.catalog, c.report.HoldsLog = nil, false
-	}
 	return nil
 }
 

@@ -22,9 +22,9 @@ func fsckCommand() *cli.Command {
 volumes, and the checksum of every file's content. The node must be stopped.
 Its disks are checked, too, at the paths that it used and those of --disk.
 
-A lost log is reported first, with what to do. A worker without a vote, including a former
-voter, has no current catalog. Its volumes are checked record by record, because
-only the voters know which files they belong to.
+A lost log is reported first, with what to do. A worker without a vote has no catalog.
+Its volumes are checked record by record, because only the voters know which files they
+belong to.
 
 Exit status: 0 no problems, 1 problems were found or the check failed. Orphaned bytes
 are normal: deletes and replacements leave them behind. A replica that was still catching

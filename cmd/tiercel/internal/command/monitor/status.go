@@ -118,6 +118,13 @@ func (s clusterStatus) table(disks []disk) string {
 		}
 	}
 	row("debt", "%s", s.debt())
+	s.printArchive(row)
+	row("license", "%s", licenseLine(s.License))
+	return b.String()
+}
+
+// printArchive prints what is left if the log is lost.
+func (s clusterStatus) printArchive(row func(name, format string, args ...any)) {
 	if r := s.Archive; r != nil {
 		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,
 			cli.Seconds(r.LagSeconds))
@@ -128,8 +135,6 @@ func (s clusterStatus) table(disks []disk) string {
 	if s.LastBackup != nil || s.Archive != nil {
 		row("backup", "%s", backupLine(s.LastBackup))
 	}
-	row("license", "%s", licenseLine(s.License))
-	return b.String()
 }
 
 // warns reports whether the status has a warning of this kind.
