@@ -105,6 +105,7 @@ type BeginItem struct {
 	RulesVersion *uint64                `protobuf:"varint,16,opt,name=rules_version,json=rulesVersion,proto3,oneof" json:"rules_version,omitempty"` // as in FileAttributes
 	// Of content that a job moves: what it survives now. Its volume must survive as much, if tier and scheme can.
 	Keeps         *Survival `protobuf:"bytes,18,opt,name=keeps,proto3" json:"keeps,omitempty"`
+	Home          string    `protobuf:"bytes,321,opt,name=home,proto3" json:"home,omitempty"` // of a moved record with one copy: the disk on which it should stay
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -270,6 +271,13 @@ func (x *BeginItem) GetKeeps() *Survival {
 		return x.Keeps
 	}
 	return nil
+}
+
+func (x *BeginItem) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 type BeginReply struct {
@@ -1182,7 +1190,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\xb1\x04\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\xc6\x04\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -1205,7 +1213,8 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"large_from\x18\x0e \x01(\tR\tlargeFrom\x12\x18\n" +
 	"\aerasure\x18\x0f \x01(\rR\aerasure\x12(\n" +
 	"\rrules_version\x18\x10 \x01(\x04H\x00R\frulesVersion\x88\x01\x01\x12*\n" +
-	"\x05keeps\x18\x12 \x01(\v2\x14.tiercel.v1.SurvivalR\x05keepsB\x10\n" +
+	"\x05keeps\x18\x12 \x01(\v2\x14.tiercel.v1.SurvivalR\x05keeps\x12\x13\n" +
+	"\x04home\x18\xc1\x02 \x01(\tR\x04homeB\x10\n" +
 	"\x0e_rules_version\"h\n" +
 	"\n" +
 	"BeginReply\x12*\n" +

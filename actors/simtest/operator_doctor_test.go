@@ -292,6 +292,9 @@ func (d *disaster) restore() {
 	require.NoError(d.t, err)
 	d.story.watch, d.keepsIt = newWatched(), true
 	d.host = d.story.addHostWith(dir)
+	for _, h := range d.story.hosts { // a single node has no --join otherwise
+		h.tune = func(opt *actors.Options) { opt.Join = d.story.joinList(h) }
+	}
 	d.waitReady()
 }
 

@@ -28,8 +28,9 @@ func (d *disaster) routine() {
 		d.stale = d.shuffled(others)[0]
 		d.logf("%s stops early", d.stale.name)
 		d.stale.turnOff(step == 0)
-		s.world.Run(2 * time.Second)
+		s.world.Run(5 * time.Second) // it is decommissioned, and the open volumes are sealed
 		d.thinOut()
+		d.pause(40 * time.Second) // its readers' pins may have to expire before a volume is dropped
 	case step < 4:
 		d.thinOut()
 	case step == 4:

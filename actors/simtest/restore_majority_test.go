@@ -188,6 +188,8 @@ func TestStory_AClusterServesAgainThoughAllVotersHaveForgottenItsNewestTerm(t *t
 		}
 		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute),
 			"%d: workers do not hear the master: %s", number, p.story.state())
+		p.story.world.Run(logRecoveryTime) // each restored voter restarts for its new Raft id, also the master
+		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), "%d: %s", number, p.story.state())
 		p.host = p.story.master()
 		p.requireThere(paths)
 		require.Nil(t, p.put("/models/since", "since", nil).Error)

@@ -10,6 +10,33 @@ import (
 // members have spread over the hosts that joined later. Otherwise a second host would leave three copies on one host
 // counting as one, and repair would delete one of them, or could not rebuild a fragment at all.
 
+// IsSingleHost reports whether disks are the failure domain: one worker stays, and it has several disks. Only an
+// operator changes the answer. A worker that is down still counts until it is drained or removed, and a disk until it
+// is replaced or removed. workers are by node id.
+//
+// Several workers on one host do not qualify. That is usually a test in which --host was forgotten, and their disks are
+// then directories on one device.
+func IsSingleHost(settings *messages.Settings, workers map[string]*messages.WorkerRow) bool {
+	if !settings.GetAcrossDisks() {
+		return false
+	}
+	staying, disks := 0, 0
+	for node, w := range workers { // counts: the order does not matter
+		if w.State == messages.WorkerState_LEFT || w.Draining {
+			continue
+		}
+		if staying++; staying > 1 {
+			return false
+		}
+		for _, d := range w.ContentDisks(node) {
+			if d.State < messages.DiskState_DISK_REPLACED {
+				disks++
+			}
+		}
+	}
+	return disks > 1
+}
+
 // DomainIn returns the failure domain of new volumes.
 func DomainIn(cluster *messages.ClusterRow) Level {
 	if cluster.GetSingleHost() {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/messages"
 )
 
@@ -54,6 +56,12 @@ func (w *DiskWatch) Changes(in DiskInput) *messages.ChangeDisks {
 	for _, old := range in.Row.ContentDisks(in.Node) {
 		next := in.observed(old)
 		if w.inGrace(&in, old, next) || next == nil {
+			// The path cannot wait, because this command makes the log forget where the other disk was.
+			if path := in.vacatedPath(old); path != old.Path && old.State < messages.DiskState_DISK_REPLACED {
+				moved := proto.CloneOf(old)
+				moved.Path = path
+				change.Disks = append(change.Disks, moved)
+			}
 			continue
 		}
 		unwanted := old.State == messages.DiskState_DISK_REPLACED ||
@@ -101,7 +109,10 @@ func ReportOf(r *messages.WorkerReport, disk string) *messages.CapacityReport {
 func (in *DiskInput) observed(old *messages.DiskRow) *messages.DiskRow {
 	r := ReportOf(in.Report, old.Id)
 	next := &messages.DiskRow{Id: old.Id, Path: old.Path, DiskType: old.DiskType}
-	atItsPath := func(o *messages.CapacityReport) bool { return in.attached(o) && clip(o.Path) == old.Path }
+	atItsPath := func(o *messages.CapacityReport) bool { return in.attached(o) && clip(o.Path) == next.Path }
+	if old.State != messages.DiskState_DISK_REPLACED {
+		next.Path = in.vacatedPath(old)
+	}
 	switch {
 	case old.State == messages.DiskState_DISK_REMOVED:
 		return nil
@@ -118,6 +129,23 @@ func (in *DiskInput) observed(old *messages.DiskRow) *messages.DiskRow {
 		next.Cause = cmp.Or(clip(r.GetFailing()), "its worker was started without it")
 	}
 	return next
+}
+
+// vacatedPath returns the path at which a new disk would replace one that is gone. That is its own path, unless
+// another disk of the worker has moved there, as when device names shift. It is then the path which that disk has left.
+func (in *DiskInput) vacatedPath(gone *messages.DiskRow) string {
+	path := gone.Path
+	for range in.Report.Disks { // each disk may have moved up by one
+		i := slices.IndexFunc(in.Report.Disks, func(r *messages.CapacityReport) bool {
+			was := in.Row.Disk(r.Disk)
+			return in.attached(r) && clip(r.Path) == path && was != nil && was.Path != path
+		})
+		if i < 0 {
+			break
+		}
+		path = in.Row.Disk(in.Report.Disks[i].Disk).Path
+	}
+	return path
 }
 
 // attached reports whether r is about a disk that the worker has, other than its data directory.

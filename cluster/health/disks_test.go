@@ -93,3 +93,16 @@ func TestUnmounted_NeedsMostDisksMissing(t *testing.T) {
 		assert.Equal(t, want, got, disks)
 	}
 }
+
+// If it counted as replaced, a single host would forget that it had two disks, and take tier 1 writes with one copy.
+func TestDiskWatch_ADiskThatMovesToThePathOfAMissingOneDoesNotReplaceIt(t *testing.T) {
+	in := diskInput("HEALTHY", "n.2 /a")
+	in.Row.Disks = append(in.Row.Disks, &messages.DiskRow{Id: "n.2", Path: "/b"})
+	var w DiskWatch
+	assert.Equal(t, "n.1 /b HEALTHY n.2 /a HEALTHY", sayChange(w.Changes(in)))
+	in.Row.Disks[0].Path, in.Row.Disks[1].Path = "/b", "/a"
+	in.At = in.At.Add(in.Grace)
+	assert.Equal(t, "n.1 /b MISSING", sayChange(w.Changes(in)))
+	in.Report = diskInput("HEALTHY", "n.2 /a", "n.3 /b").Report
+	assert.Equal(t, "n.3 /b HEALTHY n.1 /b REPLACED", sayChange(w.Changes(in)))
+}

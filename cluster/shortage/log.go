@@ -26,6 +26,9 @@ func LogLoss(s *messages.ClusterStatusReply, archive *messages.DescribeArchiveRe
 	text := fmt.Sprintf("the data directory has the only log; put it on RAID 1. After its loss, 'tiercel recover' "+
 		"rebuilds the catalog from the archive. Deletions of the last %.0f seconds are then undone, and files of that "+
 		"time are found only under /lost+found", max(seconds, 1))
+	if withContent {
+		text += ". It also has content, so files with one copy are lost with it"
+	}
 	if archive.Copies > 1 || (archive.Copies == 0 && s.Cluster.GetSingleHost()) {
 		return text
 	}

@@ -116,7 +116,8 @@ func stays(d *messages.DiskRow) bool {
 func workingDisks(nodes []string, rows []*messages.WorkerRow) (n int) {
 	for i, row := range rows {
 		for _, d := range row.ContentDisks(nodes[i]) {
-			if row.State != messages.WorkerState_LEFT && !d.Draining && d.State == messages.DiskState_DISK_HEALTHY {
+			leaves := row.State == messages.WorkerState_LEFT || row.Draining || d.Draining
+			if !leaves && d.State == messages.DiskState_DISK_HEALTHY {
 				n++
 			}
 		}

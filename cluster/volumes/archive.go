@@ -19,9 +19,9 @@ const causeArchiveNotApart = "the archive needs no dedicated volume any more"
 // ArchiveApart reports whether the archive needs its own volumes. workers is as in Input.
 func ArchiveApart(cluster *messages.ClusterRow, workers int) bool {
 	wanted := tier.Wanted(cluster.GetTiers(), model.TierCritical, int(cluster.GetReplicationFactor()))
-	severalDisks := cluster.GetSingleHost() || workers > 1
-	return cluster.GetSettings().GetAcrossDisks() && severalDisks &&
-		license.Copies(cluster, model.TierCritical, wanted) < tier.ArchiveCopies
+	hasOneCopy := license.Copies(cluster, model.TierCritical, wanted) < tier.ArchiveCopies
+	// A single host stops its writes of tier 1 when one of two disks fails, but the other tiers continue.
+	return cluster.GetSingleHost() || (cluster.GetSettings().GetAcrossDisks() && workers > 1 && hasOneCopy)
 }
 
 // planArchive returns where the volume of the archive goes, or nil if it needs none or no disk takes it.

@@ -130,9 +130,17 @@ func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 		Items: []*messages.BeginItem{{
 			Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant,
 			Erasure: uint32(m.form.Scheme), Reserved: m.form.Reserved, LargeFrom: c.entryOf(m),
-			Keeps: c.space.Keeps(m.row).Message(),
+			Keeps: c.space.Keeps(m.row).Message(), Home: homeOf(m.row),
 		}},
 	})
+}
+
+// homeOf returns the disk of a volume with one copy, or "". Its records stay there, with the other parts of their files.
+func homeOf(row *messages.VolumeRow) string {
+	if len(row.Members) != 1 || row.Scheme().Coded() {
+		return ""
+	}
+	return row.Members[0].Disk
 }
 
 // beginAgain has the id of a move whose coded or widest volume was not open yet.

@@ -19,11 +19,13 @@ func fileOf(session uint64, item *messages.BeginItem) (placement.File, bool) {
 // atHome returns the volumes on the disk that has the earlier parts of an item's file, if the item gets only one copy.
 // It returns open if that disk has no volume with room, or if the item has failed before.
 func (c *Coordinator) atHome(session uint64, item *messages.BeginItem, open []placement.Open) []placement.Open {
-	file, inParts := fileOf(session, item)
-	if !inParts || len(item.Avoid) > 0 || len(open) == 0 {
+	if len(item.Avoid) > 0 || len(open) == 0 {
 		return open
 	}
-	home := c.homes.Of(file)
+	home := item.Home
+	if file, inParts := fileOf(session, item); inParts {
+		home = c.homes.Of(file)
+	}
 	replicated := func(o placement.Open) bool { return len(c.grants[o.Volume].replicas) > 1 }
 	if home == "" || slices.ContainsFunc(open, replicated) {
 		return open

@@ -11,6 +11,7 @@ import (
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/durability"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
@@ -120,7 +121,10 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 func (r *Repair) draft(
 	ctx *runtime.Context, to *actor.PID, h *messages.Header, bytesPerSecond uint64, jobs ...replication.JobKey,
 ) {
-	moves, bytes, blockers := replication.DryRun(r.input(ctx), jobs...)
+	cluster, _ := r.whileDraining(jobs)
+	in := r.input(ctx)
+	in.SingleHost = cluster.SingleHost
+	moves, bytes, blockers := replication.DryRun(in, jobs...)
 	reply := &messages.StartJobReply{
 		Header: messages.ReplyHeader(h), PlanBytes: bytes, PlanItems: uint64(len(moves)),
 		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(ctx, jobs...),
@@ -142,6 +146,16 @@ func (r *Repair) draft(
 
 // lacksWithout returns the additional shortages that drains would cause.
 func (r *Repair) lacksWithout(ctx *runtime.Context, drains ...replication.JobKey) []string {
+	cluster, workers := r.whileDraining(drains)
+	after := warning.Texts(shortage.Of(cluster, r.status.WorkerNodes, workers))
+	in := r.input(ctx)
+	in.SingleHost = cluster.SingleHost
+	return slices.Concat(shortage.New(r.lacks(), after), replication.DrainWarnings(in, drains...),
+		r.spaceWarnings(drains))
+}
+
+// whileDraining returns the rows of the cluster and of the workers as they would be during some drains.
+func (r *Repair) whileDraining(drains []replication.JobKey) (*messages.ClusterRow, []*messages.WorkerRow) {
 	workers := slices.Clone(r.status.Workers)
 	for _, key := range drains {
 		node := messages.NodeOf(key.Subject)
@@ -153,9 +167,13 @@ func (r *Repair) lacksWithout(ctx *runtime.Context, drains ...replication.JobKey
 			}
 		}
 	}
-	after := warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers))
-	return slices.Concat(shortage.New(r.lacks(), after), replication.DrainWarnings(r.input(ctx), drains...),
-		r.spaceWarnings(drains))
+	cluster := proto.CloneOf(r.cluster())
+	byNode := make(map[string]*messages.WorkerRow, len(workers))
+	for i, w := range workers {
+		byNode[r.status.WorkerNodes[i]] = w
+	}
+	cluster.SingleHost = durability.IsSingleHost(cluster.Settings, byNode)
+	return cluster, workers
 }
 
 // lacks returns the cluster's current shortages.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"tiercel/cluster/catalog/guard"
@@ -116,11 +117,20 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 	return needed, nil
 }
 
-func (s step) lost(row *messages.FileRow) bool { return s.AnyVolumeFaulty() && s.Unreadable(row) }
+// lost reports whether a row's content cannot be read. That includes content on disks that may return: an operator who
+// restores it needs it now, and the saved bytes are the same.
+func (s step) lost(row *messages.FileRow) bool {
+	if s.AnyVolumeFaulty() && s.Unreadable(row) {
+		return true
+	}
+	return s.mayBeStranded() && slices.ContainsFunc(s.Extents(row), s.Stranded)
+}
+
+func (s step) mayBeStranded() bool { return s.Since(model.Version02) && s.AnyDiskAway() }
 
 // lostRow returns the row and its key if the cluster has a saved version, but cannot read its content.
 func (s step) lostRow(in *messages.BackupEntry) (string, *messages.FileRow) {
-	if !s.AnyVolumeFaulty() {
+	if !s.AnyVolumeFaulty() && !s.mayBeStranded() {
 		return "", nil
 	}
 	path, saved, id := in.Path, in.GetFile().Attributes, uint64(0)
@@ -131,7 +141,7 @@ func (s step) lostRow(in *messages.BackupEntry) (string, *messages.FileRow) {
 		id = saved.VersionID()
 	}
 	row := s.Version(in.Tenant, path, id)
-	if !isSaved(row, saved) || !s.Unreadable(row) {
+	if !isSaved(row, saved) || !s.lost(row) {
 		return "", nil
 	}
 	return namespace.RowKey(in.Tenant, path, row), row

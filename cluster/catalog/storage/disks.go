@@ -30,6 +30,29 @@ func (c *State) present(disk string) bool {
 	return durability.Works(disk, c.WorkerByNode[messages.NodeOf(disk)])
 }
 
+// AnyDiskAway reports whether a disk that may be a member of a volume cannot be read.
+func (c *State) AnyDiskAway() bool {
+	for node, w := range c.WorkerByNode { // a disjunction: the order does not matter
+		if w.State == messages.WorkerState_LEFT && !w.Superseded {
+			continue
+		}
+		for _, d := range w.ContentDisks(node) {
+			if d.State != messages.DiskState_DISK_REMOVED && !c.answers(d.Id) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Stranded reports whether too few members of an extent's volume are on disks that can be read.
+func (c *State) Stranded(e *messages.Extent) bool {
+	v := c.VolumeByID[e.Volume]
+	return v != nil && v.Row.Tolerates(func(m *messages.VolumeMember) bool { return c.answers(m.Disk) }) < 0
+}
+
+func (c *State) answers(disk string) bool { return c.ReadState(disk) <= messages.WorkerState_DEGRADED }
+
 // Locate is the durability.Locator of the log.
 func (c *State) Locate(disk string) (durability.Location, bool) {
 	return durability.LocationOf(disk, c.WorkerByNode[messages.NodeOf(disk)]), c.present(disk)

@@ -16,27 +16,8 @@ func (c *State) NoteSingleHost() {
 	}
 }
 
-// isSingleHost reports whether disks are the failure domain. Workers and disks that are only down still count, so that
-// an outage never changes the answer.
-//
-// Several workers on one host do not qualify. That is usually a test in which --host was forgotten, and their disks are
-// then directories on one device.
 func (c *State) isSingleHost() bool {
-	if !c.Since(model.Version02) || !c.ClusterRow.GetSettings().GetAcrossDisks() || c.presentWorkers() != 1 {
-		return false
-	}
-	staying := 0
-	for node, w := range c.WorkerByNode { // a sum: the order does not matter
-		if w.State == messages.WorkerState_LEFT {
-			continue
-		}
-		for _, d := range w.ContentDisks(node) {
-			if d.State < messages.DiskState_DISK_REPLACED && !d.Draining {
-				staying++
-			}
-		}
-	}
-	return staying > 1
+	return c.Since(model.Version02) && durability.IsSingleHost(c.ClusterRow.GetSettings(), c.WorkerByNode)
 }
 
 // noteSharing updates VolumeRow.SharesHosts after a volume has got other members.

@@ -49,7 +49,7 @@ func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 	left, _ := countBeyond(b.cat, func(row *messages.VolumeRow) uint64 {
 		elsewhere := func(m *messages.VolumeMember) bool { return !here(m) && !lost[messages.NodeOf(m.Disk)] }
 		switch spare := row.Tolerates(elsewhere); {
-		case row.State == messages.VolumeState_RETIRING || row.LiveBytes <= 0 || len(row.Members) == 0 || spare >= 0:
+		case row.LiveBytes <= 0 || len(row.Members) == 0 || spare >= 0:
 			return math.MaxUint64
 		case row.Tolerates(func(m *messages.VolumeMember) bool { return here(m) || elsewhere(m) }) >= 0:
 			var end uint64

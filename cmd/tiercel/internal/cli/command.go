@@ -13,6 +13,7 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/login"
+	"tiercel/node/localnode"
 )
 
 // Command is a command or subcommand. Its usage line (Use) determines how many arguments it takes.
@@ -103,6 +104,23 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 		c.resolveURLs()
 		return c.explainLocal(c.explainLogin(run(c)))
 	}, subcommands...)
+}
+
+// OptionalClient is Client for a command that also works while the node of this machine is stopped. Call.Conn is then
+// nil.
+func OptionalClient(cmd *Command, run func(*Call) error) *Command {
+	addClientFlags(cmd.Flags())
+	return Local(cmd, func(c *Call) error {
+		switch err := c.connect(); {
+		case errors.Is(err, localnode.ErrStopped):
+			return run(c)
+		case err != nil:
+			return err
+		}
+		defer c.login.Close()
+		defer c.Conn.Close()
+		return run(c)
+	})
 }
 
 // Tenant is Client for a command that works on the files of a tenant, and so takes --tenant.

@@ -45,7 +45,7 @@ Exit status: 0 if there is nothing to do, 1 otherwise.`
 
 func doctorCommand() *cli.Command {
 	machine := inspect.Machine{Open: recovery.OpenLive, Random: rand.Reader}
-	cmd := cli.Client(&cli.Command{
+	cmd := cli.OptionalClient(&cli.Command{
 		Use:   "doctor [--data-dir DIR…] [--disk PATH…]",
 		Short: "Find out what is wrong after an outage, and what to run next",
 		Long:  doctorHelp,
@@ -91,17 +91,21 @@ func doctorCommand() *cli.Command {
 
 // askCluster adds what other nodes say to the findings. It returns why there is no status, or "".
 func askCluster(c *cli.Call, f *doctor.Findings) (silence string) {
+	var addresses []string
+	for _, d := range f.Directories {
+		addresses = append(addresses, d.Peers...)
+	}
+	if c.Conn == nil {
+		f.Listening = listening(c.Context(), addresses)
+		return "the node of this machine is not running; name another with --server"
+	}
 	ctx, cancel := context.WithTimeout(c.Context(), statusTimeout)
 	defer cancel()
 	status, err := c.Conn.Status(ctx)
 	if err != nil {
 		// A server that rejects the request, for whatever reason, is still running.
-		var addresses []string
 		if server, err := url.Parse(c.Conn.Server()); err == nil {
 			addresses = append(addresses, net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), server.Scheme)))
-		}
-		for _, d := range f.Directories {
-			addresses = append(addresses, d.Peers...)
 		}
 		f.Listening = listening(c.Context(), addresses)
 		return tiercel.Message(err)
