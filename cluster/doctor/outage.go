@@ -71,7 +71,7 @@ func (f Findings) stepsWithoutMaster() (steps []Step) {
 }
 
 // archiveIsNewer reports whether the archive on the disks reaches further than all logs. A takeover would then lose
-// more than a recovery, including older files that compaction has moved since.
+// more changes than a recovery.
 func (f Findings) archiveIsNewer() bool {
 	reaches := func(d Directory) bool { return d.End.Last >= f.Recovery.LogIndex }
 	return f.Recovery != nil && f.Recovery.Problem == "" && !slices.ContainsFunc(f.logs(), reaches)
@@ -89,8 +89,12 @@ func takeoverStep(logs []Directory, s logconf.Summary) Step {
 		return Step{Text: fmt.Sprintf("The node of %s has left the log, so it cannot take over. Run this command on "+
 			"the voters. If all have lost their logs, see 'tiercel recover --help'.", best.Path)}
 	}
-	loses := fmt.Sprintf("the changes after entry %d%s, if another log has any, and the files that compaction has "+
-		"moved since then", t.LogEnd, madeAt(t.LastWrite))
+	loses := fmt.Sprintf("the changes after entry %d%s, if another log has any", t.LogEnd, madeAt(t.LastWrite))
+	if t.Adoptable {
+		loses += "; their content appears under /lost+found when the other hosts join with their disks"
+	} else {
+		loses += ", and the files that compaction has moved since then"
+	}
 	switch {
 	case t.Unknown != "":
 		loses += "; the files that only other voters hold cannot be counted: " + t.Unknown

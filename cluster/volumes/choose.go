@@ -33,13 +33,14 @@ func (p *planner) wanted(t Class) int {
 	if t.Scheme.Coded() {
 		return t.Scheme.Fragments()
 	}
-	if t.Archive {
-		return tier.ArchiveCopies
-	}
+	wanted := tier.Wanted(p.in.Tiers, t.Tier, p.in.ReplicationFactor)
 	if p.in.Single[t.Tier] {
-		return 1
+		wanted = 1
 	}
-	return tier.Wanted(p.in.Tiers, t.Tier, p.in.ReplicationFactor)
+	if t.Archive {
+		return max(wanted, tier.ArchiveCopies)
+	}
+	return wanted
 }
 
 // reach says how full the disks of a tier's volumes may be. It grows only while the tier has no other place. So every

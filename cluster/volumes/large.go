@@ -20,9 +20,13 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 	}
 	s := p.spreadOf(Lane{t, true}, plan)
 	for _, entry := range p.in.Entries[t] {
-		r := Route{t, entry}
-		served := p.routeTo(r, p.localPrimary(r, plan, s, byPrimary), byPrimary, plan) ||
-			p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
+		r, served := Route{t, entry}, false
+		if home, isHome := r.Home(); isHome {
+			served = plan != nil && slices.Contains(plan.leaders, home) && p.routeTo(r, []string{home}, byPrimary, plan)
+		} else {
+			served = p.routeTo(r, p.localPrimary(r, plan, s, byPrimary), byPrimary, plan) ||
+				p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
+		}
 		if !served && t.OnDemand() { // any volume of the class is better than an ordinary one
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
 				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)

@@ -23,11 +23,13 @@ import (
 
 // expected has, for the start of some commands, a pattern that their output must match.
 var expected = map[string]string{
-	"tiercel server":            `ready http=127.0.0.1:8880`,
+	"tiercel server":            `ready http=\S+:8880`,
+	"tiercel doctor":            `tiercel recover --data-dir tiercel-data --disk`,
+	"! TIERCEL_TOKEN":           `suspended`,
 	"curl http":                 `hello`,
 	"tiercel get /models/notes": `important`,
 	"make run":                  `ready http=127.0.0.1:8880`,
-	"tiercel dev --nodes":       `(?s)TIERCEL_SERVER=http://127.0.0.1:8880.*Ctrl-C`,
+	"tiercel dev --nodes":       `(?s)TIERCEL_SERVER=https?://127.0.0.1:8880.*Ctrl-C`,
 	"tiercel dev kill":          `node-. is down`,
 	"tiercel dev start":         `node-. is ready`,
 	"tiercel workers":           `(?m)^node-2 `,
@@ -91,13 +93,22 @@ func followPage(t *testing.T, text string) {
 				}
 				for line := range strings.Lines(block[2]) {
 					if variables, ok := strings.CutPrefix(line, "export "); ok {
-						r.env = append(r.env, strings.Fields(variables)...)
+						r.export(variables)
 					}
 					r.run("sh", line)
 				}
 			}
 		})
 	}
+}
+
+// export lets the shell expand assignments, and keeps them for the later commands.
+func (r *reader) export(assignments string) {
+	cmd := exec.Command("sh", "-c", "echo "+assignments)
+	cmd.Dir, cmd.Env = r.dir, r.env
+	expanded, err := cmd.Output()
+	require.NoError(r.t, err)
+	r.env = append(r.env, strings.Fields(string(expanded))...)
 }
 
 func lookUp(table map[string]string, script string) string {

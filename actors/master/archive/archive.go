@@ -33,7 +33,8 @@ type Archive struct {
 	clusterID string
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
-	outdated  bool // since the newest listing began, content was lost, writes got more copies or an upgrade ended
+	listedAt  time.Time // when the newest listing began
+	outdated  bool      // since the newest listing began, content was lost, writes got more copies or an upgrade ended
 	// unreadable are the items whose content could not be read at the newest listing.
 	unreadable []rules.Item
 	// singleCopy are the items that had one copy at the newest listing, and that repair will not give a second.
@@ -141,12 +142,16 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 	}
 	switch {
 	case a.cfg.Every <= 0:
-	case a.task == nil && (!a.listed || a.outdated):
+	case a.task == nil && (!a.listed || a.outdated || ctx.Now().Sub(a.listedAt) > listEveryRounds*a.cfg.Every):
 		a.list(ctx, "")
 	case a.task == nil:
 		a.next(ctx)
 	}
 }
+
+// listEveryRounds bounds how long the archive does not know that its files have lost copies, as when compaction has
+// moved one to an ordinary volume.
+const listEveryRounds = 30
 
 // wantedTimeout is the timeout of a step of the journal while a volume waits for it to be dropped.
 const wantedTimeout = 3 * time.Second
@@ -233,6 +238,7 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 	a.task = &task{what: "list the archive"}
 	if after == "" {
 		a.unreadable, a.singleCopy, a.outdated = nil, nil, false
+		a.listedAt = ctx.Now()
 		if !a.listed {
 			clear(a.items)
 		}

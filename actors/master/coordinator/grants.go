@@ -32,7 +32,7 @@ func (c *Coordinator) grant(
 	g := &messages.BeginGrant{Item: item.Item}
 	tier, now := model.Tier(item.Tier), ctx.Now()
 	open, full := c.candidates(item)
-	open = c.atHome(session, item, open)
+	open, home := c.atHome(session, item, open)
 	narrow := false
 	if item.Keeps != nil && len(open) > 0 {
 		open, full = c.safeFor(item, open)
@@ -57,7 +57,8 @@ func (c *Coordinator) grant(
 			"a volume for the archive of the catalog is being opened"))
 	case item.Erasure != 0 && c.requestRoute(ctx, item, model.Scheme(item.Erasure)),
 		ok && item.LargeFrom != "" && !c.grants[open[i].Volume].scheme.Coded() &&
-			c.requestRoute(ctx, item, model.Replicated):
+			c.requestRoute(ctx, item, model.Replicated),
+		ok && c.awaitHome(ctx, item, home):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume for large writes is being opened"))
 	case ok && c.awaitWidest(ctx, item, open[i].Volume):

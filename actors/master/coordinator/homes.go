@@ -3,8 +3,10 @@ package coordinator
 import (
 	"slices"
 
+	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
+	rules "tiercel/cluster/volumes"
 	"tiercel/messages"
 )
 
@@ -16,11 +18,14 @@ func fileOf(session uint64, item *messages.BeginItem) (placement.File, bool) {
 	return placement.File{Session: session, Write: item.Write}, item.LargeFrom != "" && session != 0 && item.Write != 0
 }
 
-// atHome returns the volumes on the disk that has the earlier parts of an item's file, if the item gets only one copy.
-// It returns open if that disk has no volume with room, or if the item has failed before.
-func (c *Coordinator) atHome(session uint64, item *messages.BeginItem, open []placement.Open) []placement.Open {
+// atHome returns the volumes on the disk that has the other parts of an item's file, if the item gets only one copy.
+// It returns open if the item has failed before, or if that disk has no volume with room. In the latter case it also
+// returns the disk.
+func (c *Coordinator) atHome(
+	session uint64, item *messages.BeginItem, open []placement.Open,
+) (fit []placement.Open, withoutVolume string) {
 	if len(item.Avoid) > 0 || len(open) == 0 {
-		return open
+		return open, ""
 	}
 	home := item.Home
 	if file, inParts := fileOf(session, item); inParts {
@@ -28,19 +33,31 @@ func (c *Coordinator) atHome(session uint64, item *messages.BeginItem, open []pl
 	}
 	replicated := func(o placement.Open) bool { return len(c.grants[o.Volume].replicas) > 1 }
 	if home == "" || slices.ContainsFunc(open, replicated) {
-		return open
+		return open, ""
 	}
 	elsewhere := func(o placement.Open) bool {
 		return o.Reserve || !slices.Equal(c.grants[o.Volume].replicas, []string{home})
 	}
 	if there := slices.DeleteFunc(slices.Clone(open), elsewhere); len(there) > 0 {
-		return there
+		return there, ""
 	}
 	// The parts of a multipart upload may enter through several nodes, whose routes lead to different disks.
 	if there := slices.DeleteFunc(c.fitting(item, model.Replicated, false), elsewhere); len(there) > 0 {
-		return there
+		return there, ""
 	}
-	return open
+	return open, home
+}
+
+// smallestPart is the size below which a moved record is probably a whole file, and not worth a volume on its disk.
+const smallestPart = 1 << 20
+
+// awaitHome has a volume opened on a disk, which may be "", and reports whether an item should wait for it. The volume
+// of the earlier parts may have become full, which is certain for a file that is larger than a volume.
+func (c *Coordinator) awaitHome(ctx *runtime.Context, item *messages.BeginItem, disk string) bool {
+	if disk == "" || (item.Home != "" && item.Bytes < smallestPart) {
+		return false
+	}
+	return c.awaitRoute(ctx, item, rules.HomeRoute(model.Tier(item.Tier), disk))
 }
 
 // noteHome records where an item with one copy went.

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/disks"
 	"tiercel/cluster/health"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -84,8 +85,9 @@ func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messag
 }
 
 // watchLosses tells the archive when the lost or damaged content of its tier changes, as after a disk has returned with
-// old content.
+// old content. It does the same when that tier wants fewer copies, which may leave a checkpoint with one.
 func (ms *Membership) watchLosses(ctx *runtime.Context, totals *messages.VolumeTotals) {
+	copies := tier.Wanted(ms.cluster.GetTiers(), model.TierCritical, int(ms.cluster.GetReplicationFactor()))
 	var bytes int64
 	for _, c := range totals.GetClasses() {
 		if model.Tier(c.Tier) == model.TierCritical &&
@@ -93,10 +95,11 @@ func (ms *Membership) watchLosses(ctx *runtime.Context, totals *messages.VolumeT
 			bytes += 1 + c.LiveBytes // a retiring volume adds no bytes
 		}
 	}
-	if bytes != ms.lostBytes {
-		ms.lostBytes = bytes
+	if bytes != ms.lostBytes || copies < ms.criticalCopies {
 		ctx.Send(ctx.Runtime().Local(messages.ArchivePath), &messages.DisksChanged{})
 	}
+	ms.lostBytes = bytes
+	ms.criticalCopies = copies
 }
 
 // describeDisks returns the content disks of a worker, without removed ones, and their total capacity.

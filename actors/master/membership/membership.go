@@ -41,11 +41,12 @@ type Membership struct {
 	beats    map[string]*messages.Heartbeat // newest of each node
 	lastSeen map[string]time.Time
 
-	disks         map[string]*workerDisks // by node
-	volumesByDisk map[string]uint64
-	lostBytes     int64 // see watchLosses
-	slowDisks     []string
-	answered      uint64 // number of the lookup from which the rows are
+	disks          map[string]*workerDisks // by node
+	volumesByDisk  map[string]uint64
+	lostBytes      int64 // see watchLosses
+	criticalCopies int   // likewise
+	slowDisks      []string
+	answered       uint64 // number of the lookup from which the rows are
 
 	cluster    *messages.ClusterRow
 	nodes      []string              // all workers, sorted

@@ -73,6 +73,7 @@ func (k *Keeper) expireUses(ctx *runtime.Context, r *round) {
 
 // KeepRoute keeps volumes open for a route, and reports whether the route is new. A replicated route lasts for as long
 // as this master serves. A coded one ends when it is idle, because its rule may have been removed.
+// So does a home route.
 func (k *Keeper) KeepRoute(ctx *runtime.Context, r rules.Route) (added bool) {
 	_, known := k.routes[r]
 	k.routes[r] = ctx.Now()
@@ -88,7 +89,8 @@ func (k *Keeper) Owe(class rules.Class, least rules.Owed) { k.owed[class] = leas
 // entries ends the idle routes, and returns the others as in rules.Input.
 func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
 	maps.DeleteFunc(k.routes, func(r rules.Route, at time.Time) bool {
-		return r.OnDemand() && ctx.Now().Sub(at) >= codedIdle.Get(ctx)
+		_, isHome := r.Home()
+		return (r.OnDemand() || isHome) && ctx.Now().Sub(at) >= codedIdle.Get(ctx)
 	})
 	out := make(map[rules.Class][]string)
 	byEntry := func(a, b rules.Route) int { return cmp.Compare(a.Entry, b.Entry) }

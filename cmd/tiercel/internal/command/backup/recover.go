@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -126,7 +127,12 @@ func recoverCommand() *cli.Command {
 }
 
 // addDirs opens the data directories of a recovery. Each must be named once, and exist unless disks replace it.
-func addDirs(opt *recovery.Options, dirs []string) error {
+func addDirs(opt *recovery.Options, dirs []string) (err error) {
+	for i, disk := range opt.Disks { // nodes record absolute paths, and a disk must not be opened under two
+		if opt.Disks[i], err = filepath.Abs(disk); err != nil {
+			return err
+		}
+	}
 	for i, dir := range dirs {
 		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
 			return cli.Usagef("--data-dir %s is given twice; name each directory once", dir)

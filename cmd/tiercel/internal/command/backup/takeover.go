@@ -130,7 +130,7 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 			cli.Count(t.OtherStandbys, "other standby node"))
 	}
 	row("compare", "if other nodes survive, run this preview on each, and take over on the longest log")
-	row("", "if this node stopped before the others, the files that compaction has moved since then are lost;")
+	row("", "if this node stopped before the others, their later files return only under /lost+found;")
 	row("", "'tiercel doctor' with the others' disks says whether 'tiercel recover' would keep more")
 	row("next", "nothing was changed; repeat with %s when the old master is permanently lost", confirm)
 }
