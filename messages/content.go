@@ -60,12 +60,19 @@ func (x *FileRow) WriteID() uint64 {
 	return cmp.Or(x.ReplayOf, hashNumbers(x.VersionID(), uint64(x.ModifiedUnixMs)))
 }
 
-// copySession marks the session of a record that is a copy. Real sessions are log indexes.
-const copySession = 1 << 63
+const (
+	// copySession marks the session of a record that is a copy. Real sessions are log indexes.
+	copySession = 1 << 63
+	// indirectSession marks a copy that names not its source, but the original of that.
+	indirectSession = 1 << 62
+)
 
 // NameOriginal makes the record's header name the record that it is a copy of, in place of a write.
 func (x *AppendItem) NameOriginal(e *Extent) {
 	x.Session, x.Sequence, x.Parts = copySession|e.GetVolume(), e.GetOffset(), e.GetHeaderCrc32C()
+	if e.GetIndirect() {
+		x.Session |= indirectSession
+	}
 }
 
 // OriginalOf returns volume, offset and header checksum of NameOriginal, or nil if the record is no copy.
@@ -73,7 +80,10 @@ func OriginalOf(session, sequence uint64, parts uint32) *Extent {
 	if session&copySession == 0 {
 		return nil
 	}
-	return &Extent{Volume: session &^ copySession, Offset: sequence, HeaderCrc32C: parts}
+	return &Extent{
+		Volume: session &^ (copySession | indirectSession), Offset: sequence, HeaderCrc32C: parts,
+		Indirect: session&indirectSession != 0,
+	}
 }
 
 // RecordID names the record at an extent.

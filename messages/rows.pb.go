@@ -1216,6 +1216,7 @@ type Extent struct {
 	BodyBytes     uint64                 `protobuf:"varint,5,opt,name=body_bytes,json=bodyBytes,proto3" json:"body_bytes,omitempty"`           // as stored; see ContentBytes
 	HeaderCrc32C  uint32                 `protobuf:"fixed32,6,opt,name=header_crc32c,json=headerCrc32c,proto3" json:"header_crc32c,omitempty"` // of the record header, which covers every body block
 	Encoding      *Encoding              `protobuf:"bytes,7,opt,name=encoding,proto3" json:"encoding,omitempty"`                               // empty: the body is the content
+	Indirect      bool                   `protobuf:"varint,8,opt,name=indirect,proto3" json:"indirect,omitempty"`                              // only in the original that a copy names: the copy was made from another copy of it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1297,6 +1298,13 @@ func (x *Extent) GetEncoding() *Encoding {
 		return x.Encoding
 	}
 	return nil
+}
+
+func (x *Extent) GetIndirect() bool {
+	if x != nil {
+		return x.Indirect
+	}
+	return false
 }
 
 // file row: f/<tenant>\0<path>; of an old version or a delete marker: f/<tenant>\0~<path>\1<inverted version id 16 hex>
@@ -6280,7 +6288,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\x06 \x01(\x04R\texpiresMs\"(\n" +
 	"\fXetTotalsRow\x12\x18\n" +
-	"\aentries\x18\x01 \x01(\x04R\aentries\"\xf1\x01\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\"\x8d\x02\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -6291,7 +6299,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
 	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\x120\n" +
-	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xdf\b\n" +
+	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12\x1a\n" +
+	"\bindirect\x18\b \x01(\bR\bindirect\"\xdf\b\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1b\n" +
 	"\tlogged_at\x18\x19 \x01(\x04R\bloggedAt\x12\x1d\n" +

@@ -3662,6 +3662,7 @@ type CopyRecord struct {
 	Erasure       uint32            `protobuf:"varint,8,opt,name=erasure,proto3" json:"erasure,omitempty"`
 	Holders       []*FragmentHolder `protobuf:"bytes,9,rep,name=holders,proto3" json:"holders,omitempty"`
 	KeepOriginal  bool              `protobuf:"varint,10,opt,name=keep_original,json=keepOriginal,proto3" json:"keep_original,omitempty"` // if the record is a copy itself, the new one names the same original
+	MarkIndirect  bool              `protobuf:"varint,11,opt,name=mark_indirect,json=markIndirect,proto3" json:"mark_indirect,omitempty"` // and its header says so, which release 0.1.0 would misread
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3762,6 +3763,13 @@ func (x *CopyRecord) GetHolders() []*FragmentHolder {
 func (x *CopyRecord) GetKeepOriginal() bool {
 	if x != nil {
 		return x.KeepOriginal
+	}
+	return false
+}
+
+func (x *CopyRecord) GetMarkIndirect() bool {
+	if x != nil {
+		return x.MarkIndirect
 	}
 	return false
 }
@@ -4450,7 +4458,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04part\x18z \x01(\rR\x04part\x12+\n" +
 	"\acopy_of\x18{ \x01(\v2\x12.tiercel.v1.ExtentR\x06copyOf\x12'\n" +
 	"\x0fblock_checksums\x18\x05 \x01(\fR\x0eblockChecksums\x12%\n" +
-	"\x0edamaged_blocks\x18\x06 \x03(\rR\rdamagedBlocks\"\xd5\x02\n" +
+	"\x0edamaged_blocks\x18\x06 \x03(\rR\rdamagedBlocks\"\xfa\x02\n" +
 	"\n" +
 	"CopyRecord\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
@@ -4465,7 +4473,8 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\aerasure\x18\b \x01(\rR\aerasure\x124\n" +
 	"\aholders\x18\t \x03(\v2\x1a.tiercel.v1.FragmentHolderR\aholders\x12#\n" +
 	"\rkeep_original\x18\n" +
-	" \x01(\bR\fkeepOriginal\"\xe1\x01\n" +
+	" \x01(\bR\fkeepOriginal\x12#\n" +
+	"\rmark_indirect\x18\v \x01(\bR\fmarkIndirect\"\xe1\x01\n" +
 	"\x0fCopyRecordReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12'\n" +

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -100,7 +101,9 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body,
 		Encoding: m.Extent.Encoding}
 	if m.KeepOriginal && r.CopyOf != nil {
-		item.NameOriginal(r.CopyOf)
+		original := proto.CloneOf(r.CopyOf)
+		original.Indirect = m.MarkIndirect
+		item.NameOriginal(original)
 	} else {
 		item.NameOriginal(m.Extent)
 	}

@@ -163,9 +163,20 @@ func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
 	if count == 0 {
 		return nil
 	}
-	return warning.RecoveryScan.Each(fmt.Sprintf("%d volumes may hold content that is newer than the recovered "+
-		"catalog; it goes to /lost+found when they are scanned. Start all old workers with --join, and remove those "+
-		"that will not return", count))
+	text := fmt.Sprintf("%d volumes may hold content that is newer than the recovered catalog; it goes to "+
+		"/lost+found when they are scanned. Start all old workers with --join, and remove those that will not "+
+		"return", count)
+	var superseded []string
+	for i, w := range s.Workers {
+		if w.Superseded {
+			superseded = append(superseded, s.WorkerNodes[i])
+		}
+	}
+	if len(superseded) > 0 { // 'tiercel workers' does not list them
+		text += ". When all hosts that the takeover left behind are back or lost, run 'tiercel workers rm ID --force' " +
+			"for " + strings.Join(superseded, ", ")
+	}
+	return warning.RecoveryScan.Each(text)
 }
 
 // faults returns what the master has detected, or nil if there is no master.

@@ -19,6 +19,7 @@ import (
 type storedRecord struct {
 	value     string
 	copyOf    uint64       // the RecordID of the record that compaction has copied, or 0
+	indirect  bool         // it was copied from another copy of that record
 	fragments map[int]bool // that the disks have
 	needed    int          // the number of fragments that a read needs
 }
@@ -56,7 +57,7 @@ func (p *probe) addRecords(found storedRecords, fs *vfs.MemFS) {
 			r := found[id]
 			r.fragments[state.Fragment.Index] = true
 			if original := messages.OriginalOf(rec.Session, rec.Sequence, rec.Parts); original != nil {
-				r.copyOf = original.RecordID()
+				r.copyOf, r.indirect = original.RecordID(), original.Indirect
 			}
 			if rec.Coded == nil {
 				rec.Body, err = store.ReadBody(state.ID, at.Offset, at.RecordBytes, at.HeaderCRC, 0, at.BodyBytes, nil)
@@ -87,7 +88,7 @@ func (all storedRecords) holdCopy(file *messages.FileRow) bool {
 func (all storedRecords) holdUnrelated(file *messages.FileRow, value string) bool {
 	own := file.Extents[0].RecordID()
 	for id, r := range all {
-		if r.value == value && id != own && r.copyOf != own {
+		if r.value == value && id != own && (r.copyOf != own || r.indirect) {
 			return true
 		}
 	}

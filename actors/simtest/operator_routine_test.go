@@ -25,6 +25,9 @@ func (d *disaster) routine() {
 	switch step := d.random.IntN(8); {
 	case step < 3 && len(others) > 1 && len(others) == len(s.hosts)-1:
 		// Its log falls behind, while compaction moves files that it knows.
+		if d.random.IntN(2) == 0 {
+			d.thinOut() // so that some records move twice
+		}
 		d.stale = d.shuffled(others)[0]
 		d.logf("%s stops early", d.stale.name)
 		d.stale.turnOff(step == 0)

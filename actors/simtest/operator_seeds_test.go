@@ -99,7 +99,7 @@ func newDisaster(t *testing.T, seed uint64) *disaster {
 	}
 	d.journaled()
 	d.story.world.Run(time.Duration(300+random.IntN(2000)) * time.Millisecond)
-	if random.IntN(5) == 0 {
+	if random.IntN(3) == 0 {
 		d.saved = new(d.backup())
 	}
 	return d

@@ -23,6 +23,9 @@ var frames = map[string]func(*frame){
 			content = f.tree(m.File.Tenant).version(m.Shares.Path, m.Shares.VersionId)
 		}
 		f.write(m.File, content)
+		if m.FoundCopyOf != nil {
+			f.moveReferences(m.FoundCopyOf, "")
+		}
 		f.mayIf(m.FoundFor != nil, "t/"+m.File.Tenant, "used_when_limited_bytes file_limit.files_when_set")
 	}),
 	"commit_upload": frameFor(func(f *frame, m *messages.CommitUpload) {
@@ -313,6 +316,7 @@ var frames = map[string]func(*frame){
 	"raise_generation": frameFor(func(f *frame, m *messages.RaiseGeneration) {
 		f.may("c", "generation fork")
 		f.suspendAccess()
+		f.awaitScan()
 		for node, w := range rowsBefore[*messages.WorkerRow](f, "w/") {
 			if node != m.Node && slices.Contains(m.Superseded, w.RaftId) {
 				f.leave(node)
@@ -332,17 +336,12 @@ var frames = map[string]func(*frame){
 
 	// Recovery.
 	"recover_catalog": frameFor(func(f *frame, m *messages.RecoverCatalog) {
-		f.may("c", "generation fork set_aside.+ next_volume next_replica_gen adopt_below brake")
+		f.may("c", "generation fork brake")
 		f.suspendAccess()
 		f.unfinishedPins("snapshot volumes_below expires_at_ms until_unix_ms")
 		f.may("w/"+m.Founder, "+")
 		f.mayBelow("w/", "raft_id address changed_at max_cluster_version")
-		f.mayBelow("v/", "state retired_at merging gaps unscanned recovered",
-			memberFields("*", "verified job unreported"))
-		for id, v := range rowsBefore[*messages.VolumeRow](f, "v/") {
-			f.mayIf(v.State == messages.VolumeState_OPEN, "v/"+id, "sealed_end sealed_unix_ms")
-			f.mayIf(v.Scheme().Coded(), "v/"+id, memberFields("*", "fenced fenced_end"))
-		}
+		f.awaitScan()
 	}),
 	"adopt_copy": frameFor(func(f *frame, m *messages.AdoptCopy) {
 		f.may(volumeKey(m.Volume), "generation", memberFields(m.Disk, "*"))
@@ -353,6 +352,9 @@ var frames = map[string]func(*frame){
 	}),
 	"adopt_volume": frameFor(func(f *frame, m *messages.AdoptVolume) {
 		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Disk, "*"))
+		for _, former := range f.volume(m.Volume).GetMembers() {
+			f.mayIf(former.ReplicaGen == m.Copies[0].ReplicaGen, volumeKey(m.Volume), memberFields(former.Disk, "-"))
+		}
 		if v := f.volume(m.Volume); m.End > v.GetSealedEnd() || m.Generation > v.GetGeneration() {
 			f.may(volumeKey(m.Volume), "generation sealed_end digest unscanned", memberFields("*", "verified fenced"))
 			f.mayIf(v.Scheme().Coded(), volumeKey(m.Volume), memberFields("*", "job unreported"))

@@ -134,6 +134,9 @@ func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messa
 		setAside(row, gap)
 		c.state.SetCluster(row)
 		c.awaitScan(e)
+		for _, id := range c.state.VolumeIDs { // the open ones have kept all members until now
+			c.state.DropSuperseded(c.state.VolumeByID[id])
+		}
 	}
 	return res
 }

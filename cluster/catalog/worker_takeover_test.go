@@ -43,9 +43,9 @@ func adoptOn(disk string, volume, replicaGen uint64) *messages.Command {
 func TestTakeover_DropsOnlyTheMembersThatAVolumeDoesNotNeed(t *testing.T) {
 	r, volume, _ := takeoverRig(t)
 	r.takeOverFrom("a")
-	assert.Equal(t, []string{"b"}, r.members(volume))
+	assert.Equal(t, []string{"b?"}, r.members(volume))
 	r.takeOverFrom("b")
-	assert.Equal(t, []string{"b"}, r.members(volume))
+	assert.Equal(t, []string{"b?"}, r.members(volume))
 	assert.Empty(t, r.volume(volume).Lost)
 	r.refuses(model.CodeConflict, register("b", func(w *messages.WorkerRow) { w.Incarnation = 9 }))
 }
@@ -55,19 +55,25 @@ func TestTakeover_OnlyAForcedRemovalGivesUpTheCopiesOfASupersededWorker(t *testi
 	r.takeOverFrom("a", "b")
 	r.refuses(model.CodeConflict, remove("a", false))
 	r.mustDo(remove("a", true))
-	assert.Equal(t, []string{"b"}, r.members(volume))
+	assert.Equal(t, []string{"b?"}, r.members(volume))
 	assert.Empty(t, r.volume(volume).Lost)
 	r.mustDo(remove("b", true))
 	assert.Empty(t, r.members(volume))
 	assert.NotEmpty(t, r.volume(volume).Lost)
 }
 
-func TestAdoptCopy_ReplacesTheSupersededMemberUnderANewNumber(t *testing.T) {
+func TestAdoptCopy_ReplacesTheSupersededMember(t *testing.T) {
 	r, volume, replicaGen := takeoverRig(t)
 	r.takeOverFrom("a", "b")
 	r.refuses(model.CodeConflict, adoptOn("a", volume, replicaGen))
 	r.mustDo(adoptOn("c", volume, replicaGen))
-	assert.Equal(t, []string{"b", "c?"}, r.members(volume))
+	assert.Equal(t, []string{"b?", "c?"}, r.members(volume))
+}
+
+func TestAdoptCopy_GivesTheCopyOfARemovedWorkerANewNumber(t *testing.T) {
+	r, volume, replicaGen := takeoverRig(t)
+	r.mustDo(remove("a", false))
+	r.mustDo(adoptOn("c", volume, replicaGen))
 	assert.Greater(t, r.volume(volume).MemberOn("c").ReplicaGen, replicaGen+1, "a late order must not delete it")
 	r.refuses(model.CodeConflict, adoptOn("c", volume, replicaGen))
 }

@@ -32,6 +32,7 @@ type hosts struct {
 // SetDisks takes the row of the cluster, and the results of messages.DisksOf. Disks and Settings must be current.
 func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*messages.WorkerRow) {
 	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
+	s.anyOffline = false
 	h := hosts{
 		cluster: cluster, leaving: make(map[string]bool), down: make(map[string]bool),
 		working: make(map[string]durability.Location), staying: durability.Staying(disks, rows),
@@ -42,6 +43,7 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 		present := s.Disks[disk].GetReached() && !report.GetMissing() && state < messages.DiskState_DISK_MISSING
 		s.broken[disk] = state != messages.DiskState_DISK_HEALTHY || report.GetFailing() != ""
 		s.Offline[disk], s.Failed[disk] = !present || report.GetUnreadable(), present && s.broken[disk]
+		s.anyOffline = s.anyOffline || s.Offline[disk]
 		gone := row.State >= messages.WorkerState_DECOMMISSIONED
 		s.Awaited[disk] = !gone && state == messages.DiskState_DISK_HEALTHY
 		if cluster.InMaintenance(disk, row) {

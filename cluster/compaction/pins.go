@@ -41,6 +41,13 @@ func (s *Space) NewerThanBackups(row *messages.VolumeRow) bool {
 	return len(s.Backups) > 0 && !Pinned(s.Backups, row)
 }
 
+// KeepsOriginal reports whether a copy of a volume's record should name the original of that record, and not the record
+// itself. It should name what the oldest catalog knows that may be used again. That is a backup, unless a node is down:
+// an operator may then take over on its log, and nothing pins the volumes that it knows.
+func (s *Space) KeepsOriginal(row *messages.VolumeRow) bool {
+	return s.NewerThanBackups(row) && !s.anyOffline
+}
+
 // Emptied reports whether a volume has no live data and can get none. Only pins keep it from being dropped.
 func Emptied(row *messages.VolumeRow) bool {
 	return row.State == messages.VolumeState_RETIRING && row.LiveBytes == 0

@@ -24,7 +24,8 @@ type Space struct {
 	// Maintenance has the disks whose hosts are in maintenance.
 	Maintenance map[string]bool
 	// Offline has the disks that have not reported lately, are missing, or fail reads.
-	Offline map[string]bool
+	Offline    map[string]bool
+	anyOffline bool
 	// Failed has the disks that have failed, but still report.
 	Failed map[string]bool
 	// Awaited has the sound disks of the workers that are not decommissioned and have not left. Repairing is true while

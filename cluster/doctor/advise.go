@@ -127,7 +127,9 @@ func (f Findings) rejoinSteps(dirs []Directory, master string) (steps []Step) {
 		removed := f.Cluster != nil && slices.Contains(f.Cluster.Removed, d.Node)
 		convert := Step{Command: "tiercel recover --worker --discard-log --data-dir " + quoted(d.Path) + " --yes"}
 		switch {
-		case d.ByTakeover: // it quarantines its log by itself
+		// It quarantines its log and takes a new id by itself. One that has got its vote after the end of the new
+		// master's log is still a member, and must keep its id.
+		case d.ByTakeover && (f.Cluster == nil || f.Cluster.Members[d.Node] == nil):
 		case removed:
 			convert.Text = fmt.Sprintf("The node of %s was removed. If you want it back, give it a new id. The "+
 				"cluster adopts the copies that it needs.", d.Path)

@@ -8,9 +8,9 @@ import (
 	"tiercel/internal/data/barrier"
 )
 
-// writesFiles reports whether the request may change files or releases.
+// writesFiles reports whether the request may change files or releases. A dry run does not.
 func (c *Call) writesFiles() bool {
-	return !c.reads() && (c.Route.protocol != nil || c.Route.Needs.Paths())
+	return !c.reads() && !c.AuditRoutine && (c.Route.protocol != nil || c.Route.Needs.Paths())
 }
 
 // withTracker makes the edge record what a write request reads and commits.

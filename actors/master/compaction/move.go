@@ -217,8 +217,8 @@ func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 		},
 		Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
 		Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
-		KeepOriginal: c.space.NewerThanBackups(m.row),
-		Holders:      m.row.Holders(func(disk string) bool { return c.space.Offline[disk] }),
+		KeepOriginal: c.space.KeepsOriginal(m.row), MarkIndirect: c.cluster.GetClusterVersion() >= model.Version02,
+		Holders: m.row.Holders(func(disk string) bool { return c.space.Offline[disk] }),
 	})
 }
 

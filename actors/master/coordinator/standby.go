@@ -14,8 +14,9 @@ import (
 type waits uint8
 
 const (
-	waitsNot    waits = iota
-	waitsIfHere       // if the standby is in contact
+	waitsNot        waits = iota
+	waitsIfHere           // if the standby is in contact
+	waitsIfRepeated       // like waitsIfHere, but always if it creates nothing, and so reports an earlier command as done
 	waitsAlways
 )
 
@@ -24,6 +25,9 @@ const (
 func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 	if leavesStaging(cmd, tiers) || confirmsCritical(cmd, tiers) {
 		return waitsAlways
+	}
+	if m := cmd.GetChangeRelease(); m.GetAction() == messages.ChangeRelease_PUBLISH && !m.ByMirror {
+		return waitsIfRepeated // the earlier one may have come from a staging area
 	}
 	switch k := cmd.GetKind().(type) {
 	case *messages.Command_PutFile:
@@ -119,7 +123,7 @@ func (c *Coordinator) mustWait(p *pending, o *messages.CommitOutcome) bool {
 	case !s.Standing || o.Index <= s.Match:
 		return false
 	}
-	return p.waits == waitsAlways || s.InContact
+	return p.waits == waitsAlways || s.InContact || (p.waits == waitsIfRepeated && !o.Result.GetCreated())
 }
 
 // onStandby delivers the outcomes that no longer have to wait.

@@ -42,6 +42,7 @@ func TestCoordinator_FilesLeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
 	critical, rebuildable := model.StagingAddress("/models/llm/", 1), model.StagingAddress("/cache/llm/", 1)
 	mirrored := release(messages.ChangeRelease_PUBLISH, rebuildable)
 	mirrored.GetChangeRelease().ByMirror = true
+	created := &messages.CommitOutcome{Index: 10, Result: &messages.CommandResult{Created: true}}
 	for name, c := range map[string]struct {
 		cmd  *messages.Command
 		held bool
@@ -60,8 +61,12 @@ func TestCoordinator_FilesLeaveAStagingAreaOnlyWithTheStandby(t *testing.T) {
 	} {
 		offline := &Coordinator{standby: &messages.StandbyMatch{Standing: true, Match: 9}}
 		p := &pending{waits: waitsFor(c.cmd, tier.DefaultRows())}
-		assert.Equal(t, c.held, offline.mustWait(p, &messages.CommitOutcome{Index: 10}), name)
+		assert.Equal(t, c.held, offline.mustWait(p, created), name)
 	}
+	// Its release may have come from a staging area, by a command that still waits.
+	repeat := &pending{waits: waitsFor(release(messages.ChangeRelease_PUBLISH, ""), tier.DefaultRows())}
+	offline := &Coordinator{standby: &messages.StandbyMatch{Standing: true, Match: 9}}
+	assert.True(t, offline.mustWait(repeat, &messages.CommitOutcome{Index: 10}), "a repeated publish")
 }
 
 func TestCoordinator_ConfirmsEarlierWritesOfTier1OnlyWithTheStandby(t *testing.T) {

@@ -48,13 +48,15 @@ type Membership struct {
 	slowDisks      []string
 	answered       uint64 // number of the lookup from which the rows are
 
+	// removedBefore is the index of an entry that was appended after the last removal from the log was committed.
+	removedBefore uint64
+
 	cluster    *messages.ClusterRow
 	nodes      []string              // all workers, sorted
 	rows       []*messages.WorkerRow // of nodes
 	volumes    []*messages.VolumeRow
 	log        *messages.DescribeLogReply
 	conf       *raftpb.ConfState
-	removals   *removals
 	workers    []election.Candidate                // all workers
 	candidates []*messages.Candidate               // the voters, the best first
 	logMembers []*messages.Peer                    // voters and learners
@@ -111,7 +113,7 @@ func New(cfg Config) *Membership {
 		cfg: cfg, beats: make(map[string]*messages.Heartbeat), lastSeen: make(map[string]time.Time),
 		conf: &raftpb.ConfState{}, Proposer: propose.New(), deciding: make(map[string]time.Time),
 		greets: make(map[string]*request[*messages.Greet]), claims: make(map[string]*claimant),
-		disks: make(map[string]*workerDisks), removals: &removals{},
+		disks: make(map[string]*workerDisks),
 		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
 	}
 }

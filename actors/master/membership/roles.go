@@ -5,6 +5,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
@@ -15,10 +16,9 @@ import (
 // voter that does not know yet that the removal is committed still needs that vote. So the master first commits one
 // more entry: a majority has then stored it together with a commit index beyond the removal.
 
-// removals says whether a majority of the voters knows of all removals from the log.
-type removals struct {
-	knownAt    uint64 // the index of an entry that was proposed after the last removal; 0: none is committed yet
-	confirming bool   // such an entry is in flight
+// removalsKnown reports whether a majority of the voters knows of all removals from the log.
+func (ms *Membership) removalsKnown() bool {
+	return ms.removedBefore != 0 && ms.log.Committed >= ms.removedBefore
 }
 
 // ackWithRole returns the acknowledgement of an accepted heartbeat, which tells the node whether it follows the log.
@@ -26,35 +26,28 @@ func (ms *Membership) ackWithRole(ctx *runtime.Context, m *messages.Heartbeat) *
 	ack := ms.ack(ctx, m)
 	if logconf.Contains(ms.conf, ms.row(m.Node).GetRaftId()) {
 		ack.Candidates = ms.candidates // other nodes never campaign
-	} else if ms.log.GetLeading() && !logconf.Contains(ms.conf, m.Worker.GetRaftId()) {
-		ack.WithoutLogAt = ms.removals.knownAt
-		ms.confirmRemovals(ctx)
+	} else if ms.log.GetLeading() && !logconf.Contains(ms.conf, m.Worker.GetRaftId()) && ms.removalsKnown() {
+		ack.WithoutLogAt = ms.log.Committed
 	}
 	return ack
 }
 
-// noteRemovals starts over if a node has left the log since old.
+// noteRemovals waits for a further entry if a node has left the log since old. So does a new master, which cannot know
+// when the last node left.
 func (ms *Membership) noteRemovals(ctx *runtime.Context, old *raftpb.ConfState) {
 	hasLeft := func(id uint64) bool { return !logconf.Contains(ms.conf, id) }
-	if slices.ContainsFunc(slices.Concat(old.GetVoters(), old.GetVotersOutgoing(), old.GetLearners()), hasLeft) {
-		ms.removals = &removals{}
-		ms.confirmRemovals(ctx)
-	}
-}
-
-// confirmRemovals proposes an entry that changes nothing, unless one is committed or in flight.
-func (ms *Membership) confirmRemovals(ctx *runtime.Context) {
-	r := ms.removals // the outcome must not count for a later removal
-	if r.knownAt != 0 || r.confirming {
+	removed := slices.ContainsFunc(slices.Concat(old.GetVoters(), old.GetVotersOutgoing(), old.GetLearners()), hasLeft)
+	if !removed && ms.removedBefore != 0 {
 		return
 	}
-	r.confirming = true
-	barrier := &messages.Barrier{Tier: uint32(model.TierRebuildable)} // it does not wait for a standby
-	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_Barrier{Barrier: barrier}},
-		func(_ *runtime.Context, o *messages.CommitOutcome) {
-			r.confirming = false
-			if !o.Dropped {
-				r.knownAt = o.Index
-			}
-		})
+	last := ms.log.Committed
+	for _, p := range ms.log.Progress {
+		last = max(last, p.Match)
+	}
+	ms.removedBefore = last + 1
+	if removed { // an idle cluster would commit nothing more
+		barrier := &messages.Barrier{Tier: uint32(model.TierRebuildable)} // it does not wait for a standby
+		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_Barrier{Barrier: barrier}},
+			func(ctx *runtime.Context, o *messages.CommitOutcome) { propose.TookEffect(ctx, "confirm a removal", o) })
+	}
 }

@@ -25,15 +25,16 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 		x.RecordBytes <= v.Row.Scheme().MemberBytes(x.BodyBytes) ||
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
-	case c.FileAt(key) != nil, c.hasFound(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put),
-		c.isVerified(c.liveExtent(put.FoundCopyOf)),
-		!c.Since(model.Version02) && c.WasScanned(put.FoundCopyOf):
-		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
+	// This comes first, because the file of FoundFor may have got the copy while other files still need it.
 	if put.FoundCopyOf != nil && c.Since(model.Version02) {
 		if res := c.putFoundCopy(put.FoundCopyOf, x); res != nil {
 			return res
 		}
+	}
+	if c.FileAt(key) != nil || c.hasFound(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put) ||
+		c.hasLive(put.FoundCopyOf) || c.WasScanned(put.FoundCopyOf) {
+		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
 	in := c.ArrivalOf(e, guard.Found, file, nil)
 	in.Extents = put.Extents
@@ -52,14 +53,18 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	return res
 }
 
-// putFoundCopy handles a found record that compaction has copied from one without a verified copy. It returns nil if
-// the record belongs under /lost+found.
+// putFoundCopy handles a found record that compaction has copied from another. It returns nil unless the original was
+// deleted, or needs the copy.
 func (c *State) putFoundCopy(original, found *messages.Extent) *messages.CommandResult {
-	live, tier := c.liveExtent(original), c.VolumeByID[found.Volume].Row.Tier
+	live, tier := c.liveAt(original), c.VolumeByID[found.Volume].Row.Tier
 	switch {
-	case live == nil && c.WasAccountedFor(original):
-		return &messages.CommandResult{} // its files were deleted, or have moved
-	case live == nil, !c.isVerified(found), c.VolumeByID[live.Volume].Row.Tier != tier:
+	case live == nil && !original.Indirect && c.WasKnown(original):
+		// The record was live when it was copied, so its files were deleted since, or have moved again. That does not
+		// follow for an indirect copy: the catalog may know its source, which may be gone.
+		return &messages.CommandResult{}
+	case live == nil, live.RecordID() != original.RecordID():
+		return nil
+	case c.isVerified(live), !c.isVerified(found), c.VolumeByID[live.Volume].Row.Tier != tier:
 		return nil
 	}
 	// The catalog has lost the move, and the old volume was probably dropped. The files get the copy, and keep their
@@ -76,27 +81,30 @@ func (c *State) hasFound(row *messages.FileRow, found *messages.PutFile) bool {
 	return len(extents) > 0 && extents[0].RecordID() == found.Extents[0].RecordID() && c.isVerified(extents[0])
 }
 
-// liveExtent returns the whole extent of the original of a copy. It returns nil if original is nil or not live.
-func (c *State) liveExtent(original *messages.Extent) *messages.Extent {
+// hasLive reports whether the original of a copy, which may be nil, is live and verified.
+func (c *State) hasLive(original *messages.Extent) bool {
 	if original == nil {
-		return nil
+		return false
 	}
-	key, _ := c.Seek(storage.RecordAt(original).Key(""))
+	x := c.liveAt(original)
+	return x != nil && x.RecordID() == original.RecordID() && c.isVerified(x)
+}
+
+// liveAt returns the extent of the live record at the volume and offset of another, or nil.
+func (c *State) liveAt(at *messages.Extent) *messages.Extent {
+	key, _ := c.Seek(storage.RecordAt(at).Key(""))
 	r, owner, ok := storage.ParseReference(key)
 	if !ok {
 		return nil
 	}
-	if x := c.describe(r, owner).Extent; x.RecordID() == original.RecordID() {
+	// The search may end at a later record. Reading that, too, keeps the work of an entry as in cluster version 30.
+	if x := c.describe(r, owner).Extent; x.GetVolume() == at.Volume && x.GetOffset() == at.Offset {
 		return x
 	}
 	return nil
 }
 
-// isVerified reports whether an extent, which may be nil, can be read from verified members.
 func (c *State) isVerified(x *messages.Extent) bool {
-	if x == nil {
-		return false
-	}
 	v := c.VolumeByID[x.Volume].Row
 	return storage.ExtentState(v, x) == storage.ExtentOK && v.Tolerates((*messages.VolumeMember).GetVerified) >= 0
 }

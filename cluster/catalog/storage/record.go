@@ -94,6 +94,7 @@ func (c *State) AddLive(r LiveRecord, sign int64) {
 	c.noteCommitted(v.Row, r.Record)
 	if v.Row.EmptiedAt = 0; v.Row.LiveBytes == 0 {
 		v.Row.EmptiedAt = c.Applying
+		c.DropSuperseded(v)
 	}
 	c.VolumeChanged(v)
 }

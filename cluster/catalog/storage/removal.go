@@ -158,6 +158,16 @@ func (c *State) isSuperseded(m *messages.VolumeMember) bool {
 	return w.GetSuperseded() && d.GetState() != messages.DiskState_DISK_REMOVED
 }
 
+// DropSuperseded removes the superseded members of a sealed volume without live content. They will never report, and
+// would keep the volume waiting for the scan. If their disks return, the copies are adopted and scanned all the same.
+func (c *State) DropSuperseded(v *Volume) {
+	row := v.Row
+	if row.LiveBytes == 0 && row.State != messages.VolumeState_OPEN && slices.ContainsFunc(row.Members, c.isSuperseded) {
+		row.Members = slices.DeleteFunc(slices.Clone(row.Members), c.isSuperseded)
+		c.VolumeChanged(v)
+	}
+}
+
 // needsLeftMembers reports whether a volume may have content that its remaining members lack. For an open volume, only
 // the fences of its seal can rule that out.
 func (c *State) needsLeftMembers(row *messages.VolumeRow) bool {

@@ -188,9 +188,11 @@ func Unscanned(row *messages.VolumeRow, offset uint64) bool {
 		func(r *messages.VolumeRange) bool { return r.From <= offset && offset < min(r.Below, row.SealedEnd) })
 }
 
-// WasAccountedFor reports whether the catalog has known a record, or the scan has read it. If such a record is not
-// live, its content was deleted or is in another record.
-func (c *State) WasAccountedFor(x *messages.Extent) bool {
+// WasKnown reports whether a record is in a volume that the recovered catalog had, and the scan has no work left there.
+func (c *State) WasKnown(x *messages.Extent) bool {
+	if MayBeData(c.ClusterRow, x.Volume) {
+		return false
+	}
 	row := &messages.VolumeRow{}
 	if v := c.VolumeByID[x.Volume]; v != nil {
 		row = v.Row
@@ -198,15 +200,14 @@ func (c *State) WasAccountedFor(x *messages.Extent) bool {
 		row.Recovered = c.Get(table.IDKey(table.PrefixRecovered, x.Volume), row)
 	}
 	if !row.Recovered {
-		return !MayBeData(c.ClusterRow, x.Volume)
+		return true
 	}
 	mayHaveSkipped := func(m *messages.VolumeMember) bool { return m.DamagedAt != 0 && !m.Absent }
 	return x.Offset < row.SealedEnd && !Unscanned(row, x.Offset) && !slices.ContainsFunc(row.Members, mayHaveSkipped)
 }
 
-// WasScanned is WasAccountedFor before cluster version 31.
-// It reports whether the scan of the newest recovery has read a record, which may be nil, from an intact volume that
-// the catalog did not know.
+// WasScanned reports whether the scan of the newest recovery has read a record, which may be nil, from an intact volume
+// that the catalog did not know. It has then stored the record, or found that the catalog has its content.
 func (c *State) WasScanned(x *messages.Extent) bool {
 	v, unknown := c.VolumeByID[x.GetVolume()], c.ClusterRow.SetAside
 	if v == nil || len(unknown) == 0 || x.Volume < unknown[len(unknown)-1].From {

@@ -107,11 +107,11 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		return refusal.BadField("erasure")
 	}
 	archive := create.Archive && c.Since(model.Version02)
-	if archive && (scheme.Coded() || model.Tier(create.Tier) != model.TierCritical ||
-		len(create.Members) > tier.ArchiveCopies) {
+	single := !license.Replicates(c.ClusterRow, model.Tier(create.Tier))
+	unlicensed := single && len(create.Members) > tier.ArchiveCopies
+	if archive && (scheme.Coded() || model.Tier(create.Tier) != model.TierCritical || unlicensed) {
 		return refusal.BadField("archive")
 	}
-	single := !license.Replicates(c.ClusterRow, model.Tier(create.Tier))
 	if single && len(create.Members) > 1 && !archive {
 		return c.Unlicensed(c.Grant().DenyCopies(model.Tier(create.Tier)))
 	}
