@@ -173,8 +173,8 @@ func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
 		}
 	}
 	if len(superseded) > 0 { // 'tiercel workers' does not list them
-		text += ". When all hosts that the takeover left behind are back or lost, run 'tiercel workers rm ID --force' " +
-			"for " + strings.Join(superseded, ", ")
+		text += ". When all hosts that the takeover left behind are back or lost, run " +
+			"'tiercel workers rm ID --force' for " + strings.Join(superseded, ", ")
 	}
 	return warning.RecoveryScan.Each(text)
 }

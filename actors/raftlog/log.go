@@ -159,14 +159,17 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	l.cfg.ReadIndex(l.directIndex)
 }
 
-// handle has one line for each kind of message.
+// handle ignores all messages once the log is being given up.
 func (l *Log) handle(ctx *runtime.Context, msg any) {
-	if l.givingUp {
-		if m, done := msg.(*gaveUp); done {
-			l.onGaveUp(ctx, m)
-		}
-		return
+	if !l.givingUp {
+		l.dispatch(ctx, msg)
+	} else if m, done := msg.(*gaveUp); done {
+		l.onGaveUp(ctx, m)
 	}
+}
+
+// dispatch has one line for each kind of message.
+func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		l.onStarted(ctx)

@@ -336,7 +336,7 @@ func (d *disaster) checkPreview(own storedRecords, previewed int64, exact bool) 
 	}
 	require.LessOrEqual(d.t, previewed, int64(missing), "the preview counts files that can be read")
 	if exact {
-		require.GreaterOrEqual(d.t, previewed, int64(missing-lostBefore), "the preview omits files that need other hosts")
+		require.GreaterOrEqual(d.t, previewed, int64(missing-lostBefore), "the preview omits unreadable files")
 	}
 }
 

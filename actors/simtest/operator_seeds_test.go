@@ -28,9 +28,9 @@ const (
 	fateDestroyed
 )
 
-// disaster is one operator seed. The operator drains, removes and maintains hosts during faults (operator_routine_test).
-// Then all hosts stop during writes, and lose more than any tier survives. The operator creates a new cluster from the
-// rest, by the advice of the doctor or by a mistake, and follows the doctor on each other machine (operator_doctor_test).
+// disaster is one operator seed. The operator drains, removes and maintains hosts during faults. Then all hosts stop
+// during writes, and lose more than any tier survives. The operator creates a new cluster from the rest, by the advice
+// of the doctor or by a mistake, and follows the doctor on each other machine.
 type disaster struct {
 	*probe
 	random *rand.Rand

@@ -35,6 +35,10 @@ func (f *frame) anyEntry() {
 	}
 	for volume := range referenced {
 		f.may(volumeKey(volume), "live_bytes live_records content_bytes encrypted emptied_at committed_end gaps")
+		for _, m := range rowBefore[*messages.VolumeRow](f, volumeKey(volume)).GetMembers() {
+			superseded := rowBefore[*messages.WorkerRow](f, "w/"+messages.NodeOf(m.Disk)).GetSuperseded()
+			f.mayIf(superseded, volumeKey(volume), memberFields(m.Disk, "-"))
+		}
 		for _, used := range rowBefore[*messages.VolumeRow](f, volumeKey(volume)).GetEncrypted() {
 			for i, v := range f.cluster().GetKeys() {
 				f.mayIf(v.Id == used.Key && v.RetiredAt != 0, "c", "keys."+strconv.Itoa(i)+".retired_at")

@@ -318,7 +318,7 @@ var frames = map[string]func(*frame){
 		f.suspendAccess()
 		f.awaitScan()
 		for node, w := range rowsBefore[*messages.WorkerRow](f, "w/") {
-			if node != m.Node && slices.Contains(m.Superseded, w.RaftId) {
+			if w.Superseded || (node != m.Node && slices.Contains(m.Superseded, w.RaftId)) {
 				f.leave(node)
 			}
 		}

@@ -116,6 +116,9 @@ func TestScan_ACopyReplacesItsOriginalInMoreFilesThanOneEntryChanges(t *testing.
 func TestScan_DropsTheCopyOfADeadRecordOnlyIfTheOriginalWasSeen(t *testing.T) {
 	scanned := func(r *foundRig, volume uint64) {
 		r.mustDo(adoptVolume(volume, "w-1", 51, 232))
+		verified := verify(volume, "w-1", 51, "digest")
+		verified.GetVerifyMember().End = 232
+		r.mustDo(verified)
 		r.mustDo(markScanned(volume, 0, 232))
 	}
 	for name, c := range map[string]struct {
@@ -129,7 +132,7 @@ func TestScan_DropsTheCopyOfADeadRecordOnlyIfTheOriginalWasSeen(t *testing.T) {
 			scanned(r, v)
 			r.mustDo(retireScanned(v))
 			r.mustDo(dropVolume(v, 1))
-		}, false},
+		}, true}, // nothing shows any more that it was intact
 		"the scan may have skipped it as damaged": {func(r *foundRig, v uint64) {
 			scanned(r, v)
 			r.mustDo(&messages.Command{Kind: &messages.Command_MarkDamaged{MarkDamaged: &messages.MarkDamaged{
@@ -143,5 +146,22 @@ func TestScan_DropsTheCopyOfADeadRecordOnlyIfTheOriginalWasSeen(t *testing.T) {
 			c.prepare(r, r.original.Volume)
 			assert.Equal(t, c.stored, r.mustDo(r.found("/new")).Created)
 		})
+	}
+}
+
+// With a pinned backup, a copy names the first record of its content. That one is dead if the catalog knows a move in
+// between, but the files still need the copy.
+func TestScan_OnlyADirectCopyOfADeadRecordIsSkipped(t *testing.T) {
+	for _, indirect := range []bool{false, true} {
+		r := newFoundRig(t, 0, model.TierCritical)
+		r.verifyTarget()
+		r.mustDo(&messages.Command{Kind: &messages.Command_DeleteFile{
+			DeleteFile: &messages.DeleteFile{Tenant: "default", Path: "/a"},
+		}})
+		var header messages.AppendItem
+		r.original.Indirect = indirect
+		header.NameOriginal(r.original)
+		r.original = messages.OriginalOf(header.Session, header.Sequence, header.Parts)
+		assert.Equal(t, indirect, r.mustDo(r.found("/a")).Created)
 	}
 }

@@ -69,9 +69,12 @@ func TestTakeover_AnAdoptedCopyReplacesOnlyTheMemberOfASupersededWorker(t *testi
 }
 
 // Its catalog may lack the commits, so the volume can look empty.
-func TestTakeover_KeepsTheSupersededMembersOfAnOpenVolume(t *testing.T) {
+func TestTakeover_ScansAnOpenVolumeThatOnlySupersededWorkersHad(t *testing.T) {
 	r, _, _ := takeoverRig(t)
 	volume := r.mustDo(createVolume(model.TierCritical, "a", "b")).Id
+	replicaGen := r.volume(volume).MemberOn("a").ReplicaGen
 	r.raiseTo(2, 1, 2)
-	assert.Len(t, r.members(volume), 2)
+	assert.False(t, r.volume(volume).AwaitsScan(), "they never report under their old ids")
+	r.mustDo(adoptVolume(volume, "c", replicaGen, 232))
+	assert.True(t, r.volume(volume).AwaitsScan())
 }

@@ -120,10 +120,15 @@ func TestImport_NeedsAnAdminWhereBindingsCanBeMissing(t *testing.T) {
 	restored.mustDo(&messages.Command{Kind: &messages.Command_RaiseGeneration{
 		RaiseGeneration: &messages.RaiseGeneration{Generation: 2, Fork: "f"},
 	}})
+	critical := restored.mustDo(createVolume(model.TierCritical, "n-1")).Id // the takeover has sealed the others
 	linked, unlinked := releaseRigs(t, true)
 	unlinked.mustDo(removeLink())
 	for _, r := range []*rig{restored, linked, unlinked} {
-		r.mustDo(r.put(llm+"w", 2))
+		if r == restored {
+			r.mustDo(r.putInto(critical, llm+"w", 2))
+		} else {
+			r.mustDo(r.put(llm+"w", 2))
+		}
 		r.refusesFor("import_needs_admin", publishFrom("", llm, pin))
 		r.mustDo(publishFrom("", llm, pin, func(m *messages.ChangeRelease) { m.ByAdmin = true }))
 		r.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, pin))

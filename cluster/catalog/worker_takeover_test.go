@@ -107,3 +107,12 @@ func TestTruncateVolume_OnlyRecordsALengthWhileAnotherMemberMayBeLonger(t *testi
 	assert.Empty(t, row.Lost)
 	r.refuses(model.CodeConflict, cut)
 }
+
+func TestTakeover_AnEmptiedVolumeDoesNotWaitForSupersededWorkers(t *testing.T) {
+	r, volume, _ := takeoverRig(t)
+	r.takeOverFrom("a", "b")
+	r.mustDo(&messages.Command{Kind: &messages.Command_DeleteFile{
+		DeleteFile: &messages.DeleteFile{Tenant: "default", Path: "/a"},
+	}})
+	assert.Empty(t, r.members(volume))
+}

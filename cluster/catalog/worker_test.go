@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -142,13 +143,18 @@ func TestRaiseGeneration_OnlyGrowsAndATakeOverIsTakenOnce(t *testing.T) {
 	r.refuses(model.CodeStaleEpoch, started) // a master of the side that was left
 }
 
-func TestRaiseGeneration_ThoseLeftBehindLeaveAndOpenVolumesWaitForTheirFence(t *testing.T) {
+func TestRaiseGeneration_ThoseLeftBehindLeaveAndOpenVolumesWaitForTheScan(t *testing.T) {
 	r := newRig(t)
 	for i, node := range []string{"n-1", "n-2", "n-3"} {
 		r.mustDo(register(node, func(w *messages.WorkerRow) { w.RaftId = uint64(i + 1) }))
 	}
 	open := r.mustDo(createVolume(2, "n-1", "n-2")).Id
 	only := r.mustDo(createVolume(3, "n-1")).Id
+	for tier, volume := range []uint64{open, only} {
+		attributes := file(fmt.Sprint("/", volume), 10)
+		attributes.Tier = uint32(tier + 2)
+		r.mustDo(putFile(&messages.PutFile{File: attributes, Extents: r.extents(volume, 10)}))
+	}
 	sealed := r.mustDo(createVolume(1, "n-1", "n-3")).Id
 	r.mustDo(seal(sealed, 1, 0))
 	r.mustDo(&messages.Command{Kind: &messages.Command_RaiseGeneration{RaiseGeneration: &messages.RaiseGeneration{
@@ -156,8 +162,8 @@ func TestRaiseGeneration_ThoseLeftBehindLeaveAndOpenVolumesWaitForTheirFence(t *
 	}}})
 	assert.Equal(t, messages.WorkerState_LEFT, r.worker("n-1").State)
 	assert.Equal(t, messages.WorkerState_HEALTHY, r.worker("n-3").State)
-	assert.Len(t, r.volume(open).Members, 2, "the fence says what the other holds")
-	assert.Equal(t, messages.VolumeState_OPEN, r.volume(open).State)
+	assert.Len(t, r.volume(open).Members, 2, "the other may lack committed records")
+	assert.True(t, r.volume(open).AwaitsScan())
 	assert.Len(t, r.volume(only).Members, 1, "its disk may return")
 	assert.Equal(t, "n-3", r.volume(sealed).Members[0].Disk)
 	assert.Empty(t, r.c.Verify())

@@ -124,7 +124,7 @@ func TestAdvise_SaysWhatATakeoverCosts(t *testing.T) {
 	steps := Advise(Findings{Directories: []Directory{
 		voter("a", 1, 10, func(d *Directory) { d.Takeover.Files, d.Takeover.Bytes = 7, 4096 }),
 	}})
-	assert.Equal(t, "the changes after entry 10, if another log has any, and the files that compaction has moved "+
-		"since then; 7 files (4096 bytes) are unreadable until the other hosts join with their disks",
+	assert.Equal(t, "the changes after entry 10, if another log has any; their content appears under /lost+found "+
+		"when the other hosts join with their disks; 7 files (4096 bytes) are unreadable until then",
 		steps[len(steps)-1].Loses)
 }

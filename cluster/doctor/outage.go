@@ -99,8 +99,7 @@ func takeoverStep(logs []Directory, s logconf.Summary) Step {
 	case t.Unknown != "":
 		loses += "; the files that only other voters hold cannot be counted: " + t.Unknown
 	case t.Files > 0 && t.Adoptable:
-		loses += fmt.Sprintf("; %d files (%d bytes) are unreadable until the other hosts join with their disks",
-			t.Files, t.Bytes)
+		loses += fmt.Sprintf("; %d files (%d bytes) are unreadable until then", t.Files, t.Bytes)
 	case t.Files > 0:
 		loses += fmt.Sprintf("; %d files (%d bytes) count as lost until the upgrade is finalized, and the other "+
 			"hosts join with their disks", t.Files, t.Bytes)

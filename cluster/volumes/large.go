@@ -3,7 +3,9 @@ package volumes
 import (
 	"maps"
 	"slices"
+	"strings"
 
+	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
@@ -247,3 +249,13 @@ func (p *planner) inTurn(t Class, primary, after string, others []*open) []place
 	}
 	return disks
 }
+
+// homePrefix marks the Entry of a HomeRoute. No node id has a colon.
+const homePrefix = "home:"
+
+// HomeRoute returns the route of the writes with one copy that belong on a disk, because it has other parts of their
+// files.
+func HomeRoute(t model.Tier, disk string) Route { return Route{Class{Tier: t}, homePrefix + disk} }
+
+// Home returns the disk of a HomeRoute. ok is false for any other route.
+func (r Route) Home() (disk string, ok bool) { return strings.CutPrefix(r.Entry, homePrefix) }

@@ -3,7 +3,6 @@ package volumes
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -26,16 +25,6 @@ type Route struct {
 	Class
 	Entry string // empty for the coded writes of compaction; see also HomeRoute
 }
-
-// homePrefix marks the Entry of a HomeRoute. No node id has a colon.
-const homePrefix = "home:"
-
-// HomeRoute returns the route of the writes with one copy that belong on a disk, because it has other parts of their
-// files.
-func HomeRoute(t model.Tier, disk string) Route { return Route{Class{Tier: t}, homePrefix + disk} }
-
-// Home returns the disk of a HomeRoute. ok is false for any other route.
-func (r Route) Home() (disk string, ok bool) { return strings.CutPrefix(r.Entry, homePrefix) }
 
 // Action is one step towards a usable set of volumes.
 type Action struct {

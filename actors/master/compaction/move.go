@@ -135,7 +135,7 @@ func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 	})
 }
 
-// homeOf returns the disk of a volume with one copy, or "". Its records stay there, with the other parts of their files.
+// homeOf returns the disk of a volume with one copy, or "". Its records stay there, with the rest of their files.
 func homeOf(row *messages.VolumeRow) string {
 	if len(row.Members) != 1 || row.Scheme().Coded() {
 		return ""

@@ -16,7 +16,7 @@ type waits uint8
 const (
 	waitsNot        waits = iota
 	waitsIfHere           // if the standby is in contact
-	waitsIfRepeated       // like waitsIfHere, but always if it creates nothing, and so reports an earlier command as done
+	waitsIfRepeated       // like waitsIfHere, but always if it creates nothing because it was done before
 	waitsAlways
 )
 

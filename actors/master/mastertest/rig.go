@@ -24,15 +24,16 @@ const (
 
 // Rig is the world around the actor. Its master is the node "m".
 type Rig struct {
-	T       *testing.T
-	World   *sim.World
-	Status  *messages.ClusterStatusReply // what the catalog answers
-	Conf    *raftpb.ConfState            // what the log answers
-	Lookups Func                         // plays the catalog of "m"; by default Catalog
-	Applied uint64
-	Logged  []*messages.Command          // in order
-	Voters  func(*messages.ChangeVoters) // is called with each change; may be nil
-	Refuse  map[string]string            // node -> code with which the catalog refuses to register it
+	T         *testing.T
+	World     *sim.World
+	Status    *messages.ClusterStatusReply // what the catalog answers
+	Conf      *raftpb.ConfState            // what the log answers
+	Committed uint64                       // likewise
+	Lookups   Func                         // plays the catalog of "m"; by default Catalog
+	Applied   uint64
+	Logged    []*messages.Command          // in order
+	Voters    func(*messages.ChangeVoters) // is called with each change; may be nil
+	Refuse    map[string]string            // node -> code with which the catalog refuses to register it
 
 	Progress []*messages.LogProgress // what the log says of its members
 }
@@ -125,7 +126,7 @@ func (r *Rig) Log(ctx *runtime.Context, msg any) {
 		conf, err := proto.Marshal(r.Conf)
 		require.NoError(r.T, err)
 		ctx.Reply(&messages.DescribeLogReply{
-			Leading: true, ConfState: conf, Term: Term, RaftId: 1, Progress: r.Progress,
+			Leading: true, ConfState: conf, Term: Term, RaftId: 1, Progress: r.Progress, Committed: r.Committed,
 		})
 	}
 }

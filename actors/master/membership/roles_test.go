@@ -6,41 +6,44 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-// removalRig has the voters m, w-1 and w-2. Its coordinator holds each Barrier until the test answers it.
+// removalRig has the voters m, w-1 and w-2. Its log has committed 10 entries, and has 12.
 type removalRig struct {
 	*rig
-	held []func(*messages.CommitOutcome)
-	w1   *process
-	w2   *process
+	w1, w2 *process
 }
 
 func newRemovalRig(t *testing.T, voters ...uint64) *removalRig {
 	r := &removalRig{rig: newRig(t, 2)}
 	r.Conf.Voters = voters
-	r.Spawn("m", messages.CoordinatorPath, func(ctx *runtime.Context, msg any) {
-		m, ok := msg.(*messages.Commit)
-		if !ok || m.Commands[0].GetBarrier() == nil {
-			r.Coordinator(ctx, msg)
-			return
-		}
-		assert.NotEqualValues(t, model.TierCritical, m.Commands[0].GetBarrier().Tier, "it would wait for a standby")
-		host, to := ctx.Runtime().(runtime.Host), ctx.Sender()
-		r.held = append(r.held, func(o *messages.CommitOutcome) {
-			o.Proposal, o.Result = m.Commands[0].Proposal, &messages.CommandResult{}
-			host.System().Root.Send(to, &messages.CommitReply{
-				Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{o},
-			})
-		})
-	})
-	r.Start("m", messages.MembershipPath, func() runtime.Actor { return New(r.cfg) })
+	r.setLog(10, 12)
+	r.begin()
 	r.w1, r.w2 = r.process("w-1", "w-1", 5, 1), r.process("w-2", "w-2", 5, 2)
 	r.setVoters(voters...)
 	return r
+}
+
+func (r *removalRig) setLog(committed, last uint64) {
+	r.Committed, r.Progress = committed, []*messages.LogProgress{{RaftId: 1, Match: last, RecentlyActive: true}}
+}
+
+// commit lets the log commit all its entries up to an index, and waits until the actor has seen that.
+func (r *removalRig) commit(index uint64) {
+	r.setLog(index, index)
+	r.World.Run(rigInterval)
+}
+
+func (r *removalRig) barriers() (n int) {
+	for _, cmd := range r.Logged {
+		if b := cmd.GetBarrier(); b != nil {
+			assert.NotEqualValues(r.T, model.TierCritical, b.Tier, "it would wait for a standby")
+			n++
+		}
+	}
+	return n
 }
 
 // setVoters changes the log, and waits until the actor has seen that.
@@ -64,34 +67,30 @@ func (r *removalRig) withoutLogAt(p *process) uint64 {
 func TestMembership_TellsARemovedVoterOnlyAfterALaterEntryIsCommitted(t *testing.T) {
 	r := newRemovalRig(t, 1, 100, 101)
 	r.setVoters(1, 101)
-	require.Len(t, r.held, 1)
-	assert.Zero(t, r.withoutLogAt(r.w1), "the entry is in flight")
+	assert.Equal(t, 1, r.barriers(), "an idle log would commit nothing")
+	r.commit(12)
+	assert.Zero(t, r.withoutLogAt(r.w1), "these entries may precede the removal")
+	r.commit(13)
+	assert.EqualValues(t, 13, r.withoutLogAt(r.w1))
 
 	r.setVoters(1)
-	require.Len(t, r.held, 2, "each removal needs its own entry")
-	r.held[0](&messages.CommitOutcome{Index: 50})
-	assert.Zero(t, r.withoutLogAt(r.w2), "that entry may precede the second removal")
-
-	r.held[1](&messages.CommitOutcome{Index: 60})
-	assert.EqualValues(t, 60, r.withoutLogAt(r.w2))
+	assert.Zero(t, r.withoutLogAt(r.w2), "each removal needs its own entry")
+	r.commit(14)
+	assert.EqualValues(t, 14, r.withoutLogAt(r.w2))
 }
 
-func TestMembership_ANewMasterConfirmsEarlierRemovalsUntilItsEntryIsCommitted(t *testing.T) {
+func TestMembership_ANewMasterWaitsForAnEntryBeforeItTellsOfEarlierRemovals(t *testing.T) {
 	r := newRemovalRig(t, 1, 101)
 	assert.Zero(t, r.withoutLogAt(r.w1))
-	require.Len(t, r.held, 1)
-	r.held[0](&messages.CommitOutcome{Dropped: true})
-	assert.Zero(t, r.withoutLogAt(r.w1))
-	require.Len(t, r.held, 2, "the dropped entry is proposed again")
-	r.held[1](&messages.CommitOutcome{Index: 60})
-	assert.EqualValues(t, 60, r.withoutLogAt(r.w1))
+	r.commit(13)
+	assert.EqualValues(t, 13, r.withoutLogAt(r.w1))
 	assert.Zero(t, r.withoutLogAt(r.w2), "a voter")
 }
 
 func TestMembership_AVoterWhoseRowLacksItsRaftIDKeepsItsLog(t *testing.T) {
 	r := newRemovalRig(t, 1, 100, 101)
 	r.setVoters(1, 100)
-	r.held[0](&messages.CommitOutcome{Index: 50})
+	r.commit(13)
 	beat := &messages.Heartbeat{
 		Header: &messages.Header{}, Node: "w-1", Incarnation: 5, Boot: 1, Address: "w-1", Worker: r.w1.row(),
 		Capacity: &messages.CapacityReport{Disk: "w-1"}, ClusterId: "c",

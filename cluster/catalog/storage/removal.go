@@ -162,7 +162,8 @@ func (c *State) isSuperseded(m *messages.VolumeMember) bool {
 // would keep the volume waiting for the scan. If their disks return, the copies are adopted and scanned all the same.
 func (c *State) DropSuperseded(v *Volume) {
 	row := v.Row
-	if row.LiveBytes == 0 && row.State != messages.VolumeState_OPEN && slices.ContainsFunc(row.Members, c.isSuperseded) {
+	unused := row.LiveBytes == 0 && row.State != messages.VolumeState_OPEN
+	if unused && slices.ContainsFunc(row.Members, c.isSuperseded) {
 		row.Members = slices.DeleteFunc(slices.Clone(row.Members), c.isSuperseded)
 		c.VolumeChanged(v)
 	}

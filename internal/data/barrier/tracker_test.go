@@ -13,7 +13,8 @@ import (
 type exchange struct{ request, reply proto.Message }
 
 func stat(tier uint32, version uint64) exchange {
-	return exchange{&messages.Stat{Tenant: "t"}, &messages.StatReply{Row: &messages.FileRow{Tier: tier, Version: version}}}
+	row := &messages.FileRow{Tier: tier, Version: version}
+	return exchange{&messages.Stat{Tenant: "t"}, &messages.StatReply{Row: row}}
 }
 
 func put(path string, version uint64) exchange {
