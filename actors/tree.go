@@ -94,6 +94,8 @@ type Options struct {
 	Mover Mover
 	// StartCall runs the services that nodes call. Nil: the node has none.
 	StartCall node.StartCall
+	// Restart asks for a restart after the requests in flight have ended. It must not block. Nil: the node halts.
+	Restart func(reason error)
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 	// Indexes returns the store of the catalog's index for a new user. Nil: the index is in memory.
@@ -209,7 +211,7 @@ func (t *tree) children() []node.Child {
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
 				Published: data.Lookups.Published,
 				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
-				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps,
+				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps, Restart: opt.Restart,
 			})
 		}},
 		{Name: "worker", Producer: t.worker},

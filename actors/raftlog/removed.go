@@ -23,9 +23,23 @@ func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	}
 	l.givingUp = true
 	update := l.cfg.UpdateNode
+	ctx.Offload(func() any {
+		return &removalNoted{update(func(n *datadir.NodeFile) { n.GaveUpLog = datadir.RemovedFromLog })}
+	})
+}
+
+type removalNoted struct{ err error }
+
+// onRemovalNoted restarts the node. Nothing is wrong with it, so its clients' transfers may end first.
+func (l *Log) onRemovalNoted(ctx *runtime.Context, m *removalNoted) {
+	if m.err != nil { // the master repeats its notice after the restart
+		ctx.Log().Error("cannot record in node.yaml that this node has left the log", "error", m.err)
+	}
 	reason := fmt.Errorf("this node is no longer a voter or a standby, and restarts without its log: %w",
 		runtime.ErrStartAgain)
-	ctx.Offload(func() any {
-		return &gaveUp{reason, update(func(n *datadir.NodeFile) { n.GaveUpLog = datadir.RemovedFromLog })}
-	})
+	if l.cfg.Restart == nil {
+		ctx.Runtime().Halt(reason)
+		return
+	}
+	l.cfg.Restart(reason)
 }

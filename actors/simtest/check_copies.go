@@ -53,7 +53,7 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 			continue
 		}
 		if row.Scheme().Coded() {
-			s.checkFragmentsKept(w.coded[row.Id], row)
+			s.checkFragmentsKept(c, w.coded[row.Id], row)
 			coded[row.Id] = row
 			continue
 		}

@@ -78,15 +78,18 @@ func (d *disk) hasOlderCopy(id uint64, m *messages.VolumeMember) bool {
 	return !m.Verified && state.ReplicaGen < m.ReplicaGen
 }
 
-// checkFragmentsKept checks that a verified member is removed only if another one has its fragment. before is the row
-// at the last check, or nil.
-func (s *story) checkFragmentsKept(before, row *messages.VolumeRow) {
+// checkFragmentsKept checks that a verified member is removed only if another one has its fragment, or if an operator
+// has removed its disk. before is the row at the last check, or nil.
+func (s *story) checkFragmentsKept(c *rules.Catalog, before, row *messages.VolumeRow) {
 	if row.LiveBytes == 0 || before.GetSealedEnd() != row.SealedEnd {
 		return
 	}
 	for _, old := range before.GetMembers() {
 		d := s.diskOf(old.Disk)
 		if !old.Verified || d.gone() || d.tampered || s.corruptedOn[row.Id] == old.Disk {
+			continue
+		}
+		if w, _ := c.Worker(messages.NodeOf(old.Disk)); w.ReadState(old.Disk) == messages.WorkerState_LEFT {
 			continue
 		}
 		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {

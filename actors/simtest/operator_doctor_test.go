@@ -292,11 +292,14 @@ func (d *disaster) restore() {
 	require.NoError(d.t, err)
 	d.story.watch, d.keepsIt = newWatched(), true
 	d.host = d.story.addHostWith(dir)
-	for _, h := range d.story.hosts { // a single node has no --join otherwise
-		h.tune = func(opt *actors.Options) { opt.Join = d.story.joinList(h) }
+	for _, h := range d.story.hosts {
+		h.tune = h.joinOthers
 	}
 	d.waitReady()
 }
+
+// joinOthers sets --join, which the hosts of a story with a single node lack otherwise.
+func (h *host) joinOthers(opt *actors.Options) { opt.Join = h.story.joinList(h) }
 
 func (d *disaster) installSystemDisk(h *host, dir *vfs.MemFS) {
 	h.node.ReplaceDisk(dir, h.node.Incarnation()+1000)
@@ -418,6 +421,7 @@ func (d *disaster) serve(h *host) bool {
 func (s *story) succeed(old *host, dataDir *vfs.MemFS) *host {
 	h := &host{story: s, number: len(s.hosts) + 1, mounts: old.mounts}
 	h.name = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number))
+	h.tune = h.joinOthers
 	h.start(dataDir, nil)
 	for _, former := range old.disks {
 		moved := &disk{diskModel: former.diskModel, host: h, path: former.path}

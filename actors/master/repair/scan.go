@@ -8,6 +8,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -127,11 +128,18 @@ func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent)
 		return false
 	}
 	expected := func(m *messages.VolumeMember) bool {
-		mayJoin := waited < awaitWorkers && r.workerOf(m.Disk).GetState() != messages.WorkerState_LEFT
+		mayJoin := waited < awaitWorkers && !r.givenUp(m.Disk)
 		return (m.Verified || undecided(m)) && (r.reached(m.Disk) || mayJoin)
 	}
 	unverified := row.LiveBytes > 0 && row.Tolerates((*messages.VolumeMember).GetVerified) < 0
 	return (unverified || storage.Unscanned(row, original.Offset)) && row.Tolerates(expected) >= 0
+}
+
+// givenUp reports whether the scan no longer waits for a disk's worker. From cluster version 31 on, a copy can replace
+// its original, so little is lost if a decommissioned worker returns after all.
+func (r *Repair) givenUp(disk string) bool {
+	return r.cluster().GetClusterVersion() >= model.Version02 &&
+		r.workerOf(disk).GetState() >= messages.WorkerState_DECOMMISSIONED
 }
 
 // scanVolumes requests the next page of volumes with unscanned ranges. It waits until verified members can read a
