@@ -35,8 +35,9 @@ type Data struct {
 	// GaveUp is set if this start gave up a log that the node may no longer follow.
 	GaveUp *recovery.GivenUp
 
-	steps vfs.Sequences[string] // by the path of an actor
-	wal   *wal.Log              // opened by the latest start of the log actor
+	random io.Reader
+	steps  vfs.Sequences[string] // by the path of an actor
+	wal    *wal.Log              // opened by the latest start of the log actor
 }
 
 // firstTerm is the term of a new cluster's first snapshot, at snapshot.FirstIndex.
@@ -58,7 +59,7 @@ func OpenDataWithDisks(
 	if err != nil {
 		return nil, err
 	}
-	d := &Data{Dir: dir}
+	d := &Data{Dir: dir, random: random}
 	if dir.Identity().GaveUpLog != "" {
 		d.GaveUp, err = recovery.GiveUpLog(dir, open, random)
 	}
@@ -156,6 +157,21 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	rec.First, rec.Last = w.First(), w.Last()
 	rec.State = wal.HardState{Term: firstTerm, Commit: snapshot.FirstIndex}
 	return w, rec, nil
+}
+
+// leaveLog gives up the log of a running node, whose log and catalog actors are stopped. If it fails after its first
+// step, the next start completes it.
+func (d *Data) leaveLog() error {
+	if d.wal != nil {
+		_ = d.wal.Close() // nothing in it is needed
+		d.wal = nil
+	}
+	if err := d.Dir.UpdateNode(func(n *datadir.NodeFile) { n.GaveUpLog = datadir.RemovedFromLog }); err != nil {
+		return err
+	}
+	d.Lookups.Reset()
+	_, err := recovery.GiveUpLog(d.Dir, nil, d.random)
+	return err
 }
 
 // Close releases files and the lock.

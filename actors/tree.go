@@ -94,8 +94,6 @@ type Options struct {
 	Mover Mover
 	// StartCall runs the services that nodes call. Nil: the node has none.
 	StartCall node.StartCall
-	// Restart asks for a restart after the requests in flight have ended. It must not block. Nil: the node halts.
-	Restart func(reason error)
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 	// Indexes returns the store of the catalog's index for a new user. Nil: the index is in memory.
@@ -128,8 +126,8 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	data.Disks.Attach(string(rt.Node()), &volume.Disk{Store: data.Volumes, Progress: rt.DiskProgress})
 	return rt.SpawnRoot(messages.NodePath, func() runtime.Actor {
 		return node.New(node.Config{
-			Early: t.early(), Children: append(t.children(), t.history()...),
-			Master: t.master, StartCall: opt.StartCall,
+			Early: t.early(), LogUsers: t.logUsers(), Children: append(t.children(), t.history()...),
+			LeaveLog: t.data.leaveLog, Master: t.master, StartCall: opt.StartCall,
 		})
 	})
 }
@@ -193,27 +191,37 @@ func (t *tree) member() runtime.Actor {
 	})
 }
 
-func (t *tree) children() []node.Child {
+// logUsers returns the children that depend on the node's Raft id. Each start reads it, because LeaveLog changes it.
+func (t *tree) logUsers() []node.Child {
 	data, opt := t.data, t.opt
-	id := data.Dir.Identity() // the fields used here never change
-	takeover := logconf.Takeover{At: id.TakenOverAt, Self: id.RaftID}
+	takeover := func() logconf.Takeover {
+		id := data.Dir.Identity()
+		return logconf.Takeover{At: id.TakenOverAt, Self: id.RaftID}
+	}
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
 				ChunkBytes: opt.SnapshotChunkBytes, Direct: &data.Lookups, Indexes: opt.Indexes,
-				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
+				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover(), Knows: opt.Knows,
 				Steps: &data.steps,
 			})
 		}},
 		{Name: "log", Producer: func() runtime.Actor {
 			return raftlog.New(raftlog.Config{
-				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
+				RaftID: data.Dir.Identity().RaftID, Takeover: takeover(),
+				Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
-				Published: data.Lookups.Published,
-				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
-				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps, Restart: opt.Restart,
+				Published: data.Lookups.Published, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
+				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps,
 			})
 		}},
+	}
+}
+
+func (t *tree) children() []node.Child {
+	data, opt := t.data, t.opt
+	id := data.Dir.Identity() // the fields used here never change
+	return []node.Child{
 		{Name: "worker", Producer: t.worker},
 		{Name: "gateway", Producer: func() runtime.Actor {
 			t.gatewayStarts++

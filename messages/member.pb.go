@@ -841,6 +841,43 @@ func (*Admitted) Descriptor() ([]byte, []int) {
 	return file_messages_member_proto_rawDescGZIP(), []int{8}
 }
 
+// Log -> node actor: this node was removed from the log, and its log actor has stopped changing files.
+type LogLeft struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogLeft) Reset() {
+	*x = LogLeft{}
+	mi := &file_messages_member_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogLeft) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogLeft) ProtoMessage() {}
+
+func (x *LogLeft) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_member_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogLeft.ProtoReflect.Descriptor instead.
+func (*LogLeft) Descriptor() ([]byte, []int) {
+	return file_messages_member_proto_rawDescGZIP(), []int{9}
+}
+
 var File_messages_member_proto protoreflect.FileDescriptor
 
 const file_messages_member_proto_rawDesc = "" +
@@ -931,7 +968,8 @@ const file_messages_member_proto_rawDesc = "" +
 	"\x04join\x18\x06 \x03(\tR\x04join\x120\n" +
 	"\alicense\x18\a \x01(\v2\x16.tiercel.v1.LicenseRowR\alicense\"\n" +
 	"\n" +
-	"\bAdmittedB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\bAdmitted\"\t\n" +
+	"\aLogLeftB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_member_proto_rawDescOnce sync.Once
@@ -945,7 +983,7 @@ func file_messages_member_proto_rawDescGZIP() []byte {
 	return file_messages_member_proto_rawDescData
 }
 
-var file_messages_member_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_messages_member_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_messages_member_proto_goTypes = []any{
 	(*MasterReady)(nil),      // 0: tiercel.v1.MasterReady
 	(*Peer)(nil),             // 1: tiercel.v1.Peer
@@ -956,33 +994,34 @@ var file_messages_member_proto_goTypes = []any{
 	(*AskFounding)(nil),      // 6: tiercel.v1.AskFounding
 	(*AskFoundingReply)(nil), // 7: tiercel.v1.AskFoundingReply
 	(*Admitted)(nil),         // 8: tiercel.v1.Admitted
-	(*ClusterRow)(nil),       // 9: tiercel.v1.ClusterRow
-	(*CapacityReport)(nil),   // 10: tiercel.v1.CapacityReport
-	(*SpaceReport)(nil),      // 11: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),    // 12: tiercel.v1.NetworkStatus
-	(*Faults)(nil),           // 13: tiercel.v1.Faults
-	(*Header)(nil),           // 14: tiercel.v1.Header
-	(*WorkerRow)(nil),        // 15: tiercel.v1.WorkerRow
-	(*Error)(nil),            // 16: tiercel.v1.Error
-	(*LicenseRow)(nil),       // 17: tiercel.v1.LicenseRow
+	(*LogLeft)(nil),          // 9: tiercel.v1.LogLeft
+	(*ClusterRow)(nil),       // 10: tiercel.v1.ClusterRow
+	(*CapacityReport)(nil),   // 11: tiercel.v1.CapacityReport
+	(*SpaceReport)(nil),      // 12: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),    // 13: tiercel.v1.NetworkStatus
+	(*Faults)(nil),           // 14: tiercel.v1.Faults
+	(*Header)(nil),           // 15: tiercel.v1.Header
+	(*WorkerRow)(nil),        // 16: tiercel.v1.WorkerRow
+	(*Error)(nil),            // 17: tiercel.v1.Error
+	(*LicenseRow)(nil),       // 18: tiercel.v1.LicenseRow
 }
 var file_messages_member_proto_depIdxs = []int32{
-	9,  // 0: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	10, // 1: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	10, // 0: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	11, // 1: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	1,  // 2: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	11, // 3: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
-	12, // 4: tiercel.v1.MasterReady.network:type_name -> tiercel.v1.NetworkStatus
-	13, // 5: tiercel.v1.MasterReady.faults:type_name -> tiercel.v1.Faults
-	14, // 6: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	15, // 7: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	14, // 8: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	16, // 9: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	12, // 3: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	13, // 4: tiercel.v1.MasterReady.network:type_name -> tiercel.v1.NetworkStatus
+	14, // 5: tiercel.v1.MasterReady.faults:type_name -> tiercel.v1.Faults
+	15, // 6: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	16, // 7: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	15, // 8: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	17, // 9: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
 	1,  // 10: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	14, // 11: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	14, // 12: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	14, // 13: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	14, // 14: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	17, // 15: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	15, // 11: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	15, // 12: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	15, // 13: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	15, // 14: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	18, // 15: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
 	16, // [16:16] is the sub-list for method output_type
 	16, // [16:16] is the sub-list for method input_type
 	16, // [16:16] is the sub-list for extension type_name
@@ -1006,7 +1045,7 @@ func file_messages_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_member_proto_rawDesc), len(file_messages_member_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

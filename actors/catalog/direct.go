@@ -67,6 +67,14 @@ func raise(value *atomic.Uint64, to uint64) {
 	}
 }
 
+// Reset forgets how far the catalog had come, because the node has left the log. No catalog actor may be running.
+func (d *Direct) Reset() {
+	d.readIndex.Store(0)
+	d.newest.Store(0)
+	d.applied.Store(0)
+	d.shown.Store(0)
+}
+
 // SetReadIndex sets the index that a lookup must see; 0 turns direct lookups off. The log calls it.
 func (d *Direct) SetReadIndex(index uint64) { d.readIndex.Store(index) }
 

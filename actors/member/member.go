@@ -58,6 +58,8 @@ const (
 
 // Member is the actor.
 type Member struct {
+	clusterVersion uint32 // the highest that a master has announced
+
 	cfg           Config
 	phase         phase
 	began         time.Time

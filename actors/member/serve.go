@@ -188,6 +188,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 		clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Cluster.GetFork()) {
 		return
 	}
+	m.clusterVersion = max(m.clusterVersion, r.Cluster.GetClusterVersion())
 	if !m.followVersion(ctx, r.Cluster.GetClusterVersion()) {
 		return
 	}
@@ -230,7 +231,8 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) 
 		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.DisksChanged{Disks: a.Disks})
 	}
 	m.keepInterval(ctx, time.Duration(a.IntervalMs)*time.Millisecond)
-	if a.WithoutLogAt != 0 && m.cfg.Identity().HeldLog {
+	// Before cluster version 31, the catalog rejects a new Raft id without a restart.
+	if a.WithoutLogAt != 0 && m.cfg.Identity().HeldLog && m.clusterVersion >= model.Version02 {
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), a)
 	}
 	if len(a.Candidates) > 0 {

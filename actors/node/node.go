@@ -28,8 +28,11 @@ type callEnded struct {
 // Config configures the node actor.
 type Config struct {
 	// Early are started first. One of them is the member, which decides whether this node may take part.
-	Early    []Child
-	Children []Child // started in this order once the node is admitted
+	Early []Child
+	// LogUsers, and then Children, are started in this order once the node is admitted.
+	LogUsers, Children []Child
+	// LeaveLog quarantines the log, and gives the node a new Raft id. It blocks, and runs while LogUsers are stopped.
+	LeaveLog func() error
 	// Master makes the tree of one epoch.
 	Master    func(term uint64, election *messages.Election) runtime.Producer
 	StartCall StartCall // may be nil
@@ -39,6 +42,8 @@ type Config struct {
 type Node struct {
 	cfg      Config
 	admitted bool
+	logUsers []*actor.PID
+	leaving  leaving
 	master   *actor.PID
 	term     uint64             // of the running tree
 	ending   bool               // the running tree was told to stop
@@ -57,6 +62,12 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		spawn(ctx, n.cfg.Early)
 	case *messages.Admitted:
 		n.onAdmitted(ctx)
+	case *actor.Restarting:
+		n.onRestarting(ctx)
+	case *messages.LogLeft:
+		n.onLogLeft(ctx)
+	case logLeft:
+		n.onFilesMoved(ctx, m)
 	case *messages.LeadershipChanged:
 		n.onLeadership(ctx, m)
 	case *messages.MasterReady: // from the log: the reason why there is no master
@@ -95,6 +106,7 @@ func (n *Node) onAdmitted(ctx *runtime.Context) {
 		return
 	}
 	n.admitted = true
+	n.spawnLogUsers(ctx)
 	spawn(ctx, n.cfg.Children)
 }
 
@@ -121,6 +133,7 @@ func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged)
 }
 
 func (n *Node) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
+	n.noteStopped(ctx, m.Who)
 	if n.master != nil && m.Who.Equal(n.master) {
 		n.master, n.ending = nil, false
 		n.reconcileMaster(ctx)

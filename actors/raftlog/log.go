@@ -36,8 +36,6 @@ type Config struct {
 	// Identity reads node.yaml, and UpdateNode changes it.
 	Identity   func() datadir.NodeFile
 	UpdateNode func(func(*datadir.NodeFile)) error
-	// Restart, if not nil, restarts the node after its requests in flight have ended. It must not block.
-	Restart func(reason error)
 	// MarkLog records, outside of the log, how far the log of the only voter is durable.
 	MarkLog func(raftID, index uint64) error
 	// Steps orders the calls of OpenWAL, and the notes about a restored disk. It must outlive restarts of the actor.
@@ -161,19 +159,12 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	l.cfg.ReadIndex(l.directIndex)
 }
 
-// handle ignores most messages once the log is being given up.
+// handle ignores all messages once the log is being given up.
 func (l *Log) handle(ctx *runtime.Context, msg any) {
-	switch m := msg.(type) {
-	case *gaveUp:
+	if !l.givingUp {
+		l.dispatch(ctx, msg)
+	} else if m, done := msg.(*gaveUp); done {
 		l.onGaveUp(ctx, m)
-	case *removalNoted:
-		l.onRemovalNoted(ctx, m)
-	case *messages.DescribeLog:
-		l.onDescribe(ctx, m)
-	default:
-		if !l.givingUp {
-			l.dispatch(ctx, msg)
-		}
 	}
 }
 
@@ -240,6 +231,8 @@ func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 		ctx.Send(m.to, m.reply)
 	case *messages.WantSnapshot:
 		l.onWantSnapshot(ctx, m)
+	case *messages.DescribeLog:
+		l.onDescribe(ctx, m)
 	case *messages.StandbyMatch:
 		l.onStandbyMatch(ctx)
 	case *messages.Superseded:

@@ -1,19 +1,16 @@
 package raftlog
 
 import (
-	"fmt"
-
 	"tiercel/actors/runtime"
 	"tiercel/messages"
-	"tiercel/store/datadir"
 )
 
 // onHeartbeatAck gives up the log if the master says that this node was removed from it. The log itself cannot tell,
-// because the leader sends nothing to a node that it has removed. The node restarts as a worker without a log, so that
-// no read, check or command takes its outdated catalog for a current one.
+// because the leader sends nothing to a node that it has removed. The node actor then replaces this actor and the
+// catalog by empty ones, so that no read, check or command takes the outdated catalog for a current one.
 func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	id := l.cfg.Identity()
-	if l.node == nil || l.givingUp || !id.HeldLog || a.EpochGeneration != id.Generation {
+	if l.node == nil || !id.HeldLog || a.EpochGeneration != id.Generation {
 		return
 	}
 	// The acknowledgement may be older than this node's return to the log.
@@ -21,25 +18,9 @@ func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	if followsLeader || l.committed > a.WithoutLogAt || a.EpochTerm < l.term {
 		return
 	}
+	if l.diskBusy || l.snapshotting {
+		return // the files cannot move yet, and the next heartbeat brings the notice again
+	}
 	l.givingUp = true
-	update := l.cfg.UpdateNode
-	ctx.Offload(func() any {
-		return &removalNoted{update(func(n *datadir.NodeFile) { n.GaveUpLog = datadir.RemovedFromLog })}
-	})
-}
-
-type removalNoted struct{ err error }
-
-// onRemovalNoted restarts the node. Nothing is wrong with it, so its clients' transfers may end first.
-func (l *Log) onRemovalNoted(ctx *runtime.Context, m *removalNoted) {
-	if m.err != nil { // the master repeats its notice after the restart
-		ctx.Log().Error("cannot record in node.yaml that this node has left the log", "error", m.err)
-	}
-	reason := fmt.Errorf("this node is no longer a voter or a standby, and restarts without its log: %w",
-		runtime.ErrStartAgain)
-	if l.cfg.Restart == nil {
-		ctx.Runtime().Halt(reason)
-		return
-	}
-	l.cfg.Restart(reason)
+	ctx.Send(ctx.Runtime().Local(messages.NodePath), &messages.LogLeft{})
 }

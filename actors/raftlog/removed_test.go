@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/messages"
-	"tiercel/store/datadir"
 )
 
 // An acknowledgement may be delayed until the node has returned to the log.
@@ -37,7 +36,7 @@ func TestLog_GivesUpItsLogOnlyForACurrentNoticeOfItsRemoval(t *testing.T) {
 			c.change(ack)
 			voter.ask(ack)
 			r.world.Run(time.Second)
-			assert.Equal(t, c.givesUp, voter.file.GaveUpLog == datadir.RemovedFromLog, "whether it gives up its log")
+			assert.Equal(t, c.givesUp, voter.log.givingUp, "whether it gives up its log")
 		})
 	}
 }

@@ -35,6 +35,8 @@ func afterVoteMoved(t *testing.T, uninformed bool) *probe {
 	}
 	s.world.Run(10 * heartbeatInterval)
 	require.False(t, p.host.hasVote())
+	require.False(t, p.host.data.Dir.Identity().HeldLog)
+	require.True(t, uninformed || p.host.node.Incarnation() == 1, "it has restarted")
 	require.Len(t, s.master().conf().Voters, 3)
 	return p
 }

@@ -64,7 +64,17 @@ func TestRegisterWorker_KeepsHealthAndRefusesStrangers(t *testing.T) {
 
 	r.refuses(model.CodeStaleEpoch, register("w-a", nil))
 	r.refuses(model.CodeConflict, register("w-copy", func(w *messages.WorkerRow) { w.RaftId = 3000 }))
-	r.refuses(model.CodeConflict, register("w-a", func(w *messages.WorkerRow) { w.Incarnation = 2; w.RaftId = 77 }))
+}
+
+func TestRegisterWorker_ARunningNodeChangesItsRaftIDOnlyFromVersion31(t *testing.T) {
+	changed := register("w-a", func(w *messages.WorkerRow) { w.RaftId = 77 })
+	old, current := newRigAt(t, model.Version02-1), newRig(t)
+	first := register("w-a", func(w *messages.WorkerRow) { w.RaftId = 11 })
+	old.mustDo(first)
+	old.refuses(model.CodeConflict, changed)
+	current.mustDo(first)
+	current.mustDo(changed)
+	assert.EqualValues(t, 77, current.worker("w-a").RaftId)
 }
 
 // A node that lost its log must not vote under its old id again.

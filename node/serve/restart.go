@@ -23,20 +23,6 @@ func StartAgain(err error) error {
 	return errors.Join(err, failed)
 }
 
-func (s *serving) requestRestart(reason error) {
-	select {
-	case s.restart <- reason:
-	default: // it was requested already
-	}
-}
-
-// withdrawFor begins a clean stop, and returns the error for StartAgain.
-func (s *serving) withdrawFor(reason error) error {
-	s.log.Info("restarting", "reason", reason)
-	s.withdraw()
-	return &haltedError{reason, s.samePorts()}
-}
-
 // samePorts returns the arguments that make the next process reuse the ports that the system picked for this one.
 func (s *serving) samePorts() (args []string) {
 	if s.listener != nil && portOf(s.cfg.HTTP) == "0" {

@@ -58,8 +58,7 @@ const shutdownTimeout = 15 * time.Second
 func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Writer) (err error) {
 	s := &serving{
 		cfg: cfg, log: log, stdout: stdout, halted: make(chan error, 1), failed: make(chan error, 1),
-		restart: make(chan error, 1),
-		ready:   make(chan struct{}), printedReady: make(chan struct{}),
+		ready: make(chan struct{}), printedReady: make(chan struct{}),
 	}
 	s.state.Store(&readiness{reason: "the node is starting"})
 	s.env = env.Guard{Env: env.Live{}, Report: s.logPanic}
@@ -98,8 +97,6 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		close(s.printedReady)
 	case err := <-s.halted:
 		return &haltedError{s.licence.ExplainRefusal(err, s.cfg.License, s.env.Now()), s.samePorts()}
-	case reason := <-s.restart:
-		return s.withdrawFor(reason)
 	case err := <-s.failed:
 		return err
 	case <-ctx.Done():
@@ -112,8 +109,6 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		return nil
 	case err := <-s.halted:
 		return &haltedError{err, s.samePorts()}
-	case reason := <-s.restart:
-		return s.withdrawFor(reason)
 	case err := <-s.failed:
 		return err
 	}
@@ -160,7 +155,6 @@ type serving struct {
 	policies    *s3.BucketCache
 	windows     connection.Windows
 	halted      chan error
-	restart     chan error // see actors.Options.Restart
 	failed      chan error
 	state       atomic.Pointer[readiness]
 	once        atomic.Bool // the node has served
@@ -318,7 +312,6 @@ func (s *serving) options() actors.Options {
 	opt.QueueBytes += s.memory.bodies + s.memory.batches // the gateway must not reject what the edge has admitted
 	opt.DefaultBudget, opt.StartCall = stepTimeout, s.services.Start
 	opt.Announced, opt.HeldKeys, opt.TokenFile = s.announced, s.secrets.keys.Held, s.tokenFile
-	opt.Restart = s.requestRestart
 	opt.Notices, opt.Traffic = s.reportedWarnings, s.http.TakeTraffic
 	opt.Worker = &messages.WorkerRow{
 		Address: s.node.Address(), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),

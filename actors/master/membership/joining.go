@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/health"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/cluster/roster"
 	"tiercel/messages"
@@ -151,6 +152,11 @@ func (ms *Membership) greetReply(ctx *runtime.Context, m *messages.Greet, err er
 
 // register logs a worker's row.
 func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.WorkerRow) {
+	// A process changes its Raft id only when it is no member of the log. So this is a message from before the change.
+	if old := ms.row(node); old != nil && old.Incarnation == row.GetIncarnation() && old.RaftId != row.GetRaftId() &&
+		logconf.Contains(ms.conf, old.RaftId) {
+		return
+	}
 	key := "register " + node
 	if row == nil || ms.underDecision(key, ctx.Now()) {
 		return

@@ -104,3 +104,22 @@ func TestMembership_AVoterWhoseRowLacksItsRaftIDKeepsItsLog(t *testing.T) {
 	require.Nil(t, ack.Error)
 	assert.Zero(t, ack.WithoutLogAt)
 }
+
+// The heartbeat may be from before the node left the log, and returned to it under its present id.
+func TestMembership_AProcessDoesNotChangeTheRaftIDOfAMemberOfTheLog(t *testing.T) {
+	r := newRemovalRig(t, 1, 100, 101)
+	send := func() {
+		row := r.w1.row()
+		row.RaftId = 7
+		r.w1.send(messages.MembershipPath, &messages.Heartbeat{
+			Header: &messages.Header{}, Node: "w-1", Incarnation: 5, Boot: 1, Address: "w-1", Worker: row,
+			Capacity: &messages.CapacityReport{Disk: "w-1"}, ClusterId: "c",
+		})
+		r.World.Run(rigInterval / 10)
+	}
+	send()
+	assert.EqualValues(t, 100, r.Row("w-1").RaftId)
+	r.setVoters(1, 101)
+	send()
+	assert.EqualValues(t, 7, r.Row("w-1").RaftId)
+}

@@ -77,9 +77,10 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 	case row.MaxClusterVersion < uint64(c.ClusterRow.ClusterVersion):
 		return refusal.New("version_too_old", "has", refusal.Decimal(row.MaxClusterVersion),
 			"needs", refusal.Decimal(uint64(c.ClusterRow.ClusterVersion)))
-	case old.GetRaftId() != 0 && row.RaftId != 0 && old.RaftId != row.RaftId && row.Incarnation == old.Incarnation:
-		// Only a later start may have another Raft id: the node has lost its log, and must not vote again under its old
-		// id.
+	case old.GetRaftId() != 0 && row.RaftId != 0 && old.RaftId != row.RaftId && row.Incarnation == old.Incarnation &&
+		!c.Since(model.Version02):
+		// From cluster version 31 on, a running node takes a new Raft id when it was removed from the log. Only the
+		// master knows the members of the log, so it checks that.
 		return refusal.New("raft_id_changed", "node", node)
 	}
 	if other, taken := c.RaftIDs[row.RaftId]; taken && other != node {
