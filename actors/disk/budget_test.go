@@ -39,3 +39,13 @@ func TestBudget_AVolumeOnTwoLocalDisksAdvancesWhileOthersUseAllMemory(t *testing
 	assert.Equal(t, digest, r.fenceOn(diskB).Digest)
 	assert.EqualValues(t, 2*nodeLagBytes, r.budget.used[usedLagBytes].Load())
 }
+
+// Such a copy can be large: a follower may have lagged, and after a recovery no member has a job.
+func TestBudget_ACopyWithoutAJobAsksForBandwidth(t *testing.T) {
+	r := newDisksRig(t)
+	order := r.copyFromA(r.fill(1, 3, 10))
+	order.Job = 0
+	require.Nil(t, r.fenceOn(diskA).Error)
+	require.Nil(t, ask[*messages.SettleVolumeReply](r.rig, messages.DiskPath(diskB), order).Error)
+	assert.InDelta(t, order.SealedEnd, r.granted, 100)
+}

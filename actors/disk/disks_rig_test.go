@@ -62,7 +62,8 @@ func (r *disksRig) bootDisks(rt runtime.Runtime) error {
 		require.NoError(r.t, err)
 		_, err = rt.SpawnRoot(messages.DiskPath(id), func() runtime.Actor {
 			return New(Config{
-				ID: id, Device: device, FS: fs, Volumes: r.stores[id], Budget: r.budget, CoordinatorPath: masterPath,
+				RepairPath: "repair",
+				ID:         id, Device: device, FS: fs, Volumes: r.stores[id], Budget: r.budget, CoordinatorPath: masterPath,
 				WorkerPath: "worker", MaxVolumeBytes: 1 << 30, ReportEvery: time.Second, AppendTimeout: time.Second,
 				Epoch: dir.Identity().HighestEpoch, RaiseNodeEpoch: dir.RaiseEpoch, HeartbeatInterval: r.heartbeat,
 				RaiseEpoch: func(model.Epoch) error { return fs.SyncDir(".") },

@@ -30,6 +30,7 @@ type rig struct {
 	term     uint64        // of the orders
 	timeout  time.Duration // of appends, from the next start on
 	request  uint64
+	granted  uint64 // bytes of bandwidth
 	received []proto.Message
 	reports  []*messages.DiskReport
 }
@@ -55,7 +56,17 @@ func newRigWith(t *testing.T, seed uint64, options sim.Options) *rig {
 		})
 	})
 	require.NoError(t, err)
+	_, err = r.master.Runtime().SpawnRoot("repair", func() runtime.Actor { return actorFunc(r.grantAll) })
+	require.NoError(t, err)
 	return r
+}
+
+// grantAll plays a master without a bandwidth limit.
+func (r *rig) grantAll(ctx *runtime.Context, msg any) {
+	if m, ok := msg.(*messages.AskBandwidth); ok {
+		r.granted += m.Bytes
+		ctx.Reply(&messages.BandwidthGranted{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Bytes: m.Bytes})
+	}
 }
 
 // boot opens what the disk kept, as a node does.

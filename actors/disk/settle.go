@@ -181,10 +181,6 @@ func (d *Disk) nextPiece(ctx *runtime.Context, s *settling) {
 	} else if !d.planRebuild(ctx, s) {
 		return
 	}
-	if s.req.Job == 0 {
-		d.takeTurn(ctx, s)
-		return
-	}
 	s.awaits, s.requestID, s.silent = awaitGrant, ctx.Rand(), 0
 	d.requestBandwidth(ctx, s)
 }
