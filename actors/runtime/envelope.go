@@ -151,7 +151,7 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.ApplyEntries": true, "tiercel.v1.EntriesApplied": true, "tiercel.v1.CommandsApplied": true,
 	"tiercel.v1.AttachCatalog": true, "tiercel.v1.CatalogLoaded": true, "tiercel.v1.LogMembers": true,
 	"tiercel.v1.TakeSnapshot": true, "tiercel.v1.SnapshotTaken": true, "tiercel.v1.InstallSnapshot": true,
-	"tiercel.v1.SnapshotInstalled": true, "tiercel.v1.RebuildIndex": true,
+	"tiercel.v1.SnapshotInstalled": true, "tiercel.v1.RebuildIndex": true, "tiercel.v1.LogLeft": true,
 	"tiercel.v1.LeadershipChanged": true, "tiercel.v1.CandidateRanks": true, "tiercel.v1.Admitted": true,
 	"tiercel.v1.Propose": true, "tiercel.v1.ProposeReply": true, "tiercel.v1.TransferLeadership": true,
 	"tiercel.v1.TransferLeadershipReply": true,

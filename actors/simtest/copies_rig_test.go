@@ -30,6 +30,11 @@ const testVolume = 900 // no volume of the cluster
 func newCopies(t *testing.T, seed uint64) *copies {
 	// which the cluster's own does not catch up with
 	c := &copies{probe: newClusterProbe(t, seed, 3), term: logconf.MaxTerm + 1}
+	c.grant = func(ctx *runtime.Context, m *messages.AskBandwidth) {
+		ctx.Reply(&messages.BandwidthGranted{
+			Header: messages.ReplyHeader(m.Header), Job: m.Job, Bytes: m.Bytes, Volume: m.Volume,
+		})
+	}
 	hears := func(path string, hear hearing) {
 		_, err := c.rt.SpawnRoot(path, func() runtime.Actor { return hear })
 		require.NoError(t, err)
