@@ -80,7 +80,7 @@ func (s *soak) run() {
 		{"/models/big", 2, 24 << 20, 3}, {"/models/", 30, 2 << 20, 3}, {"/models/v/", 4, 256 << 10, 3},
 		{"/vectors/", 50, 512 << 10, 2},
 	} {
-		work.Go(func() { files[i] = s.churn(w.prefix, w.files, w.size, min(w.copies, len(s.c.Nodes))) })
+		work.Go(func() { files[i] = s.churn(w.prefix, w.files, w.size, min(w.copies, s.domains())) })
 	}
 	work.Go(s.fillCache)
 	work.Go(s.readSlowly)
@@ -108,6 +108,9 @@ func (s *soak) run() {
 	}
 	s.checkDiskUse()
 }
+
+// domains returns the number of places for copies: the hosts, or the two disks of a single one.
+func (s *soak) domains() int { return max(len(s.c.Nodes), 2) }
 
 func (s *soak) admin(method, path, body string, into any) {
 	header := http.Header{"Content-Type": {"application/json"}, "If-Match": {"*"}}
@@ -223,7 +226,7 @@ func (s *soak) checkDiskUse() {
 		s.admin(http.MethodGet, "/tiers", "", &tiers)
 		onDisk, live = volumeBytes(s.c), 0
 		for _, tier := range tiers.Tiers {
-			live += *tier.LogicalBytes * int64(min(tier.Copies, len(s.c.Nodes)))
+			live += *tier.LogicalBytes * int64(min(tier.Copies, s.domains()))
 		}
 		return onDisk <= live*3/2
 	})
