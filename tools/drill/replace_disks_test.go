@@ -222,7 +222,7 @@ func TestDisk_OneHostReplacesEachOfItsDisksAndGrowsToThreeHosts(t *testing.T) {
 	}
 	h.until("tier 1 to survive the loss of the first host", 2*procs.Timeout, func() bool {
 		var effect api.WhatIf
-		err := c.Get(first, "/cluster/what-if?lose=worker:"+h.worker(first).ID, &effect)
+		err := c.Get(first, "/cluster/what-if?lose=host:host-1", &effect)
 		return err == nil && effect.UnreadableFiles == 0 && effect.Writable && h.quiet()
 	})
 	load.Stop()
