@@ -62,11 +62,10 @@ func (r *disksRig) bootDisks(rt runtime.Runtime) error {
 		require.NoError(r.t, err)
 		_, err = rt.SpawnRoot(messages.DiskPath(id), func() runtime.Actor {
 			return New(Config{
-				RepairPath: "repair",
-				ID:         id, Device: device, FS: fs, Volumes: r.stores[id], Budget: r.budget, CoordinatorPath: masterPath,
+				ID: id, Device: device, FS: fs, Volumes: r.stores[id], Budget: r.budget, CoordinatorPath: masterPath,
 				WorkerPath: "worker", MaxVolumeBytes: 1 << 30, ReportEvery: time.Second, AppendTimeout: time.Second,
 				Epoch: dir.Identity().HighestEpoch, RaiseNodeEpoch: dir.RaiseEpoch, HeartbeatInterval: r.heartbeat,
-				RaiseEpoch: func(model.Epoch) error { return fs.SyncDir(".") },
+				RaiseEpoch: func(model.Epoch) error { return fs.SyncDir(".") }, RepairPath: "repair",
 			})
 		})
 		require.NoError(r.t, err)

@@ -41,7 +41,7 @@ func TestRestore_RefillsAFileOnlyIfItsOwnDisksAreAway(t *testing.T) {
 		"its worker is only degraded": {
 			transition("w-a", messages.WorkerState_HEALTHY, messages.WorkerState_DEGRADED, 3), "w-bb", "UNCHANGED",
 		},
-		"the restored content is missing, too": {setDisks(missing, "w-a.1", "w-a.2"), "w-a.2", "REFUSED restored_content"},
+		"the new copy is missing, too": {setDisks(missing, "w-a.1", "w-a.2"), "w-a.2", "REFUSED restored_content"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, saved, partVolume := strandedRig(t, c.partDisk)
