@@ -3,6 +3,7 @@ package actors
 import (
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -109,6 +110,10 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 	}
 	if err != nil {
 		t.LeftUnknown = err.Error()
+	} else if slices.Contains(t.Left.Removed, node.RaftID) {
+		return model.Errorf(model.CodeConflict, op,
+			"this node was permanently removed from its cluster, so it cannot take over. Run `tiercel doctor` with "+
+				"this directory and those of the other nodes")
 	}
 	return nil
 }

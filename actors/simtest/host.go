@@ -85,13 +85,17 @@ func (s *story) addHost() *host {
 
 // addHostWith boots a new machine with the disk of another.
 func (s *story) addHostWith(disk *vfs.MemFS) *host {
-	h := &host{story: s, number: len(s.hosts) + 1}
-	h.name = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number))
+	h := &host{story: s, number: len(s.hosts) + 1, name: s.nextName()}
 	h.older = s.params.Upgrade && h.number <= s.params.Nodes
 	h.start(disk, h.drawDisks(smallestDisk))
 	s.varyBandwidth(h)
 	h.keepUp()
 	return h
+}
+
+// nextName returns the name of the next host that is added.
+func (s *story) nextName() model.NodeID {
+	return model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, len(s.hosts)+1))
 }
 
 // boot opens the data directory and starts the actor tree.

@@ -69,6 +69,36 @@ func TestOperatorSeeds(t *testing.T) {
 	}
 }
 
+// The log of a removed node names files, and its disks hold some, so the invariant of recovery applies to it.
+func TestStory_AClusterIsRecoveredFromARemovedNodeAlone(t *testing.T) {
+	recovered := 0
+	for seed := uint64(1); recovered < 4; seed++ {
+		require.Less(t, seed, uint64(40), "no removed node has become the first voter")
+		d := newDisaster(t, seed)
+		if len(d.story.hosts) < 3 {
+			continue
+		}
+		d.host = d.story.master()
+		followers := slices.DeleteFunc(d.story.currentHosts(), func(h *host) bool { return h == d.host })
+		removed := followers[0]
+		d.giveUp(removed)
+		d.pause(time.Second)
+		removed.turnOff(false)
+		d.strikeWith(func(h *host) fate {
+			if h == removed {
+				return fateIntact
+			}
+			return fateDestroyed
+		})
+		if d.createCluster() {
+			d.deleteSome()
+			d.bringBack()
+			d.check()
+		}
+		recovered += d.story.fired["removed founder"]
+	}
+}
+
 // newDisaster returns a cluster with files of all tiers. One of four nodes holds no log.
 func newDisaster(t *testing.T, seed uint64) *disaster {
 	random := rand.New(rand.NewPCG(seed, 0x6f70657261746f72))
@@ -125,7 +155,20 @@ func (d *disaster) writeSome(count int) {
 }
 
 // strike stops all hosts while writes are in flight and some followers lag, and draws what is left of each.
-func (d *disaster) strike() {
+func (d *disaster) strike() { d.strikeWith(d.drawFate) }
+
+func (d *disaster) drawFate(h *host) fate {
+	drawn := []fate{fateIntact, fateIntact, fateLog, fateSystemDisk, fateDestroyed}[d.random.IntN(5)]
+	if h == d.stale && d.random.IntN(2) == 0 {
+		return fateIntact
+	}
+	if drawn == fateSystemDisk && len(h.disks) == 0 {
+		return fateDestroyed
+	}
+	return drawn
+}
+
+func (d *disaster) strikeWith(fateOf func(*host) fate) {
 	s := d.story
 	for range d.random.IntN(3) {
 		s.world.SetDelay(s.anyHost().name, s.anyHost().name, sim.Span{Max: 40 * time.Millisecond})
@@ -144,13 +187,7 @@ func (d *disaster) strike() {
 			s.world.SetDelay(h.name, other.name, ordinaryDelay)
 		}
 		d.nodeIDs[d.nodeID(h)] = h
-		d.fates[h] = []fate{fateIntact, fateIntact, fateLog, fateSystemDisk, fateDestroyed}[d.random.IntN(5)]
-		if h == d.stale && d.random.IntN(2) == 0 {
-			d.fates[h] = fateIntact
-		}
-		if d.fates[h] == fateSystemDisk && len(h.disks) == 0 {
-			d.fates[h] = fateDestroyed
-		}
+		d.fates[h] = fateOf(h)
 		d.logf("%s has fate %d", h.name, d.fates[h])
 		if d.fates[h] == fateLog {
 			h.wipe(d.t, "log", "snapshots")
@@ -216,19 +253,55 @@ func (d *disaster) bringBack() {
 	}
 }
 
-// giveUp removes a stopped host by force, if the catalog knows it.
+// giveUp removes a host that the catalog may know. Like the command, it uses force only after a refusal. It checks that
+// nothing is lost without force, and that what-if has named each file that is lost with it.
 func (d *disaster) giveUp(h *host) {
 	d.logf("workers rm %s --force", h.name)
-	d.story.count("forced removal")
-	for tries := 0; ; tries++ {
+	lostBefore := d.lostPaths()
+	var previewed []string
+	for tries, forced := 0, false; ; tries++ {
 		r := ask[*messages.RemoveNodeReply](d.probe, gatewayPath,
-			&messages.RemoveNode{Header: d.header(), Node: string(h.name), Forced: true})
+			&messages.RemoveNode{Header: d.header(), Node: string(h.name), Forced: forced})
 		if r.Error == nil || r.Error.Code == string(model.CodeNotFound) {
-			return
+			break
 		}
-		require.Less(d.t, tries, 30, "%v", r.Error) // a voter that has just returned may not work yet
-		d.story.world.Run(time.Second)
+		require.Less(d.t, tries, 30, "%v", r.Error)
+		if forced { // a voter that has just returned may not work yet
+			d.story.world.Run(time.Second)
+		}
+		forced = true
+		previewed = d.unreadableWithout(h)
 	}
+	for _, path := range d.lostPaths() {
+		if !slices.Contains(lostBefore, path) {
+			d.story.count("forced removal")
+			require.Contains(d.t, previewed, path, "the preview of the removal of %s", h.name)
+		}
+	}
+}
+
+// unreadableWithout returns the paths that what-if names for the loss of a host.
+func (d *disaster) unreadableWithout(h *host) (paths []string) {
+	r := ask[*messages.WhatIfReply](d.probe, gatewayPath,
+		&messages.WhatIf{Header: d.header(), Lose: []string{"disk:" + string(h.name)}})
+	require.NoError(d.t, r.Error.Err("what-if"))
+	all := d.filesOf(d.story.master())
+	for _, path := range all.paths() {
+		if slices.Contains(r.Volumes, all[path].Extents[0].Volume) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// lostPaths returns the files that the catalog has given up.
+func (d *disaster) lostPaths() (paths []string) {
+	for _, entry := range d.affected() {
+		if path, state, _ := strings.Cut(entry, " "); state == messages.ContentState_CONTENT_LOST.String() {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 func (d *disaster) check() {

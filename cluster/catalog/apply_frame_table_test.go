@@ -358,6 +358,7 @@ var frames = map[string]func(*frame){
 		if v := f.volume(m.Volume); m.End > v.GetSealedEnd() || m.Generation > v.GetGeneration() {
 			f.may(volumeKey(m.Volume), "generation sealed_end digest unscanned", memberFields("*", "verified fenced"))
 			f.mayIf(v.Scheme().Coded(), volumeKey(m.Volume), memberFields("*", "job unreported"))
+			f.mayIf(v.GetState() == messages.VolumeState_RETIRING, volumeKey(m.Volume), "state retired_at merging")
 			for _, member := range v.GetMembers() {
 				f.mayIf(member.Verified, volumeKey(m.Volume), memberFields(member.Disk, "job"))
 			}

@@ -109,7 +109,7 @@ func (c *Catalog) awaitScan(e core.Entry) {
 	for _, id := range slices.Sorted(maps.Keys(c.state.Uploads)) {
 		for _, x := range c.state.Manifest(id, 0, int(c.state.Uploads[id].Row.Extents)) {
 			row := c.state.VolumeByID[x.Volume].Row
-			row.State, row.RetiredAt, row.Merging = messages.VolumeState_SEALED, 0, false
+			storage.Unretire(row)
 			storage.AddUnscanned(row, x.Offset, x.Offset+x.RecordBytes)
 			storage.AwaitReports(row)
 		}

@@ -90,6 +90,30 @@ func TestScan_ALateCopyOfADroppedVolumeAddsOnlyWhatIsNew(t *testing.T) {
 	assert.Empty(t, r.c.Verify())
 }
 
+// A backup may pin the volume, so the scan cannot wait until it is dropped.
+func TestScan_ALongerCopyReturnsARetiredVolumeToTheScan(t *testing.T) {
+	for version, adopts := range map[uint32]bool{model.Version02 - 1: false, model.Version02: true} {
+		r := newRigAt(t, version)
+		for i, node := range []string{"w-1", "w-2"} {
+			r.mustDo(register(node, func(w *messages.WorkerRow) { w.RaftId = uint64(i + 1) }))
+		}
+		const id = 5
+		r.mustDo(recoverTo(2))
+		r.mustDo(adoptVolume(id, "w-1", 50, 232))
+		r.mustDo(markScanned(id, 0, 232))
+		r.mustDo(retireScanned(id))
+		r.refuses(model.CodeConflict, adoptVolume(id, "w-2", 51, 232))
+		if !adopts {
+			r.refuses(model.CodeConflict, adoptVolume(id, "w-2", 51, 332))
+			continue
+		}
+		r.mustDo(adoptVolume(id, "w-2", 51, 332))
+		assert.Equal(t, messages.VolumeState_SEALED, r.volume(id).State)
+		assert.Equal(t, []string{"232-332"}, r.unscanned(id))
+		assert.Empty(t, r.c.Verify())
+	}
+}
+
 func TestScan_AFoundRecordIsStoredOnceAndOnlyFromWithinItsVolume(t *testing.T) {
 	r, sealed := sealedRig(t)
 	r.mustDo(recoverTo(2))

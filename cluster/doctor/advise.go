@@ -97,9 +97,20 @@ func (f Findings) isSuperseded(d Directory) bool {
 
 func (f Findings) superseded() []Directory { return f.directories(f.isSuperseded) }
 
-// logs returns the directories whose logs the cluster can continue with.
+// isRemoved reports whether any log of its generation has the node of an intact log as permanently removed.
+func (f Findings) isRemoved(d Directory) bool {
+	return d.Log == Intact && slices.ContainsFunc(f.Directories, func(other Directory) bool {
+		return other.Generation == d.Generation && slices.Contains(other.Removed, d.End.Self)
+	})
+}
+
+// logs returns the directories whose logs the cluster can continue with. Those of other nodes may still be a source for
+// a recovery.
 func (f Findings) logs() []Directory {
-	return f.directories(func(d Directory) bool { return d.Log == Intact && !d.Stale && !f.isSuperseded(d) })
+	return f.directories(func(d Directory) bool {
+		return d.Log == Intact && logconf.Contains(d.End.Conf, d.End.Self) && !d.Stale && !f.isSuperseded(d) &&
+			!f.isRemoved(d)
+	})
 }
 
 // accessSteps asks for the directories and disks that could not be examined.

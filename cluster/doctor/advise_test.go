@@ -37,6 +37,10 @@ func TestAdvise_NamesTheLeastDestructiveCommands(t *testing.T) {
 	const asWorker = "recover --worker --discard-log --data-dir a --yes"
 	broken := func(d *Directory) { d.Log, d.Takeover = Unusable, nil }
 	newer := func(d *Directory) { d.Generation = 2 }
+	removes := func(id uint64) func(*Directory) {
+		return func(d *Directory) { d.Removed = []uint64{id} }
+	}
+	learner := func(d *Directory) { d.End.Conf.Learners = []uint64{d.End.Self} }
 	dirs := func(all ...Directory) []Directory { return all }
 	working := func(generation uint64, removed ...string) *Cluster {
 		return &Cluster{ID: "c-1", HasMaster: true, Master: "m:1", Generation: generation, Removed: removed}
@@ -57,6 +61,20 @@ func TestAdvise_NamesTheLeastDestructiveCommands(t *testing.T) {
 			Findings{Directories: dirs(b), Disks: disks, Recovery: &Recovery{LogIndex: 13}},
 			[]string{startB, "recover --discard-log --data-dir b --disk '/mnt/a b'"},
 		},
+		"the vote of a removed node does not count": {
+			Findings{Directories: dirs(a, voter("b", 2, 12, removes(1))), Recovery: &Recovery{LogIndex: 10}},
+			[]string{startB, "takeover --data-dir b"},
+		},
+		"a removed node is a source for a recovery, but not its first voter": {
+			Findings{
+				Directories: dirs(voter("a", 1, 14, removes(1)), b), Recovery: &Recovery{LogIndex: 14},
+			},
+			[]string{startB, "recover --discard-log --data-dir b --data-dir a"},
+		},
+		"a node that has left the log cannot take over": {
+			Findings{Directories: dirs(voter("a", 8, 14)), Recovery: &Recovery{LogIndex: 14}},
+			[]string{startA, "recover --discard-log --data-dir a"},
+		},
 		"no recovery from disks that are in use": {
 			Findings{Disks: []Disk{{Path: "d", Node: "n-z", ClusterID: "c-1", InUse: true}}}, nil,
 		},
@@ -65,7 +83,8 @@ func TestAdvise_NamesTheLeastDestructiveCommands(t *testing.T) {
 			[]string{"disks add WORKER '/mnt/a b'"},
 		},
 		"the longest log takes over": {
-			Findings{Directories: dirs(voter("a", 8, 10), b)}, []string{startA, startB, "takeover --data-dir b"},
+			Findings{Directories: dirs(voter("a", 8, 10, learner), b)},
+			[]string{startA, startB, "takeover --data-dir b"},
 		},
 		"no takeover while a peer listens": {
 			Findings{Directories: dirs(a), Listening: []string{"x:1"}}, []string{startA},

@@ -58,8 +58,9 @@ type Directory struct {
 	MissingDisks []string `json:"missing_disks,omitempty"` // each with the reason
 
 	Log LogState `json:"log,omitempty"`
-	// End and Takeover describe an intact log.
+	// End, Removed and Takeover describe an intact log.
 	End      logconf.End `json:"-"`
+	Removed  []uint64    `json:"-"` // the Raft ids of the workers that it has as permanently removed
 	Takeover *Takeover   `json:"takeover,omitempty"` // nil if the node may not take over
 }
 

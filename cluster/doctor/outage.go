@@ -35,13 +35,17 @@ func (f Findings) whyWait() string {
 
 func (f Findings) stepsWithoutMaster() (steps []Step) {
 	startable := f.directories(func(d Directory) bool {
-		return d.State == Stopped && d.Log != Unusable && !d.Stale && !f.isSuperseded(d)
+		return d.State == Stopped && d.Log != Unusable && !d.Stale && !f.isSuperseded(d) && !f.isRemoved(d)
 	})
 	for _, d := range startable {
 		steps = append(steps, Step{
 			Text:    fmt.Sprintf("Start the node of %s with its usual flags.", d.Path),
 			Command: "tiercel server --data-dir " + quoted(d.Path),
 		})
+	}
+	for _, d := range f.directories(f.isRemoved) {
+		steps = append(steps, Step{Text: fmt.Sprintf("The node of %s was removed from the cluster, so its vote does "+
+			"not count, and it cannot take over. Keep the directory until the cluster has a master.", d.Path)})
 	}
 	logs, others := f.logs(), len(f.stopped()) > len(startable) || f.hasOrphans()
 	if len(logs) > 0 && summarize(logs).Majority {
@@ -85,10 +89,6 @@ func (f Findings) isSingleNode() bool {
 func takeoverStep(logs []Directory, s logconf.Summary) Step {
 	best := logs[s.Furthest]
 	t := best.Takeover
-	if t == nil {
-		return Step{Text: fmt.Sprintf("The node of %s has left the log, so it cannot take over. Run this command on "+
-			"the voters. If all have lost their logs, see 'tiercel recover --help'.", best.Path)}
-	}
 	loses := fmt.Sprintf("the changes after entry %d%s, if another log has any", t.LogEnd, madeAt(t.LastWrite))
 	if t.Adoptable {
 		loses += "; their content appears under /lost+found when the other hosts join with their disks"
@@ -146,9 +146,13 @@ func (f Findings) recoverySteps() []Step {
 		step.Text = fmt.Sprintf("The archive on the disks is newer than the logs here, so do not take over. If no "+
 			"other node has a log, rebuild the catalog from the archive; it has %d files. Preview this, and repeat it "+
 			"with --yes.", r.Files)
+	}
+	if slices.ContainsFunc(f.stopped(), func(d Directory) bool { return d.Log == Intact }) {
 		step.Command += " --discard-log"
 	}
-	for _, d := range f.stopped() {
+	// The first directory becomes the voter, and that of a removed node would need a new id.
+	members := slices.DeleteFunc(f.stopped(), f.isRemoved)
+	for _, d := range append(members, f.directories(f.isRemoved)...) {
 		step.Command += " --data-dir " + quoted(d.Path)
 	}
 	if len(f.stopped()) == 0 {

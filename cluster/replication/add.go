@@ -216,12 +216,29 @@ func (p *planner) candidates(v *volume, yields bool, among, holders []string) []
 		c.Planned = float64(d.Free) - float64(min(c.Free, c.Total))
 		c.Open += p.incoming[disk] // copies that no report counts yet
 		c.KeptForClients = yields && int64(c.Free)-int64(v.row.SealedEnd) < d.ClientBytes
-		if d.Unswept && v.coded() && v.row.Recovered { // a new member would replace its fragment, which may be longer
-			c.Suspect = "it has not reported its copies yet"
+		if why := v.mayOverwrite(d); why != "" {
+			c.Suspect = why
 		}
 		out = append(out, c)
 	}
 	return out
+}
+
+// mayOverwrite returns why a new member on a disk could destroy a copy that the volume needs, or "". A disk has one
+// file for each volume, so a new member replaces whatever the disk has brought back from an earlier membership.
+func (v *volume) mayOverwrite(d *Disk) string {
+	// A drain can move single fragments of an unreadable volume. After a recovery, even a readable one may have a
+	// longer fragment on a returning disk.
+	needsUnlisted := !v.readable() || (v.coded() && v.row.Recovered)
+	switch {
+	case !needsUnlisted:
+		return ""
+	case d.Unswept:
+		return "it has not reported its copies yet"
+	case d.Unlisted[v.row.Id] && !v.readable():
+		return "it has an older copy of the volume, which may be needed"
+	}
+	return ""
 }
 
 // writable returns the space for new content on a disk when all planned steps are done.

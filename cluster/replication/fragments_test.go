@@ -120,3 +120,29 @@ func TestDryRun_CountsTheReplicasOfContentThatCannotStayCoded(t *testing.T) {
 		assert.Empty(t, replication.DrainWarnings(i, keyOf(drain, "d")))
 	}
 }
+
+// A disk has one file for each volume, so a new member replaces the fragment that the disk has brought back.
+func TestPlan_ADrainOverwritesNoFragmentOfAnUnreadableVolume(t *testing.T) {
+	unswept := func(d *replication.Disk) { d.Unswept = true }
+	withCopy := func(d *replication.Disk) { d.Unlisted = map[uint64]bool{1: true} }
+	for name, c := range map[string]struct {
+		members string
+		target  replication.Disk
+		want    string
+	}{
+		"the target has no copy":      {"old x y z", worker("new"), "[add 1 new for DRAIN old]"},
+		"the target has not reported": {"old x y z", worker("new", unswept), "[]"},
+		"the target has a copy":       {"old x y z", worker("new", withCopy), "[]"},
+		"the volume can be read":      {"old a b c", worker("new", withCopy), "[add 1 new for DRAIN old]"},
+	} {
+		i := input([]replication.Disk{
+			worker("a"), worker("b"), worker("c"), c.target, worker("old", drained),
+			worker("x", in(decommissioned)), worker("y", in(decommissioned)), worker("z", in(decommissioned)),
+		}, volume(1, c.members, coded))
+		if c.members != "old a b c" {
+			i.Disks = i.Disks[3:]
+		}
+		i.Jobs = []*messages.JobRow{running(1, drain, "old")}
+		assert.Equal(t, c.want, fmt.Sprint(say(planWithoutRest(i).Steps)), name)
+	}
+}

@@ -24,6 +24,8 @@ type Disk struct {
 	Outdated bool
 	// Unswept is true until this master has compared its copies with the catalog.
 	Unswept bool
+	// Unlisted has the volumes of which the last sweep found a copy on it that is no member.
+	Unlisted map[uint64]bool
 	// Spare is the result of placement.Spare.
 	Spare int64
 	// ClientBytes is the part of its free space beyond placement.JobRoom.

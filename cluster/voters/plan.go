@@ -239,16 +239,22 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 func smaller(
 	in Input, byID map[uint64]election.Candidate, stay, left []uint64, candidates []election.Candidate, need int,
 ) *Change {
+	removed := 0
 	for _, id := range left {
-		if byID[id].State != messages.WorkerState_LEFT {
-			return nil
+		if byID[id].State == messages.WorkerState_LEFT {
+			removed++
 		}
 	}
-	if len(left) == 0 || need <= 0 || len(candidates) >= len(left) || !slices.Contains(stay, in.Self) {
+	if removed == 0 || need <= 0 || len(candidates) >= len(left) || !slices.Contains(stay, in.Self) {
 		return nil
 	}
-	if len(stay) >= 3 {
+	// A voter that is only decommissioned goes, too. Three working voters of three survive a fault; three of five
+	// do not.
+	if len(stay) >= 3 && (removed == len(left) || len(candidates) == 0) {
 		return &Change{Voters: bestThree(in.Self, byID, stay), AllowFewer: true, Cause: "voters have left permanently"}
+	}
+	if removed < len(left) {
+		return nil // the others may return, and a single voter would end automatic failover
 	}
 	next := &Change{Voters: []uint64{in.Self}, AllowFewer: true, Cause: "voters have left permanently"}
 	for _, id := range stay {

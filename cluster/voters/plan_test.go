@@ -155,3 +155,17 @@ func TestPlan_OnlyAnOperatorLetsASoleVoterContinueWithoutAStandby(t *testing.T) 
 	in.Workers[1].State = messages.WorkerState_UNREACHABLE
 	assert.Nil(t, Plan(in), "it may be back soon")
 }
+
+func TestPlan_ARemovalShrinksFiveVotersAlthoughAnotherOneIsDown(t *testing.T) {
+	in := Input{Failover: true, Workers: workers(5), Voters: []uint64{1, 2, 3, 4, 5}, Self: 1}
+	in.Workers[3].State = messages.WorkerState_DECOMMISSIONED
+	assert.Nil(t, Plan(in), "no timer shrinks the set")
+
+	in.Workers[4].State = messages.WorkerState_LEFT
+	got := Plan(in)
+	require.NotNil(t, got, "three of five voters survive no further fault")
+	assert.ElementsMatch(t, []uint64{1, 2, 3}, got.Voters)
+
+	in.Workers[2].State = messages.WorkerState_DECOMMISSIONED
+	assert.Nil(t, Plan(in), "a single voter would end automatic failover")
+}

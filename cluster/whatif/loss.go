@@ -30,7 +30,8 @@ func Parse(lose, nodes []string, rows []*messages.WorkerRow) (loss Loss, err err
 		dcs := make(map[string]bool)
 		for i, node := range nodes {
 			w := rows[i]
-			if w.State == messages.WorkerState_LEFT {
+			// A worker that a takeover has superseded keeps its copies until it is removed, and that needs a preview.
+			if w.State == messages.WorkerState_LEFT && !w.Superseded {
 				continue
 			}
 			words := map[string][]string{

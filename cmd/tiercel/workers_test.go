@@ -56,6 +56,13 @@ func TestWorkersRemove_ByForceSaysWhatIsLost(t *testing.T) {
 	}, deletes)
 }
 
+func TestWorkersRemove_ARefusalCountsTheFilesThatForceWouldLose(t *testing.T) {
+	c := newShell(t)
+	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 409, Body: "conflict"})
+	c.server.Say("GET /cluster/what-if", said(`{"unreadable_files":3,"unreadable_bytes":2048}`))
+	assert.Contains(t, c.run("workers", "remove", "n-1").stderr, "Without it, 3 files (2.0 KiB) cannot be read")
+}
+
 func TestDisksRemove_WaitsForTheDrainOfADiskThatWorks(t *testing.T) {
 	for end, status := range map[string]int{"done": cli.ExitDone, "cancelled": cli.ExitFailed} {
 		c := newShell(t)

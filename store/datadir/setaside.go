@@ -55,7 +55,7 @@ func (d *Dir) setAside(random io.Reader) error {
 	if err := d.moveAside(op, target, text, old, files.LogDir, files.SnapshotsDir); err != nil {
 		return err
 	}
-	next, err := old.successor(random)
+	next, err := old.Successor(random)
 	if err != nil {
 		return err
 	}
@@ -64,9 +64,9 @@ func (d *Dir) setAside(random io.Reader) error {
 	return nil
 }
 
-// successor returns the identity of a new node that keeps the volumes and the disks of n. It has none of n's rights: it
+// Successor returns the identity of a new node that keeps the volumes and the disks of n. It has none of n's rights: it
 // must be admitted like any other node.
-func (n NodeFile) successor(random io.Reader) (NodeFile, error) {
+func (n NodeFile) Successor(random io.Reader) (NodeFile, error) {
 	next, err := newNodeFile(random, true)
 	if err != nil {
 		return next, files.Unavailable(err, "draw a node id", "there are no random numbers")
@@ -79,7 +79,7 @@ func (n NodeFile) successor(random io.Reader) (NodeFile, error) {
 // TakeNewID makes the directory that of a new node, which joins the same cluster with the same volumes and disks. It is
 // for a node whose membership has ended. The directory must have no log.
 func (d *Dir) TakeNewID(random io.Reader) error {
-	next, err := d.Identity().successor(random)
+	next, err := d.Identity().Successor(random)
 	if err != nil {
 		return err
 	}

@@ -299,7 +299,9 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	for i, id := range r.disks {
 		d := replication.DiskOf(r.diskRows[i], r.workerOf(id).GetState(), r.scores.GetDisks()[id], r.cluster())
 		_, d.Outdated = r.behind[id]
-		d.Unswept = !r.swept(id, now)
+		if d.Unswept = !r.swept(id, now); !d.Unswept {
+			d.Unlisted = r.sweeps[id].unlisted
+		}
 		in.Disks[i] = d
 	}
 	placement.AssignGroups(len(in.Disks), func(i int) *placement.Disk { return &in.Disks[i].Disk })

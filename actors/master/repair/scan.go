@@ -51,7 +51,12 @@ func (r *Repair) adoptRecovered(
 			return false
 		}
 	case row.State == messages.VolumeState_RETIRING:
-		return archive.Extends(row, report.Generation, report.End) // it is adopted once the row is dropped
+		if !archive.Extends(row, report.Generation, report.End) {
+			return false
+		}
+		if cluster.ClusterVersion < model.Version02 {
+			return true // it is adopted once the row is dropped
+		}
 	case m != nil && !m.Unreported && !archive.Extends(row, report.Generation, report.End):
 		return false
 	}

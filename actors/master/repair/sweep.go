@@ -24,6 +24,7 @@ type sweep struct {
 	whole       bool                              // every page has come
 	next        time.Time                         // not asked before
 	finishedAt  time.Time                         // when the first sweep of this disk finished
+	unlisted    map[uint64]bool                   // the volumes whose copy was no member in the last finished sweep
 }
 
 // sweptPerTick limits the copies of the sweeps that begin in one tick, on average. With more than sweepEveryTicks times
@@ -62,7 +63,10 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 			if r.reconcileSweep(ctx, disk, s) {
 				pause = min(pause, orderAgain.Get(ctx)) // in case the proposal fails
 			}
-			*s = sweep{next: now.Add(pause), finishedAt: cmp.Or(s.finishedAt, now), attachment: s.attachment}
+			*s = sweep{
+				next: now.Add(pause), finishedAt: cmp.Or(s.finishedAt, now), attachment: s.attachment,
+				unlisted: r.unlistedIn(disk, s),
+			}
 		case s.whole:
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
 		case now.Before(s.next), waits:
@@ -71,7 +75,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		default:
 			*s = sweep{
 				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(disk), finishedAt: s.finishedAt,
-				attachment: s.attachment,
+				attachment: s.attachment, unlisted: s.unlisted,
 			}
 			turn.at = turn.at.Add(time.Duration(len(s.before)) * r.cfg.ReconcileTick / sweptPerTick)
 			r.requestPage(ctx, disk, s, 0)
@@ -103,6 +107,17 @@ func (r *Repair) verifiedOn(disk string) map[uint64]*messages.VolumeMember {
 		}
 	}
 	return out
+}
+
+// unlistedIn returns the volumes of which a sweep has found a copy that is no member.
+func (r *Repair) unlistedIn(disk string, s *sweep) map[uint64]bool {
+	unlisted := make(map[uint64]bool)
+	for id := range s.reports {
+		if r.rows[id].MemberOn(disk) == nil {
+			unlisted[id] = true
+		}
+	}
+	return unlisted
 }
 
 func (r *Repair) requestPage(ctx *runtime.Context, disk string, s *sweep, after uint64) {

@@ -317,7 +317,7 @@ var refusals = map[Reason]refusal{
 		"the worker {node} was permanently removed; " + model.RemovedAdvice},
 	"worker_state": {model.CodeConflict, "the worker {node} is {state}"},
 	"no_disk":      {model.CodeNotFound, "there is no disk {disk}"},
-	"disk_removed": {model.CodeConflict, "the disk {disk} was permanently removed; to add it again, erase it"},
+	"disk_removed": {model.CodeConflict, "the disk {disk} was permanently removed; 'tiercel disks add' adds it again"},
 	"disk_in_use":  {model.CodeConflict, "volumes still have copies on the disk {disk}"},
 	"sole_holder": {model.CodeConflict,
 		"the {kind} {node} holds the only verified copy of {volumes} volumes ({live_bytes} bytes in use); " +

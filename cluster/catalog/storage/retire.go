@@ -27,6 +27,12 @@ func (c *State) RetireVolume(e core.Entry, retire *messages.RetireVolume) *messa
 	return volumeResult(v.Row)
 }
 
+// Unretire makes a volume a sealed one again, so that the recovery scan can add its records to the live ones.
+func Unretire(row *messages.VolumeRow) {
+	row.State = messages.VolumeState_SEALED
+	row.RetiredAt, row.Merging = 0, false
+}
+
 // CountMerges passes the merge depth of a volume on to the target of one of its records; a merge adds one. A record
 // from a volume that is too large to merge starts again at 0, or compaction would spread the depth to all volumes.
 func (c *State) CountMerges(from *messages.VolumeRow, to *Volume) {

@@ -99,8 +99,12 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	row := v.Row
 	m := row.MemberOn(ref.Disk)
 	adopted := &messages.VolumeMember{Disk: ref.Disk, ReplicaGen: ref.ReplicaGen, Fragment: adopt.Fragment}
+	// Compaction may have retired the volume before this copy returned. The scan cannot wait until it is dropped: a
+	// backup may pin it, or its live records may be only in this copy.
+	unretires := row.State == messages.VolumeState_RETIRING && c.Since(model.Version02) &&
+		archive.Extends(row, adopt.Generation, adopt.End)
 	switch {
-	case !row.Recovered || row.State != messages.VolumeState_SEALED:
+	case !row.Recovered || (row.State != messages.VolumeState_SEALED && !unretires):
 		return refuseState(row)
 	case ref.ReplicaGen != 0 && adopt.Erasure != row.Erasure:
 		return refusal.BadField("erasure")
@@ -114,6 +118,9 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		m.Unreported, m.Absent = false, ref.ReplicaGen == 0
 	default:
 		row.Members[slices.Index(row.Members, m)] = adopted
+	}
+	if unretires {
+		Unretire(row)
 	}
 	if row.Scheme().Coded() {
 		noteLength(row, row.MemberOn(ref.Disk), adopt.End)

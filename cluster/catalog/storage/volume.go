@@ -30,7 +30,8 @@ import (
 //	                        DropVolume, when its content is not used any more
 //
 // A commit may refer to an OPEN volume from generation_start on, to a SEALED one up to sealed_end, and to a RETIRING
-// one not at all. It must name the volume's present generation.
+// one not at all. It must name the volume's present generation. Only the recovery scan returns a RETIRING volume to
+// SEALED.
 type Volume struct {
 	table.Marks
 	Row    *messages.VolumeRow

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"time"
 
@@ -130,14 +131,18 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 	}
 	d.Log, d.End = doctor.Intact, logconf.End{Self: node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 	others := logconf.Others(end.Conf, node.RaftID)
-	if !logconf.Contains(end.Conf, node.RaftID) || len(others) == 0 {
+	if len(others) == 0 {
 		return nil
 	}
-	d.Takeover = &doctor.Takeover{LogEnd: end.Last, LastWrite: end.LastWritten}
+	preview := &doctor.Takeover{LogEnd: end.Last, LastWrite: end.LastWritten}
 	if left, err := recovery.LeftBehind(op, fsys, disks, node.RaftID, others); err != nil {
-		d.Takeover.Unknown = text(err)
+		preview.Unknown = text(err)
 	} else {
-		d.Takeover.Files, d.Takeover.Bytes, d.Takeover.Adoptable = left.Files, left.Bytes, left.Adoptable
+		preview.Files, preview.Bytes, preview.Adoptable = left.Files, left.Bytes, left.Adoptable
+		d.Removed = left.Removed
+	}
+	if logconf.Contains(end.Conf, node.RaftID) && !slices.Contains(d.Removed, node.RaftID) {
+		d.Takeover = preview
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
@@ -107,10 +108,14 @@ func (s *sources) fromBackup(file Dir) (*base, error) {
 	return b, s.replay(b)
 }
 
-// fromLog loads what is left of the log of a node that was the only voter. It returns nil if there is no such log. The
-// log may reach further than the journal, which is written with a delay.
+// fromLog loads a log that no takeover can continue: what is left of that of a sole voter, or that of a node which was
+// removed. It returns nil if there is no such log. The log may reach further than the journal, which is written with a
+// delay.
 func (d *source) fromLog(scratch *lsm.Scratch) *base {
 	committed := datadir.ReadLogMark(d.dir.FS, d.node)
+	if committed == 0 {
+		committed = d.committedIfRemoved()
+	}
 	if committed == 0 {
 		return nil
 	}
@@ -119,6 +124,23 @@ func (d *source) fromLog(scratch *lsm.Scratch) *base {
 		return nil // a checkpoint may be intact
 	}
 	return b
+}
+
+// committedIfRemoved returns the last committed entry of an intact log that its own entries exclude from a takeover. It
+// returns 0 for any other log, because the operator may be discarding that for a reason.
+func (d *source) committedIfRemoved() uint64 {
+	end, err := ReadLog(op, d.dir.FS, d.node, true)
+	if err != nil {
+		return 0
+	}
+	if !logconf.Contains(end.Conf, d.node.RaftID) {
+		return end.Committed
+	}
+	left, err := LeftBehind(op, d.dir.FS, nil, d.node.RaftID, nil)
+	if err != nil || !slices.Contains(left.Removed, d.node.RaftID) {
+		return 0
+	}
+	return end.Committed
 }
 
 // withNewestSnapshot calls fn with the newest intact snapshot.

@@ -37,6 +37,11 @@ func (s *sources) install(opt Options, b *base) (err error) {
 		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err
 		}
+		if d.successor != nil {
+			if err := d.becomeSuccessor(); err != nil {
+				return fmt.Errorf("%s: %w", d.name, err)
+			}
+		}
 		switch {
 		case report.Dirs[i].Voter:
 			err = newLog(d.dir, b, report, opt.Random)
@@ -68,6 +73,14 @@ func (d *source) setLogAside(generation uint64) (string, error) {
 	return d.dir.SetLogAside(fmt.Sprintf("recovered-%d-%016x", generation, d.node.RaftID), fmt.Sprintf(
 		"%s\nThis directory holds the log and the snapshots of %s as they were; they may hold writes that\n"+
 			"the cluster does not have. Nothing here is used or deleted.", happened, d.node.NodeID))
+}
+
+// becomeSuccessor gives the directory its new id. The certificate goes first, because it names the old one.
+func (d *source) becomeSuccessor() error {
+	if err := d.dir.DropCertificate(); err != nil {
+		return err
+	}
+	return d.dir.UpdateNode(func(n *datadir.NodeFile) { *n = *d.successor })
 }
 
 // becomeWorker turns a directory into that of a node without a log. It keeps its node id and its volumes, and joins the

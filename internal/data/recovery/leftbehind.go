@@ -19,6 +19,9 @@ type Left struct {
 	// Adoptable is true if the content stays known, and can be read again when its disks return. Before cluster version
 	// 31, a takeover records it as lost.
 	Adoptable bool `json:"adoptable"`
+	// Removed has the Raft ids of the workers that the same catalog has as permanently removed. Such a node exits when
+	// it meets a master, even itself, although it may still be a voter in the log.
+	Removed []uint64 `json:"-"`
 }
 
 // LeftBehind returns the content that a takeover on this stopped node would lose with the members in gone. raftID and
@@ -38,11 +41,15 @@ func LeftBehind(op string, fs vfs.FS, disks []*Disk, raftID uint64, gone []uint6
 
 func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 	self, lost := "", make(map[string]bool)
+	var removed []uint64
 	nodes, rows := b.cat.Workers()
 	for i, node := range nodes {
 		lost[node] = rows[i].RaftId != 0 && slices.Contains(gone, rows[i].RaftId)
 		if rows[i].RaftId == raftID {
 			self = node
+		}
+		if rows[i].RaftId != 0 && rows[i].State == messages.WorkerState_LEFT {
+			removed = append(removed, rows[i].RaftId)
 		}
 	}
 	here := func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == self }
@@ -64,6 +71,7 @@ func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 		return 0
 	})
 	left.Adoptable = b.cat.Cluster().GetClusterVersion() >= model.Version02
+	left.Removed = removed
 	return left
 }
 

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -20,6 +21,8 @@ type Dir struct {
 	FS   vfs.FS
 	// Node is the node's id in the catalog, or "" if that is the one in node.yaml.
 	Node model.NodeID
+	// NewNode is the same for the node that succeeds it, if the directory needs a new id.
+	NewNode model.NodeID
 }
 
 // Options say what to recover from, and into which directories.
@@ -120,7 +123,12 @@ func (s *sources) recover(opt Options) error {
 	if err != nil {
 		return err
 	}
-	report.NeedsSealingFile = (opt.restore || s.dirs[0].node.Returning()) && base.needsSealingFile()
+	if !opt.restore {
+		if err := s.replaceRemovedFounder(base, opt); err != nil {
+			return err
+		}
+	}
+	report.NeedsSealingFile = (opt.restore || s.dirs[0].lacksKeys()) && base.needsSealingFile()
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
 	report.ClusterID, report.Backup = model.ClusterID(base.cat.Cluster().GetClusterId()), opt.Backup.Name != ""
 	report.Generation = max(opt.Generation, s.nextGeneration(base.generation()))
@@ -155,6 +163,24 @@ func (s *sources) recover(opt Options) error {
 		report.Fork = fork
 	}
 	return s.install(opt, base)
+}
+
+// replaceRemovedFounder chooses a new id for the first directory if the catalog has its node as removed. No id is
+// admitted again (decision 110), so the node would exit as soon as it was the master.
+func (s *sources) replaceRemovedFounder(b *base, opt Options) error {
+	first := s.dirs[0]
+	if row, _ := b.cat.Worker(string(first.id)); row.GetState() != messages.WorkerState_LEFT {
+		return nil
+	}
+	next, err := first.node.Successor(opt.Random)
+	if err != nil {
+		return err
+	}
+	s.report.note("%s was removed from the cluster, so %s continues as a new node, with the same volumes and disks",
+		first.id, first.name)
+	first.successor = &next
+	first.id = cmp.Or(opt.Dirs[0].NewNode, next.NodeID)
+	return nil
 }
 
 // beginChanges is the last point at which an interrupt ends the work.

@@ -30,6 +30,10 @@ func (b *base) needsSealingFile() (needs bool) {
 	return needs
 }
 
+// lacksKeys reports whether a directory may lack the cluster's current keys. It replaces a lost one, or its node was
+// removed, which makes the cluster replace the keys.
+func (d *source) lacksKeys() bool { return d.node.Returning() || d.successor != nil }
+
 func (b *base) authorities() (rows []*messages.AccessRow) {
 	prefix := table.Access.Prefix + access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_Authority{}})
 	kv.Each(b.ix, prefix, func(_, value string) {
@@ -42,10 +46,10 @@ func (b *base) authorities() (rows []*messages.AccessRow) {
 
 // retireAuthorities leaves the catalog of a backup without a signer, because it may lack withdrawals and removals.
 // Nodes trust no authority of such a catalog, and the first one replaces them all. The same applies if the first
-// node's data directory was lost, and with it the key of the signer.
+// node's data directory was lost, and with it the key of the signer, or if that node was removed.
 func (s *sources) retireAuthorities(b *base, now time.Time) error {
 	rows := b.authorities()
-	if !s.report.Backup && !s.dirs[0].node.Returning() {
+	if !s.report.Backup && !s.dirs[0].lacksKeys() {
 		if len(rows) > 0 {
 			s.report.note("if the first node was down or cut off during the removal of a node, block that node " +
 				"before you start; see docs/operations/certificates.md#recovery")

@@ -26,6 +26,8 @@ type source struct {
 	disks  []*Disk
 	states []volume.State // of all its disks
 	end    logconf.End    // of its log, if that is intact
+	// successor is the identity that it gets, if it is to be the first voter although its node was removed.
+	successor *datadir.NodeFile
 }
 
 // piece reads one copy of a part of the archive, from a volume or from an exported file.

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -184,7 +185,7 @@ If the worker's settings name the disk, delete it there, too.`,
 		Example: "  tiercel disks rm store-2:/mnt/e",
 	}, func(c *cli.Call) error {
 		remove := func(force bool) error { return c.Conn.RemoveDisk(c.Context(), c.Args[0], force) }
-		warnings, err := removeOrForce(force, remove)
+		warnings, err := removeOrForce(c, c.Args[0], force, remove)
 		if model.ReasonOf(err) == model.ReasonNotDrained {
 			if err = drainDisk(c, c.Args[0]); err == nil {
 				err = remove(false)
@@ -238,11 +239,32 @@ func drainDisk(c *cli.Call, disk string) error {
 const drainPollEvery = 500 * time.Millisecond
 
 // removeOrForce forces a removal only after it was refused. It returns the refusal as a warning, because that names the
-// data that is lost.
-func removeOrForce(force bool, remove func(force bool) error) (warnings []string, err error) {
-	err = remove(false)
-	if force && model.CodeOf(err) == model.CodeConflict {
-		return []string{"forced despite this error: " + tiercel.Message(err)}, remove(true)
+// data that is lost. target is a worker's id or a disk.
+func removeOrForce(c *cli.Call, target string, force bool, remove func(force bool) error) ([]string, error) {
+	err := remove(false)
+	if model.CodeOf(err) != model.CodeConflict {
+		return []string{}, err
 	}
-	return []string{}, err
+	if refusal, ok := errors.AsType[*model.Error](err); ok && model.ReasonOf(err) != model.ReasonNotDrained {
+		refusal.Message += previewLoss(c, target)
+	}
+	if !force {
+		return []string{}, err
+	}
+	return []string{"forced despite this error: " + tiercel.Message(err)}, remove(true)
+}
+
+// previewLoss returns a sentence about the files that cannot be read without a worker or a disk. It returns "" if there
+// are none, or if they cannot be counted: the refusal still has the volumes and their bytes.
+func previewLoss(c *cli.Call, target string) string {
+	answer, err := c.Conn.WhatIf(c.Context(), "disk:"+target)
+	if err != nil || answer.UnreadableFiles == 0 {
+		return ""
+	}
+	count := cli.Count(answer.UnreadableFiles, "file")
+	if answer.Partial {
+		count = "at least " + count
+	}
+	return fmt.Sprintf(". Without it, %s (%s) cannot be read; see 'tiercel what-if --lose disk:%s'",
+		count, cli.Bytes(answer.UnreadableBytes), target)
 }

@@ -272,7 +272,7 @@ audit/ from its data directory before you erase the disk.`,
 		if riskQuorum {
 			remove = c.Conn.RemoveNeededVoter
 		}
-		lost, err := removeOrForce(force, func(force bool) error { return remove(c.Context(), id, force) })
+		lost, err := removeOrForce(c, id, force, func(force bool) error { return remove(c.Context(), id, force) })
 		if err != nil {
 			return err
 		}
