@@ -275,7 +275,8 @@ func (d *disaster) giveUp(h *host) {
 	for _, path := range d.lostPaths() {
 		if !slices.Contains(lostBefore, path) {
 			d.story.count("forced removal")
-			require.Contains(d.t, previewed, path, "the preview of the removal of %s", h.name)
+			require.Contains(d.t, previewed, path, "the preview of the removal of %s omits %s", h.name,
+				d.describeVolumeOf(d.filesOf(d.story.master())[path]))
 		}
 	}
 }
@@ -294,10 +295,16 @@ func (d *disaster) unreadableWithout(h *host) (paths []string) {
 	return paths
 }
 
-// lostPaths returns the files that the catalog has given up.
+// lostPaths returns the files that the catalog has given up. It leaves out those that a disk has lost in the power cut,
+// because the master may notice that at any time.
 func (d *disaster) lostPaths() (paths []string) {
-	for _, entry := range d.affected() {
-		if path, state, _ := strings.Cut(entry, " "); state == messages.ContentState_CONTENT_LOST.String() {
+	all := d.filesOf(d.story.master())
+	for _, path := range all.paths() {
+		extent := all[path].Extents[0]
+		row, _ := d.story.masterCatalog().Volume(extent.Volume)
+		if slices.ContainsFunc(row.Lost, func(l *messages.LostRange) bool {
+			return l.Disk == "" && extent.Offset+extent.RecordBytes > l.From
+		}) {
 			paths = append(paths, path)
 		}
 	}
