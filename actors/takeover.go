@@ -123,7 +123,8 @@ func (t *Takeover) checkAllowed(conf *raftpb.ConfState, node datadir.NodeFile) e
 	self := node.RaftID
 	if !logconf.Contains(conf, self) || node.GaveUpLog == datadir.RemovedFromLog {
 		return model.Errorf(model.CodeConflict, op,
-			"this node no longer follows the log of its cluster; take over on the standby or on a voter")
+			"this node no longer follows the log of its cluster; take over on the standby or on a voter. "+
+				"If none has a log, run `tiercel doctor`")
 	}
 	t.Voted = logconf.Voter(conf, self)
 	t.Superseded, t.OtherStandbys = logconf.Others(conf, self), logconf.OtherStandbys(conf, self)

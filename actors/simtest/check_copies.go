@@ -19,7 +19,7 @@ const backgroundLimit = 256 << 10
 // copiesWatch is the state of the volume checkers during a run.
 type copiesWatch struct {
 	newest   at                             // position of the newest catalog checked
-	verified map[uint64]int                 // number of verified members, by volume
+	verified map[uint64][]string            // the disks of the verified members, by volume
 	coded    map[uint64]*messages.VolumeRow // the sealed coded volumes
 	grants   []grantSeen                    // copy traffic of the last second
 	seen     map[uint64]bool                // every volume that ever existed
@@ -45,7 +45,7 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 		clear(w.coded)
 	}
 	w.newest = place
-	now, coded := make(map[uint64]int), make(map[uint64]*messages.VolumeRow)
+	now, coded := make(map[uint64][]string), make(map[uint64]*messages.VolumeRow)
 	for _, row := range c.Volumes() {
 		w.seen[row.Id] = true
 		if row.State == messages.VolumeState_OPEN {
@@ -61,7 +61,7 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 		for _, m := range row.Members {
 			damaged = damaged || m.Damaged
 			if m.Verified {
-				now[row.Id]++
+				now[row.Id] = append(now[row.Id], m.Disk)
 			}
 		}
 		if len(row.Lost) > 0 {
@@ -70,7 +70,9 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 		if row.Recovered && len(row.Digest) == 0 {
 			continue // a longer copy has extended it, so all copies are verified again
 		}
-		if w.verified[row.Id] > 0 && now[row.Id] == 0 && row.LiveBytes > 0 && !damaged && len(row.Lost) == 0 {
+		kept := func(disk string) bool { return !slices.Contains(s.forcedOut, model.NodeID(messages.NodeOf(disk))) }
+		hadCopy := slices.ContainsFunc(w.verified[row.Id], kept)
+		if hadCopy && len(now[row.Id]) == 0 && row.LiveBytes > 0 && !damaged && len(row.Lost) == 0 {
 			s.violate("the last whole copy of volume %d was given up: %v", row.Id, row.Members)
 		}
 	}

@@ -270,6 +270,7 @@ func (d *disaster) giveUp(h *host) {
 			d.story.world.Run(time.Second)
 		}
 		forced = true
+		d.story.forcedOut = append(d.story.forcedOut, h.name)
 		previewed = d.unreadableWithout(h)
 	}
 	for _, path := range d.lostPaths() {

@@ -107,6 +107,9 @@ type story struct {
 	chaosEnded time.Duration // when chaos last ended
 	quotas     bool          // an operator limits the clients' tenant
 	watch      watched
+
+	// forcedOut has the nodes whose last copies an operator has given up.
+	forcedOut []model.NodeID
 }
 
 // Run plays one seed to its end and checks it.

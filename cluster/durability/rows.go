@@ -40,9 +40,12 @@ func Staying(disks []string, rows []*messages.WorkerRow) (t Topology) {
 // Locator returns the location of a disk, and whether the members on it count.
 type Locator func(disk string) (at Location, counts bool)
 
-// Listed returns a Locator for the locations in a reply. A node that is not listed counts as a separate host. down has
-// lists of the nodes and disks that do not count.
-func Listed(locations []*messages.NodeLocation, down ...[]string) Locator {
+// Down names what does not count. The lists are separate because a data directory with content has the id of its node,
+// and its failure says nothing about the node's other disks.
+type Down struct{ Nodes, Disks []string }
+
+// Listed returns a Locator for the locations in a reply. A node that is not listed counts as a separate host.
+func Listed(locations []*messages.NodeLocation, down Down) Locator {
 	return func(disk string) (Location, bool) {
 		node := messages.NodeOf(disk)
 		at := Location{Host: node, Disk: disk}
@@ -51,12 +54,7 @@ func Listed(locations []*messages.NodeLocation, down ...[]string) Locator {
 				at.DC, at.Rack, at.Host = l.Dc, l.Rack, cmp.Or(l.Host, node)
 			}
 		}
-		for _, ids := range down {
-			if slices.Contains(ids, disk) || slices.Contains(ids, node) {
-				return at, false
-			}
-		}
-		return at, true
+		return at, !slices.Contains(down.Disks, disk) && !slices.Contains(down.Nodes, node)
 	}
 }
 

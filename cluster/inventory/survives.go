@@ -113,7 +113,8 @@ func (r Receipt) Hosts() int {
 	if r.Faults.GetIncomplete() {
 		hosts = 0
 	}
-	locate := durability.Listed(r.Locations, r.Away, r.Faults.GetNodes(), r.Faults.GetDisks())
+	down := durability.Down{Nodes: r.Faults.GetNodes(), Disks: slices.Concat(r.Away, r.Faults.GetDisks())}
+	locate := durability.Listed(r.Locations, down)
 	for _, v := range r.Volumes {
 		hosts = min(hosts, r.HostsOf(v, locate, durability.Holds))
 		if v.State == messages.VolumeState_OPEN && model.Tier(v.Tier) == model.TierImportant && !v.Scheme().Coded() {

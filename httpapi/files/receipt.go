@@ -77,7 +77,7 @@ type replica struct {
 //
 // A copy on a disk or a worker that is known to be down does not count.
 func (r *Receipt) replicas() (copies []replica, durable uint32) {
-	volumes, locate := r.volumes, durability.Listed(r.locations, r.away, r.silent)
+	volumes, locate := r.volumes, durability.Listed(r.locations, durability.Down{Nodes: r.silent, Disks: r.away})
 	for _, v := range volumes {
 		tier := model.Tier(v.Tier)
 		open, coded := v.State == messages.VolumeState_OPEN, v.Scheme().Coded()

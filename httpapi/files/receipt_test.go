@@ -117,3 +117,14 @@ func TestReceipt_CopiesOnOneNodeCountOnce(t *testing.T) {
 	assert.Contains(t, string(r.Append(nil)), `"copies_durable":2`)
 	assert.Equal(t, 1, r.Encoding().SurvivesLosses)
 }
+
+// The data directory is the disk that has the id of its node.
+func TestReceipt_AMissingDataDirectorySaysNothingAboutTheOtherDisksOfItsNode(t *testing.T) {
+	r := ReceiptOf("/a", &messages.PutReply{
+		Row: &messages.FileRow{Tier: 1}, Volumes: []*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a.1", "b")},
+		Faults: &messages.Faults{Log: fiveVoters.Log, Disks: []string{"a"}},
+	})
+	assert.Contains(t, string(r.Append(nil)), `"copies_durable":2`)
+	r.silent = []string{"a"}
+	assert.Contains(t, string(r.Append(nil)), `"copies_durable":1`)
+}

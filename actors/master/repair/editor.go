@@ -77,8 +77,10 @@ func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *me
 			Outdated: m.Verified,
 		},
 	}}, func(ctx *runtime.Context) {
-		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
-			"disk", m.Disk, "from", end, "to", row.CommittedEnd)
+		if end < row.CommittedEnd { // no file refers to the bytes beyond that
+			ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
+				"disk", m.Disk, "from", end, "to", row.CommittedEnd)
+		}
 		e.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
 	})
 }

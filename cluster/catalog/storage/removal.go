@@ -62,7 +62,7 @@ func onNode(node string) func(*messages.VolumeMember) bool {
 func (c *State) checkNoLoss(
 	kind, name string, leaves func(*messages.VolumeMember) bool, down []string,
 ) *messages.CommandResult {
-	reports := durability.Listed(nil, down)
+	reports := durability.Listed(nil, durability.Down{Nodes: down, Disks: down})
 	remains := func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 		_, up := reports(m.Disk)
 		return up && !leaves(m) && durability.Holds(row, m)

@@ -77,7 +77,7 @@ func (c *Client) RewriteRecord(
 	if err != nil {
 		return false, err
 	}
-	keeps := durability.OfFile(from.Volumes, durability.Listed(from.Locations, from.Away))
+	keeps := durability.OfFile(from.Volumes, durability.Listed(from.Locations, durability.Down{Disks: from.Away}))
 	_, err = c.mutate(ctx, "rewrite", &messages.RewriteRecord{
 		Header: &messages.Header{}, From: e, Part: f.First + uint64(i), Body: body, Encoding: encoding,
 		Coded: len(from.Volumes) > 0 && from.Volumes[0].Scheme().Coded(),

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"slices"
 
 	"tiercel/cluster/durability"
 	"tiercel/cluster/model"
@@ -66,7 +67,8 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 	content.source.NoPin = true // a slow job must not keep volumes from being dropped
 	req := tierChange(m.Tenant, m.Path, s.Row, model.Tier(m.Tier))
 	req.ByRule, req.MemoryOwner, req.Body = true, model.SystemTenant, &pacedReader{content, s.Row.SizeBytes, grant}
-	req.Keeps = durability.OfFile(s.Volumes, durability.Listed(s.Locations, s.Away, s.Faults.GetDisks()))
+	down := durability.Down{Disks: slices.Concat(s.Away, s.Faults.GetDisks())}
+	req.Keeps = durability.OfFile(s.Volumes, durability.Listed(s.Locations, down))
 	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(c.weigh(req.Size))))
 	return err
 }

@@ -60,4 +60,10 @@ func (s *clusterStatus) printProblems(out io.Writer) {
 }
 
 // place is where a person finds a worker: "store-2 (10.0.0.2:8892)".
-func (w *worker) place() string { return fmt.Sprintf("%s (%s)", cmp.Or(w.Name, w.WorkerID), w.Address) }
+func (w *worker) place() string {
+	name := cmp.Or(w.Name, w.WorkerID)
+	if w.Address == "" { // a recovery forgets the addresses
+		return name
+	}
+	return fmt.Sprintf("%s (%s)", name, w.Address)
+}
