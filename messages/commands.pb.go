@@ -3464,6 +3464,7 @@ type RegisterWorker struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Worker        *WorkerRow             `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Predecessor   string                 `protobuf:"bytes,3,opt,name=predecessor,proto3" json:"predecessor,omitempty"` // a new worker supersedes this node, whose volumes and disks it has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3510,6 +3511,13 @@ func (x *RegisterWorker) GetWorker() *WorkerRow {
 		return x.Worker
 	}
 	return nil
+}
+
+func (x *RegisterWorker) GetPredecessor() string {
+	if x != nil {
+		return x.Predecessor
+	}
+	return ""
 }
 
 // Adds disks to a worker, or sets the path, type, state and cause of those that it has.
@@ -6351,10 +6359,11 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
 	"generation\x12#\n" +
-	"\rrecovered_end\x18\x03 \x01(\x04R\frecoveredEnd\"S\n" +
+	"\rrecovered_end\x18\x03 \x01(\x04R\frecoveredEnd\"u\n" +
 	"\x0eRegisterWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"d\n" +
+	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\x12 \n" +
+	"\vpredecessor\x18\x03 \x01(\tR\vpredecessor\"d\n" +
 	"\vChangeDisks\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12)\n" +
 	"\x05disks\x18\x02 \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12\x16\n" +

@@ -285,7 +285,8 @@ type Greet struct {
 	Generation    uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
 	Boot          uint64                 `protobuf:"varint,9,opt,name=boot,proto3" json:"boot,omitempty"` // random per process
 	Worker        *WorkerRow             `protobuf:"bytes,10,opt,name=worker,proto3" json:"worker,omitempty"`
-	Roster        uint64                 `protobuf:"varint,11,opt,name=roster,proto3" json:"roster,omitempty"` // only peers that changed after this are wanted
+	Roster        uint64                 `protobuf:"varint,11,opt,name=roster,proto3" json:"roster,omitempty"`          // only peers that changed after this are wanted
+	Predecessor   string                 `protobuf:"bytes,12,opt,name=predecessor,proto3" json:"predecessor,omitempty"` // the former id of a node that has taken a new one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -388,6 +389,13 @@ func (x *Greet) GetRoster() uint64 {
 		return x.Roster
 	}
 	return 0
+}
+
+func (x *Greet) GetPredecessor() string {
+	if x != nil {
+		return x.Predecessor
+	}
+	return ""
 }
 
 type GreetReply struct {
@@ -910,7 +918,7 @@ const file_messages_member_proto_rawDesc = "" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x1d\n" +
 	"\n" +
-	"changed_at\x18\x05 \x01(\x04R\tchangedAt\"\xb6\x02\n" +
+	"changed_at\x18\x05 \x01(\x04R\tchangedAt\"\xd8\x02\n" +
 	"\x05Greet\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x1d\n" +
 	"\n" +
@@ -925,7 +933,8 @@ const file_messages_member_proto_rawDesc = "" +
 	"\x04boot\x18\t \x01(\x04R\x04boot\x12-\n" +
 	"\x06worker\x18\n" +
 	" \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\x12\x16\n" +
-	"\x06roster\x18\v \x01(\x04R\x06roster\"\xd6\x03\n" +
+	"\x06roster\x18\v \x01(\x04R\x06roster\x12 \n" +
+	"\vpredecessor\x18\f \x01(\tR\vpredecessor\"\xd6\x03\n" +
 	"\n" +
 	"GreetReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +

@@ -52,11 +52,11 @@ func (c *Catalog) sendLogMembers(ctx *runtime.Context, out *messages.LogMembers)
 	ctx.Send(ctx.Runtime().Local(messages.LogPath), out)
 }
 
-// changesLogMembers reports whether a command other than RegisterWorker may change the membership.
+// changesLogMembers reports whether a command may change the membership, other than by one registration.
 func changesLogMembers(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_RemoveWorker, *messages.Command_RaiseGeneration, *messages.Command_Bootstrap:
 		return true
 	}
-	return false
+	return cmd.GetRegisterWorker().GetPredecessor() != ""
 }

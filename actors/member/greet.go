@@ -60,6 +60,7 @@ func (m *Member) greet(ctx *runtime.Context) *messages.Greet {
 		ClusterId: string(id.Cluster()), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
 		Address: ctx.Runtime().Address(), RaftId: id.RaftID,
 		Generation: id.Generation, Boot: m.cfg.Boot, Worker: m.worker(ctx, &id), Roster: m.rosterSync.known,
+		Predecessor: string(id.Predecessor),
 	}
 }
 

@@ -38,6 +38,7 @@ type host struct {
 
 	story   *story
 	name    model.NodeID
+	fileID  model.NodeID // in its node.yaml at the last boot; the simulated cluster knows it by its name instead
 	node    *sim.Node
 	number  int
 	data    *actors.Data
@@ -113,7 +114,10 @@ func (h *host) boot(rt runtime.Runtime) error {
 	if err != nil {
 		return err
 	}
-	h.data = data
+	h.data, h.fileID = data, data.Dir.Identity().NodeID
+	if err := h.namePredecessor(); err != nil {
+		return err
+	}
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
 	h.runner, h.tasks, h.driveLink, h.mover = nil, nil, nil, nil
 	if h.story.booted != nil {
@@ -123,6 +127,17 @@ func (h *host) boot(rt runtime.Runtime) error {
 	}
 	_, err = actors.Start(rt, data, h.options(rt))
 	return err
+}
+
+// namePredecessor replaces the predecessor's id in node.yaml with the name by which the cluster knows that node.
+func (h *host) namePredecessor() error {
+	id := h.data.Dir.Identity().Predecessor
+	for _, former := range h.story.hosts {
+		if id != "" && former.fileID == id {
+			return h.data.Dir.UpdateNode(func(n *datadir.NodeFile) { n.Predecessor = former.name })
+		}
+	}
+	return nil
 }
 
 const rareCheckpointAfter = 48

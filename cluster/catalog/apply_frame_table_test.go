@@ -245,6 +245,11 @@ var frames = map[string]func(*frame){
 		f.mayIf(m.Worker.RaftId != 0, "w/"+m.Node, "raft_id")
 		f.may("c", "license.peak_workers")
 		f.relabel()
+		if rowsBefore[*messages.WorkerRow](f, "w/")[m.Predecessor] != nil {
+			f.leave(m.Predecessor)
+		} else if m.Predecessor != "" {
+			f.may("w/"+m.Predecessor, "+")
+		}
 	}),
 	"change_worker_state": frameFor(func(f *frame, m *messages.ChangeWorkerState) { f.transit(m.Node, m.To) }),
 	"remove_worker": frameFor(func(f *frame, m *messages.RemoveWorker) {

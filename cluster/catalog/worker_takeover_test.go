@@ -116,3 +116,24 @@ func TestTakeover_AnEmptiedVolumeDoesNotWaitForSupersededWorkers(t *testing.T) {
 	}})
 	assert.Empty(t, r.members(volume))
 }
+
+func TestRegisterWorker_ASuccessorSupersedesItsPredecessor(t *testing.T) {
+	succeed := func(node, predecessor string) *messages.Command {
+		cmd := register(node, func(w *messages.WorkerRow) { w.RaftId = 0 })
+		cmd.GetRegisterWorker().Predecessor = predecessor
+		return cmd
+	}
+	r, volume, _ := takeoverRig(t)
+	r.takeOverFrom("a")
+	r.mustDo(succeed("c", "b"))
+	assert.Equal(t, messages.WorkerState_HEALTHY, r.worker("b").State, "only a new worker supersedes another")
+	r.refuses(model.CodeInvalidArgument, succeed("d", "d"))
+
+	r.mustDo(succeed("d", "b"))
+	assert.Equal(t, messages.WorkerState_LEFT, r.worker("b").State)
+	assert.Equal(t, []string{"b?"}, r.members(volume), "its copy is not given up")
+	assert.Empty(t, r.volume(volume).Lost)
+
+	r.mustDo(succeed("e", "unknown"))
+	r.refuses(model.CodeConflict, succeed("unknown", ""))
+}

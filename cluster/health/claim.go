@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // Claim identifies a process that claims a node id: its address, the start count of its data directory, and a random
@@ -55,4 +56,13 @@ func CheckClaim(known, claim Claim) Verdict {
 		return Probe
 	}
 	return Accept
+}
+
+// MayBeSuperseded reports whether a new node may end the membership of the node that it names as its predecessor. The
+// new node may run on a copy of that node's data directory, so it never displaces a running worker or a voter. It does
+// displace a standby, because a new master may give that role to a worker that it has not heard yet. row is nil if the
+// predecessor is unknown. heard says whether this master has ever had a heartbeat from it.
+func MayBeSuperseded(row *messages.WorkerRow, heard, votes bool) bool {
+	running := heard && row.GetState() <= messages.WorkerState_HEALTHY
+	return !running && !votes
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/health"
+	"tiercel/messages"
 )
 
 func TestJudgeClaim(t *testing.T) {
@@ -41,5 +42,22 @@ func TestJudgeClaim(t *testing.T) {
 		{"nobody is known", health.Claim{}, health.Claim{Address: "b:1", Incarnation: 1, Boot: 78}, health.Accept},
 	} {
 		assert.Equal(t, c.want, health.CheckClaim(c.known, c.claim), c.what)
+	}
+}
+
+func TestMayBeSuperseded_NeitherARunningWorkerNorAVoter(t *testing.T) {
+	healthy := &messages.WorkerRow{State: messages.WorkerState_HEALTHY}
+	down := &messages.WorkerRow{State: messages.WorkerState_DECOMMISSIONED}
+	for name, c := range map[string]struct {
+		row                *messages.WorkerRow
+		heard, votes, want bool
+	}{
+		"it is unknown":                {nil, false, false, true},
+		"the master has just started":  {healthy, false, false, true},
+		"it has stopped":               {down, true, false, true},
+		"it runs":                      {healthy, true, false, false},
+		"it has stopped, but it votes": {down, true, true, false},
+	} {
+		assert.Equal(t, c.want, health.MayBeSuperseded(c.row, c.heard, c.votes), name)
 	}
 }

@@ -18,6 +18,7 @@ var Added = Additions{
 	{Name: "tiercel.v1.CreateVolume.shares_hosts", Since: model.Version02},
 	{Name: "tiercel.v1.Extent.indirect", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.RegisterWorker.predecessor", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RemoveNode.risk_quorum", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.Settings.across_disks", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.VolumeRow.archive", Since: model.Version02, Optional: true},

@@ -70,7 +70,7 @@ type NodeFile struct {
 	ReplacedFrom uint64 `yaml:"replaced_from,omitempty"`
 	// DisksOf is the cluster of the volumes that a node had before it was admitted. The node joins no other.
 	DisksOf model.ClusterID `yaml:"disks_of,omitempty"`
-	// Predecessor is the removed node whose volumes this one has kept, or "".
+	// Predecessor is the node whose volumes this one has kept, or "". Its membership ends when this one joins.
 	Predecessor model.NodeID `yaml:"predecessor,omitempty"`
 	// Mounts and Disks are replaced, never changed in place. Disks is ascending by id.
 	Mounts []Mount     `yaml:"mounts,omitempty"`

@@ -48,7 +48,7 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 	if row == nil || row.Incarnation != m.Incarnation || row.Address != m.Address ||
 		row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() ||
 		row.MetadataOnly != m.Worker.GetMetadataOnly() {
-		ms.register(ctx, m.Node, m.Worker)
+		ms.register(ctx, m.Node, m.Worker, "")
 	}
 	if micros := median(m.Latency); micros > 0 {
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
@@ -125,7 +125,17 @@ func (ms *Membership) registerOrReply(ctx *runtime.Context, to *actor.PID, m *me
 		return // the node greets again
 	}
 	ms.greets[m.Node] = &request[*messages.Greet]{to: to, m: m}
-	ms.register(ctx, m.Node, m.Worker)
+	ms.register(ctx, m.Node, m.Worker, ms.replacedBy(m))
+}
+
+// replacedBy returns the node that a greeting one supersedes, or "".
+func (ms *Membership) replacedBy(m *messages.Greet) string {
+	former := ms.row(m.Predecessor)
+	_, heard := ms.lastSeen[m.Predecessor]
+	if !health.MayBeSuperseded(former, heard, logconf.Voter(ms.conf, former.GetRaftId())) {
+		return ""
+	}
+	return m.Predecessor
 }
 
 func (ms *Membership) greetReply(ctx *runtime.Context, m *messages.Greet, err error) *messages.GreetReply {
@@ -150,8 +160,8 @@ func (ms *Membership) greetReply(ctx *runtime.Context, m *messages.Greet, err er
 	return r
 }
 
-// register logs a worker's row.
-func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.WorkerRow) {
+// register logs a worker's row. predecessor is as in RegisterWorker.
+func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.WorkerRow, predecessor string) {
 	// A process changes its Raft id only when it is no member of the log. So this is a message from before the change.
 	if old := ms.row(node); old != nil && old.Incarnation == row.GetIncarnation() && old.RaftId != row.GetRaftId() &&
 		logconf.Contains(ms.conf, old.RaftId) {
@@ -163,7 +173,7 @@ func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.
 	}
 	ms.deciding[key] = ctx.Now()
 	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_RegisterWorker{
-		RegisterWorker: &messages.RegisterWorker{Node: node, Worker: row},
+		RegisterWorker: &messages.RegisterWorker{Node: node, Worker: row, Predecessor: predecessor},
 	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		delete(ms.deciding, key)
 		if o.Dropped {

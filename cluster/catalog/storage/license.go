@@ -39,8 +39,8 @@ func (c *State) NotePeakWorkers() {
 
 // checkNewWorker refuses a new worker if the licence does not allow that many. Registered workers stay. After an
 // expiry, a new worker replaces another, and so may be in any datacenter that the licence allowed.
-func (c *State) checkNewWorker(row *messages.WorkerRow) *messages.CommandResult {
-	if d := c.Grant().DenyWorker(c.presentWorkers()); d != nil {
+func (c *State) checkNewWorker(row *messages.WorkerRow, others int) *messages.CommandResult {
+	if d := c.Grant().DenyWorker(others); d != nil {
 		return c.Unlicensed(d)
 	}
 	if c.Grant().Kept().Has(license.CrossDC) {

@@ -228,3 +228,17 @@ func (c *State) supersede(e core.Entry, nodes []string, cause string) {
 		c.Relabel()
 	}
 }
+
+// supersedePredecessor ends the membership of a node that has returned under a new id, so that its disks can be
+// adopted. Every node that held a log does that after a takeover, but the takeover supersedes only those that the
+// survivor's log lists. A node may have got its vote later, or even have joined later.
+func (c *State) supersedePredecessor(e core.Entry, node, successor string) {
+	switch old := c.WorkerByNode[node]; {
+	case old == nil:
+		c.SetWorker(node, &messages.WorkerRow{
+			State: messages.WorkerState_LEFT, RegisteredAt: e.Index, ChangedAt: e.Index,
+		})
+	case old.State != messages.WorkerState_LEFT:
+		c.supersede(e, []string{node}, "it has returned as "+successor)
+	}
+}

@@ -87,7 +87,7 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 		return refusal.New("raft_id_taken", "node", other)
 	}
 	if old == nil {
-		if refused := c.checkNewWorker(row); refused != nil {
+		if refused := c.admitWorker(e, register); refused != nil {
 			return refused
 		}
 	}
@@ -128,6 +128,26 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 		res.Details = map[string]string{DetailKeptDC: now.Dc}
 	}
 	return res
+}
+
+// admitWorker checks a new worker, and supersedes its predecessor.
+func (c *State) admitWorker(e core.Entry, register *messages.RegisterWorker) *messages.CommandResult {
+	predecessor := register.Predecessor
+	if predecessor == "" || !c.Since(model.Version02) {
+		return c.checkNewWorker(register.Worker, c.presentWorkers())
+	}
+	if !core.ValidName(predecessor) || predecessor == register.Node {
+		return refusal.BadField("predecessor")
+	}
+	others := c.presentWorkers()
+	if c.CheckWorker(predecessor) == nil {
+		others-- // the successor takes its place in the licence
+	}
+	if refused := c.checkNewWorker(register.Worker, others); refused != nil {
+		return refused
+	}
+	c.supersedePredecessor(e, predecessor, register.Node)
+	return nil
 }
 
 // Relabel moves workers to the datacenter that they asked for, once the licence and the other workers allow it.
