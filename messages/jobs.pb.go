@@ -79,7 +79,8 @@ type JobWork struct {
 	Quarantined    []*JobQuarantine       `protobuf:"bytes,6,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
 	Done           bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"` // nothing is left to do
 	Targets        []*ScrubTarget         `protobuf:"bytes,8,rep,name=targets,proto3" json:"targets,omitempty"`
-	AdoptBelow     uint64                 `protobuf:"varint,9,opt,name=adopt_below,json=adoptBelow,proto3" json:"adopt_below,omitempty"` // as in ClusterRow
+	AdoptBelow     uint64                 `protobuf:"varint,9,opt,name=adopt_below,json=adoptBelow,proto3" json:"adopt_below,omitempty"` // unused
+	Cluster        *ClusterRow            `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -175,6 +176,13 @@ func (x *JobWork) GetAdoptBelow() uint64 {
 		return x.AdoptBelow
 	}
 	return 0
+}
+
+func (x *JobWork) GetCluster() *ClusterRow {
+	if x != nil {
+		return x.Cluster
+	}
+	return nil
 }
 
 // Compactor -> planner: what is left of the conversion job.
@@ -652,7 +660,7 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x13messages/jobs.proto\x12\n" +
 	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x13messages/rows.proto\"2\n" +
 	"\aRunJobs\x12'\n" +
-	"\x04jobs\x18\x01 \x03(\v2\x13.tiercel.v1.JobWorkR\x04jobs\"\xed\x02\n" +
+	"\x04jobs\x18\x01 \x03(\v2\x13.tiercel.v1.JobWorkR\x04jobs\"\x9f\x03\n" +
 	"\aJobWork\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.tiercel.v1.JobRowR\x03job\x12)\n" +
 	"\x05steps\x18\x02 \x03(\v2\x13.tiercel.v1.JobStepR\x05steps\x12'\n" +
@@ -663,7 +671,9 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x04done\x18\a \x01(\bR\x04done\x121\n" +
 	"\atargets\x18\b \x03(\v2\x17.tiercel.v1.ScrubTargetR\atargets\x12\x1f\n" +
 	"\vadopt_below\x18\t \x01(\x04R\n" +
-	"adoptBelow\"\x84\x01\n" +
+	"adoptBelow\x120\n" +
+	"\acluster\x18\n" +
+	" \x01(\v2\x16.tiercel.v1.ClusterRowR\acluster\"\x84\x01\n" +
 	"\x10ConversionReport\x12'\n" +
 	"\x0fremaining_bytes\x18\x01 \x01(\x04R\x0eremainingBytes\x12+\n" +
 	"\x11remaining_volumes\x18\x02 \x01(\x04R\x10remainingVolumes\x12\x1a\n" +
@@ -733,10 +743,11 @@ var file_messages_jobs_proto_goTypes = []any{
 	(*JobCrashed)(nil),       // 7: tiercel.v1.JobCrashed
 	(*JobRow)(nil),           // 8: tiercel.v1.JobRow
 	(*JobQuarantine)(nil),    // 9: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),          // 10: tiercel.v1.JobWalk
-	(*VolumeRow)(nil),        // 11: tiercel.v1.VolumeRow
-	(WorkerState)(0),         // 12: tiercel.v1.WorkerState
-	(*Error)(nil),            // 13: tiercel.v1.Error
+	(*ClusterRow)(nil),       // 10: tiercel.v1.ClusterRow
+	(*JobWalk)(nil),          // 11: tiercel.v1.JobWalk
+	(*VolumeRow)(nil),        // 12: tiercel.v1.VolumeRow
+	(WorkerState)(0),         // 13: tiercel.v1.WorkerState
+	(*Error)(nil),            // 14: tiercel.v1.Error
 }
 var file_messages_jobs_proto_depIdxs = []int32{
 	1,  // 0: tiercel.v1.RunJobs.jobs:type_name -> tiercel.v1.JobWork
@@ -744,15 +755,16 @@ var file_messages_jobs_proto_depIdxs = []int32{
 	4,  // 2: tiercel.v1.JobWork.steps:type_name -> tiercel.v1.JobStep
 	9,  // 3: tiercel.v1.JobWork.quarantined:type_name -> tiercel.v1.JobQuarantine
 	5,  // 4: tiercel.v1.JobWork.targets:type_name -> tiercel.v1.ScrubTarget
-	10, // 5: tiercel.v1.MoverReport.walk:type_name -> tiercel.v1.JobWalk
-	11, // 6: tiercel.v1.JobStep.volume:type_name -> tiercel.v1.VolumeRow
-	12, // 7: tiercel.v1.ScrubTarget.state:type_name -> tiercel.v1.WorkerState
-	13, // 8: tiercel.v1.StepReport.error:type_name -> tiercel.v1.Error
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 5: tiercel.v1.JobWork.cluster:type_name -> tiercel.v1.ClusterRow
+	11, // 6: tiercel.v1.MoverReport.walk:type_name -> tiercel.v1.JobWalk
+	12, // 7: tiercel.v1.JobStep.volume:type_name -> tiercel.v1.VolumeRow
+	13, // 8: tiercel.v1.ScrubTarget.state:type_name -> tiercel.v1.WorkerState
+	14, // 9: tiercel.v1.StepReport.error:type_name -> tiercel.v1.Error
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_messages_jobs_proto_init() }

@@ -3902,7 +3902,10 @@ type ClusterRow struct {
 	TermStarts []*TermStart `protobuf:"bytes,90,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`
 	// Replica generations that this log has left out, in ascending order, 256 ranges at most. A copy that
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
-	NeverGiven      []*VolumeRange    `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
+	NeverGiven []*VolumeRange `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
+	// Volume ids that this log has left out since its first recovery or takeover, in ascending order, 256 ranges at most.
+	// They count as set_aside, because a generation that this log has missed may have used them.
+	SkippedVolumes  []*VolumeRange    `protobuf:"bytes,99,rep,name=skipped_volumes,json=skippedVolumes,proto3" json:"skipped_volumes,omitempty"`
 	Keys            []*KeyVersion     `protobuf:"bytes,250,rep,name=keys,proto3" json:"keys,omitempty"`                                              // in the order of their activation
 	Pins            []*BackupPin      `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
 	ExpiredSnapshot uint64            `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired or was released
@@ -4112,6 +4115,13 @@ func (x *ClusterRow) GetTermStarts() []*TermStart {
 func (x *ClusterRow) GetNeverGiven() []*VolumeRange {
 	if x != nil {
 		return x.NeverGiven
+	}
+	return nil
+}
+
+func (x *ClusterRow) GetSkippedVolumes() []*VolumeRange {
+	if x != nil {
+		return x.SkippedVolumes
 	}
 	return nil
 }
@@ -6599,8 +6609,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xe2\n" +
-	"\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xa4\v\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -6635,7 +6644,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vterm_starts\x18Z \x03(\v2\x15.tiercel.v1.TermStartR\n" +
 	"termStarts\x128\n" +
 	"\vnever_given\x18[ \x03(\v2\x17.tiercel.v1.VolumeRangeR\n" +
-	"neverGiven\x12+\n" +
+	"neverGiven\x12@\n" +
+	"\x0fskipped_volumes\x18c \x03(\v2\x17.tiercel.v1.VolumeRangeR\x0eskippedVolumes\x12+\n" +
 	"\x04keys\x18\xfa\x01 \x03(\v2\x16.tiercel.v1.KeyVersionR\x04keys\x12)\n" +
 	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\x12)\n" +
 	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\x12<\n" +
@@ -7095,35 +7105,36 @@ var file_messages_rows_proto_depIdxs = []int32{
 	50, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
 	48, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
 	50, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	77, // 52: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	78, // 53: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	47, // 54: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	46, // 55: tiercel.v1.ClusterRow.paused:type_name -> tiercel.v1.PausedRules
-	79, // 56: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
-	4,  // 57: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	5,  // 58: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	54, // 59: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	53, // 60: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
-	68, // 61: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	73, // 62: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	69, // 63: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult.Refusal
-	6,  // 64: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	80, // 65: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
-	81, // 66: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	73, // 67: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	7,  // 68: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	8,  // 69: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	24, // 70: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	24, // 71: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	24, // 72: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	73, // 73: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	60, // 74: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
-	70, // 75: tiercel.v1.CommandResult.Refusal.details:type_name -> tiercel.v1.CommandResult.Refusal.DetailsEntry
-	76, // [76:76] is the sub-list for method output_type
-	76, // [76:76] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	50, // 52: tiercel.v1.ClusterRow.skipped_volumes:type_name -> tiercel.v1.VolumeRange
+	77, // 53: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	78, // 54: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	47, // 55: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	46, // 56: tiercel.v1.ClusterRow.paused:type_name -> tiercel.v1.PausedRules
+	79, // 57: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
+	4,  // 58: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	5,  // 59: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	54, // 60: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	53, // 61: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
+	68, // 62: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	73, // 63: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	69, // 64: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult.Refusal
+	6,  // 65: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	80, // 66: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
+	81, // 67: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	73, // 68: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	7,  // 69: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	8,  // 70: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	24, // 71: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	24, // 72: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	24, // 73: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	73, // 74: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	60, // 75: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
+	70, // 76: tiercel.v1.CommandResult.Refusal.details:type_name -> tiercel.v1.CommandResult.Refusal.DetailsEntry
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }

@@ -313,8 +313,9 @@ var frames = map[string]func(*frame){
 		f.may("c", elementFields("pins", cmp.Or(m.Id, f.index), "+ expires_at_ms until_unix_ms"))
 	}),
 	"master_started": frameFor(func(f *frame, m *messages.MasterStarted) {
-		f.may("c", "term master master_since_unix_ms term_starts.+ next_volume", skippedReplicas)
-		f.mayIf(len(f.cluster().TermStarts) == 64, "c", "term_starts never_given") // the oldest are dropped
+		f.may("c", "term master master_since_unix_ms term_starts.+", skippedVolumes, skippedReplicas)
+		// The oldest are dropped.
+		f.mayIf(len(f.cluster().TermStarts) == 64, "c", "term_starts never_given skipped_volumes")
 		f.mayIf(f.cluster().KeptMaster != m.Node, "c", "kept_master")
 		f.unfinishedPins("expires_at_ms until_unix_ms")
 	}),
@@ -357,6 +358,8 @@ var frames = map[string]func(*frame){
 	}),
 	"adopt_volume": frameFor(func(f *frame, m *messages.AdoptVolume) {
 		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Disk, "*"))
+		f.mayIf(m.Volume >= f.cluster().NextVolume, "c", skippedVolumes)
+		f.mayIf(m.Copies[0].ReplicaGen >= f.cluster().NextReplicaGen, "c", skippedReplicas)
 		for _, former := range f.volume(m.Volume).GetMembers() {
 			f.mayIf(former.ReplicaGen == m.Copies[0].ReplicaGen, volumeKey(m.Volume), memberFields(former.Disk, "-"))
 		}
@@ -373,6 +376,7 @@ var frames = map[string]func(*frame){
 // Fields that change together.
 const (
 	skippedReplicas = "next_replica_gen never_given.+ never_given.*.below"
+	skippedVolumes  = "next_volume skipped_volumes.+"
 	walkRequest     = "terms.settings.compares"
 	linkDates       = "latest_unix_ms misdated_before misdated_files"
 	clockReading    = "version_clock.span version_clock.era_starts"

@@ -114,7 +114,7 @@ func (c *Catalog) masterStarted(e core.Entry, started *messages.MasterStarted) *
 		row.KeptMaster = "" // the node that an operator chose has failed, or could not become master
 	}
 	if old.Term != 0 {
-		row.NextVolume += min(started.Skip, storage.MaxSkip)
+		storage.SkipVolumeIDs(row, row.NextVolume+min(started.Skip, storage.MaxSkip))
 		storage.SkipReplicaGens(row, row.NextReplicaGen+min(started.Skip, storage.MaxSkip))
 	}
 	row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: term, Index: e.Index})

@@ -75,7 +75,8 @@ func TestScan_ALateCopyOfADroppedVolumeAddsOnlyWhatIsNew(t *testing.T) {
 	id := sealed + 5
 	r.refuses(model.CodeInvalidArgument, adoptVolume(id, "w-1", 50, 232))
 	r.mustDo(recoverTo(2))
-	r.refuses(model.CodeInvalidArgument, adoptVolume(id, "w-1", r.c.Cluster().AdoptBelow, 232))
+	newer := r.volume(r.mustDo(createVolume(model.TierCritical, "w-1")).Id).Members[0]
+	r.refuses(model.CodeInvalidArgument, adoptVolume(id, "w-1", newer.ReplicaGen, 232))
 	r.mustDo(adoptVolume(id+1, "w-1", 52, 232))
 	r.mustDo(adoptVolume(id, "w-1", 50, 232))
 	assert.Equal(t, []string{"0-232"}, r.unscanned(id))

@@ -78,3 +78,29 @@ func TestTakeover_ScansAnOpenVolumeThatOnlySupersededWorkersHad(t *testing.T) {
 	r.mustDo(adoptVolume(volume, "c", replicaGen, 232))
 	assert.True(t, r.volume(volume).AwaitsScan())
 }
+
+func TestTakeover_AdoptsTheVolumesOfAMissedGeneration(t *testing.T) {
+	r, _, _ := takeoverRig(t)
+	r.raiseTo(2)
+	before := r.c.Cluster()
+	r.mustDo(&messages.Command{Kind: &messages.Command_MasterStarted{
+		MasterStarted: &messages.MasterStarted{Node: "a", Term: before.Term + 1, Skip: 100},
+	}})
+	r.mustDo(&messages.Command{Kind: &messages.Command_MasterStarted{
+		MasterStarted: &messages.MasterStarted{Node: "a", Term: before.Term + 2, Skip: 100},
+	}})
+	own := r.volume(r.mustDo(createVolume(model.TierCritical, "a", "b")).Id)
+	assert.False(t, storage.MayBeData(r.c.Cluster(), own.Id))
+	r.refuses(model.CodeInvalidArgument, adoptVolume(before.NextVolume+50, "c", own.Members[0].ReplicaGen, 232))
+
+	for _, ahead := range []uint64{50, 5000} { // among the skipped numbers, and above the counters
+		volume, replicaGen := before.NextVolume+ahead, before.NextReplicaGen+ahead
+		assert.True(t, r.mustDo(adoptVolume(volume, "c", replicaGen, 232)).Created)
+		assert.True(t, r.volume(volume).AwaitsScan())
+		r.mustDo(createVolume(model.TierCritical, "a", "b"))
+		assert.True(t, storage.MayBeData(r.c.Cluster(), volume+1), "another disk may have the next volume")
+		assert.True(t, storage.PredatesRecovery(r.c.Cluster(), replicaGen+1))
+	}
+	r.refuses(model.CodeInvalidArgument, adoptVolume(1<<63, "c", before.NextReplicaGen+50, 232))
+	r.refuses(model.CodeInvalidArgument, adoptVolume(before.NextVolume+51, "c", 1<<63, 232))
+}

@@ -14,6 +14,7 @@ const Newest = model.ClusterVersion
 var Added = Additions{
 	{Name: "tiercel.v1.ClusterRow.finalized_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.ClusterRow.single_host", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.ClusterRow.skipped_volumes", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.CreateVolume.archive", Since: model.Version02},
 	{Name: "tiercel.v1.CreateVolume.shares_hosts", Since: model.Version02},
 	{Name: "tiercel.v1.Extent.indirect", Since: model.Version02, Optional: true},

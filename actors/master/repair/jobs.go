@@ -41,13 +41,13 @@ func (r *Repair) job(id uint64) *messages.JobRow {
 
 // driveJobs creates the jobs that the plan needs, and sends the work of all active jobs to the master.
 func (r *Repair) driveJobs(ctx *runtime.Context) {
-	run := &messages.RunJobs{Jobs: []*messages.JobWork{{AdoptBelow: r.cluster().AdoptBelow}}}
+	run := &messages.RunJobs{Jobs: []*messages.JobWork{{Cluster: r.cluster()}}}
 	work := map[uint64]*messages.JobWork{0: run.Jobs[0]}
 	for _, j := range r.status.Jobs {
 		if !j.Active() {
 			continue
 		}
-		w := &messages.JobWork{Job: j, Done: slices.Contains(r.output.Done, j.Id), AdoptBelow: r.cluster().AdoptBelow}
+		w := &messages.JobWork{Job: j, Done: slices.Contains(r.output.Done, j.Id), Cluster: r.cluster()}
 		if j.Kind == messages.JobKind_SCRUB {
 			w.Targets = r.scrubTargets()
 		}

@@ -22,9 +22,10 @@ type scan struct {
 	original             *messages.Extent // of the record at from, while the scan waits for it
 }
 
-// predatesRecovery reports whether a copy, which may be nil, was created before the newest recovery.
+// predatesRecovery reports whether a copy, which may be nil, was created before the newest recovery, or by a
+// generation that it has missed.
 func (r *Repair) predatesRecovery(report *messages.VolumeReport) bool {
-	return report.GetReplicaGen() != 0 && report.ReplicaGen < r.cluster().AdoptBelow
+	return report.GetReplicaGen() != 0 && storage.PredatesRecovery(r.cluster(), report.ReplicaGen)
 }
 
 // adoptRecovered handles a copy of a volume that may hold records newer than the recovered catalog, and reports whether
@@ -34,7 +35,7 @@ func (r *Repair) adoptRecovered(
 ) bool {
 	cluster, m := r.cluster(), row.MemberOn(disk)
 	switch {
-	case report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
+	case !storage.MayAdoptVolume(cluster, report.Volume) || row != nil && !row.Recovered:
 		return false
 	case !r.predatesRecovery(report):
 		if row != nil || unknown || report.ReplicaGen == 0 || !storage.MayBeData(cluster, report.Volume) {
@@ -47,7 +48,7 @@ func (r *Repair) adoptRecovered(
 		if m.Fenced && m.ReplicaGen == report.ReplicaGen {
 			return m.Unreported && r.giveUpTail(ctx, row, m, report)
 		}
-		if m.ReplicaGen >= cluster.AdoptBelow || row.State == messages.VolumeState_RETIRING {
+		if !storage.PredatesRecovery(cluster, m.ReplicaGen) || row.State == messages.VolumeState_RETIRING {
 			return false
 		}
 	case row.State == messages.VolumeState_RETIRING:

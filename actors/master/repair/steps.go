@@ -102,7 +102,10 @@ func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) 
 	if replication.LostOn(row, m.Disk) {
 		order.KeepTailBelow = m.ReplicaGen + 1
 	} else if row.Recovered {
-		order.KeepTailBelow = j.work.AdoptBelow
+		order.KeepTailBelow = j.work.Cluster.GetAdoptBelow()
+		if storage.PredatesRecovery(j.work.Cluster, m.ReplicaGen) { // a missed generation has higher numbers
+			order.KeepTailBelow = max(order.KeepTailBelow, m.ReplicaGen+1)
+		}
 	}
 	ctx.Request(j.diskActor(ctx, m.Disk), order)
 }

@@ -27,10 +27,9 @@ func (c *State) Unverify(v *Volume) {
 
 // MayBeData reports whether a volume without a row may have content that is newer than the recovered state.
 func MayBeData(cluster *messages.ClusterRow, volume uint64) bool {
-	return volume >= cluster.GetNextVolume() ||
-		slices.ContainsFunc(cluster.GetSetAside(), func(r *messages.VolumeRange) bool {
-			return r.From <= volume && volume < r.Below
-		})
+	contains := func(r *messages.VolumeRange) bool { return r.From <= volume && volume < r.Below }
+	return volume >= cluster.GetNextVolume() || slices.ContainsFunc(cluster.GetSetAside(), contains) ||
+		slices.ContainsFunc(cluster.GetSkippedVolumes(), contains)
 }
 
 // AdoptCopy makes a copy a member of its volume. The row does not list the copy because it was made before a recovery
@@ -42,6 +41,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	}
 	row := v.Row
 	wasMember := adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen)
+	missed := ofMissedGeneration(c.ClusterRow, adopt.ReplicaGen)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
@@ -49,7 +49,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		return refusal.BadField("fragment")
 	case adopt.ReplicaGen == 0,
 		wasMember && !c.Since(model.Version02),
-		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap:
+		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap && !missed:
 		return refusal.New("copy_too_new", "node", adopt.Disk, "volume", refusal.Decimal(row.Id),
 			"replica_gen", refusal.Decimal(adopt.ReplicaGen))
 	}
@@ -79,7 +79,9 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		row.Generation = adopt.CopyGeneration
 	}
 	c.VolumeChanged(v)
-	if adopt.ReplicaGen >= c.ClusterRow.NextReplicaGen {
+	if missed {
+		c.skipPast(row.Id, adopt.ReplicaGen)
+	} else if adopt.ReplicaGen >= c.ClusterRow.NextReplicaGen {
 		cluster := c.NextCluster()
 		SkipReplicaGens(cluster, adopt.ReplicaGen+1)
 		c.SetCluster(cluster)

@@ -104,7 +104,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		return refuseState(row)
 	case ref.ReplicaGen != 0 && adopt.Erasure != row.Erasure:
 		return refusal.BadField("erasure")
-	case row.Scheme().Coded() && m.GetReplicaGen() >= c.ClusterRow.AdoptBelow: // the row is newer than the report
+	case row.Scheme().Coded() && !PredatesRecovery(c.ClusterRow, m.GetReplicaGen()): // the row is newer than the report
 		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id))
 	case m == nil && (ref.ReplicaGen == 0 || len(row.Members) >= 2*core.MaxReplicas):
 		return refusal.BadField("copies")
@@ -123,15 +123,16 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		unverifyResized(row)
 	}
 	c.VolumeChanged(v)
+	c.skipPast(row.Id, ref.ReplicaGen)
 	return &messages.CommandResult{Id: row.Id, Created: true}
 }
 
 // badAdoption returns the first field that is not valid, or "".
 func (c *State) badAdoption(adopt *messages.AdoptVolume) string {
 	switch {
-	case adopt.GetVolume() >= c.ClusterRow.NextVolume:
+	case !MayAdoptVolume(c.ClusterRow, adopt.GetVolume()):
 		return "volume"
-	case len(adopt.Copies) != 1 || adopt.Copies[0].GetReplicaGen() >= c.ClusterRow.AdoptBelow:
+	case len(adopt.Copies) != 1 || !PredatesRecovery(c.ClusterRow, adopt.Copies[0].GetReplicaGen()):
 		return "copies"
 	case adopt.Copies[0].GetReplicaGen() == 0 != (adopt.Generation == 0):
 		return "generation"
