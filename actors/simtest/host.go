@@ -38,6 +38,7 @@ type host struct {
 
 	story   *story
 	name    model.NodeID
+	fileID  model.NodeID // in its node.yaml at the last boot; the simulated cluster knows it by its name instead
 	node    *sim.Node
 	number  int
 	data    *actors.Data
@@ -117,7 +118,10 @@ func (h *host) boot(rt runtime.Runtime) error {
 	if err != nil {
 		return err
 	}
-	h.data = data
+	h.data, h.fileID = data, data.Dir.Identity().NodeID
+	if err := h.namePredecessor(); err != nil {
+		return err
+	}
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
 	h.runner, h.tasks, h.driveLink, h.mover = nil, nil, nil, nil
 	if h.story.booted != nil {
