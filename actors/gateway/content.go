@@ -334,7 +334,7 @@ func (g *Gateway) buildCommand(ctx *runtime.Context, o *op) (*messages.Command, 
 		return nil, uploadFailed()
 	}
 	cmd.Principal, cmd.Author = o.principal, o.author
-	terms := proposal.Terms{Version: g.master.GetCluster().GetClusterVersion(), Added: g.cfg.Added}
+	terms := proposal.Terms{Version: g.clusterVersion(), Added: g.cfg.Added}
 	if o.content && g.master.Node == string(ctx.Runtime().Node()) {
 		// The hot path. Its commands are far below the size limit, and reach the master without being encoded.
 		return upgrade.Fit(terms.Added, cmd, terms.Version)

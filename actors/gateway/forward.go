@@ -73,7 +73,7 @@ func (g *Gateway) sendForward(ctx *runtime.Context, id uint64, f *forward) {
 	if !g.master.GetReady() || f.sent != nil {
 		return
 	}
-	request, err := upgrade.Fit(g.cfg.Added, f.msg, g.master.Cluster.GetClusterVersion())
+	request, err := upgrade.Fit(g.cfg.Added, f.msg, g.clusterVersion())
 	if err != nil {
 		delete(g.forwards, id)
 		g.refuseForward(ctx, f, err)
@@ -81,6 +81,22 @@ func (g *Gateway) sendForward(ctx *runtime.Context, id uint64, f *forward) {
 	}
 	f.sent = g.master
 	ctx.Request(g.onMasterNode(ctx, masterPaths[f.kind.To]), request)
+}
+
+// finalization is a cluster version that the master of a generation has confirmed.
+type finalization struct {
+	generation uint64
+	version    uint32
+}
+
+// clusterVersion returns the version that requests and commands must fit. An operator may use a new feature right
+// after the finalization, before the next announcement has arrived.
+func (g *Gateway) clusterVersion() uint32 {
+	announced := g.master.GetCluster().GetClusterVersion()
+	if g.finalized.generation != g.master.GetEpochGeneration() { // a recovery may have returned to an older version
+		return announced
+	}
+	return max(announced, g.finalized.version)
 }
 
 // onForwarded relays the master's reply. It retries after no_master, which means that nothing was done because
@@ -99,6 +115,9 @@ func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 	reply.GetHeader().Request = f.request
 	if list, ok := reply.(*messages.ListWorkersReply); ok {
 		g.markSilent(list.Workers)
+	}
+	if done, ok := reply.(*messages.FinalizeUpgradeReply); ok && done.Error == nil {
+		g.finalized = finalization{generation: f.sent.GetEpochGeneration(), version: done.Version}
 	}
 	ctx.Send(f.from, reply)
 }

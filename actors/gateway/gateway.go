@@ -82,6 +82,8 @@ type Gateway struct {
 
 	transfers map[uint64]*transfer // by request
 	abandoned map[requester]bool   // since the last sweep
+
+	finalized finalization // the newest that this gateway has relayed
 }
 
 type sweepDue struct{}

@@ -62,7 +62,8 @@ func (l *Log) onCatalogLoaded(ctx *runtime.Context, m *messages.CatalogLoaded) {
 	fs, identity := ctx.Runtime().FS(), l.cfg.Identity
 	ctx.Offload(func() any {
 		b := readStartState(w, committed, m, takeover)
-		if !b.rebuild && len(b.conf.GetVoters())+len(b.conf.GetLearners()) == 1 {
+		// A standby in the log is no protection: it may be down, or the lost entries may have removed it.
+		if !b.rebuild && logconf.SoleVoter(b.conf, identity().RaftID) {
 			b.err = cmp.Or(datadir.RefuseShortLog(fs, identity(), w.Last()), b.err)
 		}
 		return b

@@ -70,3 +70,23 @@ func TestStory_ASingleNodeWhoseDataDirectoryWasRolledBackIsRecoveredFromItsDisks
 	p.comeBack(h)
 	p.requireAll(map[string]string{"/models/old": "old", "/models/new": "new"})
 }
+
+// The lost entries may have removed the standby, so nothing else would stop the outdated master.
+func TestStory_AMasterThatWasRolledBackDoesNotRelyOnItsStandbyToNotice(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6105, Nodes: 2, Disks: 2})
+	p.story.world.Run(3 * time.Second)
+	h, standby := p.story.master(), p.story.standby()
+	p.host = h
+	old := h.copyDisk()
+	require.Nil(t, p.put("/models/new", "new", nil).Error)
+	p.story.world.Run(2 * time.Second)
+	standby.turnOff(false)
+	h.turnOff(false)
+	h.node.ReplaceDisk(old.disk, old.incarnation)
+	h.index.close()
+	h.epoch, h.index, p.story.watch = model.Epoch{}, storedIndex{}, newWatched()
+
+	h.node.Restart()
+	require.True(t, p.story.world.RunUntil(func() bool { return !h.node.Up() }, 10*time.Second), "it has started")
+	require.ErrorContains(t, h.node.Halted(), "log/ has lost acknowledged changes")
+}

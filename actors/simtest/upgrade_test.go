@@ -56,9 +56,9 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 	assert.Nil(t, again.Error)
 	assert.False(t, again.Raised)
 	assert.EqualValues(t, nextVersion, again.Version)
-	p.story.world.Run(2 * time.Second) // until the gateways have the new version
+	assert.Nil(t, rename(), "the gateway that has relayed the finalization needs no announcement")
+	p.story.world.Run(2 * time.Second) // until the other gateways have the new version
 	p.wholeAgain("with the newer program")
-	assert.Nil(t, rename())
 	p.story.checkVersion()
 
 	// There is no way back: the older program could not follow the log.

@@ -60,7 +60,7 @@ type Directory struct {
 	Log LogState `json:"log,omitempty"`
 	// End, Removed and Takeover describe an intact log.
 	End      logconf.End `json:"-"`
-	Removed  []uint64    `json:"-"` // the Raft ids of the workers that it has as permanently removed
+	Removed  []uint64    `json:"-"`                  // the Raft ids of the workers that it has as permanently removed
 	Takeover *Takeover   `json:"takeover,omitempty"` // nil if the node may not take over
 }
 

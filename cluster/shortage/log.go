@@ -37,7 +37,7 @@ func LogLoss(s *messages.ClusterStatusReply, archive *messages.DescribeArchiveRe
 	case disks <= 1:
 		text += "; add a disk"
 	case !s.Cluster.GetSettings().GetAcrossDisks():
-		text += "; run 'tiercel config set placement.across_disks=true'"
+		text += "; run " + acrossDisksCommands(s.Cluster)
 	}
 	return text
 }

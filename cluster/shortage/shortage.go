@@ -140,11 +140,20 @@ func copiesOnDisks(cluster *messages.ClusterRow, t model.Tier, disks int) []*mes
 	return nil
 }
 
+// acrossDisksCommands returns the commands that let a single host use its disks as failure domains.
+func acrossDisksCommands(cluster *messages.ClusterRow) string {
+	const consent = "'tiercel config set placement.across_disks=true'"
+	if cluster.GetClusterVersion() < model.Version02 {
+		return "'tiercel upgrade finalize', then " + consent
+	}
+	return consent
+}
+
 func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down, disks int) []*messages.Warning {
 	remedy := fmt.Sprintf("add workers, or lower the copies of tier %d", t)
 	if stay == 1 && down == 0 && disks > 1 && !cluster.GetSettings().GetAcrossDisks() {
 		remedy = "add workers, or keep the copies on its separate disks, which takes that many times the space: " +
-			"'tiercel config set placement.across_disks=true'"
+			acrossDisksCommands(cluster)
 	}
 	if hosts < stay {
 		remedy = "add a worker on another host or, for a local test, restart each node with its own --host"

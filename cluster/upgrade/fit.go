@@ -21,7 +21,7 @@ var Added = Additions{
 	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RegisterWorker.predecessor", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RemoveNode.risk_quorum", Since: model.Version02, Optional: true},
-	{Name: "tiercel.v1.Settings.across_disks", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.Settings.across_disks", Since: model.Version02, Optional: true, Chosen: true},
 	{Name: "tiercel.v1.VolumeRow.archive", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.VolumeRow.shares_hosts", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.WorkerRow.superseded", Since: model.Version02, Optional: true},
@@ -35,6 +35,10 @@ type Addition struct {
 	Name     protoreflect.FullName // a kind of command is a field of Command
 	Since    uint32                // the cluster version that introduced it
 	Optional bool                  // before that version the field is omitted, and the message is not rejected
+	// Chosen marks an optional field that an operator sets, such as a setting. A request that has it is rejected,
+	// because it would seem to succeed without it. Only commands omit it: they may have it as a default, or from a
+	// backup.
+	Chosen bool
 }
 
 // of returns the zero Addition for anything that the first version has.
@@ -59,6 +63,7 @@ func Fit[M proto.Message](added Additions, m M, version uint32) (M, error) {
 		return m, nil
 	}
 	f, kind := fitting{added: added, version: version}, m.ProtoReflect().Descriptor()
+	f.isRequest = kind.Name() != "Command"
 	if since := added.of(kind).Since; since > version {
 		f.need(since, kind)
 	}
@@ -83,6 +88,8 @@ type fitting struct {
 	spare   bool   // an optional field must be removed
 	needs   uint32 // highest version required above ours, or 0
 	name    protoreflect.FullName
+
+	isRequest bool // of an operator
 }
 
 func (f *fitting) message(m protoreflect.Message, strip bool) {
@@ -91,7 +98,7 @@ func (f *fitting) message(m protoreflect.Message, strip bool) {
 			switch {
 			case strip:
 				m.Clear(field)
-			case a.Optional:
+			case a.Optional && !(a.Chosen && f.isRequest):
 				f.spare = true
 			default:
 				f.need(a.Since, field)

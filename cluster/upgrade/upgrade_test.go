@@ -70,6 +70,17 @@ func TestFit_RefusesWhatAnOlderClusterCannotFollow(t *testing.T) {
 	}
 }
 
+func TestFit_RejectsASettingThatAnOperatorHasChosenInsteadOfOmittingIt(t *testing.T) {
+	chosen := &messages.Settings{AcrossDisks: true}
+	_, err := Fit(Added, &messages.ChangeSettings{Settings: chosen}, model.Version02-1)
+	assert.ErrorContains(t, err, "tiercel upgrade finalize")
+
+	bootstrap := &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{Settings: chosen}}}
+	fitted, err := Fit(Added, bootstrap, model.Version02-1)
+	require.NoError(t, err, "there it is only a default")
+	assert.False(t, fitted.GetBootstrap().Settings.AcrossDisks)
+}
+
 func TestProgress_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 	cluster := &messages.ClusterRow{ClusterVersion: Newest}
 	nodes := []string{"a", "b", "c"}

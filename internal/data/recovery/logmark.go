@@ -6,12 +6,12 @@ import (
 	"tiercel/store/datadir"
 )
 
-// RaiseLogMark raises the log mark of a single node to the highest one on its disks, so that a data directory that was
-// rolled back counts as a log that has lost its end. It looks at the paths that the node has used, and at the named
-// ones. It skips disks that cannot be read. open may be nil.
+// RaiseLogMark raises the log mark of a node to the highest one on its disks, so that a data directory that was rolled
+// back counts as a log that has lost its end. It looks at the paths that the node has used, and at the named ones. It
+// skips disks that cannot be read. open may be nil.
 func RaiseLogMark(dir *datadir.Dir, open OpenPath, named ...string) error {
 	node := dir.Identity()
-	if open == nil || len(node.Peers) > 0 {
+	if open == nil {
 		return nil
 	}
 	paths := slices.Clone(named)

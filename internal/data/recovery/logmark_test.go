@@ -11,7 +11,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-func TestRaiseLogMark_TakesTheHighestMarkOfASingleNode(t *testing.T) {
+func TestRaiseLogMark_TakesTheHighestMarkOfAllDisks(t *testing.T) {
 	type marks map[string]uint64 // by path; other paths cannot be opened
 	for name, c := range map[string]struct {
 		disks marks
@@ -22,7 +22,7 @@ func TestRaiseLogMark_TakesTheHighestMarkOfASingleNode(t *testing.T) {
 		"all disks are behind":         {marks{"/a": 10, "/b": 15}, nil, 20},
 		"the first disk is unreadable": {marks{"/b": 25}, nil, 25},
 		"a disk has moved":             {marks{"/named": 25}, nil, 25},
-		"other nodes have the log":     {marks{"/a": 30}, []string{"x:1"}, 20},
+		"the node once had a peer":     {marks{"/a": 30}, []string{"x:1"}, 30},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir, err := datadir.Open(vfs.NewMemFS(1), entropy(7), false)
