@@ -25,6 +25,10 @@ func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 	if l.loneVoter.Waiting() {
 		return true
 	}
+	if err := l.loneVoter.CheckEnd(l.own().Last); err != nil {
+		ctx.Runtime().Halt(err)
+		return true
+	}
 	if len(silent) > 0 {
 		ctx.Log().Warn("this node leads although its standby has not answered. "+
 			"If the disk of this node was restored from an older state, changes that only the standby has will be "+

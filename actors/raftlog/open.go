@@ -62,8 +62,8 @@ func (l *Log) onCatalogLoaded(ctx *runtime.Context, m *messages.CatalogLoaded) {
 	fs, identity := ctx.Runtime().FS(), l.cfg.Identity
 	ctx.Offload(func() any {
 		b := readStartState(w, committed, m, takeover)
-		// A standby in the log is no protection: it may be down, or the lost entries may have removed it.
-		if !b.rebuild && logconf.SoleVoter(b.conf, identity().RaftID) {
+		b.marked = datadir.ReadLogMark(fs, identity())
+		if !b.rebuild && len(b.conf.GetVoters())+len(b.conf.GetLearners()) == 1 {
 			b.err = cmp.Or(datadir.RefuseShortLog(fs, identity(), w.Last()), b.err)
 		}
 		return b
@@ -122,6 +122,7 @@ type startState struct {
 	confIndex uint64 // see storage.confIndex
 	newest    *raftpb.SnapshotMetadata
 	entries   []*raftpb.Entry
+	marked    uint64 // the index in the log mark, or 0
 	err       error
 }
 
@@ -282,7 +283,7 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 	case len(l.conf.Learners) == 0:
 		return l.node.Campaign() // without waiting for a timeout
 	}
-	l.loneVoter.Begin(ctx.Now(), l.interval())
+	l.loneVoter.Begin(ctx.Now(), l.interval(), b.marked)
 	return nil
 }
 

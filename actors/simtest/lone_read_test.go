@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 )
 
 func TestStory_ALoneVoterReadsNothingOldWhileItsCatalogReplaysTheLog(t *testing.T) {
@@ -52,6 +53,7 @@ func TestStory_ALoneVoterReadsAfterItRebuiltAnIndexThatWasAheadOfItsLog(t *testi
 	standby.turnOff(false)
 	master.turnOff(false)
 	require.NoError(t, master.putBack(old.disk, "log", "snapshots"))
+	require.NoError(t, datadir.LogMark{}.CopyTo(master.node.FS())) // with the mark, it would not lead alone
 	p.story.watch = newWatched()
 	master.turnOn()
 	p.waitReady()

@@ -72,7 +72,7 @@ func TestStory_ASingleNodeWhoseDataDirectoryWasRolledBackIsRecoveredFromItsDisks
 }
 
 // The lost entries may have removed the standby, so nothing else would stop the outdated master.
-func TestStory_AMasterThatWasRolledBackDoesNotRelyOnItsStandbyToNotice(t *testing.T) {
+func TestStory_AMasterThatWasRolledBackDoesNotLeadWithoutItsStandby(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 6105, Nodes: 2, Disks: 2})
 	p.story.world.Run(3 * time.Second)
 	h, standby := p.story.master(), p.story.standby()
@@ -87,6 +87,11 @@ func TestStory_AMasterThatWasRolledBackDoesNotRelyOnItsStandbyToNotice(t *testin
 	h.epoch, h.index, p.story.watch = model.Epoch{}, storedIndex{}, newWatched()
 
 	h.node.Restart()
-	require.True(t, p.story.world.RunUntil(func() bool { return !h.node.Up() }, 10*time.Second), "it has started")
+	require.True(t, p.story.world.RunUntil(func() bool { return !h.node.Up() }, time.Minute), "it has started")
 	require.ErrorContains(t, h.node.Halted(), "log/ has lost acknowledged changes")
+
+	standby.turnOn()
+	h.turnOn()
+	p.waitReady()
+	require.Equal(t, "new", p.value("/models/new"))
 }

@@ -94,11 +94,6 @@ func Contains(conf *raftpb.ConfState, id uint64) bool {
 		slices.Contains(conf.VotersOutgoing, id) || slices.Contains(conf.LearnersNext, id)
 }
 
-// SoleVoter reports whether id is the only voter. It then becomes the master without any other node.
-func SoleVoter(conf *raftpb.ConfState, id uint64) bool {
-	return slices.Equal(conf.GetVoters(), []uint64{id}) && len(conf.GetVotersOutgoing()) == 0
-}
-
 // Voter reports whether id votes, in either half of a joint set.
 func Voter(conf *raftpb.ConfState, id uint64) bool {
 	return slices.Contains(conf.Voters, id) || slices.Contains(conf.VotersOutgoing, id)

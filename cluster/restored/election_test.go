@@ -91,7 +91,7 @@ func TestLoneVoter_WaitsForItsLearner(t *testing.T) {
 		"the time is over":              {longer(4), 50, false},
 	} {
 		var a LoneVoter
-		a.Begin(at(0), time.Second)
+		a.Begin(at(0), time.Second, 0)
 		a.Learn(c.m, logOf(10), at(20))
 		a.Finish(&raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{4}}, nodes, at(c.now))
 		assert.Equal(t, c.waits, a.Waiting(), name)

@@ -22,15 +22,16 @@ type LoneVoter struct {
 	until   time.Time // then it campaigns without the answers that are missing
 	done    []uint64  // learners whose logs are not longer
 	behind  string    // node whose log is longer, or ""
+	marked  uint64    // its own log had reached this entry before the start
 }
 
 // loneVoterIntervals is how many heartbeat intervals a lone voter waits for its learners. Gateways keep writes waiting
 // for longer than that.
 const loneVoterIntervals = 50
 
-// Begin starts the wait.
-func (a *LoneVoter) Begin(now time.Time, interval time.Duration) {
-	*a = LoneVoter{on: true, timeout: loneVoterIntervals * interval}
+// Begin starts the wait. marked is the index in the node's log mark, or 0.
+func (a *LoneVoter) Begin(now time.Time, interval time.Duration, marked uint64) {
+	*a = LoneVoter{on: true, timeout: loneVoterIntervals * interval, marked: marked}
 	a.until = now.Add(a.timeout)
 }
 
@@ -53,6 +54,20 @@ func (a *LoneVoter) Finish(conf *raftpb.ConfState, nodes map[uint64]model.NodeID
 	silent = a.unanswered(conf, nodes)
 	a.on = len(silent) > 0 && now.Before(a.until)
 	return silent
+}
+
+// CheckEnd returns an error after the wait if the log, which ends at last, is known to have lost entries, and no
+// learner has answered. The voter must not lead then. The lost entries may have removed the standby, so nothing would
+// replay them, and the outdated catalog would discard the volumes that they have created.
+func (a *LoneVoter) CheckEnd(last uint64) error {
+	if last >= a.marked || len(a.done) > 0 {
+		return nil
+	}
+	return model.Errorf(model.CodeUnavailable, "open log",
+		"log/ has lost acknowledged changes: it ends at entry %d, but had reached %d, and the standby does not "+
+			"answer. Start the standby, then this node. If the standby is lost or was removed, `tiercel recover "+
+			"--discard-log --data-dir DIR --yes` restores the changes from the commit journal and the volumes",
+		last, a.marked)
 }
 
 // Missing is the learner's side. It reports whether the voter that sent req lacks entries of this log, and whether the

@@ -104,7 +104,7 @@ func ReadLogMark(fsys vfs.FS, node NodeFile) uint64 {
 	return binary.LittleEndian.Uint64(data[8:])
 }
 
-// RefuseShortLog returns a corrupt error if the log of a sole voter ends before its mark.
+// RefuseShortLog returns a corrupt error if a log without other members ends before its mark.
 func RefuseShortLog(fsys vfs.FS, node NodeFile, last uint64) error {
 	mark := ReadLogMark(fsys, node)
 	if mark <= last {
@@ -113,6 +113,6 @@ func RefuseShortLog(fsys vfs.FS, node NodeFile, last uint64) error {
 	return model.Errorf(model.CodeCorrupt, "open log",
 		"log/ has lost acknowledged changes: it ends at entry %d, but had reached %d. "+
 			"`tiercel recover --data-dir DIR --yes` restores them from the commit journal and the volumes. "+
-			"If other nodes of this cluster still have the log, run `tiercel doctor` first: a takeover on the standby "+
-			"loses less, and a cluster that has a master only needs `tiercel recover --worker`", last, mark)
+			"If other nodes of this cluster still have the log, run `tiercel recover --worker --data-dir DIR --yes` "+
+			"instead, and start this node with --join", last, mark)
 }

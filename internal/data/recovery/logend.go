@@ -81,7 +81,7 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 			rec.First, snapshot)
 	}
 	end.Last, end.Committed = max(rec.Last, snapshot), max(rec.State.Commit, snapshot)
-	if logconf.SoleVoter(end.Conf, node.RaftID) {
+	if len(end.Conf.Voters)+len(end.Conf.Learners) == 1 {
 		err = datadir.RefuseShortLog(fs, node, end.Last)
 	}
 	return end, err
