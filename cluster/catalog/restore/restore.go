@@ -92,16 +92,12 @@ func (c State) Apply(e core.Entry, m *messages.Restore) *result {
 // the backup, and beyond those that the lost cluster may have assigned after it.
 func (s step) begin(open bool) *result {
 	m, row := s.m, s.NextCluster()
-	var files int64
-	for _, use := range s.ByTier {
-		files += use.Files
-	}
 	switch {
 	case !s.Since(m.ClusterVersion):
 		return refusal.New("newer_backup", "version", refusal.Decimal(uint64(m.ClusterVersion)))
 	case m.NewestVersion > maxVersion:
 		return refusal.TooLarge("newest_version", maxVersion)
-	case m.Whole && !m.Overwrite && row.Restored != m.Name && files > 0:
+	case m.Whole && !m.Overwrite && row.Restored != m.Name && s.hasFiles():
 		return refusal.New("not_empty")
 	case !open:
 		res := s.ChangeMultipart(s.e, &messages.ChangeMultipart{

@@ -51,6 +51,9 @@ func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
 	}
+	if s.protects(in) && s.weakensVersioning(in) {
+		return exists, nil
+	}
 	empty := !s.Has(namespace.FileKey(in.Tenant, in.Path))
 	earlier, _ := s.earlierDefault(in.Tenant, in.Path)
 	res := s.SetVersioning(s.e, &messages.SetVersioning{
@@ -72,6 +75,9 @@ func (s step) encoding(in *messages.BackupEntry) (verdict, *result) {
 	saved.Prefix = in.Path
 	if v := s.keeps(encoding.At(s.Encodings[in.Tenant].GetRules(), in.Path), saved); v != needed {
 		return v, nil
+	}
+	if s.protects(in) && weakensEncoding(saved, encoding.For(s.Encodings[in.Tenant].GetRules(), in.Path)) {
+		return exists, nil
 	}
 	return done, s.SetEncoding(s.e, &messages.SetEncoding{
 		Tenant: in.Tenant, Rule: saved, OnlyEncryption: saved.Inherits, ByAdmin: saved.ByAdmin,
@@ -156,7 +162,8 @@ func (s step) mergeRevocations(row *messages.AccessRow, saved *messages.Revocati
 	return done, s.Access().Change(s.e, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
 }
 
-// settings restores the settings and tiers that the operator of this cluster has not changed.
+// settings restores the settings and tiers that the operator of this cluster has not changed. It returns exists if
+// it has left out some that protect less.
 func (s step) settings(saved *messages.BackupSettings) verdict {
 	v, now := done, s.ClusterRow.Settings
 	if now == nil || saved.Settings == nil || len(saved.Tiers) > len(model.Tiers) {
@@ -173,6 +180,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 		}
 	}
 	next.Version, next.Purge = now.Version, now.Purge // they belong to an operation
+	weaker := s.keepProtection(next, now)
 	if !proto.Equal(next, now) && s.SetSettings(s.e, &messages.SetSettings{Settings: next}).Code != "" {
 		v = adapted
 	}
@@ -188,11 +196,17 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 			row.MinCopies, v = 0, adapted
 		}
 	}
+	if slices.ContainsFunc(left, s.weakensTier) {
+		left, weaker = slices.DeleteFunc(left, s.weakensTier), true
+	}
 	for range model.Tiers { // a pattern is free only after its former tier was restored
 		left = slices.DeleteFunc(left, s.tier)
 	}
 	if len(left) > 0 {
 		return adapted
+	}
+	if weaker && v == done {
+		return exists
 	}
 	return v
 }

@@ -1,0 +1,108 @@
+package restore
+
+import (
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// Without overwrite, a restore replaces only settings that have their default, and adds only rules that are missing.
+// That can still weaken the cluster: its files may rely on a default, or on the rule of a parent directory. This file
+// decides which saved settings and rules are left out for that reason.
+
+// mayWeaken reports whether the restore may lower the protection that the cluster gives.
+func (s step) mayWeaken() bool { return s.m.Overwrite || !s.Since(model.Version02) }
+
+func (s step) hasFiles() bool {
+	var files int64
+	for _, use := range s.ByTier {
+		files += use.Files
+	}
+	return files > 0
+}
+
+// protects reports whether the rules at the path of an entry must not become weaker, because files rely on them.
+func (s step) protects(in *messages.BackupEntry) bool {
+	return !s.mayWeaken() && s.Has(namespace.FileKey(in.Tenant, in.Path))
+}
+
+// keepProtection resets each of the next settings that protects less than the current one. It reports whether there was
+// such a setting.
+func (s step) keepProtection(next, now *messages.Settings) bool {
+	if s.mayWeaken() {
+		return false
+	}
+	saved := proto.CloneOf(next)
+	// This also holds for an empty cluster. An upgrade leaves the setting off, so "off" need not be anybody's choice.
+	next.AcrossDisks = next.AcrossDisks || now.AcrossDisks
+	if s.hasFiles() {
+		next.ScrubBytesPerSecond = max(next.ScrubBytesPerSecond, now.ScrubBytesPerSecond)
+		next.BackupKeepSeconds = max(next.BackupKeepSeconds, now.BackupKeepSeconds)
+		next.AccessLeaseSeconds = min(next.AccessLeaseSeconds, now.AccessLeaseSeconds)
+		if limit(next.ScrubPeriodSeconds) > limit(now.ScrubPeriodSeconds) {
+			next.ScrubPeriodSeconds = now.ScrubPeriodSeconds
+		}
+		if limit(next.UploadExpirySeconds) < limit(now.UploadExpirySeconds) {
+			next.UploadExpirySeconds = now.UploadExpirySeconds
+		}
+	}
+	return !proto.Equal(next, saved)
+}
+
+// limit makes a setting comparable for which 0 means "no limit".
+func limit(setting uint64) uint64 {
+	if setting == 0 {
+		return math.MaxUint64
+	}
+	return setting
+}
+
+// weakensTier reports whether a saved row would give the files of the cluster fewer copies, or send new files to a
+// lower tier.
+func (s step) weakensTier(saved *messages.TierRow) bool {
+	if s.mayWeaken() || !s.hasFiles() {
+		return false
+	}
+	const manyWorkers = math.MaxInt // the cluster may grow
+	t, factor := model.Tier(saved.Tier), int(s.ClusterRow.ReplicationFactor)
+	now, next, have := s.ClusterRow.Tiers, []*messages.TierRow{saved}, &messages.TierRow{}
+	if i := slices.IndexFunc(now, func(row *messages.TierRow) bool { return row.Tier == saved.Tier }); i >= 0 {
+		have = now[i]
+	}
+	return tier.Wanted(next, t, factor) < tier.Wanted(now, t, factor) ||
+		tier.MinCopies(next, t, manyWorkers) < tier.MinCopies(now, t, manyWorkers) ||
+		t != model.TierCritical && !hasPatternsOf(have, saved) ||
+		t != model.TierRebuildable && !hasPatternsOf(saved, have)
+}
+
+// hasPatternsOf reports whether a row has all prefixes and suffixes of another.
+func hasPatternsOf(row, other *messages.TierRow) bool {
+	return !slices.ContainsFunc(other.Prefixes, func(p string) bool { return !slices.Contains(row.Prefixes, p) }) &&
+		!slices.ContainsFunc(other.Suffixes, func(p string) bool { return !slices.Contains(row.Suffixes, p) })
+}
+
+// weakensEncoding reports whether a saved rule has less parity than the one that applies now, which may be nil, or
+// lacks its encryption.
+func weakensEncoding(saved, now *messages.EncodingRule) bool {
+	if now.GetEncrypt() && (!saved.Encrypt || now.KeyName != "" && saved.KeyName != now.KeyName) {
+		return true
+	}
+	return !saved.Inherits && model.Scheme(saved.Erasure).Parity() < model.Scheme(now.GetErasure()).Parity()
+}
+
+// weakensVersioning reports whether a saved rule would end the versioning that its directory inherits, or replace the
+// inherited default retention by a shorter one or one of another mode.
+func (s step) weakensVersioning(in *messages.BackupEntry) bool {
+	saved := in.GetVersioning()
+	if namespace.Enabled(s.RuleFor(in.Tenant, in.Path)) && !namespace.Enabled(saved) {
+		return true
+	}
+	now, _ := s.earlierDefault(in.Tenant, in.Path)
+	return saved.Lock != nil && now.GetMode() != 0 && (saved.Lock.Mode != now.Mode || saved.Lock.Seconds < now.Seconds)
+}
