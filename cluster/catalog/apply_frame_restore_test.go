@@ -36,7 +36,7 @@ func (f *frame) restoreStep(m *messages.Restore) {
 			in := m.Entries[i]
 			if owner := f.tree(in.Tenant); in.GetRelease() != nil {
 				owner.installRelease(m, in.Path, in.GetRelease())
-			} else if name := verdictName(v); name == "DONE" || name == "ADAPTED" {
+			} else if name := verdictName(v); name == "DONE" || name == "ADAPTED" || in.GetSettings() != nil {
 				owner.install(m, in, rowBefore[*messages.FileRow](f, t.partKey(ref, in.GetFile().GetPart())))
 			}
 		}
@@ -62,6 +62,8 @@ func (t tree) install(m *messages.Restore, in *messages.BackupEntry, part *messa
 		t.mayBelow("z/", "+ value")
 	case *messages.BackupEntry_Bucket:
 		t.may(t.key("B/", strings.Trim(in.Path, "/")), "*")
+	case *messages.BackupEntry_Encoding:
+		t.may("C/"+in.Tenant, "*")
 	case *messages.BackupEntry_Lifecycle:
 		t.may(t.key("o/", in.Path), "*")
 	case *messages.BackupEntry_Versioning:
@@ -117,6 +119,9 @@ func (t tree) installRelease(m *messages.Restore, dir string, saved *messages.Re
 	}
 	r.Directory = dir
 	t.editRecord(r, "+ release.tags release.branches")
+	if m.Overwrite && saved.Keep {
+		t.editRecord(r, "release.keep")
+	}
 	t.changeTags(&messages.ChangeRelease{Directory: dir}, release.Refs(saved)...)
 	t.may(t.idKey(dir, r.Key), "+")
 	t.mayBelow(t.key("f/", release.FilesDir(dir, r.Key)), "+")

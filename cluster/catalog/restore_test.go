@@ -317,6 +317,22 @@ func TestRestore_MovesRefsOnlyWithOverwriteAndReplacesNoRelease(t *testing.T) {
 	r.installs("EXISTS", record)
 }
 
+func TestRestore_ComparesTheKeepMarkAndTheIDOfARelease(t *testing.T) {
+	record, content := savedRelease(t)
+	r, saved := beginRestore(newRig(t), content), record.GetRelease()
+	r.installs("DONE DONE", content, record)
+	saved.Keep = true
+	r.installs("EXISTS", record)
+	assert.False(t, r.find(llm, "b").Keep)
+	r.overwrite = true
+	r.installs("DONE UNCHANGED", record, record)
+	saved.Keep = false
+	r.installs("UNCHANGED", record)
+	assert.True(t, r.find(llm, "b").Keep, "no restore removes the mark")
+	saved.Message = "another commit of the same files"
+	r.installs("EXISTS", record)
+}
+
 func TestRestore_CrossesALinkOnlyFromItsSource(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	saved := savedFile("/m/a", 900, 10)

@@ -59,3 +59,12 @@ func (c *State) RestoreRefs(e core.Entry, tenant string, r, saved *messages.Rele
 	}
 	return changed, all
 }
+
+// RestoreKeep gives a stored release the keep mark of its saved record.
+func (c *State) RestoreKeep(e core.Entry, tenant string, r *messages.Release) {
+	r.Keep = true
+	release.SetEditor(r, "")
+	c.StoreRecord(e, tenant, r)
+	c.Linker.NoteEditedRecord(e, tenant, r)
+	c.NoteRemoval(e, tenant)
+}

@@ -33,7 +33,8 @@ func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
 	return done, nil
 }
 
-// release publishes a release whose files are staged, and restores its refs. It never replaces another release.
+// release publishes a release whose files are staged, and restores its refs and its keep mark. It never replaces
+// another release.
 func (s step) release(in *messages.BackupEntry) (verdict, *result) {
 	tenant, dir, saved, v := in.Tenant, in.Path, in.GetRelease(), unchanged
 	if model.CheckReleaseDirectory(dir) != nil || model.CheckReleaseName(saved.Name) != nil ||
@@ -64,6 +65,19 @@ func (s step) release(in *messages.BackupEntry) (verdict, *result) {
 	changed, all := s.RestoreRefs(s.e, tenant, r, saved, s.m.Overwrite)
 	if changed {
 		v = done
+	}
+	if s.Since(model.Version02) {
+		switch {
+		case !saved.Keep || r.Keep: // like a stronger lock, a newer mark is no difference
+		case s.m.Overwrite:
+			s.RestoreKeep(s.e, tenant, r)
+			v = done
+		default:
+			all = false
+		}
+		// The same files with another parent or message have another id. The saved id itself cannot be compared,
+		// because it belongs to the saved directory.
+		all = all && r.Parent == saved.Parent && r.Message == saved.Message
 	}
 	switch {
 	case !saved.Current || r.Current:

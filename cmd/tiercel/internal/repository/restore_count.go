@@ -27,12 +27,14 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 		what := "the cluster has another one"
 		switch {
 		case isRelease:
-			r.Kept, what = r.Kept+1, "another release has its name or one of its refs, or is the current one"
+			r.Kept++
+			what = "it has lost its keep mark, or another release has its name or one of its refs, " +
+				"or is the current one"
 		case f != nil:
 			r.Kept++
 		case it.GetSettings() != nil:
-			r.Note("warning: some saved settings protect files less than those of this cluster, and are not restored; " +
-				"check 'tiercel tier' and 'tiercel config'")
+			r.Note("warning: some saved settings protect files less than those of this cluster, and are not " +
+				"restored; check 'tiercel tier' and 'tiercel config'")
 			return
 		case it.GetAccess() != nil:
 			r.otherOwner[access.RowKey(it.GetAccess())] = true
