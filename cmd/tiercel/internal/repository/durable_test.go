@@ -50,6 +50,24 @@ func TestExtract_SyncsEachFileBeforeItsRenameAndThenTheDirectories(t *testing.T)
 	assert.ElementsMatch(t, []string{filepath.Dir(dir), dir, dir + "/d", dir + "/d/e"}, syncedDirs)
 }
 
+func TestExtract_LeavesTheUnfinishedFileOfAnotherRunAlone(t *testing.T) {
+	g, dir := newRig(t, startNode(t)), t.TempDir()
+	want := g.saved[g.save(files{"a": "content"})]
+	original := syncFile
+	defer func() { syncFile = original }()
+	syncFile = func(f *os.File) error { // the first run has written its file, and not yet renamed it
+		syncFile = original
+		second, err := g.extract(dir)
+		assert.NoError(t, err)
+		assert.EqualValues(t, 1, second.Files)
+		return original(f)
+	}
+	first, err := g.extract(dir)
+	require.NoError(t, err)
+	assert.Zero(t, first.Failed, g.notes)
+	assert.Equal(t, want, readDir(t, dir))
+}
+
 func TestCreate_LocksReusedPacksAsLongAsItsManifest(t *testing.T) {
 	const key = "tiercel-dev"
 	ctx, g, service := t.Context(), newRig(t, startNode(t)), startNode(t, "--s3=127.0.0.1:0").s3

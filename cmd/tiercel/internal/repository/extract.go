@@ -56,9 +56,10 @@ type extracting struct {
 
 // writtenFile is a complete file under its unfinished name.
 type writtenFile struct {
-	entry *messages.BackupEntry
-	file  *os.File
-	err   error
+	entry   *messages.BackupEntry
+	file    *os.File
+	partial string
+	err     error
 }
 
 const (
@@ -100,7 +101,7 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 		return err
 	}, x.load, x.consume)
 	if x.file != nil {
-		_, _ = x.file.Close(), root.Remove(x.partial) // the next run replaces it
+		_, _ = root.Remove(x.partial), x.file.Close() // the next run replaces it
 	}
 	err = cmp.Or(err, x.install(), x.syncDirs(dir))
 	x.Failed += lost
@@ -121,11 +122,6 @@ func isPlain(e *messages.BackupEntry) bool {
 // nameOf returns the name of a file in the directory.
 func (x *extracting) nameOf(e *messages.BackupEntry) string {
 	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(e.Path, x.o.Prefix), "/"), path.Base(e.Path))
-}
-
-// unfinishedName is the same in each run, so that a killed one leaves nothing behind.
-func unfinishedName(name string) string {
-	return path.Join(path.Dir(name), transfer.TemporaryName(release.Hash(name)))
 }
 
 func (x *extracting) produce(e *messages.BackupEntry, add func(*piece) error) error {
@@ -243,7 +239,7 @@ func (x *extracting) consume(p *piece) error {
 		return nil
 	}
 	x.Progress.Done()
-	w := writtenFile{p.entry, x.file, x.failure}
+	w := writtenFile{p.entry, x.file, x.partial, x.failure}
 	if x.file, x.failure = nil, nil; w.err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
 		w.err = errors.New("its content does not have the saved size and checksum")
 	}
@@ -261,9 +257,8 @@ func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
 	if err := x.root.MkdirAll(path.Dir(name), 0o777); err != nil {
 		return err
 	}
-	_ = x.root.Remove(unfinishedName(name)) // of a killed run; otherwise the next line fails
-	x.file, err = x.root.OpenFile(unfinishedName(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	x.partial, x.size, x.crc = unfinishedName(name), 0, 0
+	x.file, x.partial, err = transfer.CreateTemporary(x.root, path.Dir(name), release.Hash(name), mode)
+	x.size, x.crc = 0, 0
 	return err
 }
 
@@ -274,20 +269,21 @@ func (x *extracting) install() (full error) {
 		if w := &x.written[i]; w.err == nil {
 			syncing.Go(func() {
 				at := modifiedAt(w.entry.GetFile().Attributes)
-				w.err = cmp.Or(x.root.Chtimes(unfinishedName(x.nameOf(w.entry)), time.Time{}, at), syncFile(w.file))
+				w.err = cmp.Or(x.root.Chtimes(w.partial, time.Time{}, at), syncFile(w.file))
 			})
 		}
 	}
 	syncing.Wait()
 	for _, w := range x.written {
-		name := x.nameOf(w.entry)
 		if w.file != nil {
-			if w.err = cmp.Or(w.err, w.file.Close()); w.err == nil {
-				w.err = x.root.Rename(unfinishedName(name), name)
+			if w.err == nil {
+				w.err = x.root.Rename(w.partial, x.nameOf(w.entry))
 			}
 			if w.err != nil {
-				_ = x.root.Remove(unfinishedName(name)) // the first error matters
+				_ = x.root.Remove(w.partial) // the first error matters
 			}
+			// Closing comes last, because it releases the lock on the unfinished name.
+			w.err = cmp.Or(w.err, w.file.Close())
 		}
 		if errors.Is(w.err, syscall.ENOSPC) {
 			full = w.err

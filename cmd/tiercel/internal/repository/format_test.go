@@ -18,7 +18,9 @@ import (
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/messages"
 	"tiercel/messages/messagetest"
 )
@@ -89,7 +91,8 @@ func extractForged(t *testing.T, entries []byte) (Tally, error) {
 	parent := t.TempDir()
 	dir, victim := filepath.Join(parent, "dir"), filepath.Join(parent, "victim")
 	require.NoError(t, cmp.Or(os.Mkdir(dir, 0o700), os.WriteFile(victim, []byte("intact"), 0o600)))
-	for name, to := range (files{"up": "..", "absolute": parent, "link": victim, unfinishedName("plain"): victim}) {
+	unfinished := transfer.TemporaryName(release.Hash("plain"))
+	for name, to := range (files{"up": "..", "absolute": parent, "link": victim, unfinished: victim}) {
 		require.NoError(t, os.Symlink(to, filepath.Join(dir, name)))
 	}
 	g, leaf := newRig(t, nil), compressor().EncodeAll(entries, []byte{0})

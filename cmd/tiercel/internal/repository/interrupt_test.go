@@ -16,7 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cmd/tiercel/internal/target"
+	"tiercel/cmd/tiercel/internal/transfer"
 	"tiercel/httpapi/api"
 )
 
@@ -144,7 +146,8 @@ func TestExtract_KilledAtEveryStepContinues(t *testing.T) {
 	want := base.saved[base.save(files{"d/b": "content of b"})]
 	base.everyKill(func(t *testing.T, g, killed rig) {
 		dir := t.TempDir()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, unfinishedName("a")), []byte("cont"), 0o600))
+		abandoned := filepath.Join(dir, transfer.TemporaryName(release.Hash("a")))
+		require.NoError(t, os.WriteFile(abandoned, []byte("cont"), 0o600))
 		first, _ := killed.extract(dir)
 		assert.Zero(t, first.Failed, "an outage is not damage")
 		again, err := g.extract(dir)

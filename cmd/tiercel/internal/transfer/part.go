@@ -137,7 +137,7 @@ func reopenPart(t target, file api.File, dir string) (*part, error) {
 	if p.file, err = p.root.OpenFile(p.name, os.O_CREATE|os.O_RDWR, t.partMode()); err != nil {
 		return nil, fmt.Errorf("cannot open %s: %w", shown(filepath.Join(p.root.Name(), p.name)), plain(err))
 	}
-	mine, err := p.lock()
+	mine, err := lockTemporary(p.root, p.name, p.file)
 	if err == nil && mine {
 		err = p.measure(file)
 	}
@@ -170,23 +170,6 @@ func removeOtherVersions(root *os.Root, dir, prefix, except string) {
 		}
 		_ = f.Close()
 	}
-}
-
-// lock makes sure that this process alone writes the part, and that it still
-// has its name: another may have finished it meanwhile.
-func (p *part) lock() (bool, error) {
-	if ok, err := platform.TryLock(p.file); err != nil || !ok {
-		return false, err
-	}
-	held, err := p.file.Stat()
-	if err != nil {
-		return false, err
-	}
-	named, err := p.root.Lstat(p.name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil && os.SameFile(held, named), err
 }
 
 // measure reads the existing part to get the length and checksum from which to resume.

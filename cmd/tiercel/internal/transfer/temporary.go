@@ -1,10 +1,15 @@
 package transfer
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"tiercel/internal/platform"
 )
 
 // Commands that write local files keep unfinished ones in the same directory, under names that are the same in each
@@ -19,6 +24,60 @@ const (
 
 // TemporaryName returns a reserved name for an unfinished file or directory.
 func TemporaryName(id string) string { return temporaryPrefix + id + partSuffix }
+
+// CreateTemporary creates and locks an empty file in dir, and returns it with its name. The name follows from id, so
+// the file replaces what a killed run has left. If another process is writing that file, the name gets a number.
+// Closing the file releases the lock, so the caller must rename or remove it first.
+func CreateTemporary(root *os.Root, dir, id string, mode fs.FileMode) (*os.File, string, error) {
+	name := filepath.Join(dir, TemporaryName(id))
+	for n := 1; ; n++ {
+		removeAbandoned(root, name)
+		f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+		if err == nil {
+			// Until it is locked, another process can take the file for an abandoned one. On a file system without
+			// locks none does, so an error is harmless.
+			if mine, err := lockTemporary(root, name, f); mine || err != nil {
+				return f, name, nil
+			}
+			_ = f.Close() // the other process removes it
+		} else if !errors.Is(err, fs.ErrExist) {
+			return nil, "", err
+		}
+		name = filepath.Join(dir, TemporaryName(fmt.Sprint(id, "-", n)))
+	}
+}
+
+// removeAbandoned removes a temporary file, unless another process is writing it. It ignores errors.
+func removeAbandoned(root *os.Root, name string) {
+	f, err := root.OpenFile(name, os.O_RDWR|platform.OpenPlain, 0) // NFS locks only files that are open for writing
+	if errors.Is(err, fs.ErrPermission) {
+		f, err = root.OpenFile(name, os.O_RDONLY|platform.OpenPlain, 0)
+	}
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if mine, _ := lockTemporary(root, name, f); mine {
+		_ = root.Remove(name)
+	}
+}
+
+// lockTemporary reports whether this process alone writes an open file, and the file still has its name: another
+// process may have finished it meanwhile.
+func lockTemporary(root *os.Root, name string, f *os.File) (bool, error) {
+	if ok, err := platform.TryLock(f); err != nil || !ok {
+		return false, err
+	}
+	held, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	named, err := root.Lstat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && os.SameFile(held, named), err
+}
 
 // isTemporary reports whether some file system takes one element of a path for a reserved name.
 func isTemporary(element string) bool {
