@@ -21,6 +21,7 @@ const (
 	maxRangeBytes   = 16 << 20
 	maxWrappedBytes = 1 << 20
 	maxCachedKeys   = 4096
+	maxProbedBlobs  = 4 // of a range that cannot be read
 	indexReaders    = 8
 )
 
@@ -186,7 +187,7 @@ func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) 
 	if err == nil {
 		data = make([]byte, length)
 		err = b.read(ctx, name, data, first.Offset)
-		if isDamage(err) && len(pieces) > 1 && b.read(ctx, name, make([]byte, 1), 0) == nil { // some may be intact
+		if isDamage(err) && len(pieces) > 1 && b.mayHaveIntact(ctx, name, pieces) {
 			return cmp.Or(b.readInPlace(ctx, pieces[:len(pieces)/2]), b.readInPlace(ctx, pieces[len(pieces)/2:]))
 		}
 	}
@@ -207,6 +208,22 @@ func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) 
 		}
 	}
 	return nil
+}
+
+// mayHaveIntact reports whether a range of two or more blobs that has failed is worth reading in halves. It probes a
+// few bytes, so that a missing or wholly unreadable pack does not cost a request for each blob. The probes include the
+// first and the last blob, so a single damaged region never hides an intact one.
+func (b *Backup) mayHaveIntact(ctx context.Context, name string, pieces []*piece) bool {
+	// Another error than damage proves nothing about the pack. The reads of the halves report it.
+	isLost := func(offset uint64) bool { return isDamage(b.read(ctx, name, make([]byte, 1), offset)) }
+	probes := min(len(pieces), maxProbedBlobs)
+	for i := range probes {
+		blob := pieces[i*(len(pieces)-1)/(probes-1)].record.Blob
+		if !isLost(blob.Offset + uint64(max(blob.Bytes, 1)) - 1) {
+			return true
+		}
+	}
+	return !isLost(0)
 }
 
 // cipherOf returns the cipher of a pack, or nil if the backup is not encrypted.
