@@ -13,8 +13,6 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/access"
-	"tiercel/cluster/catalog/guard"
-	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -57,6 +55,7 @@ type item struct {
 	*messages.BackupEntry
 	records []*messages.BackupFile_Record
 	named   bool // the scope is exactly this file
+	counted bool // it has its final verdict
 }
 
 // restoring is the state of Restore.
@@ -123,8 +122,7 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, o RestoreO
 }
 
 func (r *restoring) begin(ctx context.Context) error {
-	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: r.contents.NewestVersion}
-	if _, err := r.step(ctx, begin); err != nil {
+	if err := r.openUpload(ctx); err != nil {
 		return err
 	}
 	if r.o.Scope == (Scope{}) {
@@ -246,87 +244,6 @@ func (r *restoring) moveOutOfReserved(e *messages.BackupEntry) {
 	to := model.LostFoundDir + e.Path[1:]
 	r.Note("%s goes to %s, because %s is reserved", describe(e), to, model.RecordsDir)
 	e.Path, e.GetFile().Attributes.Public = to, false
-}
-
-// flush sends the content that the cluster lacks, and installs the batch.
-func (r *restoring) flush(ctx context.Context) error {
-	batch, ended := r.batch, map[*item]bool{}
-	r.batch, r.bytes, r.content = nil, 0, 0
-	var needed []*item
-	files := slices.DeleteFunc(slices.Clone(batch), func(it *item) bool { return it.GetFile() == nil })
-	err := r.decide(ctx, messages.Restore_COMPARE, files, func(it *item, v messages.RestoreVerdict, why string) {
-		if v == messages.RestoreVerdict_RESTORE_NEEDED {
-			needed = append(needed, it)
-			return
-		}
-		ended[it] = true
-		r.Progress.Moved(int64(it.GetFile().Attributes.SizeBytes))
-		r.count(it, v, why)
-	})
-	if err != nil {
-		return err
-	}
-	hasEnded := func(it *item) bool { return ended[it] }
-	if r.mayMix() {
-		held, err := r.holdBack(ctx, needed)
-		if err != nil {
-			return err
-		}
-		for _, it := range held {
-			ended[it] = true
-		}
-	}
-	if err := r.sendContent(ctx, slices.DeleteFunc(needed, hasEnded), func(it *item, failure error) {
-		ended[it] = true
-		r.count(it, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(failure))
-	}); err != nil {
-		return err
-	}
-	batch = slices.DeleteFunc(batch, hasEnded)
-	if err := r.keepCurrent(ctx, batch); err != nil {
-		return err
-	}
-	return r.decide(ctx, messages.Restore_INSTALL, batch, r.count)
-}
-
-// decide repeats a command until each item has its verdict.
-func (r *restoring) decide(
-	ctx context.Context, action messages.Restore_Action, items []*item,
-	then func(it *item, v messages.RestoreVerdict, refusal string),
-) error {
-	for most := batchEntries; len(items) > 0; {
-		m := &messages.Restore{Action: action}
-		for _, it := range items[:min(most, len(items))] {
-			m.Entries = append(m.Entries, it.BackupEntry)
-		}
-		res, err := r.step(ctx, m)
-		if err != nil || res == nil || len(res.Verdicts) > len(items) {
-			return cmp.Or(err, errAnswer)
-		}
-		r.Paused, most = res.Id > 0, 2*len(res.Verdicts)+1 // entries without a verdict only fill the log
-		if len(res.Verdicts) == 0 {                        // a release is being published
-			time.Sleep(busyPause)
-		}
-		why := refusal.Explain(&messages.CommandResult{Code: res.Refusal.GetCode(), Details: res.Refusal.GetDetails()})
-		for i, v := range res.Verdicts {
-			if guard.Retained.On(res, i) {
-				r.Retained++
-			}
-			if guard.Private.On(res, i) {
-				r.Private++
-			}
-			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
-				then(items[0], v, why.Message)
-				items = items[1:]
-			} else if err := r.hash(ctx, items[0].GetFile().GetPart()); concernsOneFile(err) {
-				then(items[0], messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(err))
-				items = items[1:]
-			} else if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // restoreQuota sets the limits of a tenant that has none. They come last, because a tenant may have been above them.

@@ -10,6 +10,7 @@ import (
 
 // count records the final verdict on an item.
 func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
+	it.counted = true
 	f, isRelease := it.GetFile(), it.GetRelease() != nil
 	if f != nil {
 		r.Progress.Done()

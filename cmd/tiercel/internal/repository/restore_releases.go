@@ -241,8 +241,8 @@ func (r *restoring) obstacleTo(ctx context.Context, e *messages.BackupEntry) (fo
 	return found, nil
 }
 
-// holdBack counts the needed files that would mix two releases as kept, and returns them.
-func (r *restoring) holdBack(ctx context.Context, needed []*item) (held []*item, _ error) {
+// holdBack counts the needed files that would mix two releases as kept.
+func (r *restoring) holdBack(ctx context.Context, needed []*item) error {
 	var obstacles []obstacle
 	blocked := map[obstacle][]*item{}
 	for _, it := range needed {
@@ -251,7 +251,7 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) (held []*item,
 		}
 		o, err := r.obstacleTo(ctx, it.BackupEntry)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if o.text == "" {
 			continue
@@ -270,9 +270,10 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) (held []*item,
 			items, err = withoutPresent(ctx, client.InRelease(o.release), items)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, it := range items {
+			it.counted = true
 			r.Kept++
 			r.Progress.Moved(int64(it.GetFile().Attributes.SizeBytes))
 			r.Progress.Done()
@@ -280,9 +281,8 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) (held []*item,
 				"name only this file with --prefix and add --overwrite",
 				describe(it.BackupEntry), o.text)
 		}
-		held = append(held, items...)
 	}
-	return held, nil
+	return nil
 }
 
 // withoutPresent returns those of at most batchEntries files that a client does not find with their saved content.
