@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -75,6 +76,7 @@ type restoring struct {
 	otherOwner map[string]bool                     // principals whose name another one has now
 	places     map[place]*releasesAt
 	newIDs     map[string]string // with Into: of the releases, by their old ids
+	blocked    sync.Map          // for each storageClass that the cluster does not take, the error
 }
 
 // Restore writes a backup into a running cluster. Entries that fail are named and counted, and are no error. After an

@@ -3,7 +3,6 @@ package repository
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -13,8 +12,6 @@ import (
 	"tiercel/cluster/keys"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cluster/settings"
-	"tiercel/internal/data/backups"
 	"tiercel/messages"
 )
 
@@ -152,41 +149,6 @@ func (r *restoring) sendRecords(ctx context.Context, files []*item) (map[string]
 		r.Progress.Moved(int64(p.weight()))
 		return nil
 	})
-}
-
-// store copies records from the target to the cluster.
-func (r *restoring) store(ctx context.Context, pieces []*piece) error {
-	if err := r.readPieces(ctx, pieces); err != nil {
-		return err
-	}
-	m, bytes, codedFrom := &messages.RestoreRecords{Name: r.name}, 0, settings.Defaults().ErasureMinBytes
-	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.err != nil })
-	for _, p := range pieces {
-		row, rule := p.entry.GetFile().Attributes, encoding.For(r.rules[p.entry.Tenant], p.entry.Path)
-		record := &messages.RestoreRecords_Record{
-			Part: partOf(p.entry, p.record), Tenant: p.entry.Tenant, Encoding: p.record.Encoding,
-			Piece: &messages.LinkPiece{Body: p.body, Crc32C: backups.Checksum(p.body)},
-			File:  &messages.FileRow{Tier: row.Tier, SizeBytes: row.SizeBytes, Encryption: row.Encryption},
-			Rule:  &messages.EncodingRule{Compress: rule.GetCompress()},
-		}
-		if row.SizeBytes >= codedFrom { // with a lower setting, a conversion follows
-			record.Rule.Erasure = rule.GetErasure()
-		}
-		m.Records, bytes = append(m.Records, record), bytes+len(p.body)
-	}
-	if bytes == 0 {
-		return nil
-	}
-	answer, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Store{Store: m}}, bytes)
-	if err != nil || len(answer.Pieces) != len(pieces) {
-		return cmp.Or(err, errAnswer)
-	}
-	for i, outcome := range answer.Pieces {
-		if outcome.Error != "" {
-			pieces[i].err = errors.New(outcome.Error)
-		}
-	}
-	return nil
 }
 
 // join builds the part of a file with several records.

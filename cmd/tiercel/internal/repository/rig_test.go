@@ -126,6 +126,7 @@ type stored struct {
 	deletes int // except for leases
 
 	readRecords, sentBytes, renewals atomic.Int64 // in calls that a node has answered
+	rejectedCalls                    atomic.Int64 // because of rig.full
 }
 
 // rig runs commands. It is their target, in which all objects are old, and their proxy to a node.
@@ -137,6 +138,7 @@ type rig struct {
 	key     *age.HybridIdentity // or nil
 	signing []byte              // or nil
 	garbled string              // the proxy damages this content in responses
+	full    uint32              // the proxy rejects the records of this tier
 	saved   map[string]files    // by the id of the backup
 }
 
@@ -221,6 +223,15 @@ func (g rig) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	if len(body) > 0 {
 		out.Body = io.NopCloser(bytes.NewReader(body))
 		_ = messages.DecodeLink(body, m, func(int64) error { return nil }) // other requests are not counted
+	}
+	if slices.ContainsFunc(m.GetStore().GetRecords(), func(r *messages.RestoreRecords_Record) bool {
+		return r.File.Tier == g.full
+	}) {
+		g.rejectedCalls.Add(1)
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusInsufficientStorage)
+		_, _ = io.WriteString(w, `{"error":{"code":"cluster_full","message":"no space"}}`)
+		return
 	}
 	var resp *http.Response
 	if err := g.fault("request "+in.URL.Path, func() (err error) {
