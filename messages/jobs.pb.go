@@ -79,7 +79,7 @@ type JobWork struct {
 	Quarantined    []*JobQuarantine       `protobuf:"bytes,6,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
 	Done           bool                   `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"` // nothing is left to do
 	Targets        []*ScrubTarget         `protobuf:"bytes,8,rep,name=targets,proto3" json:"targets,omitempty"`
-	AdoptBelow     uint64                 `protobuf:"varint,9,opt,name=adopt_below,json=adoptBelow,proto3" json:"adopt_below,omitempty"` // unused
+	AdoptBelow     uint64                 `protobuf:"varint,9,opt,name=adopt_below,json=adoptBelow,proto3" json:"adopt_below,omitempty"` // unused since 0.2; the schema of 0.1.0 has it
 	Cluster        *ClusterRow            `protobuf:"bytes,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
