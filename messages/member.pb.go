@@ -286,7 +286,7 @@ type Greet struct {
 	Boot          uint64                 `protobuf:"varint,9,opt,name=boot,proto3" json:"boot,omitempty"` // random per process
 	Worker        *WorkerRow             `protobuf:"bytes,10,opt,name=worker,proto3" json:"worker,omitempty"`
 	Roster        uint64                 `protobuf:"varint,11,opt,name=roster,proto3" json:"roster,omitempty"`          // only peers that changed after this are wanted
-	Predecessor   string                 `protobuf:"bytes,12,opt,name=predecessor,proto3" json:"predecessor,omitempty"` // the former id of a node that has taken a new one
+	Predecessor   string                 `protobuf:"bytes,12,opt,name=predecessor,proto3" json:"predecessor,omitempty"` // the former id of a node that a takeover has left behind
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

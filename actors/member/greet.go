@@ -55,13 +55,16 @@ func (m *Member) greet(ctx *runtime.Context) *messages.Greet {
 	if newest.Less(id.HighestEpoch) {
 		newest = id.HighestEpoch
 	}
-	return &messages.Greet{
+	greet := &messages.Greet{
 		Header:    &messages.Header{EpochGeneration: newest.Generation, EpochTerm: newest.Term},
 		ClusterId: string(id.Cluster()), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
 		Address: ctx.Runtime().Address(), RaftId: id.RaftID,
 		Generation: id.Generation, Boot: m.cfg.Boot, Worker: m.worker(ctx, &id), Roster: m.rosterSync.known,
-		Predecessor: string(id.Predecessor),
 	}
+	if id.EndsPredecessor {
+		greet.Predecessor = string(id.Predecessor)
+	}
+	return greet
 }
 
 // worker returns this worker's row for the catalog.

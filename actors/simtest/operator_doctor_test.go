@@ -270,7 +270,7 @@ func (d *disaster) recover(words []string) (*recovery.Report, error) {
 	}
 	d.story.count("recover")
 	if report.Dirs[0].Node != first.name {
-		d.story.count("removed founder")
+		d.story.count("removed first voter")
 		delete(d.fates, first) // its disks are in use again
 		first = d.story.succeed(first, opt.Dirs[0].FS.(*vfs.MemFS))
 		first.turnOff(false)

@@ -95,7 +95,7 @@ func TestStory_AClusterIsRecoveredFromARemovedNodeAlone(t *testing.T) {
 			d.bringBack()
 			d.check()
 		}
-		recovered += d.story.fired["removed founder"]
+		recovered += d.story.fired["removed first voter"]
 	}
 }
 

@@ -95,3 +95,25 @@ func TestStory_AMasterThatWasRolledBackDoesNotLeadWithoutItsStandby(t *testing.T
 	p.waitReady()
 	require.Equal(t, "new", p.value("/models/new"))
 }
+
+// Only tier 1 waits for the standby, so one that answers may still lack acknowledged writes.
+func TestStory_AMasterThatWasRolledBackDoesNotLeadWithAStandbyThatIsBehind(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6106, Nodes: 2, Disks: 2})
+	p.story.world.Run(3 * time.Second)
+	h, standby := p.story.master(), p.story.standby()
+	p.host = h
+	old := h.copyDisk()
+	standby.turnOff(false)
+	p.story.world.Run(5 * time.Second)
+	p.sendTier("/cache/new", "new", model.TierRebuildable)
+	p.story.world.Run(3 * time.Second)
+	h.turnOff(false)
+	h.node.ReplaceDisk(old.disk, old.incarnation)
+	h.index.close()
+	h.epoch, h.index, p.story.watch = model.Epoch{}, storedIndex{}, newWatched()
+
+	standby.turnOn()
+	h.node.Restart()
+	require.True(t, p.story.world.RunUntil(func() bool { return !h.node.Up() }, time.Minute), "it has started")
+	require.ErrorContains(t, h.node.Halted(), "the standby lacks them, too")
+}

@@ -78,3 +78,16 @@ func TestRestore_WeakensNoInheritedRuleThatFilesRelyOn(t *testing.T) {
 	r.overwrite = true
 	r.installs("DONE DONE", suspended("/a/used/"), encoded("/a/used/", false))
 }
+
+func TestRestore_ABucketDoesNotPublishTheFilesThatItFinds(t *testing.T) {
+	public := func(dir string) *messages.BackupEntry {
+		kind := &messages.BackupEntry_Bucket{Bucket: &messages.BucketRow{PublicRead: true, CreatedUnixMs: 1}}
+		return &messages.BackupEntry{Tenant: "default", Path: dir, Kind: kind}
+	}
+	r := beginRestore(newRig(t))
+	r.mustDo(r.put("/used/secret", 5))
+	r.installs("ADAPTED DONE", public("/used/"), public("/empty/"))
+	r.installs("EXISTS UNCHANGED", public("/used/"), public("/empty/"))
+	r.overwrite = true
+	r.installs("DONE", public("/used/"))
+}

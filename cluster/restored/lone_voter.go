@@ -56,18 +56,21 @@ func (a *LoneVoter) Finish(conf *raftpb.ConfState, nodes map[uint64]model.NodeID
 	return silent
 }
 
-// CheckEnd returns an error after the wait if the log, which ends at last, is known to have lost entries, and no
-// learner has answered. The voter must not lead then. The lost entries may have removed the standby, so nothing would
-// replay them, and the outdated catalog would discard the volumes that they have created.
+// CheckEnd returns an error after the wait if the log, which ends at last, still lacks entries that it is known to have
+// had. The voter must not lead then: its outdated catalog would discard the content of those entries, which a recovery
+// can save. That also holds if the standby is silent, because the lost entries may have removed it.
 func (a *LoneVoter) CheckEnd(last uint64) error {
-	if last >= a.marked || len(a.done) > 0 {
+	if last >= a.marked {
 		return nil
 	}
+	standby := "does not answer. Start the standby, then this node. If it is lost or was removed,"
+	if len(a.done) > 0 {
+		standby = "lacks them, too. Stop the standby;"
+	}
 	return model.Errorf(model.CodeUnavailable, "open log",
-		"log/ has lost acknowledged changes: it ends at entry %d, but had reached %d, and the standby does not "+
-			"answer. Start the standby, then this node. If the standby is lost or was removed, `tiercel recover "+
-			"--discard-log --data-dir DIR --yes` restores the changes from the commit journal and the volumes",
-		last, a.marked)
+		"log/ has lost acknowledged changes: it ends at entry %d, but had reached %d, and the standby %s "+
+			"`tiercel recover --discard-log --data-dir DIR --yes` restores the changes from the commit journal and "+
+			"the volumes", last, a.marked, standby)
 }
 
 // Missing is the learner's side. It reports whether the voter that sent req lacks entries of this log, and whether the

@@ -70,8 +70,11 @@ type NodeFile struct {
 	ReplacedFrom uint64 `yaml:"replaced_from,omitempty"`
 	// DisksOf is the cluster of the volumes that a node had before it was admitted. The node joins no other.
 	DisksOf model.ClusterID `yaml:"disks_of,omitempty"`
-	// Predecessor is the node whose volumes this one has kept, or "". Its membership ends when this one joins.
+	// Predecessor is the node whose volumes this one has kept, or "".
 	Predecessor model.NodeID `yaml:"predecessor,omitempty"`
+	// EndsPredecessor is true if a takeover has left the predecessor behind, so that its membership may end when this
+	// node joins. It is false if an operator has asked for the new id, perhaps on a copy of a member's directory.
+	EndsPredecessor bool `yaml:"ends_predecessor,omitempty"`
 	// Mounts and Disks are replaced, never changed in place. Disks is ascending by id.
 	Mounts []Mount     `yaml:"mounts,omitempty"`
 	Disks  []KnownDisk `yaml:"disks,omitempty"`

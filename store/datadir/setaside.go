@@ -59,6 +59,7 @@ func (d *Dir) setAside(random io.Reader) error {
 	if err != nil {
 		return err
 	}
+	next.EndsPredecessor = true
 	d.node = next
 	d.aside = &Aside{Dir: target, Node: old.NodeID, Superseded: old.SupersededBy}
 	return nil

@@ -70,6 +70,7 @@ func TestSetAside_KeepsEverythingAndMakesANewNode(t *testing.T) {
 		assert.Empty(t, d.node.ClusterID)
 		assert.Equal(t, old.Peers, d.node.Peers)
 		assert.Equal(t, old.NodeID, d.node.Predecessor)
+		assert.True(t, d.node.EndsPredecessor)
 		assert.Equal(t, old.ClusterID, d.node.Cluster(), "its volumes must not reach another cluster")
 		requireVolumesInPlace(t, fsys)
 		for _, name := range superseding {

@@ -106,3 +106,19 @@ func (s step) weakensVersioning(in *messages.BackupEntry) bool {
 	now, _ := s.earlierDefault(in.Tenant, in.Path)
 	return saved.Lock != nil && now.GetMode() != 0 && (saved.Lock.Mode != now.Mode || saved.Lock.Seconds < now.Seconds)
 }
+
+// blockAll is the public access block of an S3 bucket that lets no anonymous request in.
+const blockAll = `<PublicAccessBlockConfiguration>` +
+	`<BlockPublicAcls>true</BlockPublicAcls><IgnorePublicAcls>true</IgnorePublicAcls>` +
+	`<BlockPublicPolicy>true</BlockPublicPolicy><RestrictPublicBuckets>true</RestrictPublicBuckets>` +
+	`</PublicAccessBlockConfiguration>`
+
+// blockPublicAccess keeps a saved bucket from publishing files that were stored in its directory after the backup. It
+// reports whether it has changed the row. The policy itself must return, because it may also deny access.
+func blockPublicAccess(saved *messages.BucketRow) bool {
+	if (saved.Policy == "" && !saved.PublicRead) || saved.PublicAccessBlock == blockAll {
+		return false
+	}
+	saved.PublicAccessBlock = blockAll
+	return true
+}

@@ -41,7 +41,11 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
 	}
-	return done, s.ChangeBucket(s.e, &messages.ChangeBucket{Tenant: in.Tenant, Name: name, Row: saved})
+	v := done
+	if s.protects(in) && blockPublicAccess(saved) {
+		v = adapted
+	}
+	return v, s.ChangeBucket(s.e, &messages.ChangeBucket{Tenant: in.Tenant, Name: name, Row: saved})
 }
 
 func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {

@@ -6,9 +6,9 @@ import (
 )
 
 // A takeover or a recovery skips a RecoveryGap of volume ids and replica generations, which covers all that the lost
-// entries of its own generation have used. But its catalog may also have missed another takeover or recovery, which has
-// skipped the same gap. No larger gap helps, because both follow the same rule. The numbers of that missed generation
-// then lie between those of this log, or above them. The random skips of the masters keep the two apart
+// entries of the same generation have used. But its catalog may also have missed another takeover or recovery, which
+// has skipped the same gap. No larger gap helps, because both follow the same rule. The numbers of that missed
+// generation then lie between those of this log, or above them. The random skips of the masters keep the two apart
 // (generations.go), so a number that this log has not given identifies a copy of the missed generation. Such a copy is
 // adopted and scanned like any other from before the recovery.
 

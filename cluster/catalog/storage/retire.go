@@ -27,7 +27,7 @@ func (c *State) RetireVolume(e core.Entry, retire *messages.RetireVolume) *messa
 	return volumeResult(v.Row)
 }
 
-// Unretire makes a volume a sealed one again, so that the recovery scan can add its records to the live ones.
+// Unretire returns a volume to the state SEALED, so that the recovery scan can add its records to the live ones.
 func Unretire(row *messages.VolumeRow) {
 	row.State = messages.VolumeState_SEALED
 	row.RetiredAt, row.Merging = 0, false

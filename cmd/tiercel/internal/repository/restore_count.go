@@ -65,6 +65,9 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 		}
 	case it.GetAccess() != nil && access.Suspendable(access.KindOf(it.GetAccess())):
 		r.Credentials++
+	case adapted && it.GetBucket() != nil:
+		r.Note("warning: %s had files already, so it is restored with its public access blocked; check its policy "+
+			"and those files before you delete the block", describe(it.BackupEntry))
 	case adapted:
 		r.Note("warning: this cluster lacks the hosts or the licence for some saved settings; " +
 			"check 'tiercel tier' and 'tiercel config'")

@@ -37,7 +37,7 @@ func CreateTemporary(root *os.Root, dir, id string, mode fs.FileMode) (*os.File,
 			// Until it is locked, another process can take the file for an abandoned one. On a file system without
 			// locks none does, so an error is harmless.
 			if mine, err := lockTemporary(root, name, f); mine || err != nil {
-				return f, name, nil
+				return f, name, nil //nolint:nilerr // see above
 			}
 			_ = f.Close() // the other process removes it
 		} else if !errors.Is(err, fs.ErrExist) {
