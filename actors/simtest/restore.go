@@ -58,7 +58,8 @@ func (s *story) putLogBack(h *host, old diskState) {
 
 // restoreMastersLog rolls back the log of the only voter, at a moment when its standby has caught up. The earlier log
 // must already list the standby. Otherwise the master would lead without consulting it, and the standby would have to
-// replay the newer changes.
+// replay the newer changes. If the standby lacked entries, the master would exit and need an operator; scripted tests
+// cover that.
 func (s *story) restoreMastersLog() {
 	h := s.masterOrAny()
 	if !h.node.Up() || s.standby() == nil {
@@ -74,7 +75,7 @@ func (s *story) restoreMastersLog() {
 			return
 		}
 		if standby := s.standby(); standby != nil && standby.catalog != nil &&
-			standby.catalog.Applied() >= h.catalog.Applied() {
+			standby.catalog.Applied() >= max(h.catalog.Applied(), h.data.Dir.LogMark().Index) {
 			s.putLogBack(h, old)
 			return
 		}
