@@ -81,9 +81,12 @@ func (s *site) excess(disk diskSize) string {
 	}
 	var wanted, slack, used uint64
 	var volumes []string
-	live := liveBytes(c)
+	live, domains := liveBytes(c), len(s.hosts)
+	if c.Cluster().SingleHost {
+		domains = len(s.hosts[0].contentDisks())
+	}
 	for _, row := range c.Volumes() {
-		copies := uint64(min(len(s.hosts), [...]int{1: 3, 2: 2, 3: 1}[row.Tier]))
+		copies := uint64(min(domains, [...]int{1: 3, 2: 2, 3: 1}[row.Tier]))
 		if row.Scheme().Coded() {
 			copies = uint64(row.Scheme().Fragments())
 		}

@@ -151,7 +151,12 @@ func (w *twoSites) inSync() {
 func (w *twoSites) converge() (files, conflicts []*edit) {
 	w.t.Helper()
 	w.until("late calls have arrived", func() bool { return w.world.Elapsed() > w.wan.lateTill })
-	w.inSync()
+	// The sites are asked in turn, and what the second one sends last can give the first one new work.
+	for rounds, work := 0, -1; work != w.wan.work; rounds++ {
+		require.Less(w.t, rounds, 10, "the link is not silent")
+		work = w.wan.work
+		w.inSync()
+	}
 	files, tiers := w.a.contents(linkedDir)
 	others, otherTiers := w.b.contents(linkedDir)
 	require.True(w.t, slices.Equal(files, others) && slices.Equal(tiers, otherTiers), "the sites differ:\n%v\n%v",

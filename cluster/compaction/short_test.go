@@ -48,6 +48,15 @@ func TestKeeps_AConversionAwaitsOnlyAPossibleRepair(t *testing.T) {
 	}
 }
 
+func TestKeeps_AConversionAwaitsTheSpreadOfItsVolume(t *testing.T) {
+	s, row := withFollower(messages.WorkerState_HEALTHY, &messages.VolumeMember{Verified: true})
+	s.SetDisks(&messages.ClusterRow{ReplicationFactor: 2}, []string{"a", "b", "c"},
+		[]*messages.WorkerRow{{Rack: "r1"}, {Rack: "r1"}, {Rack: "r2"}})
+	assert.Zero(t, s.Keeps(row).Message().Racks)
+	row.ConvertBytes = map[uint32]int64{1: 1}
+	assert.EqualValues(t, 1, s.Keeps(row).Message().Racks, "repair may move a copy to the other rack at any time")
+}
+
 func TestNeedsSalvage_WhenThePrimaryFailedBeforeItsFollowerCaughtUp(t *testing.T) {
 	for member, want := range map[*messages.VolumeMember]bool{
 		{Fenced: true, FencedEnd: 999}: true, {Fenced: true, FencedEnd: 1000}: false, {}: false, {Job: 7}: false,

@@ -55,9 +55,9 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 	}, func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 		return !urgent || m.Damaged || durability.Holds(row, m)
 	})
-	isDown := func(m *messages.VolumeMember) bool { return s.hosts.down[m.Disk] }
-	if !urgent && len(row.ConvertBytes) > 0 && slices.ContainsFunc(row.Members, isDown) {
-		// Repair may replace that member while a conversion is in flight.
+	if !urgent && len(row.ConvertBytes) > 0 {
+		// A volume that is converted does not retire, so repair may replace a member that is down, or spread the
+		// volume, while a move is in flight.
 		if repaired, better := s.hosts.sound.Above(s.hosts.shape(formOf(row)), now); better {
 			return repaired.Survives
 		}
