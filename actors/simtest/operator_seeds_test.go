@@ -317,10 +317,15 @@ func (d *disaster) check() {
 	settled := func() bool {
 		return !slices.ContainsFunc(s.masterCatalog().Volumes(), (*messages.VolumeRow).AwaitsScan)
 	}
-	for waited := 0; waited < 90 && (len(d.compareWithDisks(d.survivors)) > 0 || !settled()); waited++ {
+	// The result must last: nothing that was rescued is deleted again. A longer copy that is reported late makes the
+	// cluster verify all copies of its volume again, so the count may start over.
+	for waited, goodFor := 0, 0; waited < 90 && goodFor <= 3; waited++ {
 		s.world.Run(time.Second)
+		goodFor++
+		if len(d.compareWithDisks(d.survivors)) > 0 || !settled() {
+			goodFor = 0
+		}
 	}
-	s.world.Run(3 * time.Second) // nothing that was rescued is deleted again
 	for _, problem := range d.compareWithDisks(d.survivors) {
 		s.violate("%s", problem)
 	}

@@ -298,7 +298,8 @@ func FuzzSnapshotDecoder(f *testing.F) {
 		if err == nil && len(again) > len(raw) {
 			t.Fatal("the pairs are more than what was unpacked")
 		}
-		if m, err := decodeMeta("fuzz", p); err == nil && !bytes.Equal(m.encode(), p) {
+		const formatBytes = 4 // a writer always states the oldest format, and a reader accepts any that it knows
+		if m, err := decodeMeta("fuzz", p); err == nil && !bytes.Equal(m.encode()[formatBytes:], p[formatBytes:]) {
 			t.Fatal("what was decoded does not encode to the same bytes")
 		}
 	})
