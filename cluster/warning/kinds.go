@@ -51,6 +51,7 @@ var (
 	IssuerUnreachable   = declare("issuer_unreachable", Warning, "tiercel access issuer ls")
 	AccessSuspended     = declare("access_suspended", Warning, "tiercel access resume --help")
 	TokenFilesDiffer    = declare("token_files_differ", Warning, "tiercel security token-file --help")
+	RevokedCredential   = declare("revoked_credential", Warning, "tiercel security token-file reinstate --help")
 	ReloadFailed        = declare("reload_failed", Warning, "")
 	Unprotected         = declare("unprotected", Warning, "tiercel security certs --help")
 	MirrorFailing       = declare("mirror_failing", Warning, "")

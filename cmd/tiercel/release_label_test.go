@@ -30,6 +30,9 @@ func aCommitIsShownByItsID(t *testing.T, p pusher) {
 		assert.NotContains(t, out, "commit-", command)
 	}
 
+	refused := user.run("release", "activate", dir, bad, "--if-current", bad).stderr
+	assert.Contains(t, refused, "is at the release '"+good+"'")
+
 	// The same change of the same parent has the same id, so only the stored names tell the two apart.
 	require.Equal(t, bad, p.commit(200, "", smallLine("a", "bad"))[:8])
 	var list api.ReleaseList

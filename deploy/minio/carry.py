@@ -197,6 +197,7 @@ class Move:
         for name in ("notification", "replication"):
             if re.search(rb"<(Rule|Queue|Topic|CloudFunction)>", self.old.setting("GET", self.bucket, name)):
                 print(f"WARNING: Tiercel has no bucket {name}; that setting stays behind")
+        print("note: MinIO does not list a/b while an object a exists; the guide says how to find such objects")
         print("prepared; next:", "carry.py verify, which copies all versions" if self.history else "rclone sync")
 
     def check_tier(self):

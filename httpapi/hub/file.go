@@ -134,5 +134,5 @@ func (c call) firstFile(r *messages.Release, prefix string) (*messages.ListedFil
 }
 
 func (c call) noEntry(r *messages.Release) error {
-	return notFound(c.Call, entryNotFound, "the release %s of %s has no %q", r.Name, r.Directory, c.path)
+	return notFound(c.Call, entryNotFound, "the release %s of %s has no %q", releases.Label(r), r.Directory, c.path)
 }

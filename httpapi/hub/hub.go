@@ -3,6 +3,7 @@ package hub
 import (
 	"tiercel/cluster/access"
 	"tiercel/httpapi/hub/card"
+	"tiercel/internal/data/releases"
 	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
@@ -37,7 +38,8 @@ func (c call) read() (err error) {
 		return err
 	}
 	if err = c.send(r); isGone(err) { // only if the release has no lease
-		return notFound(c.Call, revisionNotFound, "the release %s of %s has been deleted", r.Name, r.Directory)
+		return notFound(c.Call, revisionNotFound, "the release %s of %s has been deleted",
+			releases.Label(r), r.Directory)
 	}
 	return err
 }

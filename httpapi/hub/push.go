@@ -210,7 +210,7 @@ func (c call) commit() error {
 		c.HTTP.Response.Header.Set("X-HF-Warning", c.apiURL()+"; "+headerText(warning))
 	}
 	id := releases.CommitID(r)
-	c.AuditDetail = fmt.Sprintf("release %s (%s)", r.Name, id)
+	c.AuditDetail = fmt.Sprintf("release %s (%s)", releases.Label(r), id)
 	return c.AnswerValue(map[string]any{"success": true, "commitOid": id, "commitUrl": c.repoURL() + "/commit/" + id})
 }
 

@@ -90,7 +90,7 @@ func (c call) sendCommits(head *messages.Release) error {
 	}
 	commits := []map[string]any{}
 	for _, r := range history {
-		title, message, _ := strings.Cut(cmp.Or(r.Message, r.Name), "\n")
+		title, message, _ := strings.Cut(cmp.Or(r.Message, releases.Label(r)), "\n")
 		authors := []map[string]string{}
 		if r.Author != "" {
 			authors = append(authors, map[string]string{"user": r.Author})

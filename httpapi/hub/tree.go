@@ -65,7 +65,7 @@ func directoryEntry(r *messages.Release, path string) entry {
 // sendEntries answers with entries. Only a caller who may read a file gets its checksums, or an id that
 // is derived from them.
 func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) error {
-	last := &lastCommit{releases.CommitID(r), r.Name, createdAt(r)}
+	last := &lastCommit{releases.CommitID(r), releases.Label(r), createdAt(r)}
 	for i, e := range entries {
 		if expand {
 			entries[i].LastCommit = last

@@ -5,7 +5,6 @@ import (
 	"net"
 	"slices"
 
-	"tiercel/cluster/access"
 	"tiercel/internal/trust/certs"
 	"tiercel/internal/trust/identity"
 	"tiercel/internal/trust/issuers"
@@ -21,14 +20,9 @@ type clusterAccess struct {
 
 // openIdentity creates the node's copy of the access table.
 func (s *serving) openIdentity() {
-	cfg := identity.Config{Cluster: s.client, Env: s.env}
-	if s.secrets.tokens != nil {
-		cfg.File, cfg.FileStale = s.secrets.tokens.Table, s.tokenFileStale
-	} else if s.cfg.RootAccessKey != "" {
-		root, _ := access.NewTable(nil, s.cfg.RootKeys()...) // package config has checked the key
-		cfg.File = func() *access.Table { return root }
-	}
-	s.identity = identity.New(cfg)
+	s.identity = identity.New(identity.Config{
+		Cluster: s.client, Env: s.env, File: s.secrets.tokens.Table, FileStale: s.tokenFileStale,
+	})
 	s.issuers = issuers.New(s.env, s.identity)
 	s.identity.AddBearer(s.issuers.Identify)
 	s.publishLocal()
@@ -39,8 +33,14 @@ func (s *serving) awaitIdentity(ctx context.Context) {
 	if !s.cfg.Authenticates() {
 		return
 	}
-	if _, err := s.identity.Refresh(ctx); err != nil {
+	table, err := s.identity.Refresh(ctx)
+	if err != nil {
 		s.log.Warn("this node has not read the cluster's credentials yet", "error", err)
+		return
+	}
+	// The operator has retired a missing token file or root key, and not merely forgotten it, if others can sign in.
+	if table.HasClients() {
+		s.secrets.tokens.RevokeUnconfigured()
 	}
 }
 

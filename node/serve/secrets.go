@@ -34,7 +34,7 @@ const tokenFileLease = time.Minute
 
 // secrets holds the node's tokens, certificates, link secrets, keyring and audit log.
 type secrets struct {
-	tokens  *tokens.Live    // nil: anybody may do anything
+	tokens  *tokens.Live    // empty without a token file and a root key
 	certs   *certs.Live     // nil: plain TCP
 	managed *authority.Node // nil: certs come from files
 	local   *localnode.Node // nil: there is no local token
@@ -43,7 +43,7 @@ type secrets struct {
 	keys    *keyring.Live
 	reloads []task.Task // one for each watched file
 
-	tokenWatch *watch.Watch // of the token file
+	tokenWatch *watch.Watch // nil without a token file
 }
 
 // openSecrets reads the files; the error lists everything that is wrong with all of them.
@@ -53,13 +53,13 @@ func (s *serving) openSecrets() error {
 	var err error
 	if path := s.cfg.AuthTokens; path != "" {
 		sec.tokenWatch = watch.Files(path)
-		sec.tokens, err = tokens.Open(path, s.cfg.RootKeys()...)
-		problems = append(problems, err)
 		s.watch(sec.tokenWatch, "tokens", path, func() (string, error) {
 			changes, err := sec.tokens.Reload()
 			return changes.String(), err
 		})
 	}
+	sec.tokens, err = tokens.Open(s.cfg.AuthTokens, s.cfg.RootKeys()...)
+	problems = append(problems, err)
 	if s.cfg.TLSCert != "" {
 		f := certFiles(s.cfg)
 		files := watch.Files(f.Paths()...)
@@ -81,7 +81,7 @@ func (s *serving) openSecrets() error {
 
 // tokenFileStale reports whether the token file may have a revocation that this node has not read.
 func (s *serving) tokenFileStale() bool {
-	return s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileLease)
+	return s.secrets.tokenWatch != nil && s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileLease)
 }
 
 // CheckFiles reads every file that the settings name, and lists what is wrong with all of

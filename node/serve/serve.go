@@ -216,6 +216,9 @@ func (s *serving) open(ctx context.Context) error {
 		return err
 	}
 	s.prepareAuthentication()
+	if err := s.secrets.tokens.Remember(s.cfg.DataDir, s.env.Now); err != nil {
+		return err
+	}
 	s.saveAddress()
 	createNewDisks(ctx, s.env, s.cfg.Disks, s.data.Dir.Identity().Mounts)
 	s.indexes = s.newIndexes()

@@ -30,12 +30,10 @@ func (s *serving) ownWarnings() []*messages.Warning {
 func (s *serving) fileWarnings() []*messages.Warning {
 	out := warning.ReloadFailed.Each(s.secrets.peers.Warnings()...)
 	out = append(out, s.secrets.keys.Warnings()...)
-	if t := s.secrets.tokens; t != nil {
-		out = append(out, warning.ReloadFailed.Each(t.Warnings()...)...)
-		if s.tokenFileStale() {
-			out = append(out, warning.ReloadFailed.Each("this node fails to reload its token file, and answers the "+
-				"credentials of that file with 503; repair the file or its disk")...)
-		}
+	out = append(out, s.secrets.tokens.Warnings()...)
+	if s.tokenFileStale() {
+		out = append(out, warning.ReloadFailed.Each("this node fails to reload its token file, and answers the "+
+			"credentials of that file with 503; repair the file or its disk")...)
 	}
 	if m := s.secrets.managed; m != nil {
 		out = append(out, m.Warnings()...)
@@ -52,6 +50,7 @@ func (s *serving) fileWarnings() []*messages.Warning {
 // watchFileWarnings keeps a copy of fileWarnings until ctx ends, because an actor must not wait for a disk.
 func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 	for e.Sleep(ctx, reloadInterval) {
+		s.secrets.tokens.Save() // ends its warning once the disk has room
 		s.ofFiles.Store(new(s.fileWarnings()))
 	}
 	return nil

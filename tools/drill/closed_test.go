@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/httpapi/api"
 	"tiercel/store/datadir"
 )
 
@@ -96,4 +97,27 @@ func TestStart_ANodeThatJoinsAClosedClusterServesNobodyWithoutCredentials(t *tes
 	n.isClosed("the other node has a root key")
 	assert.Equal(t, 1, strings.Count(n.out.String(), "ready "))
 	n.createsToken("first")
+}
+
+func TestStart_ARootKeyThatWasRetiredStaysRevoked(t *testing.T) {
+	n := newManagedNode(t)
+	status := func(flags []string) int {
+		s3 := regexp.MustCompile(` s3=(\S+)`).FindStringSubmatch(n.start(flags...).ready().out.String())[1]
+		root := api.Credential{AccessKey: "admin", SecretKey: "a-secret-of-16-characters"}
+		return rawClient{t: t, base: "http://" + s3, via: http.DefaultClient, who: root}.send("GET /", "").status
+	}
+	require.Equal(t, http.StatusOK, status(rootKeyFlags))
+	n.stopAndRemove()
+	require.Equal(t, http.StatusForbidden, status(composeFlags))
+	n.stopAndRemove()
+	require.Equal(t, http.StatusOK, status(rootKeyFlags), "nothing had taken its place, so it was only forgotten")
+
+	n.createsToken("successor")
+	n.stopAndRemove()
+	require.Equal(t, http.StatusForbidden, status(composeFlags))
+	n.stopAndRemove()
+	assert.Equal(t, http.StatusForbidden, status(rootKeyFlags))
+	n.stopAndRemove()
+	n.must("security", "token-file", "reinstate", "root", "--data-dir", n.dir)
+	assert.Equal(t, http.StatusOK, status(rootKeyFlags))
 }

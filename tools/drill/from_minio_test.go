@@ -29,6 +29,8 @@ var (
 	backupKey = api.Credential{AccessKey: "BACKUPJOB", SecretKey: "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY"}
 )
 
+var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
+
 // migration is an operator who follows docs/operations/from-minio.md.
 type migration struct {
 	t        *testing.T
@@ -36,6 +38,7 @@ type migration struct {
 	old, new rawClient
 	guide    string
 	dir      string
+	drive    string // of MinIO
 	env      []string
 }
 
@@ -51,6 +54,7 @@ func TestFromMinIO_TheGuideMovesEverythingAndReadsOnlyChangesAtTheCutover(t *tes
 	assert.Equal(t, 2, strings.Count(m.must(2, ""), "unchanged"), "a second adoption")
 
 	m.checkRefusals()
+	m.checkHidden()
 	for _, bucket := range []string{"photos", "thumbnails", "docs", "audit"} {
 		if strings.Contains(m.must(3, bucket), "rclone") {
 			m.must(4, bucket)
@@ -77,10 +81,10 @@ func TestFromMinIO_TheGuideMovesEverythingAndReadsOnlyChangesAtTheCutover(t *tes
 }
 
 func newMigration(t *testing.T) *migration {
-	m := &migration{t: t, dir: t.TempDir()}
+	m := &migration{t: t, dir: t.TempDir(), drive: t.TempDir()}
 	(&fortress{t: t}).must("keyring", "create", m.dir+"/keyring")
 	m.c = cluster(t, 3, "--keyring", m.dir+"/keyring")
-	m.old = launchMinIO(t, t.TempDir(), "MINIO_KMS_SECRET_KEY=drill:"+strings.Repeat("A", 43)+"=")
+	m.old = launchMinIO(t, m.drive, "MINIO_KMS_SECRET_KEY=drill:"+strings.Repeat("A", 43)+"=")
 	a := m.c.Access()
 	m.new = rawClient{
 		t: t, base: s3Of(m.c.Nodes[0]).url(), via: a.Anonymous(),
@@ -119,7 +123,7 @@ func (m *migration) step(number int, bucket string) (string, error) {
 	_, section, _ := strings.Cut(m.guide, fmt.Sprintf("\n## %d. ", number))
 	section, _, _ = strings.Cut(section, "\n## ")
 	var script string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+	for _, block := range shellBlock.FindAllStringSubmatch(section, -1) {
 		script += block[1]
 	}
 	require.NotEmpty(m.t, script, "step %d", number)
@@ -143,12 +147,50 @@ func (m *migration) fails(number int, bucket, why string) {
 	assert.Contains(m.t, out, why)
 }
 
+// setRebuildable gives tier 3 to the bucket thumbnails, or to none. It waits until the node applies the new rule, which
+// arrives with the master's next announcement.
+func (m *migration) setRebuildable(prefix string) {
+	tiercel(m.t, m.c.Nodes[0], "storage", "tier", "set", "3", "--prefix", prefix)
+	require.True(m.t, procs.Until(procs.Timeout, func() bool {
+		m.new.send("PUT /thumbnails", "")
+		m.new.must("PUT /thumbnails/probe", "x")
+		class := m.new.must("HEAD /thumbnails/probe", "").header.Get("x-amz-storage-class")
+		m.new.must("DELETE /thumbnails/probe", "")
+		return (class == "REDUCED_REDUNDANCY") == (prefix != "")
+	}))
+}
+
+// checkHidden stores objects that MinIO does not list, and finds them as the guide says.
+func (m *migration) checkHidden() {
+	m.old.must("PUT /nested", "")
+	for _, key := range []string{"a", "a b", "a/b", "a/c/d", "ab/c", "d/", "d/e"} {
+		m.old.must("PUT /nested/"+strings.ReplaceAll(key, " ", "%20"), "")
+	}
+	assert.NotContains(m.t, m.old.must("GET /nested?list-type=2", "").body, "a/b")
+	_, section, _ := strings.Cut(m.guide, "## Objects that MinIO does not list")
+	blocks := shellBlock.FindAllStringSubmatch(section, 2)
+	require.Len(m.t, blocks, 2)
+	run := func(block int, bucket string) string {
+		out, err := m.shell(strings.NewReplacer("/mnt/drive1", m.drive, "photos", bucket).Replace(blocks[block][1]))
+		require.NoError(m.t, err)
+		return out
+	}
+	assert.Empty(m.t, run(0, "photos"))
+	assert.Equal(m.t, "a/b\na/c/d\n", run(0, "nested"))
+	run(1, "nested")
+	assert.Empty(m.t, run(0, "nested"))
+	m.must(3, "nested")
+	m.must(6, "nested")
+	m.new.must("HEAD /nested/a/c/d", "")
+	m.new.must("HEAD /nested/a.renamed", "")
+}
+
 // checkRefusals tries what would lose redundancy, a lock, a rule or an object.
 func (m *migration) checkRefusals() {
-	tiercel(m.t, m.c.Nodes[0], "tier", "set", "3", "--prefix", "/thumbnails/")
+	m.setRebuildable("/thumbnails/")
 	m.fails(3, "thumbnails", "would get tier 3")
 	m.fails(6, "thumbnails", "prepare")
-	tiercel(m.t, m.c.Nodes[0], "tier", "set", "3", "--prefix", "")
+	m.setRebuildable("")
 	m.fails(3, "audit --current-only", "needs all its versions")
 
 	m.old.must("PUT /odd", "")

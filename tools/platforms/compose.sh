@@ -99,6 +99,21 @@ only_the_last_root_key_works() {
 	if grep -rl -e "$first" -e "$(secret)" settings /state/podman/volumes; then fail "a root key was revealed"; fi
 }
 
+# The first key was last used by the previous release, which records nothing. So this step replaces the current one.
+an_older_env_does_not_revive_a_root_key() {
+	local leaked
+	leaked=$(secret)
+	cp .env older.env
+	deploy current
+	cp older.env .env
+	docker compose up --wait
+	prints '403$' s3 "$leaked" /models/a
+	prints 'have returned, as after a rollback: root' docker compose logs
+	inside security token-file reinstate root
+	docker compose restart
+	await prints '^weights200$' s3 "$leaked" /models/a
+}
+
 a_killed_node_returns() {
 	kill -KILL "$(podman inspect --format '{{.State.Pid}}' app-tiercel-1)"
 	await holds '.[0].RestartCount == 1' podman inspect app-tiercel-1
@@ -129,4 +144,5 @@ restore_into_a_new_volume() {
 }
 
 steps start_podman install_the_previous_release upgrade roll_back upgrade_and_finalize commands_in_the_container \
-	only_the_last_root_key_works a_killed_node_returns back_up restore_into_a_new_volume
+	only_the_last_root_key_works an_older_env_does_not_revive_a_root_key a_killed_node_returns back_up \
+	restore_into_a_new_volume

@@ -101,7 +101,7 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 	if r != nil && expected != ref && r.Id == head.GetId() && (r.Key == head.Key || expected != r.Name) {
 		return nil
 	}
-	return refusal.New(model.ReasonIfCurrent, "ref", ref, "current", head.GetName())
+	return refusal.New(model.ReasonIfCurrent, "ref", ref, "current", release.Label(head.GetName(), head.GetId()))
 }
 
 // StoreRecord stores the record and the key row of a release whose files are stored.

@@ -11,5 +11,8 @@
 // A file is loaded completely or not at all, and all its problems are reported together. A world-writable file is
 // rejected. If a reload fails, the old tokens stay in use until the node's lease on the file ends.
 //
+// A credential that a node has seen leave its token file or its root key stays revoked on that node, even if an older
+// file returns (history.go).
+//
 // Read first: file.go, edit.go (changes by 'tiercel security token-file'), live.go. cluster/access defines tokens.
 package tokens

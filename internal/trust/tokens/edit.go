@@ -132,7 +132,7 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 	if err := errors.Join(enc.Encode(&doc), enc.Close()); err != nil {
 		return model.Errorf(model.CodeInternal, op, "the file cannot be encoded: %w", err)
 	}
-	table, problems := decode(out.Bytes())
+	table, problems := parse(out.Bytes())
 	if len(problems) > 0 {
 		return model.Errorf(model.CodeInvalidArgument, op, "%w", &Problems{path, problems})
 	}

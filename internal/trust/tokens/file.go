@@ -110,7 +110,7 @@ func Read(path string, more ...access.Key) (*access.Table, error) {
 	if err != nil {
 		return nil, &Problems{path, []error{err}}
 	}
-	table, problems := decode(text, more...)
+	table, problems := parse(text, more...)
 	if len(problems) == 0 && len(table.Keys()) > len(more) {
 		problems = append(problems, othersRead(path)...)
 	}
@@ -151,8 +151,8 @@ func readText(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// decode makes a table of a file's text, or lists all that is wrong with it.
-func decode(text []byte, more ...access.Key) (*access.Table, []error) {
+// parse makes a table of a file's text, or lists all that is wrong with it.
+func parse(text []byte, more ...access.Key) (*access.Table, []error) {
 	var doc document
 	var problems []error
 	dec := yaml.NewDecoder(bytes.NewReader(text))

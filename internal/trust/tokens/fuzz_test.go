@@ -15,7 +15,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("tokens: &a [*a]\n"))
 	f.Add([]byte("tokens:\n  - {name: b, role: read-only, tenant: t, expires: 2027-01-01}\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		table, problems := decode(text)
+		table, problems := parse(text)
 		if len(problems) > 0 {
 			assert.Nil(t, table)
 			return

@@ -140,7 +140,7 @@ func TestLive_ABadFileLeavesTheTokensInForceAndWarns(t *testing.T) {
 	_, err = live.Table().Identify(secret, time.Now())
 	assert.NoError(t, err, "what was in force stays")
 	require.Len(t, live.Warnings(), 1)
-	assert.Contains(t, live.Warnings()[0], "role:")
+	assert.Contains(t, live.Warnings()[0].Text, "role:")
 
 	require.NoError(t, os.WriteFile(path, []byte("tokens: []\n"), 0o600))
 	changes, err = live.Reload()

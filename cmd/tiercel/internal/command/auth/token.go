@@ -2,10 +2,12 @@ package auth
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"time"
 
@@ -57,7 +59,7 @@ The format of the file, which allows no other fields:
 		Example: `  tiercel security token-file create --name ops --role admin --cluster
   tiercel server --auth-tokens tokens.yaml
   TIERCEL_TOKEN=tiercel_… tiercel status`,
-	}, createTokenCommand(), listTokensCommand(), revokeTokenCommand(), hashTokenCommand())
+	}, createTokenCommand(), listTokensCommand(), revokeTokenCommand(), reinstateCommand(), hashTokenCommand())
 }
 
 func createTokenCommand() *cli.Command {
@@ -233,6 +235,8 @@ all of them, or the token stays valid on nodes with the old file. A node's audit
 the reload ('tiercel security audit --action "reload tokens"') and later uses of the token
 ('tiercel security audit --outcome unauthenticated').
 
+A node that has seen the removal keeps rejecting the token, even if an older file returns.
+
 It does not revoke a token that the cluster stores: 'tiercel access token revoke' does.`,
 		Example: "  tiercel security token-file revoke trainer\n" +
 			"  tiercel security token-file revoke trainer --file /etc/tiercel/tokens.yaml",
@@ -250,6 +254,33 @@ func showRevoked(c *cli.Call, kind, file string, err error) error {
 		fmt.Fprintf(c, "revoked %s in %s\n", c.Arg(), file)
 		c.Notef("note: %s", remark)
 	})
+}
+
+func reinstateCommand() *cli.Command {
+	var dir string
+	cmd := cli.Local(&cli.Command{
+		Use:   "reinstate NAME...",
+		Short: "Let a node accept a token or key again that was removed by mistake",
+		Long: `A node remembers each token and key that has left its token file, and each former root key. It
+rejects them if they return, so that the rollback of a deployment does not revive a leaked
+credential. The status then shows the warning revoked_credential, with their names.
+
+If the removal was a mistake, put the credential back, and run this on each node's machine. The
+root key has the name "root". Then restart the node, or send it SIGHUP if it has a token file.
+
+Each call undoes the latest revocation of a name. Earlier secrets of that name stay revoked.`,
+		Example: "  tiercel security token-file reinstate trainer ci\n" +
+			"  tiercel security token-file reinstate root --data-dir /var/lib/tiercel",
+	}, func(c *cli.Call) error {
+		err := tokens.Reinstate(dir, c.Args...)
+		return c.Show(map[string]any{"reinstated": c.Args, "data_dir": dir}, err, func() {
+			fmt.Fprintf(c, "reinstated %s in %s\n", strings.Join(c.Args, ", "), dir)
+			c.Notef("restart the node, or send it SIGHUP if it has a token file")
+		})
+	})
+	cmd.Flags().StringVar(&dir, "data-dir", cmp.Or(os.Getenv("TIERCEL_DATA_DIR"), "./tiercel-data"),
+		"`DIR` of the node; TIERCEL_DATA_DIR replaces the default")
+	return cmd
 }
 
 func hashTokenCommand() *cli.Command {

@@ -91,8 +91,8 @@ func setTierCommand() *cli.Command {
 min-copies or disk. Prefixes and suffixes replace the existing list, and an empty value
 clears it. A pattern that belongs to another tier must be removed there first.
 
-Existing files stay in the tier. If the number of copies changes, a job adds or removes
-copies.`,
+Nodes apply the change to new files within seconds. Existing files stay in the tier. If the
+number of copies changes, a job adds or removes copies.`,
 		Example: `  tiercel storage tier set 1 --copies 3 --min-copies 2
   tiercel storage tier set 2 --copies default --disk ssd
   tiercel storage tier set 3 --prefix /tmp/ --prefix /cache/`,

@@ -1,0 +1,174 @@
+package tokens
+
+import (
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/internal/atomicfile"
+	"tiercel/messages/decode"
+)
+
+// HistoryFile is the file in a data directory that lists the credentials which the node's settings have had. A token
+// file or a root key is part of a deployment, and returns with its rollback. The data directory does not, so the node
+// can tell from this file that a credential was revoked.
+const HistoryFile = "credentials.json"
+
+const (
+	// maxRevoked limits the revocations that a node remembers. It forgets the oldest first.
+	maxRevoked = 2 * access.MaxTokens
+
+	// A person may have chosen a secret key that is shorter than a generated one. Its fingerprint takes some
+	// milliseconds to compute, which slows down whoever has the disk and guesses the secret.
+	generatedSecretBytes, chosenSecretRounds = 40, 20_000
+)
+
+// source is the setting that provides a credential.
+type source string
+
+const (
+	fromFile    source = "token-file"
+	fromRootKey source = "root-key"
+)
+
+// sighting is a credential that the settings have had.
+type sighting struct {
+	Name        string    `json:"name"`
+	Source      source    `json:"source"`
+	Fingerprint string    `json:"fingerprint"`
+	Revoked     time.Time `json:"revoked,omitzero"` // when the node first ran without it
+}
+
+func (s sighting) isRevoked() bool { return !s.Revoked.IsZero() }
+
+// history is the content of HistoryFile.
+type history struct {
+	Salt        string     `json:"salt"`
+	Credentials []sighting `json:"credentials"`
+}
+
+// readHistory returns an empty history if the directory has none.
+func readHistory(dir string) (*history, error) {
+	path := filepath.Join(dir, HistoryFile)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return &history{Salt: rand.Text()}, nil
+	}
+	h := new(history)
+	if err == nil {
+		err = decode.Large.JSON(text, h)
+	}
+	if err != nil {
+		return nil, model.Errorf(model.CodeUnavailable, "read the revoked credentials", "%s cannot be read: %v. "+
+			"If you delete it, the node accepts all credentials of its token file and its root key", path, err)
+	}
+	return h, nil
+}
+
+func (h *history) write(dir string) error {
+	text, err := json.MarshalIndent(h, "", " ")
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(filepath.Join(dir, HistoryFile), text, 0o600)
+}
+
+// fingerprint identifies a secret without disclosing it. A credential keeps its fingerprint under another name.
+func (h *history) fingerprint(secret string, rounds int) string {
+	sum, _ := pbkdf2.Key(sha256.New, secret, []byte(h.Salt), rounds, 16) // fails only for an invalid length
+	return hex.EncodeToString(sum)
+}
+
+// sightings returns the tokens of a table, followed by its keys. The last rootKeys keys are not from the file.
+func (h *history) sightings(table *access.Table, rootKeys int) (seen []sighting) {
+	for _, e := range table.Entries() {
+		seen = append(seen, sighting{Name: e.Name, Source: fromFile, Fingerprint: h.fingerprint(e.Hash.String(), 1)})
+	}
+	keys := table.Keys()
+	for i, k := range keys {
+		rounds := 1
+		if len(k.Secret) < generatedSecretBytes {
+			rounds = chosenSecretRounds
+		}
+		s := sighting{Name: k.Name, Source: fromFile, Fingerprint: h.fingerprint(k.Access+" "+k.Secret, rounds)}
+		if i >= len(keys)-rootKeys {
+			s.Source = fromRootKey
+		}
+		seen = append(seen, s)
+	}
+	return seen
+}
+
+// record notes the credentials that the settings have now, and revokes the missing ones of the given sources. It
+// returns the fingerprints of all revoked credentials, and whether the history has changed.
+func (h *history) record(seen []sighting, sources []source, now time.Time) (map[string]bool, bool) {
+	present := make(map[string]bool, len(seen))
+	for _, s := range seen {
+		present[s.Fingerprint] = true
+	}
+	var revoked, justRevoked, accepted []sighting
+	for _, s := range h.Credentials {
+		switch {
+		case s.isRevoked():
+			revoked = append(revoked, s)
+		case present[s.Fingerprint]: // added below, with its current name and source
+		case slices.Contains(sources, s.Source):
+			s.Revoked = now.UTC().Truncate(time.Second)
+			justRevoked = append(justRevoked, s)
+		default:
+			accepted = append(accepted, s)
+		}
+	}
+	revoked = append(revoked, justRevoked...)
+	revoked = revoked[max(0, len(revoked)-maxRevoked):]
+	isRevoked := make(map[string]bool, len(revoked))
+	for _, s := range revoked {
+		isRevoked[s.Fingerprint] = true
+	}
+	for _, s := range seen {
+		if !isRevoked[s.Fingerprint] {
+			accepted = append(accepted, s)
+		}
+	}
+	before := h.Credentials
+	h.Credentials = slices.Concat(revoked, accepted)
+	return isRevoked, !slices.Equal(before, h.Credentials)
+}
+
+// Reinstate makes the node of a data directory forget the latest revocation of each name, so that an accident does not
+// bring back the earlier secrets of that name, too. The node notices it at its next reload or start. It returns
+// not_found, and changes nothing, if one of the names has no revocation.
+func Reinstate(dir string, names ...string) error {
+	const op = "reinstate"
+	h, err := readHistory(dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		latest := -1
+		for i, s := range h.Credentials {
+			if s.Name == name && s.isRevoked() {
+				latest = i
+			}
+		}
+		if latest < 0 {
+			return model.Errorf(model.CodeNotFound, op, "the node of %s has not revoked a token or key %q; "+
+				"check the name, and --data-dir", dir, name)
+		}
+		h.Credentials = slices.Delete(h.Credentials, latest, latest+1)
+	}
+	if err := h.write(dir); err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
+}
