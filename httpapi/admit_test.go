@@ -362,3 +362,17 @@ func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
 	assert.Equal(t, 200, get(open, "/healthz", "site.example").status)
 	assert.Equal(t, 200, get(guarded(t, cfg), request.BasePath+"/whoami", "site.example").status)
 }
+
+func TestRouter_TellsAnS3ClientThatItHasTheWrongPort(t *testing.T) {
+	const signed = " HTTP/1.1\r\nHost: tiercel\r\nAuthorization: AWS4-HMAC-SHA256 Credential=a\r\n"
+	for _, w := range []*world{inMemory(t, Config{}), guarded(t, Config{})} {
+		for _, text := range []string{
+			"GET /" + signed, "GET /metrics?list-type=2" + signed,
+			"PUT /photos/a" + signed + "Content-Length: 0\r\n",
+		} {
+			r := w.raw(text + "\r\n")
+			assert.Contains(t, []int{401, 404}, r.status, text)
+			assert.Regexp(t, "<Message>.*S3 has its own port", string(r.body), text)
+		}
+	}
+}

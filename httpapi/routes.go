@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"tiercel/httpapi/hub"
 	"tiercel/httpapi/links"
 	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/httpapi/scrape"
 	"tiercel/httpapi/uploads"
@@ -309,14 +311,35 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 	s.addHubRoutes(r)
 	r.NotFound = s.env.Handler(s.stray(request.NoRoute))
 	r.MethodNotAllowed = s.env.Handler(s.stray(s.wrongMethod))
-	return r.Handler
+	return func(ctx *fasthttp.RequestCtx) {
+		if isSignedForS3(ctx) { // such a client would take the dashboard at "/" for a list of buckets
+			r.NotFound(ctx)
+			return
+		}
+		r.Handler(ctx)
+	}
+}
+
+// isSignedForS3 reports whether a request is from an S3 client, which has been given the wrong port.
+func isSignedForS3(ctx *fasthttp.RequestCtx) bool {
+	return bytes.HasPrefix(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization), []byte("AWS"))
+}
+
+// appendStrayError gives an S3 client the only form of error that it shows to its user.
+func appendStrayError(c *request.Call, dst []byte, e *model.Error) []byte {
+	if !isSignedForS3(c.HTTP) {
+		return render.AppendError(dst, e, c.RequestID)
+	}
+	return append(dst, `<?xml version="1.0" encoding="UTF-8"?><Error><Code>InvalidRequest</Code><Message>`+
+		`this is the port of the REST API and the dashboard; S3 has its own port, 8890 by default`+
+		`</Message></Error>`...)
 }
 
 // stray returns the route for unmatched requests.
 func (s *Server) stray(serve func(*request.Call) error) *request.Route {
 	return &request.Route{
 		Method: "any", Pattern: "unknown", Serve: serve, Metrics: s.env.Meters.Route("unknown", "any"),
-		Needs: request.NeedToken,
+		Needs: request.NeedToken, AppendError: appendStrayError,
 	}
 }
 

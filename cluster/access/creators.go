@@ -172,6 +172,36 @@ func (d *Delegator) Aliases(tenant, person string) []string {
 	return names
 }
 
+// maxSimilar limits the result of Similar.
+const maxSimilar = 10
+
+// Similar returns the people whom the caller may have meant with a name that no credential goes back to. Those have the
+// same subject or principal, ignoring case, but another issuer or tenant. The tenant "" means all.
+func (d *Delegator) Similar(tenant, person string) (similar []string) {
+	meant := shortName(person)
+	for _, row := range d.rowsOf(tenant, messages.AccessKind_ACCESS_TOKEN, messages.AccessKind_ACCESS_KEY) {
+		for _, name := range append([]string{row.Tenant + "/" + OwnerName(row)}, row.CreatedBy...) {
+			if strings.EqualFold(shortName(name), meant) {
+				similar = append(similar, name)
+			}
+		}
+	}
+	// Somebody who has only signed in has no row. Offer each issuer for an address, unless the name has a valid one.
+	issuers := d.rowsOf(tenant, messages.AccessKind_ACCESS_ISSUER)
+	isNamed := func(issuer *messages.AccessRow) bool { return strings.HasPrefix(person, issuer.Name+":") }
+	if len(similar) == 0 && strings.Contains(meant, "@") && !slices.ContainsFunc(issuers, isNamed) {
+		for _, issuer := range issuers {
+			similar = append(similar, issuer.Name+":"+meant)
+		}
+	}
+	slices.Sort(similar)
+	similar = slices.DeleteFunc(slices.Compact(similar), func(name string) bool { return name == person })
+	return similar[:min(len(similar), maxSimilar)]
+}
+
+// shortName returns a person without their issuer or tenant.
+func shortName(person string) string { return person[strings.IndexAny(person, ":/")+1:] }
+
 // WidenedBy returns the explicit principals whose rights a person has set or added to. The tenant "" means all.
 func (d *Delegator) WidenedBy(tenant, person string) []*messages.AccessRow {
 	return slices.DeleteFunc(d.rowsOf(tenant, messages.AccessKind_ACCESS_PRINCIPAL), func(r *messages.AccessRow) bool {

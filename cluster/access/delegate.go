@@ -40,7 +40,8 @@ func currentCaller(t *Table, who *model.Principal, now time.Time) (*Delegator, e
 		return nil, model.Errorf(model.CodePermissionDenied, opDelegate, "an STS session cannot manage credentials")
 	case who.Personal != nil:
 		return nil, model.Errorf(model.CodePermissionDenied, opDelegate,
-			"a personal token cannot manage credentials; sign in, or use the token that created it")
+			"a personal token cannot manage credentials; unset TIERCEL_TOKEN and sign in, or use the token that "+
+				"created it")
 	}
 	d := &Delegator{table: t, who: new(*who)}
 	if who.Source == model.SourceIssuer { // its holder can get another token for as long as the issuer lasts

@@ -170,3 +170,23 @@ func TestRevoke_EndsTheMappingsSignInsAndSessionsOfOnePerson(t *testing.T) {
 		assert.Equal(t, c.session, err != nil, c)
 	}
 }
+
+func TestSimilar_OffersThePeopleWhomAWrongNameMayMean(t *testing.T) {
+	token := &messages.AccessRow{
+		Id: 1, Tenant: "acme", Name: "ci", CreatedBy: []string{"/ops", "corp:alice@example.com"},
+		Kind: &messages.AccessRow_Token{Token: &messages.TokenRow{}},
+	}
+	issuer := &messages.AccessRow{
+		Id: 2, Name: "corp", Kind: &messages.AccessRow_Issuer{Issuer: &messages.IssuerRow{}},
+	}
+	d := &Delegator{table: TableOf(token, issuer)}
+	for person, want := range map[string]string{
+		"alice@example.com": "corp:alice@example.com", "default/alice@example.com": "corp:alice@example.com",
+		"crop:alice@example.com": "corp:alice@example.com", "corp:Alice@example.com": "corp:alice@example.com",
+		"crop:bob@example.com": "corp:bob@example.com", "default/ops": "/ops", "/ci": "acme/ci",
+		"corp:bob@example.com": "", "/eve": "",
+	} {
+		assert.Equal(t, want, strings.Join(d.Similar("", person), " "), person)
+	}
+	assert.Empty(t, d.Similar("lab", "alice@example.com"), "the people of another tenant")
+}

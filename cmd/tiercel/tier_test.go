@@ -94,6 +94,14 @@ func TestConfigSet_GoesBackToDefaultsAndTakesAVersion(t *testing.T) {
 		c.server.Asked[0].Body)
 }
 
+func TestConfigSet_ReadsEachKeyInItsUnit(t *testing.T) {
+	c := newShell(t)
+	c.server.Say("PUT /cluster/config", said(`{"version":13}`))
+	c.must("config", "set", "access.self_service_seconds=7d", "access.lease_seconds=90", "--if-version", "7")
+	assert.JSONEq(t, `{"access":{"self_service_seconds":604800,"lease_seconds":90}}`, c.server.Asked[0].Body)
+	assert.Contains(t, c.run("config", "set", "access.self_service_seconds=7MB").stderr, "is not a duration")
+}
+
 func TestConfig_GetsAndSets(t *testing.T) {
 	c := newShell(t)
 	c.server.Say("GET /cluster/config", said(`{"version":12,"background_bytes_per_second":0,`+

@@ -161,7 +161,10 @@ class Move:
         self.counts, self.counting = collections.Counter(), threading.Lock()
         if self.state.fact("finished"):
             raise Failure("this bucket was cut over; another run would delete what applications have written since")
-        self.old.s3.head_bucket(Bucket=self.bucket)
+        try:
+            self.old.s3.head_bucket(Bucket=self.bucket)
+        except ClientError as error:
+            raise Failure(f"cannot read this bucket in MinIO at {self.old.url}: {error}") from error
         self.versioning = self.old.s3.get_bucket_versioning(Bucket=self.bucket).get("Status")
         self.locked = b"Enabled" in self.old.setting("GET", self.bucket, "object-lock")
         self.history = self.state.fact("history")

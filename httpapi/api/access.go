@@ -131,4 +131,6 @@ type RevokeRequest struct {
 type Revoked struct {
 	Revoked []string `json:"revoked"`
 	Review  []string `json:"review"` // principals whose rights the person has set or widened; they stay
+	// Similar has people whom the request may have meant, if no stored credential goes back to the named one.
+	Similar []string `json:"similar,omitempty"`
 }

@@ -48,6 +48,9 @@ func Revoke(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	if len(changes) == 0 {
+		r.done.Similar = v.Similar(r.scope.tenant, person)
+	}
 	for _, row := range v.WidenedBy(r.scope.tenant, person) {
 		r.done.Review = append(r.done.Review, describe(row))
 	}

@@ -327,6 +327,11 @@ func TestManaged_OneCommandRevokesAllThatAPersonHasCreated(t *testing.T) {
 	})
 	out, _ := n.try("access", "revoke", "/eve", "--token", last)
 	assert.Contains(t, out, "your own credential")
+	for _, wrong := range []string{"eve", "default/eve", "/Eve"} {
+		out, err := n.try("access", "revoke", wrong)
+		assert.Error(t, err, wrong)
+		assert.Regexp(t, "(in full:|did you mean) /eve", out)
+	}
 	const all = `(?s)join_token /join.*token /eve.*token /last.*key default/job`
 	assert.Regexp(t, all, n.must("access", "revoke", "/eve", "--dry-run"))
 	assert.Regexp(t, all, n.must("access", "revoke", "/eve", "--token", bob))

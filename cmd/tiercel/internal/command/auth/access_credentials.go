@@ -217,9 +217,18 @@ Also disable the person at their issuer, or remove them from the token file.`,
 	}, func(c *cli.Call) error {
 		r := api.RevokeRequest{Person: c.Arg(), Tenant: c.Options.Tenant, DryRun: dryRun}
 		if !strings.ContainsAny(r.Person, ":/") && r.Person != strings.ToUpper(r.Person) { // not an access key
-			return cli.Usagef("name the person in full, such as default/%s or ISSUER:%[1]s", r.Person)
+			r.DryRun = true
+			if found, _ := c.Conn.RevokePerson(c.Context(), r); len(found.Similar) > 0 {
+				return cli.Usagef("name the person in full: %s", strings.Join(found.Similar, " or "))
+			}
+			return cli.Usagef("name the person in full, as ISSUER:%s or TENANT/%[1]s; "+
+				"'tiercel access token ls' shows the names", r.Person)
 		}
 		done, err := c.Conn.RevokePerson(c.Context(), r)
+		if err == nil && len(done.Similar) > 0 { // success would let the operator believe that they are out
+			return model.Errorf(model.CodeNotFound, "revoke", "no stored credential goes back to %q; "+
+				"did you mean %s? They are not revoked", r.Person, strings.Join(done.Similar, " or "))
+		}
 		if err == nil && len(done.Revoked) == 0 {
 			c.Notef("warning: no stored credential goes back to %q; 'tiercel access token ls' shows the names",
 				r.Person)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -22,9 +23,9 @@ func setConfigCommand() *cli.Command {
 		Use:   "set KEY=VALUE…",
 		Short: "Change the configuration",
 		Long: `Changes the keys atomically, and reports all invalid values together. Sizes and rates may
-be written as 64MiB and 50MiB/s, and the word default resets a key. 'tiercel config keys'
-lists the keys, what they mean, and their defaults. Setting a value that the licence does
-not allow is refused, even if the key has it already.
+be written as 64MiB and 50MiB/s, and seconds as 12h or 7d. The word default resets a key.
+'tiercel config keys' lists the keys, what they mean, and their defaults. Setting a value
+that the licence does not allow is refused, even if the key has it already.
 
 The change is refused if another change happens at the same moment. With --if-version it is
 also refused if the configuration has changed since 'tiercel config show' printed that
@@ -146,15 +147,39 @@ func settingValue(f settings.Setting, text string) (any, error) {
 		}
 		return n, nil
 	}
-	read := config.ParseBytes
-	if isRate(f.Key) {
+	read := parseCount
+	switch {
+	case isRate(f.Key):
 		read = config.ParseRate
+	case isSize(f.Key):
+		read = config.ParseBytes
+	case strings.HasSuffix(f.Key, "_seconds"):
+		read = parseSeconds
 	}
 	n, err := read(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.Key, err)
 	}
 	return n, nil
+}
+
+func parseCount(text string) (int64, error) {
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a whole number", text)
+	}
+	return int64(n), nil
+}
+
+func parseSeconds(text string) (int64, error) {
+	if n, err := parseCount(text); err == nil {
+		return n, nil
+	}
+	span, ok := cli.ParseSpan(text)
+	if !ok || span < 0 || span%time.Second != 0 {
+		return 0, fmt.Errorf("%q is not a duration; write whole seconds, or for example 90m, 12h or 7d", text)
+	}
+	return int64(span / time.Second), nil
 }
 
 // anyValue is a text as the JSON value that it looks like.
