@@ -19,7 +19,7 @@ var auditKinds = map[string]string{
 	"POST /releases/tags": api.AuditRoutine, "DELETE /releases/tags": api.AuditRoutine,
 	"POST /releases/branches": api.AuditRoutine, "DELETE /releases/branches": api.AuditRoutine,
 	"GET /cluster/backup": api.AuditChange,
-	"POST /share-links":   api.AuditRoutine, // it stores nothing, and readers must not use up the allowance with it
+	"POST /share-links":   api.AuditChange, // it stores nothing, so this record is the only trace of a link
 
 	"PUT /files/{path:*}": api.AuditData, "DELETE /files/{path:*}": api.AuditData, "POST /download": api.AuditData,
 	"POST /move": api.AuditData, "POST /copy": api.AuditData,

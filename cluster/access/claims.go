@@ -44,8 +44,8 @@ func (c Claims) Subject() string {
 // SignIn returns the facts of the claims, without a mapping.
 func (c Claims) SignIn() model.SignIn {
 	sub, _ := c["sub"].(string)
-	email, _ := c["email"].(string)
-	return model.SignIn{Sub: sub, HasEmail: email != ""}
+	email, _ := c.value("email").(string)
+	return model.SignIn{Sub: sub, HasEmail: email != "" && email == c.Subject()}
 }
 
 // Matching returns the mappings of which all claims match, in order.

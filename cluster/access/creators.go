@@ -60,6 +60,16 @@ func stableName(who *model.Principal) string {
 // revocableNames returns all names whose revocation ends a credential.
 func revocableNames(who *model.Principal) []string { return append(lineage(who), stableName(who)) }
 
+// creators returns what a stored credential, principal or mapping records about the caller who creates it. That is the
+// lineage, in which the stable name of a sign-in precedes its address. So a revocation finds the row by either.
+func (d *Delegator) creators() []string {
+	names := slices.Clip(d.who.CreatedBy)
+	if stable := stableName(d.who); stable != Person(d.who) {
+		names = append(names, stable)
+	}
+	return append(names, Person(d.who))
+}
+
 // Union returns a, followed by the names of b that it lacks.
 func Union(a, b []string) []string {
 	for _, name := range b {
@@ -72,7 +82,7 @@ func Union(a, b []string) []string {
 
 // checkDepth returns permission_denied if a new credential of the caller could not name all its creators.
 func (d *Delegator) checkDepth() error {
-	if len(strings.Join(lineage(d.who), ", ")) > maxCreatorBytes {
+	if len(strings.Join(d.creators(), ", ")) > maxCreatorBytes {
 		return model.Errorf(model.CodePermissionDenied, opDelegate,
 			"your credential was delegated too often to create another; use one that has fewer creators")
 	}
@@ -172,7 +182,7 @@ func (d *Delegator) Aliases(tenant, person string) []string {
 	return names
 }
 
-// maxSimilar limits the result of Similar.
+// maxSimilar limits the results of Similar and WithoutAddress.
 const maxSimilar = 10
 
 // Similar returns the people whom the caller may have meant with a name that no credential goes back to. Those have the
@@ -197,6 +207,27 @@ func (d *Delegator) Similar(tenant, person string) (similar []string) {
 	slices.Sort(similar)
 	similar = slices.DeleteFunc(slices.Compact(similar), func(name string) bool { return name == person })
 	return similar[:min(len(similar), maxSimilar)]
+}
+
+// WithoutAddress returns the people of an issuer who have created a credential in a sign-in without a verified email
+// address, if person is an address at that issuer. Revoking the address misses them, although one may be that person.
+func (d *Delegator) WithoutAddress(tenant, person string) (people []string) {
+	issuer, address, _ := strings.Cut(person, ":")
+	if strings.Contains(issuer, "/") || !strings.Contains(address, "@") {
+		return nil
+	}
+	isAddress := func(name string) bool { return strings.HasPrefix(name, issuer+":") && strings.Contains(name, "@") }
+	for _, row := range d.rowsOf(tenant, messages.AccessKind_ACCESS_TOKEN, messages.AccessKind_ACCESS_KEY) {
+		for i, name := range row.CreatedBy {
+			hasAddress := isAddress(name) || (i+1 < len(row.CreatedBy) && isAddress(row.CreatedBy[i+1]))
+			if strings.HasPrefix(name, issuer+":") && !hasAddress {
+				people = append(people, name)
+			}
+		}
+	}
+	slices.Sort(people)
+	people = slices.Compact(people)
+	return people[:min(len(people), maxSimilar)]
 }
 
 // shortName returns a person without their issuer or tenant.

@@ -156,7 +156,7 @@ func (d *Delegator) Create(
 		change.Require = append(change.Require, d.table.ByID(existing.ID))
 	}
 	credential = proto.CloneOf(credential)
-	credential.CreatedBy = lineage(d.who)
+	credential.CreatedBy = d.creators()
 	if !expires.IsZero() {
 		credential.ExpiresUnixMs = expires.UnixMilli()
 	}
@@ -175,7 +175,7 @@ func Binding(tenant string) string {
 func (d *Delegator) newPrincipal(p *model.Principal, implicit bool) *messages.AccessRow {
 	rights := &messages.PrincipalRow{Role: string(p.Role), Grants: GrantRows(p.Grants), Implicit: implicit}
 	return &messages.AccessRow{
-		Tenant: p.Tenant, Name: p.Name, CreatedBy: lineage(d.who),
+		Tenant: p.Tenant, Name: p.Name, CreatedBy: d.creators(),
 		Kind: &messages.AccessRow_Principal{Principal: rights},
 	}
 }

@@ -99,10 +99,10 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 func (d *Delegator) attribute(row, old *messages.AccessRow) {
 	row.CreatedBy = old.GetCreatedBy()
 	if old == nil || !verifiesAllOf(old.GetIssuer(), row.GetIssuer()) {
-		row.CreatedBy = Union(row.CreatedBy, lineage(d.who))
+		row.CreatedBy = Union(row.CreatedBy, d.creators())
 	}
 	for _, m := range row.GetIssuer().Mappings {
-		m.CreatedBy = lineage(d.who)
+		m.CreatedBy = d.creators()
 		for _, before := range old.GetIssuer().GetMappings() {
 			if sameMapping(m, before) {
 				m.CreatedBy = before.CreatedBy

@@ -144,10 +144,10 @@ func TestRevoke_EndsTheMappingsSignInsAndSessionsOfOnePerson(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "idp", changes[0].Delete[0].Name)
 
-	jwt := &VerifiedJWT{row, "a:b", now, now.Add(time.Hour), row.GetIssuer().Mappings[1:2], model.SignIn{}}
+	jwt := &VerifiedJWT{row, "a:b", now, now.Add(time.Hour), row.GetIssuer().Mappings[1:2], model.SignIn{Sub: "u1"}}
 	who, err := jwt.Principals(table, now)
 	require.NoError(t, err)
-	parent := SessionOfIssuer(&who[0], now)
+	parent := SessionOfIssuer(&who[0], now.Add(5*revocationSkew)) // on a node that has missed the revocation
 	parent.Access = "PARENT"
 	session, err := parent.Narrow("", "", jwt.Expires)
 	require.NoError(t, err)
@@ -160,6 +160,7 @@ func TestRevoke_EndsTheMappingsSignInsAndSessionsOfOnePerson(t *testing.T) {
 		{"", "idp:a:b", now, true, true}, {"acme", "idp", now, true, true}, {"", "/eve", now, true, true},
 		{"", "PARENT", now, false, true}, {"", "CHILD", now, false, true}, {"", "idp:a", now, false, false},
 		{"", "/bob", now, false, false}, {"lab", "idp", now, false, false}, {"", "idp", time.Unix(1, 0), false, false},
+		{"", "idp:u1", now, true, true},
 	} {
 		change, err := as("root").EndSessions(c.tenant, c.person, c.at)
 		require.NoError(t, err)
@@ -174,7 +175,7 @@ func TestRevoke_EndsTheMappingsSignInsAndSessionsOfOnePerson(t *testing.T) {
 func TestSimilar_OffersThePeopleWhomAWrongNameMayMean(t *testing.T) {
 	token := &messages.AccessRow{
 		Id: 1, Tenant: "acme", Name: "ci", CreatedBy: []string{"/ops", "corp:alice@example.com"},
-		Kind: &messages.AccessRow_Token{Token: &messages.TokenRow{}},
+		Kind: &messages.AccessRow_Token{Token: &messages.TokenRow{Principal: "ci"}},
 	}
 	issuer := &messages.AccessRow{
 		Id: 2, Name: "corp", Kind: &messages.AccessRow_Issuer{Issuer: &messages.IssuerRow{}},
@@ -189,4 +190,34 @@ func TestSimilar_OffersThePeopleWhomAWrongNameMayMean(t *testing.T) {
 		assert.Equal(t, want, strings.Join(d.Similar("", person), " "), person)
 	}
 	assert.Empty(t, d.Similar("lab", "alice@example.com"), "the people of another tenant")
+}
+
+func TestRevoke_FindsWhatASignInHasStoredByItsAddressAndItsSub(t *testing.T) {
+	var rows []*messages.AccessRow
+	for sub, subject := range map[string]string{"u1": "alice@example.com", "u2": "u2"} {
+		d := &Delegator{table: TableOf(), who: &model.Principal{
+			Name: "admins", Role: model.RoleAdmin, Source: model.SourceIssuer, Credential: "corp", Subject: subject,
+			SignIn: model.SignIn{Sub: sub},
+		}}
+		token := &messages.TokenRow{Principal: sub, Sha256: []byte(strings.Repeat(sub, 16))}
+		change, err := d.Create(&messages.AccessRow{
+			Tenant: "acme", Name: sub, Kind: &messages.AccessRow_Token{Token: token},
+		}, &model.Principal{Role: model.RoleReadOnly}, time.Time{})
+		require.NoError(t, err)
+		for _, row := range change.Put {
+			row.Id = uint64(len(rows) + 1)
+			rows = append(rows, row)
+		}
+	}
+	root := &Delegator{table: TableOf(rows...), who: &model.Principal{Name: "root", Role: model.RoleAdmin}}
+	for person, token := range map[string]string{"corp:alice@example.com": "u1", "corp:u1": "u1", "corp:u2": "u2"} {
+		changes, err := root.Revoke("", person)
+		require.NoError(t, err)
+		require.Len(t, changes, 1, person)
+		require.Len(t, changes[0].Delete, 1, person)
+		assert.Equal(t, token, changes[0].Delete[0].Name)
+	}
+	assert.Equal(t, []string{"corp:u2"}, root.WithoutAddress("", "corp:bob@example.com"))
+	assert.Empty(t, root.WithoutAddress("", "corp:u1"))
+	assert.Empty(t, root.WithoutAddress("lab", "corp:bob@example.com"))
 }

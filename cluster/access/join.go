@@ -125,7 +125,7 @@ func (d *Delegator) CreateJoinToken(
 	if len(d.table.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN)) >= maxJoinTokens {
 		return nil, model.Errorf(model.CodeConflict, opDelegate, "there are %d join tokens; revoke some", maxJoinTokens)
 	}
-	row.CreatedBy, change.Put = lineage(d.who), append(change.Put, row)
+	row.CreatedBy, change.Put = d.creators(), append(change.Put, row)
 	return change, nil
 }
 

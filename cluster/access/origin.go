@@ -57,8 +57,8 @@ func (t *Table) checkMayCreate(who *model.Principal) error {
 		return deniedSelfService("this is for people who sign in, but the issuer %q has no client id", who.Credential)
 	case slices.Contains(issuer.Scopes, "email") && !who.SignIn.HasEmail:
 		// Admins know these people by their address. Leaving out the scope must not hide a credential from them.
-		return deniedSelfService("your token lacks the claim email, which the issuer %q is set up to have; sign in "+
-			"with 'tiercel login' or the dashboard", who.Credential)
+		return deniedSelfService("your token lacks a verified email address, although the issuer %q has the scope "+
+			"email; verify your address there, and sign in with 'tiercel login' or the dashboard", who.Credential)
 	}
 	return t.checkSelfService(model.CodePermissionDenied)
 }

@@ -290,7 +290,8 @@ func TestSelfService_IsOnlyForPeopleAndWithinTheirRights(t *testing.T) {
 	denied("nobody can grant more", alice, &model.Principal{Grants: readsA})
 
 	o.editIssuer(func(r *messages.IssuerRow) { r.Scopes = []string{"email"} })
-	denied("lacks the claim email", o.signInWith(Claims{"sub": "id-of-alice"}), nil)
+	denied("lacks a verified email", o.signInWith(Claims{"sub": "id-of-alice"}), nil)
+	denied("lacks a verified email", o.signInWith(Claims{"sub": "id-of-alice", "email": "alice@example.com"}), nil)
 
 	o.editIssuer(func(r *messages.IssuerRow) { r.ClientId = "" })
 	self, err := NewSelfService(o.table, o.signIn("alice"), o.now)

@@ -41,7 +41,11 @@ type Session struct {
 
 	// CreatedBy is the lineage of the key or the sign-in, followed by the access keys of the sessions in between.
 	CreatedBy []string `json:"b,omitempty"`
-	Started   int64    `json:"t"` // Unix milliseconds; of the first of those sessions
+	// StableName is ISSUER:SUB after a sign-in, whose lineage may have only its email address.
+	StableName string `json:"n,omitempty"`
+	// Started is the time of the first of those sessions, or of the sign-in, in Unix milliseconds. A revocation before
+	// it does not apply.
+	Started int64 `json:"t"`
 }
 
 // CreatorsOfOrigin returns the creators of the key or the sign-in that has started a session, given Session.CreatedBy.
@@ -71,7 +75,8 @@ func SessionOfIssuer(who *model.Principal, now time.Time) Session {
 	return Session{
 		PrincipalID: who.ID, CredentialID: who.CredentialID, Subject: who.Subject,
 		Expires:   max(who.Expires.Unix(), now.Add(DefaultSession).Unix()),
-		CreatedBy: lineage(who), Started: now.UnixMilli(),
+		CreatedBy: lineage(who), StableName: stableName(who),
+		Started: who.IssuedUnixMs, // not now: a node that is cut off can start a session long after a revocation
 	}
 }
 
@@ -108,7 +113,8 @@ func (s Session) Principal(t *Table, keys KeyLookup, now time.Time) (*model.Prin
 	if err != nil {
 		return nil, err
 	}
-	if err := t.checkRevoked(who.Tenant, append(slices.Clip(s.CreatedBy), s.Access), s.Started); err != nil {
+	names := append(slices.Clip(s.CreatedBy), s.Access, s.StableName)
+	if err := t.checkRevoked(who.Tenant, names, s.Started); err != nil {
 		return nil, err
 	}
 	who.Source, who.Subject, who.SessionPolicy, who.CreatedBy = model.SourceSession, s.Subject, s.Policy, s.CreatedBy

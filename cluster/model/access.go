@@ -54,7 +54,7 @@ type Principal struct {
 type SignIn struct {
 	MappingID uint64 // identifies the mapping through which it has its principal
 	Sub       string // the claim. Principal.Subject can be an email address, which changes
-	HasEmail  bool   // it has that claim, verified or not
+	HasEmail  bool   // its subject is a verified email address
 }
 
 // Personal describes a token or key that a person has created for themselves. Principal.Grants is already narrowed to

@@ -56,6 +56,13 @@ func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {
 	require.Error(t, err)
 }
 
+func TestTokenFile_NamesTheCommandThatANewcomerMeans(t *testing.T) {
+	c := newShell(t)
+	assert.Contains(t, c.run("token", "create", "laptop").stderr, "'tiercel access token create'")
+	assert.Contains(t, c.run("key", "create", "laptop").stderr, "'tiercel access key create'")
+	assert.Contains(t, c.run("token", "ls").stderr, "'tiercel access token ls'")
+}
+
 func TestTokenFile_KeepsGrantsAndSaysWhatItDoesNotRevoke(t *testing.T) {
 	c := newShell(t)
 	for _, kind := range []string{"token", "key"} {

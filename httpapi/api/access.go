@@ -133,4 +133,6 @@ type Revoked struct {
 	Review  []string `json:"review"` // principals whose rights the person has set or widened; they stay
 	// Similar has people whom the request may have meant, if no stored credential goes back to the named one.
 	Similar []string `json:"similar,omitempty"`
+	// WithoutAddress has people of the same issuer who have created credentials without a verified email address.
+	WithoutAddress []string `json:"without_address,omitempty"`
 }

@@ -51,6 +51,7 @@ func Revoke(c *request.Call) error {
 	if len(changes) == 0 {
 		r.done.Similar = v.Similar(r.scope.tenant, person)
 	}
+	r.done.WithoutAddress = v.WithoutAddress(r.scope.tenant, person)
 	for _, row := range v.WidenedBy(r.scope.tenant, person) {
 		r.done.Review = append(r.done.Review, describe(row))
 	}

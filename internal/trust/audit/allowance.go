@@ -45,8 +45,14 @@ const segmentBytes = 16
 // accountOf returns who is charged for a record. The name has a hash for each creator, and then one for the principal.
 // So it begins with the names of its groups.
 func accountOf(a *api.AuditRecord) (account string) {
+	// Self-service needs only the right to read. It has separate accounts and groups, so that readers cannot exhaust
+	// those which they would share with admins and publishers.
+	space := a.Tenant
+	if strings.Contains(a.Route, "/personal/") || strings.HasSuffix(a.Route, "/share-links") {
+		space += "\x00self-service"
+	}
 	segment := func(kind, name string) string {
-		sum := sha256.Sum256([]byte(a.Tenant + "\x00" + kind + "\x00" + name))
+		sum := sha256.Sum256([]byte(space + "\x00" + kind + "\x00" + name))
 		return hex.EncodeToString(sum[:segmentBytes/2])
 	}
 	const maxDepth = 8 // keeps the names short; deeper delegates are members of the last group

@@ -236,6 +236,10 @@ Also disable the person at their issuer, or remove them from the token file.`,
 		for _, principal := range done.Review {
 			c.Notef("warning: they have given rights to the %s, which stays; check it", principal)
 		}
+		if len(done.WithoutAddress) > 0 {
+			c.Notef("warning: sign-ins without a verified address have created credentials, which stay; if one "+
+				"is the same person, revoke that name, too: %s", strings.Join(done.WithoutAddress, ", "))
+		}
 		outcome := "revoked "
 		if dryRun {
 			outcome = "would revoke "

@@ -25,7 +25,30 @@ const fileNote = "the file is for bootstrap and emergencies; for people and jobs
 // fileCommand completes a command that reads or edits the token file.
 func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cli.Command {
 	file := cmd.Flags().String("file", "./tokens.yaml", "token `FILE`, as for 'tiercel server --auth-tokens'")
-	return cli.Local(cmd, func(c *cli.Call) error { return run(c, *file) })
+	cli.Local(cmd, func(c *cli.Call) error {
+		if _, err := os.Stat(*file); err != nil && cmd.Name() == "ls" && !c.Changed("file") {
+			c.Notef("%s", clusterHint(cmd))
+		}
+		return run(c, *file)
+	})
+	checkArguments := cmd.Args
+	cmd.Args = func(cmd *cli.Command, args []string) error {
+		if err := checkArguments(cmd, args); err != nil {
+			return fmt.Errorf("%w\n%s", err, clusterHint(cmd))
+		}
+		return nil
+	}
+	return cmd
+}
+
+// clusterHint names the command that a newcomer means with the former names 'tiercel token' and 'tiercel key'.
+func clusterHint(cmd *cli.Command) string {
+	kind := "token"
+	if cmd.Parent().Name() == "key" {
+		kind = "key"
+	}
+	return fmt.Sprintf("this command is for a node's token file; for the cluster's %ss and your own, use "+
+		"'tiercel access %[1]s %s'", kind, cmd.Name())
 }
 
 func tokenCommand() *cli.Command {
