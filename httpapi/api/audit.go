@@ -64,7 +64,6 @@ type AuditRecord struct {
 
 // AuditEffect is a change of a release, a ref or configuration, or a summary of the files that a rule has deleted.
 // For configuration, Kind is that of the changed entry, such as token, and Before and After have its changed fields.
-// A pushed commit has the beginning of its id in place of its name.
 type AuditEffect struct {
 	Kind      string `json:"kind"` // publish, delete, main, tag, branch, keep; expire, expire_versions, evict
 	Directory string `json:"directory"`

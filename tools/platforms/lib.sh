@@ -27,7 +27,7 @@ steps() {
 await() {
 	local began=$SECONDS output
 	until output=$("$@" 2>&1); do
-		[ $((SECONDS - began)) -lt 240 ] || fail "waited for $*: $output"
+		[ $((SECONDS - began)) -lt 180 ] || fail "waited for $*: $output"
 		[ $((SECONDS - began)) -lt 30 ] || echo "waiting for $((SECONDS - began)) s: ${output: -300}"
 		sleep 1
 	done

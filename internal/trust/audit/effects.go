@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/access"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 	"tiercel/internal/env"
 	"tiercel/messages"
@@ -125,15 +124,8 @@ func recordOf(row *messages.AuditRow) (a api.AuditRecord) {
 	}
 	for _, e := range row.Effects {
 		effect := api.AuditEffect{
-			Kind: strings.ToLower(e.Kind.String()), Directory: row.Directory, Name: e.Name,
+			Kind: strings.ToLower(e.Kind.String()), Directory: row.Directory, Name: e.Name, Release: e.Release,
 			Before: e.Before, After: e.After, Files: e.Files, Bytes: e.Bytes,
-		}
-		// The catalog records the stored name of the release that the effect leaves, or else of the one it removes.
-		id := cmp.Or(e.After, e.Before)
-		effect.Release = release.Label(e.Release, id)
-		switch e.Kind {
-		case messages.AuditEffect_PUBLISH, messages.AuditEffect_DELETE, messages.AuditEffect_KEEP:
-			effect.Name = release.Label(e.Name, id)
 		}
 		if e.Kind == messages.AuditEffect_KIND_UNSPECIFIED { // of configuration, into which a user may paste a secret
 			effect.Kind, effect.Name, _ = strings.Cut(e.Name, " ")

@@ -47,17 +47,14 @@ func TestCollect_AcknowledgesOnlyWhatIsWrittenAndWritesItOnce(t *testing.T) {
 	assert.Equal(t, []string{author.Account}, box.last.Throttled)
 }
 
-func TestRecordOf_CallsAPushedCommitByItsID(t *testing.T) {
-	const stored, older, newer = "commit-0123456789ab", "aaaaaaaa1111", "bbbbbbbb2222"
-	effects := recordOf(&messages.AuditRow{Effects: []*messages.AuditEffect{
-		{Kind: messages.AuditEffect_PUBLISH, Name: stored, After: newer},
-		{Kind: messages.AuditEffect_DELETE, Name: stored, Before: older},
-		{Kind: messages.AuditEffect_TAG, Name: stored, Release: stored, Before: older, After: newer},
-		{Kind: messages.AuditEffect_PUBLISH, Name: "v1", After: newer},
-	}}).Effects
-	var got [][2]string
-	for _, e := range effects {
-		got = append(got, [2]string{e.Name, e.Release})
-	}
-	assert.Equal(t, [][2]string{{"bbbbbbbb", ""}, {"aaaaaaaa", ""}, {stored, "bbbbbbbb"}, {"v1", ""}}, got)
+func TestSummary_CallsAPushedCommitByItsID(t *testing.T) {
+	const stored = "commit-0123456789ab"
+	record := recordOf(&messages.AuditRow{Effects: []*messages.AuditEffect{
+		{Kind: messages.AuditEffect_PUBLISH, Name: stored, After: "bbbbbbbb22"},
+		{Kind: messages.AuditEffect_DELETE, Name: stored, Before: "aaaaaaaa11"},
+		{Kind: messages.AuditEffect_PUBLISH, Name: "v1", After: "cc"},
+	}})
+	assert.Equal(t, "change; publish bbbbbbbb none -> bbbbbbbb22; delete aaaaaaaa aaaaaaaa11 -> none; "+
+		"publish v1 none -> cc", Summary(&record))
+	assert.True(t, matches(&Filter{Action: "publish " + stored}, &record))
 }

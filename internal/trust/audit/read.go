@@ -12,6 +12,7 @@ import (
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 )
 
@@ -23,7 +24,18 @@ func matches(f *Filter, a *api.AuditRecord) bool {
 	return (!a.At.Before(f.Since) || !a.Until.Before(f.Since)) &&
 		among(f.Outcome, a.Outcome) && among(f.Kind, a.Kind) && among(f.Tenant, a.Tenant, a.Affected) &&
 		(among(f.Principal, a.Principal, a.Name, a.Identity) || goesBackTo(a, f.Principal)) &&
-		(f.Action == "" || strings.Contains(strings.ToLower(Summary(a)+" "+a.Body), strings.ToLower(f.Action)))
+		(f.Action == "" || strings.Contains(strings.ToLower(searchText(a)), strings.ToLower(f.Action)))
+}
+
+// searchText returns what Filter.Action searches. It adds the stored names of commits, which the summary replaces.
+func searchText(a *api.AuditRecord) string {
+	text := Summary(a) + " " + a.Body
+	for _, e := range a.Effects {
+		if release.IsGeneratedName(e.Name) {
+			text += " " + e.Kind + " " + e.Name
+		}
+	}
+	return text
 }
 
 // goesBackTo reports whether a person is the caller of a record, or a creator of the caller's credential.
@@ -47,7 +59,10 @@ func Summary(a *api.AuditRecord) string {
 			what += " in " + e.Directory
 		}
 		what += "; " + e.Kind
-		if e.Kind != "main" && e.Name != "" { // the name of main is also "main"
+		switch {
+		case e.Kind == "publish" || e.Kind == "delete" || e.Kind == "keep": // these name a release
+			what += " " + release.Label(e.Name, cmp.Or(e.After, e.Before))
+		case e.Kind != "main" && e.Name != "": // the name of main is also "main"
 			what += " " + e.Name
 		}
 		if e.Files > 0 {

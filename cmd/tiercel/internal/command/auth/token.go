@@ -41,7 +41,7 @@ func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cl
 	return cmd
 }
 
-// clusterHint names the command that a newcomer means with the former names 'tiercel token' and 'tiercel key'.
+// clusterHint names the command that a newcomer means with the former names of these commands, token and key.
 func clusterHint(cmd *cli.Command) string {
 	kind := "token"
 	if cmd.Parent().Name() == "key" {
@@ -282,7 +282,7 @@ func showRevoked(c *cli.Call, kind, file string, err error) error {
 func reinstateCommand() *cli.Command {
 	var dir string
 	cmd := cli.Local(&cli.Command{
-		Use:   "reinstate NAME...",
+		Use:   "reinstate NAME…",
 		Short: "Let a node accept a token or key again that was removed by mistake",
 		Long: `A node remembers each token and key that has left its token file, and each former root key. It
 rejects them if they return, so that the rollback of a deployment does not revive a leaked
