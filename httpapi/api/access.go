@@ -54,9 +54,11 @@ type PersonalRequest struct {
 type PersonalCredentials struct {
 	Tokens             []Credential `json:"tokens"`
 	Keys               []Credential `json:"keys"`
-	MaxLifetimeSeconds int64        `json:"max_lifetime_seconds"` // of a new one; 0 with a refusal
-	Refusal            string       `json:"refusal,omitempty"`    // why the caller can create none
-	MayShare           bool         `json:"may_share,omitempty"`  // the caller can create share links
+	MaxLifetimeSeconds int64        `json:"max_lifetime_seconds"`  // of a new one; 0 with a refusal
+	Refusal            string       `json:"refusal,omitempty"`     // why the caller can create none
+	MayShare           bool         `json:"may_share,omitempty"`   // the caller can create share links
+	CAPEM              string       `json:"ca_pem,omitempty"`      // the cluster's managed CAs
+	S3Endpoint         string       `json:"s3_endpoint,omitempty"` // the URL of this node's S3 interface
 }
 
 // ShareLinkRequest creates a URL at which anybody can read one file.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"net/netip"
 	"time"
 
@@ -49,6 +50,10 @@ type Config struct {
 	Issuers Issuers
 	// Authority is nil unless the cluster manages its certificates.
 	Authority Authority
+	// CAFile has the certificates of Authority, which clients must trust. It is empty if Authority is nil.
+	CAFile string
+	// S3 is the address on which the node serves S3; nil: it does not.
+	S3 *net.TCPAddr
 	// Policies has the bucket policies, which can also deny requests of this interface. nil: there are none.
 	Policies Policies
 	// Hosts are the DNS names that a node without Tokens accepts, in addition to the names that are always safe.

@@ -3,7 +3,11 @@ package credentials
 import (
 	"cmp"
 	"fmt"
+	"net"
+	"net/url"
+	"os"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -53,8 +57,34 @@ func ListPersonal(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	cfg := &c.Env.Config
+	if cfg.CAFile != "" {
+		roots, err := os.ReadFile(cfg.CAFile) // a rotation changes it
+		if err != nil {
+			return fmt.Errorf("read the cluster's CA: %w", err)
+		}
+		list.CAPEM = string(roots)
+	}
 	list.MayShare = c.MayShare()
+	list.S3Endpoint = s3Endpoint(cfg.S3, c.HTTP.LocalAddr(), string(c.HTTP.Host()), cfg.TLS != nil)
 	return c.AnswerValue(list)
+}
+
+// s3Endpoint returns the URL of the S3 listener for a client whose request for host has arrived at local, or "" if S3
+// is off. It prefers that host, because the client may be unable to reach the node's own address.
+func s3Endpoint(s3 *net.TCPAddr, local net.Addr, host string, secure bool) string {
+	if s3 == nil {
+		return ""
+	}
+	name := (&url.URL{Host: host}).Hostname()
+	if arrived, ok := local.(*net.TCPAddr); !s3.IP.IsUnspecified() && (!ok || !arrived.IP.Equal(s3.IP)) {
+		name = s3.IP.String()
+	}
+	endpoint := url.URL{Scheme: "http", Host: net.JoinHostPort(name, strconv.Itoa(s3.Port))}
+	if secure {
+		endpoint.Scheme = "https"
+	}
+	return endpoint.String()
 }
 
 // CreatePersonal answers POST /personal/tokens and POST /personal/keys.

@@ -173,7 +173,10 @@ func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}
 	if s.secrets.managed != nil {
-		cfg.Authority = s.secrets.managed
+		cfg.Authority, cfg.CAFile = s.secrets.managed, s.cfg.ManagedCA()
+	}
+	if s.s3 != nil {
+		cfg.S3, _ = s.s3.Addr().(*net.TCPAddr)
 	}
 	cfg.Hosts, cfg.Balancers = s.cfg.Hosts(), s.cfg.Balancers
 	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings

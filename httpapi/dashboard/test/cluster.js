@@ -13,7 +13,7 @@ export const nodes = [];
 export const tokens = {};
 export const west = { name: "west", flags: [] };
 
-const program = fileURLToPath(new URL("../../../bin/tiercel", import.meta.url));
+export const program = fileURLToPath(new URL("../../../bin/tiercel", import.meta.url));
 const cwd = mkdtempSync(join(tmpdir(), "tiercel-dashboard-"));
 
 // The cluster creates its CA after this process has started, and Node.js 20 cannot add a CA to fetch by then.
@@ -22,7 +22,10 @@ process.env.NODE_TLS_REJECT_UNAUTHORIZED = "0";
 
 export const tiercel = (line) => execFileSync(program, line.split(" "), { cwd, encoding: "utf8", stdio: "pipe" });
 
-export const caFile = () => join(cwd, nodes[0].name, "tls/ca.crt");
+/** Creates an empty directory that is removed with the nodes. */
+export const newDirectory = () => mkdtempSync(join(cwd, "user "));
+
+const caFile = () => join(cwd, nodes[0].name, "tls/ca.crt");
 
 /** Runs a command as the cluster's admin. */
 export const admin = (line) => tiercel(`${line} --server ${nodes[0].url} --token ${tokens.ops} --tls-ca ${caFile()}`);
@@ -65,7 +68,7 @@ export async function start(node) {
   const flags = [
     "--http=127.0.0.1:0",
     "--rpc=127.0.0.1:0",
-    "--s3=off",
+    `--s3=${node === nodes[0] ? "127.0.0.1:0" : "off"}`,
     "--license=licence",
     "--capacity=8GiB",
     "--heartbeat-interval=500ms",

@@ -79,7 +79,13 @@ test("a bucket is created, and a file in it is shared with a stranger", async ()
   await upload({ "q1 & ü#.txt": "figures" });
   await see("1 stored");
   await click("Clear ended");
-  await act("Share", "Create link", { "Expires after": "1h" });
+  await click("Share");
+  await see(
+    /cannot .* revoke a single one, and signing out does not end.*move or delete.*token .* is revoked/,
+    dialog(),
+  );
+  await check("share-question");
+  await confirm("Create link", { "Expires after": "1h" });
   const url = await dialog().locator("pre").innerText();
   const until = Date.parse(/until (.*)\./.exec(await dialog().innerText())[1]);
   assert.ok(until > Date.now() && until < Date.now() + 3601_000);

@@ -141,6 +141,39 @@ test("a card shows its own images, tasks and alerts, and its links open files", 
   await see("no such file");
 });
 
+test("footnotes and anchors scroll within a card, and change neither the address nor the page's ids", async () => {
+  const parts = [
+    "[jump](#results) [again](#results-1) [umlaut](#größe--zeit) [named](#app) [nowhere](#absent) Claim[^ä]",
+    "## Results",
+    "> ## Results",
+    "## Größe & `Zeit`",
+    '<details><summary>More</summary><a name="app">Folded</a></details>',
+    "[^ä]: Source",
+  ];
+  await publish("/models/notes/long", "v1", { "README.md": parts.join(`\n\n${"text\n\n".repeat(40)}`) });
+  await open("models", { tenant, repo: "notes/long" });
+  const url = page.url();
+  for (const [name, target] of [
+    ["jump", ".markdown > h3:text-is('Results')"],
+    ["again", ".markdown blockquote h3"],
+    ["umlaut", ".markdown h3:has(code)"],
+    ["named", ".markdown details[open] span"],
+    ["1", ".markdown li:has-text('Source')"],
+    ["↩", ".markdown sup a"],
+  ]) {
+    await link(name).click();
+    const place = (e) => [
+      e === document.activeElement,
+      Math.abs(e.getBoundingClientRect().top * 2 - innerHeight) <= innerHeight + 2,
+    ];
+    assert.deepEqual(await page.locator(target).evaluate(place), [true, true], name);
+    assert.equal(page.url(), url);
+  }
+  assert.equal(await link("nowhere").count(), 0);
+  assert.equal(await page.locator(`.markdown :is([id], [name], a:not([href="${new URL(url).hash}"]))`).count(), 0);
+  await check("model-footnotes");
+});
+
 test("a model shows the card, the files and the code of the chosen release", async () => {
   await open("models", { tenant, repo: "acme/llm" });
   await see("64.1", row("MMLU"));

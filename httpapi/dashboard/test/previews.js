@@ -54,6 +54,20 @@ test("each format has a preview", async () => {
   await check("file");
 });
 
+test("Parquet dates have no time, and neither they nor timestamps have quotes", async () => {
+  const schema = [
+    { name: "root", num_children: 2 },
+    { name: "day", type: "INT32", converted_type: "DATE", repetition_type: "REQUIRED" },
+    { name: "seen", type: "INT64", converted_type: "TIMESTAMP_MILLIS", repetition_type: "REQUIRED" },
+  ];
+  const columnData = [
+    { name: "day", data: [new Date("2024-01-02")] },
+    { name: "seen", data: [new Date("2024-01-02T03:04:05.678Z")] },
+  ];
+  await preview("dates.parquet", Buffer.from(parquetWriteBuffer({ schema, columnData })), /^2024-01-02$/);
+  await see(/^2024-01-02T03:04:05.678Z$/, card("Preview"));
+});
+
 test("malformed files and bombs get a message", async () => {
   await preview("bomb.png", (await picture("png")).fill(1, 16, 24), "pixels are too many");
   await preview("bomb.txt", gzipSync(Buffer.alloc(1 << 20)), "Content-Encoding", { "Content-Encoding": "gzip" });

@@ -2,7 +2,6 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { caFile } from "./cluster.js";
 
 const script = `
 import { createRepo, repoExists, uploadFiles } from "@huggingface/hub";
@@ -13,15 +12,16 @@ const blobs = Object.entries(files).map(([path, text]) => ({ path, content: new 
 console.log((await uploadFiles({ ...at, commitTitle, files: blobs })).commit.oid);
 `;
 
-/** Runs the shell lines in environment, pushes, and returns the commit's id. */
-export async function push(environment, repo, commitTitle, files) {
-  const { stdout } = await promisify(execFile)(
-    "sh",
-    ["-ec", `${environment}\nexec "$0" --input-type=module -e "$1"`, process.execPath, script],
-    {
-      cwd: fileURLToPath(new URL("../../../.ci/hub", import.meta.url)),
-      env: { NODE_EXTRA_CA_CERTS: caFile(), PUSH: JSON.stringify({ repo, commitTitle, files }) },
-    },
-  );
+/** Pastes lines into a new shell in the directory cwd, and returns the output of a command that follows them. */
+export async function paste({ lines, cwd }, command, ...words) {
+  const options = { cwd, env: { PATH: process.env.PATH, HOME: cwd } };
+  const { stdout } = await promisify(execFile)("sh", ["-ec", `${lines}\ncd /\n${command}`, "sh", ...words], options);
   return stdout.trim();
+}
+
+/** Pastes the lines of environment, pushes, and returns the commit's id. */
+export function push(environment, repo, commitTitle, files) {
+  const client = fileURLToPath(new URL("../../../.ci/hub", import.meta.url));
+  const command = 'cd "$1"; NODE_EXTRA_CA_CERTS=$SSL_CERT_FILE PUSH=$2 "$3" --input-type=module -e "$4"';
+  return paste(environment, command, client, JSON.stringify({ repo, commitTitle, files }), process.execPath, script);
 }

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { act, button, card, check, click, confirm, dialog, gone, open, page, row, see, signIn } from "./browser.js";
-import { admin, eventually, get, nodes, put } from "./cluster.js";
-import { push } from "./push.js";
+import { admin, eventually, get, newDirectory, nodes, program, put } from "./cluster.js";
+import { paste, push } from "./push.js";
 
 let provider, issuerUrl;
 after(() => provider?.kill());
@@ -92,11 +93,21 @@ test("a user with one prefix signs in, returns to their view, and outlasts their
   await see("1 stored");
 });
 
+const codeIn = (within, name) => within.getByRole("group", { name, exact: true }).locator("pre").innerText();
+
+/** Downloads the CA, and returns its directory with the lines for a shell. */
+async function environmentIn(within) {
+  const offer = within.getByRole("link", { name: "Download tiercel-ca.crt" });
+  const [file] = await Promise.all([page.waitForEvent("download"), offer.click()]);
+  const cwd = newDirectory();
+  await file.saveAs(join(cwd, file.suggestedFilename()));
+  return { cwd, lines: await codeIn(within, "Environment") };
+}
+
 /** Creates a token on the open page, and returns it with the lines for a shell. */
 async function createToken(fields) {
   await act("Create a token", "Create", fields);
-  const text = (name) => dialog().getByRole("group", { name, exact: true }).locator("pre").innerText();
-  return { token: await text("Token"), environment: await text("Environment") };
+  return { token: await codeIn(dialog(), "Token"), environment: await environmentIn(dialog()) };
 }
 
 let laptop, good, bad;
@@ -127,6 +138,15 @@ test("a person signs in, creates a token, and pushes a model with it", async () 
     .waitFor();
 });
 
+test("the pasted lines trust the cluster's CA, and keep the public ones", async () => {
+  assert.match(await paste(laptop.environment, '"$1" ls /models/acme/', program), /bert/);
+  const { cwd, lines } = await environmentIn(card(`Release ${bad.slice(0, 8)}`));
+  const ofModel = { cwd, lines: `TIERCEL_TOKEN=${laptop.token}\n${lines}` };
+  await push(ofModel, "acme/other", "From the page of a model", { a: "a" });
+  for (const variable of ["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE"])
+    assert.ok((await paste(ofModel, `grep -c BEGIN "$${variable}"`)) > 20, variable);
+});
+
 test("a commit has the same name in the history, where it is rolled back to, and on the command line", async () => {
   const name = good.slice(0, 8);
   await see(name, row("A good run"));
@@ -147,7 +167,10 @@ test("a person narrows and revokes their own tokens and keys", async () => {
   await confirm("Done");
   await assert.rejects(push(reader.environment, "acme/bert", "Not allowed", { a: "a" }), /statusCode: 403/);
   await act("Create a key", "Create", { Name: "notebook" });
-  await see(/AWS_SECRET_ACCESS_KEY=\S{20}/, dialog());
+  const listBuckets =
+    'curl -sS --fail-with-body --cacert "$AWS_CA_BUNDLE" --aws-sigv4 aws:amz:us-east-1:s3 "$AWS_ENDPOINT_URL/" ' +
+    '-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H "x-amz-content-sha256: UNSIGNED-PAYLOAD"';
+  assert.match(await paste(await environmentIn(dialog()), listBuckets), /<ListAllMyBucketsResult/);
   await confirm("Done");
   await row("notebook", card("S3 keys")).waitFor();
   await check("personal");

@@ -1,13 +1,14 @@
 // A card is hostile. The worker turns its Markdown into HTML, and DOMPurify reduces that to a list of elements. Neither
 // the HTML nor its nodes enter the page: Preact makes new elements, with attributes that this file chooses.
 import DOMPurify from "dompurify";
-import { h } from "preact";
+import { cloneElement, h, isValidElement } from "preact";
 import { useMemo } from "preact/hooks";
 import { credentials, urlOf } from "../api/client";
 import { useGet } from "../api/poll";
 import { visible } from "../format";
 import { usePreview } from "../preview/view";
 import { Card, Empty, Loaded, Notice, type Content } from "../ui";
+import { Anchors } from "./anchors";
 import { directoryOf, pageOf, type RepoRef } from "./hub";
 import { pathOf, useImages } from "./images";
 
@@ -16,7 +17,7 @@ const allowed = {
     "h1 h2 h3 h4 h5 h6 p div blockquote pre hr br ul ol li dl dt dd details summary",
     "table caption thead tbody tfoot tr th td a img b strong i em del code kbd sub sup input",
   ].flatMap((names) => names.split(" ")),
-  ALLOWED_ATTR: "href src alt width height align colspan rowspan start type checked class".split(" "),
+  ALLOWED_ATTR: "href src alt width height align colspan rowspan start type checked class id name".split(" "),
 };
 
 const alertTones = new Map(
@@ -25,8 +26,9 @@ const alertTones = new Map(
   ),
 );
 
-/** Finds the files of the repository that the addresses in a card mean. */
+/** Finds the files of the repository, and the parts of the card, that the addresses in a card mean. */
 interface Targets {
+  anchors: Anchors;
   link(address: string): string | undefined;
   image(address: string): string | undefined;
 }
@@ -41,6 +43,13 @@ function rebuildImage(node: HTMLImageElement, targets: Targets) {
 }
 
 function rebuild(node: Node, targets: Targets): Content {
+  const content = rebuildNode(node, targets);
+  const ref = targets.anchors.shown.get(node);
+  if (!ref) return content;
+  return isValidElement(content) ? cloneElement(content, { ref }) : <span ref={ref}>{content}</span>;
+}
+
+function rebuildNode(node: Node, targets: Targets): Content {
   if (node instanceof Text) return node.data;
   const children = [...node.childNodes].map((child) => rebuild(child, targets));
   if (!(node instanceof HTMLElement)) return children;
@@ -56,6 +65,13 @@ function rebuild(node: Node, targets: Targets): Content {
     return h(node.localName, { ...spans, style }, children);
   }
   if (node instanceof HTMLAnchorElement) {
+    const follow = targets.anchors.follow(node);
+    if (follow)
+      return (
+        <a href={location.hash} onClick={follow}>
+          {children}
+        </a>
+      );
     const target = node.getAttribute("href") ?? "";
     const own = targets.link(target);
     if (own) return <a href={own}>{children}</a>;
@@ -100,14 +116,14 @@ export function Markdown({ of, release, file }: Props & { file: string }) {
     return [clean, images.flatMap((image) => pathOf(sourceOf(image), of, file) ?? [])];
   }, [shown]);
   const images = useImages(of, release, imagePaths);
-  const targets: Targets = {
+  const files: Omit<Targets, "anchors"> = {
     image: (address) => images.get(pathOf(address, of, file) ?? ""),
     link(address) {
       const target = pathOf(address, of, file);
       return target && pageOf(of, { revision: release, file: target.replace(/\/$/, "") });
     },
   };
-  const content = useMemo(() => clean && rebuild(clean, targets), [clean, images]);
+  const content = useMemo(() => clean && rebuild(clean, { ...files, anchors: new Anchors(clean) }), [clean, images]);
   if (!shown) return <Empty>Loading…</Empty>;
   if (shown.problem) return <Notice>{shown.problem}</Notice>;
   if (!content) return <Empty>{visible(file)} has no text.</Empty>;

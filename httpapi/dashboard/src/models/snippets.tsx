@@ -28,10 +28,42 @@ export function loadCode(ref: RepoRef, info: Info) {
   return `from ${module} import ${name}\n${result} = ${call}`;
 }
 
+const caFile = "tiercel-ca.crt";
+
+/** Where Debian, Red Hat, SUSE and macOS keep the public CAs. */
+const publicCAs =
+  "/etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-bundle.crt /etc/ssl/ca-bundle.pem /etc/ssl/cert.pem";
+
+/** Returns the line that names the cluster's own CA in a variable, if there is such a CA. */
+export const trust = (variable: string) => (personal.value?.ca_pem ? `\nexport ${variable}="$PWD/${caFile}"` : "");
+
+// These variables replace the public CAs for most programs in the shell, so their file must include those.
+const trustInPython = `
+cat ${caFile} $(ls ${publicCAs} 2>/dev/null) > tiercel-bundle.crt
+export SSL_CERT_FILE="$PWD/tiercel-bundle.crt" REQUESTS_CA_BUNDLE="$PWD/tiercel-bundle.crt"`;
+
+/** Offers the file that the lines of trust and environment need. */
+export function DownloadCA() {
+  const pem = personal.value?.ca_pem;
+  if (!pem) return null;
+  return (
+    <p>
+      This cluster has its own CA.{" "}
+      <a download={caFile} href={`data:application/octet-stream,${encodeURIComponent(pem)}`}>
+        Download {caFile}
+      </a>
+      , and paste these lines in the directory that has it.
+    </p>
+  );
+}
+
 /** Some clients accept only a token that begins with hf_, and the node accepts every token in that form. */
 export function environment(token?: string) {
-  const value = token ? shell(token.replace(/^tiercel_/, "hf_")) : '"$TIERCEL_TOKEN"';
-  return `export HF_ENDPOINT=${shell(endpoint)}${identity.value?.authenticated ? ` HF_TOKEN=${value}` : ""}`;
+  const value = token
+    ? shell(token.replace(/^tiercel_/, "hf_"))
+    : `"$(echo "$TIERCEL_TOKEN" | sed 's/^tiercel_/hf_/')"`;
+  const hub = `export HF_ENDPOINT=${shell(endpoint)}${identity.value?.authenticated ? ` HF_TOKEN=${value}` : ""}`;
+  return personal.value?.ca_pem ? hub + trust("TIERCEL_TLS_CA") + trustInPython : hub;
 }
 
 /** The environment of the Hugging Face tools, a command that needs it, and how to get the token. */
@@ -39,6 +71,7 @@ export function Environment({ command }: { command?: string }) {
   const own = personal.value;
   return (
     <>
+      <DownloadCA />
       <Code label="Environment" text={environment() + (command ? `\n${command}` : "")} />
       {own && identity.value?.authenticated && (
         <p class="muted small">

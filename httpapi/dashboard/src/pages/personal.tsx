@@ -1,8 +1,8 @@
 import { call, root } from "../api/client";
-import { usePersonal } from "../api/personal";
+import { personal, usePersonal } from "../api/personal";
 import type { Schema } from "../api/types";
 import { duration, exactSpan, lines, messageOf, parseSpan, until } from "../format";
-import { environment, shell } from "../models/snippets";
+import { DownloadCA, environment, shell, trust } from "../models/snippets";
 import { Action, Badge, Card, Code, Field, Loaded, Noted, Notice, Page, Table, type Question } from "../ui";
 import { parseGrant, rightsText } from "./access";
 
@@ -11,13 +11,20 @@ type Credential = Schema<"Credential">;
 
 const usualLifeSeconds = 30 * 86_400;
 
+function s3Environment(accessKey: string, secretKey: string) {
+  const endpoint = personal.value?.s3_endpoint;
+  const key = `export AWS_ACCESS_KEY_ID=${shell(accessKey)}\nexport AWS_SECRET_ACCESS_KEY=${shell(secretKey)}`;
+  return key + (endpoint ? `\nexport AWS_ENDPOINT_URL=${shell(endpoint)}` : "") + trust("AWS_CA_BUNDLE");
+}
+
 const reveal = (kind: Kind, { name, token, access_key = "", secret_key = "" }: Credential): Question => ({
   title: `The ${kind} ${name}`,
   text: "Copy it now. It is not shown again.",
   body: token ? (
     <>
       <Code label="Token" text={token} />
-      <p>For the command line and the Hugging Face tools:</p>
+      <p>For the command line and the Hugging Face tools, use the lines below.</p>
+      <DownloadCA />
       <Code
         label="Environment"
         text={`export TIERCEL_SERVER=${shell(root)}\nexport TIERCEL_TOKEN=${shell(token)}\n${environment(token)}`}
@@ -25,11 +32,13 @@ const reveal = (kind: Kind, { name, token, access_key = "", secret_key = "" }: C
     </>
   ) : (
     <>
-      <Code
-        label="Environment"
-        text={`export AWS_ACCESS_KEY_ID=${shell(access_key)}\nexport AWS_SECRET_ACCESS_KEY=${shell(secret_key)}`}
-      />
-      <p>The endpoint is the S3 port of any node, 8890 by default.</p>
+      <DownloadCA />
+      <Code label="Environment" text={s3Environment(access_key, secret_key)} />
+      <p>
+        {personal.value?.s3_endpoint
+          ? "If a proxy or a container maps the S3 port of this node, change the endpoint."
+          : "This node does not serve S3. Set AWS_ENDPOINT_URL to the S3 port of another node, 8890 by default."}
+      </p>
     </>
   ),
   confirmLabel: "Done",

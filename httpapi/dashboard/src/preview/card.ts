@@ -1,8 +1,9 @@
 import { marked } from "marked";
 import markedAlert from "marked-alert";
+import markedFootnote from "marked-footnote";
 import { decode, limits, type Shown, type Source } from "./shape";
 
-marked.use(markedAlert());
+marked.use(markedAlert(), markedFootnote());
 
 const metadata = /^\s*---[ \t]*\r?(?=\n).*?\n---[ \t]*(\r?\n|$)/s;
 

@@ -88,6 +88,7 @@ export async function parquet(source: Source): Promise<Shown> {
       columns,
       rowEnd,
       utf8: false,
+      parsers: { dateFromDays: (days) => cell(new Date(days * 86_400_000)).replace(/T.*/, "") },
       compressors: boundedCompressors(),
     });
     const label = `First rows, ${columns.length} of ${plural(fields.length, "column")}`;

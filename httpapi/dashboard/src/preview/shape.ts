@@ -54,6 +54,7 @@ export interface Source {
 }
 
 export function cell(value: unknown): string {
+  if (value instanceof Date) return value.toJSON() ?? "(out of range)";
   function plain(_: string, inner: unknown) {
     if (inner instanceof Uint8Array) return `(${inner.length} bytes)`;
     if (typeof inner !== "bigint") return inner;
