@@ -23,6 +23,8 @@ var (
 	dashboardScript string
 	//go:embed dashboard/dist/app.css
 	dashboardStyle string
+	//go:embed dashboard/dist/licenses.txt
+	dashboardLicenses []byte
 )
 
 // page is an HTML document with the constant part of its Content-Security-Policy.
@@ -67,11 +69,16 @@ func connectPolicy(signIn api.SignIn) string {
 	return strings.Join(sources, " ")
 }
 
-// serveDashboard answers GET /.
+// serveDashboard answers GET /, and GET /?licenses with the licences of the libraries in the page.
 func serveDashboard(c *request.Call) error {
 	p, h := dashboardPage(), &c.HTTP.Response.Header
-	h.SetContentType("text/html; charset=utf-8")
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
+	if c.HTTP.QueryArgs().Has("licenses") {
+		h.SetContentType("text/plain; charset=utf-8")
+		c.AnswerConstant(dashboardLicenses)
+		return nil
+	}
+	h.SetContentType("text/html; charset=utf-8")
 	var signIn api.SignIn
 	if issuers := c.Env.Config.Issuers; issuers != nil {
 		signIn = issuers.SignIn()

@@ -15,13 +15,18 @@ import (
 	"tiercel/httpapi/request"
 )
 
-func TestDashboard_IsAtMost152KBCompressed(t *testing.T) {
+func TestDashboard_IsAtMost150KBCompressed(t *testing.T) {
 	r := inMemory(t, Config{}).do("GET", "http://tiercel/", nil, "Accept-Encoding: gzip")
 	assert.Equal(t, "gzip", r.header.Get("Content-Encoding"))
-	assert.LessOrEqual(t, len(r.body), 152_000)
+	assert.LessOrEqual(t, len(r.body), 150_000)
 	html, err := fasthttp.AppendGunzipBytes(nil, r.body)
 	require.NoError(t, err)
 	assert.True(t, strings.Contains(string(html), dashboardScript) && strings.Contains(string(html), dashboardStyle))
+}
+
+func TestDashboard_ServesTheLicencesThatItsScriptNames(t *testing.T) {
+	require.Contains(t, dashboardScript, "/?licenses")
+	assert.Contains(t, string(guarded(t, Config{}).do("GET", "http://tiercel/?licenses", nil).body), "Apache License")
 }
 
 func TestDashboard_RunsOnlyItsOwnScript(t *testing.T) {

@@ -125,14 +125,11 @@ func section(title, text string) string {
 	return fmt.Sprintf("\n%s\n%s\n%[1]s\n\n%[3]s\n", strings.Repeat("=", 80), title, text)
 }
 
-// dashboardNotices returns the comment at the end of the bundle. It must name every package that the bundle depends on.
+// dashboardNotices returns the licences that the dashboard serves. They must name every package that it depends on.
 func dashboardNotices(t *testing.T) string {
 	t.Helper()
 	const dashboard = "../../httpapi/dashboard/"
-	bundle := read(t, dashboard+"dist/app.js")
-	at := strings.LastIndex(bundle, "\n/*\n")
-	require.Positive(t, at, "the bundle has no notices")
-	notices := strings.TrimSuffix(bundle[at+len("\n/*"):], " */\n")
+	notices := read(t, dashboard+"dist/licenses.txt")
 
 	var lock struct{ Packages map[string]struct{ Dev bool } }
 	require.NoError(t, json.Unmarshal([]byte(read(t, dashboard+"package-lock.json")), &lock))

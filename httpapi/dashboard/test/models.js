@@ -52,9 +52,10 @@ if a <b and c: answer("How do I reset my password?")
 \`\`\`
 `;
 
-// It would run a script and contact another host, if it could.
-const logo = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 9 3"><script>top.hacked=1</script>
-<image href="https://evil.example/a"/><rect width="9" height="3" fill="teal"/></svg>`;
+// They would run a script and contact another host, if they could.
+const svg = (content) => `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 9 3">${content}</svg>`;
+const logo = svg('<script>top.hacked=1</script><rect width="9" height="3" fill="teal"/>');
+const drawing = svg('<image href="https://evil.example/a"/><rect width="9" height="3" fill="teal"/>');
 
 async function picture() {
   const url = await page.evaluate(() => {
@@ -285,4 +286,22 @@ test("the URL of a commit leads a scoped token through the sign-in to its releas
   assert.equal(await row("").count(), 1);
   await click("Sign out");
   await signIn("ops");
+});
+
+test("a card that is costly to draw does not stall the page", async () => {
+  const level = (i) => `<g id="g${i + 1}">${`<use href="#g${i}"/>`.repeat(10)}</g>`;
+  const levels = Array.from({ length: 8 }, (_, i) => level(i)).join("");
+  const table = `<table>${`<tr>${"<td colspan=50 rowspan=50>x".repeat(90)}`.repeat(100)}</table>`;
+  await publish("/models/evil/slow", "v1", {
+    "README.md": `![Nested](nested.svg) ![Plot](plot.svg)\n\n${table}\n\na${"\u0301".repeat(400_000)}\n\nThe end`,
+    "nested.svg": svg(`<defs><rect id="g0" width="9" height="3"/>${levels}</defs><use href="#g8"/>`),
+    "plot.svg": drawing,
+  });
+  await open("models", { tenant, repo: "evil/slow" });
+  await see("The end");
+  await see("Show the drawing: Nested");
+  await click("Show the drawing: Plot");
+  await page.getByRole("img", { name: "Plot" }).evaluate((image) => image.decode());
+  assert.equal(await page.locator(".markdown img").count(), 1);
+  assert.equal(await page.locator(".markdown [colspan]").count(), 0);
 });

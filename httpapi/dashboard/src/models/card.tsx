@@ -2,10 +2,11 @@
 // the HTML nor its nodes enter the page: Preact makes new elements, with attributes that this file chooses.
 import DOMPurify from "dompurify";
 import { cloneElement, h, isValidElement } from "preact";
-import { useMemo } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { credentials, urlOf } from "../api/client";
 import { useGet } from "../api/poll";
 import { visible } from "../format";
+import { limits, type Inline } from "../preview/shape";
 import { usePreview } from "../preview/view";
 import { Card, Empty, Loaded, Notice, type Content } from "../ui";
 import { Anchors } from "./anchors";
@@ -30,16 +31,28 @@ const alertTones = new Map(
 interface Targets {
   anchors: Anchors;
   link(address: string): string | undefined;
-  image(address: string): string | undefined;
+  image(address: string): Inline | undefined;
+  /** What is left of limits.cardSpans. */
+  spansLeft: number;
 }
 
 const sourceOf = (image: HTMLImageElement) => image.getAttribute("src") ?? "";
 
-function rebuildImage(node: HTMLImageElement, targets: Targets) {
-  const src = targets.image(sourceOf(node));
-  if (!src) return <span class="tag">Image{node.alt && `: ${node.alt}`}</span>;
+function CardImage({ node, image }: { node: HTMLImageElement; image?: Inline }) {
+  const [wanted, setWanted] = useState(false);
+  const about = node.alt && `: ${node.alt}`;
+  if (!image) return <span class="tag">Image{about}</span>;
+  if (image.complex && !wanted) {
+    const show = (event: Event) => {
+      event.preventDefault(); // it may be in a link
+      setWanted(true);
+    };
+    return <button onClick={show}>Show the drawing{about}</button>;
+  }
   const size = (name: string) => /^\d{1,3}%?(?=$|px)/.exec(node.getAttribute(name) ?? "")?.[0];
-  return <img src={src} alt={node.alt} width={size("width")} height={size("width") ? undefined : size("height")} />;
+  return (
+    <img src={image.url} alt={node.alt} width={size("width")} height={size("width") ? undefined : size("height")} />
+  );
 }
 
 function rebuild(node: Node, targets: Targets): Content {
@@ -50,19 +63,21 @@ function rebuild(node: Node, targets: Targets): Content {
 }
 
 function rebuildNode(node: Node, targets: Targets): Content {
-  if (node instanceof Text) return node.data;
+  // The time for shaping a letter grows with the square of its combining marks.
+  if (node instanceof Text) return node.data.replace(/([\p{M}\u200d]{8})[\p{M}\u200d]+/gu, "$1");
   const children = [...node.childNodes].map((child) => rebuild(child, targets));
   if (!(node instanceof HTMLElement)) return children;
   const align = node.getAttribute("align") ?? "";
   const style = /^(center|right)$/.test(align) ? { textAlign: align } : undefined;
-  if (node instanceof HTMLImageElement) return rebuildImage(node, targets);
+  if (node instanceof HTMLImageElement) return <CardImage node={node} image={targets.image(sourceOf(node))} />;
   if (node instanceof HTMLInputElement)
     return node.type === "checkbox" && <input type="checkbox" checked={node.checked} disabled aria-label="Done" />;
   if (node instanceof HTMLHeadingElement) return h("h3", { class: node.localName, style }, children);
   if (node instanceof HTMLOListElement) return <ol start={node.start}>{children}</ol>;
   if (node instanceof HTMLTableCellElement) {
     const spans = { colSpan: Math.min(node.colSpan, 50), rowSpan: Math.min(node.rowSpan, 50) };
-    return h(node.localName, { ...spans, style }, children);
+    targets.spansLeft -= spans.colSpan * (spans.rowSpan || 50) - 1; // a rowspan of 0 means all rows
+    return h(node.localName, { ...(targets.spansLeft >= 0 && spans), style }, children);
   }
   if (node instanceof HTMLAnchorElement) {
     const follow = targets.anchors.follow(node);
@@ -117,6 +132,7 @@ export function Markdown({ of, release, file }: Props & { file: string }) {
   }, [shown]);
   const images = useImages(of, release, imagePaths);
   const files: Omit<Targets, "anchors"> = {
+    spansLeft: limits.cardSpans,
     image: (address) => images.get(pathOf(address, of, file) ?? ""),
     link(address) {
       const target = pathOf(address, of, file);

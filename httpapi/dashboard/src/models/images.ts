@@ -1,7 +1,7 @@
 // A card shows only images that are files of the same release, so opening it contacts no other host.
 import { useEffect, useState } from "preact/hooks";
 import { credentials, urlOf } from "../api/client";
-import { limits } from "../preview/shape";
+import { limits, type Inline } from "../preview/shape";
 import { readInWorker } from "../preview/view";
 import { directoryOf, type RepoRef } from "./hub";
 
@@ -25,9 +25,9 @@ export function pathOf(address: string, { kind, repo }: RepoRef, document: strin
   }
 }
 
-/** Reads images one after another, until they exceed the limits of a card. Returns their data: URLs by path. */
+/** Reads images one after another, until they exceed the limits of a card. Returns them by path. */
 export function useImages(of: RepoRef, release: string, paths: string[]) {
-  const [images, setImages] = useState(new Map<string, string>());
+  const [images, setImages] = useState(new Map<string, Inline>());
   useEffect(() => {
     const closing = new AbortController();
     void (async () => {
@@ -39,7 +39,7 @@ export function useImages(of: RepoRef, release: string, paths: string[]) {
         if (!inline) continue;
         const uses = paths.filter((other) => other === file).length;
         if ((bytesLeft -= uses * inline.url.length) < 0 || (pixelsLeft -= inline.pixels) < 0) return;
-        setImages((old) => new Map(old).set(file, inline.url));
+        setImages((old) => new Map(old).set(file, inline));
       }
     })();
     return () => closing.abort();

@@ -1,4 +1,4 @@
-import { limits, type Shown, type Source } from "./shape";
+import { decode, limits, type Shown, type Source } from "./shape";
 
 type Size = [width: number, height: number];
 
@@ -35,6 +35,23 @@ async function readChecked(source: Source) {
   return { buffer, width, height };
 }
 
+const plainElements = new Set(
+  [
+    "svg g defs title desc metadata script style a path rect circle ellipse line polyline polygon text tspan",
+    "linearGradient radialGradient stop clipPath",
+  ].flatMap((names) => names.split(" ")),
+);
+
+/**
+ * Reports whether an SVG has more than shapes and text. With nested references, filters, patterns or fine dashes, two
+ * kilobytes can stall a tab for minutes. Entities, escapes and other encodings than UTF-8 could hide those.
+ */
+function isComplex(text: string) {
+  const elements = [...text.matchAll(/<([^\s/>!?]+)/g)].map(([, name]) => name!);
+  const risky = /filter|dasharray|mask|<!ENTITY|<\?xml-|encoding\s*=\s*["'](?!utf-8)|&#|[\\\0]/i;
+  return elements.length > limits.cardElements || elements.some((name) => !plainElements.has(name)) || risky.test(text);
+}
+
 /**
  * Returns an image for a card. In an img element an SVG runs no script and loads nothing, and a data: URL that the user
  * opens does not have the page's origin.
@@ -47,7 +64,7 @@ export async function inlineImage(source: Source): Promise<Shown> {
     : await readChecked(source);
   // A browser recognizes the other formats by their content.
   const url = new FileReaderSync().readAsDataURL(new Blob([buffer], { type: svg ? "image/svg+xml" : "image/png" }));
-  return { inline: { url, pixels: width * height } };
+  return { inline: { url, pixels: width * height, complex: svg && isComplex(decode(buffer)) } };
 }
 
 /** Returns pixels only. The content never gets a URL under which a browser could open it as a document. */

@@ -5,6 +5,8 @@ export const limits = {
   textBytes: 128 << 10,
   cardBytes: 2 << 20,
   cardElements: 10_000,
+  /** The cells that colspan and rowspan may add to all tables of a card. */
+  cardSpans: 2000,
   cardImages: 40,
   cardImageBytes: 48 << 20,
   cardPixels: 100e6,
@@ -34,6 +36,15 @@ export interface Grid {
   rows: string[][];
 }
 
+/** An image of a card. */
+export interface Inline {
+  /** A data: URL. */
+  url: string;
+  pixels: number;
+  /** Its size does not bound the work of drawing it. */
+  complex: boolean;
+}
+
 export interface Shown {
   about?: string;
   problem?: string;
@@ -41,8 +52,7 @@ export interface Shown {
   /** Not sanitized. */
   html?: string;
   image?: ImageBitmap;
-  /** An image as a data: URL. */
-  inline?: { url: string; pixels: number };
+  inline?: Inline;
   grids?: Grid[];
 }
 
