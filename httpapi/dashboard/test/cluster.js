@@ -97,15 +97,15 @@ function access(line) {
   return JSON.parse(execFileSync(program, ["access", ...line.split(" "), "-o", "json"], { env, stdio: "pipe" }));
 }
 
-/** Creates two unequal disks for a node, and returns their flags. */
-const diskFlags = (name, type) =>
-  Object.entries({ a: "3GiB", b: "5GiB" }).map(([disk, capacity]) => {
+/** Creates the disks of a node, and returns their flags. */
+const diskFlags = (name, type, disks) =>
+  Object.entries(disks).map(([disk, capacity]) => {
     const path = join(cwd, `${name}-${disk}`);
     mkdirSync(path);
     return `--disk=${path},type=${type},capacity=${capacity}`;
   });
 
-export async function startCluster() {
+export async function startCluster(disks = { a: "3GiB", b: "5GiB" }) {
   writeFileSync(
     join(cwd, "licence"),
     tiercel("license issue --level enterprise --valid-from 2020-01-01 --expires 2099-01-01"),
@@ -115,7 +115,10 @@ export async function startCluster() {
   for (const [i, type] of ["nvme", "ssd", "nvme", "hdd"].entries()) {
     const name = `store-${i + 1}`;
     const location = ["--dc=east", `--rack=rack-${i < 2 ? "a" : "b"}`];
-    nodes.push({ name, flags: ["--secure", "--auth-tokens=tokens.yaml", ...location, ...diskFlags(name, type)] });
+    nodes.push({
+      name,
+      flags: ["--secure", "--auth-tokens=tokens.yaml", ...location, ...diskFlags(name, type, disks)],
+    });
   }
   await Promise.all([start(nodes[0]), start(west)]);
   const roles = { ops: "admin --cluster", viewer: "read-only --cluster", trainer: "read-write --tenant acme" };

@@ -8,7 +8,8 @@ const maxBytes = 200_000;
 const chartPoints = 10;
 
 try {
-  await Promise.all([startCluster(), startBrowser()]);
+  // A second disk on the same device would fill the page with warnings.
+  await Promise.all([startCluster({ a: "8GiB" }), startBrowser()]);
   let n = 0;
   await eventually(async () => {
     const path = `/${["models", "vectors", "cache"][n % 3]}/shard-${n++}.bin`;
