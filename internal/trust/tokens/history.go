@@ -29,7 +29,7 @@ const (
 	maxRevoked = 2 * access.MaxTokens
 
 	// A person may have chosen a secret key that is shorter than a generated one. Its fingerprint takes some
-	// milliseconds to compute, which slows down whoever has the disk and guesses the secret.
+	// milliseconds to compute, which slows down an attacker who has the disk and guesses the secret.
 	generatedSecretBytes, chosenSecretRounds = 40, 20_000
 )
 
