@@ -188,10 +188,15 @@ const maxSimilar = 10
 // Similar returns the people whom the caller may have meant with a name that no credential goes back to. Those have the
 // same subject or principal, ignoring case, but another issuer or tenant. The tenant "" means all.
 func (d *Delegator) Similar(tenant, person string) (similar []string) {
+	revocations := d.table.Row(messages.AccessKind_ACCESS_REVOCATIONS, tenant, revocationsName).GetRevocations()
+	isRepeated := func(r *messages.Revocation) bool { return r.Person == person }
+	if slices.ContainsFunc(revocations.GetEntries(), isRepeated) { // the first request may have removed all
+		return nil
+	}
 	meant := shortName(person)
 	for _, row := range d.rowsOf(tenant, messages.AccessKind_ACCESS_TOKEN, messages.AccessKind_ACCESS_KEY) {
-		for _, name := range append([]string{row.Tenant + "/" + OwnerName(row)}, row.CreatedBy...) {
-			if strings.EqualFold(shortName(name), meant) {
+		for _, name := range append([]string{row.Tenant + "/" + OwnerName(row), creatorOf(row)}, row.CreatedBy...) {
+			if name != "" && strings.EqualFold(shortName(name), meant) {
 				similar = append(similar, name)
 			}
 		}

@@ -190,6 +190,12 @@ func TestSimilar_OffersThePeopleWhomAWrongNameMayMean(t *testing.T) {
 		assert.Equal(t, want, strings.Join(d.Similar("", person), " "), person)
 	}
 	assert.Empty(t, d.Similar("lab", "alice@example.com"), "the people of another tenant")
+
+	d.who = &model.Principal{Name: "root", Role: model.RoleAdmin}
+	change, err := d.EndSessions("", "/ci", time.Now())
+	require.NoError(t, err)
+	d.table = TableOf(token, change.Put[0])
+	assert.Empty(t, d.Similar("", "/ci"), "a repeated revocation")
 }
 
 func TestRevoke_FindsWhatASignInHasStoredByItsAddressAndItsSub(t *testing.T) {
@@ -220,4 +226,12 @@ func TestRevoke_FindsWhatASignInHasStoredByItsAddressAndItsSub(t *testing.T) {
 	assert.Equal(t, []string{"corp:u2"}, root.WithoutAddress("", "corp:bob@example.com"))
 	assert.Empty(t, root.WithoutAddress("", "corp:u1"))
 	assert.Empty(t, root.WithoutAddress("lab", "corp:bob@example.com"))
+}
+
+func TestHasUsableClient_IgnoresSuspendedAndExpiredCredentials(t *testing.T) {
+	kind, now := &messages.AccessRow_Token{Token: &messages.TokenRow{}}, time.Now()
+	assert.False(t, (*Table)(nil).HasUsableClient(now))
+	assert.False(t, TableOf(&messages.AccessRow{Kind: kind, Suspended: true}).HasUsableClient(now))
+	assert.False(t, TableOf(&messages.AccessRow{Kind: kind, ExpiresUnixMs: 1}).HasUsableClient(now))
+	assert.True(t, TableOf(&messages.AccessRow{Kind: kind}).HasUsableClient(now))
 }

@@ -3,6 +3,7 @@ package access
 import (
 	"cmp"
 	"crypto/sha256"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -229,6 +230,15 @@ func (t *Table) Suspended() int { return t.suspended }
 // HasClients reports whether t has a token, a key or an issuer.
 func (t *Table) HasClients() bool {
 	return t.tokens.Len()+t.keys.Len()+len(t.Rows(messages.AccessKind_ACCESS_ISSUER)) > 0
+}
+
+// HasUsableClient reports whether the cluster stores a token, a key or an issuer that is neither suspended nor expired.
+// It is false for a nil table.
+func (t *Table) HasUsableClient(now time.Time) bool {
+	usable := func(row *messages.AccessRow) bool { return Usable(row, now) == nil }
+	return slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_TOKEN), usable) ||
+		slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_KEY), usable) ||
+		slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_ISSUER), usable)
 }
 
 // Digest is equal for tables of equal content, in any order. It is never 0. A nil table is an empty one.

@@ -76,7 +76,8 @@ func SessionOfIssuer(who *model.Principal, now time.Time) Session {
 		PrincipalID: who.ID, CredentialID: who.CredentialID, Subject: who.Subject,
 		Expires:   max(who.Expires.Unix(), now.Add(DefaultSession).Unix()),
 		CreatedBy: lineage(who), StableName: stableName(who),
-		Started: who.IssuedUnixMs, // not now: a node that is cut off can start a session long after a revocation
+		// A node that is cut off can start a session long after a revocation, and an issuer's clock may be ahead.
+		Started: min(who.IssuedUnixMs, now.UnixMilli()),
 	}
 }
 

@@ -33,15 +33,25 @@ func (s *serving) awaitIdentity(ctx context.Context) {
 	if !s.cfg.Authenticates() {
 		return
 	}
-	table, err := s.identity.Refresh(ctx)
-	if err != nil {
+	if _, err := s.identity.Refresh(ctx); err != nil {
 		s.log.Warn("this node has not read the cluster's credentials yet", "error", err)
+	}
+	s.retireUnconfigured()
+}
+
+// retireUnconfigured revokes the credentials of a token file or a root key that this start lacks, once the cluster has
+// working credentials. Until then the operator may merely have forgotten the setting, and needs it to get in.
+func (s *serving) retireUnconfigured() {
+	if !s.cfg.Authenticates() || !s.identity.Last().HasUsableClient(s.env.Now()) {
 		return
 	}
-	// The operator has retired a missing token file or root key, and not merely forgotten it, if others can sign in.
-	if table.HasClients() {
-		s.secrets.tokens.RevokeUnconfigured()
-	}
+	s.secrets.retire.Do(func() {
+		if names := s.secrets.tokens.RevokeUnconfigured(); len(names) > 0 {
+			s.log.Warn("this node no longer has its token file or root key, and has revoked their credentials; "+
+				"if that is a mistake, see 'tiercel security token-file reinstate --help'",
+				"count", len(names), "first", names[0])
+		}
+	})
 }
 
 // tokenFile returns the digest of the token file, or 0 without authentication.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -44,6 +45,7 @@ type secrets struct {
 	reloads []task.Task // one for each watched file
 
 	tokenWatch *watch.Watch // nil without a token file
+	retire     sync.Once    // see retireUnconfigured
 }
 
 // openSecrets reads the files; the error lists everything that is wrong with all of them.
@@ -98,6 +100,7 @@ func CheckFiles(cfg config.Server) error {
 		_, err = tokens.Open(cfg.AuthTokens, cfg.RootKeys()...)
 		problems = append(problems, err)
 	}
+	problems = append(problems, tokens.CheckHistory(cfg.DataDir))
 	if cfg.TLSCert != "" && cfg.TLSKey != "" { // package config reports if only one is set
 		_, err = certs.Open(certFiles(cfg), e.Now)
 		problems = append(problems, err)

@@ -216,12 +216,12 @@ func (s *serving) open(ctx context.Context) error {
 		return err
 	}
 	s.prepareAuthentication()
-	if err := s.secrets.tokens.Remember(s.cfg.DataDir, s.env.Now); err != nil {
-		return err
-	}
 	s.saveAddress()
 	createNewDisks(ctx, s.env, s.cfg.Disks, s.data.Dir.Identity().Mounts)
 	s.indexes = s.newIndexes()
+	if err := s.secrets.tokens.Remember(s.cfg.DataDir, s.env.Now); err != nil {
+		return err
+	}
 	s.warnSetAside(s.data.Dir.SetAside())
 	if g := s.data.GaveUp; g != nil && !g.Removed {
 		s.log.Warn("this node had to discard its log", "notice", g.Notice())

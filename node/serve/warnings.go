@@ -50,6 +50,7 @@ func (s *serving) fileWarnings() []*messages.Warning {
 // watchFileWarnings keeps a copy of fileWarnings until ctx ends, because an actor must not wait for a disk.
 func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 	for e.Sleep(ctx, reloadInterval) {
+		s.retireUnconfigured()  // the cluster may get its first credential at any time
 		s.secrets.tokens.Save() // ends its warning once the disk has room
 		s.ofFiles.Store(new(s.fileWarnings()))
 	}

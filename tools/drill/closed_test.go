@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/httpapi/api"
+	"tiercel/internal/trust/tokens"
 	"tiercel/store/datadir"
 )
 
@@ -112,12 +113,22 @@ func TestStart_ARootKeyThatWasRetiredStaysRevoked(t *testing.T) {
 	n.stopAndRemove()
 	require.Equal(t, http.StatusOK, status(rootKeyFlags), "nothing had taken its place, so it was only forgotten")
 
-	n.createsToken("successor")
 	n.stopAndRemove()
 	require.Equal(t, http.StatusForbidden, status(composeFlags))
+	n.createsToken("successor")
+	n.await("the node retires the key", func() bool {
+		text, _ := os.ReadFile(n.path(tokens.HistoryFile))
+		return strings.Contains(string(text), `"revoked"`)
+	})
 	n.stopAndRemove()
 	assert.Equal(t, http.StatusForbidden, status(rootKeyFlags))
 	n.stopAndRemove()
 	n.must("security", "token-file", "reinstate", "root", "--data-dir", n.dir)
 	assert.Equal(t, http.StatusOK, status(rootKeyFlags))
+
+	n.stopAndRemove()
+	require.NoError(t, os.WriteFile(n.path(tokens.HistoryFile), nil, 0o600))
+	out, err := n.try("server", "--data-dir", n.dir, "--http", n.http, "--rpc", n.rpc, "--s3", "off")
+	assert.Error(t, err)
+	assert.Contains(t, out, tokens.HistoryFile+" cannot be read")
 }

@@ -332,6 +332,8 @@ func TestManaged_OneCommandRevokesAllThatAPersonHasCreated(t *testing.T) {
 		assert.Error(t, err, wrong)
 		assert.Regexp(t, "(in full:|did you mean) /eve", out)
 	}
+	out, _ = n.try("access", "revoke", "12345")
+	assert.Contains(t, out, "name the person in full")
 	const all = `(?s)join_token /join.*token /eve.*token /last.*key default/job`
 	assert.Regexp(t, all, n.must("access", "revoke", "/eve", "--dry-run"))
 	assert.Regexp(t, all, n.must("access", "revoke", "/eve", "--token", bob))

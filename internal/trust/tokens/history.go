@@ -47,6 +47,8 @@ type sighting struct {
 	Source      source    `json:"source"`
 	Fingerprint string    `json:"fingerprint"`
 	Revoked     time.Time `json:"revoked,omitzero"` // when the node first ran without it
+	// ReturnedAs is the name under which the settings have this revoked credential now, if they do.
+	ReturnedAs string `json:"returned_as,omitempty"`
 }
 
 func (s sighting) isRevoked() bool { return !s.Revoked.IsZero() }
@@ -83,7 +85,8 @@ func (h *history) write(dir string) error {
 	return atomicfile.Replace(filepath.Join(dir, HistoryFile), text, 0o600)
 }
 
-// fingerprint identifies a secret without disclosing it. A credential keeps its fingerprint under another name.
+// fingerprint identifies a secret without disclosing it. A credential keeps its fingerprint under another name or
+// access key.
 func (h *history) fingerprint(secret string, rounds int) string {
 	sum, _ := pbkdf2.Key(sha256.New, secret, []byte(h.Salt), rounds, 16) // fails only for an invalid length
 	return hex.EncodeToString(sum)
@@ -100,7 +103,7 @@ func (h *history) sightings(table *access.Table, rootKeys int) (seen []sighting)
 		if len(k.Secret) < generatedSecretBytes {
 			rounds = chosenSecretRounds
 		}
-		s := sighting{Name: k.Name, Source: fromFile, Fingerprint: h.fingerprint(k.Access+" "+k.Secret, rounds)}
+		s := sighting{Name: k.Name, Source: fromFile, Fingerprint: h.fingerprint(k.Secret, rounds)}
 		if i >= len(keys)-rootKeys {
 			s.Source = fromRootKey
 		}
@@ -112,16 +115,17 @@ func (h *history) sightings(table *access.Table, rootKeys int) (seen []sighting)
 // record notes the credentials that the settings have now, and revokes the missing ones of the given sources. It
 // returns the fingerprints of all revoked credentials, and whether the history has changed.
 func (h *history) record(seen []sighting, sources []source, now time.Time) (map[string]bool, bool) {
-	present := make(map[string]bool, len(seen))
+	nameOf := make(map[string]string, len(seen))
 	for _, s := range seen {
-		present[s.Fingerprint] = true
+		nameOf[s.Fingerprint] = s.Name
 	}
 	var revoked, justRevoked, accepted []sighting
 	for _, s := range h.Credentials {
 		switch {
 		case s.isRevoked():
+			s.ReturnedAs = nameOf[s.Fingerprint]
 			revoked = append(revoked, s)
-		case present[s.Fingerprint]: // added below, with its current name and source
+		case nameOf[s.Fingerprint] != "": // added below, with its current name and source
 		case slices.Contains(sources, s.Source):
 			s.Revoked = now.UTC().Truncate(time.Second)
 			justRevoked = append(justRevoked, s)
@@ -145,9 +149,19 @@ func (h *history) record(seen []sighting, sources []source, now time.Time) (map[
 	return isRevoked, !slices.Equal(before, h.Credentials)
 }
 
-// Reinstate makes the node of a data directory forget the latest revocation of each name, so that an accident does not
-// bring back the earlier secrets of that name, too. The node notices it at its next reload or start. It returns
-// not_found, and changes nothing, if one of the names has no revocation.
+// CheckHistory returns the error with which Live.Remember would fail.
+// It is nil if the caller cannot see into the directory, as when another user checks the node's settings.
+func CheckHistory(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, HistoryFile)); err != nil {
+		return nil //nolint:nilerr // see above
+	}
+	_, err := readHistory(dir)
+	return err
+}
+
+// Reinstate makes the node of a data directory accept credentials that its settings have, but that it refuses. Other
+// secrets of these names stay revoked. The node notices it at its next reload or start. It returns not_found, and
+// changes nothing, if the node does not refuse one of the names.
 func Reinstate(dir string, names ...string) error {
 	const op = "reinstate"
 	h, err := readHistory(dir)
@@ -155,17 +169,14 @@ func Reinstate(dir string, names ...string) error {
 		return err
 	}
 	for _, name := range names {
-		latest := -1
-		for i, s := range h.Credentials {
-			if s.Name == name && s.isRevoked() {
-				latest = i
-			}
+		before := len(h.Credentials)
+		h.Credentials = slices.DeleteFunc(h.Credentials, func(s sighting) bool {
+			return s.ReturnedAs == name && name != ""
+		})
+		if len(h.Credentials) == before {
+			return model.Errorf(model.CodeNotFound, op, "the node of %s does not refuse a token or key %q; check the "+
+				"name and --data-dir. The node must first have read the settings that have it again", dir, name)
 		}
-		if latest < 0 {
-			return model.Errorf(model.CodeNotFound, op, "the node of %s has not revoked a token or key %q; "+
-				"check the name, and --data-dir", dir, name)
-		}
-		h.Credentials = slices.Delete(h.Credentials, latest, latest+1)
 	}
 	if err := h.write(dir); err != nil {
 		return fmt.Errorf("%s: %w", op, err)

@@ -107,14 +107,21 @@ func TestHistory_AMissingSettingRevokesOnlyOnRequest(t *testing.T) {
 	assert.Equal(t, "second", d.start("a1", "second"))
 }
 
-func TestReinstate_UndoesOnlyTheLatestRevocationOfAName(t *testing.T) {
+func TestReinstate_AcceptsOnlyTheSecretThatTheSettingsHaveNow(t *testing.T) {
 	d := newDeployment(t)
-	d.start("a1", "")
-	d.reload("a2 b3")
-	d.reload("")
-	assert.Equal(t, model.CodeNotFound, model.CodeOf(tokens.Reinstate(d.dir, "b", "typo")))
-	require.NoError(t, tokens.Reinstate(d.dir, "a"))
-	assert.Equal(t, "a2", d.reload("c1 a2 b3"))
+	notRefused := func(names ...string) {
+		assert.Equal(t, model.CodeNotFound, model.CodeOf(tokens.Reinstate(d.dir, names...)), names)
+	}
+	d.start("a1", "leaked")
+	d.start("", "right")
+	notRefused("root")
+	d.start("", "typo")
+	require.Empty(t, d.start("z1", "right"))
+	notRefused("root", "a")
+	require.NoError(t, tokens.Reinstate(d.dir, "root", "z"))
+	notRefused("root")
+	assert.Equal(t, "z1 right", d.reload("z1"))
+	assert.Equal(t, "z1", d.start("z1", "leaked"))
 }
 
 func TestHistory_ANodeWorksWhileItCannotBeWritten(t *testing.T) {
@@ -137,9 +144,14 @@ func TestHistory_DamageStopsAStartButNotAReload(t *testing.T) {
 	d := newDeployment(t)
 	d.start("a1 b2", "")
 	d.reload("a1")
-	require.NoError(t, os.WriteFile(filepath.Join(d.dir, tokens.HistoryFile), []byte("{"), 0o600))
+	damage := func() {
+		require.NoError(t, os.WriteFile(filepath.Join(d.dir, tokens.HistoryFile), []byte("{"), 0o600))
+	}
+	damage()
 	assert.Equal(t, "a1", d.reload("a1 b2"))
+	damage()
 	live, err := tokens.Open(d.file)
 	require.NoError(t, err)
 	assert.ErrorContains(t, live.Remember(d.dir, time.Now), "If you delete it")
+	assert.Error(t, tokens.CheckHistory(d.dir))
 }

@@ -2,6 +2,7 @@ package tokens
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,10 +75,17 @@ func (l *Live) Reload() (access.Changes, error) {
 
 // RevokeUnconfigured also revokes the credentials of a token file or a root key that the node no longer has at all. A
 // start without such a setting may be a mistake, so call it only if other credentials have taken their place.
-func (l *Live) RevokeUnconfigured() {
+// It returns their names. Remember must have succeeded.
+func (l *Live) RevokeUnconfigured() (revoked []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	for _, s := range l.history.Credentials {
+		if !s.isRevoked() && !slices.Contains(l.sources(), s.Source) {
+			revoked = append(revoked, s.Name)
+		}
+	}
 	l.apply(fromFile, fromRootKey)
+	return revoked
 }
 
 // Save repeats a write of the history that has failed. Otherwise it does nothing.

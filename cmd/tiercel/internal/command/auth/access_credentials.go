@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"math"
+	"regexp"
 	"strings"
 	"time"
 
@@ -202,6 +203,9 @@ principal stay valid, except for the personal ones that were created with it. --
 
 func formatCreators(people []string) string { return cmp.Or(shown(strings.Join(people, " > ")), "-") }
 
+// sessionKey matches what access.NewKey generates.
+var sessionKey = regexp.MustCompile(`^TC[A-Z2-7]{18}$`)
+
 func revokePersonCommand() *cli.Command {
 	var dryRun bool
 	cmd := cli.Tenant(&cli.Command{
@@ -216,7 +220,7 @@ Also disable the person at their issuer, or remove them from the token file.`,
 		Example: "  tiercel access revoke corp:alice@example.com --dry-run\n  tiercel access revoke acme/owner",
 	}, func(c *cli.Call) error {
 		r := api.RevokeRequest{Person: c.Arg(), Tenant: c.Options.Tenant, DryRun: dryRun}
-		if !strings.ContainsAny(r.Person, ":/") && r.Person != strings.ToUpper(r.Person) { // not an access key
+		if !strings.ContainsAny(r.Person, ":/") && !sessionKey.MatchString(r.Person) {
 			r.DryRun = true
 			if found, _ := c.Conn.RevokePerson(c.Context(), r); len(found.Similar) > 0 {
 				return cli.Usagef("name the person in full: %s", strings.Join(found.Similar, " or "))

@@ -288,10 +288,11 @@ func reinstateCommand() *cli.Command {
 rejects them if they return, so that the rollback of a deployment does not revive a leaked
 credential. The status then shows the warning revoked_credential, with their names.
 
-If the removal was a mistake, put the credential back, and run this on each node's machine. The
-root key has the name "root". Then restart the node, or send it SIGHUP if it has a token file.
+If the removal was a mistake, put the credential back, and let the nodes read it. Run this on
+the machine of each node that warns of it. The root key has the name "root". Then restart the
+node, or send it SIGHUP if it has a token file.
 
-Each call undoes the latest revocation of a name. Earlier secrets of that name stay revoked.`,
+It reinstates only the secret that the node's settings have now.`,
 		Example: "  tiercel security token-file reinstate trainer ci\n" +
 			"  tiercel security token-file reinstate root --data-dir /var/lib/tiercel",
 	}, func(c *cli.Call) error {
