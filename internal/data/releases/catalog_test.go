@@ -12,6 +12,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/kv"
@@ -121,7 +122,7 @@ func TestCommit_DoesNotTrustItsGeneratedName(t *testing.T) {
 		ctx, must := t.Context(), store.must
 		store.put(llm + "w")
 		parent := must(s.Publish(ctx, Publication{Directory: llm, Name: "a"})).Id
-		name, want := commitName("k", parent, "ann", ""), ""
+		name, want := release.GeneratedName("k", parent, "ann", ""), ""
 		switch squat {
 		case "release":
 			must(s.Publish(ctx, Publication{Directory: llm, Name: name, Author: "eve"}))
