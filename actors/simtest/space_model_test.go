@@ -21,6 +21,7 @@ type directory struct {
 	tier      model.Tier // the default of its paths
 	versioned bool
 	keep      time.Duration // of old versions
+	newest    int           // old versions and delete markers that stay beyond keep
 	retain    time.Duration // default retention, in compliance mode
 	expire    time.Duration
 	moveTo    model.Tier
@@ -45,12 +46,13 @@ func (d *directory) setVersioning(n *siteNode) error {
 }
 
 func (d *directory) setLifecycle(n *siteNode) error {
-	if d.expire == 0 && d.moveTo == 0 && !d.evict {
+	if d.expire == 0 && d.moveTo == 0 && !d.evict && d.newest == 0 {
 		return nil
 	}
 	rule := &messages.LifecycleRule{
 		Prefix: d.prefix, ExpireAfterSeconds: wholeSeconds(d.expire), MoveToTier: uint32(d.moveTo),
 		MoveAfterSeconds: wholeSeconds(d.moveAfter), Evict: d.evict, KeepVersionsSeconds: new(wholeSeconds(d.keep)),
+		KeepNewestVersions: uint32(d.newest),
 	}
 	_, err := n.edge.SetLifecycle(n.ctx, &messages.SetLifecycle{
 		Tenant: clientTenant, Prefix: d.prefix, Rules: []*messages.LifecycleRule{rule},
@@ -98,6 +100,7 @@ type modelVersion struct {
 	tier     model.Tier // when it was stored; 0: unknown
 	born     time.Duration
 	replaced time.Duration // forever: it is the current version
+	entry    int           // its number among modelFile.entries
 }
 
 // lineage has the versions of a path, oldest first, without delete markers. It keeps those that a rule has removed.
@@ -111,6 +114,7 @@ type modelFile struct {
 	unsure    bool
 	otherwise lineage       // if unsure: the versions if the last request has taken effect
 	changedAt time.Duration // when its last request ended; forever while one is in flight
+	entries   int           // how many versions and delete markers requests have tried to add
 }
 
 type reference struct {
@@ -147,6 +151,7 @@ func (f *modelFile) deleted(now time.Duration) lineage {
 	if !f.dir.versioned {
 		return nil
 	}
+	f.entries++
 	next := slices.Clone(f.versions)
 	if f.current() != nil {
 		next[len(next)-1].replaced = now
@@ -159,7 +164,8 @@ func (f *modelFile) stored(p *payload, born, now time.Duration) lineage {
 	if f.dir.moveTo != 0 {
 		p.writes++
 	}
-	return append(f.deleted(now), modelVersion{payload: p, born: born, replaced: forever})
+	older := f.deleted(now)
+	return append(older, modelVersion{payload: p, born: born, replaced: forever, entry: f.entries})
 }
 
 // currentUntil returns the earliest time at which a version may stop being the current one.
@@ -189,11 +195,16 @@ func orForever(d time.Duration) time.Duration {
 }
 
 // difference returns why the rows of a path, oldest first, cannot follow from a lineage and the rules, or "".
-func (d *directory) difference(want lineage, rows []*messages.FileRow, now time.Duration) string {
+func (f *modelFile) difference(want lineage, rows []*messages.FileRow, now time.Duration) string {
+	d := f.dir
 	for _, v := range want {
 		if len(rows) == 0 || payloadKey(rows[0]) != v.crc || d.versioned && v.id != 0 && v.id != rows[0].VersionID() {
 			if now < d.keptUntil(&v) {
 				return fmt.Sprintf("version %d of %v is gone, and no rule allows that yet", v.id, v.born)
+			}
+			// The newest entry is not old, so it takes one more to push a version out.
+			if newer := f.entries - v.entry; d.newest > 0 && newer <= d.newest {
+				return fmt.Sprintf("version %d is gone, but has at most %d newer entries", v.id, newer)
 			}
 			continue
 		}
@@ -234,18 +245,22 @@ func (w *spaceWorld) compare(what string, page *messages.ListReply, began time.D
 		if f.changedAt >= began {
 			continue
 		}
-		why := f.dir.difference(f.versions, rows[path], w.now())
-		if why != "" && (!f.unsure || f.dir.difference(f.otherwise, rows[path], w.now()) != "") {
+		why := f.difference(f.versions, rows[path], w.now())
+		if why != "" && (!f.unsure || f.difference(f.otherwise, rows[path], w.now()) != "") {
 			w.a.violate("%s differs from the reference model at %s: %s; the rules are %+v", what, path, why, *f.dir)
 		}
 	}
 }
 
-// overdue returns a row that the rules have yet to remove or move, or "".
+// overdue returns a row that the rules have yet to remove or move, or "". The entries of a path begin with the newest.
 func (r *reference) overdue(files []*messages.ListedFile) string {
+	seen := map[string]int{}
 	for _, f := range files {
+		newer := seen[f.Path]
+		seen[f.Path]++
 		switch d := r.dirOf(f.Path); {
 		case f.Row.DeleteMarker:
+		case f.Row.Old() && d.newest > 0 && newer <= d.newest:
 		case f.Row.Old() && d.keep != 0, !f.Row.Old() && d.expire != 0:
 			return fmt.Sprintf("version %d of %s has not expired", f.Row.VersionID(), f.Path)
 		case !f.Row.Old() && d.moveTo != 0 && model.Tier(f.Row.Tier) != d.moveTo:

@@ -79,8 +79,23 @@ func drawCombination(seed uint64) combination {
 	if !small { // on full disks, slow compaction would reject writes
 		c.jobLimit = 128 << 10
 	}
+	c.drawNewest(seed)
 	c.hardware = !small && drawsHardware(seed) // the model of full disks knows only one size
 	return c
+}
+
+// drawNewest lets some directories keep their newest old versions. It has its own source, so that the other draws of a
+// seed do not depend on it. The model cannot count the delete markers that rules add, so those directories have none.
+func (c *combination) drawNewest(seed uint64) {
+	if c.upgrade { // the rules are set first, and the old cluster version rejects this one
+		return
+	}
+	random := rand.New(rand.NewPCG(seed, 0x6e657765))
+	for _, d := range c.dirs {
+		if d.keep != 0 && d.expire == 0 && !d.evict && random.IntN(2) == 0 {
+			d.newest = 1 + random.IntN(3)
+		}
+	}
 }
 
 // setRules sets the lifecycle rules, whatever faults occur.
@@ -172,7 +187,8 @@ func TestSpaceSeeds(t *testing.T) {
 		"volume dropped", "outcome unknown", "large file", "record rewritten", "key retired",
 		"limited tier move", "limited rewrite", "limited compaction",
 	}
-	features = append(features, "concurrent part", "manifest read", "download follows moved content")
+	features = append(features, "concurrent part", "manifest read", "download follows moved content",
+		"version kept as one of the newest")
 	for _, fault := range spaceFaults {
 		features = append(features, fault.name)
 	}

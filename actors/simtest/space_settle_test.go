@@ -99,6 +99,9 @@ func (w *spaceWorld) countEffects(files []*messages.ListedFile) {
 	fired["version expired"] += int(totals.GetVersions().GetFiles())
 	fired["upload expired"] += int(totals.GetUploads())
 	for _, f := range files {
+		if f.Row.Old() && w.model.dirOf(f.Path).newest > 0 {
+			fired["version kept as one of the newest"]++
+		}
 		if v := w.model.file(f.Path).current(); v != nil && !f.Row.Old() && v.tier != model.Tier(f.Row.Tier) {
 			fired["file moved by a rule"]++
 		}

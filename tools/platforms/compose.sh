@@ -117,7 +117,7 @@ an_older_env_does_not_revive_a_root_key() {
 a_killed_node_returns() {
 	kill -KILL "$(podman inspect --format '{{.State.Pid}}' app-tiercel-1)"
 	await holds '.[0].RestartCount == 1' podman inspect app-tiercel-1
-	await inside ready
+	await inside inspect ready
 	check_files
 }
 

@@ -21,7 +21,7 @@ check_cluster() {
 		rejected unauthenticated on 4 "$anybody ls /"
 		rejected 'error: 403' on 4 "curl -fsS --cacert ca.crt https://10.0.0.$m:8890/models/llm/model.bin"
 	done
-	rejected 'no CA with this pin' on 4 "tiercel certs fetch https://10.0.0.1:8880 --pin $(printf '%064d' 1)"
+	rejected 'no CA with this pin' on 4 "tiercel security certs fetch https://10.0.0.1:8880 --pin $(printf '%064d' 1)"
 }
 
 # copy_program MACHINE installs the program without its package.

@@ -28,8 +28,9 @@ write_until_stopped() {
 
 # roll RELEASE COMMAND... runs a command that replaces all pods, during which no write may fail.
 roll() {
-	local writer dir
+	local writer dir pod
 	rm -rf stop read
+	for pod in 0 1 2; do k logs --follow "tiercel-$pod" >>replaced.log & done
 	write_until_stopped "$SECONDS" &
 	writer=$!
 	"${@:2}"
@@ -49,6 +50,8 @@ roll_back() { roll previous helm rollback tiercel 1 -n "$namespace"; }
 
 upgrade_and_finalize() {
 	upgrade
+	# A transfer has a time limit, so a busy machine may miss one, but not those of three rolling updates.
+	grep -q 'leadership transferred' replaced.log || fail "no master has transferred leadership before it stopped"
 	holds '.already == false' tiercel upgrade finalize -o json
 	store_files finalized
 	check_files

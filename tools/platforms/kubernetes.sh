@@ -226,11 +226,13 @@ a_second_installation_stores_a_backup() {
 		AWS_REGION=us-east-1
 		AWS_ENDPOINT_URL=https://second-tiercel-s3.tiercel.svc.cluster.local:8890
 	EOF
+	# Kubernetes sets the label of the zone itself only from version 1.35 on.
 	helm install second deploy/helm/tiercel -n tiercel --set image.name=registry.example/tiercel:v1 --wait \
 		--set 'replicas=1,secrets.license=,topology.onePodPerMachine=true' \
-		--set 's3.rootKeySecret=tiercel-backup,buckets={backups}'
-	await k exec second-tiercel-0 -- tiercel ready
-	holds '[.workers[].host] == ["box"]' k exec second-tiercel-0 -- tiercel workers -o json
+		--set 's3.rootKeySecret=tiercel-backup,buckets={backups}' \
+		--set-json 'podLabels={"topology.kubernetes.io/zone": "zone-a"}'
+	await k exec second-tiercel-0 -- tiercel inspect ready
+	holds '[.workers[] | .host, .rack] == ["box", "zone-a"]' k exec second-tiercel-0 -- tiercel workers -o json
 	prints '401$' request "$(secret second-tiercel-admin token)" /whoami
 	k create configmap tiercel-backup-ca --from-literal "ca.crt=$(secret second-tiercel-tls ca.crt)"
 	kubectl apply -f deploy/kubernetes/backup.yaml
@@ -242,7 +244,7 @@ restore_into_a_new_cluster() {
 	k delete pvc data-tiercel-{0..3}
 	k delete secret tiercel-{ca-key,tls,tokens,admin,metrics}
 	# A node refuses secret keys that others can read, so these test the modes that the kubelet gives them.
-	tiercel keyring create keyring.yaml
+	tiercel security keyring create keyring.yaml
 	k create secret generic tiercel-keyring --from-file keyring.yaml
 	k create secret generic tiercel-links --from-literal 'link-secrets.yaml=secrets: []'
 	helm install tiercel deploy/helm/tiercel -n tiercel --set image.name=registry.example/tiercel:v1 --wait \
