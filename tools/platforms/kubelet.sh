@@ -164,7 +164,10 @@ start_kubernetes() (
 	await kubectl get --raw /readyz
 	daemon kube-controller-manager --kubeconfig config --leader-elect=false --secure-port 0 \
 		--service-account-private-key-file accounts.key --pvclaimbinder-sync-period 2s
-	daemon kube-scheduler --kubeconfig config --leader-elect=false --secure-port 0
+	# The scheduler can miss that a new pod's claim was bound. By default it then waits up to five minutes for another
+	# event, of which this small cluster has few.
+	daemon kube-scheduler --kubeconfig config --leader-elect=false --secure-port 0 \
+		--pod-max-in-unschedulable-pods-duration 2s
 	start_kubelet
 	start_dns
 	create_volumes

@@ -265,6 +265,7 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 		}}}, func(ctx *runtime.Context) {
 			delete(c.readers.first, id)
 			c.deleteCopies(ctx, row)
+			c.endRests(row)
 		})
 }
 

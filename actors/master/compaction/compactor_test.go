@@ -49,6 +49,8 @@ type dump struct {
 	onPins func(*messages.ListPinsReply) bool
 	// refused has the moves that got no volume. All get one if it is nil.
 	refused map[uint64]bool
+	// report is the capacity of each disk; nil: unknown.
+	report *messages.CapacityReport
 }
 
 func newDump(t *testing.T, extents int) *dump {
@@ -90,7 +92,7 @@ func newDump(t *testing.T, extents int) *dump {
 	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) {
 		views := map[string]*messages.DiskView{}
 		for _, node := range d.Status.WorkerNodes {
-			views[node] = &messages.DiskView{Reached: true}
+			views[node] = &messages.DiskView{Reached: true, Report: d.report}
 		}
 		ctx.Reply(&messages.ScoreDisksReply{Disks: views})
 	})

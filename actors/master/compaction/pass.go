@@ -204,6 +204,21 @@ func (c *Compactor) endPass(ctx *runtime.Context, p *pass) {
 	}
 }
 
+// endRests lets compaction try its volumes again when a drop has made room on a disk that is short of space. Their
+// moves have probably failed for lack of that room, and their pauses may have grown beyond the deadline of the writes
+// that wait for them. A salvage keeps its pause, because its reads fail.
+func (c *Compactor) endRests(dropped *messages.VolumeRow) {
+	isShort := func(m *messages.VolumeMember) bool { return c.isShort(m.Disk) }
+	if dropped.SealedEnd == 0 || !slices.ContainsFunc(dropped.Members, isShort) {
+		return
+	}
+	for id, b := range c.compaction.backoffs { // each is changed by itself: the order does not matter
+		if row := c.rows[id]; row != nil && !c.space.NeedsSalvage(row) {
+			c.compaction.backoffs[id] = backoff{from: b.from}
+		}
+	}
+}
+
 // sweep handles timeouts. The next pass retries the moves that it abandons.
 func (c *Compactor) sweep(ctx *runtime.Context) {
 	now := ctx.Now()

@@ -304,6 +304,25 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 	}
 }
 
+// Found by a seed: the follower missed the seal, and the only copy with the uncommitted end was then damaged.
+// Compaction waited forever for the follower to become whole, so the committed records kept one copy.
+func TestRepair_RecordsTheLengthOfAShortCopyIfTheOtherIsDamaged(t *testing.T) {
+	y := newRepairRig(t, 3)
+	y.keepReporting()
+	row := y.sealed(1, "w-1", "w-2")
+	row.Members[0].Verified = false
+	row.Members[1].Verified, row.Members[1].Damaged = false, true
+	y.World.RunUntil(func() bool { return len(y.orders["w-1"]) > 0 }, time.Minute)
+	y.send("w-1", &messages.SettleVolumeReply{
+		Header: &messages.Header{}, Volume: 1, Disk: "w-1", Generation: 1, ReplicaGen: 10, Intact: true, End: 400,
+		Error: &messages.Error{Code: "unavailable", Message: "the copy is not whole"},
+	})
+	y.World.Run(3 * time.Second)
+	assert.True(t, slices.ContainsFunc(y.Logged, func(c *messages.Command) bool {
+		return c.GetTruncateVolume().GetEnd() == 400
+	}))
+}
+
 func TestRepair_BandwidthStaysWithinTheLimitOfTheClusterAndOfTheJob(t *testing.T) {
 	y := newRepairRig(t, 3)
 	const limit, own = 1 << 20, 256 << 10

@@ -147,11 +147,14 @@ func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
 	}
 	if m.Error != nil {
 		j.end(ctx, c, &messages.StepReport{Error: m.Error})
-		if c.row.Scheme().Coded() {
+		otherIsOffline := slices.ContainsFunc(c.offline, func(disk string) bool { return disk != m.Disk })
+		someIsDamaged := slices.ContainsFunc(c.row.Members, (*messages.VolumeMember).GetDamaged)
+		switch {
+		case c.row.Scheme().Coded():
 			j.cutTail(ctx, c, m)
-		} else if !slices.ContainsFunc(c.offline, func(disk string) bool { return disk != m.Disk }) {
+		case !otherIsOffline && replication.SoleHolder(c.row) != nil:
 			j.truncate(ctx, c.row, m)
-		} else {
+		case otherIsOffline, someIsDamaged: // the rest may never arrive
 			j.recordLength(ctx, c.row, m)
 		}
 		j.missing(ctx, c.row, m)
