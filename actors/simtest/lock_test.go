@@ -21,6 +21,7 @@ func TestLockSeeds(t *testing.T) {
 				d.versioned, d.keep, d.retain = true, time.Duration(i%2)*time.Second, 8*time.Second
 			}
 		}
+		on.drawNewest(seed) // again, because a directory that keeps all its versions has no such rule
 		return playSpace(t, on).a.fired
 	})
 	for _, what := range []string{"locked version kept", "delete of a version", "version expired"} {

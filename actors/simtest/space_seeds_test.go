@@ -92,6 +92,7 @@ func (c *combination) drawNewest(seed uint64) {
 	}
 	random := rand.New(rand.NewPCG(seed, 0x6e657765))
 	for _, d := range c.dirs {
+		d.newest = 0
 		if d.keep != 0 && d.expire == 0 && !d.evict && random.IntN(2) == 0 {
 			d.newest = 1 + random.IntN(3)
 		}
