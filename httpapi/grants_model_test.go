@@ -165,6 +165,7 @@ var fileOperations = map[string]string{
 	`PUT /versioning {$P,"state":"enabled"}`:   "$D* configure PutBucketVersioning",
 	`PUT /versioning {$P,"state":"enabled","keep_seconds":1}`: "$X; " +
 		"$D* configure PutBucketVersioning PutLifecycleConfiguration",
+	`PUT /versioning {$P,"state":"off"}`: "$X; $D* configure PutBucketVersioning PutLifecycleConfiguration",
 	`PUT /versioning {$P,"state":"enabled","object_lock":true}`: "$D* configure PutBucketVersioning " +
 		"PutBucketObjectLockConfiguration",
 
