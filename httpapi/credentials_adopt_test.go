@@ -109,6 +109,7 @@ func TestAdoption_NoPartOfTheSecretIsInTheAuditLogOrAResponse(t *testing.T) {
 	} {
 		said += string(w.manage(t, status, start+rest))
 	}
+	said += string(w.manage(t, 400, `all-admin POST /personal/keys {"name":"app","secretKey":"p@ss hunter2"}`))
 	said += fmt.Sprintf("%+v", records)
 	assert.NotContains(t, said, "hunter2")
 	assert.Contains(t, said, "adopted the access key app")

@@ -89,8 +89,7 @@ func s3Endpoint(s3 *net.TCPAddr, local net.Addr, host string, secure bool) strin
 
 // CreatePersonal answers POST /personal/tokens and POST /personal/keys.
 func (k Kind) CreatePersonal(c *request.Call) error {
-	f := parse.FieldsOf(c.ReadTree())
-	allowOnly(f, "name", "role", "grants", "expires_in_seconds")
+	f := readFields(c, "name", "role", "grants", "expires_in_seconds")
 	name, lasts, limit := f.Text("name"), request.Lifetime(f), readRights(f, c.Who.Tenant, c.Who.Name)
 	if f.Check(checkName(name)); f.Err != nil {
 		return f.Err

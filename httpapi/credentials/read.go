@@ -39,8 +39,17 @@ func pathName(c *request.Call) string {
 
 // readBody reads a body that has a scope, rights and more fields.
 func readBody(c *request.Call, more ...string) *parse.Fields {
+	return readFields(c, append(more, "tenant", "cluster", "role", "grants")...)
+}
+
+// readFields reads a nested body that may have only the known fields. It keeps any other body out of the audit log,
+// because its sender may have put a secret into a misspelled field, or where the route takes none.
+func readFields(c *request.Call, known ...string) *parse.Fields {
 	f := parse.FieldsOf(c.ReadTree())
-	allowOnly(f, append(more, "tenant", "cluster", "role", "grants")...)
+	allowOnly(f, known...)
+	if f.Err != nil {
+		c.OmitAuditBody()
+	}
 	return f
 }
 
