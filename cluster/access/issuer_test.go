@@ -234,4 +234,14 @@ func TestHasUsableClient_IgnoresSuspendedAndExpiredCredentials(t *testing.T) {
 	assert.False(t, TableOf(&messages.AccessRow{Kind: kind, Suspended: true}).HasUsableClient(now))
 	assert.False(t, TableOf(&messages.AccessRow{Kind: kind, ExpiresUnixMs: 1}).HasUsableClient(now))
 	assert.True(t, TableOf(&messages.AccessRow{Kind: kind}).HasUsableClient(now))
+
+	for expires, want := range map[time.Time]bool{{}: true, now.Add(time.Second): true, now: false} {
+		e := Entry{Name: "a", Hash: Hash{1}, Role: model.RoleAdmin, Cluster: true, Expires: expires}
+		withToken, problems := NewTable([]Entry{e})
+		require.Empty(t, problems)
+		assert.Equal(t, want, withToken.HasUsableClient(now), "a token of a file that expires at %v", expires)
+		withKey, problems := NewTable(nil, Key{Entry: e, Access: "admin", Secret: "a-secret-of-16-characters"})
+		require.Empty(t, problems)
+		assert.Equal(t, want, withKey.HasUsableClient(now), "a key of a file that expires at %v", expires)
+	}
 }

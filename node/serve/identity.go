@@ -39,19 +39,22 @@ func (s *serving) awaitIdentity(ctx context.Context) {
 	s.retireUnconfigured()
 }
 
-// retireUnconfigured revokes the credentials of a token file or a root key that this start lacks, once the cluster has
-// working credentials. Until then the operator may merely have forgotten the setting, and needs it to get in.
+// retireUnconfigured revokes the credentials of a token file or a root key that this start lacks, once the cluster or
+// the other setting has a working credential. Until then the operator may merely have forgotten the setting, and needs
+// it to get in.
 func (s *serving) retireUnconfigured() {
-	if !s.cfg.Authenticates() || !s.identity.Last().HasUsableClient(s.env.Now()) {
+	if !s.cfg.Authenticates() {
 		return
 	}
-	s.secrets.retire.Do(func() {
-		if names := s.secrets.tokens.RevokeUnconfigured(); len(names) > 0 {
-			s.log.Warn("this node no longer has its token file or root key, and has revoked their credentials; "+
-				"if that is a mistake, see 'tiercel security token-file reinstate --help'",
-				"count", len(names), "first", names[0])
-		}
-	})
+	now := s.env.Now()
+	if !s.identity.Last().HasUsableClient(now) && !s.secrets.tokens.Table().HasUsableClient(now) {
+		return
+	}
+	if names := s.secrets.tokens.RevokeUnconfigured(); len(names) > 0 {
+		s.log.Warn("this node no longer has its token file or root key, and has revoked their credentials; "+
+			"if that is a mistake, see 'tiercel security token-file reinstate --help'",
+			"count", len(names), "first", names[0])
+	}
 }
 
 // tokenFile returns the digest of the token file, or 0 without authentication.

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/signal"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -45,7 +44,6 @@ type secrets struct {
 	reloads []task.Task // one for each watched file
 
 	tokenWatch *watch.Watch // nil without a token file
-	retire     sync.Once    // see retireUnconfigured
 }
 
 // openSecrets reads the files; the error lists everything that is wrong with all of them.

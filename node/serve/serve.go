@@ -86,6 +86,7 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	if err := s.open(ctx); err != nil {
 		return err
 	}
+	s.secrets.tokens.StartRecording()
 	s.serveClients()
 	serves := s.certified
 	if s.mayOpen != nil {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -100,13 +101,33 @@ func TestStart_ANodeThatJoinsAClosedClusterServesNobodyWithoutCredentials(t *tes
 	n.createsToken("first")
 }
 
+// rootKeyStatus starts the node, and returns the status of a request with the key of rootKeyFlags.
+func (n *managedNode) rootKeyStatus(flags []string) int {
+	s3 := regexp.MustCompile(` s3=(\S+)`).FindStringSubmatch(n.start(flags...).ready().out.String())[1]
+	root := api.Credential{AccessKey: "admin", SecretKey: "a-secret-of-16-characters"}
+	return rawClient{t: n.t, base: "http://" + s3, via: http.DefaultClient, who: root}.send("GET /", "").status
+}
+
+func TestStart_ATokenFileRetiresTheRootKeyThatItReplaces(t *testing.T) {
+	n := newManagedNode(t)
+	require.Equal(t, http.StatusOK, n.rootKeyStatus(rootKeyFlags))
+	n.stopAndRemove()
+	file := filepath.Join(t.TempDir(), "tokens.yaml")
+	n.must("security", "token-file", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
+	require.Equal(t, http.StatusForbidden, n.rootKeyStatus(append([]string{"--auth-tokens", file}, composeFlags...)))
+	n.await("the node retires the key", n.hasRevoked)
+	n.stopAndRemove()
+	assert.Equal(t, http.StatusForbidden, n.rootKeyStatus(rootKeyFlags))
+}
+
+func (n *managedNode) hasRevoked() bool {
+	text, _ := os.ReadFile(n.path(tokens.HistoryFile))
+	return strings.Contains(string(text), `"revoked"`)
+}
+
 func TestStart_ARootKeyThatWasRetiredStaysRevoked(t *testing.T) {
 	n := newManagedNode(t)
-	status := func(flags []string) int {
-		s3 := regexp.MustCompile(` s3=(\S+)`).FindStringSubmatch(n.start(flags...).ready().out.String())[1]
-		root := api.Credential{AccessKey: "admin", SecretKey: "a-secret-of-16-characters"}
-		return rawClient{t: t, base: "http://" + s3, via: http.DefaultClient, who: root}.send("GET /", "").status
-	}
+	status := n.rootKeyStatus
 	require.Equal(t, http.StatusOK, status(rootKeyFlags))
 	n.stopAndRemove()
 	require.Equal(t, http.StatusForbidden, status(composeFlags))
@@ -116,10 +137,7 @@ func TestStart_ARootKeyThatWasRetiredStaysRevoked(t *testing.T) {
 	n.stopAndRemove()
 	require.Equal(t, http.StatusForbidden, status(composeFlags))
 	n.createsToken("successor")
-	n.await("the node retires the key", func() bool {
-		text, _ := os.ReadFile(n.path(tokens.HistoryFile))
-		return strings.Contains(string(text), `"revoked"`)
-	})
+	n.await("the node retires the key", n.hasRevoked)
 	n.stopAndRemove()
 	assert.Equal(t, http.StatusForbidden, status(rootKeyFlags))
 	n.stopAndRemove()

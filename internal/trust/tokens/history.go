@@ -159,6 +159,20 @@ func CheckHistory(dir string) error {
 	return err
 }
 
+// reinstate accepts the revoked credentials that have returned under a name, and reports whether there were any. They
+// stay in the history: the settings may have changed since the node read them, and then it must revoke them again.
+func (h *history) reinstate(name string) (found bool) {
+	for i := range h.Credentials {
+		s := &h.Credentials[i]
+		if s.ReturnedAs == name && name != "" {
+			s.Revoked = time.Time{}
+			s.ReturnedAs = ""
+			found = true
+		}
+	}
+	return found
+}
+
 // Reinstate makes the node of a data directory accept credentials that its settings have, but that it refuses. Other
 // secrets of these names stay revoked. The node notices it at its next reload or start. It returns not_found, and
 // changes nothing, if the node does not refuse one of the names.
@@ -169,11 +183,7 @@ func Reinstate(dir string, names ...string) error {
 		return err
 	}
 	for _, name := range names {
-		before := len(h.Credentials)
-		h.Credentials = slices.DeleteFunc(h.Credentials, func(s sighting) bool {
-			return s.ReturnedAs == name && name != ""
-		})
-		if len(h.Credentials) == before {
+		if !h.reinstate(name) {
 			return model.Errorf(model.CodeNotFound, op, "the node of %s does not refuse a token or key %q; check the "+
 				"name and --data-dir. The node must first have read the settings that have it again", dir, name)
 		}

@@ -38,6 +38,13 @@ func (d *deployment) write(list string) {
 
 // start starts the node with tokens, or without a token file for "none", and with a root key unless secret is empty.
 func (d *deployment) start(list, secret string) string {
+	d.open(list, secret)
+	d.live.StartRecording()
+	return d.accepted()
+}
+
+// open is a start that fails before the node serves a client.
+func (d *deployment) open(list, secret string) string {
 	file := ""
 	if list != "none" {
 		d.write(list)
@@ -122,6 +129,28 @@ func TestReinstate_AcceptsOnlyTheSecretThatTheSettingsHaveNow(t *testing.T) {
 	notRefused("root")
 	assert.Equal(t, "z1 right", d.reload("z1"))
 	assert.Equal(t, "z1", d.start("z1", "leaked"))
+}
+
+func TestReinstate_ALeakedSecretIsRevokedAgainIfTheSettingsHadChanged(t *testing.T) {
+	d := newDeployment(t)
+	d.start("", "leaked")
+	d.start("", "right")
+	require.Empty(t, d.start("", "leaked"))
+	// The operator means "right", but the node has not read it again yet.
+	require.NoError(t, tokens.Reinstate(d.dir, "root"))
+	d.start("", "right")
+	assert.Empty(t, d.start("", "leaked"))
+}
+
+func TestHistory_AFailedStartRevokesNothing(t *testing.T) {
+	d := newDeployment(t)
+	d.start("a1 b2", "old")
+	d.reload("a1")
+	require.Equal(t, "c3 new", d.open("b2 c3", "new"))
+	d.reload("c3")
+	d.live.RevokeUnconfigured()
+	assert.Equal(t, "a1 old", d.start("a1", "old"), "the rollback")
+	assert.Equal(t, "c3 new", d.start("c3", "new"), "the corrected deployment")
 }
 
 func TestHistory_ANodeWorksWhileItCannotBeWritten(t *testing.T) {

@@ -32,6 +32,8 @@ type Live struct {
 	dir        string        // of the history; empty before Remember
 	now        func() time.Time
 	history    *history
+	recording  bool // StartRecording was called
+	retired    bool // RevokeUnconfigured has run
 	unsaved    bool // history is newer than its file
 }
 
@@ -43,8 +45,8 @@ func Open(path string, rootKeys ...access.Key) (*Live, error) {
 	return l, err
 }
 
-// Remember applies the HistoryFile of a data directory, and keeps it current from now on. The node must call it before
-// it serves a client. It fails only if an existing history cannot be read, because a node must start on a full disk.
+// Remember makes the node refuse the credentials that the HistoryFile of a data directory lists as revoked. It does not
+// change that file. It fails only if an existing history cannot be read.
 func (l *Live) Remember(dir string, now func() time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,6 +57,18 @@ func (l *Live) Remember(dir string, now func() time.Time) error {
 	l.dir, l.now, l.history = dir, now, h
 	l.apply(l.sources()...)
 	return nil
+}
+
+// StartRecording revokes the credentials that have left the settings, and keeps the history current from now on. The
+// node calls it after Remember, when it is about to serve its first client. A deployment that fails to start therefore
+// revokes nothing, and its rollback finds the credentials that worked before.
+//
+// A failed write only causes a warning, because a node must start on a full disk.
+func (l *Live) StartRecording() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.recording = true
+	l.apply(l.sources()...)
 }
 
 // Reload reads the file again and returns the changes. On an error the old tokens stay in use.
@@ -75,10 +89,17 @@ func (l *Live) Reload() (access.Changes, error) {
 
 // RevokeUnconfigured also revokes the credentials of a token file or a root key that the node no longer has at all. A
 // start without such a setting may be a mistake, so call it only if other credentials have taken their place.
-// It returns their names. Remember must have succeeded.
+// It returns their names. It does nothing before StartRecording, during a reload, and after it has run once, so the
+// caller can simply repeat it.
 func (l *Live) RevokeUnconfigured() (revoked []string) {
-	l.mu.Lock()
+	if !l.mu.TryLock() { // a reload may wait for a disk
+		return nil
+	}
 	defer l.mu.Unlock()
+	if !l.recording || l.retired {
+		return nil
+	}
+	l.retired = true
 	for _, s := range l.history.Credentials {
 		if !s.isRevoked() && !slices.Contains(l.sources(), s.Source) {
 			revoked = append(revoked, s.Name)
@@ -134,7 +155,11 @@ func (l *Live) apply(sources ...source) {
 		}
 	}
 	seen := l.history.sightings(l.configured, len(l.rootKeys))
-	revoked, changed := l.history.record(seen, sources, l.now())
+	history := l.history
+	if !l.recording {
+		history = new(*history) // record replaces the list of this copy, which is then discarded
+	}
+	revoked, changed := history.record(seen, sources, l.now())
 	table, refused := withoutRevoked(l.configured, seen, revoked)
 	l.table.Store(table) // before the write, so that a slow disk does not delay a revocation
 
@@ -142,7 +167,7 @@ func (l *Live) apply(sources ...source) {
 	if len(refused) > 0 {
 		notices = append(notices, refusalNotice(refused))
 	}
-	if changed || l.unsaved {
+	if l.recording && (changed || l.unsaved) {
 		err := l.history.write(l.dir)
 		l.unsaved = err != nil
 		if err != nil {
