@@ -20,7 +20,7 @@ func Advise(f Findings) []Step {
 			"those out first, or do not start the newer generation.",
 			f.Cluster.Master, f.Cluster.Generation, f.newestGeneration())}}
 	}
-	steps := f.accessSteps()
+	steps := append(f.waitingSteps(), f.accessSteps()...)
 	if f.Cluster != nil && f.Cluster.HasMaster {
 		return slices.Concat(steps, f.rejoinSteps(f.stopped(), f.Cluster.Master), f.diskSteps(), f.Cluster.Problems)
 	}
@@ -111,6 +111,15 @@ func (f Findings) logs() []Directory {
 		return d.Log == Intact && logconf.Contains(d.End.Conf, d.End.Self) && !d.Stale && !f.isSuperseded(d) &&
 			!f.isRemoved(d)
 	})
+}
+
+// waitingSteps names what running nodes need before they can start.
+func (f Findings) waitingSteps() (steps []Step) {
+	for _, d := range f.directories(func(d Directory) bool { return d.WaitingFor != "" }) {
+		steps = append(steps, Step{Text: fmt.Sprintf("The node of %s is waiting for %s. Correct that; the node then "+
+			"starts by itself.", d.Path, d.WaitingFor)})
+	}
+	return steps
 }
 
 // accessSteps asks for the directories and disks that could not be examined.

@@ -46,6 +46,8 @@ type Directory struct {
 	Path    string `json:"path"`
 	State   State  `json:"state"`
 	Problem string `json:"problem,omitempty"` // why it is unreadable, or why its log is unusable
+	// WaitingFor says why a running node has not started yet.
+	WaitingFor string `json:"waiting_for,omitempty"`
 
 	// The other fields are set only if it is stopped.
 	Node         string   `json:"node,omitempty"`

@@ -52,7 +52,7 @@ type route struct {
 // If there is none, the error says what is missing. It is ErrAlone for a node that need not wait.
 func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, error) {
 	peers, unresolved := n.resolve(ctx, e, m)
-	alone := n.Creator && len(n.Peers) == 0 || len(peers) == 0 && unresolved == nil
+	alone := n.isAlone(peers, unresolved)
 	interfaces, unlisted := m.Interfaces()
 	previous, _ := netip.ParseAddr(n.Previous) // invalid if there is none
 	hasPrevious := previous.IsGlobalUnicast() && m.Has(previous)
@@ -84,10 +84,8 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 		return netip.Addr{}, errors.Join(n.missing(peers, routes), unresolved, unlisted)
 	}
 
-	for _, to := range elsewhere {
-		if from := m.Source(to); from.IsGlobalUnicast() {
-			return from, nil
-		}
+	if from := DefaultSource(m); from.IsValid() {
+		return from, nil
 	}
 	if hasPrevious {
 		return previous, nil
@@ -98,6 +96,29 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 	return slices.MinFunc(interfaces, func(a, b Interface) int { // the first one, and IPv4 before IPv6
 		return cmp.Compare(a.Prefix.Addr().BitLen(), b.Prefix.Addr().BitLen())
 	}).Prefix.Addr(), nil
+}
+
+// DefaultSource returns the address at which the machine's default route begins, or an invalid one if it has none.
+func DefaultSource(m Machine) netip.Addr {
+	for _, to := range elsewhere {
+		if from := m.Source(to); from.IsGlobalUnicast() {
+			return from
+		}
+	}
+	return netip.Addr{}
+}
+
+// IsAlone reports whether the node neither has peers on other machines, nor must join any.
+func (n Node) IsAlone(ctx context.Context, e env.Env, m Machine) bool {
+	return n.isAlone(n.resolve(ctx, e, m))
+}
+
+// isAlone takes the results of resolve.
+func (n Node) isAlone(peers []netip.AddrPort, unresolved error) bool {
+	if n.Creator && len(n.Peers) == 0 { // its list in Join names the node itself, or nodes that have yet to join
+		return true
+	}
+	return len(peers) == 0 && unresolved == nil
 }
 
 // isDirect reports whether a route stays in the subnet of an interface.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"tiercel/node/address"
 	"tiercel/node/config"
 	"tiercel/store/datadir"
+	"tiercel/store/vfs"
 )
 
 const (
@@ -30,6 +32,8 @@ const loopback = "127.0.0.1"
 func (s *serving) awaitNetwork(ctx context.Context) error {
 	var logged string
 	var loggedAt time.Time
+	var mark waitingMark
+	defer mark.remove()
 	for {
 		err := s.checkListeners(ctx)
 		if err == nil {
@@ -47,6 +51,9 @@ func (s *serving) awaitNetwork(ctx context.Context) error {
 		}
 		reason := address.Line(err)
 		s.state.Store(&readiness{reason: "waiting for the network: " + reason})
+		if reason != logged || mark.lock == nil {
+			mark.set(s.cfg.DataDir, "the network: "+reason)
+		}
 		if reason != logged || s.env.Now().Sub(loggedAt) >= networkLogEvery {
 			logged, loggedAt = reason, s.env.Now()
 			s.log.Warn("waiting for the network", "reason", reason)
@@ -54,6 +61,25 @@ func (s *serving) awaitNetwork(ctx context.Context) error {
 		if !s.env.Sleep(ctx, networkRetry) {
 			return ctx.Err()
 		}
+	}
+}
+
+// waitingMark shows 'tiercel doctor' and other commands that the node runs, and what it waits for.
+type waitingMark struct{ lock io.Closer }
+
+// set replaces the mark. It opens the directory anew and does not create it, because its disk may be mounted late, too.
+func (m *waitingMark) set(dataDir, reason string) {
+	m.remove()
+	if dir, err := vfs.OpenDirFS(dataDir); err == nil {
+		m.lock = datadir.MarkWaiting(dir, reason)
+		_ = dir.Close() // the lock has its own descriptors
+	}
+}
+
+func (m *waitingMark) remove() {
+	if m.lock != nil {
+		_ = m.lock.Close() // nothing durable was written under it
+		m.lock = nil
 	}
 }
 
@@ -135,10 +161,11 @@ func (s *serving) noteAddress(text string) {
 	}
 }
 
-// watchAddress is the task that follows up on an advertised address that was not usable at the start.
+// watchAddress is the task that follows up on an advertised address that was provisional or not usable at the start.
 func (s *serving) watchAddress(ctx context.Context, e env.Env) error {
-	if s.chosen == loopback {
-		return s.leaveLoopback(ctx, e)
+	if s.chosen != "" {
+		s.awaitBetterAddress(ctx, e)
+		return nil
 	}
 	// The pauses grow, because behind NAT this never ends.
 	for pause := networkRetry; s.checkAdvertised(ctx, e) && e.Sleep(ctx, pause); {
@@ -147,16 +174,26 @@ func (s *serving) watchAddress(ctx context.Context, e env.Env) error {
 	return nil
 }
 
-// leaveLoopback restarts the node as soon as its machine has an address.
-func (s *serving) leaveLoopback(ctx context.Context, e env.Env) error {
+// awaitBetterAddress restarts a lone node when the rest of its network comes up. Without peers to test an address
+// with, it has started on loopback or on the first interface, which may be that of a VPN. Its choice is final once it
+// has the address of the default route, or a peer that uses the present one.
+func (s *serving) awaitBetterAddress(ctx context.Context, e env.Env) {
 	for e.Sleep(ctx, reloadInterval) {
-		if ip, err := address.Choose(ctx, e, s.machine, knownPeers(s.cfg)); err == nil && ctx.Err() == nil {
+		node := knownPeers(s.cfg)
+		if s.chosen != loopback && !node.IsAlone(ctx, e, s.machine) {
+			return
+		}
+		ip, err := address.Choose(ctx, e, s.machine, node)
+		switch {
+		case err != nil || ctx.Err() != nil:
+		case ip.String() != s.chosen:
 			s.log.Warn("the network is there, so this node restarts with its address", "address", ip.String())
-			s.startAgain("the machine has an address")
-			break
+			s.startAgain("the machine has another address")
+			return
+		case ip == address.DefaultSource(s.machine):
+			return
 		}
 	}
-	return nil
 }
 
 // checkAdvertised reports a given address that peers cannot use, and returns whether that may still change. The node

@@ -68,9 +68,28 @@ func TestAddress_ALoneNodeStartsWithoutANetworkAndAMemberWaitsForIt(t *testing.T
 	for _, n := range []*managedNode{first, second} {
 		n.restart().awaitLog("the previous address 10.0.0.1 is missing, and no peer responds to 192.168.1.7")
 	}
+	advice, _ := first.try("doctor", "--data-dir", first.dir) // it fails, because there is something to do
+	require.Contains(t, advice, "is waiting for the network: the previous address 10.0.0.1 is missing")
+	require.NotContains(t, advice, "tiercel takeover")
+	refusal, err := first.try("takeover", "--data-dir", first.dir, "--yes")
+	require.Error(t, err)
+	require.Contains(t, refusal, "is in use by process")
+
 	configureNetwork(t, "addr add 10.0.0.1/24 dev eth0")
 	require.Contains(t, first.ready().out.String(), "rpc=10.0.0.1:1892")
 	second.ready().put("/models/after")
+}
+
+func TestAddress_ALoneNodeLeavesAVPNForTheDefaultRoute(t *testing.T) {
+	if !isolate(t) {
+		return
+	}
+	configureNetwork(t, "link add vpn0 up type bridge", "addr add 100.64.0.4/32 dev vpn0")
+	n := newManagedNode(t)
+	n.http, n.rpc = "0.0.0.0:1880", "0.0.0.0:1892"
+	require.Contains(t, n.start("--secure").ready().out.String(), "rpc=100.64.0.4:1892")
+	configureNetwork(t, "addr add 10.0.0.1/24 dev eth0", "route add default via 10.0.0.254")
+	n.await("it is ready on the new address", func() bool { return strings.Contains(n.out.String(), "rpc=10.0.0.1:") })
 }
 
 func TestAddress_ANodeWaitsForTheAddressesOfItsSettingsAndTellsSystemd(t *testing.T) {

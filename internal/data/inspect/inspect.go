@@ -81,6 +81,7 @@ func (m Machine) directory(path string) doctor.Directory {
 	switch {
 	case model.ReasonOf(err) == model.ReasonInUse:
 		d.State = doctor.Running
+		d.WaitingFor = datadir.WaitingFor(fsys)
 	case err != nil:
 		d = doctor.Directory{Path: path, State: doctor.Unreadable, Problem: text(err)}
 	}

@@ -193,6 +193,8 @@ func printDiagnosis(c *cli.Call, f doctor.Findings, silence string, steps []doct
 
 func describeDirectory(d doctor.Directory) string {
 	switch {
+	case d.WaitingFor != "":
+		return "running, but waiting for " + d.WaitingFor
 	case d.State != doctor.Stopped:
 		return string(d.State)
 	case d.Log == doctor.Intact:
