@@ -30,6 +30,9 @@ func aCommitIsShownByItsID(t *testing.T, p pusher) {
 		assert.NotContains(t, out, "commit-", command)
 	}
 
+	assert.Equal(t, "good", user.must("get", dir+"@"+good+"/a", "-"), "the label is an address")
+	assert.Contains(t, user.run("get", dir+"@"+goodID[:9]+"/a", "-").stderr, "needs the full id")
+
 	refused := user.run("release", "activate", dir, bad, "--if-current", bad).stderr
 	assert.Contains(t, refused, "is at the release '"+good+"'")
 

@@ -14,7 +14,7 @@ type Address struct {
 	release.Address
 	Release *messages.Release // nil if the address serves no files. It hides plain files all the same
 
-	abbreviates string // the id of the release, if Ref is a short id
+	abbreviates string // the id of the release, if Ref is a short id other than its label
 }
 
 // Unusable reports whether an address can never serve a release. No reader depends on it, so a plain file whose name
@@ -34,7 +34,9 @@ func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 // resolveAddress returns nil only if the ref has never had a meaning in the directory.
 func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Address, error) {
 	switch r, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseQuery{Directory: a.Directory, Ref: a.Ref}); {
-	case err == nil && release.KindOf(r, a.Ref) == release.ByShortID:
+	// The label of a pushed commit is a short id, but people know it as the name. It cannot come to mean other content:
+	// the resolver rejects it once a second id has begun with it.
+	case err == nil && release.KindOf(r, a.Ref) == release.ByShortID && a.Ref != release.Label(r.Name, r.Id):
 		return &Address{Address: a, abbreviates: r.Id}, nil
 	case err == nil:
 		return &Address{Address: a, Release: r}, nil
