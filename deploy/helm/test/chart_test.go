@@ -242,6 +242,10 @@ func TestChart_RefusesBadValuesByName(t *testing.T) {
 		_, err := installation.template(values)
 		assert.ErrorContains(t, err, want, values)
 	}
+	for _, name := range []string{"1st", "my.release"} {
+		_, err := revision{name: name, number: 1}.template("")
+		assert.ErrorContains(t, err, "must begin with a letter", name)
+	}
 }
 
 func TestChart_ThePlainManifestsAreCurrent(t *testing.T) {

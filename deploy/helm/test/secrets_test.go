@@ -70,10 +70,14 @@ func TestChart_SecretsOfTheOperatorAreUsedAndNeverWritten(t *testing.T) {
 	assert.NotContains(t, r.generated, "own")
 	assert.Contains(t, string(r.generated["tiercel-tokens"].Data["tokens.yaml"]),
 		fmt.Sprintf("%x", sha256.Sum256([]byte(token))))
-	assert.Len(t, install.render(t, "secrets: {tokens: own}").generated, 2, "only the CA")
+	assert.Len(t, install.render(t, "{secrets: {tokens: own}, init: {tokenSecret: own}}").generated, 2, "only the CA")
+	_, err := install.template("secrets: {tokens: own}")
+	assert.ErrorContains(t, err, "name it in init.tokenSecret")
+	_, err = install.template("secrets: {tls: own}")
+	assert.ErrorContains(t, err, `set secrets.ca=""`)
 
 	own.Data["token"] = []byte("hunter2")
-	_, err := install.template("init: {tokenSecret: own}")
+	_, err = install.template("init: {tokenSecret: own}")
 	require.ErrorContains(t, err, "the key token of the secret own must be")
 	assert.NotContains(t, err.Error(), "hunter2")
 }

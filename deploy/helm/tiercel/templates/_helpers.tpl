@@ -2,6 +2,9 @@
 {{- define "tiercel.name" -}}
 {{- $name := contains "tiercel" .Release.Name | ternary .Release.Name (print .Release.Name "-tiercel") -}}
 {{- if gt (len $name) 49 }}{{ fail "the name of the release is too long; use at most 41 characters" }}{{ end -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) -}}
+{{ fail "the name of the release must begin with a letter and have no dots, because services are named after it" }}
+{{- end -}}
 {{- $name -}}
 {{- end }}
 

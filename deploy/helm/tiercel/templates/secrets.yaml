@@ -13,7 +13,11 @@ A hook exists only for a secret that is missing or must change. Hooks outlast 'h
 
 {{- if and .Values.generate.ca $names.ca }}
   {{- if and $live.tls (not $live.ca) }}
-    {{- fail (printf "the secret %s is missing; restore it, or delete %s for a new cluster" $names.ca $names.tls) }}
+    {{- $advice := printf "restore it, or delete %s for a new cluster" $names.tls }}
+    {{- if not (include "tiercel.generatedFor" $live.tls) }}
+      {{- $advice = printf "if %s has your certificate, set secrets.ca=\"\"; otherwise %s" $names.tls $advice }}
+    {{- end }}
+    {{- fail (printf "the secret %s is missing; %s" $names.ca $advice) }}
   {{- else if not $live.ca }}
     {{- $new := genCAWithKey "Tiercel CA" 36500 (genPrivateKey "ecdsa") }}
     {{- $_ := set $wanted $names.ca (dict "ca.crt" $new.Cert "ca.key" $new.Key) }}
@@ -28,6 +32,11 @@ A hook exists only for a secret that is missing or must change. Hooks outlast 'h
 {{- $owner := include "tiercel.generatedFor" $live.tokens }}
 {{- if and .Release.IsInstall .Values.generate.tokens $owner (ne $owner .Release.Name) }}
   {{- fail (printf "the secret %s belongs to the release %s; give this one its own secrets" $names.tokens $owner) }}
+{{- end }}
+{{- /* Only its author knows a token of such a file, and without one the init job would wait forever. */}}
+{{- if and .Release.IsInstall $live.tokens (not $owner) .Values.init.enabled (not $live.admin) }}
+  {{- $advice := "put an admin token of that file into a secret, as the key token, and name it in init.tokenSecret" }}
+  {{- fail (printf "%s is your own token file, and the secret %s is missing; %s" $names.tokens $names.admin $advice) }}
 {{- end }}
 {{- if and .Values.generate.tokens (or $owner (not $live.tokens)) }}
   {{- $entries := list }}
