@@ -289,7 +289,7 @@ func (c *Client) headMessage(status int) string {
 	case status == http.StatusUnauthorized && c.token == "":
 		return c.words.Replace("a token is needed; give one in Options.Token")
 	case status == http.StatusUnauthorized:
-		return c.words.Replace("the token given (Options.Token) is not one that the server knows, or it has expired")
+		return c.words.Replace("the server does not accept the token given (Options.Token); 'tiercel whoami' says why")
 	}
 	return "the server answered " + strconv.Itoa(status) + " " + http.StatusText(status)
 }

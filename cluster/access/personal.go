@@ -79,7 +79,7 @@ func (t *Table) CheckPersonal(row *messages.AccessRow, now time.Time) (ends time
 	ends, err = t.checkOrigin(row.Personal.Origin, owner, now)
 	ends = earlierExpiry(earlierExpiry(ends, expiryOf(row)), time.UnixMilli(row.CreatedUnixMs).Add(t.selfService).UTC())
 	if err == nil && !now.Before(ends) {
-		err = expired(KindName(row), PersonalName(row), ends)
+		err = rowExpired(row, ends)
 	}
 	return ends, err
 }

@@ -179,7 +179,7 @@ func Usable(row *messages.AccessRow, now time.Time) error {
 	case row == nil:
 		return unauthenticated("the credential was revoked")
 	case row.ExpiresUnixMs != 0 && now.UnixMilli() >= row.ExpiresUnixMs:
-		return expired(KindName(row), row.Name, time.UnixMilli(row.ExpiresUnixMs))
+		return rowExpired(row, time.UnixMilli(row.ExpiresUnixMs))
 	case row.Suspended:
 		return unauthenticated("the %s %q is suspended, because the cluster was restored or has lost changes; "+
 			"ask an operator to resume it", KindName(row), row.Name)
@@ -193,6 +193,15 @@ func unauthenticated(format string, args ...any) error {
 
 func expired(kind, name string, at time.Time) error {
 	return unauthenticated("the %s %q has expired at %s; ask for a new one", kind, name, at.UTC().Format(time.RFC3339))
+}
+
+// rowExpired is expired for a row of the cluster. It gives a personal credential the name that its creator chose.
+func rowExpired(row *messages.AccessRow, at time.Time) error {
+	if row.Personal == nil {
+		return expired(KindName(row), row.Name, at)
+	}
+	return unauthenticated("the personal %s %q has expired at %s; sign in, and create another", KindName(row),
+		PersonalName(row), at.UTC().Format(time.RFC3339))
 }
 
 // Retains returns unauthenticated unless a credential still has the principal and all the rights with which a request

@@ -39,8 +39,8 @@ func TestGet_OfWhoIsNotLetInSaysWhatToGive(t *testing.T) {
 	for want, commands := range map[string][][]string{
 		"a token is needed; give one with --token, or in TIERCEL_TOKEN (unauthenticated)\n": {{"get", "/x", "-"},
 			{"mv", "/x", "/y"}},
-		"the token given (--token, or TIERCEL_TOKEN) is not one that the server knows, " +
-			"or it has expired (unauthenticated)\n": {{"get", "/x", "-", "--token", "t"}},
+		"the server does not accept the token given (--token, or TIERCEL_TOKEN); " +
+			"'tiercel whoami' says why (unauthenticated)\n": {{"get", "/x", "-", "--token", "t"}},
 	} {
 		for _, args := range commands {
 			o := c.run(args...)

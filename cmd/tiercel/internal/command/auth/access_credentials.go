@@ -226,7 +226,8 @@ Also disable the person at their issuer, or remove them from the token file.`,
 				return cli.Usagef("name the person in full: %s", strings.Join(found.Similar, " or "))
 			}
 			return cli.Usagef("name the person in full, as ISSUER:%s or TENANT/%[1]s; "+
-				"'tiercel access token ls' shows the names", r.Person)
+				"'tiercel access token ls' shows the names. To revoke a token, use 'tiercel access token revoke %[1]s'",
+				r.Person)
 		}
 		done, err := c.Conn.RevokePerson(c.Context(), r)
 		if err == nil && len(done.Similar) > 0 { // success would let the operator believe that they are out
