@@ -10,9 +10,11 @@ import concurrent.futures
 import datetime
 import hashlib
 import itertools
+import json
 import os
 import re
 import sqlite3
+import subprocess
 import sys
 import threading
 import urllib.parse
@@ -28,8 +30,12 @@ from botocore.exceptions import BotoCoreError, ClientError
 from botocore.httpsession import URLLib3Session
 
 HEADERS = "ContentType ContentEncoding ContentDisposition ContentLanguage CacheControl Expires".split()
-RCLONE_METADATA = {"mtime", "btime", "md5chksum"}  # rclone rewrites these
-SETTINGS = ["encryption", "policy", "tagging", "lifecycle"]
+RCLONE_METADATA = {"mtime", "btime", "md5chksum"}  # rclone adds, rewrites or drops these
+SETTINGS = ["encryption", "policy", "tagging", "cors", "lifecycle"]
+# The response headers that MinIO lets a page read. A browser ignores "*" in a request with credentials.
+EXPOSED = """Date ETag Server Connection Accept-Ranges Content-Range Content-Encoding Content-Length Content-Type
+    Content-Disposition Last-Modified Content-Language Cache-Control Retry-After X-Amz-Bucket-Region Expires
+    *""".split()
 MIB = 1 << 20
 
 # A version or a delete marker in a listing. `content` changes with every write, and `attributes` also with its tags and
@@ -58,12 +64,20 @@ class Store:
         self.s3.meta.events.register("before-call.s3.ListObjectVersions",
                                      lambda params, **_: params.update(url=params["url"] + "&metadata=true"))
 
+    def send(self, method, target, body=b""):
+        md5 = base64.b64encode(hashlib.md5(body).digest()).decode()
+        request = AWSRequest(method, f"{self.url}/{target}", {"Content-MD5": md5}, body)
+        self.signer.add_auth(request)
+        return self.http.send(request.prepare())
+
+    def allows_origin(self, bucket, origin):
+        headers = {"Origin": origin, "Access-Control-Request-Method": "GET"}
+        response = self.http.send(AWSRequest("OPTIONS", f"{self.url}/{bucket}/carry", headers).prepare())
+        return "Access-Control-Allow-Origin" in response.headers
+
     def setting(self, method, bucket, name, body=b""):
         """Sends a document as it is, so Tiercel can reject a part that boto3 would drop. Returns b"" for 404."""
-        md5 = base64.b64encode(hashlib.md5(body).digest()).decode()
-        request = AWSRequest(method, f"{self.url}/{bucket}?{name}=", {"Content-MD5": md5}, body)
-        self.signer.add_auth(request)
-        response = self.http.send(request.prepare())
+        response = self.send(method, f"{bucket}?{name}=", body)
         if method == "GET" and response.status_code == 404:
             return b""
         if response.status_code >= 300:
@@ -182,26 +196,71 @@ class Move:
                 self.new.s3.create_bucket(Bucket=self.bucket)
             except self.new.s3.exceptions.BucketAlreadyOwnedByYou:
                 pass
-            if next(self.new.entries(self.bucket), None) and not self.options.reuse:
+            self.history = bool(self.versioning) and not self.options.current_only
+            has_objects = next(self.new.entries(self.bucket), None)
+            if has_objects and self.history:
+                raise Failure("the bucket has objects in Tiercel, and must be empty for a copy of all versions. If "
+                              f"this move has begun, run it in the directory that has its {self.bucket}.carry")
+            if has_objects and not self.options.reuse:
                 raise Failure("the bucket has objects in Tiercel; with --reuse, those that MinIO lacks are deleted")
             if self.locked and self.options.current_only:
                 raise Failure("a bucket with object lock needs all its versions; omit --current-only")
-            self.history = bool(self.versioning) and not self.options.current_only
             self.state.note("history", self.history)
+        if self.options.current_only:
+            self.state.note("current-only", True)
+        self.ignore_acls()
         if self.history:
             self.new.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
         if self.locked:  # the default retention comes last, or it would lock every copy for a new period
             self.new.s3.put_object_lock_configuration(
                 Bucket=self.bucket, ObjectLockConfiguration={"ObjectLockEnabled": "Enabled"})
         self.check_tier()
-        self.carry_settings("encryption", "policy", "tagging")
+        self.carry_settings("encryption", "policy", "tagging", "cors")
         self.try_lifecycle()
         self.state.note("prepared", True)
+        self.warn_of_settings()
+        print("note: MinIO does not list a/b while an object a exists; the guide says how to find such objects")
+        print("prepared; next:", "carry.py verify, which copies all versions" if self.history else "rclone sync")
+
+    def ignore_acls(self):
+        """MinIO ignores public-read. BlockPublicAcls would instead reject the uploads that ask for it."""
+        block = {}
+        if self.new.setting("GET", self.bucket, "publicAccessBlock"):
+            block = self.new.s3.get_public_access_block(Bucket=self.bucket)["PublicAccessBlockConfiguration"]
+        self.new.s3.put_public_access_block(
+            Bucket=self.bucket, PublicAccessBlockConfiguration={**block, "IgnorePublicAcls": True})
+
+    def warn_of_settings(self):
         for name in ("notification", "replication"):
             if re.search(rb"<(Rule|Queue|Topic|CloudFunction)>", self.old.setting("GET", self.bucket, name)):
                 print(f"WARNING: Tiercel has no bucket {name}; that setting stays behind")
-        print("note: MinIO does not list a/b while an object a exists; the guide says how to find such objects")
-        print("prepared; next:", "carry.py verify, which copies all versions" if self.history else "rclone sync")
+        if b"<Exclude" in self.old.setting("GET", self.bucket, "versioning"):
+            print("WARNING: Tiercel versions the whole bucket; the excluded prefixes and folders stay behind")
+        response = self.old.send("GET", f"minio/admin/v3/get-bucket-quota?bucket={self.bucket}")
+        if response.status_code == 200:
+            quota = json.loads(response.content)
+            if size := quota.get("size") or quota.get("quota"):
+                print(f"WARNING: the bucket's quota of {size} bytes stays behind; Tiercel has quotas only for tenants")
+        elif response.status_code != 404:
+            print(f"WARNING: cannot read the bucket's quota (status {response.status_code}); any quota stays behind")
+
+    def cors_rules(self):
+        """Returns a document that allows the origins of MinIO's server-wide setting cors_allow_origin."""
+        if self.old.allows_origin(self.bucket, f"carry://{uuid.uuid4().hex}"):
+            origins = ["https://*", "http://*", "*"]  # "*" alone would not allow credentials, which MinIO does
+        else:
+            origins = configured_origins()
+            for origin in origins:
+                if "?" in origin or not self.old.allows_origin(self.bucket, origin.replace("*", "carry")):
+                    raise Failure(f"cannot carry {origin!r} of cors_allow_origin: it has a '?', or {self.old.url} does "
+                                  "not allow it. Add --skip cors and set the rules yourself")
+        root = ElementTree.Element("CORSConfiguration")
+        rule = ElementTree.SubElement(root, "CORSRule")
+        for tag, values in (("AllowedOrigin", origins), ("AllowedMethod", ["GET", "HEAD", "PUT", "POST", "DELETE"]),
+                            ("AllowedHeader", ["*"]), ("ExposeHeader", EXPOSED)):
+            for value in values:
+                ElementTree.SubElement(rule, tag).text = value
+        return ElementTree.tostring(root)
 
     def check_tier(self):
         probe = {"Bucket": self.bucket, "Key": f"carry-{uuid.uuid4().hex}"}
@@ -217,6 +276,8 @@ class Move:
             if name in self.options.skip:
                 continue
             document = self.old.setting("GET", self.bucket, name)
+            if name == "cors" and not document:
+                document = self.cors_rules()
             if document != (self.state.fact(name) or b""):
                 self.new.setting("PUT" if document else "DELETE", self.bucket, name, document)
                 self.state.note(name, document)
@@ -234,6 +295,7 @@ class Move:
     def finish(self):
         self.verify()
         self.carry_settings(*SETTINGS)
+        self.warn_of_settings()
         if self.versioning:
             self.new.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": self.versioning})
         if self.locked:
@@ -246,6 +308,9 @@ class Move:
             raise Failure("'carry.py prepare' has not succeeded for this bucket in this directory")
         if self.locked and not self.history:
             raise Failure("MinIO now has object lock here; delete the copy and its .carry file, and start over")
+        if self.versioning and not self.history and not self.state.fact("current-only"):
+            raise Failure("MinIO now has versioning here; delete the copy and its .carry file, and start over. To "
+                          "leave the old versions behind instead, run prepare again with --current-only")
         self.encrypts = bool(self.new.setting("GET", self.bucket, "encryption"))
         listings = [
             ((key, e) for key, newest, e in store.entries(self.bucket) if self.history or newest and not e.marker)
@@ -264,7 +329,8 @@ class Move:
                     carry(*job)
                 except Exception as error:  # the other keys continue, and the exit status reports it
                     self.count("failed")
-                    print(f"FAILED {job[0]!r}: {error}", flush=True)
+                    with self.counting:  # one line at a time
+                        print(f"FAILED {job[0]!r}: {error}", flush=True)
 
         with concurrent.futures.ThreadPoolExecutor(self.options.jobs) as pool:
             try:
@@ -280,8 +346,24 @@ class Move:
     def carry_current(self, key, sources, copies):
         if not sources:
             return self.delete(key, copies[0])
-        if not copies or not self.check(key, sources[0], copies[0]):
-            self.copy_and_check(key, sources[0])
+        if copies and (self.check(key, sources[0], copies[0]) or self.restore_metadata(key, sources[0], copies[0])):
+            return
+        self.copy_and_check(key, sources[0])
+
+    def restore_metadata(self, key, source, copy):
+        """Restores metadata that rclone has changed, without a transfer. Reports whether the copy is then verified."""
+        if source.size != copy.size:
+            return False
+        name = {"Bucket": self.bucket, "Key": key}
+        old, new = self.old.s3.head_object(**name, IfMatch=source.etag), self.new.s3.head_object(**name)
+        wanted, has = user_metadata(old), user_metadata(new)
+        if all(wanted[field] == has.get(field) for field in RCLONE_METADATA & wanted.keys()):
+            return False
+        try:
+            self.new.s3.copy_object(**name, CopySource=name, MetadataDirective="REPLACE", **self.write_arguments(old))
+        except ClientError:  # for example, too large for CopyObject
+            return False
+        return self.check_newest(key, source)
 
     def carry_history(self, key, sources, copies):
         """Makes the copies of a key equal to its versions in MinIO, in the same order."""
@@ -317,18 +399,26 @@ class Move:
             self.new.s3.delete_object(**name)
         else:
             old = self.old.s3.get_object(**self.name(key, source), IfMatch=source.etag)
-            extra = {field: old[field] for field in HEADERS if field in old}
-            extra.update(Metadata=old["Metadata"], StorageClass="STANDARD")
-            extra["Metadata"].setdefault("mtime", str(int(old["LastModified"].timestamp())))  # as rclone does
-            if "ServerSideEncryption" in old and not self.encrypts:
-                extra["ServerSideEncryption"] = "AES256"
+            extra = self.write_arguments(old)
             part = max(16 * MIB, source.size // 9000)
             self.new.s3.upload_fileobj(old["Body"], **name, ExtraArgs=extra, Config=TransferConfig(
                 multipart_threshold=part, multipart_chunksize=part, use_threads=False))
         self.count("copied")
-        listed, _, copy = next(self.new.entries(self.bucket, Prefix=key, MaxKeys=1))  # a key precedes longer ones
-        if listed != key or not self.check(key, source, copy):
+        if not self.check_newest(key, source):
             raise Failure("the new copy differs from its source")
+
+    def write_arguments(self, old):
+        """Returns the arguments of a write that gives a copy the headers of MinIO's response."""
+        extra = {field: old[field] for field in HEADERS if field in old}
+        extra.update(Metadata=user_metadata(old), StorageClass="STANDARD")
+        extra["Metadata"].setdefault("mtime", str(int(old["LastModified"].timestamp())))  # as rclone does
+        if "ServerSideEncryption" in old and not self.encrypts:
+            extra["ServerSideEncryption"] = "AES256"
+        return extra
+
+    def check_newest(self, key, source):
+        listed, _, copy = next(self.new.entries(self.bucket, Prefix=key, MaxKeys=1))  # a key precedes longer ones
+        return listed == key and self.check(key, source, copy)
 
     def check(self, key, source, copy):
         """Reports whether a copy has the content and the metadata of its source. If so, it gets its tags and locks."""
@@ -357,9 +447,9 @@ class Move:
         old, new = self.old.s3.head_object(**old), self.new.s3.head_object(**new)
         if is_directory and not old["ContentLength"]:
             old["ContentType"] = "application/x-directory"  # Tiercel gives it to every directory marker
-        user = [{k.lower(): v for k, v in head["Metadata"].items() if k.lower() not in RCLONE_METADATA}
-                for head in (old, new)]
-        return (user[0] == user[1] and all(old.get(field) == new.get(field) for field in HEADERS)
+        wanted = user_metadata(old)
+        has = {k: v for k, v in user_metadata(new).items() if k in wanted or k not in RCLONE_METADATA}
+        return (wanted == has and all(old.get(field) == new.get(field) for field in HEADERS)
                 and new.get("StorageClass") != "REDUCED_REDUNDANCY"
                 and ("ServerSideEncryption" not in old or "ServerSideEncryption" in new))
 
@@ -390,6 +480,22 @@ class Move:
             raise Failure(f"the version {new['VersionId']} has not got the locks of its source")
 
 
+def user_metadata(response):
+    return {name.lower(): value for name, value in response["Metadata"].items()}
+
+
+def configured_origins():
+    """Returns MinIO's cors_allow_origin. It needs mc, because MinIO encrypts the responses with its configuration."""
+    command = "mc admin config get old api --json"
+    try:
+        output = subprocess.run(command.split(), check=True, capture_output=True, timeout=60).stdout
+        setting, = (kv for kv in json.loads(output)["config"][0]["kv"] if kv["key"] == "cors_allow_origin")
+    except (OSError, subprocess.SubprocessError, LookupError, ValueError) as error:
+        raise Failure(f"MinIO restricts the origins of pages, and '{command}' does not show them: {error}\n"
+                      "Correct that, or add --skip cors and set the rules yourself.") from error
+    return setting.get("envOverride", setting)["value"].split(",")
+
+
 def protects(retention, wanted):
     return bool(retention) and retention["Mode"] in (wanted["Mode"], "COMPLIANCE") and (
         retention["RetainUntilDate"] >= wanted["RetainUntilDate"])
@@ -417,6 +523,8 @@ def main():
     parser.add_argument("--skip", action="append", default=[], choices=SETTINGS, help="leave a setting behind")
     parser.add_argument("--jobs", type=int, default=16, help="keys in flight (default: 16)")
     options = parser.parse_args()
+    if not re.fullmatch(r"[\w.-]+", options.bucket):
+        parser.error(f"{options.bucket!r} is not the name of a bucket")
     if not 1 <= options.jobs <= 256:
         parser.error("--jobs must be from 1 to 256")
     for variable in "OLD OLD_KEY OLD_SECRET NEW AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY".split():
@@ -425,7 +533,10 @@ def main():
     try:
         getattr(Move(options), options.step)()
     except (Failure, BotoCoreError, ClientError, sqlite3.Error) as error:
-        sys.exit(f"carry.py {options.step} {options.bucket}: {error}")
+        reason = "another run is moving this bucket" if str(error) == "database is locked" else error
+        sys.exit(f"carry.py {options.step} {options.bucket}: {reason}")
+    except KeyboardInterrupt:
+        sys.exit(f"carry.py {options.step} {options.bucket}: interrupted; run it again to continue")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ package drill
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -55,6 +54,7 @@ func TestFromMinIO_TheGuideMovesEverythingAndReadsOnlyChangesAtTheCutover(t *tes
 
 	m.checkRefusals()
 	m.checkHidden()
+	m.checkOwnMetadata()
 	for _, bucket := range []string{"photos", "thumbnails", "docs", "audit"} {
 		if strings.Contains(m.must(3, bucket), "rclone") {
 			m.must(4, bucket)
@@ -74,6 +74,10 @@ func TestFromMinIO_TheGuideMovesEverythingAndReadsOnlyChangesAtTheCutover(t *tes
 		m.compare(bucket)
 	}
 	m.checkApplications()
+	m.checkBrowsers()
+	m.checkDifferences()
+	m.checkLeftBehind()
+	m.checkRestrictedOrigins()
 	m.new.must("PUT /photos/after-cutover", "new")
 	m.fails(5, "photos", "was cut over")
 	m.must(7, "")
@@ -225,13 +229,6 @@ func (m *migration) checkApplications() {
 	assert.Equal(t, "from the application", backup.must("GET /photos/upload", "").body)
 	assert.Equal(t, http.StatusForbidden, web.send("GET /audit/held", "").status)
 	assert.Equal(t, http.StatusForbidden, backup.send("PUT /photos/upload", "x").status)
-	for path, status := range map[string]int{"/photos/public/logo": 200, "/photos/plain": 403} {
-		resp, err := m.new.via.Get(m.new.base + path)
-		require.NoError(t, err)
-		_, _ = io.Copy(io.Discard, resp.Body)
-		resp.Body.Close()
-		assert.Equal(t, status, resp.StatusCode, path)
-	}
 	assert.NotContains(t, tiercel(t, m.c.Nodes[0], "audit", "-o", "json"), "EXAMPLEKEY")
 
 	m.new.must("PUT /thumbnails/later", "x")
