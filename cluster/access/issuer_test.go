@@ -234,14 +234,26 @@ func TestHasUsableClient_IgnoresSuspendedAndExpiredCredentials(t *testing.T) {
 	assert.False(t, TableOf(&messages.AccessRow{Kind: kind, Suspended: true}).HasUsableClient(now))
 	assert.False(t, TableOf(&messages.AccessRow{Kind: kind, ExpiresUnixMs: 1}).HasUsableClient(now))
 	assert.True(t, TableOf(&messages.AccessRow{Kind: kind}).HasUsableClient(now))
+}
 
-	for expires, want := range map[time.Time]bool{{}: true, now.Add(time.Second): true, now: false} {
-		e := Entry{Name: "a", Hash: Hash{1}, Role: model.RoleAdmin, Cluster: true, Expires: expires}
-		withToken, problems := NewTable([]Entry{e})
+func TestHasAdminEntry_CountsOnlyAnUnexpiredAdminOfTheCluster(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		entry Entry
+		want  bool
+	}{
+		"an admin":         {Entry{Role: model.RoleAdmin, Cluster: true}, true},
+		"not expired yet":  {Entry{Role: model.RoleAdmin, Cluster: true, Expires: now.Add(time.Second)}, true},
+		"expired":          {Entry{Role: model.RoleAdmin, Cluster: true, Expires: now}, false},
+		"a tenant's admin": {Entry{Role: model.RoleAdmin, Tenant: "acme"}, false},
+		"a writer":         {Entry{Role: model.RoleReadWrite, Cluster: true}, false},
+	} {
+		c.entry.Name, c.entry.Hash = "a", Hash{1}
+		withToken, problems := NewTable([]Entry{c.entry})
 		require.Empty(t, problems)
-		assert.Equal(t, want, withToken.HasUsableClient(now), "a token of a file that expires at %v", expires)
-		withKey, problems := NewTable(nil, Key{Entry: e, Access: "admin", Secret: "a-secret-of-16-characters"})
+		assert.Equal(t, c.want, withToken.HasAdminEntry(now), name)
+		withKey, problems := NewTable(nil, Key{Entry: c.entry, Access: "admin", Secret: "a-secret-of-16-characters"})
 		require.Empty(t, problems)
-		assert.Equal(t, want, withKey.HasUsableClient(now), "a key of a file that expires at %v", expires)
+		assert.Equal(t, c.want, withKey.HasAdminEntry(now), name)
 	}
 }

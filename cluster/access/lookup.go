@@ -232,17 +232,20 @@ func (t *Table) HasClients() bool {
 	return t.tokens.Len()+t.keys.Len()+len(t.Rows(messages.AccessKind_ACCESS_ISSUER)) > 0
 }
 
-// HasUsableClient reports whether t has a token, a key or an issuer that is neither suspended nor expired. It is false
-// for a nil table.
-func (t *Table) HasUsableClient(now time.Time) bool {
-	if t == nil {
-		return false
+// HasAdminEntry reports whether a token file or a root key has an unexpired credential for an admin of the cluster.
+func (t *Table) HasAdminEntry(now time.Time) bool {
+	isAdmin := func(e Entry) bool {
+		return e.Cluster && e.Role == model.RoleAdmin && (e.Expires.IsZero() || now.Before(e.Expires))
 	}
-	unexpired := func(e Entry) bool { return e.Expires.IsZero() || now.Before(e.Expires) }
+	return slices.ContainsFunc(t.entries, isAdmin) ||
+		slices.ContainsFunc(t.listed, func(k Key) bool { return isAdmin(k.Entry) })
+}
+
+// HasUsableClient reports whether the cluster stores a token, a key or an issuer that is neither suspended nor expired.
+// It is false for a nil table.
+func (t *Table) HasUsableClient(now time.Time) bool {
 	usable := func(row *messages.AccessRow) bool { return Usable(row, now) == nil }
-	return slices.ContainsFunc(t.entries, unexpired) ||
-		slices.ContainsFunc(t.listed, func(k Key) bool { return unexpired(k.Entry) }) ||
-		slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_TOKEN), usable) ||
+	return slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_TOKEN), usable) ||
 		slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_KEY), usable) ||
 		slices.ContainsFunc(t.Rows(messages.AccessKind_ACCESS_ISSUER), usable)
 }

@@ -44,6 +44,8 @@ func aCommitIsShownByItsID(t *testing.T, p pusher) {
 	require.Regexp(t, "^commit-", stored)
 	assert.Contains(t, user.run("release", "rm", dir, bad).stderr, stored)
 	assert.Contains(t, user.must("release", "rm", dir, stored), "deleted "+bad)
+	assert.Equal(t, "bad", user.must("get", dir+"@"+bad+"/a", "-"))
 	assert.Contains(t, user.must("release", "rm", dir, bad), "deleted "+bad)
+	assert.Contains(t, user.run("get", dir+"@"+bad+"/a", "-").stderr, "has no release", "although a lease holds it")
 	assert.NotContains(t, user.must("release", "ls", dir), bad)
 }

@@ -275,8 +275,8 @@ func ChangeVersioning(c *request.Call) error {
 	if rule.Lock != nil {
 		f.Check(c.Authorize(access.SetLockRule, access.Tree, rule.Prefix))
 	}
-	// The time for old versions is stored in the lifecycle rule. Turning versioning off removes it from there, whoever
-	// has set it, and the time of a parent directory then applies.
+	// The time for old versions is stored in the lifecycle rule. Turning versioning off removes it from there, even if
+	// an admin has set it, and the time of a parent directory then applies.
 	if rule.SetKeep || state == messages.VersioningState_VERSIONING_OFF {
 		f.Check(authorizeLifecycle(c, rule.Prefix))
 	}

@@ -84,7 +84,7 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 		return netip.Addr{}, errors.Join(n.missing(peers, routes), unresolved, unlisted)
 	}
 
-	if from := DefaultSource(m); from.IsValid() {
+	if from := defaultSource(m); from.IsValid() {
 		return from, nil
 	}
 	if hasPrevious {
@@ -98,8 +98,24 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 	}).Prefix.Addr(), nil
 }
 
-// DefaultSource returns the address at which the machine's default route begins, or an invalid one if it has none.
-func DefaultSource(m Machine) netip.Addr {
+// IsProvisional reports whether a lone node should give up an address for another one that Choose returns. That is so
+// for loopback, for an address that the machine has lost, and for one with neither a subnet nor the default route, such
+// as that of a VPN that came up first. Any other address may be in use, and a restart would interrupt clients.
+func IsProvisional(m Machine, ip netip.Addr) bool {
+	if ip.IsLoopback() || !m.Has(ip) {
+		return true
+	}
+	if ip == defaultSource(m) {
+		return false
+	}
+	interfaces, _ := m.Interfaces() // a sandbox may hide them
+	return slices.ContainsFunc(interfaces, func(i Interface) bool {
+		return i.Prefix.Addr() == ip && i.Prefix.IsSingleIP()
+	})
+}
+
+// defaultSource returns the address at which the machine's default route begins, or an invalid one if it has none.
+func defaultSource(m Machine) netip.Addr {
 	for _, to := range elsewhere {
 		if from := m.Source(to); from.IsGlobalUnicast() {
 			return from

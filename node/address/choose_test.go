@@ -118,6 +118,25 @@ func TestChoose_TakesOnlyAnAddressThatPeersCanReach(t *testing.T) {
 	}
 }
 
+func TestIsProvisional_KeepsAnAddressThatOtherMachinesMayUse(t *testing.T) {
+	const lan, vpn = " eth0=10.0.0.1/24", " vpn0=100.64.0.4/32"
+	for name, c := range map[string]struct {
+		address string
+		machine fake
+		want    bool
+	}{
+		"loopback":                    {"127.0.0.1", fake{}, true},
+		"a lost address":              {"100.64.0.4", fake{interfaces: lan}, true},
+		"a VPN that came first":       {"100.64.0.4", fake{interfaces: vpn + lan, gateway: "10.0.0.1"}, true},
+		"a subnet without a gateway":  {"10.0.0.1", fake{interfaces: lan}, false},
+		"a VPN has the default route": {"10.0.0.1", fake{interfaces: vpn + lan, gateway: "100.64.0.4"}, false},
+		"a cloud without subnets":     {"10.0.0.1", fake{interfaces: "eth0=10.0.0.1/32", gateway: "10.0.0.1"}, false},
+		"a sandbox":                   {"10.0.0.1", fake{interfaces: lan, sandboxed: true}, false},
+	} {
+		assert.Equal(t, c.want, IsProvisional(c.machine, netip.MustParseAddr(c.address)), name)
+	}
+}
+
 func TestListener_FailsWhileTheAddressOrTheNameIsMissing(t *testing.T) {
 	for address, want := range map[string]string{
 		"": "", ":1": "", "0.0.0.0:1": "", "127.0.0.9:1": "", "10.0.0.1:1": "",

@@ -39,15 +39,15 @@ func (s *serving) awaitIdentity(ctx context.Context) {
 	s.retireUnconfigured()
 }
 
-// retireUnconfigured revokes the credentials of a token file or a root key that this start lacks, once the cluster or
-// the other setting has a working credential. Until then the operator may merely have forgotten the setting, and needs
-// it to get in.
+// retireUnconfigured revokes the credentials of a token file or a root key that this start lacks, once the cluster has
+// working credentials, or the other setting has an admin. Until then the operator may merely have forgotten the
+// setting, and needs it to get in.
 func (s *serving) retireUnconfigured() {
 	if !s.cfg.Authenticates() {
 		return
 	}
 	now := s.env.Now()
-	if !s.identity.Last().HasUsableClient(now) && !s.secrets.tokens.Table().HasUsableClient(now) {
+	if !s.identity.Last().HasUsableClient(now) && !s.secrets.tokens.Table().HasAdminEntry(now) {
 		return
 	}
 	if names := s.secrets.tokens.RevokeUnconfigured(); len(names) > 0 {

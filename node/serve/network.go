@@ -52,7 +52,9 @@ func (s *serving) awaitNetwork(ctx context.Context) error {
 		reason := address.Line(err)
 		s.state.Store(&readiness{reason: "waiting for the network: " + reason})
 		if reason != logged || mark.lock == nil {
-			mark.set(s.cfg.DataDir, "the network: "+reason)
+			if err := mark.set(s.cfg.DataDir, "the network: "+reason); err != nil {
+				return err
+			}
 		}
 		if reason != logged || s.env.Now().Sub(loggedAt) >= networkLogEvery {
 			logged, loggedAt = reason, s.env.Now()
@@ -68,12 +70,14 @@ func (s *serving) awaitNetwork(ctx context.Context) error {
 type waitingMark struct{ lock io.Closer }
 
 // set replaces the mark. It opens the directory anew and does not create it, because its disk may be mounted late, too.
-func (m *waitingMark) set(dataDir, reason string) {
+// It fails only if another process uses the directory.
+func (m *waitingMark) set(dataDir, reason string) (err error) {
 	m.remove()
-	if dir, err := vfs.OpenDirFS(dataDir); err == nil {
-		m.lock = datadir.MarkWaiting(dir, reason)
+	if dir, missing := vfs.OpenDirFS(dataDir); missing == nil {
+		m.lock, err = datadir.MarkWaiting(dir, reason)
 		_ = dir.Close() // the lock has its own descriptors
 	}
+	return err
 }
 
 func (m *waitingMark) remove() {
@@ -163,8 +167,8 @@ func (s *serving) noteAddress(text string) {
 
 // watchAddress is the task that follows up on an advertised address that was provisional or not usable at the start.
 func (s *serving) watchAddress(ctx context.Context, e env.Env) error {
-	if s.chosen != "" {
-		s.awaitBetterAddress(ctx, e)
+	if chosen, err := netip.ParseAddr(s.chosen); err == nil {
+		s.awaitBetterAddress(ctx, e, chosen)
 		return nil
 	}
 	// The pauses grow, because behind NAT this never ends.
@@ -174,23 +178,21 @@ func (s *serving) watchAddress(ctx context.Context, e env.Env) error {
 	return nil
 }
 
-// awaitBetterAddress restarts a lone node when the rest of its network comes up. Without peers to test an address
-// with, it has started on loopback or on the first interface, which may be that of a VPN. Its choice is final once it
-// has the address of the default route, or a peer that uses the present one.
-func (s *serving) awaitBetterAddress(ctx context.Context, e env.Env) {
+// awaitBetterAddress restarts a lone node whose address is provisional, when its machine has another one. A node that
+// has peers keeps its address, because they use it.
+func (s *serving) awaitBetterAddress(ctx context.Context, e env.Env, chosen netip.Addr) {
 	for e.Sleep(ctx, reloadInterval) {
+		if !address.IsProvisional(s.machine, chosen) {
+			continue
+		}
 		node := knownPeers(s.cfg)
-		if s.chosen != loopback && !node.IsAlone(ctx, e, s.machine) {
+		if !chosen.IsLoopback() && !node.IsAlone(ctx, e, s.machine) {
 			return
 		}
 		ip, err := address.Choose(ctx, e, s.machine, node)
-		switch {
-		case err != nil || ctx.Err() != nil:
-		case ip.String() != s.chosen:
+		if err == nil && ctx.Err() == nil && ip != chosen {
 			s.log.Warn("the network is there, so this node restarts with its address", "address", ip.String())
 			s.startAgain("the machine has another address")
-			return
-		case ip == address.DefaultSource(s.machine):
 			return
 		}
 	}

@@ -1,8 +1,10 @@
 package datadir
 
 import (
+	"errors"
 	"io"
 	"path"
+	"syscall"
 
 	"tiercel/store/internal/files"
 	"tiercel/store/vfs"
@@ -17,17 +19,20 @@ const maxWaitingBytes = 16 << 10
 // Without the lock, the node would count as stopped, and a takeover or a recovery could begin just before it continues.
 // Close the result before Open.
 //
-// It returns nil if the directory has no node yet, or cannot be locked. Open reports such problems.
-func MarkWaiting(fsys vfs.FS, reason string) io.Closer {
-	if isNew, err := IsNew(fsys); err != nil || isNew {
-		return nil
+// It returns unavailable if another process uses the directory. It returns neither a lock nor an error if the directory
+// has no node yet, or has another problem, which Open will report.
+func MarkWaiting(fsys vfs.FS, reason string) (lock io.Closer, inUseErr error) {
+	if isNew, err := IsNew(fsys); err == nil && !isNew {
+		lock, err = fsys.Lock(lockFile)
+		if errors.Is(err, syscall.EWOULDBLOCK) {
+			return nil, inUse(fsys, "open data directory")
+		}
+		if err == nil {
+			_ = files.WriteTmp(fsys, waitingFile, []byte(reason)) // the lock also works on a full disk
+			return lock, nil
+		}
 	}
-	lock, err := fsys.Lock(lockFile)
-	if err != nil {
-		return nil
-	}
-	_ = files.WriteTmp(fsys, waitingFile, []byte(reason)) // the lock also works on a full disk
-	return lock
+	return nil, nil
 }
 
 // WaitingFor returns the reason of MarkWaiting, or "" if there is none. It is current only while the directory is

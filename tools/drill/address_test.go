@@ -74,6 +74,9 @@ func TestAddress_ALoneNodeStartsWithoutANetworkAndAMemberWaitsForIt(t *testing.T
 	refusal, err := first.try("takeover", "--data-dir", first.dir, "--yes")
 	require.Error(t, err)
 	require.Contains(t, refusal, "is in use by process")
+	refusal, err = first.try("server", "--secure", "--data-dir", first.dir)
+	require.Error(t, err)
+	require.Contains(t, refusal, "is in use by process")
 
 	configureNetwork(t, "addr add 10.0.0.1/24 dev eth0")
 	require.Contains(t, first.ready().out.String(), "rpc=10.0.0.1:1892")

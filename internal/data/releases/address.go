@@ -38,6 +38,8 @@ func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Addres
 	// the resolver rejects it once a second id has begun with it.
 	case err == nil && release.KindOf(r, a.Ref) == release.ByShortID && a.Ref != release.Label(r.Name, r.Id):
 		return &Address{Address: a, abbreviates: r.Id}, nil
+	case err == nil && r.Deleted && a.Ref != r.Id: // a label ends with its release, as a name does
+		return &Address{Address: a}, nil
 	case err == nil:
 		return &Address{Address: a, Release: r}, nil
 	case !IsGone(err):

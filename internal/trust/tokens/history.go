@@ -49,6 +49,9 @@ type sighting struct {
 	Revoked     time.Time `json:"revoked,omitzero"` // when the node first ran without it
 	// ReturnedAs is the name under which the settings have this revoked credential now, if they do.
 	ReturnedAs string `json:"returned_as,omitempty"`
+	// Reinstated means that an operator wants the returned credential accepted. The revocation ends when the node
+	// serves with it. A start or a reload without it cancels the request: the operator then meant another secret.
+	Reinstated bool `json:"reinstated,omitempty"`
 }
 
 func (s sighting) isRevoked() bool { return !s.Revoked.IsZero() }
@@ -113,8 +116,11 @@ func (h *history) sightings(table *access.Table, rootKeys int) (seen []sighting)
 }
 
 // record notes the credentials that the settings have now, and revokes the missing ones of the given sources. It
-// returns the fingerprints of all revoked credentials, and whether the history has changed.
-func (h *history) record(seen []sighting, sources []source, now time.Time) (map[string]bool, bool) {
+// returns the fingerprints of the credentials to refuse, and whether the history has changed.
+//
+// Unless the node is serving, it neither adds nor revokes a credential. It only notes which revoked ones have returned,
+// so that Reinstate acts on the secrets that the node has warned of.
+func (h *history) record(seen []sighting, sources []source, serving bool, now time.Time) (map[string]bool, bool) {
 	nameOf := make(map[string]string, len(seen))
 	for _, s := range seen {
 		nameOf[s.Fingerprint] = s.Name
@@ -124,7 +130,12 @@ func (h *history) record(seen []sighting, sources []source, now time.Time) (map[
 		switch {
 		case s.isRevoked():
 			s.ReturnedAs = nameOf[s.Fingerprint]
-			revoked = append(revoked, s)
+			s.Reinstated = s.Reinstated && s.ReturnedAs != ""
+			if !s.Reinstated || !serving {
+				revoked = append(revoked, s)
+			}
+		case !serving:
+			accepted = append(accepted, s)
 		case nameOf[s.Fingerprint] != "": // added below, with its current name and source
 		case slices.Contains(sources, s.Source):
 			s.Revoked = now.UTC().Truncate(time.Second)
@@ -137,10 +148,10 @@ func (h *history) record(seen []sighting, sources []source, now time.Time) (map[
 	revoked = revoked[max(0, len(revoked)-maxRevoked):]
 	isRevoked := make(map[string]bool, len(revoked))
 	for _, s := range revoked {
-		isRevoked[s.Fingerprint] = true
+		isRevoked[s.Fingerprint] = !s.Reinstated
 	}
 	for _, s := range seen {
-		if !isRevoked[s.Fingerprint] {
+		if serving && !isRevoked[s.Fingerprint] {
 			accepted = append(accepted, s)
 		}
 	}
@@ -159,14 +170,12 @@ func CheckHistory(dir string) error {
 	return err
 }
 
-// reinstate accepts the revoked credentials that have returned under a name, and reports whether there were any. They
-// stay in the history: the settings may have changed since the node read them, and then it must revoke them again.
+// reinstate marks the refused credentials that have returned under a name, and reports whether there were any.
 func (h *history) reinstate(name string) (found bool) {
 	for i := range h.Credentials {
 		s := &h.Credentials[i]
-		if s.ReturnedAs == name && name != "" {
-			s.Revoked = time.Time{}
-			s.ReturnedAs = ""
+		if s.ReturnedAs == name && name != "" && !s.Reinstated {
+			s.Reinstated = true
 			found = true
 		}
 	}

@@ -131,15 +131,30 @@ func TestReinstate_AcceptsOnlyTheSecretThatTheSettingsHaveNow(t *testing.T) {
 	assert.Equal(t, "z1", d.start("z1", "leaked"))
 }
 
-func TestReinstate_ALeakedSecretIsRevokedAgainIfTheSettingsHadChanged(t *testing.T) {
-	d := newDeployment(t)
-	d.start("", "leaked")
-	d.start("", "right")
-	require.Empty(t, d.start("", "leaked"))
-	// The operator means "right", but the node has not read it again yet.
-	require.NoError(t, tokens.Reinstate(d.dir, "root"))
-	d.start("", "right")
-	assert.Empty(t, d.start("", "leaked"))
+// After a rollback, the operator deploys the right key again. They reinstate it before or after the node has read it,
+// and the start may fail.
+func TestReinstate_NeverRevivesTheSecretOfAnEarlierRollback(t *testing.T) {
+	for steps, wantsRight := range map[string]bool{
+		"reinstate start": false, "reinstate fail": false, "fail reinstate": false, "start reinstate": false,
+		"fail reinstate start": true, "start reinstate fail start": true,
+	} {
+		d := newDeployment(t)
+		d.start("", "leaked")
+		d.start("", "right")
+		require.Empty(t, d.start("", "leaked"))
+		for step := range strings.FieldsSeq(steps) {
+			switch step {
+			case "reinstate":
+				require.NoError(t, tokens.Reinstate(d.dir, "root"), steps)
+			case "start":
+				d.start("", "right")
+			case "fail":
+				d.open("", "right")
+			}
+		}
+		assert.Equal(t, wantsRight, d.accepted() == "right", steps)
+		assert.Empty(t, d.start("", "leaked"), steps)
+	}
 }
 
 func TestHistory_AFailedStartRevokesNothing(t *testing.T) {

@@ -45,8 +45,8 @@ func Open(path string, rootKeys ...access.Key) (*Live, error) {
 	return l, err
 }
 
-// Remember makes the node refuse the credentials that the HistoryFile of a data directory lists as revoked. It does not
-// change that file. It fails only if an existing history cannot be read.
+// Remember makes the node refuse the credentials that the HistoryFile of a data directory lists as revoked. It revokes
+// no others yet. It fails only if an existing history cannot be read.
 func (l *Live) Remember(dir string, now func() time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -155,11 +155,7 @@ func (l *Live) apply(sources ...source) {
 		}
 	}
 	seen := l.history.sightings(l.configured, len(l.rootKeys))
-	history := l.history
-	if !l.recording {
-		history = new(*history) // record replaces the list of this copy, which is then discarded
-	}
-	revoked, changed := history.record(seen, sources, l.now())
+	revoked, changed := l.history.record(seen, sources, l.recording, l.now())
 	table, refused := withoutRevoked(l.configured, seen, revoked)
 	l.table.Store(table) // before the write, so that a slow disk does not delay a revocation
 
@@ -167,7 +163,7 @@ func (l *Live) apply(sources ...source) {
 	if len(refused) > 0 {
 		notices = append(notices, refusalNotice(refused))
 	}
-	if l.recording && (changed || l.unsaved) {
+	if changed || l.unsaved {
 		err := l.history.write(l.dir)
 		l.unsaved = err != nil
 		if err != nil {
