@@ -58,6 +58,7 @@ test("a scoped token gets only the pages and buttons that it can use", async () 
     await see(/turned off|You have no tokens/);
     return (await page.getByText("turned off").count()) > 0;
   });
+  assert.equal(await page.getByText("You have no tokens").count(), 0);
   assert.deepEqual(await buttonsOn("files", { path: "/inbox2/a" }, "CRC32C"), ["Download"]);
   assert.deepEqual(await navigation(), ["Files", "Buckets", "Usage"]);
   admin("config set access.self_service_seconds=7776000");

@@ -23,6 +23,7 @@ test("an admin creates a scoped token, which is shown once", async () => {
   await act("Add a key", "Create", { Name: "loader-s3" }, row("loader", card("Principals")));
   await see("Secret key", dialog());
   await confirm("Done");
+  await see(/[:/]ops$/, row("loader-s3", card("S3 keys")));
   await act("Change rights", "Save", { Role: ["admin"] }, row("loader", card("Principals")));
   await see("admin", row("loader-s3", card("S3 keys")));
   await check("access");

@@ -120,10 +120,11 @@ test("a card shows its own images, tasks and alerts, and its links open files", 
   const widthOf = (name) => page.getByRole("img", { name }).evaluate((image) => image.decode().then(() => image.width));
   await open("models", { tenant, repo: "acme/llm" });
   assert.deepEqual([await widthOf("Mark"), await widthOf("Loss")], [90, 300]);
+  await see("there is no such file");
   assert.deepEqual(await page.locator(".markdown .tag").allInnerTexts(), [
-    "Image: Logo",
-    "Image: Absent",
-    "Image: Foreign",
+    "Image: Logo (Only files of this release are shown.)",
+    "Image: Absent (There is no such file.)",
+    "Image: Foreign (Only files of this release are shown.)",
   ]);
   assert.equal(await page.evaluate(() => window.hacked), undefined);
   const boxes = await page.getByRole("checkbox").evaluateAll((all) => all.map((box) => box.checked));
@@ -140,6 +141,37 @@ test("a card shows its own images, tasks and alerts, and its links open files", 
   await see(/^old$/, card("eval/scores.txt"));
   await open("models", { tenant, repo: "acme/llm", file: "absent" });
   await see("no such file");
+});
+
+test("a card keeps its emphasis, and finds alerts in any case and images by any path", async () => {
+  const parts = [
+    "> [!Caution]\n> Hot",
+    "> [!tip]\n>\n> Cool",
+    '<b title="red">ours</b> <strong class=x>best</strong> plain <s>0.8</s> <u>second</u> [mail](mailto:a@b.c)',
+    "<details open><summary>More</summary>Unfolded</details><center>Middle</center>",
+    "![Root](/a.png) ![Percent](50%.png) ![Text](README.md)",
+  ];
+  const png = await picture();
+  await publish("/models/notes/rich", "v1", {
+    "docs/README.md": parts.join("\n\n"),
+    "a.png": png,
+    "docs/50%.png": png,
+  });
+  await open("models", { tenant, repo: "notes/rich", file: "docs/README.md" });
+  await see("Image: Text (it is not a PNG");
+  const texts = (selector) => page.locator(`.markdown :is(${selector})`).allInnerTexts();
+  assert.match((await texts(".alert")).join(), /^Caution\s+Hot,Tip\s+Cool$/);
+  assert.deepEqual(await texts("b, strong, s, u, a[href^=mailto], center"), [
+    "ours",
+    "best",
+    "0.8",
+    "second",
+    "mail",
+    "Middle",
+  ]);
+  assert.deepEqual(await texts("[title], .x"), []);
+  await see("Unfolded", page.locator("details[open]"));
+  for (const name of ["Root", "Percent"]) await page.getByRole("img", { name }).evaluate((image) => image.decode());
 });
 
 test("footnotes and anchors scroll within a card, and change neither the address nor the page's ids", async () => {
@@ -207,7 +239,7 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
     "---\ntags: ['<img src=x onerror=hacked=1>']\nlibrary_name: os; hacked\n---",
     "<script>hacked=1</script><img src=https://evil.example/a onerror=hacked=1 srcset='https://evil.example/b 2x'>",
     "[a](javascript:hacked=1) <a href=' jav&#x09;ascript:hacked=1'>b</a> [c](data:text/html,x) [d](//evil.example)",
-    "[e](#/access) [f](/healthz) <a href=https://example.com ping=https://evil.example target=_top>g</a>",
+    "[e](#/access) [f](/) <a href=https://example.com ping=https://evil.example target=_top>g</a>",
     "<svg onload=hacked=1><a xlink:href=javascript:hacked=1>h</a></svg>",
     "<iframe srcdoc='<script>hacked=1</script>'></iframe>",
     "<form action=/><input name=childNodes type=password><button>Sign in</button></form>",
@@ -229,7 +261,7 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
   await see("The end");
   const tags = await page.locator(".markdown *").evaluateAll((all) => all.map((e) => e.cloneNode().outerHTML));
   assert.deepEqual(
-    tags.filter((tag) => !/^<(p|div|details|span class="tag")>/.test(tag)),
+    tags.filter((tag) => !/^<(p|div|details open=""|span class="tag")>/.test(tag)),
     ['<a href="https://example.com" target="_blank" rel="noopener noreferrer"></a>'],
   );
   assert.match(
@@ -244,7 +276,8 @@ test("a hostile card or name runs nothing, loads nothing and cannot imitate the 
   await publish("/models/evil/large", "v1", { "README.md": `<p>${unclosed}${"<p>x".repeat(300)}<p>The end` });
   await open("models", { tenant, repo: "evil/large" });
   await see("The end");
-  assert.equal(await page.locator(".markdown *").count(), 302);
+  // Each later paragraph gets three copies, not 300.
+  assert.equal(await page.locator(".markdown *").count(), 302 + 300 + 3 * 301);
   await publish("/models/evil/large", "v2", { "README.md": "<div>".repeat(100_000) });
   await open("models", { tenant, repo: "evil/large" });
   await see("The card is too large");

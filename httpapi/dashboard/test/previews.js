@@ -68,6 +68,79 @@ test("Parquet dates have no time, and neither they nor timestamps have quotes", 
   await see(/^2024-01-02T03:04:05.678Z$/, card("Preview"));
 });
 
+const firstGrid = () =>
+  card("Preview")
+    .locator("table")
+    .first()
+    .locator("tbody tr")
+    .evaluateAll((rows) => rows.map((row) => [...row.cells].map((cell) => cell.textContent)));
+
+test("Parquet values are exact, also in lists", async () => {
+  const column = (name, type, more) => ({ name, type, repetition_type: "REQUIRED", ...more });
+  const schema = [
+    { name: "root", num_children: 6 },
+    column("price", "FIXED_LEN_BYTE_ARRAY", { type_length: 9, converted_type: "DECIMAL", scale: 2, precision: 20 }),
+    column("change", "INT64", { converted_type: "DECIMAL", scale: 3, precision: 10 }),
+    column("time", "INT64", { converted_type: "TIME_MICROS" }),
+    column("local", "INT64", { logical_type: { type: "TIMESTAMP", unit: "MICROS", isAdjustedToUTC: false } }),
+    column("loss", "FLOAT"),
+    column("losses", undefined, { converted_type: "LIST", num_children: 1 }),
+    { name: "list", repetition_type: "REPEATED", num_children: 1 },
+    column("element", "FLOAT"),
+  ];
+  const row = {
+    price: 1234567890123456789n,
+    change: -70n,
+    time: 37_800_000_000n,
+    local: 1_000_001n,
+    loss: 0.1,
+    losses: [0.3, NaN],
+  };
+  const columnData = Object.entries(row).map(([name, value]) => ({ name, data: [value] }));
+  await preview(
+    "exact.parquet",
+    Buffer.from(parquetWriteBuffer({ schema, columnData, statistics: false })),
+    "First rows",
+  );
+  assert.deepEqual(await firstGrid(), [
+    ["12345678901234567.89", "-0.070", "10:30:00", "1970-01-01T00:00:01.000001", "0.1", '[0.3,"NaN"]'],
+  ]);
+});
+
+test("Parquet rows come from several row groups, and gzip expands within bounds", async () => {
+  const columnData = [{ name: "n", type: "STRING", data: Array.from({ length: 60 }, (_, i) => `row ${i}`) }];
+  const write = (codec, compress) =>
+    Buffer.from(parquetWriteBuffer({ columnData, rowGroupSize: 7, codec, compressors: { [codec]: compress } }));
+  await preview(
+    "gzip.parquet",
+    write("GZIP", (bytes) => gzipSync(bytes)),
+    "First rows",
+  );
+  assert.deepEqual((await firstGrid()).flat(), columnData[0].data.slice(0, 50));
+  await preview(
+    "bomb.parquet",
+    write("GZIP", () => gzipSync(Buffer.alloc(1 << 20))),
+    "the pages expand too much",
+  );
+  await preview(
+    "brotli.parquet",
+    write("BROTLI", (bytes) => bytes),
+    "this file uses BROTLI",
+  );
+});
+
+test("rows of text files lose no cell", async () => {
+  for (const [name, content, expected] of [
+    ["semicolon.csv", 'id;"a,b,c"\n1;0,5\n', ["1", "0,5"]],
+    ["wide.csv", Buffer.from("\ufeffa,b\n1,é\n", "utf16le"), ["1", "é"]],
+    ["surplus.csv", "a,b\n1,2,3\n", ["1", "2", "3"]],
+    ["nan.jsonl", '{"a": NaN, "b": -Infinity, "c": "\\" NaN"}\n', ["NaN", "-Infinity", '" NaN']],
+  ]) {
+    await preview(name, content, /^First r/);
+    assert.deepEqual(await firstGrid(), [expected]);
+  }
+});
+
 test("malformed files and bombs get a message", async () => {
   await preview("bomb.png", (await picture("png")).fill(1, 16, 24), "pixels are too many");
   await preview("bomb.txt", gzipSync(Buffer.alloc(1 << 20)), "Content-Encoding", { "Content-Encoding": "gzip" });

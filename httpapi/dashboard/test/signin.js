@@ -142,6 +142,7 @@ test("the pasted lines trust the cluster's CA, and keep the public ones", async 
   assert.match(await paste(laptop.environment, '"$1" ls /models/acme/', program), /bert/);
   const { cwd, lines } = await environmentIn(card(`Release ${bad.slice(0, 8)}`));
   const ofModel = { cwd, lines: `TIERCEL_TOKEN=${laptop.token}\n${lines}` };
+  assert.equal(await paste({ cwd, lines: `HF_TOKEN=hf_mine\n${lines}` }, 'echo "$HF_TOKEN"'), "hf_mine");
   await push(ofModel, "acme/other", "From the page of a model", { a: "a" });
   for (const variable of ["SSL_CERT_FILE", "REQUESTS_CA_BUNDLE"])
     assert.ok((await paste(ofModel, `grep -c BEGIN "$${variable}"`)) > 20, variable);

@@ -15,10 +15,10 @@ import { pathOf, useImages } from "./images";
 
 const allowed = {
   ALLOWED_TAGS: [
-    "h1 h2 h3 h4 h5 h6 p div blockquote pre hr br ul ol li dl dt dd details summary",
-    "table caption thead tbody tfoot tr th td a img b strong i em del code kbd sub sup input",
+    "h1 h2 h3 h4 h5 h6 p div blockquote pre hr br ul ol li dl dt dd details summary center",
+    "table caption thead tbody tfoot tr th td a img b strong i em del s strike u ins code kbd sub sup input",
   ].flatMap((names) => names.split(" ")),
-  ALLOWED_ATTR: "href src alt width height align colspan rowspan start type checked class id name".split(" "),
+  ALLOWED_ATTR: "href src alt width height align colspan rowspan start type checked class id name open".split(" "),
 };
 
 const alertTones = new Map(
@@ -31,17 +31,24 @@ const alertTones = new Map(
 interface Targets {
   anchors: Anchors;
   link(address: string): string | undefined;
-  image(address: string): Inline | undefined;
+  /** Returns an image, the reason why it is not shown, or undefined while it loads. */
+  image(address: string): Inline | string | undefined;
   /** What is left of limits.cardSpans. */
   spansLeft: number;
 }
 
 const sourceOf = (image: HTMLImageElement) => image.getAttribute("src") ?? "";
 
-function CardImage({ node, image }: { node: HTMLImageElement; image?: Inline }) {
+function CardImage({ node, image }: { node: HTMLImageElement; image?: Inline | string }) {
   const [wanted, setWanted] = useState(false);
   const about = node.alt && `: ${node.alt}`;
-  if (!image) return <span class="tag">Image{about}</span>;
+  if (typeof image !== "object")
+    return (
+      <span class="tag">
+        Image{about}
+        {image && ` (${image})`}
+      </span>
+    );
   if (image.complex && !wanted) {
     const show = (event: Event) => {
       event.preventDefault(); // it may be in a link
@@ -73,6 +80,7 @@ function rebuildNode(node: Node, targets: Targets): Content {
   if (node instanceof HTMLInputElement)
     return node.type === "checkbox" && <input type="checkbox" checked={node.checked} disabled aria-label="Done" />;
   if (node instanceof HTMLHeadingElement) return h("h3", { class: node.localName, style }, children);
+  if (node instanceof HTMLDetailsElement) return <details open={node.open}>{children}</details>;
   if (node instanceof HTMLOListElement) return <ol start={node.start}>{children}</ol>;
   if (node instanceof HTMLTableCellElement) {
     const spans = { colSpan: Math.min(node.colSpan, 50), rowSpan: Math.min(node.rowSpan, 50) };
@@ -90,7 +98,7 @@ function rebuildNode(node: Node, targets: Targets): Content {
     const target = node.getAttribute("href") ?? "";
     const own = targets.link(target);
     if (own) return <a href={own}>{children}</a>;
-    if (!/^https?:\/\//i.test(target)) return children;
+    if (!/^(https?:\/\/|mailto:)/i.test(target)) return children;
     return (
       <a href={target} target="_blank" rel="noopener noreferrer">
         {children}
@@ -133,7 +141,10 @@ export function Markdown({ of, release, file }: Props & { file: string }) {
   const images = useImages(of, release, imagePaths);
   const files: Omit<Targets, "anchors"> = {
     spansLeft: limits.cardSpans,
-    image: (address) => images.get(pathOf(address, of, file) ?? ""),
+    image(address) {
+      const target = pathOf(address, of, file);
+      return target ? images.get(target) : "Only files of this release are shown.";
+    },
     link(address) {
       const target = pathOf(address, of, file);
       return target && pageOf(of, { revision: release, file: target.replace(/\/$/, "") });

@@ -61,7 +61,7 @@ export function DownloadCA() {
 export function environment(token?: string) {
   const value = token
     ? shell(token.replace(/^tiercel_/, "hf_"))
-    : `"$(echo "$TIERCEL_TOKEN" | sed 's/^tiercel_/hf_/')"`;
+    : `"$(echo "\${TIERCEL_TOKEN:-$HF_TOKEN}" | sed 's/^tiercel_/hf_/')"`;
   const hub = `export HF_ENDPOINT=${shell(endpoint)}${identity.value?.authenticated ? ` HF_TOKEN=${value}` : ""}`;
   return personal.value?.ca_pem ? hub + trust("TIERCEL_TLS_CA") + trustInPython : hub;
 }
@@ -75,7 +75,7 @@ export function Environment({ command }: { command?: string }) {
       <Code label="Environment" text={environment() + (command ? `\n${command}` : "")} />
       {own && identity.value?.authenticated && (
         <p class="muted small">
-          Set TIERCEL_TOKEN to your token.{" "}
+          Set TIERCEL_TOKEN or HF_TOKEN to your token first.{" "}
           {!own.refusal ? (
             <a href={href("credentials")}>Create a token</a>
           ) : identity.value.source === "oidc" ? (

@@ -167,6 +167,7 @@ function Credentials({ kind, title }: { kind: Kind; title: string }) {
                 ["Name", (c) => <Noted note={c.access_key}>{c.name}</Noted>],
                 may.manage && ["Tenant", boundTo],
                 ["Principal", (c) => c.principal],
+                ["Created by", (c) => visible(c.created_by?.at(-1) ?? "")],
                 ["Rights", rightsText, "prose"],
                 ["State", (c) => <Badge state={c.state} />],
                 ["Expires", (c) => (c.expires_at ? until(c.expires_at) : "Never")],

@@ -131,8 +131,8 @@ export function Personal() {
         {({ tokens, keys, max_lifetime_seconds, refusal }) => (
           <>
             {refusal && <Notice>{messageOf(refusal)}</Notice>}
-            <List kind="token" rows={tokens} maxSeconds={max_lifetime_seconds} />
-            <List kind="key" rows={keys} maxSeconds={max_lifetime_seconds} />
+            {(!refusal || tokens.length > 0) && <List kind="token" rows={tokens} maxSeconds={max_lifetime_seconds} />}
+            {(!refusal || keys.length > 0) && <List kind="key" rows={keys} maxSeconds={max_lifetime_seconds} />}
           </>
         )}
       </Loaded>

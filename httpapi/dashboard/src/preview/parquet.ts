@@ -1,30 +1,28 @@
-import { decompress } from "fzstd";
 import {
   parquetMetadataAsync,
   parquetReadObjects,
   parquetSchema,
-  snappyUncompress,
+  type ColumnMetaData,
   type FileMetaData,
 } from "hyparquet";
 import { parquetHeader } from "hyparquet/src/column.js";
 import { messageOf, plural } from "../format";
+import { boundedCodecs, startOf } from "./parquet-codecs";
+import { formatOf, parsers } from "./parquet-values";
 import { cell, grid, limits, type Shown, type Source } from "./shape";
 
-const maxExpandedBytes = 128 << 20;
 const maxValues = 8e6;
 const largeChunkBytes = 256 << 10;
 const maxHeaderBytes = 16 << 10;
 
 /**
- * Shortens the large chunks of the first row group to their dictionary and their first page, because a chunk is read as
+ * Shortens the large chunks of a row group to their dictionary and their first page, because a chunk is read as
  * a whole, and a row group often has 100 MB. Returns the number of rows that are left, or more for nested columns.
  */
-async function keepFirstPages(source: Source, metadata: FileMetaData): Promise<number> {
-  const group = metadata.row_groups[0];
-  const chunks = group?.columns.flatMap((column) => column.meta_data ?? []) ?? [];
+async function keepFirstPages(source: Source, chunks: ColumnMetaData[], rows: number): Promise<number> {
   const large = chunks.filter((chunk) => chunk.total_compressed_size > largeChunkBytes).slice(0, 2 * limits.columns);
-  async function shorten(chunk: (typeof chunks)[number]) {
-    const start = Number(chunk.dictionary_page_offset || chunk.data_page_offset);
+  async function shorten(chunk: ColumnMetaData) {
+    const start = startOf(chunk);
     for (let page = 0, end = start; page < 2; page++) {
       const reader = { view: new DataView(await source.read(end, end + maxHeaderBytes)), offset: 0 };
       const header = parquetHeader(reader);
@@ -38,33 +36,70 @@ async function keepFirstPages(source: Source, metadata: FileMetaData): Promise<n
   }
   // A chunk whose header cannot be read stays as it is.
   const counts = await Promise.all(large.map((chunk) => shorten(chunk).catch(() => Infinity)));
-  return Math.min(Number(group?.num_rows ?? 0), ...counts);
+  return Math.min(rows, ...counts);
 }
 
-/** Returns the columns whose chunks in the first row group fit the bounds. */
-function affordable(metadata: FileMetaData, names: string[]): string[] {
-  let [bytesLeft, valuesLeft] = [limits.readBytes * 0.75, maxValues];
-  const chunks = metadata.row_groups[0]?.columns.flatMap((column) => column.meta_data ?? []) ?? [];
+/** Returns the columns whose chunks fit what is left of the bounds, and subtracts them from it. */
+function affordable(chunks: ColumnMetaData[], names: string[], left: { bytes: number; values: number }): string[] {
   return names.slice(0, limits.columns).filter((name) => {
     const own = chunks.filter((chunk) => chunk.path_in_schema[0] === name);
     const bytes = own.reduce((sum, chunk) => sum + Number(chunk.total_compressed_size), 0);
     const values = own.reduce((sum, chunk) => sum + Number(chunk.num_values), 0);
-    if (bytes > bytesLeft || values > valuesLeft) return false;
-    bytesLeft -= bytes;
-    valuesLeft -= values;
+    if (bytes > left.bytes || values > left.values) return false;
+    left.bytes -= bytes;
+    left.values -= values;
     return true;
   });
 }
 
-function boundedCompressors() {
-  let left = maxExpandedBytes;
-  const bounded = (expand: (input: Uint8Array, output: Uint8Array) => void) => (input: Uint8Array, length: number) => {
-    if ((left -= length) < 0) throw new Error("the pages expand too much");
-    const output = new Uint8Array(length);
-    expand(input, output);
-    return output;
-  };
-  return { SNAPPY: bounded(snappyUncompress), ZSTD: bounded(decompress) };
+/** Reads row groups until it has enough rows. The first group decides which columns fit. */
+async function firstRows(source: Source, metadata: FileMetaData) {
+  const formats = new Map(parquetSchema(metadata).children.map((node) => [node.element.name, formatOf(node)]));
+  const { compressors, expandGzip } = boundedCodecs();
+  const left = { bytes: limits.readBytes * 0.75, values: maxValues };
+  const rows: unknown[][] = [];
+  let columns = [...formats.keys()].slice(0, limits.columns);
+  try {
+    for (const group of metadata.row_groups.filter((group) => group.num_rows > 0).slice(0, limits.rows)) {
+      const chunks = group.columns.flatMap((column) => column.meta_data ?? []);
+      const rowEnd = Math.min(limits.rows - rows.length, await keepFirstPages(source, chunks, Number(group.num_rows)));
+      const fitting = affordable(chunks, columns, left);
+      if (rows.length && fitting.length < columns.length) break;
+      if (!fitting.length) throw new Error("the first pages are too large");
+      columns = fitting;
+      const wanted = chunks.filter((chunk) => columns.includes(chunk.path_in_schema[0]!));
+      const unknown = wanted.find(({ codec }) => codec !== "UNCOMPRESSED" && !(codec in compressors));
+      if (unknown)
+        throw new Error(`The preview reads Snappy, Zstandard and gzip, but this file uses ${unknown.codec}.`);
+      async function slice(start: number, end = source.size) {
+        const buffer = await source.read(start, end);
+        for (const chunk of wanted) {
+          const from = startOf(chunk) - start;
+          if (chunk.codec === "GZIP" && from >= 0 && from < buffer.byteLength)
+            await expandGzip(buffer.slice(from, from + Number(chunk.total_compressed_size)));
+        }
+        return buffer;
+      }
+      const records = await parquetReadObjects({
+        file: { byteLength: source.size, slice },
+        metadata: { ...metadata, row_groups: [group] },
+        columns,
+        rowEnd,
+        utf8: false,
+        parsers,
+        compressors,
+      });
+      rows.push(...records.map((record) => columns.map((name) => formats.get(name)!(record[name]))));
+      if (rowEnd < group.num_rows || rows.length >= limits.rows) break;
+    }
+    return { columns, rows };
+  } catch (error) {
+    return {
+      columns,
+      rows,
+      problem: `${rows.length ? "Further" : "The"} rows are not shown. ${cell(messageOf(error))}`,
+    };
+  }
 }
 
 export async function parquet(source: Source): Promise<Shown> {
@@ -75,35 +110,7 @@ export async function parquet(source: Source): Promise<Shown> {
   const schema = grid("Columns", ["Name", "Type"], types, 1000);
   const groups = plural(metadata.row_groups.length, "row group");
   const about = `Parquet, ${plural(Number(metadata.num_rows), "row")} in ${groups}`;
-  try {
-    const rowEnd = Math.min(limits.rows, await keepFirstPages(source, metadata));
-    const columns = affordable(
-      metadata,
-      fields.map((field) => field.name),
-    );
-    if (!columns.length) throw new Error("the first pages are too large");
-    const rows = await parquetReadObjects({
-      file,
-      metadata,
-      columns,
-      rowEnd,
-      utf8: false,
-      parsers: { dateFromDays: (days) => cell(new Date(days * 86_400_000)).replace(/T.*/, "") },
-      compressors: boundedCompressors(),
-    });
-    const label = `First rows, ${columns.length} of ${plural(fields.length, "column")}`;
-    return {
-      about,
-      grids: [
-        grid(
-          label,
-          columns,
-          rows.map((row) => columns.map((name) => row[name])),
-        ),
-        schema,
-      ],
-    };
-  } catch (error) {
-    return { about, grids: [schema], problem: `The rows are not shown. ${cell(messageOf(error))}` };
-  }
+  const { columns, rows, problem } = await firstRows(source, metadata);
+  const label = `First rows, ${columns.length} of ${plural(fields.length, "column")}`;
+  return { about, problem, grids: problem && !rows.length ? [schema] : [grid(label, columns, rows), schema] };
 }

@@ -1,5 +1,5 @@
 // The first rows of CSV, TSV and JSON files, which may be compressed with gzip.
-import { csvParseRows, tsvParseRows } from "d3-dsv";
+import { dsvFormat } from "d3-dsv";
 import { grid, limits, type Shown, type Source } from "./shape";
 import { text } from "./text";
 
@@ -7,10 +7,12 @@ const startBytes = 1 << 20;
 
 /** Returns the text at the start of a file, and whether more follows. */
 async function startOf(source: Source): Promise<[start: string, cut: boolean]> {
-  let stream: ReadableStream<BufferSource> = new Blob([await source.read(0, startBytes)]).stream();
+  const bytes = new Uint8Array(await source.read(0, startBytes));
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8";
+  let stream: ReadableStream<BufferSource> = new Blob([bytes]).stream();
   let [start, cut] = ["", source.size > startBytes];
   if (/\.gz$/i.test(source.path)) stream = stream.pipeThrough(new DecompressionStream("gzip"));
-  const reader = stream.pipeThrough(new TextDecoderStream()).getReader();
+  const reader = stream.pipeThrough(new TextDecoderStream(encoding)).getReader();
   try {
     for (let piece; (piece = (await reader.read()).value);) {
       start += piece;
@@ -27,9 +29,13 @@ function keepDigits(_key: string, value: unknown, context?: { source?: string })
   return Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value;
 }
 
+/** Quotes NaN and Infinity, which Python writes although JSON has no such values. */
+const quoteNonFinite = (json: string) =>
+  json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|NaN|-?Infinity/g, (found) => (found[0] === '"' ? found : `"${found}"`));
+
 function parse(json: string): unknown {
   try {
-    return JSON.parse(json, keepDigits);
+    return JSON.parse(quoteNonFinite(json), keepDigits);
   } catch {
     return undefined;
   }
@@ -60,15 +66,24 @@ function recordsOf(start: string, cut: boolean, plainJson: boolean): string[] {
   return plainJson && !(records.length > 1 && isRecord(parse(records[0]!))) ? [] : records;
 }
 
+/** Returns the delimiter that is most frequent in the titles of a CSV file. The comma wins a tie. */
+function delimiterOf(start: string) {
+  const titles = start.replace(/"[^"]*"/g, "").split(/[\r\n]/, 1)[0]!;
+  return [",", ";", "\t", "|"].reduce((best, next) =>
+    titles.split(next).length > titles.split(best).length ? next : best,
+  );
+}
+
 export async function rows(source: Source): Promise<Shown> {
   const format = /(\w+)(\.gz)?$/.exec(source.path.toLowerCase())![1]!;
   const [start, cut] = await startOf(source);
   if (format === "csv" || format === "tsv") {
-    const all = (format === "csv" ? csvParseRows : tsvParseRows)(start);
+    const all = dsvFormat(format === "csv" ? delimiterOf(start) : "\t").parseRows(start);
     const [titles, ...first] = (cut ? all.slice(0, -1) : all).slice(0, 1 + limits.rows);
-    return titles && first.length
-      ? { about: format.toUpperCase(), grids: [grid("First rows", titles, first)] }
-      : text(source);
+    if (!titles || !first.length) return text(source);
+    const length = Math.max(titles.length, ...first.map((row) => row.length));
+    const allTitles = Array.from({ length }, (_, i) => titles[i] ?? "(no title)");
+    return { about: format.toUpperCase(), grids: [grid("First rows", allTitles, first)] };
   }
   const records = recordsOf(start, cut, format === "json").map((json) => {
     const value = parse(json);

@@ -67,6 +67,7 @@ export function cell(value: unknown): string {
   if (value instanceof Date) return value.toJSON() ?? "(out of range)";
   function plain(_: string, inner: unknown) {
     if (inner instanceof Uint8Array) return `(${inner.length} bytes)`;
+    if (typeof inner === "number" && !Number.isFinite(inner)) return String(inner);
     if (typeof inner !== "bigint") return inner;
     return Number.isSafeInteger(Number(inner)) ? Number(inner) : String(inner);
   }

@@ -19,6 +19,7 @@ const readers: [RegExp, (source: Source) => Promise<Shown>][] = [
 async function open({ url, headers, path }: Order): Promise<Source> {
   // The browser would expand an encoded file without a bound.
   const head = await fetch(url, { method: "HEAD", cache: "no-store", headers });
+  if (head.status === 404) throw new Error("there is no such file");
   if (!head.ok) throw new Error(`the node has answered with status ${head.status}`);
   if (head.headers.has("Content-Encoding")) throw new Error("the file is stored with a Content-Encoding");
   const size = Number(head.headers.get("Content-Length"));
