@@ -65,6 +65,15 @@ func TestCommit_IsTheCurrentReleaseWithoutDeletionsAndWithStagedFiles(t *testing
 	}
 }
 
+// The comparison with release 0.1.0 replays this test, and so checks that an old cluster still gives the stored name.
+func TestCommit_AFailedConditionNamesTheCurrentCommitByItsLabel(t *testing.T) {
+	r := newRig(t)
+	current := r.mustDo(commitFrom(r.areaWith(llm, 1, "w"), release.GeneratedName("a push"))).Release
+	late := commitFrom(r.areaWith(llm, 2, "w"), "b")
+	late.GetChangeRelease().IfCurrent = new("")
+	assert.Equal(t, current.Id[:8], r.inSteps(late).Details["current"])
+}
+
 func TestCommit_ChecksEverythingBeforeItChangesAnything(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(r.put(llm+"notes", 9))

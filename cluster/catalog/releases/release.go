@@ -101,7 +101,12 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 	if r != nil && expected != ref && r.Id == head.GetId() && (r.Key == head.Key || expected != r.Name) {
 		return nil
 	}
-	return refusal.New(model.ReasonIfCurrent, "ref", ref, "current", release.Label(head.GetName(), head.GetId()))
+	// The details of a result are stored in the session's row, so all voters must compute the same ones.
+	current := head.GetName()
+	if c.Since(model.Version02) {
+		current = release.Label(head.GetName(), head.GetId())
+	}
+	return refusal.New(model.ReasonIfCurrent, "ref", ref, "current", current)
 }
 
 // StoreRecord stores the record and the key row of a release whose files are stored.
