@@ -19,6 +19,8 @@ if [ $$ != 1 ]; then
 	make -s build $program
 	WORK=$(mktemp -d)
 	trap 'rm -rf "$WORK"' EXIT
+	# Debian's Wine has no preloader to reserve the fixed addresses of Windows, so a randomly placed heap can take one.
+	[ "$1" != windows ] || isolate+=(setarch --addr-no-randomize)
 	WORK=$WORK timeout --foreground --signal KILL 15m "${isolate[@]}" tools/platforms/emulate.sh "$1"
 	exit
 fi
@@ -27,8 +29,10 @@ ip link set lo up
 cp $program "$WORK/tiercel.exe"
 cd "$WORK"
 trap '[ $? = 0 ] || tail -n 20 node.log' EXIT
+set -E
+trap 'echo "line $LINENO has failed: $BASH_COMMAND" >&2' ERR
 unset "${!TIERCEL_@}"
-export LC_ALL=C.UTF-8 WINEPREFIX=$WORK/wine WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml='
+export LC_ALL=C.UTF-8 WINEPREFIX=$WORK/wine WINEDEBUG=fixme-all WINEDLLOVERRIDES='mscoree,mshtml='
 client=("$emulator" ./tiercel.exe)
 
 # start_node PROGRAM... returns when the node is ready.
