@@ -153,11 +153,11 @@ test("a card keeps its emphasis, and finds alerts in any case and images by any 
   ];
   const png = await picture();
   await publish("/models/notes/rich", "v1", {
-    "docs/README.md": parts.join("\n\n"),
+    "bench/README.md": parts.join("\n\n"),
     "a.png": png,
-    "docs/50%.png": png,
+    "bench/50%.png": png,
   });
-  await open("models", { tenant, repo: "notes/rich", file: "docs/README.md" });
+  await open("models", { tenant, repo: "notes/rich", file: "bench/README.md" });
   await see("Image: Text (it is not a PNG");
   const texts = (selector) => page.locator(`.markdown :is(${selector})`).allInnerTexts();
   assert.match((await texts(".alert")).join(), /^Caution\s+Hot,Tip\s+Cool$/);
