@@ -88,6 +88,7 @@ type Log struct {
 	held        []heldRead // waiting for an own-term entry
 	reads       map[uint64]heldRead
 	nextRead    uint64
+	sentReads   logconf.SentReads
 	encoded     encodedPuts
 
 	conf            *raftpb.ConfState

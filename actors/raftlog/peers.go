@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -44,6 +45,7 @@ func (l *Log) send(ctx *runtime.Context, out []*raftpb.Message) {
 	if len(out) == 0 {
 		return
 	}
+	l.sentReads.Observe(out)
 	type frame struct {
 		m     *messages.RaftMessages
 		bytes int
@@ -158,6 +160,12 @@ func (l *Log) refusal(m *raftpb.Message) string {
 	last, err := l.storage.LastIndex()
 	if err != nil {
 		return err.Error()
+	}
+	// Raft's own state, because l.leading lags while a Ready is being persisted.
+	if status := l.node.BasicStatus(); status.RaftState == raft.StateLeader {
+		if why := l.sentReads.Refusal(m, status.GetTerm()); why != "" {
+			return why
+		}
 	}
 	return logconf.Refusal(m, l.cfg.RaftID, last)
 }

@@ -191,3 +191,21 @@ func TestLog_AMemberThatMeetsAHigherGenerationNotesItAndEnds(t *testing.T) {
 	assert.ErrorContains(t, m.node.Halted(), "generation 4")
 	assert.EqualValues(t, 4, m.file.SupersededBy)
 }
+
+// Found by the fuzzer: Raft panics on a short read number, and on one that a majority confirms before it was sent.
+func TestLog_ALeaderSurvivesFalseConfirmationsOfReads(t *testing.T) {
+	r := newRig(t, 1, 3, 3)
+	m := r.leader()
+	kind, term := raftpb.MessageType_MsgHeartbeatResp, m.term()
+	for _, context := range [][]byte{{1}, {200, 0, 0, 0, 0, 0, 0, 0}} {
+		for _, peer := range r.members {
+			data, err := proto.Marshal(
+				&raftpb.Message{Type: &kind, From: &peer.id, To: &m.id, Term: &term, Context: context})
+			require.NoError(t, err)
+			m.say(peer.id, func(frame *messages.RaftMessages) { frame.Messages = [][]byte{data} })
+		}
+	}
+	r.world.Run(time.Second)
+	assert.True(t, m.leads())
+	assert.Equal(t, term, m.term())
+}

@@ -4,5 +4,5 @@
 // the rules for the standbys of a sole voter (standby.go).
 //
 // It refuses entries that do not fit the set, which mean a damaged log, and messages that would crash Raft
-// (message.go). It imports Raft's own rules (confchange). Read fold.go.
+// (message.go, reads.go). It imports Raft's own rules (confchange). Read fold.go.
 package logconf

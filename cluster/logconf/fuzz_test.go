@@ -25,6 +25,7 @@ type member struct {
 	node *raft.RawNode
 	log  memberLog
 	conf *raftpb.ConfState
+	sent SentReads
 	// ended: its log is corrupt, so the node has said so and is no more.
 	ended bool
 }
@@ -66,6 +67,9 @@ func (m *member) step(msg *raftpb.Message) {
 	if m.ended || msg.GetTo() != 1 || Refusal(msg, 1, last) != "" {
 		return
 	}
+	if s := m.node.BasicStatus(); s.RaftState == raft.StateLeader && m.sent.Refusal(msg, s.GetTerm()) != "" {
+		return
+	}
 	_ = m.node.Step(msg) // what is stale or of a stranger is Raft's business
 	m.runUntilIdle()
 }
@@ -74,6 +78,7 @@ func (m *member) step(msg *raftpb.Message) {
 func (m *member) runUntilIdle() {
 	for !m.ended && m.node.HasReady() {
 		rd := m.node.Ready()
+		m.sent.Observe(rd.Messages)
 		if !raft.IsEmptySnap(rd.Snapshot) {
 			if m.log.ApplySnapshot(rd.Snapshot) != nil {
 				m.ended = true
@@ -143,6 +148,10 @@ func FuzzRefusal(f *testing.F) {
 	for i, s := range seeds {
 		f.Add(i%2 == 0, s, third(s), seeds[(i*7+1)%len(seeds)])
 		f.Add(i%2 == 1, s, third(s), seeds[(i*5+3)%len(seeds)])
+	}
+	for _, context := range [][]byte{{1}, readNumber(1)} { // confirmations of a read that was never sent
+		s := encode(withContext(raftpb.MessageType_MsgHeartbeatResp, 6, context))
+		f.Add(true, s, third(s), s)
 	}
 	f.Fuzz(func(t *testing.T, leads bool, a, b, c []byte) {
 		m := newMember(t, leads)
