@@ -33,7 +33,7 @@ type file struct {
 	dir       string
 	test      bool
 	generated bool
-	lines     int
+	code      map[int]bool // the numbers of the lines with code
 	text      string
 	ast       *ast.File
 	imports   map[string]string // name in this file -> import path
@@ -97,7 +97,7 @@ func parse(texts map[string]string) (*Tree, error) {
 			path: name, dir: path.Dir(name), ast: parsed, text: texts[name],
 			test:      strings.HasSuffix(name, "_test.go"),
 			generated: ast.IsGenerated(parsed),
-			lines:     strings.Count(strings.TrimSuffix(texts[name], "\n"), "\n") + 1,
+			code:      linesWithCode(texts[name]),
 			imports:   importNames(parsed),
 		}
 		t.packages[f.dir] = append(t.packages[f.dir], len(t.files))
