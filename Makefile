@@ -113,7 +113,7 @@ ci:
 # a run's random seeds.
 PARTS := sim-random sweeps lint golangci openapi s3-conformance ml applications packages-test drills-soak drills-s3 \
 	drill-partitions drill-disks drill-upgrade drill-oidc drill-backup drill-minio kubernetes monitoring \
-	dashboard-test drill-platforms drill-arm64 drill-windows race fuzz planted
+	dashboard-test docs drill-platforms drill-arm64 drill-windows race fuzz planted
 soak:
 	@.ci/soak $(filter-out $(WITHOUT),$(PARTS))
 
@@ -445,6 +445,17 @@ packages: build $(ARCH:%=bin/linux-%/tiercel)
 # The manual's archive has the documents, and all files that they link to.
 MANUAL = '*.md' docs deploy examples ':!deploy/packages' ':!deploy/helm/test' clients/go/doc.go store/codec/doc.go \
 	messages/backup.proto actors/simtest/testdata/seeds.txt
+
+# The manual as a site with navigation and search, in bin/docs/site. Broken links and anchors are errors.
+DOCS_TOOLS := $(CURDIR)/bin/docs-tools
+.PHONY: docs
+docs: export PATH := $(PATH):$(DOCS_TOOLS)/bin
+docs:
+	@if ! command -v mdbook >/dev/null || ! command -v lychee >/dev/null; then \
+		command -v micromamba >/dev/null || { $(MISSING) "the manual" "mdBook and lychee, or micromamba"; exit; }; \
+		rm -rf "$(DOCS_TOOLS)"; \
+		micromamba create -q -y -p "$(DOCS_TOOLS)" --override-channels -c conda-forge mdbook=0.5.2 lychee=0.23.0; \
+	fi && .ci/docs $(MANUAL) ':!cluster'
 
 # All files of a release. The same commit gives the same bytes with the same versions of Go, setuptools and wheel.
 release: build $(PLATFORMS:%=bin/%/tiercel)

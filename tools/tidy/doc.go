@@ -2,7 +2,7 @@
 // violation of a project rule in one run, with file:line and what to do instead.
 //
 // It owns the import table of ARCHITECTURE.md (imports.go), the bans that keep the server deterministic and its
-// decoders limited (forbidden.go, maporder.go), the limits on size and form (limits.go, form.go), the rule that content
+// decoders limited (forbidden.go, maporder.go), the limits on size and form (limits.go, form.go, style.go), the rule that content
 // needs a permit (content.go), and the rule that references stay within the repository (references.go). It needs no
 // build: packages that do not compile are still checked.
 //

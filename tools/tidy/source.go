@@ -134,15 +134,15 @@ func (t *Tree) line(pos token.Pos) int { return t.fset.Position(pos).Line }
 // dirs returns the directories that hold Go files, sorted.
 func (t *Tree) dirs() []string { return slices.Sorted(maps.Keys(t.packages)) }
 
-// inspect calls judge for each node of type N in the chosen files. A result that is not empty is a violation.
-func inspect[N ast.Node](t *Tree, chosen func(*file) bool, judge func(*file, N) string) (found []Violation) {
+// inspect calls check for each node of type N in the chosen files. A result that is not empty is a violation.
+func inspect[N ast.Node](t *Tree, chosen func(*file) bool, check func(*file, N) string) (found []Violation) {
 	for _, f := range t.files {
 		if !chosen(f) {
 			continue
 		}
 		for node := range ast.Preorder(f.ast) {
 			if n, ok := node.(N); ok {
-				if text := judge(f, n); text != "" {
+				if text := check(f, n); text != "" {
 					found = append(found, Violation{Path: f.path, Line: t.line(n.Pos()), Text: text})
 				}
 			}
