@@ -1,6 +1,7 @@
 # Tiercel. You need Go, make and git; the rest comes with the module.
 #
 #   make run     build and start one node on ./tiercel-data
+#   make quick   the unit tests that your change affects
 #   make test    the checks that find most, in about ten minutes on two cores
 #   make ci      the gate that every change must pass: .ci/run
 #   make soak    all other checks; run it before closing an issue
@@ -73,6 +74,11 @@ SIMULATE = go test -vet=all -count=1 -timeout $(SIM_TIMEOUT) $(if $(TIERCEL_LOG)
 SIM_TIMEOUT = 20m
 # The suites whose listed seeds make test plays. make seeds plays those of the other suites.
 TEST_SUITES := ^Test(|Cluster|Space)Seeds$$
+
+# BASE and DEPTH select the packages: see .ci/quick.
+.PHONY: quick
+quick: format
+	@.ci/quick
 
 test: format size unit
 	$(SIMULATE) -run '$(TEST_SUITES)'

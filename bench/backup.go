@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -152,7 +151,10 @@ func (b *backupBench) compact() error {
 			}
 		}
 		a, err := c.do(request{method: "GET", path: "/api/v1/storage/cluster/status"})
-		last, err = a.body, cmp.Or(err, json.Unmarshal(a.body, &status))
+		last = a.body
+		if err == nil {
+			err = json.Unmarshal(a.body, &status)
+		}
 		left := status.Space.UnpurgedVolumes
 		return b.ctx.Err() != nil || err == nil && left != nil && *left == 0
 	}) {

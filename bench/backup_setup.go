@@ -141,7 +141,10 @@ func (f backupFiles) writeLocal(n int, content []byte) error {
 		return nil
 	}
 	name := f.dir + backupPath(n)
-	return cmp.Or(os.MkdirAll(filepath.Dir(name), 0o750), os.WriteFile(name, content, 0o600))
+	if err := os.MkdirAll(filepath.Dir(name), 0o750); err != nil {
+		return err
+	}
+	return os.WriteFile(name, content, 0o600)
 }
 
 // put writes the given versions of each of the first files.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -101,7 +100,11 @@ func (b *disksBench) start(dir string, hosts, disks int, prepare func(string) er
 	if err != nil {
 		return nil, err
 	}
-	if err = cmp.Or(b.ctx.Err(), cluster.WaitCopies(b.ctx, fullCopies)); err != nil {
+	err = b.ctx.Err()
+	if err == nil {
+		err = cluster.WaitCopies(b.ctx, fullCopies)
+	}
+	if err != nil {
 		cluster.Kill()
 	}
 	return cluster, err
@@ -134,7 +137,15 @@ func (b *disksBench) idleCost(all []process) (megabytes, percent []float64, err 
 	for i, p := range all {
 		after, cpuErr := p.cpu()
 		resident, memoryErr := p.memory("VmRSS")
-		err = cmp.Or(err, b.ctx.Err(), cpuErr, memoryErr)
+		if err == nil {
+			err = b.ctx.Err()
+		}
+		if err == nil {
+			err = cpuErr
+		}
+		if err == nil {
+			err = memoryErr
+		}
 		megabytes = append(megabytes, float64(resident)/1e6)
 		percent = append(percent, 100*float64(after-before[i])/float64(time.Since(began)))
 	}

@@ -92,7 +92,10 @@ func (r *disksRun) download(via *procs.Node, file int) error {
 }
 
 func (r *disksRun) slowDown() error {
-	return cmp.Or(r.Evict(), r.Limit(r.cluster, int64(r.rate)))
+	if err := r.Evict(); err != nil {
+		return err
+	}
+	return r.Limit(r.cluster, int64(r.rate))
 }
 
 func (b *disksBench) scale(dir string) error {
@@ -182,7 +185,10 @@ func (r *disksRun) loseDisk() (lost listedDisk, took time.Duration, err error) {
 		_, bytes, usageErr := diskUsage(d.Path + "/volumes")
 		all[i].bytes, err = bytes, cmp.Or(err, usageErr)
 	}
-	if err = cmp.Or(err, r.slowDown()); err != nil {
+	if err != nil {
+		return lost, 0, err
+	}
+	if err = r.slowDown(); err != nil {
 		return lost, 0, err
 	}
 	lost = slices.MaxFunc(all, func(a, b listedDisk) int { return cmp.Compare(a.bytes, b.bytes) })

@@ -208,7 +208,11 @@ func (b *encodingBench) byTurns(forms []*form, turn func(f *form, round int) err
 	for round := range b.rounds {
 		for i := range forms {
 			f := forms[(round+i)%len(forms)]
-			if err := cmp.Or(b.ctx.Err(), turn(f, round)); err != nil {
+			err := b.ctx.Err()
+			if err == nil {
+				err = turn(f, round)
+			}
+			if err != nil {
 				return fmt.Errorf("%s: %w", f.name, err)
 			}
 		}

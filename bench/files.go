@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +40,13 @@ func millionCommand(w io.Writer, arguments []string) error {
 			connections: *connections, count: *files, op: put(set), server: &s.process,
 		}.run()
 		resident, memoryErr := s.memory("VmRSS")
-		if err := cmp.Or(err, memoryErr, table(w, []measurement{m})); err != nil {
+		if err != nil {
+			return err
+		}
+		if memoryErr != nil {
+			return memoryErr
+		}
+		if err := table(w, []measurement{m}); err != nil {
 			return err
 		}
 		if len(m.stored) == 0 {
@@ -50,7 +55,10 @@ func millionCommand(w io.Writer, arguments []string) error {
 		fmt.Fprintf(w, "\nstored: %d files, %d failed\n", len(m.stored), m.Failed())
 		fmt.Fprintf(w, "server memory: %d MiB empty, %d MiB after, %d B a file\n", empty>>20, resident>>20,
 			(resident-empty)/int64(len(m.stored)))
-		if err := cmp.Or(s.stop(), restart(w, s, "a clean end", set, m.stored, empty)); err != nil {
+		if err := s.stop(); err != nil {
+			return err
+		}
+		if err := restart(w, s, "a clean end", set, m.stored, empty); err != nil {
 			return err
 		}
 		s.child.Kill()
@@ -61,7 +69,10 @@ func millionCommand(w io.Writer, arguments []string) error {
 // restart measures the disk of a stopped server, starts it again and reads a sample of the files back.
 func restart(w io.Writer, s *server, way string, set *fileSet, stored []uint64, empty int64) error {
 	allocated, apparent, err := diskUsage(s.data)
-	if err := cmp.Or(err, s.start()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.start(); err != nil {
 		return err
 	}
 	n := int64(len(stored))

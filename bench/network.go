@@ -242,7 +242,10 @@ type transferred struct{ content, goodput, network, betweenNodes float64 }
 // measure limits the links, and runs clients concurrently until the last one has finished.
 func (r *networkRun) measure(clients int, client func(i int)) (transferred, error) {
 	before, err := r.network.Traffic()
-	if err = cmp.Or(err, r.network.Limit(r.megabits)); err != nil {
+	if err != nil {
+		return transferred{}, err
+	}
+	if err = r.network.Limit(r.megabits); err != nil {
 		return transferred{}, err
 	}
 	r.moved.Store(0)

@@ -185,7 +185,8 @@ func (r *networkRun) smallGets(writing int) (finding, error) {
 			pingErr = ping(conn)
 			entryPings.Record(time.Since(began))
 			began = time.Now()
-			pingErr = cmp.Or(pingErr, ping(full))
+			lastErr := ping(full)
+			pingErr = cmp.Or(pingErr, lastErr)
 			pings.Record(time.Since(began))
 		}
 	})

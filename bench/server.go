@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -48,7 +47,10 @@ func (r *rig) withServer(fn func(s *server) error, flags ...string) error {
 // withServerIn is withServer in a given directory, which it leaves there.
 func (r *rig) withServerIn(dir string, fn func(s *server) error, flags ...string) error {
 	pprof, err := freeAddress()
-	if err = cmp.Or(err, os.MkdirAll(dir, 0o750)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err = os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
 	s := &server{dir: dir, data: filepath.Join(dir, "data"), pprof: pprof}

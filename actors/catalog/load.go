@@ -79,7 +79,10 @@ func (l loader) newest(rebuild error) *loaded {
 	var state *loaded
 	err = l.indexes.Open(func(ix kv.Stored, stored []byte) (err error) {
 		if rebuild != nil || len(snapshots) == 0 {
-			return cmp.Or(rebuild, errors.New("there is no snapshot"))
+			if rebuild != nil {
+				return rebuild
+			}
+			return errors.New("there is no snapshot")
 		}
 		state, err = l.reopen(ix, stored, slices.Max(snapshots))
 		return err
@@ -123,7 +126,13 @@ func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, err
 	}
 	meta, err := snapshot.ReadMeta(l.rt.FS(), newest)
 	cat := rules.Reopen(ix, l.cfg.Knows, saved.Summary)
-	if err := cmp.Or(err, cat.Err(), messages.DecodeStored(saved.ConfState, conf)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := cat.Err(); err != nil {
+		return nil, err
+	}
+	if err := messages.DecodeStored(saved.ConfState, conf); err != nil {
 		return nil, err
 	}
 	if cat.Applied() < meta.Index {

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"time"
@@ -119,7 +118,11 @@ func (d *Disk) onWriteProbed(ctx *runtime.Context, m *writeProbed) {
 	if m.timed && m.err == nil {
 		d.syncs.add(ctx.Now().Sub(m.began), d.cfg.Device.Progress().Bytes-m.bytes)
 	}
-	d.noteProbe(ctx, cmp.Or(m.readErr, probeFailure(m.err)))
+	failure := m.readErr
+	if failure == nil {
+		failure = probeFailure(m.err)
+	}
+	d.noteProbe(ctx, failure)
 }
 
 // logMarkCopy keeps the log mark of a single node on this disk, too. If the data directory is rolled back, it takes

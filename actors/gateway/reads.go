@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -63,10 +62,16 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		h, r.item.Kind, err = m.Header, &messages.LookupItem_Manifest{Manifest: m}, checkName(m.Tenant, m.Path)
 	case *messages.List:
 		h, r.item.Kind = m.Header, &messages.LookupItem_List{List: m}
-		err = cmp.Or(model.CheckTenant(m.Tenant), model.CheckStoredPrefix(m.Prefix))
+		err = model.CheckTenant(m.Tenant)
+		if err == nil {
+			err = model.CheckStoredPrefix(m.Prefix)
+		}
 	case *messages.Query:
 		h, r.item.Kind = m.Header, &messages.LookupItem_Query{Query: m}
-		err = cmp.Or(m.Check(), g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster()))
+		err = m.Check()
+		if err == nil {
+			err = g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster())
+		}
 	case *messages.ClusterStatus:
 		h, r.item.Kind = m.Header, &messages.LookupItem_Status{Status: m}
 	case *messages.DescribeVolumes:

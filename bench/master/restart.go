@@ -43,7 +43,8 @@ func RunRestart(o Options, volumes int) (took time.Duration, heap uint64, err er
 		}
 		return ix.Flush()()
 	})
-	if err = cmp.Or(err, dir.Close()); err != nil {
+	closeErr := dir.Close()
+	if err = cmp.Or(err, closeErr); err != nil {
 		return 0, 0, err
 	}
 	goruntime.GC()

@@ -53,7 +53,9 @@ func (s Source) hash(ctx context.Context) ([]byte, error) {
 		if _, err = io.CopyN(sum, r, min(left, partBytes)); errors.Is(err, io.EOF) {
 			return nil, errShrunk
 		}
-		err = cmp.Or(err, ctx.Err())
+		if err == nil {
+			err = ctx.Err()
+		}
 	}
 	return sum.Sum(nil), err
 }

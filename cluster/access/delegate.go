@@ -77,7 +77,10 @@ func (d *Delegator) Reaches(tenant string) error {
 
 // Covers returns permission_denied unless the caller reaches p's tenant and has all rights of p.
 func (d *Delegator) Covers(p *model.Principal) error {
-	return cmp.Or(d.Reaches(p.Tenant), Includes(d.who, p))
+	if err := d.Reaches(p.Tenant); err != nil {
+		return err
+	}
+	return Includes(d.who, p)
 }
 
 // CoversPolicies returns permission_denied if a bucket's policy allows something to another principal by name, and the
@@ -125,7 +128,13 @@ func (d *Delegator) Create(
 ) (*messages.ChangeAccess, error) {
 	tenant, name := credential.Tenant, OwnerName(credential)
 	expires, err := d.Expiry(expires)
-	if err := cmp.Or(d.Reaches(tenant), d.checkDepth(), err); err != nil {
+	if err := d.Reaches(tenant); err != nil {
+		return nil, err
+	}
+	if err := d.checkDepth(); err != nil {
+		return nil, err
+	}
+	if err != nil {
 		return nil, err
 	}
 	existing := d.table.Principal(tenant, name)

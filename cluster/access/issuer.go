@@ -59,7 +59,10 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 	if err := d.control(change, row); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(checkIssuer(issuer), d.checkDepth()); err != nil {
+	if err := checkIssuer(issuer); err != nil {
+		return nil, err
+	}
+	if err := d.checkDepth(); err != nil {
 		return nil, err
 	}
 	if err := d.bindMappings(change, issuer.Mappings); err != nil {

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"slices"
 	"strings"
@@ -127,7 +126,10 @@ func (t *Table) callerOf(
 		credential := it.peek()
 		owner, _ := t.rows.Get(OwnerKey(credential))
 		rights := owner.peek()
-		if err := cmp.Or(Usable(credential, now), Usable(rights, now)); err != nil {
+		if err := Usable(credential, now); err != nil {
+			return nil, err
+		}
+		if err := Usable(rights, now); err != nil {
 			return nil, err
 		}
 		who, err := t.holderOf(credential, rights, now)

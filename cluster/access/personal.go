@@ -168,7 +168,16 @@ func (s *SelfService) Create(
 	}
 	lasts, err := lifetime(wanted, usualPersonalLifetime, longest)
 	personal, limitErr := s.personal(cmp.Or(limit, &model.Principal{Role: model.RoleReadWrite}))
-	if err := cmp.Or(err, limitErr, s.d.checkDepth(), s.checkRoom(credential)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if limitErr != nil {
+		return nil, limitErr
+	}
+	if err := s.d.checkDepth(); err != nil {
+		return nil, err
+	}
+	if err := s.checkRoom(credential); err != nil {
 		return nil, err
 	}
 	row := proto.CloneOf(credential)

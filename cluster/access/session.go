@@ -140,7 +140,10 @@ func (s Session) origin(t *Table, keys KeyLookup, now time.Time) (*model.Princip
 	if issuer.GetIssuer() == nil || owner.GetPrincipal() == nil {
 		return nil, unauthenticated("the issuer or the principal of the session was deleted or replaced")
 	}
-	if err := cmp.Or(Usable(issuer, now), Usable(owner, now)); err != nil {
+	if err := Usable(issuer, now); err != nil {
+		return nil, err
+	}
+	if err := Usable(owner, now); err != nil {
 		return nil, err
 	}
 	who := *t.Principal(owner.Tenant, owner.Name)

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"time"
 
 	"tiercel/cluster/model"
@@ -91,5 +90,8 @@ func (l *ShareLink) signedInCreator(t *Table, now time.Time) (*model.Principal, 
 	who.CreatedBy, who.SignIn.Sub = l.CreatedBy, l.Origin.GetSub()
 	_, err := t.checkOrigin(l.Origin, &who, now)
 	// The time of the sign-in counts: a node that is cut off can create a link long after the revocation.
-	return &who, cmp.Or(err, t.checkRevoked(who.Tenant, revocableNames(&who), l.SignedIn))
+	if err != nil {
+		return &who, err
+	}
+	return &who, t.checkRevoked(who.Tenant, revocableNames(&who), l.SignedIn)
 }

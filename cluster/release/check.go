@@ -21,32 +21,39 @@ func CheckChange(m *messages.ChangeRelease) error {
 	if m.Restored != nil {
 		return invalid("only a restore publishes a saved record")
 	}
-	inDirectory := model.CheckReleaseDirectory(m.Directory)
 	if m.GetIfCurrent() != "" && model.CheckReleaseRef(m.GetIfCurrent()) != nil {
 		return invalid("if_current must be the name or the id of a release, or empty to require that none is current")
 	}
+
+	// If several fields are malformed, all voters must report the same one, so the order of the checks is fixed.
+	directoryErr := model.CheckReleaseDirectory(m.Directory)
+	var fieldErr error
 	switch m.Action {
 	case messages.ChangeRelease_PUBLISH:
-		return cmp.Or(inDirectory, model.CheckReleaseName(m.Name), checkFrom(m.Directory, m.From),
-			checkDescription(m.Message, m.Author), checkCommit(m), checkTags(m.Tags), checkReplaces(m),
-			checkBranch(m), checkDigest(m.ExpectDigest), checkMirrored(m))
+		fieldErr = checkPublish(m)
 	case messages.ChangeRelease_HASH:
-		return cmp.Or(inDirectory, checkFrom(m.Directory, m.From), checkHashes(m.Hashes))
+		if fieldErr = checkFrom(m.Directory, m.From); fieldErr == nil {
+			fieldErr = checkHashes(m.Hashes)
+		}
 	case messages.ChangeRelease_ACTIVATE:
-		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), checkTags(m.Tags))
+		if fieldErr = model.CheckReleaseRef(m.Name); fieldErr == nil {
+			fieldErr = checkTags(m.Tags)
+		}
 	case messages.ChangeRelease_TAG:
-		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name), model.CheckReleaseTag(RefOf(m)))
+		if fieldErr = model.CheckReleaseRef(m.Name); fieldErr == nil {
+			fieldErr = model.CheckReleaseTag(RefOf(m))
+		}
 	case messages.ChangeRelease_UNTAG:
-		return cmp.Or(inDirectory, model.CheckReleaseTag(RefOf(m)))
+		fieldErr = model.CheckReleaseTag(RefOf(m))
 	case messages.ChangeRelease_LEASE:
 		if m.LeaseSeconds == 0 || m.LeaseSeconds > model.MaxLeaseSeconds {
 			return invalid("a lease lasts 1 to %d seconds; renew it to keep it longer", model.MaxLeaseSeconds)
 		}
 		fallthrough
 	case messages.ChangeRelease_DELETE, messages.ChangeRelease_SET_KEEP, messages.ChangeRelease_END_LEASE:
-		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name))
+		fieldErr = model.CheckReleaseRef(m.Name)
 	case messages.ChangeRelease_STAGE:
-		if inDirectory == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
+		if directoryErr == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
 			return invalid("%s cannot have staging areas", m.Directory)
 		}
 		if !model.StagingWriters(m.Writers).Valid() || len(m.StagingKey) > maxStagingKeyBytes {
@@ -58,29 +65,61 @@ func CheckChange(m *messages.ChangeRelease) error {
 			return invalid("only a private staging area of the directory can be requested by its address")
 		}
 		if m.Branch != "" {
-			inDirectory = cmp.Or(inDirectory, model.CheckReleaseTag(m.Branch))
+			fieldErr = model.CheckReleaseTag(m.Branch)
 		}
-		if m.Name != "" {
-			return cmp.Or(inDirectory, model.CheckReleaseName(m.Name))
+		if m.Name != "" && fieldErr == nil {
+			fieldErr = model.CheckReleaseName(m.Name)
 		}
-		return inDirectory
 	case messages.ChangeRelease_DISCARD:
 		if model.StagingOf(m.From) != m.From {
 			return invalid("only a path that POST /releases/staging has returned can be discarded")
 		}
 		return model.CheckDirectory(m.From)
+	default:
+		return invalid("the action is not known")
 	}
-	return invalid("the action is not known")
+	return cmp.Or(directoryErr, fieldErr)
 }
 
-func checkTags(tags []string) (err error) {
+// checkPublish returns the error of the first malformed field of a publish.
+func checkPublish(m *messages.ChangeRelease) error {
+	if err := model.CheckReleaseName(m.Name); err != nil {
+		return err
+	}
+	if err := checkFrom(m.Directory, m.From); err != nil {
+		return err
+	}
+	if err := checkDescription(m.Message, m.Author); err != nil {
+		return err
+	}
+	if err := checkCommit(m); err != nil {
+		return err
+	}
+	if err := checkTags(m.Tags); err != nil {
+		return err
+	}
+	if err := checkReplaces(m); err != nil {
+		return err
+	}
+	if err := checkBranch(m); err != nil {
+		return err
+	}
+	if err := checkDigest(m.ExpectDigest); err != nil {
+		return err
+	}
+	return checkMirrored(m)
+}
+
+func checkTags(tags []string) error {
 	if len(tags) > model.MaxReleaseTags {
 		return invalid("a release has at most %d tags", model.MaxReleaseTags)
 	}
 	for _, tag := range tags {
-		err = cmp.Or(err, model.CheckReleaseTag(tag))
+		if err := model.CheckReleaseTag(tag); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // RefOf returns the branch or the tag that a command moves, or "" if its condition is about the current release.
@@ -169,7 +208,13 @@ func checkFrom(dir, from string) error {
 
 // CheckMove returns invalid_argument for a malformed rename of a directory.
 func CheckMove(m *messages.MoveDirectory) error {
-	err := cmp.Or(model.CheckTenant(m.GetTenant()), model.CheckDirectory(m.GetFrom()), model.CheckDirectory(m.GetTo()))
+	err := model.CheckTenant(m.GetTenant())
+	if err == nil {
+		err = model.CheckDirectory(m.GetFrom())
+	}
+	if err == nil {
+		err = model.CheckDirectory(m.GetTo())
+	}
 	if err == nil && Overlap(m.From, m.To) {
 		return invalid("a directory cannot be moved onto itself, into itself, or onto a directory that contains it")
 	}

@@ -87,7 +87,13 @@ func Whoami(c *request.Call) (err error) {
 func explainAccess(c *request.Call) (*api.Decision, error) {
 	path := cmp.Or(c.Params["path"], "/")
 	actions, err := model.ParseActions(strings.Split(c.Params["can"], ",")...)
-	if err := cmp.Or(err, model.CheckStoredPrefix(path), c.ResolveTenant()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := model.CheckStoredPrefix(path); err != nil {
+		return nil, err
+	}
+	if err := c.ResolveTenant(); err != nil {
 		return nil, err
 	}
 	r, d, err := c.Decide(access.Typical(actions), access.ScopeOf(path), path)

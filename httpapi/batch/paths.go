@@ -1,8 +1,6 @@
 package batch
 
 import (
-	"cmp"
-
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -58,9 +56,16 @@ func decodeListedPath(d parse.Decoder) (string, error) {
 	t, err := d.Token()
 	path, ok := t.(string)
 	if !ok {
-		return "", cmp.Or(err, parse.BadJSON("it must be a JSON string"))
+		if err != nil {
+			return "", err
+		}
+		return "", parse.BadJSON("it must be a JSON string")
 	}
-	if err := cmp.Or(model.CheckStoredPath(path), parse.CheckReadable(path)); err != nil {
+	err = model.CheckStoredPath(path)
+	if err == nil {
+		err = parse.CheckReadable(path)
+	}
+	if err != nil {
 		return "", parse.BadJSON("%q: %s", parse.Clip(path), parse.MessageOf(err))
 	}
 	return path, nil

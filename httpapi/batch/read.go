@@ -259,7 +259,8 @@ func (st *tarStream) Read(p []byte) (int, error) {
 func (st *tarStream) WriteTo(w io.Writer) (total int64, err error) {
 	out := files.NewCoalescer(st.s.Config.Env, w)
 	defer func() {
-		if err = cmp.Or(err, out.Flush()); err != nil {
+		flushErr := out.Flush()
+		if err = cmp.Or(err, flushErr); err != nil {
 			st.over = false // Close counts the response as cut
 		}
 	}()

@@ -105,7 +105,9 @@ func statReleased(c *request.Call, paths []string, ref string) ([]api.FileDetail
 	found, err := statAll(c, paths, func(path string) string { return releases.StoredPath(r, path) })
 	if err == nil && len(found) < len(paths) { // the release may have been deleted meanwhile
 		_, err = service.Get(ctx, r.Directory, r.Id)
-		err = cmp.Or(err, releases.CheckComplete(r))
+		if err == nil {
+			err = releases.CheckComplete(r)
+		}
 	}
 	files.NameRelease(c, r)
 	return found, err

@@ -40,7 +40,10 @@ func adopts(f *parse.Fields) bool { return f.Has("access_key") || f.Has("secret_
 func adopt(c *request.Call, f *parse.Fields, a access.Adoption) error {
 	a.Access, a.Secret = f.Text("access_key"), f.Text("secret_key")
 	f.Require(f.Has("access_key") && f.Has("secret_key"), `give both "access_key" and "secret_key", or neither`)
-	if err := cmp.Or(f.Err, access.CheckPair(a.Access, a.Secret)); err != nil {
+	if f.Err != nil {
+		return f.Err
+	}
+	if err := access.CheckPair(a.Access, a.Secret); err != nil {
 		return err
 	}
 	var shown api.Credential

@@ -37,7 +37,8 @@ func (k Kind) Create(c *request.Call) error {
 	f := k.readCreation(c, "name", "principal", "expires_in_seconds")
 	s, name := bodyScope(c, f), f.Text("name")
 	holder := cmp.Or(f.Text("principal"), name)
-	f.Check(cmp.Or(checkName(name), checkName(holder)))
+	f.Check(checkName(name))
+	f.Check(checkName(holder))
 	rights := readRights(f, s.tenant, holder)
 	f.Require(rights != nil || f.Text("principal") != "", `give "grants", a "role" or an existing "principal"`)
 	var expires time.Time

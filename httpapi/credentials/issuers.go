@@ -47,7 +47,10 @@ func SetIssuer(c *request.Call) error {
 	if err == nil && c.Env.Config.Issuers != nil {
 		err = c.Env.Config.Issuers.Check(issuer)
 	}
-	if err := cmp.Or(err, checkName(pathName(c))); err != nil {
+	if err == nil {
+		err = checkName(pathName(c))
+	}
+	if err != nil {
 		c.OmitAuditBody() // it may have a private key
 		return err
 	}
@@ -107,7 +110,8 @@ func readMapping(item any) (*messages.ClaimMapping, error) {
 	allowOnly(f, "claims", "tenant", "cluster", "principal")
 	m := &messages.ClaimMapping{Tenant: f.Text("tenant"), Principal: f.Text("principal")}
 	f.Require(f.Flag("cluster") != (m.Tenant != ""), `a mapping needs either "tenant" or "cluster"`)
-	f.Check(cmp.Or(checkName(m.Principal), model.CheckTenant(cmp.Or(m.Tenant, model.DefaultTenant))))
+	f.Check(checkName(m.Principal))
+	f.Check(model.CheckTenant(cmp.Or(m.Tenant, model.DefaultTenant)))
 	for _, claim := range slices.Sorted(maps.Keys(claims)) {
 		pattern, isText := claims[claim].(string)
 		f.Require(isText, "the pattern of a claim must be a string")

@@ -66,7 +66,10 @@ func (v *view) claimName(c *request.Call, name string) error {
 		return nil
 	}
 	policies, err := c.Env.Config.Policies.All(c.Context(), cmp.Or(v.tenant, model.DefaultTenant))
-	return cmp.Or(err, v.CoversPolicies(v.tenant, name, policies))
+	if err != nil {
+		return err
+	}
+	return v.CoversPolicies(v.tenant, name, policies)
 }
 
 func showPrincipal(p *model.Principal) api.Principal {

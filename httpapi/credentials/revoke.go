@@ -62,9 +62,10 @@ func Revoke(c *request.Call) error {
 	}
 	// Sign-ins end first, so that they create nothing more. A full table can reject that, but not the deletions.
 	for _, name := range r.people {
-		err = cmp.Or(err, commit(c, r.scope, func(v *view) (*messages.ChangeAccess, error) {
+		sessionsErr := commit(c, r.scope, func(v *view) (*messages.ChangeAccess, error) {
 			return v.EndSessions(r.scope.tenant, name, time.Now())
-		}))
+		})
+		err = cmp.Or(err, sessionsErr)
 	}
 	err = cmp.Or(r.deleteAll(), err)
 	// This route needs no allowance, and can be repeated without limit if it deletes nothing.

@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"mime"
 	"net/url"
 	"path"
@@ -30,7 +29,13 @@ func Download(c *request.Call) error {
 func Share(c *request.Call) error {
 	f := c.ReadObject("path", "expires_in_seconds")
 	file, lasts := f.Text("path"), request.Lifetime(f)
-	if err := cmp.Or(f.Err, model.CheckStoredPath(file), parse.CheckReadable(file)); err != nil {
+	if f.Err != nil {
+		return f.Err
+	}
+	if err := model.CheckStoredPath(file); err != nil {
+		return err
+	}
+	if err := parse.CheckReadable(file); err != nil {
 		return err
 	}
 	if err := c.Authorize(access.Read, access.File, file); err != nil {
@@ -60,7 +65,10 @@ func SendShared(c *request.Call) error {
 
 // sendAttachment answers with a file in a form that a browser saves, and never shows or runs.
 func sendAttachment(c *request.Call, file string) error {
-	if err := cmp.Or(model.CheckStoredPath(file), parse.CheckReadable(file)); err != nil {
+	if err := model.CheckStoredPath(file); err != nil {
+		return err
+	}
+	if err := parse.CheckReadable(file); err != nil {
 		return err
 	}
 	if err := sendFile(c, file); err != nil {

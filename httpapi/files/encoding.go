@@ -115,7 +115,10 @@ func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, e
 	set.ByAdmin = access.Holds(c.Who, model.ActionAdmin)
 	if !set.ByAdmin {
 		rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant)
-		if err := cmp.Or(err, encoding.CheckWriter(rules, set)); err != nil {
+		if err != nil {
+			return false, err
+		}
+		if err := encoding.CheckWriter(rules, set); err != nil {
 			return false, err
 		}
 	}
@@ -128,7 +131,10 @@ func checkMove(c *request.Call, from, to string) error {
 		return nil
 	}
 	rules, err := c.Env.Gateway.EncodingRules(c.Context(), c.Tenant())
-	return cmp.Or(err, encoding.CheckMove(rules, from, to))
+	if err != nil {
+		return err
+	}
+	return encoding.CheckMove(rules, from, to)
 }
 
 func answerEstimate(c *request.Call, set *messages.SetEncoding) error {

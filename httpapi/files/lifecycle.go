@@ -121,7 +121,9 @@ func readRulePrefix(c *request.Call, f *parse.Fields) (prefix string, dryRun boo
 	prefix = f.Text("prefix")
 	f.Require(prefix != "", `"prefix" is required, for example "/cache/"; "/" covers all files`)
 	dryRun, err := c.DryRun()
-	f.Check(cmp.Or(err, model.CheckPrefix(prefix), parse.CheckWritable(prefix)))
+	f.Check(err)
+	f.Check(model.CheckPrefix(prefix))
+	f.Check(parse.CheckWritable(prefix))
 	return prefix, dryRun
 }
 

@@ -137,7 +137,10 @@ func Copy(c *request.Call) error {
 // Retier answers POST /retier: 200 with the counts. If the time ran out, next says where to continue.
 func Retier(c *request.Call) error {
 	req, err := readRetier(c)
-	if err := cmp.Or(err, parse.CheckWritable(req.Path, req.Prefix)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := parse.CheckWritable(req.Path, req.Prefix); err != nil {
 		return err
 	}
 	scope := access.Tree
@@ -177,5 +180,8 @@ func readRetier(c *request.Call) (*model.RetierRequest, error) {
 	f.Require(req.After == "" || strings.HasPrefix(req.After, req.Prefix),
 		`the field "after" does not begin with "prefix"; it is the "next" of the answer before`)
 	f.Require(req.Prefix != "", `the field "prefix" is empty; write "/" for all files`)
-	return req, cmp.Or(f.Err, model.CheckPrefix(req.Prefix))
+	if f.Err != nil {
+		return req, f.Err
+	}
+	return req, model.CheckPrefix(req.Prefix)
 }

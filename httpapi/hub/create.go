@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -100,7 +99,10 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 	} else if !isGone(err) {
 		return err
 	}
-	if err := cmp.Or(c.checkNewName(), c.checkAudience(readers)); err != nil {
+	if err := c.checkNewName(); err != nil {
+		return err
+	}
+	if err := c.checkAudience(readers); err != nil {
 		return err
 	}
 	switch err := commit.Create(c.BaseContext(), c.releases, c.pending(), c.Who.Name, fill); {
@@ -139,7 +141,10 @@ func (c call) checkNewName() error {
 		return nil
 	}
 	if _, err := c.getRelease("/"+c.kind+"/"+first+"/", model.LatestRelease); !isGone(err) {
-		return cmp.Or(err, invalid("%s is a repository, so it cannot be an organization; choose another one", first))
+		if err != nil {
+			return err
+		}
+		return invalid("%s is a repository, so it cannot be an organization; choose another one", first)
 	}
 	return nil
 }

@@ -59,7 +59,10 @@ func (c call) lfsBatch() error {
 		return err
 	}
 	repo, err := c.beginPush(cmp.Or(req.Ref.Name, mainRevision))
-	if err := cmp.Or(err, checkAlgorithm(req.Algorithm)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := checkAlgorithm(req.Algorithm); err != nil {
 		return err
 	}
 	if req.Operation != "upload" {
@@ -193,7 +196,10 @@ func (c call) completeObject() error {
 		OID   string `json:"oid"`
 		Parts []completedPart
 	}
-	if err := cmp.Or(c.readJSON(&req), c.memory.Take(pending.CompleteBytes)); err != nil {
+	if err := c.readJSON(&req); err != nil {
+		return err
+	}
+	if err := c.memory.Take(pending.CompleteBytes); err != nil {
 		return err
 	}
 	if req.OID != "" && req.OID != layout.ID.String() || req.Parts != nil && int64(len(req.Parts)) != layout.Parts() {

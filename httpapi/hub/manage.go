@@ -75,8 +75,10 @@ func (c call) deleteRepo() (err error) {
 	if len(all) == 0 {
 		return notFound(c.Call, repoNotFound, "%s has no releases, so it is not a repository", dir)
 	}
-	if nested, err := c.releases.Directories(c.Context(), dir); err != nil || len(nested) > 0 {
-		return cmp.Or(err, invalid("%s contains other repositories; delete them first", dir))
+	if nested, err := c.releases.Directories(c.Context(), dir); err != nil {
+		return err
+	} else if len(nested) > 0 {
+		return invalid("%s contains other repositories; delete them first", dir)
 	}
 	if err := c.deleteFiles(); err != nil {
 		return err
@@ -98,8 +100,10 @@ func (c call) deleteFiles() error {
 		page, err := parse.ListVisible(c.Context(), c.Env.Gateway, &messages.List{
 			Header: &messages.Header{CheckedOnly: true}, Tenant: c.Tenant(), Prefix: c.directory(), After: after,
 		})
-		err = cmp.Or(err, commit.Each(c.BaseContext(), env.Live{}, c.timeout(), page.GetFiles(), remove))
 		if err != nil {
+			return err
+		}
+		if err := commit.Each(c.BaseContext(), env.Live{}, c.timeout(), page.GetFiles(), remove); err != nil {
 			return err
 		}
 		after = page.Next

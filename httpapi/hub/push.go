@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha1" //nolint:gosec // clients compare small files by Git's hash
 	"encoding/hex"
@@ -203,7 +202,10 @@ func (c call) commit() error {
 			"parent_commit is not the head of the branch; read the repository again, and repeat the change")
 	}
 	if err != nil {
-		return cmp.Or(body.Failure(), c.nameUnpublished(err))
+		if err := body.Failure(); err != nil {
+			return err
+		}
+		return c.nameUnpublished(err)
 	}
 	c.recordStep(c.cookieStep(), r, nil)
 	if warning := releases.Warning(r); warning != "" {

@@ -98,7 +98,10 @@ func (c call) reserve(bytes int64) error {
 // openBody returns the body, which the caller must close.
 func (c call) openBody() (*request.Body, error) {
 	size, err := c.BodySize()
-	if err = cmp.Or(err, c.ReadPlainContent()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err = c.ReadPlainContent(); err != nil {
 		return nil, err
 	}
 	return c.OpenBody(size), nil
@@ -122,8 +125,13 @@ func (c call) readJSON(into any) error {
 		}
 	}
 	if err != io.EOF {
-		return cmp.Or[error](body.Failure(), err,
-			model.Errorf(model.CodeTooLarge, "read body", "the body may have at most %d bytes", maxJSONBytes))
+		if err := body.Failure(); err != nil {
+			return err
+		}
+		if err != nil {
+			return err
+		}
+		return model.Errorf(model.CodeTooLarge, "read body", "the body may have at most %d bytes", maxJSONBytes)
 	}
 	return decodeJSON(text.Bytes(), into)
 }
@@ -131,7 +139,10 @@ func (c call) readJSON(into any) error {
 // readAuditedJSON is readJSON for a small body that goes into the audit log.
 func (c call) readAuditedJSON(into any) error {
 	text, err := c.ReadJSON()
-	if err = cmp.Or(err, decodeJSON(text, into)); err == nil {
+	if err == nil {
+		err = decodeJSON(text, into)
+	}
+	if err == nil {
 		c.AuditDecoded(into)
 	}
 	return err

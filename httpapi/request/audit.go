@@ -170,5 +170,8 @@ func (c *Call) BypassesGovernance() (bool, error) {
 		return false, err
 	}
 	c.bypassed = true
-	return true, cmp.Or(NeedAdmin.Check(c.Who), c.AdmitChange())
+	if err := NeedAdmin.Check(c.Who); err != nil {
+		return true, err
+	}
+	return true, c.AdmitChange()
 }

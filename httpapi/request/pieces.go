@@ -48,7 +48,10 @@ func (s *Env) ReturnPiece(buf *[]byte) {
 func (r *protocolCall) Send(content io.ReadCloser, length int64) (err error) {
 	response := &r.HTTP.Response
 	if length <= SmallFileBytes {
-		defer func() { err = cmp.Or(err, content.Close()) }()
+		defer func() {
+			closeErr := content.Close()
+			err = cmp.Or(err, closeErr)
+		}()
 		body := slices.Grow(response.SwapBody(nil)[:0], int(length))[:length]
 		n, err := io.ReadFull(content, body)
 		response.SwapBody(body[:n])

@@ -1,7 +1,6 @@
 package request
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"time"
@@ -108,7 +107,10 @@ func (c *Call) openShareLink() (*access.ShareLink, error) {
 	if decode.Small.JSON(text, link) != nil || c.Start.UnixMilli() >= link.Expires {
 		return nil, NoRoute(c)
 	}
-	return link, cmp.Or(model.CheckTenant(link.Tenant), model.CheckStoredPath(link.Path))
+	if err := model.CheckTenant(link.Tenant); err != nil {
+		return link, err
+	}
+	return link, model.CheckStoredPath(link.Path)
 }
 
 // creatorOf returns the principal of a link. Before it rejects one, it reads the rows that another node has just used.

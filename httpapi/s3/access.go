@@ -193,7 +193,10 @@ func (r *request) authorizeImplied() (err error) {
 			err = r.require(need{action: putObjectTags}, r.object)
 		}
 		if err == nil && r.field(fieldACL) == publicRead {
-			err = cmp.Or(r.may(putObjectACL, "", r.object), r.mayMakePublic())
+			err = r.may(putObjectACL, "", r.object)
+			if err == nil {
+				err = r.mayMakePublic()
+			}
 		}
 		if err == nil {
 			err = r.authorizeLock()
@@ -279,9 +282,15 @@ func (r *request) mayMakePublic() error {
 	}
 	switch {
 	case r.key == "":
-		return cmp.Or(reading(listBucket), reading(listVersions))
+		if err := reading(listBucket); err != nil {
+			return err
+		}
+		return reading(listVersions)
 	case r.version != "":
-		return cmp.Or(reading(getObject), reading(getVersion))
+		if err := reading(getObject); err != nil {
+			return err
+		}
+		return reading(getVersion)
 	}
 	return reading(getObject)
 }

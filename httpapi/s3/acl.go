@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -53,7 +52,10 @@ func (r *request) requestedACL(b *record) (public bool, err error) {
 	case publicRead:
 		return true, b.allowsPublicACL()
 	case "public-read-write", "authenticated-read":
-		return false, cmp.Or(b.allowsPublicACL(), error(errOtherACL))
+		if err := b.allowsPublicACL(); err != nil {
+			return false, err
+		}
+		return false, errOtherACL
 	case "aws-exec-read", "log-delivery-write":
 		return false, errOtherACL
 	default:

@@ -71,8 +71,22 @@ func (r *request) attributes() (a *attributes, err error) {
 		a.meta.Headers[i] = r.field(name)
 	}
 	a.meta.Headers[model.ContentEncoding] = plainEncoding(a.meta.Headers[model.ContentEncoding])
-	return a, cmp.Or(model.CheckContentType(a.contentType), r.addRedirect(a), r.addTags(a), r.addACL(a), r.addLock(a),
-		r.checkKeyOf(a))
+	if err := model.CheckContentType(a.contentType); err != nil {
+		return a, err
+	}
+	if err := r.addRedirect(a); err != nil {
+		return a, err
+	}
+	if err := r.addTags(a); err != nil {
+		return a, err
+	}
+	if err := r.addACL(a); err != nil {
+		return a, err
+	}
+	if err := r.addLock(a); err != nil {
+		return a, err
+	}
+	return a, r.checkKeyOf(a)
 }
 
 // request returns a write of an empty file with these attributes.

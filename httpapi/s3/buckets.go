@@ -134,9 +134,19 @@ func (r *request) mayCreateWith(row *bucketRow) error {
 		}
 		return r.require(need{action: action, grants: model.ActionConfigure}, r.object)
 	}
-	return cmp.Or(check(row.Tags != "", "PutBucketTagging"), check(row.PublicRead, "PutBucketAcl"),
-		check(row.Ownership != "", "PutBucketOwnershipControls"),
-		check(r.asksForLock(), "PutBucketObjectLockConfiguration"), check(r.asksForLock(), "PutBucketVersioning"))
+	if err := check(row.Tags != "", "PutBucketTagging"); err != nil {
+		return err
+	}
+	if err := check(row.PublicRead, "PutBucketAcl"); err != nil {
+		return err
+	}
+	if err := check(row.Ownership != "", "PutBucketOwnershipControls"); err != nil {
+		return err
+	}
+	if err := check(r.asksForLock(), "PutBucketObjectLockConfiguration"); err != nil {
+		return err
+	}
+	return check(r.asksForLock(), "PutBucketVersioning")
 }
 
 // deleteBucket removes an empty bucket with its uploads and rules, so that a new one starts without them.
@@ -163,7 +173,13 @@ func (r *request) deleteBucket() error {
 		}
 		return s3err.New(http.StatusConflict, "BucketNotEmpty", "%s", text).With("BucketName", r.bucket)
 	}
-	if err := cmp.Or(r.mayDeleteSettings(b), r.checkNoReleases(), r.checkNoStaging()); err != nil {
+	if err := r.mayDeleteSettings(b); err != nil {
+		return err
+	}
+	if err := r.checkNoReleases(); err != nil {
+		return err
+	}
+	if err := r.checkNoStaging(); err != nil {
 		return err
 	}
 	for _, rule := range slices.Backward(rules) {
@@ -183,7 +199,10 @@ func (r *request) deleteBucket() error {
 		return errNoBucket(r.bucket)
 	case model.CodeOf(err) == model.CodePreconditionFailed:
 		_, err = r.readRecord(r.bucket) // it may be gone
-		return cmp.Or(err, error(model.Errorf(model.CodeConflict, "delete bucket", "it has just changed; try again")))
+		if err != nil {
+			return err
+		}
+		return model.Errorf(model.CodeConflict, "delete bucket", "it has just changed; try again")
 	case err == nil: // last, so that a failure leaves no bucket without its encryption
 		err = r.forgetEncryption()
 	}

@@ -129,7 +129,7 @@ func (c *content) begin(algorithm checksum.Algorithm) {
 func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
 	if c.size == 0 { // the store need not read an empty body
 		if _, err := c.Read(make([]byte, 1)); err != io.EOF {
-			return nil, cmp.Or(err, error(s3err.IncompleteBody))
+			return nil, cmp.Or[error](err, s3err.IncompleteBody)
 		}
 	}
 	req.MemoryOwner = c.owner

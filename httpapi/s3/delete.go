@@ -116,7 +116,10 @@ func (r *request) mayDelete(o *object, d deletion) error {
 	if err := r.may(r.op.action, r.op.versionAction, o); err != nil {
 		return err
 	}
-	return cmp.Or(r.enter(o.address, false), r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime))
+	if err := r.enter(o.address, false); err != nil {
+		return err
+	}
+	return r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime)
 }
 
 // deleteObjects removes objects or versions, and reports the outcome of each.

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -139,7 +138,10 @@ func (r *request) addLock(a *attributes) error {
 		return s3err.InvalidRequest("Bucket is missing ObjectLockConfiguration")
 	}
 	a.lock.HoldByAdmin = hold == "ON" && r.isAdmin()
-	return cmp.Or(err, r.checkRetentionOf(a))
+	if err != nil {
+		return err
+	}
+	return r.checkRetentionOf(a)
 }
 
 // checkRetentionOf rejects a new object that asks for a weaker retention than the default of an admin's rule.

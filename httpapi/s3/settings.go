@@ -161,9 +161,16 @@ func (r *request) mayLift(lifts bool, setting string) error {
 // catalog guards its versioning.
 func (r *request) mayDeleteSettings(b *record) error {
 	rule, err := r.encodingRule("/" + r.bucket + "/")
-	return cmp.Or(err, r.mayLift(b.row.GetBlockByAdmin(), "public access block"),
-		r.mayLift(b.row.GetOwnershipByAdmin(), "object ownership"),
-		r.mayLift(rule.GetInherits() && rule.ByAdmin, "default encryption"))
+	if err != nil {
+		return err
+	}
+	if err := r.mayLift(b.row.GetBlockByAdmin(), "public access block"); err != nil {
+		return err
+	}
+	if err := r.mayLift(b.row.GetOwnershipByAdmin(), "object ownership"); err != nil {
+		return err
+	}
+	return r.mayLift(rule.GetInherits() && rule.ByAdmin, "default encryption")
 }
 
 // checkKeyOf rejects a new object that asks for another key than the one in an admin's rule.
@@ -330,7 +337,10 @@ func (r *request) setEncryption(encrypt bool, keyName string) error {
 	}
 	if !r.isAdmin() {
 		rules, err := r.Store.EncodingRules(r.ctx, r.Tenant)
-		if err := cmp.Or(err, encoding.CheckWriter(rules, set)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := encoding.CheckWriter(rules, set); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,10 @@ func findUpload(c *request.Call, op *access.Operation) (*multipart.Upload, error
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(c.DecideEach(), u.Find(c.Context())); err != nil {
+	if err := c.DecideEach(); err != nil {
+		return nil, err
+	}
+	if err := u.Find(c.Context()); err != nil {
 		return nil, err
 	}
 	switch err := c.Authorize(op, access.File, u.Row.Path); {
@@ -140,7 +143,11 @@ func Begin(c *request.Call) error {
 // readBegin returns the path of the file, and the attributes of the record.
 func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 	req = &model.PutRequest{Path: c.Params["path"]}
-	if err := cmp.Or(model.CheckPath(req.Path), parse.CheckWritable(req.Path)); err != nil {
+	err = model.CheckPath(req.Path)
+	if err == nil {
+		err = parse.CheckWritable(req.Path)
+	}
+	if err != nil {
 		return nil, parse.BadQuery("the parameter \"path\": %s", parse.MessageOf(err))
 	}
 	if err := c.Authorize(access.Write, access.File, req.Path); err != nil {
@@ -148,7 +155,10 @@ func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 	}
 	req.Tenant = c.Tenant()
 	size, err := c.BodySize()
-	switch err = cmp.Or(err, files.ReadAttributes(c, req)); {
+	if err == nil {
+		err = files.ReadAttributes(c, req)
+	}
+	switch {
 	case err != nil:
 		return nil, err
 	case size != 0:

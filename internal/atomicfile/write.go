@@ -22,7 +22,8 @@ func Write(target string, fill func(*os.File) error) error {
 	if err = fill(f); err == nil {
 		err = f.Sync()
 	}
-	if err := cmp.Or(err, f.Close()); err != nil {
+	closeErr := f.Close()
+	if err := cmp.Or(err, closeErr); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), target); err != nil {

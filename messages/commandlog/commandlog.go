@@ -50,7 +50,9 @@ func Record(prefix string, run func() int, attach func(*Recorder)) int {
 	code := run()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := cmp.Or(r.err, out.Flush(), file.Close()); err != nil {
+	flushErr := out.Flush()
+	closeErr := file.Close()
+	if err := cmp.Or(r.err, flushErr, closeErr); err != nil {
 		fmt.Fprintln(os.Stderr, "cannot record commands:", err)
 		return 1
 	}
@@ -88,7 +90,9 @@ func (r *Recorder) write(source string, index uint64, cmd proto.Message) {
 		r.logs++
 	}
 	r.last[source] = Entry{Log: last.Log, Index: index}
-	r.err = cmp.Or(r.err, r.encoder.Encode(Entry{Log: last.Log, Index: index, Command: data}))
+	if r.err == nil {
+		r.err = r.encoder.Encode(Entry{Log: last.Log, Index: index, Command: data})
+	}
 }
 
 // Read returns the logs of a recorded file.

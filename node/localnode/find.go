@@ -1,7 +1,6 @@
 package localnode
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -43,9 +42,13 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 			skipped = fmt.Errorf("the secured node in %s %w", dir, ErrStopped)
 		case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		case errors.Is(err, os.ErrPermission):
-			skipped = cmp.Or(skipped, fmt.Errorf("to manage the node in %s, run this command with sudo", dir))
+			if skipped == nil {
+				skipped = fmt.Errorf("to manage the node in %s, run this command with sudo", dir)
+			}
 		case err != nil:
-			skipped = cmp.Or(skipped, fmt.Errorf("%s is ignored: %w", filepath.Join(dir, FileName), err))
+			if skipped == nil {
+				skipped = fmt.Errorf("%s is ignored: %w", filepath.Join(dir, FileName), err)
+			}
 		case server == "", server == n.Server, server == n.Advertised:
 			return n, nil
 		}

@@ -63,7 +63,9 @@ func (s *serving) mover() mover.Config {
 	return mover.Config{
 		Edge: s.client, Asker: s.node.Edge(), Repair: s.node.Local(messages.RepairPath),
 		RetireKeys: func(ctx context.Context) error {
-			return cmp.Or(s.sealer.Rewrap(ctx), s.secrets.keys.RetireUnused(ctx))
+			rewrapErr := s.sealer.Rewrap(ctx)
+			retireErr := s.secrets.keys.RetireUnused(ctx)
+			return cmp.Or(rewrapErr, retireErr)
 		},
 	}
 }

@@ -109,8 +109,10 @@ func (d *Disk) Identity() DiskFile { return *d.file.Load() }
 // Prepare empties tmp/, creates the layout and updates disk.yaml. After an error, the disk may still be readable.
 func (d *Disk) Prepare() error {
 	err := errors.Join(d.FS.MkdirAll(files.TmpDir), emptyTmp(d.FS), d.FS.MkdirAll(files.QuarantineDir))
-	return cmp.Or(d.save(model.Epoch{}, 0),
-		files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared"))
+	if err := d.save(model.Epoch{}, 0); err != nil {
+		return err
+	}
+	return files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared")
 }
 
 // KeepFile writes disk.yaml and its spare again if one was deleted or damaged, if the node's mounts have changed, or

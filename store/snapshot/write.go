@@ -144,7 +144,9 @@ func (w *Writer) Finish() error {
 	if err := w.write(appendBlock(nil, trailerMagic, trailer)); err != nil {
 		return err
 	}
-	err := cmp.Or(w.file.Sync(), w.file.Close())
+	syncErr := w.file.Sync()
+	closeErr := w.file.Close()
+	err := cmp.Or(syncErr, closeErr)
 	w.done = true
 	if err == nil {
 		err = w.fs.Rename(w.tmp, fileName(w.index))

@@ -79,5 +79,6 @@ func (f dirFile) writePages(p []byte, offset int64) (written int, err error) {
 	if errors.Is(err, unix.EINVAL) {
 		err = nil
 	}
-	return written, cmp.Or(err, f.control(func(fd int) error { return setDirect(fd, false) }))
+	resetErr := f.control(func(fd int) error { return setDirect(fd, false) })
+	return written, cmp.Or(err, resetErr)
 }

@@ -154,5 +154,6 @@ func (v *Store) fenced(op string, id model.VolumeID) (*volume, error) {
 }
 
 func closed(f vfs.File, err error) error {
-	return cmp.Or(err, files.Unavailable(f.Close(), "close volume", "a volume cannot be closed"))
+	closeErr := files.Unavailable(f.Close(), "close volume", "a volume cannot be closed")
+	return cmp.Or(err, closeErr)
 }

@@ -242,5 +242,6 @@ func (w *Writer) Close() error {
 			err = v.saveMeta(w.volumes.fs, meta)
 		}
 	}
-	return files.Unavailable(cmp.Or(err, v.endWriter()), op, "volume %d cannot be closed cleanly", v.id)
+	endErr := v.endWriter()
+	return files.Unavailable(cmp.Or(err, endErr), op, "volume %d cannot be closed cleanly", v.id)
 }

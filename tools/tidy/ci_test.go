@@ -16,8 +16,8 @@ func runCI(t *testing.T, stubs map[string]string, command string) (string, error
 	for name, code := range stubs {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+code), 0o755))
 	}
-	cmd := exec.Command("bash", "-ec", `mkdir "$0/.ci"; cp .ci/{run,soak,stage.sh,missing} "$0/.ci"; cp Makefile "$0"
-		cd "$0"; echo true >.ci/tools; chmod +x .ci/tools; `+command, dir)
+	cmd := exec.Command("bash", "-ec", `mkdir "$0/.ci"; cp .ci/{run,soak,quick,stage.sh,missing} "$0/.ci"
+		cp Makefile "$0"; cd "$0"; echo true >.ci/tools; chmod +x .ci/tools; `+command, dir)
 	cmd.Dir, cmd.Env = "../..", []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
 	out, err := cmd.CombinedOutput()
 	return string(out), err

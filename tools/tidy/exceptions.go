@@ -18,6 +18,7 @@ const operatorsYAML = "it reads a YAML file of the operator, who controls the pr
 var exceptions = []exception{
 	{"tools/tidy/references_test.go", []string{"reference"}, "its cases are broken references"},
 	{"tools/tidy/rules_test.go", []string{"reference"}, "its cases name invented documents"},
+	{".ci/docs", []string{"reference"}, "it names the documents that it generates"},
 	{"node/localnode/socket.go", []string{"clock"}, "the command line sets the deadline of a real socket"},
 	{"cmd/tiercel/internal/sweep", []string{"sleep"}, "its time is virtual"},
 	{

@@ -30,7 +30,7 @@ func checkMixedConditions(t *Tree) []Violation {
 func checkAssignments(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.files {
-		if f.generated || f.test {
+		if !isProgram(f) {
 			continue
 		}
 		for node := range ast.Preorder(f.ast) {
@@ -46,6 +46,8 @@ func checkAssignments(t *Tree) []Violation {
 	}
 	return found
 }
+
+func isProgram(f *file) bool { return !f.generated && !f.test }
 
 // statementsOf returns the statements of a block or a case, and nil for other nodes.
 func statementsOf(node ast.Node) []ast.Stmt {
@@ -75,16 +77,17 @@ func isPermutation(a *ast.AssignStmt) bool {
 
 // errorExpression matches the source of expressions that are errors by convention. This package has no type
 // information, so it misses a cmp.Or whose arguments are all calls with other names.
-var errorExpression = regexp.MustCompile(`(^|\.)err$|Err$|\.Error$|\.(Err|Close|Sync|Flush)\(\)$|^(\w+\.)?[cC]heck\w*\(`)
+var errorExpression = regexp.MustCompile(
+	`(^|\.)err$|Err$|\.Error$|\.(Err|Close|Sync|Flush)\(\)$|^(\w+\.)?[cC]heck\w*\(`)
 
-// checkErrorChains reports cmp.Or(err, f()), which looks as if it called f only without an error.
+// checkErrorChains reports cmp.Or(err, f()) outside of tests. It looks as if it called f only without an error.
 func checkErrorChains(t *Tree) []Violation {
 	isError := func(e ast.Expr) bool { return errorExpression.MatchString(types.ExprString(e)) }
 	isCall := func(e ast.Expr) bool {
 		_, ok := e.(*ast.CallExpr)
 		return ok
 	}
-	return inspect(t, isHandwritten, func(f *file, call *ast.CallExpr) string {
+	return inspect(t, isProgram, func(f *file, call *ast.CallExpr) string {
 		pkg, name, _ := f.selected(call.Fun)
 		if pkg != "cmp" || name != "Or" || len(call.Args) < 2 {
 			return ""

@@ -48,7 +48,9 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 		}
 		active := r.jobID(key)
 		r.change(ctx, "drain", cmd, func(ctx *runtime.Context, id uint64, err error) {
-			reply.Error = cmp.Or(reply.Error, messages.FromError(err))
+			if reply.Error == nil {
+				reply.Error = messages.FromError(err)
+			}
 			if j := r.job(cmp.Or(id, active)); j != nil {
 				reply.Jobs = append(reply.Jobs, r.info(ctx.Now(), j))
 			}

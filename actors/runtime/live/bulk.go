@@ -213,7 +213,10 @@ func (n *Node) carry(raw net.Conn, w *wire, bound model.NodeID) error {
 func (n *Node) receiveFrame(from string, bound model.NodeID, w *wire, receiver *bulk.Receiver) error {
 	f := &messages.BulkFrame{}
 	bytes, err := w.read(f)
-	if err := cmp.Or(err, n.checkMember(bound)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := n.checkMember(bound); err != nil {
 		return err
 	}
 	ping := f.Ping

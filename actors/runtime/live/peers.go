@@ -40,7 +40,10 @@ func (n *Node) checkMember(node model.NodeID) error {
 		return nil
 	}
 	rejection, err := status.New(codeRemoved, "the node was removed from the cluster").WithDetails(n.generation())
-	return cmp.Or(err, rejection.Err())
+	if err != nil {
+		return err
+	}
+	return rejection.Err()
 }
 
 func (n *Node) generation() *messages.Superseded {

@@ -164,5 +164,6 @@ func (c *batchedConn) batch(write func() error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pending = nil
-	return cmp.Or(err, buffer.Flush())
+	flushErr := buffer.Flush()
+	return cmp.Or(err, flushErr)
 }

@@ -39,7 +39,9 @@ func (c *State) receiveFile(e core.Entry, file *messages.FileAttributes) *messag
 	if e.Cmd.GetComposeFile() != nil {
 		charge = quota.Usage{Bytes: quota.ChargeMeta(file.Meta)} // its parts count already
 	}
-	if refused := cmp.Or(c.checkRoom(l, incoming, local, charge), c.checkTombstones(l, file.Path)); refused != nil {
+	noRoom := c.checkRoom(l, incoming, local, charge)
+	tombstonesFull := c.checkTombstones(l, file.Path)
+	if refused := cmp.Or(noRoom, tombstonesFull); refused != nil {
 		return refused
 	}
 	res := c.ApplyLocal(e)

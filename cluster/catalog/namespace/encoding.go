@@ -76,8 +76,11 @@ func (c *State) holdEncoding(set *messages.SetEncoding, next []*messages.Encodin
 		}
 		return true
 	})
-	refused := cmp.Or(c.CheckShare("encoding rules", len(held), encoding.MaxRules),
-		c.CheckShare("bytes of prefixes and key names in encoding rules", encoding.Bytes(held), encoding.MaxRuleBytes))
+	refused := c.CheckShare("encoding rules", len(held), encoding.MaxRules)
+	if refused == nil {
+		refused = c.CheckShare("bytes of prefixes and key names in encoding rules", encoding.Bytes(held),
+			encoding.MaxRuleBytes)
+	}
 	if refused == nil && changed.Erasure != 0 && !set.OnlyEncryption {
 		chosen := slices.DeleteFunc(held, (*messages.EncodingRule).GetInherits)
 		refused = c.CheckShare("erasure schemes", len(encoding.Schemes(chosen)), encoding.MaxSchemes)

@@ -139,7 +139,8 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 		return refusal.New("record_moved")
 	}
 	_, refused := c.CheckExtents([]*messages.Extent{m.To}, v.Row.Tier)
-	if refused = cmp.Or(refused, c.CheckKey(m.To)); refused != nil {
+	retiredKey := c.CheckKey(m.To)
+	if refused = cmp.Or(refused, retiredKey); refused != nil {
 		return refused
 	}
 	old, target := c.describe(from, owner).Extent, c.VolumeByID[m.To.Volume].Row

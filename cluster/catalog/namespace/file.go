@@ -1,8 +1,6 @@
 package namespace
 
 import (
-	"cmp"
-
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/refusal"
@@ -37,7 +35,10 @@ func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandRe
 	in := c.ArrivalOf(e, guard.Write, file, old)
 	in.Extents = put.Extents
 	admitted, refused := c.AdmitFile(e, in)
-	if refused = cmp.Or(refused, CheckSize(file, held)); refused != nil {
+	if refused == nil {
+		refused = CheckSize(file, held)
+	}
+	if refused != nil {
 		return refused
 	}
 	return c.ReplaceFile(e, admitted, file, old, c.RowWith(e, file, put.Extents))

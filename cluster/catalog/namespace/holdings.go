@@ -175,5 +175,7 @@ func (c *State) CheckPending(tenant, holder string, more quota.Usage) *messages.
 		return nil
 	}
 	most := quota.MaxPending(c.TenantByName[tenant].Row)
-	return cmp.Or(check(pendingBytes, more.Bytes, most.Bytes), check(pendingFiles, more.Files, most.Files))
+	tooManyBytes := check(pendingBytes, more.Bytes, most.Bytes)
+	tooManyFiles := check(pendingFiles, more.Files, most.Files)
+	return cmp.Or(tooManyBytes, tooManyFiles)
 }

@@ -140,7 +140,10 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", sourceOf(a))
 	}
 	a.Release.Id = release.ID(a.Release)
-	refused := cmp.Or(checkExpected(m, a.Release), c.checkCurrent(m), c.CheckBindings(m.Tenant, a.Release))
+	unexpected := checkExpected(m, a.Release)
+	notCurrent := c.checkCurrent(m)
+	idTaken := c.CheckBindings(m.Tenant, a.Release)
+	refused := cmp.Or(unexpected, notCurrent, idTaken)
 	if refused != nil {
 		return refused
 	}

@@ -21,7 +21,9 @@ func baseOf(a *activation) string { return release.FilesDir(a.Request.Directory,
 // beginCommit chooses the base of a commit, and stores its deletions. The activation must start if it returns nil.
 func (c *State) beginCommit(a *activation, deleted release.Deletions) *messages.CommandResult {
 	m := a.Request
-	if refused := cmp.Or(c.checkCanStart(a), c.checkCurrent(m)); refused != nil {
+	cannotStart := c.checkCanStart(a)
+	notCurrent := c.checkCurrent(m)
+	if refused := cmp.Or(cannotStart, notCurrent); refused != nil {
 		return refused
 	}
 	own := DirKey(m.Tenant, m.Directory)

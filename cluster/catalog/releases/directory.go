@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 
@@ -40,7 +39,10 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 			return refusal.New("long_path", "path", moves[i].From)
 		}
 		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) { // it could even be within the source
-			return cmp.Or(c.CheckStagingOpen(m.Tenant, moves[i].To), refusal.New("bad_path"))
+			if closed := c.CheckStagingOpen(m.Tenant, moves[i].To); closed != nil {
+				return closed
+			}
+			return refusal.New("bad_path")
 		}
 		admitted[i], refused = c.AdmitFile(e, namespace.CopyArrival(guard.Move, m.Tenant, moves[i].To, f.Row))
 		if refused != nil {

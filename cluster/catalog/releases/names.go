@@ -11,9 +11,11 @@ import (
 
 // checkNewName returns a refusal unless the directory of a command can get a further release with its name.
 func (c *State) checkNewName(m *messages.ChangeRelease) *messages.CommandResult {
-	refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Name, never),
-		c.checkFirstRelease(m.Tenant, m.Directory, m.UpstreamFiles > 0), c.checkImport(m),
-		c.checkReuse(m, m.Name, false))
+	inUse := c.checkUnused(m.Tenant, m.Directory, m.Name, never)
+	badFirstRelease := c.checkFirstRelease(m.Tenant, m.Directory, m.UpstreamFiles > 0)
+	badImport := c.checkImport(m)
+	usedBefore := c.checkReuse(m, m.Name, false)
+	refused := cmp.Or(inUse, badFirstRelease, badImport, usedBefore)
 	if refused != nil {
 		return refused
 	}
@@ -47,5 +49,8 @@ func (c *State) checkAnnounced(m *messages.ChangeRelease) *messages.CommandResul
 	case c.NamedRelease(m.Tenant, m.Directory, m.Name) != nil:
 		return refusal.New("name_exists", "release", m.Name)
 	}
-	return cmp.Or(c.checkNewName(m), c.checkBranch(m, nil), c.checkCurrent(m))
+	badName := c.checkNewName(m)
+	badBranch := c.checkBranch(m, nil)
+	notCurrent := c.checkCurrent(m)
+	return cmp.Or(badName, badBranch, notCurrent)
 }

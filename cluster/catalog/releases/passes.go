@@ -141,7 +141,9 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		case known.Current:
 			return c.checkRequestedRefs(a, known)
 		}
-		return cmp.Or(c.checkCurrent(m), c.checkRequestedRefs(a, known))
+		notCurrent := c.checkCurrent(m)
+		badRefs := c.checkRequestedRefs(a, known)
+		return cmp.Or(notCurrent, badRefs)
 	}
 	a.Release = &messages.Release{
 		Directory: m.Directory, Name: m.Name, Keep: m.Keep, Message: m.Message, Author: m.Author, PushedTo: m.Branch,
@@ -167,7 +169,9 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		}
 		return nil
 	}
-	if refused := cmp.Or(c.checkName(m, known), c.checkRequestedRefs(a, known)); refused != nil {
+	badName := c.checkName(m, known)
+	badRefs := c.checkRequestedRefs(a, known)
+	if refused := cmp.Or(badName, badRefs); refused != nil {
 		return refused
 	}
 	if grows(a) {

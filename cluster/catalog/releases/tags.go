@@ -137,7 +137,8 @@ func (c *State) checkRefChange(m *messages.ChangeRelease) (*messages.Release, *m
 		return r, cmp.Or(c.checkBranch(m, r), refused)
 	}
 	if c.Binding(m.Tenant, m.Directory, ref) == nil {
-		refused = cmp.Or(refused, c.CheckHolding(m.Tenant, table.Bindings.Prefix, 1))
+		overLimit := c.CheckHolding(m.Tenant, table.Bindings.Prefix, 1)
+		refused = cmp.Or(refused, overLimit)
 	}
 	return r, cmp.Or(c.checkTags(m, r, m.Tag), refused)
 }
@@ -171,7 +172,9 @@ func (c *State) checkRequestedRefs(a *activation, known *messages.Release) *mess
 	if taken > maxTakenTags {
 		return refusal.New("tags_contested")
 	}
-	return cmp.Or(c.checkTags(m, known, m.Tags...), c.checkBranch(m, known))
+	badTags := c.checkTags(m, known, m.Tags...)
+	badBranch := c.checkBranch(m, known)
+	return cmp.Or(badTags, badBranch)
 }
 
 // takeRefs removes the refs that an activation requests from all other releases.
@@ -212,7 +215,8 @@ func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags .
 		}
 		refused := c.checkUnused(m.Tenant, m.Directory, tag, yields)
 		if len(c.Tagged(m.Tenant, m.Directory, tag)) == 0 {
-			refused = cmp.Or(refused, c.checkReuse(m, tag, false))
+			usedBefore := c.checkReuse(m, tag, false)
+			refused = cmp.Or(refused, usedBefore)
 		}
 		if refused != nil {
 			return refused
@@ -232,9 +236,12 @@ func (c *State) checkBranch(m *messages.ChangeRelease, r *messages.Release) *mes
 	case hasRef(c.head(m), m):
 		return nil
 	}
-	refused := cmp.Or(c.checkUnused(m.Tenant, m.Directory, m.Branch, never), c.checkReuse(m, m.Branch, true))
+	inUse := c.checkUnused(m.Tenant, m.Directory, m.Branch, never)
+	usedBefore := c.checkReuse(m, m.Branch, true)
+	refused := cmp.Or(inUse, usedBefore)
 	if c.lacksBranchBinding(m.Tenant, m.Directory, m.Branch) {
-		refused = cmp.Or(refused, c.CheckHolding(m.Tenant, table.Bindings.Prefix, 1))
+		overLimit := c.CheckHolding(m.Tenant, table.Bindings.Prefix, 1)
+		refused = cmp.Or(refused, overLimit)
 	}
 	return refused
 }

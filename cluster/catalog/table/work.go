@@ -4,6 +4,9 @@ package table
 //
 // Cached rows are not counted, so the work of a command does not depend on batches or restarts. All voters count the
 // same, and a rule may therefore stop when the budget is exhausted.
+//
+// This makes the lookups of a rule part of the format. Where a rule runs several checks and then takes the first
+// refusal with cmp.Or, skipping the later checks would change the work, and could need a version gate.
 type Work struct {
 	Rows  int // lookups, seeks, writes, and rows that a scan has passed
 	Bytes int // of their keys and values

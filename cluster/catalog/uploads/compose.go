@@ -46,7 +46,8 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	}
 	old := c.FileAt(namespace.FileKey(file.Tenant, file.Path))
 	s, refused := c.lastStep(e, u, m)
-	if refused = cmp.Or(refused, c.CheckReplace(file, old, u.charged)); refused != nil {
+	cannotReplace := c.CheckReplace(file, old, u.charged)
+	if refused = cmp.Or(refused, cannotReplace); refused != nil {
 		return refused
 	}
 	in := c.ArrivalOf(e, guard.Compose, file, old)
@@ -76,7 +77,8 @@ func (c *State) joinParts(e core.Entry, u *multipart, m *messages.ComposeFile) *
 	for _, p := range m.Parts {
 		more = more.Minus(quota.Charged(table.Parts.Get(c, u.partName(p.GetName()))))
 	}
-	if refused = cmp.Or(refused, c.CheckQuota(u.tenant, more)); refused != nil {
+	overQuota := c.CheckQuota(u.tenant, more)
+	if refused = cmp.Or(refused, overQuota); refused != nil {
 		return refused
 	}
 	row := c.takeAssembly(u, s, c.NewRow(e, m.File))

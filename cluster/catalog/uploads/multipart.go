@@ -117,8 +117,9 @@ func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messa
 	if old := table.Multiparts.Get(c, name); old != nil {
 		return refusal.New("precondition", "current_version", refusal.Decimal(old.File.Version))
 	}
-	refused := cmp.Or(c.CheckRequestedTier(file.Tenant, file.TierAsked),
-		c.CheckPending(m.Tenant, c.Principal, c.ChargeFor(file)))
+	badTier := c.CheckRequestedTier(file.Tenant, file.TierAsked)
+	overQuota := c.CheckPending(m.Tenant, c.Principal, c.ChargeFor(file))
+	refused := cmp.Or(badTier, overQuota)
 	if refused != nil {
 		return refused
 	}

@@ -31,7 +31,9 @@ func (c *State) PutFileOrPart(e core.Entry, put *messages.PutFile) *messages.Com
 	if refused != nil {
 		return refused
 	}
-	refused = cmp.Or(c.CheckPartEncryption(put.File, put.Extents), namespace.CheckSize(put.File, held))
+	badEncryption := c.CheckPartEncryption(put.File, put.Extents)
+	wrongSize := namespace.CheckSize(put.File, held)
+	refused = cmp.Or(badEncryption, wrongSize)
 	if refused != nil {
 		return refused
 	}
@@ -85,10 +87,13 @@ func (c *State) checkPart(file *messages.FileAttributes) (*multipart, *messages.
 		return nil, refusal.BadField("part")
 	}
 	old := table.Parts.Get(c, u.partName(file.Part.Part))
-	return u, cmp.Or(namespace.CheckConditions(file.Conditions, old), c.CheckRequestedTier(file.Tenant, file.TierAsked),
-		u.checkEncryption(file), c.CheckStagingOpen(u.tenant, u.Path),
-		c.CheckPending(file.Tenant, c.Holder(table.PrefixMultipart+u.name),
-			c.ChargeFor(file).Minus(quota.Charged(old))))
+	unmetCondition := namespace.CheckConditions(file.Conditions, old)
+	badTier := c.CheckRequestedTier(file.Tenant, file.TierAsked)
+	badEncryption := u.checkEncryption(file)
+	stagingClosed := c.CheckStagingOpen(u.tenant, u.Path)
+	overQuota := c.CheckPending(file.Tenant, c.Holder(table.PrefixMultipart+u.name),
+		c.ChargeFor(file).Minus(quota.Charged(old)))
+	return u, cmp.Or(unmetCondition, badTier, badEncryption, stagingClosed, overQuota)
 }
 
 // storePart stores a part in place of an earlier one of its name, and saves the upload.

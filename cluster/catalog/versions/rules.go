@@ -47,7 +47,9 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case set.KeepSeconds > model.MaxKeepSeconds:
 		return refusal.TooLarge("keep_seconds", model.MaxKeepSeconds)
 	}
-	switch refused := cmp.Or(c.checkLockRule(set), c.checkGuard(set)); {
+	badLock := c.checkLockRule(set)
+	guarded := c.checkGuard(set)
+	switch refused := cmp.Or(badLock, guarded); {
 	case refused != nil:
 		return refused
 	case set.State == messages.VersioningState_VERSIONING_OFF:

@@ -148,8 +148,9 @@ func checkElements(d *xml.Decoder, parent string) error {
 
 func (r *Rule) check() (err error) {
 	days := func(name string, n *int64, least int64) {
-		if most := int64(model.MaxKeepSeconds / daySeconds); n == nil || *n < least || *n > most {
-			err = cmp.Or(err, badRule("%s must be a number from %d to %d", name, least, most))
+		most := int64(model.MaxKeepSeconds / daySeconds)
+		if err == nil && (n == nil || *n < least || *n > most) {
+			err = badRule("%s must be a number from %d to %d", name, least, most)
 		}
 	}
 	switch {

@@ -34,7 +34,11 @@ func (c *Client) PutBatch(ctx context.Context, req *model.BatchRequest, answer B
 		denied: make(map[model.Tier]error), paths: make(map[string]struct{}),
 	}
 	defer b.abandon()
-	return cmp.Or(b.read(), b.flush(), b.awaitAll()) // items that were read before an error are stored and answered
+	// The items that were read before an error are still stored and answered, so all three steps run.
+	readErr := b.read()
+	flushErr := b.flush()
+	awaitErr := b.awaitAll()
+	return cmp.Or(readErr, flushErr, awaitErr)
 }
 
 // batching is a batch on its way from the client to the gateway.
@@ -315,7 +319,8 @@ func (g *group) writes(tenant string) []write {
 // awaitAll waits for all groups in flight.
 func (b *batching) awaitAll() (err error) {
 	for len(b.underWay) > 0 {
-		err = cmp.Or(err, b.await())
+		awaitErr := b.await()
+		err = cmp.Or(err, awaitErr)
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package links
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -123,8 +122,11 @@ func (l *lane) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte
 	offered := slices.DeleteFunc(slices.Clone(entries), (*messages.LinkEntry).GetWithheld)
 	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: offered}}}
 	verdicts, err := l.complete(ctx, l.to, offer)
-	if err != nil || len(verdicts) != len(offered) {
-		return nil, cmp.Or(err, errMalformed())
+	if err != nil {
+		return nil, err
+	}
+	if len(verdicts) != len(offered) {
+		return nil, errMalformed()
 	}
 	for i, e := range entries {
 		if e.GetWithheld() {

@@ -46,11 +46,17 @@ func (s *Service) verifyParts(ctx context.Context, u upload, parts multipart.Par
 	case err != nil && (ctx.Err() != nil || model.CodeOf(err) == model.CodeNoMaster):
 		return err
 	case err != nil:
-		return cmp.Or(u.Abort(ctx), conflict("its parts cannot be read, and will be sent again: %s", reason(err)))
+		if err := u.Abort(ctx); err != nil {
+			return err
+		}
+		return conflict("its parts cannot be read, and will be sent again: %s", reason(err))
 	case sum == nil:
 		return errHashing
 	case !bytes.Equal(sum, stated):
-		return cmp.Or(u.Abort(ctx), conflict("its parts have another SHA-256, and will be sent again"))
+		if err := u.Abort(ctx); err != nil {
+			return err
+		}
+		return conflict("its parts have another SHA-256, and will be sent again")
 	}
 	return nil
 }

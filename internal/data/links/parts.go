@@ -75,8 +75,10 @@ func (s *Service) linked(
 	if err != nil {
 		return nil, err
 	}
-	if drops, err := s.lockCheck(ref).drops(ctx, entry); err != nil || drops {
-		return nil, cmp.Or(err, conflict(noLock))
+	if drops, err := s.lockCheck(ref).drops(ctx, entry); err != nil {
+		return nil, err
+	} else if drops {
+		return nil, conflict(noLock)
 	}
 	return page.Entries[0], nil
 }
@@ -100,7 +102,8 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 	}
 	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
 	_, others, end := u.chain(stored)
-	return end, holdIfEnded(cmp.Or(err, u.Remove(ctx, others)))
+	removeErr := u.Remove(ctx, others)
+	return end, holdIfEnded(cmp.Or(err, removeErr))
 }
 
 // holdIfEnded turns the end of an upload into a conflict, which concerns only its file.
@@ -120,8 +123,10 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	if err != nil {
 		return err
 	}
-	if policies, err := s.denials(ctx, ref); err != nil || policies.denyChange(entry) {
-		return cmp.Or(err, conflict(changeDenied))
+	if policies, err := s.denials(ctx, ref); err != nil {
+		return err
+	} else if policies.denyChange(entry) {
+		return conflict(changeDenied)
 	}
 	u := s.upload(ref, entry)
 	_, err = u.Complete(ctx, multipart.Completion{
@@ -149,7 +154,10 @@ func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined mult
 	case size < u.entry.Row.SizeBytes:
 		return nil, conflict("parts of it are missing, and will be sent again")
 	case size != u.entry.Row.SizeBytes || crc != u.entry.Row.Crc32C:
-		return nil, cmp.Or(u.Abort(ctx), conflict("its parts are damaged, and will be sent again"))
+		if err := u.Abort(ctx); err != nil {
+			return nil, err
+		}
+		return nil, conflict("its parts are damaged, and will be sent again")
 	case len(chain) <= partsPerCompose:
 		return chain, nil
 	}

@@ -51,8 +51,11 @@ func (m *Mirror) storeListing(
 ) (_ *messages.Release, err error) {
 	service, dir := m.releases(req.Tenant), req.Repo.Directory()
 	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns { // the listing may have taken minutes
-		return nil, cmp.Or[error](err, model.Errorf(model.CodePermissionDenied, op,
-			"%s has received local content, so it is not mirrored", dir))
+		if err != nil {
+			return nil, err
+		}
+		return nil, model.Errorf(model.CodePermissionDenied, op,
+			"%s has received local content, so it is not mirrored", dir)
 	}
 	if err := m.checkAddresses(ctx, req.Tenant, dir); err != nil {
 		return nil, err
@@ -119,7 +122,8 @@ func (c *Commit) startPublishing() {
 		if r, _ := c.m.release(ctx, c.req, c.ID); r.Partial() {
 			c.m.env.Sleep(ctx, time.Duration(r.Files)*pausePerFile)
 		}
-		return struct{}{}, cmp.Or(err, service.DiscardIfEmpty(ctx, c.area()))
+		discardErr := service.DiscardIfEmpty(ctx, c.area())
+		return struct{}{}, cmp.Or(err, discardErr)
 	})
 }
 

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -101,9 +100,12 @@ func (r *Reader) open(ctx context.Context) error {
 func (r *Reader) fetch(ctx context.Context) error {
 	if m, req := r.c.m, r.c.req; !r.owned {
 		if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns || !m.forwards(req) {
-			return cmp.Or[error](err, model.Errorf(model.CodeConflict, op,
+			if err != nil {
+				return err
+			}
+			return model.Errorf(model.CodeConflict, op,
 				"%s has not been fetched, and this node does not fetch %s; see --hub-allow", r.file.Path, req.Repo).
-				With(model.DetailReason, model.ReasonPartlyMirrored))
+				With(model.DetailReason, model.ReasonPartlyMirrored)
 		}
 		r.owned = true
 	}
@@ -195,7 +197,10 @@ func (r *Reader) Send(write func([]byte) error) (err error) {
 		send(nil, math.MaxInt, 0)
 		err = nil
 	}
-	return cmp.Or(err, context.Cause(ctx))
+	if err != nil {
+		return err
+	}
+	return context.Cause(ctx)
 }
 
 // Close ends the read-ahead.

@@ -173,7 +173,7 @@ func (c *Commit) download(ctx context.Context, d download, file upstream.File) e
 	attributes.Meta = map[string]string{upstream.MetaID: file.Sum, multipart.MetaUpload: uploadID(u)}
 	attributes.Digests = messages.DigestsOf(model.Digests{SHA256: sum})
 	if _, err = u.Join(ctx, attributes, parts); multipart.LostPart(err) != 0 {
-		return cmp.Or(err, u.Abort(ctx))
+		_ = u.Abort(ctx) // the caller must learn of the lost part, whether or not this succeeds
 	}
 	return err
 }
@@ -185,7 +185,8 @@ func (c *Commit) hashStored(ctx context.Context, u *multipart.Upload, hash io.Wr
 		content, err := c.openPart(ctx, u, part, 0)
 		if err == nil {
 			_, err = io.Copy(hash, content)
-			err = cmp.Or(err, content.Close())
+			closeErr := content.Close()
+			err = cmp.Or(err, closeErr)
 		}
 		if part.Path != multipart.PartName(int32(i+1)) || model.CodeOf(err) == model.CodeCorrupt {
 			return nil, cmp.Or(u.Abort(ctx), multipart.ErrNoUpload)

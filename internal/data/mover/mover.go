@@ -180,7 +180,10 @@ func (m *mover) grant(ctx context.Context, bytes uint64) (uint64, error) {
 			AnyNode: true,
 		})
 		granted, _ := reply.(*messages.BandwidthGranted)
-		if err = cmp.Or(err, granted.GetError().Err("wait for bandwidth")); err == nil {
+		if err == nil {
+			err = granted.GetError().Err("wait for bandwidth")
+		}
+		if err == nil {
 			return granted.GetBytes(), nil
 		}
 		// The limit is used up for long, or the job's actor is about to stop this run.

@@ -68,12 +68,17 @@ func (r rewrite) move(ctx context.Context, cursor string) (next string, err erro
 	}
 	unreadable, err := r.rewriteRecords(ctx, due)
 	r.state.Walk.AwaitsSpace = lacksSpace(err)
-	if err = cmp.Or(err, ctx.Err()); err != nil {
+	if err != nil {
+		return "", err
+	}
+	if err = ctx.Err(); err != nil {
 		return "", err
 	}
 	errorOf := func(f *messages.FileRecords) (err error) {
 		for _, e := range f.Extents {
-			err = cmp.Or(err, unreadable[e.RecordID()])
+			if err == nil {
+				err = unreadable[e.RecordID()]
+			}
 		}
 		return err
 	}

@@ -131,8 +131,11 @@ func (u *Upload) discard(ctx context.Context, parts Parts, why string, bad func(
 	if len(parts) == 0 {
 		return nil
 	}
-	return cmp.Or[error](u.Remove(ctx, parts), model.Errorf(model.CodeConflict, "complete upload",
-		"the part %s %s, and must be sent again", parts[0].Path, why).With(detailLost, parts[0].Path))
+	if err := u.Remove(ctx, parts); err != nil {
+		return err
+	}
+	return model.Errorf(model.CodeConflict, "complete upload",
+		"the part %s %s, and must be sent again", parts[0].Path, why).With(detailLost, parts[0].Path)
 }
 
 // compose logs a ComposeFile, after the steps that assemble parts with many extents. It returns ErrReplaced if another

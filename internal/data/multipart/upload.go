@@ -137,7 +137,13 @@ func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest
 		req.Encryption = u.Row.File.Encryption.Request()
 	}
 	reply, err := u.Store.Put(ctx, req)
-	return reply.GetRow(), orNoUpload(cmp.Or(err, reply.GetError().Err("put"), reply.GetResult().Err("put")))
+	if err == nil {
+		err = reply.GetError().Err("put")
+	}
+	if err == nil {
+		err = reply.GetResult().Err("put")
+	}
+	return reply.GetRow(), orNoUpload(err)
 }
 
 // SharePart is PutPart for content that a file has already. It copies nothing.

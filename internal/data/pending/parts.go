@@ -1,7 +1,6 @@
 package pending
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding"
@@ -69,7 +68,10 @@ func (o Objects) begin(ctx context.Context, l Layout) (*multipart.Upload, error)
 		return u, err
 	}
 	status, err := o.Store.Cluster(ctx)
-	if err = cmp.Or(err, o.Open(ctx)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err = o.Open(ctx); err != nil {
 		return nil, err
 	}
 	req := &model.PutRequest{Path: o.Path(l.ID)}
@@ -205,5 +207,8 @@ func resume(value string, hashedBytes int64) (hash.Hash, error) {
 	state := slices.Concat([]byte(stateMagic), words, make([]byte, sha256.BlockSize))
 	state = binary.BigEndian.AppendUint64(state, uint64(hashedBytes))
 	sum := sha256.New()
-	return sum, cmp.Or(err, sum.(encoding.BinaryUnmarshaler).UnmarshalBinary(state))
+	if err != nil {
+		return sum, err
+	}
+	return sum, sum.(encoding.BinaryUnmarshaler).UnmarshalBinary(state)
 }

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -93,7 +92,8 @@ func (all *Disks) add(dir *datadir.Dir, open OpenPath, path string) error {
 	}
 	locked, err := dir.OpenDisk(fs)
 	if err != nil {
-		return cmp.Or(err, fs.Close())
+		_ = fs.Close() // the first error matters
+		return err
 	}
 	d := &Disk{DiskFile: locked.Identity(), Path: path, FS: fs, lock: locked}
 	outdated := func(k datadir.KnownDisk) bool {
@@ -105,7 +105,9 @@ func (all *Disks) add(dir *datadir.Dir, open OpenPath, path string) error {
 		d.Volumes, _, err = volume.Open(fs, volume.Options{})
 	}
 	if err != nil {
-		return cmp.Or(err, locked.Close(), fs.Close())
+		_ = locked.Close() // the first error matters
+		_ = fs.Close()
+		return err
 	}
 	all.Open = append(all.Open, d)
 	return nil

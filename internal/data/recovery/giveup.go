@@ -207,7 +207,9 @@ func (k *fileSaver) tenants(from uint64) error {
 	for _, t := range tenants {
 		k.buckets(t.Name)
 		k.releases(t.Name)
-		if err := cmp.Or(k.tenant(t.Name, from), k.uploads(t.Name, from)); err != nil {
+		filesErr := k.tenant(t.Name, from)
+		uploadsErr := k.uploads(t.Name, from)
+		if err := cmp.Or(filesErr, uploadsErr); err != nil {
 			return model.Errorf(model.CodeOf(err), "keep forgotten files",
 				"the files of %s that only this log knows cannot be kept in %s: %w", t.Name, k.dir, err)
 		}

@@ -129,7 +129,8 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	if err = w.Reset(index, term); err == nil {
 		err = w.Append(&wal.HardState{Term: term, Commit: index}, nil, true)
 	}
-	if err = cmp.Or(err, w.Close()); err != nil {
+	closeErr := w.Close()
+	if err = cmp.Or(err, closeErr); err != nil {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {

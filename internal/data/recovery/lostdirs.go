@@ -22,7 +22,8 @@ func groupDisks(opt Options) (nodes []namedDisks, _ error) {
 		fs, err := opt.OpenDisk(path)
 		if err == nil {
 			content, err = datadir.ExamineDisk(fs)
-			err = cmp.Or(err, fs.Close())
+			closeErr := fs.Close()
+			err = cmp.Or(err, closeErr)
 		}
 		if err != nil {
 			return nil, diskError(path, err)

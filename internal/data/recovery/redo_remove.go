@@ -177,7 +177,9 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 	if r.copying {
 		return nil
 	}
-	return cmp.Or(r.removeUploads(ctx, tenant), r.removeBuckets(ctx, tenant))
+	uploadsErr := r.removeUploads(ctx, tenant)
+	bucketsErr := r.removeBuckets(ctx, tenant)
+	return cmp.Or(uploadsErr, bucketsErr)
 }
 
 // removeOne deletes one version of a file, unless its content is still needed: by a file that waits for room, or by a

@@ -2,7 +2,6 @@ package upstream
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -157,11 +156,16 @@ func ReadListing(listing io.Reader, repo mirroring.Repo, limit int) (files []Fil
 	lines := bufio.NewScanner(listing)
 	for previous := ""; lines.Scan(); {
 		var f File
-		if err := cmp.Or(lines.Err(), decode.Small.JSON(lines.Bytes(), &f)); err != nil {
+		if err := lines.Err(); err != nil {
 			return nil, err
 		}
-		if err := f.check(repo); err != nil || f.Path <= previous || len(files) == limit {
-			return nil, cmp.Or(err, invalid("the listing is too long, or not sorted"))
+		if err := decode.Small.JSON(lines.Bytes(), &f); err != nil {
+			return nil, err
+		}
+		if err := f.check(repo); err != nil {
+			return nil, err
+		} else if f.Path <= previous || len(files) == limit {
+			return nil, invalid("the listing is too long, or not sorted")
 		}
 		files, previous = append(files, f), f.Path
 	}

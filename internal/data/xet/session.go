@@ -2,7 +2,6 @@ package xet
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -104,7 +103,9 @@ func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 		return err
 	}
 	reply, err := area.Store.Copy(ctx, area.Tenant, from, to, false)
-	err = cmp.Or(err, reply.GetResult().Err("copy"))
+	if err == nil {
+		err = reply.GetResult().Err("copy")
+	}
 	if model.CodeOf(err) == model.CodeConflict { // an earlier copy is only one of its causes
 		if _, earlier := openSource(ctx, area, to); model.CodeOf(earlier) != model.CodeNotFound {
 			return earlier

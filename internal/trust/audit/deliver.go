@@ -82,7 +82,8 @@ func (l *Log) deliver(ctx context.Context, send Collector, sent map[string]int64
 	}
 	if progress {
 		text, _ := json.Marshal(sent) // a map of numbers
-		failure = cmp.Or(failure, atomicfile.Replace(filepath.Join(l.dir, deliveredName), append(text, '\n'), 0o600))
+		saveErr := atomicfile.Replace(filepath.Join(l.dir, deliveredName), append(text, '\n'), 0o600)
+		failure = cmp.Or(failure, saveErr)
 	}
 	l.report(notDelivered, failure)
 	return more, failure

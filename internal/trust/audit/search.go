@@ -93,7 +93,10 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 			}
 			return found.Next == 0
 		})
-		if err = cmp.Or(err, ctx.Err()); err != nil {
+		if err != nil {
+			return page{}, err
+		}
+		if err = ctx.Err(); err != nil {
 			return page{}, err
 		}
 		all.merge(found, q.Limit)

@@ -1,7 +1,6 @@
 package certs
 
 import (
-	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -255,7 +254,10 @@ func (l *Live) verifyNode(state tls.ConnectionState) error {
 	if len(state.PeerCertificates) == 0 {
 		return model.Errorf(model.CodeUnauthenticated, "verify a peer", "it has no certificate")
 	}
-	return cmp.Or(checkMark(state.PeerCertificates[0]), l.stillTrusts(state))
+	if err := checkMark(state.PeerCertificates[0]); err != nil {
+		return err
+	}
+	return l.stillTrusts(state)
 }
 
 // stillTrusts returns an error unless a chain that a handshake has verified is valid now, and ends at a current

@@ -32,7 +32,8 @@ func WriteTmp(fsys vfs.FS, tmp string, data []byte) error {
 	if _, err = f.WriteAt(data, 0); err == nil {
 		err = f.Sync()
 	}
-	if err = cmp.Or(err, f.Close()); err != nil {
+	closeErr := f.Close()
+	if err = cmp.Or(err, closeErr); err != nil {
 		// Free the space now. If that fails, the next start removes the file.
 		return errors.Join(err, IgnoreMissing(fsys.Remove(tmp)))
 	}

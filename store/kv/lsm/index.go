@@ -272,7 +272,9 @@ func (x *index) commit(batch *pebble.Batch) {
 	}
 	written := batch.Len()
 	x.batch = nil
-	x.check(cmp.Or(batch.Commit(pebble.NoSync), batch.Close()))
+	commitErr := batch.Commit(pebble.NoSync)
+	closeErr := batch.Close()
+	x.check(cmp.Or(commitErr, closeErr))
 	x.version++
 	x.throttle(written)
 }

@@ -41,7 +41,8 @@ func WithScratch(tables []string, fn func(*Scratch) error) (err error) {
 	}
 	for _, dir := range s.dirs {
 		_ = dir.Close() // its content no longer matters
-		err = cmp.Or(err, os.RemoveAll(dir.opt.Path))
+		removeErr := os.RemoveAll(dir.opt.Path)
+		err = cmp.Or(err, removeErr)
 	}
 	return err
 }

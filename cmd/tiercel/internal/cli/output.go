@@ -74,7 +74,10 @@ func Stream[T any](
 	c *Call, items iter.Seq2[T, error], limit int64, header string, format func(T) (any, string),
 ) (n int64, err error) {
 	out := bufio.NewWriter(c)
-	defer func() { err = cmp.Or(err, out.Flush()) }()
+	defer func() {
+		flushErr := out.Flush()
+		err = cmp.Or(err, flushErr)
+	}()
 	for item, err := range items {
 		if err != nil {
 			return n, err

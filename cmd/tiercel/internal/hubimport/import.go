@@ -101,9 +101,11 @@ func (m *importer) readReleases(ctx context.Context) error {
 		}
 	}
 	if m.current.ID == "" && (len(m.releases) == 0 || m.becomesMain()) {
-		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); holds || err != nil {
-			return cmp.Or(err, fmt.Errorf("the import would replace the files in %s; delete them, "+
-				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir))
+		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); err != nil {
+			return err
+		} else if holds {
+			return fmt.Errorf("the import would replace the files in %s; delete them, "+
+				"or keep them with 'tiercel release publish %[1]s NAME'", m.dir)
 		}
 	}
 	return nil

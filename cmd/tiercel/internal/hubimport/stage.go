@@ -129,7 +129,9 @@ func (m *importer) verify(ctx context.Context, f *upstream.File, w io.Writer) er
 	verifier := f.NewVerifier()
 	for at := int64(0); at < f.Size && err == nil; at += f.PartBytes() {
 		_, err = io.CopyN(io.MultiWriter(w, verifier), content, min(f.PartBytes(), f.Size-at))
-		err = cmp.Or(err, ctx.Err())
+		if err == nil {
+			err = ctx.Err()
+		}
 	}
 	sum, mismatch := verifier.Verify()
 	if f.Algorithm() != "" {

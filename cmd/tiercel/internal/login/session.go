@@ -60,8 +60,11 @@ func (s *Session) Token(ctx context.Context) (string, error) {
 	if _, unreachable := errors.AsType[*url.Error](s.failure); unreachable {
 		return "", model.Errorf(model.CodeUnavailable, "", "cannot refresh your login: %w", s.failure)
 	}
-	return "", model.Errorf(model.CodeUnauthenticated, "", "your login has expired: %w; run 'tiercel login'",
-		cmp.Or(s.failure, errors.New("it cannot be refreshed")))
+	cause := s.failure
+	if cause == nil {
+		cause = errors.New("it cannot be refreshed")
+	}
+	return "", model.Errorf(model.CodeUnauthenticated, "", "your login has expired: %w; run 'tiercel login'", cause)
 }
 
 func (s *Session) due() bool {

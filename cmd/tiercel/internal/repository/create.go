@@ -66,7 +66,10 @@ type creating struct {
 // next call uses the packs that were stored.
 func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o CreateOptions) (Created, error) {
 	recipients, salt, err := parseRecipients(o.Recipients)
-	if err = cmp.Or(err, r.openScratch()); err != nil {
+	if err != nil {
+		return Created{}, err
+	}
+	if err = r.openScratch(); err != nil {
 		return Created{}, err
 	}
 	earlier, _, err := r.Manifests(ctx)
@@ -165,7 +168,10 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	}
 	usable, err := c.usablePacks(ctx, damagedDir, condemnedDir)
 	dropSparse(usable, earlier)
-	if err = cmp.Or(err, c.loadIndexes(ctx, usable)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err = c.loadIndexes(ctx, usable); err != nil {
 		return err
 	}
 	c.packs = c.newPackWriter(ctx, c.Id, c.contents.Salt, recipients)
@@ -173,7 +179,14 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	if err = pipeline(ctx, c.produce, c.load, c.consume); err == nil {
 		err = c.tree.flush()
 	}
-	if err = cmp.Or(err, c.packs.finish(), c.scratch.err()); err != nil {
+	finishErr := c.packs.finish()
+	if err != nil {
+		return err
+	}
+	if finishErr != nil {
+		return finishErr
+	}
+	if err = c.scratch.err(); err != nil {
 		return err
 	}
 	if c.Scope != nil && c.Files+c.UnreadableFiles+c.LeftOutFiles == 0 {

@@ -176,7 +176,10 @@ func (x *export) extentsOf(row *messages.FileRow) ([]*messages.Extent, error) {
 	for n := uint32(0); uint64(len(extents)) < row.ManifestExtents; n++ {
 		chunk := &messages.ManifestRow{}
 		if !x.get(rowKeys+namespace.ManifestKey(row.Manifest, n), chunk) {
-			return nil, cmp.Or(x.err(), errors.New("the catalog lacks a part of its manifest"))
+			if err := x.err(); err != nil {
+				return nil, err
+			}
+			return nil, errors.New("the catalog lacks a part of its manifest")
 		}
 		extents = append(extents, chunk.Extents...)
 	}

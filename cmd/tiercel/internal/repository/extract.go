@@ -103,7 +103,9 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 	if x.file != nil {
 		_, _ = root.Remove(x.partial), x.file.Close() // the next run replaces it
 	}
-	err = cmp.Or(err, x.install(), x.syncDirs(dir))
+	installErr := x.install()
+	syncErr := x.syncDirs(dir)
+	err = cmp.Or(err, installErr, syncErr)
 	x.Failed += lost
 	b.nameUnsaved(o.Scope, true, &x.Tally)
 	if err == nil && x.Tally == (Tally{}) {
@@ -269,7 +271,9 @@ func (x *extracting) install() (full error) {
 		if w := &x.written[i]; w.err == nil {
 			syncing.Go(func() {
 				at := modifiedAt(w.entry.GetFile().Attributes)
-				w.err = cmp.Or(x.root.Chtimes(w.partial, time.Time{}, at), syncFile(w.file))
+				timeErr := x.root.Chtimes(w.partial, time.Time{}, at)
+				syncErr := syncFile(w.file)
+				w.err = cmp.Or(timeErr, syncErr)
 			})
 		}
 	}
@@ -283,7 +287,8 @@ func (x *extracting) install() (full error) {
 				_ = x.root.Remove(w.partial) // the first error matters
 			}
 			// Closing comes last, because it releases the lock on the unfinished name.
-			w.err = cmp.Or(w.err, w.file.Close())
+			closeErr := w.file.Close()
+			w.err = cmp.Or(w.err, closeErr)
 		}
 		if errors.Is(w.err, syscall.ENOSPC) {
 			full = w.err
@@ -322,7 +327,9 @@ func (x *extracting) syncDirs(top string) error {
 			return err
 		}
 		// Some network file systems cannot sync a directory.
-		err = cmp.Or(syncDir(dir), dir.Close())
+		syncErr := syncDir(dir)
+		closeErr := dir.Close()
+		err = cmp.Or(syncErr, closeErr)
 		if err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}

@@ -117,7 +117,8 @@ func encrypt(plain []byte, recipients []age.Recipient) ([]byte, error) {
 		return nil, err
 	}
 	_, err = w.Write(plain)
-	err = cmp.Or(err, w.Close())
+	closeErr := w.Close()
+	err = cmp.Or(err, closeErr)
 	return sealed.Bytes(), err
 }
 

@@ -188,7 +188,9 @@ func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) 
 		data = make([]byte, length)
 		err = b.read(ctx, name, data, first.Offset)
 		if isDamage(err) && len(pieces) > 1 && b.mayHaveIntact(ctx, name, pieces) {
-			return cmp.Or(b.readInPlace(ctx, pieces[:len(pieces)/2]), b.readInPlace(ctx, pieces[len(pieces)/2:]))
+			firstErr := b.readInPlace(ctx, pieces[:len(pieces)/2])
+			secondErr := b.readInPlace(ctx, pieces[len(pieces)/2:])
+			return cmp.Or(firstErr, secondErr)
 		}
 	}
 	if err != nil && !isDamage(err) {

@@ -285,7 +285,9 @@ func (r *Repository) remove(
 		}
 		r.Progress.Done()
 	}
-	return cmp.Or(r.delete(ctx, condemnedDir+"/"+list), r.removeLists(ctx))
+	deleteErr := r.delete(ctx, condemnedDir+"/"+list)
+	listsErr := r.removeLists(ctx)
+	return cmp.Or(deleteErr, listsErr)
 }
 
 // spareForLateReaders clears garbage if a command is reading a backup whose manifest is gone, because it is no longer

@@ -114,7 +114,10 @@ func (s *scratch) err() error { return *cmp.Or(s.failed.Load(), new(error)) }
 
 func (s *scratch) set(key string, m proto.Message) {
 	value, err := proto.Marshal(m)
-	s.note(cmp.Or(err, s.db.Set([]byte(key), value, pebble.NoSync)))
+	if err == nil {
+		err = s.db.Set([]byte(key), value, pebble.NoSync)
+	}
+	s.note(err)
 }
 
 // get reports whether a key exists, and decodes its value unless m is nil.
@@ -149,5 +152,12 @@ func each[T any, M interface {
 			err = fn(m)
 		}
 	}
-	return cmp.Or(err, it.Close(), s.err())
+	closeErr := it.Close()
+	if err != nil {
+		return err
+	}
+	if closeErr != nil {
+		return closeErr
+	}
+	return s.err()
 }

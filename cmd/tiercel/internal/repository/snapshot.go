@@ -104,7 +104,8 @@ func (c *creating) exportOnce(ctx context.Context) (*pin, error) {
 	}
 	defer os.Remove(f.Name())
 	made, err := c.client.Backup(ctx, FileSink{f}, func(int64) {})
-	if err = cmp.Or(err, f.Close()); err != nil {
+	closeErr := f.Close()
+	if err = cmp.Or(err, closeErr); err != nil {
 		return nil, err
 	}
 	if made.ID == 0 {
@@ -116,7 +117,10 @@ func (c *creating) exportOnce(ctx context.Context) (*pin, error) {
 	dir, err := vfs.NewDirFS(c.scratch.dir)
 	if err == nil {
 		_, err = snapshot.LoadFile(dir, name, func(rows []kv.Pair) error {
-			return cmp.Or(ctx.Err(), c.export.addRows(rows))
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return c.export.addRows(rows)
 		})
 	}
 	if err != nil || c.export.cluster == nil {

@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -58,7 +57,10 @@ func (r *Repository) Verify(ctx context.Context, id string, share float64) (Veri
 	for i := 0; i < len(all) && err == nil && (malformed || len(v.damaged) > 0); i++ {
 		err = v.nameLost(ctx, all[i])
 	}
-	if err = cmp.Or(err, r.scratch.err()); err != nil {
+	if err != nil {
+		return v.Verified, err
+	}
+	if err = r.scratch.err(); err != nil {
 		return v.Verified, err
 	}
 	news := &messages.PackList{}

@@ -45,7 +45,9 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 		content = &paced{content, ctx, d.limit, func() {}}
 	}
 	_, err = io.Copy(f, content)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
+	syncErr := f.Sync()
+	closeErr := f.Close()
+	if err = cmp.Or(err, syncErr, closeErr); err != nil {
 		_ = root.Remove(name + Unfinished) // otherwise a prune does
 		return err
 	}
@@ -122,7 +124,10 @@ func (d *directory) List(ctx context.Context, dir string) (objects []Object, _ e
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		return cmp.Or(err, ctx.Err())
+		if err != nil {
+			return err
+		}
+		return ctx.Err()
 	})
 	return objects, err
 }

@@ -81,7 +81,8 @@ func (g *getter) finish(p *part, meta map[string]string) error {
 	if err := p.finish(g.o.Fsync); err != nil {
 		return err
 	}
-	if unkept = cmp.Or(unkept, p.restoreTime(meta)); unkept != nil {
+	timeErr := p.restoreTime(meta)
+	if unkept = cmp.Or(unkept, timeErr); unkept != nil {
 		g.tally.note("%s did not get its mode or time: %s", p, plain(unkept))
 	}
 	return nil

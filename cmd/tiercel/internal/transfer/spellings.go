@@ -62,5 +62,6 @@ var sameName = func(root *os.Root, a, b string) (bool, error) {
 	dir := TemporaryName(rand.Text())
 	created := root.MkdirAll(filepath.Join(dir, a), 0o700)
 	_, missing := root.Lstat(filepath.Join(dir, b))
-	return missing == nil, cmp.Or(created, root.RemoveAll(dir))
+	removeErr := root.RemoveAll(dir)
+	return missing == nil, cmp.Or(created, removeErr)
 }

@@ -64,6 +64,8 @@ func explainDecision(c *cli.Call, actions string) error {
 	if d.Allowed {
 		return c.Result(who, err, "allowed: %s\n", d.Reason)
 	}
-	return cmp.Or(c.Result(who, err, "denied: %s\n", d.Reason),
-		cli.Reported(model.CodePermissionDenied, "%s", d.Reason))
+	if err := c.Result(who, err, "denied: %s\n", d.Reason); err != nil {
+		return err
+	}
+	return cli.Reported(model.CodePermissionDenied, "%s", d.Reason)
 }

@@ -108,9 +108,11 @@ then stores that content again, if the cluster still has it, which also repairs 
 			return c.Result(v, err, "no damage in %s; read %s: the lists of files, and %.4g%% of the packs\n",
 				cli.Count(v.Backups, "backup"), cli.Bytes(v.ReadBytes), 100*read)
 		}
-		return cmp.Or[error](c.Result(v, nil, "missing or %s:\n  %s\n", rejection, strings.Join(damaged, "\n  ")),
-			model.Errorf(model.CodeCorrupt, "", "%s is damaged, with %s lost; 'tiercel backup create' stores again "+
-				"what the cluster still has", f.location, cli.Count(v.LostFiles, "file")))
+		if err := c.Result(v, nil, "missing or %s:\n  %s\n", rejection, strings.Join(damaged, "\n  ")); err != nil {
+			return err
+		}
+		return model.Errorf(model.CodeCorrupt, "", "%s is damaged, with %s lost; 'tiercel backup create' stores again "+
+			"what the cluster still has", f.location, cli.Count(v.LostFiles, "file"))
 	})
 	cmd.Flags().StringVar(&share, "read-data", "", "read the content, or this `SHARE` of it")
 	cmd.Flags().Lookup("read-data").NoOptDefVal = "100%"

@@ -66,7 +66,10 @@ backup locks nothing, and neither does a restore of everything without --overwri
 		if o.Into == "" { // a copy elsewhere is not expected to have them
 			done.Failed += done.Unversioned + done.Unlocked
 		}
-		return cmp.Or(err, incomplete(done.Tally, o.Overwrite))
+		if err != nil {
+			return err
+		}
+		return incomplete(done.Tally, o.Overwrite)
 	}))
 	cmd.Flags().Lookup("tenant").Usage = "only this `TENANT` (default: all, or with --prefix the default tenant)"
 	cmd.Flags().StringVar(&o.Into, "into", "", "put the files of --prefix at this `PATH`, without its rules")
@@ -150,7 +153,10 @@ skipped, so the command continues after an interruption.
 			}
 			return b.Extract(c.Context(), c.Arg(), o)
 		})
-		return cmp.Or(c.Show(done, err, func() { printTally(c, "extracted", done) }), incomplete(done, o.Overwrite))
+		if err := c.Show(done, err, func() { printTally(c, "extracted", done) }); err != nil {
+			return err
+		}
+		return incomplete(done, o.Overwrite)
 	})
 	cmd.Flags().String("tenant", "", "`TENANT` whose files to extract (default: the default tenant, or the only one)")
 	cmd.Flags().StringVar(&ring, "keyring", "", "`FILE` with the cluster's keys, for encrypted files")

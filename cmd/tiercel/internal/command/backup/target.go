@@ -104,15 +104,21 @@ func use[T any](
 		text, err := os.ReadFile(f.identity)
 		if r.Identities, _ = age.ParseIdentities(bytes.NewReader(text)); len(r.Identities) == 0 {
 			// The value may be the key itself, so the message does not repeat it.
-			return none, cli.Usagef("--identity must name a file from age-keygen: %v",
-				cmp.Or(errors.Unwrap(err), errors.New("it has no private key")))
+			cause := errors.Unwrap(err)
+			if cause == nil {
+				cause = errors.New("it has no private key")
+			}
+			return none, cli.Usagef("--identity must name a file from age-keygen: %v", cause)
 		}
 	}
 	if c.Changed("signing-key") { // an empty value must not turn the check off
 		text, err := os.ReadFile(f.signingKey)
 		if r.SigningKey = bytes.TrimSpace(text); err != nil || len(r.SigningKey) < repository.MinSigningKeyBytes {
-			return none, cli.Usagef("--signing-key must name a file as from 'openssl rand -hex 32': %v",
-				cmp.Or(errors.Unwrap(err), errors.New("it is too short")))
+			cause := errors.Unwrap(err)
+			if cause == nil {
+				cause = errors.New("it is too short")
+			}
+			return none, cli.Usagef("--signing-key must name a file as from 'openssl rand -hex 32': %v", cause)
 		}
 	}
 	if c.Variable("GOMEMLIMIT") == "" { // most of the heap is a few large buffers, so collections are cheap

@@ -204,9 +204,8 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 	given := c.Changed
 	age := func(flag, text string) uint64 {
 		span, ok := cli.ParseSpan(text)
-		if given(flag) && (!ok || span < time.Second) {
-			err = cmp.Or(err,
-				cli.Usagef("--%s %q is not a duration of a second or more; write for example 12h or 30d", flag, text))
+		if err == nil && given(flag) && (!ok || span < time.Second) {
+			err = cli.Usagef("--%s %q is not a duration of a second or more; write for example 12h or 30d", flag, text)
 		}
 		return uint64(math.Ceil(span.Seconds()))
 	}

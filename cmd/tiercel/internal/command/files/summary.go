@@ -1,7 +1,6 @@
 package files
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -26,7 +25,10 @@ func report(c *cli.Call, action string, moved bool, s transfer.Summary, err erro
 	if c.Quiet && !c.JSON {
 		return outcomeOf(s)
 	}
-	return cmp.Or(c.Result(s, nil, "%s\n", sentence(action, moved, s)), outcomeOf(s))
+	if err := c.Result(s, nil, "%s\n", sentence(action, moved, s)); err != nil {
+		return err
+	}
+	return outcomeOf(s)
 }
 
 func showFailures(c *cli.Call, s transfer.Summary) {

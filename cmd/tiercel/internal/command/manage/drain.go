@@ -93,7 +93,10 @@ func (d *drain) ofWorker(c *cli.Call, name string) (tiercel.Started, error) {
 	}
 	if d.checksFirst(c) {
 		trial, err := c.Conn.Drain(c.Context(), name, true)
-		if err = cmp.Or(err, checkRemainingHosts(name, trial.Plan)); err != nil {
+		if err != nil {
+			return trial, err
+		}
+		if err = checkRemainingHosts(name, trial.Plan); err != nil {
 			return trial, err
 		}
 	}
@@ -111,7 +114,10 @@ func (d *drain) ofHost(c *cli.Call, name string) error {
 		return jobview.Started(c, &d.watch, tiercel.Started{Plan: &plan}, err)
 	case d.checksFirst(c):
 		plan, err := c.Conn.PlanHostDrain(c.Context(), name)
-		if err = cmp.Or(err, checkRemainingHosts(name, &plan)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err = checkRemainingHosts(name, &plan); err != nil {
 			return err
 		}
 	}
@@ -125,7 +131,10 @@ func (d *drain) ofHost(c *cli.Call, name string) error {
 	for i := 0; i < len(started.Jobs) && c.Context().Err() == nil; i++ {
 		err = errors.Join(err, jobview.Started(c, &d.watch, tiercel.Started{Job: &started.Jobs[i]}, nil))
 	}
-	return cmp.Or(err, c.Context().Err())
+	if err != nil {
+		return err
+	}
+	return c.Context().Err()
 }
 
 // checkRemainingHosts returns an error if a dry run warns of a shortage that the drain would cause.

@@ -1,7 +1,6 @@
 package manage
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -46,8 +45,12 @@ func moveTier(c *cli.Call, path string, recursive bool, tier int, sum *api.Retie
 	if recursive {
 		kind, check, request = "prefix", model.CheckPrefix, api.RetierRequest{Prefix: path, Tier: tier}
 	}
-	if err := check(path); err != nil || path == "" {
-		return cli.Usagef("%q is not a %s: %s", path, kind, tiercel.Message(cmp.Or(err, errors.New("it is empty"))))
+	invalid := check(path)
+	if invalid == nil && path == "" {
+		invalid = errors.New("it is empty")
+	}
+	if invalid != nil {
+		return cli.Usagef("%q is not a %s: %s", path, kind, tiercel.Message(invalid))
 	}
 	for {
 		done, err := c.Conn.Retier(c.Context(), request)

@@ -132,7 +132,8 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 		if f.Kept == "" {
 			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes
 		}
-		err = cmp.Or(err, d.c.Result(f, nil, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile)))
+		printErr := d.c.Result(f, nil, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile))
+		err = cmp.Or(err, printErr)
 	}
 	return err
 }

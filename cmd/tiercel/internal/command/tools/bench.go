@@ -1,7 +1,6 @@
 package tools
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -187,7 +186,10 @@ func bench(c *cli.Call, keep bool, o load.Options) error {
 			return err
 		}
 	}
-	return cmp.Or(printed, benchOutcome(&report))
+	if printed != nil {
+		return printed
+	}
+	return benchOutcome(&report)
 }
 
 // cleaningPasses limits how often the cleanup lists the directory. An interrupted write can arrive after the first
