@@ -132,16 +132,6 @@ func TestSuite_ReportsEveryWorkloadBesideTheBaselines(t *testing.T) {
 	}
 }
 
-func TestMillion_ReportsCostsAndReadsBackAfterBothRestarts(t *testing.T) {
-	out := runAgainstChild(t, "million", "--files", "200", "--size", "1KiB", "--connections", "4")
-	for _, line := range []string{
-		"stored: 200 files, 0 failed", "disk after a clean end:", "restart after a kill: ready in",
-		"verified after a kill: 200 files",
-	} {
-		assert.Contains(t, out, line)
-	}
-}
-
 func TestLargeFile_ComparesChecksums(t *testing.T) {
 	out := runAgainstChild(t, "largefile", "--size", "3MiB")
 	assert.Contains(t, out, "server peak")
@@ -155,13 +145,13 @@ func TestRun_RefusesWrongUsage(t *testing.T) {
 	for _, arguments := range [][]string{
 		{},
 		{"fly"},
-		{"million", "--size", "big"},
-		{"million", "--connections", "-1"},
+		{"largefile", "--size", "big"},
+		{"link", "--nodes", "-1"},
 		{"link", "--large", "0"},
 		{"releases", "--shards", "0"},
 		{"suite", "extra"},
 		{"suite", "--duration", "0s"},
-		{"million", "--files", "0"},
+		{"growth", "--files", "0"},
 		{"compare"},
 		{"compare", "--old", "a"},
 		{"compare", "--new", "a"},

@@ -4,7 +4,7 @@
 //
 //	go run ./bench suite                                the standard set, side by side, on a dedicated server
 //	go run ./bench compare --old A --new B              programs by turns in one run, as ratios with their spread
-//	go run ./bench million --files 1000000 --size 1024  memory and disk per small file, time to restart
+//	go run ./bench growth                               CPU, memory, disk and time to restart as the catalog grows
 //	go run ./bench largefile --size 5GiB                one huge file in and out, server memory meanwhile
 //	go run ./bench s3                                   the same work over REST and over S3, by turns
 //	go run ./bench master                               what thousands of simulated workers cost the master

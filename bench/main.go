@@ -16,7 +16,6 @@ const usage = `usage: bench <command> [flags]
   suite      the standard set, side by side, on a dedicated server
   compare    programs by turns in one run, as ratios (--old, --new)
   cost       rate, CPU and device bytes under sustained load, compared with other stores (needs root)
-  million    many small files: memory and disk per file, time to restart
   directory  'tiercel put' of many small files, new and unchanged
   largefile  one huge file in and out: speed and peak memory
   growth     whether writes, reads and listings get slower as the catalog grows
@@ -66,8 +65,6 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return compareCommand(ctx, w, rest)
 	case "cost":
 		return costCommand(ctx, w, rest)
-	case "million":
-		return millionCommand(w, rest)
 	case "directory":
 		return directoryCommand(ctx, w, rest)
 	case "largefile":
