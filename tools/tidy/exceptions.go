@@ -108,7 +108,8 @@ func excepted(table []exception, v Violation) bool {
 func staleExceptions(t *Tree, table []exception) []Violation {
 	var found []Violation
 	for _, e := range table {
-		if !slices.ContainsFunc(t.files, func(f *file) bool { return under(f.path, e.path) }) {
+		_, isFile := t.texts[e.path]
+		if !isFile && !slices.ContainsFunc(t.files, func(f *file) bool { return under(f.path, e.path) }) {
 			found = append(found, Violation{
 				e.path, 1, "exception", "no such path; remove it from tools/tidy/exceptions.go",
 			})
