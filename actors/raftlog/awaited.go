@@ -12,11 +12,11 @@ import (
 // awaitCommitted is called every tick. When the wait is over, the voters in contact elect the one with the newest log.
 // The missing changes are replayed when a node that has them returns (recovery.Redo).
 func (l *Log) awaitCommitted(ctx *runtime.Context) {
-	end, candidate := l.own().End(), logconf.Voter(l.conf, l.cfg.RaftID) && !l.loneVoter.Waiting()
+	end, candidate := l.ownLog().End(), logconf.Voter(l.conf, l.cfg.RaftID) && !l.loneVoter.Waiting()
 	if !l.history.MustAwait(l.leader != raft.None, candidate, end) {
 		return
 	}
-	if l.install != nil {
+	if l.incomingSnapshot != nil {
 		return // the snapshot may have the missing entry
 	}
 	if l.applied > end.Index {

@@ -24,7 +24,7 @@ func (l *Log) keepContact(ctx *runtime.Context) {
 	}
 	now, status := ctx.Now(), l.node.BasicStatus()
 	stall, quiet := ctx.Runtime().DiskProgress().WriteStall(l.ready.since, now), now.Sub(l.ready.contactAt)
-	if quiet < l.interval()/2 || stall >= quiet || status.GetTerm() != l.state.GetTerm() {
+	if quiet < l.heartbeatInterval()/2 || stall >= quiet || status.GetTerm() != l.state.GetTerm() {
 		return
 	}
 	l.ready.contactAt = now
@@ -37,7 +37,7 @@ func (l *Log) keepContact(ctx *runtime.Context) {
 		l.node.WithProgress(func(id uint64, _ raft.ProgressType, _ tracker.Progress) {
 			add(raftpb.MessageType_MsgHeartbeat, id)
 		})
-	case status.Lead != raft.None && now.Sub(l.silence.leaderAt) < l.interval():
+	case status.Lead != raft.None && now.Sub(l.silence.leaderSeenAt) < l.heartbeatInterval():
 		add(raftpb.MessageType_MsgHeartbeatResp, status.Lead)
 	}
 	l.send(ctx, out)
@@ -52,7 +52,7 @@ func (l *Log) syncing(ctx *runtime.Context) bool {
 
 // onPeerSyncing counts the busy disk of a voter or the standby as progress, unless this node waits for its own disk.
 func (l *Log) onPeerSyncing(ctx *runtime.Context, id uint64) {
-	if l.ready == nil && (logconf.Voter(l.conf, id) || l.alone()) {
+	if l.ready == nil && (logconf.Voter(l.conf, id) || l.isSoleVoter()) {
 		l.reportBusy(ctx)
 	}
 }
@@ -63,8 +63,8 @@ func (l *Log) reportBusy(ctx *runtime.Context) {
 		return
 	}
 	var readers runtime.Requesters
-	for _, id := range slices.Sorted(maps.Keys(l.reads)) {
-		readers.Add(l.reads[id].from, l.reads[id].request)
+	for _, id := range slices.Sorted(maps.Keys(l.pendingReads)) {
+		readers.Add(l.pendingReads[id].from, l.pendingReads[id].request)
 	}
 	readers.Progress(ctx)
 	ctx.Progress(ctx.Runtime().Local(messages.CoordinatorPath))

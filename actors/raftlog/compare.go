@@ -13,16 +13,16 @@ import (
 	"tiercel/messages"
 )
 
-// compare checks a leader's message against the entries that are committed here. It returns true if Raft must not get
-// the message.
-func (l *Log) compare(ctx *runtime.Context, frame *messages.RaftMessages, m *raftpb.Message) bool {
+// interceptOverlap checks a leader's message against the entries that are committed here. It returns true if Raft must
+// not get the message.
+func (l *Log) interceptOverlap(ctx *runtime.Context, frame *messages.RaftMessages, m *raftpb.Message) bool {
 	if l.overlapsPendingCommit(m) {
 		return true // the leader repeats its message
 	}
 	if m.GetType() == raftpb.MessageType_MsgSnap {
 		return l.compareSnapshot(ctx, frame, m)
 	}
-	own := l.own()
+	own := l.ownLog()
 	if !restored.Overlaps(m, own) {
 		return false
 	}
@@ -58,7 +58,7 @@ func (l *Log) overlapsPendingCommit(m *raftpb.Message) bool {
 // compareSnapshot checks a leader's snapshot that ends below this node's commit index, which Raft would confirm, too.
 // If it contradicts this log, only the leader's catalog still knows where the two logs part.
 func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages, m *raftpb.Message) bool {
-	if !l.history.SnapshotContradicts(m, l.own(), frame.Node) {
+	if !l.history.SnapshotContradicts(m, l.ownLog(), frame.Node) {
 		return false
 	}
 	leader, index := model.NodeID(frame.Node), m.GetSnapshot().GetMetadata().GetIndex()
@@ -78,7 +78,7 @@ func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
 	if leader == "" || m.Applied < snapshot || len(m.Answers) != 1 {
 		return // the leader repeats its snapshot
 	}
-	own := l.own().Committed
+	own := l.ownLog().Committed
 	from := catalog.ReplacedFrom(m.Answers[0].GetStatus().GetCluster(), own.Term, own.Index)
 	from = min(cmp.Or(from, snapshot), snapshot)
 	l.giveUp(ctx, leader, fmt.Sprintf(

@@ -74,7 +74,7 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
 			l.ownTermIndex = index
 		}
-		decoded := l.encoded.take(e.Data)
+		decoded := l.encodedPuts.take(e.Data)
 		if direct && index == l.delivered+uint64(len(out))+1 {
 			out = append(out, &messages.LogEntry{
 				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()), Decoded: decoded,
@@ -94,13 +94,13 @@ type entriesRead struct {
 // deliverFromDisk sends a catalog that is behind, for example after a restart, the entries from the write-ahead log, in
 // bounded pieces.
 func (l *Log) deliverFromDisk(ctx *runtime.Context) {
-	if !l.attached || l.reading || l.node == nil || l.delivered >= l.committed || l.window.full(ctx) ||
-		l.install != nil {
+	if !l.attached || l.readingForCatalog || l.node == nil || l.delivered >= l.committed || l.window.full(ctx) ||
+		l.incomingSnapshot != nil {
 		return
 	}
 	most := deliverChunkBytes.Get(ctx)
 	w, from, to := l.wal, l.delivered+1, min(l.committed, l.delivered+chunkEntries.Get(ctx))+1
-	l.reading = true
+	l.readingForCatalog = true
 	ctx.Offload(func() any {
 		entries, err := w.Entries(from, min(to, w.Last()+1), most)
 		return &entriesRead{from: from, entries: entries, err: err}
@@ -108,14 +108,14 @@ func (l *Log) deliverFromDisk(ctx *runtime.Context) {
 }
 
 func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
-	l.reading = false
+	l.readingForCatalog = false
 	switch {
 	case m.from != l.delivered+1 || !l.attached: // the catalog restarted meanwhile
 	case m.err == nil:
 		l.deliver(ctx, toMessages(m.entries))
 		l.reportReplay(ctx)
-	case l.install != nil:
-	case errors.Is(m.err, wal.ErrCompacted) && l.previous >= m.from:
+	case l.incomingSnapshot != nil:
+	case errors.Is(m.err, wal.ErrCompacted) && l.snapshotIndex >= m.from:
 		l.rebuildIndex(ctx, "the log no longer has the entries after those in the index")
 	default:
 		ctx.Runtime().Halt(m.err)

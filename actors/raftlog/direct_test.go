@@ -14,7 +14,7 @@ func TestDirect_TheIndexIsTheCommitUntilTheLogEnds(t *testing.T) {
 	withBareLog(t, func(ctx *runtime.Context, l *Log) {
 		var index uint64
 		l.cfg.ReadIndex = func(i uint64) { index = i }
-		l.conf.Voters, l.ownTermDone, l.applied, l.committed = []uint64{1}, true, 7, 9
+		l.conf.Voters, l.ownTermApplied, l.applied, l.committed = []uint64{1}, true, 7, 9
 		receive := func(msg any) {
 			l.leading = true
 			l.Receive(ctx, msg)

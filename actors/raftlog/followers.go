@@ -103,7 +103,7 @@ func (l *Log) retainForFollowers(ctx *runtime.Context, below uint64) uint64 {
 // noteSnapshotSent records which snapshot a follower is fetching. It finishes the first one that it was sent, and
 // ignores newer ones meanwhile.
 func (l *Log) noteSnapshotSent(ctx *runtime.Context, to, index uint64) {
-	l.peers.sent[to] = ctx.Now()
+	l.peers.snapshotSentAt[to] = ctx.Now()
 	if l.peers.fetching[to]+1 < l.wal.First() {
 		l.peers.fetching[to] = index
 	}

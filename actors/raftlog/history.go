@@ -22,7 +22,7 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
 		Node: string(ctx.Runtime().Node()), Lagging: l.catalogLags(), Syncing: l.syncing(ctx),
 	}
-	l.history.Describe(m, l.own(), !l.leading && l.leader != raft.None)
+	l.history.Describe(m, l.ownLog(), !l.leading && l.leader != raft.None)
 	if l.leading {
 		m.Leads = true
 		m.Spare = l.history.Leaving(to) && l.history.Release(to, l.conf, l.progress(ctx))
@@ -41,7 +41,7 @@ func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 	if l.history.Restored() == "" {
 		return
 	}
-	if l.alone() && l.ownTermDone {
+	if l.isSoleVoter() && l.ownTermApplied {
 		l.history.LeadsAlone()
 		l.noteRestored(ctx)
 	}
@@ -66,8 +66,8 @@ func (l *Log) termAt(index uint64) uint64 {
 	return term
 }
 
-// own describes the durable log of this node.
-func (l *Log) own() logconf.Own {
+// ownLog describes the durable log of this node.
+func (l *Log) ownLog() logconf.Own {
 	last, err := l.storage.LastIndex()
 	if err != nil {
 		last = l.committed
@@ -79,14 +79,14 @@ func (l *Log) own() logconf.Own {
 }
 
 // electable reports whether this node may campaign.
-func (l *Log) electable(now time.Time) bool { return l.history.Supports(l.own().End(), now) }
+func (l *Log) electable(now time.Time) bool { return l.history.Supports(l.ownLog().End(), now) }
 
 // sendHello asks the other members what they know, as long as there is no leader. So a node learns that it has lost
 // entries before it takes part in an election. A follower asks the members that it has not heard since its start,
 // because only a former leader may know what this log once had.
 func (l *Log) sendHello(ctx *runtime.Context) {
 	now := ctx.Now()
-	if l.leading || now.Sub(l.helloSentAt) < l.interval() {
+	if l.leading || now.Sub(l.helloSentAt) < l.heartbeatInterval() {
 		return
 	}
 	l.helloSentAt = now
@@ -108,7 +108,7 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 // learnFrom records what another member knows of the log. It returns false if this node must not act on the message's
 // content, because its own log has lost entries.
 func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
-	own, now := l.own(), ctx.Now()
+	own, now := l.ownLog(), ctx.Now()
 	if l.history.Learn(m, own, l.conf) {
 		ctx.Log().Warn(
 			"the log of this node lacked entries that it once had; was its disk restored from an older state?",
@@ -149,7 +149,7 @@ func (l *Log) record(ctx *runtime.Context, node string, f restored.Finding) {
 	}
 	if f.Complete {
 		ctx.Log().Info("the log of this node is complete again; it gets a new Raft id as soon as enough other voters "+
-			"are available", "index", l.own().Last)
+			"are available", "index", l.ownLog().Last)
 	}
 }
 

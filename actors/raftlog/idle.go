@@ -35,14 +35,14 @@ func (l *Log) scheduleTick(ctx *runtime.Context) {
 
 // idle reports whether the log has no work, and no member can come to count as silent within the next interval.
 func (l *Log) idle(now time.Time) bool {
-	overdue := func(seen time.Time) bool { return now.Sub(seen) >= (silentIntervals-1)*l.interval() }
+	overdue := func(seen time.Time) bool { return now.Sub(seen) >= (silentIntervals-1)*l.heartbeatInterval() }
 	switch {
-	case l.node == nil || l.ready != nil || l.install != nil || l.applied < l.committed ||
-		now.Sub(l.lastCommit.at) < idleIntervals*l.interval():
+	case l.node == nil || l.ready != nil || l.incomingSnapshot != nil || l.applied < l.committed ||
+		now.Sub(l.lastCommit.at) < idleIntervals*l.heartbeatInterval():
 		return false
 	case l.leading:
 		return !slices.ContainsFunc(slices.Concat(l.conf.Voters, l.conf.VotersOutgoing, l.conf.Learners),
 			func(id uint64) bool { return id != l.cfg.RaftID && overdue(l.peers.lastSeen[id]) })
 	}
-	return !logconf.Contains(l.conf, l.cfg.RaftID) || l.leader != raft.None && !overdue(l.silence.leaderAt)
+	return !logconf.Contains(l.conf, l.cfg.RaftID) || l.leader != raft.None && !overdue(l.silence.leaderSeenAt)
 }

@@ -42,7 +42,7 @@ func (c commitTimes) due(now time.Time, window time.Duration, committed uint64) 
 }
 
 // contactWindow is how long a member may be silent, or lack a committed entry.
-func (l *Log) contactWindow() time.Duration { return silentIntervals * l.interval() }
+func (l *Log) contactWindow() time.Duration { return silentIntervals * l.heartbeatInterval() }
 
 // voterFault is a period in which a voter has not worked. A new one begins when the voter loses or regains contact,
 // so that a voter that returns has time to catch up.
@@ -54,7 +54,7 @@ type voterFault struct {
 // reportStalls tells the coordinator when the set of stalled voters changes.
 func (l *Log) reportStalls(ctx *runtime.Context) {
 	if !l.leading || len(l.conf.Voters) < 2 {
-		if l.faults = nil; len(l.stalled) == 0 {
+		if l.faults = nil; len(l.stalledVoters) == 0 {
 			return
 		}
 	}
@@ -70,13 +70,13 @@ func (l *Log) reportStalls(ctx *runtime.Context) {
 			s = voterFault{ctx.Now(), p.RecentlyActive}
 		}
 		faults[id] = s
-		if ctx.Now().Sub(s.since) >= faultIntervals*l.interval() {
+		if ctx.Now().Sub(s.since) >= faultIntervals*l.heartbeatInterval() {
 			stalled = append(stalled, id)
 		}
 	}
 	l.faults = faults
-	if !slices.Equal(stalled, l.stalled) {
-		l.stalled = stalled
+	if !slices.Equal(stalled, l.stalledVoters) {
+		l.stalledVoters = stalled
 		l.sendStandby(ctx)
 	}
 }

@@ -33,34 +33,34 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 		}
 	}
 	l.leader, l.term, l.leading = s.Lead, term, leading
-	l.ownTermIndex, l.ownTermDone = 0, false
-	l.encoded, l.storage.pieces = nil, nil
+	l.ownTermIndex, l.ownTermApplied = 0, false
+	l.encodedPuts, l.storage.pieces = nil, nil
 	clear(l.peers.fetching)
 	if !leading {
 		l.silence.cutOff = false
 		l.dropReads(ctx)
 	}
-	l.announce(ctx)
+	l.announceLeadership(ctx)
 }
 
 // dropReads refuses all waiting reads, in the order in which they arrived.
 func (l *Log) dropReads(ctx *runtime.Context) {
-	waiting := l.held
-	for _, id := range slices.Sorted(maps.Keys(l.reads)) {
-		waiting = append(waiting, l.reads[id])
+	waiting := l.heldReads
+	for _, id := range slices.Sorted(maps.Keys(l.pendingReads)) {
+		waiting = append(waiting, l.pendingReads[id])
 	}
-	l.held = nil
-	clear(l.reads)
+	l.heldReads = nil
+	clear(l.pendingReads)
 	for _, r := range waiting {
 		l.refuseRead(ctx, r, model.CodeNoMaster, "this node no longer leads the log")
 	}
 }
 
-func (l *Log) announce(ctx *runtime.Context) {
+func (l *Log) announceLeadership(ctx *runtime.Context) {
 	l.leaderless.reported = "" // this message replaces the reason, so it must be reported again
 	ctx.Send(ctx.Runtime().Local(messages.NodePath), &messages.LeadershipChanged{
 		Leader: string(l.nodeOf(ctx, l.leader)), Term: l.term, Leading: l.leading && !l.silence.cutOff,
-		OwnTermApplied: l.ownTermDone, Election: l.succession.election,
+		OwnTermApplied: l.ownTermApplied, Election: l.succession.election,
 	})
 }
 
@@ -81,23 +81,23 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 	if l.attached {
 		l.rebuilds = 0
 	}
-	if l.leading && !l.ownTermDone && l.ownTermIndex != 0 && l.applied >= l.ownTermIndex {
-		l.ownTermDone = true
+	if l.leading && !l.ownTermApplied && l.ownTermIndex != 0 && l.applied >= l.ownTermIndex {
+		l.ownTermApplied = true
 		l.succession.win(l.term, ctx.Now())
-		held := l.held
-		l.held = nil
+		held := l.heldReads
+		l.heldReads = nil
 		for _, r := range held {
 			l.startRead(r)
 		}
-		l.announce(ctx)
+		l.announceLeadership(ctx)
 	}
 	l.advanceAll(ctx)
 }
 
-func (l *Log) startRead(r heldRead) {
-	l.nextRead++
-	l.reads[l.nextRead] = r
-	l.node.ReadIndex(binary.BigEndian.AppendUint64(nil, l.nextRead))
+func (l *Log) startRead(r readRequest) {
+	l.lastReadID++
+	l.pendingReads[l.lastReadID] = r
+	l.node.ReadIndex(binary.BigEndian.AppendUint64(nil, l.lastReadID))
 }
 
 func (l *Log) finishReads(ctx *runtime.Context, states []raft.ReadState) {
@@ -106,11 +106,11 @@ func (l *Log) finishReads(ctx *runtime.Context, states []raft.ReadState) {
 			continue
 		}
 		id := binary.BigEndian.Uint64(s.RequestCtx)
-		r, ok := l.reads[id]
+		r, ok := l.pendingReads[id]
 		if !ok {
 			continue
 		}
-		delete(l.reads, id)
+		delete(l.pendingReads, id)
 		ctx.Send(r.from, &messages.ReadIndexReply{
 			Header: &messages.Header{Request: r.request}, Index: s.Index, Term: l.term,
 		})

@@ -55,7 +55,7 @@ func (l *Log) hasNoLeader(now time.Time) bool {
 	case logconf.Voter(l.conf, l.cfg.RaftID):
 		return l.leader == raft.None || l.silence.cutOff
 	case l.isStandby():
-		return now.Sub(l.silence.leaderAt) >= silentIntervals*l.interval()
+		return now.Sub(l.silence.leaderSeenAt) >= silentIntervals*l.heartbeatInterval()
 	}
 	return false
 }
@@ -67,7 +67,7 @@ func (l *Log) isStandby() bool {
 }
 
 func (l *Log) leaderlessWindow() time.Duration {
-	return max(leaderlessAfter, 2*silentIntervals*l.interval())
+	return max(leaderlessAfter, 2*silentIntervals*l.heartbeatInterval())
 }
 
 // leaderlessReason returns what keeps the voters from electing a leader, for people. It returns "" if enough voters are

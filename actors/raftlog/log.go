@@ -17,165 +17,211 @@ import (
 	"tiercel/store/wal"
 )
 
-// Config is what actors/tree.go gives the actor.
+// Config holds the settings and dependencies of the log actor.
 type Config struct {
-	RaftID             uint64        // random, durable per data directory, never reused
-	Tick               time.Duration // one Raft tick
-	HeartbeatTicks     int
-	ElectionTicks      int
-	SnapshotEveryBytes int64 // log bytes between two snapshots, at least
-	MemoryBytes        int   // of committed entries in memory; older ones are read from the write-ahead log
-	Takeover           logconf.Takeover
+	RaftID             uint64        // random, stored in the data directory, and never reused
+	Tick               time.Duration // the length of one Raft tick
+	HeartbeatTicks     int           // ticks between two heartbeats of a leader
+	ElectionTicks      int           // Raft's election timeout; silence.go usually campaigns earlier
+	SnapshotEveryBytes int64         // the log grows by at least this much between two regular snapshots
+	MemoryBytes        int           // limits the committed entries in memory; older ones are read from disk
+	// Takeover is the newest manual takeover by this node, if any. It overrides the voters of the entries before it.
+	Takeover logconf.Takeover
+
 	// OpenWAL opens the write-ahead log. It first closes the one that this actor had open before a restart, so that two
 	// never write to the same directory.
 	OpenWAL func() (*wal.Log, *wal.Recovery, error)
-	// ReadIndex is called with the least index that a read must see while reads need no quorum check, else with 0.
+	// ReadIndex publishes the direct read index to the goroutines that read the catalog without a message to any actor.
+	// Such a read must see at least that index, and 0 forbids such reads. See updateDirectIndex.
 	ReadIndex func(index uint64)
-	// Published returns the highest index of which the catalog may have told anyone, also before it was restarted.
+	// Published returns the highest index whose effects the catalog may have shown, also before it was restarted.
 	Published func() uint64
-	// Identity reads node.yaml, and UpdateNode changes it.
-	Identity   func() datadir.NodeFile
+	// Identity returns the content of node.yaml, the file with this node's ids and its cluster generation.
+	Identity func() datadir.NodeFile
+	// UpdateNode changes node.yaml durably. It blocks.
 	UpdateNode func(func(*datadir.NodeFile)) error
-	// MarkLog records, outside of the log, how far the log of the only voter is durable.
+	// MarkLog writes the log mark: a file outside the log that says how far the log of a sole voter is durable. It lets
+	// the next start detect a log that has lost its end.
 	MarkLog func(raftID, index uint64) error
-	// Steps orders the calls of OpenWAL, and the notes about a restored disk. It must outlive restarts of the actor.
+	// Steps runs offloaded work in the order in which it was requested: the calls of OpenWAL, and the changes of
+	// node.yaml about a restored disk. It must outlive restarts of the actor, because offloaded work does.
 	Steps *vfs.Sequences[string]
 }
 
-// Limits of the log's queues.
 const (
-	maxHeldReads        = 4096
+	// maxWaitingReads limits both Log.heldReads and Log.pendingReads.
+	maxWaitingReads = 4096
+	// maxUncommittedBytes limits a leader's uncommitted entries. Raft drops further proposals.
 	maxUncommittedBytes = 64 << 20
-	fullDiskRetry       = 250 * time.Millisecond
+	// fullDiskRetry is the pause before an append is repeated on a full disk.
+	fullDiskRetry = 250 * time.Millisecond
 )
 
-// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log: at
-// most one append (diskBusy), one read for the catalog (reading) and one for followers (prefetching) at a time.
+// Log is the log actor. Only its message handlers use its fields. Offloaded work shares the write-ahead log with them,
+// and returns its result as a message.
 type Log struct {
-	cfg     Config
+	cfg Config
+
+	// The start (open.go) sets wal, storage and state first, and node last.
 	wal     *wal.Log
-	storage *storage
-	node    *raft.RawNode
+	storage *storage      // the log as Raft reads it
+	node    *raft.RawNode // nil until the start is complete
+	// newestReport is the catalog's newest report of its position while the startState is being read, or nil.
+	newestReport *messages.CatalogLoaded
 
-	diskBusy    bool
-	diskFull    bool
-	pausing     bool // the disk is full; retryDisk ends the pause
-	reading     bool
-	prefetching bool
-	state       *raftpb.HardState // newest persisted
+	// Persisting (ready.go). Raft hands over its work in batches of type Ready, and they are handled one at a time.
+	ready      *pendingReady     // the Ready that is not durable yet, or nil
+	state      *raftpb.HardState // term, vote and commit index of the newest Ready; durable with the next append
+	diskBusy   bool              // an append is in flight
+	diskFull   bool              // the last append failed for lack of space
+	diskPaused bool              // that append waits for retryDisk
 
-	ready     *pendingReady // being persisted, or next
-	committed uint64        // newest committed index
-	delivered uint64        // newest index handed to the catalog
-	applied   uint64        // newest index the catalog has applied
-	attached  bool          // the catalog has reported its position
-	window    window
-	stall     stall
-	rebuilds  int // RebuildIndex requests since the catalog last applied an entry
-	// starting is the catalog's newest report while the state for the RawNode is being read, else nil.
-	starting *messages.CatalogLoaded
-	// replayReportedAt is when the running delivery from disk began or was last reported, else zero.
+	// Delivery to the catalog (deliver.go). Usually applied <= delivered <= committed, but a catalog that has just
+	// installed the leader's snapshot is ahead of the log.
+	attached          bool   // the catalog has reported its position, so entries can be delivered
+	committed         uint64 // newest index that is committed and durable here
+	delivered         uint64 // newest index that was sent to the catalog
+	applied           uint64 // newest index that the catalog has applied
+	window            window // limits the entries between applied and delivered
+	stall             stall  // for how long the catalog has applied nothing
+	readingForCatalog bool   // a read of the write-ahead log for the catalog is in flight
+	rebuilds          int    // RebuildIndex requests since the catalog last applied an entry
+	// replayReportedAt is when the running delivery from disk began or was last logged. It is zero if there is none.
 	replayReportedAt time.Time
+	encodedPuts      encodedPuts // proposed commands that the catalog need not decode again
 
-	leading      bool
-	leader       uint64
-	term         uint64
-	ownTermIndex uint64 // first index of the own term, or 0
-	ownTermDone  bool   // that entry is applied
-	// directIndex is the read index of direct lookups. It stands still while no other node has the log: then only this
-	// node's catalog reveals entries, so a lookup need not wait for those that are committed and not yet applied.
-	directIndex uint64
-	held        []heldRead // waiting for an own-term entry
-	reads       map[uint64]heldRead
-	nextRead    uint64
-	sentReads   logconf.SentReads
-	encoded     encodedPuts
+	// Leadership (lead.go), as of the newest Ready. Raft's own state may be ahead while that Ready is being persisted.
+	leading bool
+	leader  uint64 // Raft id of the leader, or raft.None
+	term    uint64
+	// A new leader knows that its commit index is complete only when an entry of its own term is committed.
+	ownTermIndex   uint64 // the first such entry, or 0
+	ownTermApplied bool   // the catalog has applied that entry, so reads can be served
 
-	conf            *raftpb.ConfState
-	changing        uint64 // upper bound of the index of the newest proposed configuration change
-	snapshotRows    uint64 // of the catalog at its newest snapshot, or when it was loaded
-	bytesSinceSnap  int64
-	snapshotAt      time.Time // when the last one began
-	snapshotting    bool
-	snapshotSuspect bool         // the file of the newest snapshot may be damaged or missing
-	hurried         bool         // the catalog was told to hurry with the snapshot in progress
-	previous        uint64       // index of the snapshot before the newest
-	snapshotWaiters []*actor.PID // get the outcome of the next snapshot
+	// Reads (lead.go).
+	directIndex  uint64                 // see updateDirectIndex; 0 if reads need a quorum's confirmation
+	heldReads    []readRequest          // wait for ownTermApplied
+	pendingReads map[uint64]readRequest // wait for a quorum's confirmation, by the id that Raft was given
+	lastReadID   uint64
+	sentReads    logconf.SentReads // to reject confirmations of reads that this leader has not sent
 
-	tickDue     time.Time // when the next tick should come; zero before the first
-	lastCommit  lastCommit
+	// Voters and learners (members.go, standby.go, lag.go).
+	conf            *raftpb.ConfState     // as of committed
+	confChangeIndex uint64                // upper bound of the index of the newest change that this node has proposed
+	replacement     logconf.Replacement   // of one standby by another
+	standby         standbyState          // as last reported to the coordinator
+	stalledVoters   []uint64              // likewise: the voters that have not worked for faultIntervals
+	faults          map[uint64]voterFault // of the voters that do not work now
+	commitTimes     commitTimes           // to measure the lag of followers in time
+
+	// Snapshots of the local catalog (snapshot.go).
+	snapshotIndex   uint64       // of the newest one; the log is truncated below it when the next one is complete
+	snapshotRows    uint64       // rows of the catalog at its newest snapshot, or when it was loaded
+	bytesSinceSnap  int64        // appended to the log since the last one began
+	snapshotAt      time.Time    // when the last one began
+	snapshotting    bool         // the catalog is taking one
+	snapshotHurried bool         // the catalog was told to finish it without pauses
+	snapshotSuspect bool         // the file of the newest one may be damaged or missing
+	snapshotWaiters []*actor.PID // receive the outcome of the next one
+
+	// A snapshot from the leader (snapshot.go). The catalog fetches and installs it before Raft sees the message.
+	incomingSnapshot  *raftpb.Message // nil if there is none
+	incomingInstalled bool            // the catalog has it, and Raft gets the message after the pending Ready
+
+	// Contact with the other members, and elections.
 	peers       peers
-	history     *restored.History
-	helloSentAt time.Time
-	givingUp    bool // the log is being given up: no more messages under this Raft id
-	leaderless  leaderless
-	silence     silence
-	loneVoter   restored.LoneVoter
-	install     *raftpb.Message       // the leader's snapshot that the catalog is fetching, or nil
-	installed   bool                  // the catalog has that snapshot, and Raft gets it after the pending Ready
-	standby     standbyState          // as last reported to the coordinator
-	stalled     []uint64              // likewise, the voters that have not worked for faultIntervals
-	faults      map[uint64]voterFault // of the voters that do not work now
-	commitTimes commitTimes
-	replacement logconf.Replacement
+	prefetching bool       // a read of the write-ahead log for followers is in flight (followers.go)
+	tickDue     time.Time  // when the next tick should arrive; zero before the first
+	lastCommit  lastCommit // to detect an idle log (idle.go)
+	silence     silence    // when this node campaigns, and whether it leads without a quorum
+	leaderless  leaderless // for how long there has been no leader, and why
+	succession  succession // how this node came to lead
 
-	succession succession
+	// Detection of disks that were restored from an older state (history.go, lone_voter.go).
+	history     *restored.History  // what the other members know about this node's log
+	helloSentAt time.Time          // when this node last asked them
+	loneVoter   restored.LoneVoter // a sole voter's wait for its learners, before it leads
+	// givingUp is set, and never cleared, when this node must no longer act under its Raft id: its log has lost
+	// entries, or it was removed from the group.
+	givingUp bool
 }
 
-type heldRead struct {
+// readRequest identifies a ReadIndex request that is answered later.
+type readRequest struct {
 	from    *actor.PID
-	request uint64
+	request uint64 // the sender's number for it
 }
 
-// New makes the actor.
+// New returns a log actor. It opens the write-ahead log when it is started.
 func New(cfg Config) *Log {
 	return &Log{
-		cfg: cfg, reads: make(map[uint64]heldRead), conf: &raftpb.ConfState{}, peers: newPeers(), silence: newSilence(),
-		history: restored.New(cfg.RaftID, time.Duration(cfg.HeartbeatTicks)*cfg.Tick),
+		cfg:          cfg,
+		pendingReads: make(map[uint64]readRequest),
+		conf:         &raftpb.ConfState{},
+		peers:        newPeers(),
+		silence:      newSilence(),
+		history:      restored.New(cfg.RaftID, time.Duration(cfg.HeartbeatTicks)*cfg.Tick),
 	}
 }
 
-// tick is the timer of Raft. It also stands for the ticks that an idle log has skipped.
+// tick is the timer message that drives Raft's clock. An idle log wakes up less often, and skipped counts the further
+// ticks that have passed.
 type tick struct{ skipped int }
 
+// retryDisk is the timer message that ends the pause after an append to a full disk.
 type retryDisk struct{}
 
-// Receive handles one message. Meanwhile there is no read index, because any message may add voters or end leadership.
+// Receive handles one message.
 func (l *Log) Receive(ctx *runtime.Context, msg any) {
+	// Other goroutines read the catalog at the direct read index. Any message may add a voter or end this node's
+	// leadership, so the index is withdrawn first. It then also stays withdrawn if the handler panics.
 	l.cfg.ReadIndex(0)
-	wasShared := !l.alone() || len(l.conf.GetLearners()) > 0
-	l.handle(ctx, msg)
-	// The only voter is its own quorum. Its read index covers the commit index that other nodes may have received,
-	// because they serve reads. That is ahead of l.committed while a change of the voters waits for the disk.
-	switch {
-	case !l.leading || !l.ownTermDone || !l.alone() || l.givingUp:
-		l.directIndex = 0
-	case len(l.conf.GetLearners()) > 0:
-		l.directIndex = max(l.committed, l.state.GetCommit())
-	case wasShared: // messages to the removed nodes may still be unsent
-		l.directIndex = l.node.BasicStatus().GetCommit()
-	case l.directIndex == 0:
-		l.directIndex = l.committed
+	hadOtherMembers := !l.isSoleVoter() || l.hasLearners()
+
+	if !l.givingUp {
+		l.dispatch(ctx, msg)
+	} else if m, ok := msg.(*gaveUp); ok {
+		// A log that is being given up must not vote, confirm or deliver anything. It only waits for
+		// node.yaml to record that.
+		l.onGaveUp(ctx, m)
 	}
+
+	l.updateDirectIndex(hadOtherMembers)
 	l.cfg.ReadIndex(l.directIndex)
 }
 
-// handle ignores all messages once the log is being given up.
-func (l *Log) handle(ctx *runtime.Context, msg any) {
-	if !l.givingUp {
-		l.dispatch(ctx, msg)
-	} else if m, done := msg.(*gaveUp); done {
-		l.onGaveUp(ctx, m)
+// updateDirectIndex sets the index at which reads need no confirmation by a quorum, or 0 if they need one.
+//
+// A sole voter is its own quorum, so no other leader can exist. Its reads are linearizable if they include every entry
+// whose effect a client may have seen, on this node or on another. hadOtherMembers reports whether the group had other
+// voters or learners before the current message.
+func (l *Log) updateDirectIndex(hadOtherMembers bool) {
+	leadsAlone := l.leading && l.ownTermApplied && l.isSoleVoter() && !l.givingUp
+	switch {
+	case !leadsAlone:
+		l.directIndex = 0
+	case l.hasLearners():
+		// Learners serve reads, too, up to the commit index that they were sent. That index is ahead of l.committed
+		// while a change of the configuration waits for the disk.
+		l.directIndex = max(l.committed, l.state.GetCommit())
+	case hadOtherMembers:
+		// The last other member has just been removed. Raft may still hold unsent messages for it, and these can
+		// carry any commit index up to Raft's own.
+		l.directIndex = l.node.BasicStatus().GetCommit()
+	case l.directIndex == 0:
+		// The index is set once and then stays. Only the local catalog reveals later entries, and readers also wait for
+		// what it has published. So they need not wait for entries that are committed but not yet applied.
+		l.directIndex = l.committed
 	}
 }
 
-// dispatch has one line for each kind of message.
+// dispatch calls the handler of a message. The package comment lists the senders.
 func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		l.onStarted(ctx)
 	case *actor.Restarting, *actor.Stopping:
-		l.leading = false
+		l.leading = false // so that Receive withdraws the direct read index
 	case *walOpened:
 		l.onOpened(ctx, m)
 	case *messages.CatalogLoaded:
@@ -247,56 +293,68 @@ func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 	}
 }
 
+// onTick runs the periodic checks, and advances Raft's clock.
 func (l *Log) onTick(ctx *runtime.Context, m tick) {
-	l.discountDelay(ctx.Now())
+	l.discountLateTick(ctx.Now()) // before scheduleTick overwrites l.tickDue
 	l.scheduleTick(ctx)
 	if l.node == nil {
 		return
 	}
 	ctx.Meters().CommitIndex.Set(float64(l.committed))
 	ctx.Meters().AppliedIndex.Set(float64(l.applied))
+
 	l.sendHello(ctx)
 	l.keepContact(ctx)
 	l.watchSilence(ctx)
 	l.watchCatalog(ctx)
 	l.watchSnapshots(ctx)
-	if !l.catchUpWithLearners(ctx) {
+
+	// After its start, a sole voter first fetches the entries that only its learners have. Raft's clock stands still
+	// meanwhile: at its election timeout, Raft would campaign and win without those entries.
+	catchingUp := l.catchUpWithLearners(ctx)
+	if !catchingUp {
 		for range 1 + m.skipped {
-			l.node.Tick() // not before, or Raft would campaign
+			l.node.Tick()
 		}
 	}
+
 	l.advanceAll(ctx)
 	l.reportStandby(ctx)
 	l.reportStalls(ctx)
 }
 
-// onPropose appends commands that the coordinator has admitted, as one proposal. It replies only if they did not enter
-// the log. Otherwise their outcome comes from the catalog.
+// onPropose appends a batch of the coordinator's commands to the log, either all of them or none. It replies only if
+// they were not appended. Otherwise the catalog reports their outcomes when it applies them.
 func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
-	refusal := l.refuseProposal()
-	if len(m.Encoded) == 0 { // Raft would panic
-		refusal = model.Errorf(model.CodeInvalidArgument, "propose", "there is no command to log")
-	}
-	if refusal != nil {
-		ctx.Reply(dropped(m, refusal))
+	if len(m.Encoded) == 0 { // Raft panics on a proposal without entries
+		ctx.Reply(droppedReply(m, model.Errorf(model.CodeInvalidArgument, "propose", "there is no command to log")))
 		return
 	}
+	if err := l.refuseProposal(); err != nil {
+		ctx.Reply(droppedReply(m, err))
+		return
+	}
+
+	// RawNode.Propose takes a single entry, so the batch is passed as one message instead.
 	entries := make([]*raftpb.Entry, len(m.Encoded))
 	for i, data := range m.Encoded {
 		entries[i] = &raftpb.Entry{Data: data}
 	}
 	kind := raftpb.MessageType_MsgProp
 	if err := l.node.Step(&raftpb.Message{Type: &kind, From: &l.cfg.RaftID, Entries: entries}); err != nil {
-		ctx.Reply(dropped(m, model.Errorf(model.CodeOverloaded, "propose",
+		ctx.Reply(droppedReply(m, model.Errorf(model.CodeOverloaded, "propose",
 			"the log accepts no commands at the moment: %w", err)))
 		return
 	}
-	for i, c := range m.Commands {
-		l.encoded.add(c, m.Encoded[i])
+
+	// The queue must match the order of the log, so it gets only commands that Raft has accepted.
+	for i, command := range m.Commands {
+		l.encodedPuts.add(command, m.Encoded[i])
 	}
 	l.advanceAll(ctx)
 }
 
+// refuseProposal returns why nothing can be appended to the log now, or nil. All reasons are temporary.
 func (l *Log) refuseProposal() error {
 	switch {
 	case l.node == nil || !l.leading:
@@ -307,45 +365,64 @@ func (l *Log) refuseProposal() error {
 		return model.Errorf(model.CodeClusterFull, "propose",
 			"the disk of the log is full; free some space, the write is tried again")
 	case l.window.overrun || !l.attached:
+		// This is the backpressure that keeps the log from running ever further ahead of the catalog.
 		return model.Errorf(model.CodeOverloaded, "propose", "the catalog is behind the log; the write is tried again")
 	}
 	return nil
 }
 
-func dropped(m *messages.Propose, err error) *messages.ProposeReply {
-	r := &messages.ProposeReply{Header: messages.ReplyHeader(m.Header), Dropped: true, Error: messages.FromError(err)}
-	for _, c := range m.Commands {
-		r.Proposals = append(r.Proposals, c.Proposal)
+// droppedReply returns the reply which says that none of the commands in m has entered the log.
+func droppedReply(m *messages.Propose, reason error) *messages.ProposeReply {
+	reply := &messages.ProposeReply{
+		Header: messages.ReplyHeader(m.Header), Dropped: true, Error: messages.FromError(reason),
 	}
-	return r
+	for _, command := range m.Commands {
+		reply.Proposals = append(reply.Proposals, command.Proposal)
+	}
+	return reply
 }
 
+// onReadIndex answers a gateway, now or later, with the index that a catalog must have applied for a linearizable read.
 func (l *Log) onReadIndex(ctx *runtime.Context, m *messages.ReadIndex) {
-	read := heldRead{from: ctx.Sender(), request: m.Header.GetRequest()}
+	read := readRequest{from: ctx.Sender(), request: m.Header.GetRequest()}
+	tooManyHeld := !l.ownTermApplied && len(l.heldReads) >= maxWaitingReads
+	tooManyPending := len(l.pendingReads) >= maxWaitingReads
 	switch {
 	case l.node == nil || !l.leading:
 		l.refuseRead(ctx, read, model.CodeNoMaster, "this node does not lead the log")
-	case !l.ownTermDone && len(l.held) >= maxHeldReads || len(l.reads) >= maxHeldReads:
+	case tooManyHeld || tooManyPending:
 		l.refuseRead(ctx, read, model.CodeOverloaded, "too many reads wait for the master")
-	case !l.ownTermDone:
-		l.held = append(l.held, read)
+	case !l.ownTermApplied:
+		// The commit index may still lack acknowledged writes of earlier terms, for example right after a restart. Raft
+		// would answer a sole voter with that old index. onApplied starts the held reads.
+		l.heldReads = append(l.heldReads, read)
 	case l.directIndex != 0:
-		// The only voter needs neither Raft, which may wait for a full disk, nor entries that nobody can know of yet.
+		// A sole voter bypasses Raft, whose answer would wait behind a pending append, even on a full disk.
 		ctx.Send(read.from, &messages.ReadIndexReply{
 			Header: &messages.Header{Request: read.request}, Index: l.revealedIndex(), Term: l.term,
 		})
 	default:
+		// Raft confirms with a quorum that this node still leads, and finishReads replies.
 		l.startRead(read)
 		l.advanceAll(ctx)
 	}
 }
 
-func (l *Log) refuseRead(ctx *runtime.Context, r heldRead, code model.Code, why string) {
-	ctx.Send(r.from, &messages.ReadIndexReply{
-		Header: &messages.Header{Request: r.request},
-		Error:  messages.FromError(model.Errorf(code, "read index", "%s", why)),
+func (l *Log) refuseRead(ctx *runtime.Context, read readRequest, code model.Code, reason string) {
+	ctx.Send(read.from, &messages.ReadIndexReply{
+		Header: &messages.Header{Request: read.request},
+		Error:  messages.FromError(model.Errorf(code, "read index", "%s", reason)),
 	})
 }
 
-// interval returns the time between two heartbeats of a leader.
-func (l *Log) interval() time.Duration { return time.Duration(l.cfg.HeartbeatTicks) * l.cfg.Tick }
+// heartbeatInterval returns the time between two heartbeats of a leader.
+func (l *Log) heartbeatInterval() time.Duration {
+	return time.Duration(l.cfg.HeartbeatTicks) * l.cfg.Tick
+}
+
+// isSoleVoter reports whether this node is the only voter, also counting the outgoing half of a joint configuration.
+func (l *Log) isSoleVoter() bool {
+	return len(l.conf.Voters) == 1 && l.conf.Voters[0] == l.cfg.RaftID && len(l.conf.VotersOutgoing) == 0
+}
+
+func (l *Log) hasLearners() bool { return len(l.conf.GetLearners()) > 0 }

@@ -14,18 +14,18 @@ import (
 // catchUpWithLearners is called every tick. It returns true while this node must not campaign. It campaigns when all
 // learners have answered, or when the wait is over.
 func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
-	if !l.loneVoter.Waiting() || !l.alone() { // the fetched entries may have changed the voters
+	if !l.loneVoter.Waiting() || !l.isSoleVoter() { // the fetched entries may have changed the voters
 		l.loneVoter = restored.LoneVoter{}
 		return false
 	}
-	if l.install != nil || l.ready != nil {
+	if l.incomingSnapshot != nil || l.ready != nil {
 		return true
 	}
 	silent := l.loneVoter.Finish(l.conf, l.peers.nodes, ctx.Now())
 	if l.loneVoter.Waiting() {
 		return true
 	}
-	if err := l.loneVoter.CheckEnd(l.own().Last); err != nil {
+	if err := l.loneVoter.CheckEnd(l.ownLog().Last); err != nil {
 		ctx.Runtime().Halt(err)
 		return true
 	}
@@ -52,7 +52,7 @@ func (l *Log) continueCatchUp(ctx *runtime.Context) {
 // sendMissing adds to a reply the entries that a lone voter lacks, in the form in which a leader would send them.
 func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessages) {
 	reply.Alone = true
-	lacks, contradicts := restored.Missing(req, l.own())
+	lacks, contradicts := restored.Missing(req, l.ownLog())
 	if !lacks {
 		return
 	}

@@ -67,13 +67,13 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 	if err := l.node.ProposeConfChange(change); err != nil {
 		return model.Errorf(model.CodeOverloaded, "change voters", "the log accepts no commands at the moment: %w", err)
 	}
-	l.changing = math.MaxUint64 // only the next Ready shows where the log ends
+	l.confChangeIndex = math.MaxUint64 // only the next Ready shows where the log ends
 	ctx.Log().Info("the voters are being changed", "voters", m.Voters, "learners", m.Learners, "cause", m.Cause)
 	return nil
 }
 
 // changePending reports whether a change that this node has proposed may still be applied.
-func (l *Log) changePending() bool { return l.changing > l.applied }
+func (l *Log) changePending() bool { return l.confChangeIndex > l.applied }
 
 // checkVoterChange checks a change against docs/design.md "Voters": there are never fewer voters, new ones are learners
 // that have caught up, and the remaining ones in contact are a majority of the new set.

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"cmp"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -15,23 +14,33 @@ import (
 	"tiercel/store/datadir"
 )
 
-// peers are the other members of the group, by Raft id.
+// This file is the transport between Raft and the other members of the group.
+//
+// Raft's messages travel in frames (messages.RaftMessages). A frame also names the sender's cluster and cluster
+// generation, and says what the sender knows about both logs, from which a node learns that its own disk was restored
+// from an older state. Raft trusts its peers and assumes that no disk ever goes back in time. So each incoming message
+// is checked before Raft gets it. Dropping a message is always safe, because Raft tolerates their loss.
+
+// peers is what this node knows about the other members. All maps are keyed by Raft id.
 type peers struct {
-	nodes    map[uint64]model.NodeID
-	lastSeen map[uint64]time.Time // when each was heard last
-	sent     map[uint64]time.Time // when each was sent a snapshot that it has not confirmed
-	fetching map[uint64]uint64    // index of the snapshot that each is fetching, or has installed
-	lagging  map[uint64]bool      // catalogLags of each, as last reported
+	nodes          map[uint64]model.NodeID // the node that has the Raft id
+	lastSeen       map[uint64]time.Time    // when its newest frame arrived
+	snapshotSentAt map[uint64]time.Time    // when it was sent a snapshot that it has not confirmed yet
+	fetching       map[uint64]uint64       // index of the snapshot that it is fetching, or has installed
+	lagging        map[uint64]bool         // whether its catalog is too far behind for it to become master
 }
 
 func newPeers() peers {
 	return peers{
-		nodes: make(map[uint64]model.NodeID), lastSeen: make(map[uint64]time.Time), sent: make(map[uint64]time.Time),
-		fetching: make(map[uint64]uint64), lagging: make(map[uint64]bool),
+		nodes:          make(map[uint64]model.NodeID),
+		lastSeen:       make(map[uint64]time.Time),
+		snapshotSentAt: make(map[uint64]time.Time),
+		fetching:       make(map[uint64]uint64),
+		lagging:        make(map[uint64]bool),
 	}
 }
 
-// onLogMembers stores which node has which Raft id, as the catalog's rows say.
+// onLogMembers records which node has which Raft id, according to the catalog. The message may list only some nodes.
 func (l *Log) onLogMembers(m *messages.LogMembers) {
 	for _, p := range m.Peers {
 		if p.RaftId != 0 {
@@ -40,169 +49,249 @@ func (l *Log) onLogMembers(m *messages.LogMembers) {
 	}
 }
 
-// send sends Raft's messages, those for one member together.
-func (l *Log) send(ctx *runtime.Context, out []*raftpb.Message) {
-	if len(out) == 0 {
+// openFrame is a frame that is being filled.
+type openFrame struct {
+	frame *messages.RaftMessages
+	bytes int // of the encoded Raft messages in it
+}
+
+// send sends Raft's messages. Those for one member keep their order, and share as few frames as maxFrameBytes allows.
+func (l *Log) send(ctx *runtime.Context, outgoing []*raftpb.Message) {
+	if len(outgoing) == 0 {
 		return
 	}
-	l.sentReads.Observe(out)
-	type frame struct {
-		m     *messages.RaftMessages
-		bytes int
-	}
-	var order []uint64
-	frames := make(map[uint64]*frame)
-	flush := func(to uint64) {
-		if f := frames[to]; len(f.m.Messages) > 0 {
-			ctx.Request(ctx.Runtime().Peer(l.peers.nodes[to], messages.LogPath), f.m)
-		}
-	}
-	for _, m := range out {
-		to := m.GetTo()
-		if _, known := l.peers.nodes[to]; !known || to == l.cfg.RaftID {
-			continue // its node is not known yet; Raft repeats the message
-		}
-		if t := m.GetType(); t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgVoteResp && !m.GetReject() {
-			l.silence.voted(m.GetTerm(), ctx.Now())
-		}
-		if l.withheld(ctx, m) {
+	l.sentReads.Observe(outgoing) // invalidReason accepts confirmations only of these reads
+
+	open := make(map[uint64]*openFrame)
+	var recipients []uint64 // the keys of open in a fixed order, which the simulator needs
+	for _, m := range outgoing {
+		if !l.admitOutgoing(ctx, m) {
 			continue
-		}
-		if m.GetType() == raftpb.MessageType_MsgSnap {
-			l.noteSnapshotSent(ctx, to, m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		data, err := proto.Marshal(m)
 		if err != nil {
 			ctx.Log().Error("a Raft message cannot be encoded", "error", err)
 			continue
 		}
-		f := frames[to]
-		if f == nil || f.bytes+len(data) > maxFrameBytes.Get(ctx) {
-			if f == nil {
-				order = append(order, to)
-			} else {
-				flush(to)
-			}
-			f = &frame{m: l.newFrame(ctx, to)}
-			frames[to] = f
+
+		to := m.GetTo()
+		current := open[to]
+		if current == nil {
+			recipients = append(recipients, to)
+		} else if current.bytes+len(data) > maxFrameBytes.Get(ctx) {
+			l.sendFrame(ctx, to, current.frame)
+			current = nil
 		}
-		f.m.Messages = append(f.m.Messages, data)
-		f.bytes += len(data)
+		if current == nil {
+			current = &openFrame{frame: l.newFrame(ctx, to)}
+			open[to] = current
+		}
+		current.frame.Messages = append(current.frame.Messages, data)
+		current.bytes += len(data)
 	}
-	for _, to := range order {
-		flush(to)
+
+	for _, to := range recipients {
+		l.sendFrame(ctx, to, open[to].frame)
 	}
 }
 
-// onRaftMessages handles the messages of another member.
-func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
-	id := l.cfg.Identity()
-	switch {
-	case l.node == nil || m.To != l.cfg.RaftID || id.ClusterID == "" || m.ClusterId != string(id.ClusterID):
-		return // meant for a node that had this address before, or from another cluster
-	case m.Generation < id.Generation:
-		ctx.Reply(&messages.Superseded{
-			ClusterId: string(id.ClusterID), Generation: id.Generation, Fork: id.Fork,
-			Node: string(ctx.Runtime().Node()),
-		})
-		return
-	case m.Generation > id.Generation:
-		l.onSuperseded(ctx, m.ClusterId, m.Generation, "")
+func (l *Log) sendFrame(ctx *runtime.Context, to uint64, frame *messages.RaftMessages) {
+	ctx.Request(ctx.Runtime().Peer(l.peers.nodes[to], messages.LogPath), frame)
+}
+
+// admitOutgoing reports whether a message of Raft may be sent. It also records votes and snapshots, which start timers.
+func (l *Log) admitOutgoing(ctx *runtime.Context, m *raftpb.Message) bool {
+	to := m.GetTo()
+	if _, known := l.peers.nodes[to]; !known {
+		return false // Raft repeats the message, and by then the catalog or a frame may have named the node
+	}
+	if to == l.cfg.RaftID {
+		return false // keepContact addresses its heartbeats to all members, including this one
+	}
+
+	kind := m.GetType()
+	votesForItself := kind == raftpb.MessageType_MsgVote
+	grantsVote := kind == raftpb.MessageType_MsgVoteResp && !m.GetReject()
+	if votesForItself || grantsVote {
+		l.silence.recordVote(m.GetTerm(), ctx.Now()) // delays this node's next campaign
+	}
+
+	if l.mustWithhold(ctx, m) {
+		return false
+	}
+	if kind == raftpb.MessageType_MsgSnap {
+		l.noteSnapshotSent(ctx, to, m.GetSnapshot().GetMetadata().GetIndex())
+	}
+	return true
+}
+
+// onRaftMessages handles a frame from another member.
+func (l *Log) onRaftMessages(ctx *runtime.Context, frame *messages.RaftMessages) {
+	if !l.admitFrame(ctx, frame) {
 		return
 	}
-	l.peers.nodes[m.From] = model.NodeID(m.Node)
-	l.peers.lastSeen[m.From], l.peers.lagging[m.From] = ctx.Now(), m.Lagging
-	if !l.learnFrom(ctx, m) {
+
+	// A new learner has no catalog yet, so only the frame tells it where to send its replies.
+	l.peers.nodes[frame.From] = model.NodeID(frame.Node)
+	l.peers.lastSeen[frame.From] = ctx.Now()
+	l.peers.lagging[frame.From] = frame.Lagging
+
+	// The frame may show that this log has lost entries which it had confirmed. Raft cannot handle a leader that relies
+	// on those entries, so this check comes first.
+	if !l.learnFrom(ctx, frame) {
 		return
 	}
-	for _, data := range m.Messages {
-		var msg raftpb.Message
-		err := messages.FromPeer.Decode(data, &msg)
-		if err != nil || msg.GetFrom() != m.From || msg.GetTo() != l.cfg.RaftID {
-			ctx.Log().Warn("a Raft message was refused", "node", m.Node, "error", err)
-			continue
+	for _, data := range frame.Messages {
+		l.receiveRaftMessage(ctx, frame, data)
+		if l.givingUp {
+			return // the leader has replaced entries that are committed here, so this log must confirm nothing more
 		}
-		if l.compare(ctx, m, &msg) || l.deniesVote(ctx, m.Node, &msg) {
-			if l.givingUp {
-				return
-			}
-			continue
-		}
-		if why := l.refusal(&msg); why != "" {
-			ctx.Log().Warn("a Raft message was refused", "node", m.Node, "kind", msg.GetType().String(), "reason", why)
-			continue
-		}
-		l.step(ctx, &msg)
 	}
-	l.checkContact(ctx)
-	if m.Syncing {
-		l.onPeerSyncing(ctx, m.From)
+
+	l.checkContact(ctx) // the frame may have restored this leader's quorum
+	if frame.Syncing {
+		// The sender's disk is slow but working, so the requests that wait for it should not time out.
+		l.onPeerSyncing(ctx, frame.From)
 	}
 	l.advanceAll(ctx)
 	l.reportStandby(ctx)
 }
 
-// deniesVote reports whether a candidate gets no vote, because it lacks a committed entry that this node may have lost,
-// too, or because this node keeps out of elections.
-func (l *Log) deniesVote(ctx *runtime.Context, node string, m *raftpb.Message) bool {
-	if t := m.GetType(); t != raftpb.MessageType_MsgVote && t != raftpb.MessageType_MsgPreVote {
+// admitFrame reports whether a frame is for this member, in this cluster and cluster generation.
+//
+// The generation grows when an operator takes over, recovers or restores the cluster. The logs of two generations may
+// have different entries with the same index and term, so Raft must never mix them. The older side has to stop.
+func (l *Log) admitFrame(ctx *runtime.Context, frame *messages.RaftMessages) bool {
+	identity := l.cfg.Identity()
+	sameCluster := identity.ClusterID != "" && frame.ClusterId == string(identity.ClusterID)
+	switch {
+	case l.node == nil:
+		return false // Raft has not started yet
+	case frame.To != l.cfg.RaftID || !sameCluster:
+		return false // the frame is for an earlier log of this node, or for a node that had this address before
+	case frame.Generation < identity.Generation:
+		ctx.Reply(&messages.Superseded{
+			ClusterId: string(identity.ClusterID), Generation: identity.Generation, Fork: identity.Fork,
+			Node: string(ctx.Runtime().Node()),
+		})
+		return false
+	case frame.Generation > identity.Generation:
+		l.onSuperseded(ctx, frame.ClusterId, frame.Generation, "") // a frame does not carry the fork id
 		return false
 	}
-	if l.history.Supports(logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}, ctx.Now()) {
+	return true
+}
+
+// receiveRaftMessage decodes one message of a frame, and passes it to Raft if all checks allow that.
+func (l *Log) receiveRaftMessage(ctx *runtime.Context, frame *messages.RaftMessages, data []byte) {
+	var m raftpb.Message
+	err := messages.FromPeer.Decode(data, &m)
+	if err != nil || m.GetFrom() != frame.From || m.GetTo() != l.cfg.RaftID {
+		ctx.Log().Warn("a Raft message was refused", "node", frame.Node, "error", err)
+		return
+	}
+
+	// Raft would confirm a leader's entries below the local commit index without comparing them. They can differ if the
+	// voters that elected that leader had restored disks.
+	if l.interceptOverlap(ctx, frame, &m) {
+		return
+	}
+	if l.interceptVoteRequest(ctx, frame.Node, &m) {
+		return
+	}
+	if reason := l.invalidReason(&m); reason != "" {
+		ctx.Log().Warn("a Raft message was refused", "node", frame.Node, "kind", m.GetType().String(), "reason", reason)
+		return
+	}
+	l.step(ctx, &m)
+}
+
+// interceptVoteRequest returns true if m requests a vote or a pre-vote that this node must deny, whatever Raft thinks.
+//
+// Raft compares the candidate's log only with the local one, and both may have lost the same committed entry. So the
+// vote is denied if the candidate lacks an entry that any member has reported as committed. It is also denied for a
+// while after this node has found that its own disk was restored.
+func (l *Log) interceptVoteRequest(ctx *runtime.Context, node string, m *raftpb.Message) bool {
+	if !isVoteRequest(m) {
 		return false
 	}
+	candidateEnd := logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}
+	if l.history.Supports(candidateEnd, ctx.Now()) {
+		return false
+	}
+	// In place of a vote, the candidate gets an empty frame, which tells it what this node knows about the log.
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.LogPath), l.newFrame(ctx, m.GetFrom()))
 	return true
 }
 
-// refusal returns why a message must not reach Raft, or "".
-func (l *Log) refusal(m *raftpb.Message) string {
-	last, err := l.storage.LastIndex()
+// isVoteRequest reports whether m requests a vote or a pre-vote.
+func isVoteRequest(m *raftpb.Message) bool {
+	return m.GetType() == raftpb.MessageType_MsgVote || m.GetType() == raftpb.MessageType_MsgPreVote
+}
+
+// invalidReason returns why a message could make Raft panic or corrupt its state, or "" if it is safe.
+func (l *Log) invalidReason(m *raftpb.Message) string {
+	lastIndex, err := l.storage.LastIndex()
 	if err != nil {
 		return err.Error()
 	}
-	// Raft's own state, because l.leading lags while a Ready is being persisted.
-	if status := l.node.BasicStatus(); status.RaftState == raft.StateLeader {
-		if why := l.sentReads.Refusal(m, status.GetTerm()); why != "" {
-			return why
+	// A leader panics if a majority confirms a read that it has not begun. The check uses Raft's own state, because
+	// l.leading and l.term lag behind it while a Ready is being persisted.
+	status := l.node.BasicStatus()
+	if status.RaftState == raft.StateLeader {
+		if reason := l.sentReads.Refusal(m, status.GetTerm()); reason != "" {
+			return reason
 		}
 	}
-	return logconf.Refusal(m, l.cfg.RaftID, last)
+	return logconf.Refusal(m, l.cfg.RaftID, lastIndex)
 }
 
+// step passes a valid message to Raft, except for a possible second vote in a term and a snapshot that is not here yet.
 func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
-	l.succession.observe(m, l.term, ctx.Now())
+	l.succession.observe(m, l.term, ctx.Now()) // only for the event that reports how the next master was elected
+
 	switch m.GetType() {
 	case raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote:
+		// If this node's disk was restored, Raft has forgotten its votes, and could elect a second leader in one term.
+		// So the node never votes in a term whose leader it knows, and skips a term in which it may have voted.
 		if m.GetType() == raftpb.MessageType_MsgVote && l.history.HadLeader(m.GetTerm()) {
-			return // that term has had its leader, perhaps by a vote that this node has forgotten
+			return
 		}
 		l.skipUsedTerms(ctx, m)
+
 	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat, raftpb.MessageType_MsgSnap:
-		if m.GetTerm() >= l.term {
+		if m.GetTerm() >= l.term { // a deposed leader must not delay an election
 			l.silence.leaderSeen(ctx.Now())
 		}
+		// The message only refers to a snapshot. Raft would confirm it immediately, so it gets the message only after
+		// the catalog has fetched and installed the content (finishInstall).
 		if m.GetType() == raftpb.MessageType_MsgSnap && l.beginInstall(ctx, m) {
-			return // Raft gets the message when the catalog has the snapshot
+			return
 		}
 	}
 	l.stepRaft(m)
 }
 
-// stepRaft gives Raft a message. Raft's errors only say that a message is outdated or from a node that is no member.
+// stepRaft passes a message to Raft without any check.
 func (l *Log) stepRaft(m *raftpb.Message) {
-	_ = l.node.Step(m)
+	_ = l.node.Step(m) // an error only says that the message is outdated, or from a node that is no member
 	if l.loneVoter.Waiting() {
-		_ = l.node.ForgetLeader() // the sender of missing entries is not a leader
+		// This sole voter is fetching lost entries from a learner, which sends them in the form in which a leader
+		// would. Raft must not keep treating that learner as the leader.
+		_ = l.node.ForgetLeader()
 	}
 }
 
-// onSuperseded stops this process if it is a member of the log and sees a higher generation: the cluster was taken over
-// while this node was offline, and its log may be a fork.
-func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, fork string) {
-	id := l.cfg.Identity()
-	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) {
+// onSuperseded handles the news that the cluster has a higher generation: it has continued without this node, whose
+// log may have diverged. The node records that in node.yaml, so that it cannot start with this log again, and then
+// halts. fork is the id of the new generation, or "" if that is unknown.
+func (l *Log) onSuperseded(ctx *runtime.Context, clusterID string, generation uint64, fork string) {
+	identity := l.cfg.Identity()
+	if clusterID != string(identity.ClusterID) || generation <= identity.Generation {
 		return
+	}
+	if !logconf.Contains(l.conf, l.cfg.RaftID) {
+		return // on a node that is neither voter nor learner, the member actor handles the new generation
 	}
 	update := l.cfg.UpdateNode
 	ctx.Offload(func() any {
@@ -210,9 +299,14 @@ func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint
 	})
 }
 
-// supersededNoted is the outcome of recording the higher generation in node.yaml.
+// supersededNoted is the result of recording the higher cluster generation in node.yaml.
 type supersededNoted struct{ err error }
 
+// onSupersededNoted halts the node, whether or not node.yaml could be written.
 func (l *Log) onSupersededNoted(ctx *runtime.Context, m *supersededNoted) {
-	ctx.Runtime().Halt(cmp.Or[error](m.err, l.cfg.Identity().SupersededError()))
+	if m.err != nil {
+		ctx.Runtime().Halt(m.err)
+		return
+	}
+	ctx.Runtime().Halt(l.cfg.Identity().SupersededError())
 }

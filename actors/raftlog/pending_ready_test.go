@@ -84,7 +84,7 @@ func (m *member) receiveEntries(from *member, term uint64, prev logconf.Position
 
 func TestLog_APendingChangeOfVotersIsNotAppliedOnTopOfANewerSnapshot(t *testing.T) {
 	m, leader := isolatedFollower(t)
-	end, conf := m.log.own().End(), m.log.conf
+	end, conf := m.log.ownLog().End(), m.log.conf
 	addLearner, err := proto.Marshal(logconf.Change(conf, conf.Voters, []uint64{4}))
 	require.NoError(t, err)
 	m.node.HangDisk(10 * rigTick)
@@ -102,7 +102,7 @@ func TestLog_APendingChangeOfVotersIsNotAppliedOnTopOfANewerSnapshot(t *testing.
 
 func TestLog_EntriesThatContradictAPendingCommitAreNotConfirmed(t *testing.T) {
 	m, leader := isolatedFollower(t)
-	end := m.log.own().End()
+	end := m.log.ownLog().End()
 	m.node.HangDisk(10 * rigTick)
 	m.receiveEntries(leader, end.Term, end, end.Index+2, wal.Entry{}, wal.Entry{})
 	m.receiveEntries(leader, end.Term+1, end, end.Index, wal.Entry{}) // elected by voters with restored disks
@@ -117,7 +117,7 @@ func TestLog_ATruncationIsNotDurableBeforeTheTermThatCausedIt(t *testing.T) {
 	truncated := 0
 	for operations := range 20 {
 		m, leader := isolatedFollower(t)
-		end := m.log.own().End()
+		end := m.log.ownLog().End()
 		m.receiveEntries(leader, end.Term, end, end.Index, wal.Entry{Data: make([]byte, 2<<10)}, wal.Entry{})
 		require.Equal(t, end.Index+2, m.wal.Last())
 		m.node.CrashAfter(operations, true)

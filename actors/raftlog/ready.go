@@ -40,7 +40,7 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		l.updateLeader(ctx, rd.SoftState)
 		l.finishReads(ctx, rd.ReadStates)
 		if n := len(rd.Entries); n > 0 {
-			l.changing = min(l.changing, rd.Entries[n-1].GetIndex())
+			l.confChangeIndex = min(l.confChangeIndex, rd.Entries[n-1].GetIndex())
 		}
 		if rd.HardState != nil {
 			l.ready.newTerm = rd.GetTerm() != l.state.GetTerm()
@@ -98,13 +98,13 @@ func untilChange(entries []*raftpb.Entry) (before []*raftpb.Entry, changes bool)
 
 // persist starts to append the pending Ready, unless the disk is busy.
 func (l *Log) persist(ctx *runtime.Context) {
-	if l.ready == nil || l.diskBusy || l.pausing || l.node == nil {
+	if l.ready == nil || l.diskBusy || l.diskPaused || l.node == nil {
 		return
 	}
 	w, entries, received := l.wal, l.ready.entries, l.ready.Snapshot.GetMetadata()
 	state := &wal.HardState{Term: l.state.GetTerm(), Vote: l.state.GetVote(), Commit: l.state.GetCommit()}
 	identity, update := l.cfg.Identity, l.cfg.UpdateNode
-	mark, raftID, alone := l.cfg.MarkLog, l.cfg.RaftID, l.alone()
+	mark, raftID, alone := l.cfg.MarkLog, l.cfg.RaftID, l.isSoleVoter()
 	fs, newest := ctx.Runtime().FS(), l.storage.newest.GetIndex()
 	l.diskBusy, l.ready.since, l.ready.contactAt = true, ctx.Now(), ctx.Now()
 	clock, meters := ctx.Runtime(), ctx.Meters()
@@ -167,7 +167,7 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 			return
 		}
 		// Nothing of the batch is on disk. It is tried again until there is room.
-		l.diskFull, l.pausing = true, true
+		l.diskFull, l.diskPaused = true, true
 		ctx.After(fullDiskRetry, retryDisk{})
 		return
 	}
@@ -188,7 +188,7 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 }
 
 func (l *Log) onRetryDisk(ctx *runtime.Context) {
-	l.pausing = false
+	l.diskPaused = false
 	l.advanceAll(ctx)
 }
 

@@ -14,7 +14,7 @@ func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 		return
 	}
 	// The acknowledgement may be older than this node's return to the log.
-	followsLeader := l.leading || ctx.Now().Sub(l.silence.leaderAt) < silentIntervals*l.interval()
+	followsLeader := l.leading || ctx.Now().Sub(l.silence.leaderSeenAt) < silentIntervals*l.heartbeatInterval()
 	if followsLeader || l.committed > a.WithoutLogAt || a.EpochTerm < l.term {
 		return
 	}

@@ -14,135 +14,198 @@ import (
 	"tiercel/messages"
 )
 
-// silence decides which voter campaigns when the leader is silent, and notices when this node leads without contact to
-// a quorum. Both happen long before Raft's own timeouts.
+// This file detects lost contact after silentIntervals heartbeat intervals, which is before Raft's own timeouts.
 //
-// Delaying Raft's ticks would not do: followers that have heard the leader within an election timeout ignore pre-votes
-// until they forget the leader themselves.
+// A voter that no longer hears the leader forgets it, and campaigns after a delay that grows with its rank. The master
+// ranks the voters, so the best one campaigns first and usually wins without a split vote. Shifting Raft's ticks by
+// rank would not achieve that: a follower ignores pre-votes for a whole election timeout after it has last heard the
+// leader, unless it is told to forget that leader.
+//
+// A leader that no longer hears a quorum is "cut off". It stops serving and falls silent, so that it is replaced as
+// quickly as a dead one.
+//
+// All this affects only when elections happen. Their safety rests on Raft, whose timeouts remain as a fallback.
+
+// silence is the state of that failure detection.
 type silence struct {
-	leaderAt   time.Time // when the leader was heard last
-	campaignAt time.Time // zero: no campaign is due
-	votedAt    time.Time // when this node last voted, for itself or another
-	votedIn    uint64    // the term of that vote
-	votes      int       // terms in which it has voted since it last heard a leader
-	lost       uint64    // Raft id of the leader that fell silent
-	ranks      map[uint64]uint32
-	epoch      uint64 // term of the master that sent the ranks
-	cutOff     bool   // leading without contact to a quorum
+	// As a follower. leaderSeen ends a period of silence.
+	leaderSeenAt time.Time // when a leader was last heard; the present while this node leads
+	campaignAt   time.Time // when this node campaigns next; zero until it has noticed the silence
+	silentLeader uint64    // Raft id of the last leader that fell silent
+
+	// This node's votes, for itself or for another candidate.
+	votedAt    time.Time // when it last voted
+	votedTerm  uint64    // the term of that vote
+	termsVoted int       // in how many terms it has voted since it last heard a leader
+
+	ranks     map[uint64]uint32 // of the eligible candidates, by Raft id; 0 is the best
+	ranksTerm uint64            // the term of the master that has sent the ranks
+
+	cutOff bool // this node leads, but has no contact with a quorum
 }
 
 func newSilence() silence { return silence{ranks: make(map[uint64]uint32)} }
 
-// silentIntervals is how many heartbeat intervals without a message make a member count as out of contact.
-const silentIntervals = 3
+const (
+	// silentIntervals is the number of heartbeat intervals without a message after which a member is out of contact.
+	silentIntervals = 3
+	// campaignRetryTicks is the time between two campaigns of one node, in addition to the delay of its rank.
+	campaignRetryTicks = 6
+	// maxBackoffDoublings limits the backoff after a vote. Raft's own election timeout would end a longer wait anyway.
+	maxBackoffDoublings = 4
+)
 
-// againTicks is the time between two campaigns of one node, in addition to the delay of its rank.
-const againTicks = 6
-
-// maxDoublings limits the back-off after a vote. Raft's own timeout ends a longer wait anyway.
-const maxDoublings = 4
-
-func (s *silence) leaderSeen(now time.Time) { s.leaderAt, s.campaignAt, s.votes = now, time.Time{}, 0 }
-
-func (s *silence) voted(term uint64, now time.Time) {
-	if term != s.votedIn {
-		s.votes++
-	}
-	s.votedAt, s.votedIn = now, term
+// leaderSeen records a sign of life from the leader. It cancels the planned campaign and resets the backoff.
+func (s *silence) leaderSeen(now time.Time) {
+	s.leaderSeenAt = now
+	s.campaignAt = time.Time{}
+	s.termsVoted = 0
 }
 
-// onCandidateRanks stores the order in which voters campaign.
+// recordVote records a vote of this node. A candidate's requests to several voters count as one vote.
+func (s *silence) recordVote(term uint64, now time.Time) {
+	if term != s.votedTerm {
+		s.termsVoted++
+	}
+	s.votedAt = now
+	s.votedTerm = term
+}
+
+// onCandidateRanks stores the order in which the voters campaign, unless a later master has already sent one.
 func (l *Log) onCandidateRanks(m *messages.CandidateRanks) {
-	if m.EpochTerm < l.silence.epoch {
+	if m.EpochTerm < l.silence.ranksTerm {
 		return
 	}
-	l.silence.epoch = m.EpochTerm
+	l.silence.ranksTerm = m.EpochTerm
 	clear(l.silence.ranks)
-	for _, c := range m.Candidates {
-		if c.RaftId != 0 && c.Refusal == "" {
-			l.silence.ranks[c.RaftId] = c.Rank
+	for _, candidate := range m.Candidates {
+		eligible := candidate.Refusal == "" // otherwise Refusal says why the voter should not become master
+		if candidate.RaftId != 0 && eligible {
+			l.silence.ranks[candidate.RaftId] = candidate.Rank
 		}
 	}
 }
 
-// rank returns this node's place in that order, without the leader that fell silent. Voters without a rank come last.
-func (l *Log) rank() uint32 {
-	own, ok := l.silence.ranks[l.cfg.RaftID]
-	if !ok {
-		// After a restart no voter has a rank. Without an order they would all campaign simultaneously.
-		return uint32(len(l.conf.Voters) + max(0, slices.Index(l.conf.Voters, l.cfg.RaftID)))
+// campaignRank returns this node's place in the order of campaigns, from 0.
+func (l *Log) campaignRank() uint32 {
+	rank, ranked := l.silence.ranks[l.cfg.RaftID]
+	if !ranked {
+		// Voters without a rank come after all others, in the order of the configuration. They need distinct places:
+		// after a restart of the cluster no voter has a rank, and they would all campaign simultaneously.
+		position := max(0, slices.Index(l.conf.Voters, l.cfg.RaftID))
+		return uint32(len(l.conf.Voters) + position)
 	}
-	if r, ok := l.silence.ranks[l.silence.lost]; ok && r < own {
-		own-- // the lost leader does not campaign
+	leaderRank, leaderRanked := l.silence.ranks[l.silence.silentLeader]
+	if leaderRanked && leaderRank < rank {
+		rank-- // nobody needs to wait for the turn of the silent leader
 	}
-	return own
+	return rank
 }
 
-// discountDelay subtracts the delay of this tick from the silence of all members. While this process stood still, or
-// got no processor time, it could hear no member, which says nothing about them.
-func (l *Log) discountDelay(now time.Time) {
+// discountLateTick moves the times at which members were last heard forward by the lateness of the current tick. While
+// this process was paused or got no processor time, it could hear nobody. Counting that time would make it campaign
+// against a healthy leader, or stop serving as one.
+func (l *Log) discountLateTick(now time.Time) {
 	late := now.Sub(l.tickDue)
 	if l.tickDue.IsZero() || late <= 0 {
 		return
 	}
-	l.silence.leaderAt = health.Later(l.silence.leaderAt, late, now)
+	l.silence.leaderSeenAt = health.Later(l.silence.leaderSeenAt, late, now) // never beyond now
 	for id, seenAt := range l.peers.lastSeen {
 		l.peers.lastSeen[id] = health.Later(seenAt, late, now)
 	}
 }
 
-// watchSilence is called every tick. It campaigns when the leader is silent and it is this node's turn.
+// watchSilence runs at every tick. It checks a leader's contact with its quorum, and a follower's with the leader.
 func (l *Log) watchSilence(ctx *runtime.Context) {
 	l.checkContact(ctx)
-	l.awaitCommitted(ctx)
+	l.awaitCommitted(ctx) // may end the wait for an entry that no reachable voter has, and so make this node electable
 	l.reportLeaderless(ctx)
-	now, s := ctx.Now(), &l.silence
-	if l.ownTermDone && !s.cutOff {
+
+	now := ctx.Now()
+	if l.ownTermApplied && !l.silence.cutOff {
+		// This node is a working master. The next election reports for how long the cluster had none.
 		l.succession.leaderSeenAt = now
 	}
-	if l.leading || !logconf.Voter(l.conf, l.cfg.RaftID) || l.install != nil || l.ready != nil ||
-		l.loneVoter.Waiting() {
-		if l.leading {
-			s.leaderSeen(now)
-			l.transferLeadIfRestored(ctx)
-		}
+	if l.leading {
+		// A leader hears itself. Otherwise it would find the leader silent, and campaign, as soon as it steps down.
+		l.silence.leaderSeen(now)
+		l.transferLeadIfRestored(ctx)
 		return
 	}
-	if now.Sub(s.leaderAt) < silentIntervals*l.interval() || l.outOfDate() || !l.electable(now) {
-		return
+
+	leaderSilent := now.Sub(l.silence.leaderSeenAt) >= silentIntervals*l.heartbeatInterval()
+	if leaderSilent && l.mayCampaign(now) {
+		l.campaignInTurn(ctx, now)
 	}
+}
+
+// mayCampaign reports whether this node is in a state in which it can stand for election.
+func (l *Log) mayCampaign(now time.Time) bool {
+	switch {
+	case !logconf.Voter(l.conf, l.cfg.RaftID) || l.replacedAsVoter():
+		return false
+	case l.incomingSnapshot != nil:
+		return false // its log is outdated, and is about to be replaced by the leader's snapshot
+	case l.ready != nil:
+		return false // an append is pending, and Raft can send no request for a vote until the disk has finished it
+	case l.loneVoter.Waiting():
+		return false // as the sole voter it would win before it has fetched the entries that only its learners have
+	}
+	return l.electable(now) // false if it lacks a committed entry, or has just found that its disk was restored
+}
+
+// replacedAsVoter reports whether this node has lost its vote, although its own log still lists it as a voter. The
+// evidence is a ranking without this node, from a master of a later term than this log has seen. The ranking arrives
+// with the acknowledgement of a worker heartbeat, independently of Raft, so it can be newer than the log.
+func (l *Log) replacedAsVoter() bool {
+	_, ranked := l.silence.ranks[l.cfg.RaftID]
+	fromLaterMaster := l.silence.ranksTerm > l.term
+	return fromLaterMaster && len(l.silence.ranks) > 0 && !ranked
+}
+
+// campaignInTurn runs at every tick while the leader is silent. The first call plans a campaign. Later calls start it
+// when it is due, and repeat it until a leader is heard.
+func (l *Log) campaignInTurn(ctx *runtime.Context, now time.Time) {
+	s := &l.silence
 	if s.campaignAt.IsZero() {
-		if l.leader != raft.None {
-			s.lost = l.leader
-			ctx.Log().Warn("the master is silent", "leader", l.peers.nodes[l.leader], "rank", l.rank())
-			// This fails for a candidate, which has no leader to forget.
-			_ = l.node.ForgetLeader()
-		}
-		s.campaignAt = now.Add(election.CampaignDelay(l.rank(), l.cfg.Tick))
+		l.forgetSilentLeader(ctx) // first, because it changes this node's rank
+		s.campaignAt = now.Add(election.CampaignDelay(l.campaignRank(), l.cfg.Tick))
 	}
-	// A campaign right after a vote could depose the candidate that this node has just elected. Votes need a
-	// round trip and a sync, so the wait doubles with each election that has failed.
-	again := againTicks*l.cfg.Tick + election.CampaignDelay(l.rank(), l.cfg.Tick)
-	if now.Before(s.campaignAt) || now.Sub(s.votedAt) < again<<min(max(s.votes-1, 0), maxDoublings) {
+	if now.Before(s.campaignAt) {
 		return
 	}
-	// Campaign again after a while until there is a leader: others may have forgotten the old one later than this node.
-	s.campaignAt = now.Add(again)
-	l.raiseTerm(ctx)
+
+	// A campaign right after a vote could depose the candidate that this node has just elected. An election needs a
+	// round trip and a sync, which may be slow, so the wait doubles with each election that has failed.
+	retryAfter := campaignRetryTicks*l.cfg.Tick + election.CampaignDelay(l.campaignRank(), l.cfg.Tick)
+	failedElections := max(s.termsVoted-1, 0)
+	backoff := retryAfter << min(failedElections, maxBackoffDoublings)
+	if now.Sub(s.votedAt) < backoff {
+		return
+	}
+
+	// One campaign may not be enough, because voters that have not yet forgotten the old leader ignore it.
+	s.campaignAt = now.Add(retryAfter)
+	l.raiseTerm(ctx) // skips the terms that this node may have used and forgotten, if its disk was restored
 	if err := l.node.Campaign(); err != nil {
 		ctx.Log().Warn("this node cannot campaign", "error", err)
 	}
 }
 
-// outOfDate reports whether this node has lost its vote without knowing it. A master of a later term than this log
-// knows does not list it as a candidate: it was replaced while it was offline.
-func (l *Log) outOfDate() bool {
-	_, ranked := l.silence.ranks[l.cfg.RaftID]
-	return l.silence.epoch > l.term && len(l.silence.ranks) > 0 && !ranked
+// forgetSilentLeader makes Raft answer pre-votes again, so that a voter with a better rank can win before this node's
+// turn.
+func (l *Log) forgetSilentLeader(ctx *runtime.Context) {
+	if l.leader == raft.None {
+		return
+	}
+	l.silence.silentLeader = l.leader
+	ctx.Log().Warn("the master is silent", "leader", l.peers.nodes[l.leader], "rank", l.campaignRank())
+	_ = l.node.ForgetLeader() // a candidate has no leader to forget, which does no harm
 }
 
-// checkContact stops a leader from serving as soon as it has no contact to a quorum, long before Raft makes it step
-// down.
+// checkContact updates silence.cutOff. A leader that is cut off fails its waiting reads, and the node actor stops the
+// master's actors. In Raft it remains the leader, so it resumes without an election if the contact returns in time.
 func (l *Log) checkContact(ctx *runtime.Context) {
 	cutOff := l.leading && !logconf.Quorum(l.conf, func(id uint64) bool { return l.inContact(ctx, id) })
 	if cutOff == l.silence.cutOff {
@@ -153,22 +216,25 @@ func (l *Log) checkContact(ctx *runtime.Context) {
 		ctx.Log().Warn("this master has lost contact with a majority of the voters and stops serving")
 		l.dropReads(ctx)
 	}
-	l.announce(ctx)
+	l.announceLeadership(ctx)
 }
 
-// withheld reports whether a message of Raft must not be sent.
-//
-// A leader without contact to a quorum sends no heartbeats and entries. If only the way towards it is cut, its
-// followers would otherwise follow a leader that can commit nothing. Without its messages they elect another one. Raft
-// repeats what was withheld when the contact is back.
-func (l *Log) withheld(ctx *runtime.Context, m *raftpb.Message) bool {
-	t := m.GetType()
-	if (t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgPreVote) && !l.electable(ctx.Now()) {
-		return true // Raft campaigns by itself after a while, but this node must not be elected
+// mustWithhold reports whether an outgoing message of Raft must be dropped.
+func (l *Log) mustWithhold(ctx *runtime.Context, m *raftpb.Message) bool {
+	switch m.GetType() {
+	case raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote:
+		// Raft also campaigns on its own election timeout, without asking mayCampaign.
+		return !l.electable(ctx.Now())
+	case raftpb.MessageType_MsgHeartbeat, raftpb.MessageType_MsgApp:
+		// If only the direction towards this leader is broken, its messages would keep the followers loyal to a leader
+		// that can commit nothing. Without them they elect another one. Raft resends them if the contact returns.
+		return l.leading && l.silence.cutOff
+	default:
+		return false
 	}
-	return l.leading && l.silence.cutOff && (t == raftpb.MessageType_MsgHeartbeat || t == raftpb.MessageType_MsgApp)
 }
 
+// inContact reports whether a member is this node, or was heard within the last silentIntervals heartbeat intervals.
 func (l *Log) inContact(ctx *runtime.Context, id uint64) bool {
 	return id == l.cfg.RaftID || ctx.Now().Sub(l.peers.lastSeen[id]) < l.contactWindow()
 }

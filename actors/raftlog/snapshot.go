@@ -21,8 +21,9 @@ type truncated struct{ err error }
 // maybeSnapshot makes the catalog take a snapshot if the log has grown enough, or if a follower needs a newer one. It
 // hurries a running snapshot if a follower waits, or if the log that a restart must apply grows too long.
 func (l *Log) maybeSnapshot(ctx *runtime.Context) {
-	if l.snapshotting && !l.hurried && (l.storage.wanted || l.bytesSinceSnap >= l.snapshotEvery()/hurryDivisor) {
-		l.hurried = true
+	urgent := l.storage.wanted || l.bytesSinceSnap >= l.snapshotEvery()/hurryDivisor
+	if l.snapshotting && !l.snapshotHurried && urgent {
+		l.snapshotHurried = true
 		ctx.Send(ctx.Runtime().Local(messages.CatalogPath), &messages.HurrySnapshot{})
 	}
 	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted {
@@ -31,7 +32,7 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	if l.applied <= l.storage.newest.GetIndex() && !l.snapshotSuspect {
 		return
 	}
-	l.snapshotting, l.hurried, l.storage.wanted, l.snapshotSuspect = true, false, false, false
+	l.snapshotting, l.snapshotHurried, l.storage.wanted, l.snapshotSuspect = true, false, false, false
 	l.bytesSinceSnap, l.snapshotAt = 0, ctx.Now()
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.TakeSnapshot{})
 }
@@ -98,11 +99,11 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 		return
 	}
 	l.snapshotRows = m.Rows
-	if m.Index <= l.previous {
+	if m.Index <= l.snapshotIndex {
 		return // a replacement, so the previous snapshot still needs its entries
 	}
-	below := l.retainForFollowers(ctx, l.previous)
-	l.previous = m.Index
+	below := l.retainForFollowers(ctx, l.snapshotIndex)
+	l.snapshotIndex = m.Index
 	if m.Index > l.storage.newest.GetIndex() {
 		l.storage.newest = &raftpb.SnapshotMetadata{ConfState: conf, Index: &m.Index, Term: &m.Term}
 	}
@@ -127,14 +128,14 @@ func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 	if m.GetTerm() < l.term || meta.GetIndex() <= l.committed {
 		return false
 	}
-	if l.install != nil {
+	if l.incomingSnapshot != nil {
 		return true
 	}
 	conf, err := proto.Marshal(meta.GetConfState())
 	if err != nil {
 		return true
 	}
-	l.install = m
+	l.incomingSnapshot = m
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.InstallSnapshot{
 		Node: string(l.peers.nodes[m.GetFrom()]), Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: conf,
 	})
@@ -143,41 +144,41 @@ func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 
 // onSnapshotInstalled records that the catalog has the leader's snapshot, or tells the leader that this failed.
 func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInstalled) {
-	if l.install == nil || l.install.GetSnapshot().GetMetadata().GetIndex() != m.Index {
+	if l.incomingSnapshot == nil || l.incomingSnapshot.GetSnapshot().GetMetadata().GetIndex() != m.Index {
 		return
 	}
 	if err := m.Error.Err("install snapshot"); err != nil {
 		if m.ReplacedFrom != 0 && l.history.Replaced() {
-			l.giveUp(ctx, string(l.peers.nodes[l.install.GetFrom()]), err.Error(), m.ReplacedFrom)
+			l.giveUp(ctx, string(l.peers.nodes[l.incomingSnapshot.GetFrom()]), err.Error(), m.ReplacedFrom)
 			return
 		}
 		l.installFailed(ctx, err)
 		return
 	}
 	l.applied, l.delivered = max(l.applied, m.Index), max(l.delivered, m.Index)
-	l.previous, l.installed = m.Index, true
+	l.snapshotIndex, l.incomingInstalled = m.Index, true
 	l.advanceAll(ctx)
 }
 
 // finishInstall gives Raft the snapshot that the catalog has installed. It waits for the pending Ready, whose changes
 // of the voters would otherwise be applied to the newer voters of the snapshot.
 func (l *Log) finishInstall() {
-	if !l.installed || l.ready != nil {
+	if !l.incomingInstalled || l.ready != nil {
 		return
 	}
-	in := l.install
-	l.install, l.installed = nil, false
+	in := l.incomingSnapshot
+	l.incomingSnapshot, l.incomingInstalled = nil, false
 	// Raft refuses the message if the leader has changed meanwhile. Then the catalog is ahead of this log, by committed
 	// entries.
 	l.stepRaft(in)
 }
 
 func (l *Log) installFailed(ctx *runtime.Context, err error) {
-	in := l.install
-	if in == nil || l.installed {
+	in := l.incomingSnapshot
+	if in == nil || l.incomingInstalled {
 		return
 	}
-	l.install = nil
+	l.incomingSnapshot = nil
 	ctx.Log().Warn("a snapshot of the master could not be installed; requesting another", "error", err)
 	ctx.Send(ctx.Runtime().Peer(l.peers.nodes[in.GetFrom()], messages.LogPath), &messages.SnapshotRefused{
 		From: l.cfg.RaftID, Index: in.GetSnapshot().GetMetadata().GetIndex(), Error: messages.FromError(err),
@@ -203,24 +204,24 @@ func (l *Log) onSnapshotRefused(ctx *runtime.Context, m *messages.SnapshotRefuse
 }
 
 func (l *Log) reportSnapshot(to uint64, status raft.SnapshotStatus) {
-	delete(l.peers.sent, to)
+	delete(l.peers.snapshotSentAt, to)
 	l.node.ReportSnapshot(to, status)
 }
 
 // watchSnapshots makes Raft probe the followers that have not confirmed a snapshot in time.
 func (l *Log) watchSnapshots(ctx *runtime.Context) {
-	if len(l.peers.sent) == 0 {
+	if len(l.peers.snapshotSentAt) == 0 {
 		return
 	}
 	waiting := make(map[uint64]bool)
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		waiting[id] = p.State == tracker.StateSnapshot
 	})
-	for _, id := range slices.Sorted(maps.Keys(l.peers.sent)) {
+	for _, id := range slices.Sorted(maps.Keys(l.peers.snapshotSentAt)) {
 		switch {
 		case !waiting[id]:
-			delete(l.peers.sent, id)
-		case ctx.Now().Sub(l.peers.sent[id]) > snapshotTimeout.Get(ctx):
+			delete(l.peers.snapshotSentAt, id)
+		case ctx.Now().Sub(l.peers.snapshotSentAt[id]) > snapshotTimeout.Get(ctx):
 			l.reportSnapshot(id, raft.SnapshotFailure)
 		}
 	}

@@ -18,7 +18,7 @@ type standbyState struct {
 func (l *Log) standbyMessage() *messages.StandbyMatch {
 	s := l.standby
 	return &messages.StandbyMatch{
-		Standing: s.isStandby, Match: s.match, InContact: s.inContact, StalledVoters: l.stalled,
+		Standing: s.isStandby, Match: s.match, InContact: s.inContact, StalledVoters: l.stalledVoters,
 	}
 }
 
@@ -33,7 +33,7 @@ func (l *Log) sendStandby(ctx *runtime.Context) {
 // entries of earlier terms, which may remove a standby.
 func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
-	if l.leading && l.ownTermDone && now.isStandby {
+	if l.leading && l.ownTermApplied && now.isStandby {
 		if !l.changePending() {
 			l.replacement.Expire(ctx.Now())
 		}

@@ -107,7 +107,7 @@ func TestLog_ACatalogThatRestartsAgainAndAgainIsFedFromItsBeginning(t *testing.T
 		r.command()
 		for range 5 {
 			m.reload()
-			r.until("no second piece is read", func() bool { return m.log.reading && !m.behind })
+			r.until("no second piece is read", func() bool { return m.log.readingForCatalog && !m.behind })
 			m.reload()
 			last := m.propose()
 			require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second),
