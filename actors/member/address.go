@@ -47,7 +47,7 @@ func (m *Member) checkAddress(ctx *runtime.Context) {
 		}
 	}
 	if caller := ctx.TakeMisdirected(); caller != "" && !m.cfg.RandomPort {
-		g := m.greet(ctx)
+		g := m.newGreeting(ctx)
 		g.Header.Request, g.Roster = addressRequest, 0
 		ctx.Request(ctx.Runtime().PeerAt(caller, messages.MemberPath), g)
 	}
@@ -92,7 +92,7 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 	self := bootstrap.Node{
 		Joins: len(m.cfg.Join) > 0, Generation: id.Generation, Workers: len(s.Workers),
 		HasData: slices.ContainsFunc(s.Totals, func(t *messages.TenantRow) bool { return t.Files+t.UsedBytes > 0 }),
-		Starts:  id.Incarnation, Uptime: ctx.Now().Sub(m.began),
+		Starts:  id.Incarnation, Uptime: ctx.Now().Sub(m.roundStartedAt),
 	}
 	conflict := fmt.Sprintf("another cluster (%s, with a node at %s) expects its node %s at this address, %s",
 		c.cluster, c.caller, c.node, address)
@@ -107,11 +107,11 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 	update := m.cfg.UpdateNode
 	ctx.Offload(func() any {
 		err := update(func(n *datadir.NodeFile) { n.RefusedAddress = address })
-		return &staleNoted{foundedByMistake(conflict), err}
+		return &staleNoted{createdByMistakeError(conflict), err}
 	})
 }
 
-func foundedByMistake(conflict string) error {
+func createdByMistakeError(conflict string) error {
 	return model.Errorf(model.CodeConflict, "start", "%s. This node started on an empty data directory without "+
 		"--join, and created a second cluster. Mount its disk or correct --data-dir. If the disk is lost, start on an "+
 		"empty directory with --join. To use this directory, or copy out files that were written to it, start with "+

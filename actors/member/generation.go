@@ -6,23 +6,24 @@ import (
 	"tiercel/store/datadir"
 )
 
-// adopted is the outcome of newer: what node.yaml says about a higher generation now.
+// adopted is the outcome of adoptIfNewer: what node.yaml says about a higher generation now.
 type adopted struct {
 	generation uint64
 	holder     bool // this node has a log of the older generation
 	err        error
 }
 
-// newer reports whether another node runs in a higher generation than this one, and starts to adopt that generation. A
-// node with a log ends, because its log may be a fork. A node that only stores volumes continues in the new generation.
-func (m *Member) newer(ctx *runtime.Context, generation uint64, fork string) bool {
+// adoptIfNewer reports whether another node runs in a higher generation than this one, and starts to adopt that
+// generation. A node with a log halts, because its log may be a fork. A node that only stores volumes continues in the
+// new generation.
+func (m *Member) adoptIfNewer(ctx *runtime.Context, generation uint64, fork string) bool {
 	if generation <= m.cfg.Identity().Generation {
 		return false
 	}
-	if m.adopting >= generation {
+	if m.adoptingGeneration >= generation {
 		return true
 	}
-	m.adopting = generation
+	m.adoptingGeneration = generation
 	holds, update := m.cfg.HoldsLog, m.cfg.UpdateNode
 	ctx.Offload(func() any {
 		holder, err := holds()
@@ -48,7 +49,7 @@ func (m *Member) onAdopted(ctx *runtime.Context, a *adopted) {
 	case a.holder:
 		ctx.Runtime().Halt(m.cfg.Identity().SupersededError())
 	default:
-		m.adopting = 0
+		m.adoptingGeneration = 0
 		ctx.Log().Warn("the cluster was taken over by hand; this node continues in the new generation",
 			"generation", a.generation)
 		if m.phase != serving {

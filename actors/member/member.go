@@ -60,35 +60,35 @@ const (
 type Member struct {
 	clusterVersion uint32 // the highest that a master has announced
 
-	cfg           Config
-	phase         phase
-	began         time.Time
-	greeted       []string // addresses that were greeted: named by the operator, or remembered
-	answered      map[string]bool
-	first         time.Time // of the first answer
-	admission     admission
-	bootstrapping bool // this process was chosen to bootstrap the cluster
+	cfg            Config
+	phase          phase
+	roundStartedAt time.Time       // when the newest round of greetings began
+	contacts       []string        // addresses to greet: those of --join, and those remembered in node.yaml
+	answered       map[string]bool // by address
+	firstReplyAt   time.Time       // when the first greeting was answered
+	admission      admission
+	bootstrapping  bool // this process was chosen to bootstrap the cluster
 
 	peers          map[string]*peer // by node, this one excluded
 	master         *messages.MasterReady
 	masterSeenAt   time.Time // when the master was heard last
 	noMasterReason string    // why there is no master, as this node's log says
-	beats          uint64
-	beatAt         time.Time // when the next heartbeat is due
+	heartbeatsSent uint64
+	heartbeatDue   time.Time // when the next heartbeat is due
 	// tickDue is when the next tick should come; zero before the first.
 	tickDue           time.Time
 	requestedInterval time.Duration // between two heartbeats, as the master asks; 0 if it has not asked
 	nextPeer          int           // index of the peer that findMaster asks next
 	// greetRounds counts the calls of greetSilent.
-	greetRounds int
-	probing     probing
-	linkTests   map[uint64]*linkTest // by request
-	report      *messages.WorkerReport
-	savedPeers  []string // addresses in node.yaml
-	saving      bool
-	adopting    uint64 // a higher generation that is being made durable, or 0
-	checks      map[uint64]*check
-	rosterSync  rosterSync
+	greetRounds        int
+	probing            probing
+	linkTests          map[uint64]*linkTest // by request
+	report             *messages.WorkerReport
+	savedPeers         []string // addresses in node.yaml
+	savingPeers        bool
+	adoptingGeneration uint64                    // a higher cluster generation that is being made durable, or 0
+	identityChecks     map[uint64]*identityCheck // by request
+	rosterSync         rosterSync
 	// moved has the nodes that were heard at an address that the log does not have yet.
 	moved        map[string]bool
 	settings     sentSettings
@@ -120,8 +120,9 @@ func claimOf(g *messages.Greet) health.Claim {
 // New makes the actor.
 func New(cfg Config) *Member {
 	return &Member{
-		cfg: cfg, answered: make(map[string]bool), peers: make(map[string]*peer), checks: make(map[uint64]*check),
-		moved: make(map[string]bool), linkTests: make(map[uint64]*linkTest),
+		cfg: cfg, answered: make(map[string]bool), peers: make(map[string]*peer),
+		identityChecks: make(map[uint64]*identityCheck), moved: make(map[string]bool),
+		linkTests: make(map[uint64]*linkTest),
 	}
 }
 
@@ -158,8 +159,8 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onOwnStatus(ctx, msg)
 	case *messages.AskFounding:
 		m.onAskFounding(ctx, msg)
-	case checkDue:
-		m.onCheckDue(ctx, msg)
+	case identityCheckDue:
+		m.onIdentityCheckDue(ctx, msg)
 	case *staleNoted:
 		m.onStaleNoted(ctx, msg)
 	case *clusterSaved:
@@ -175,7 +176,7 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 	case *versionSaved:
 		m.onVersionSaved(ctx, msg)
 	case *peersSaved:
-		m.onSaved(ctx, msg)
+		m.onPeersSaved(ctx, msg)
 	}
 }
 
@@ -187,11 +188,11 @@ func (m *Member) onTick(ctx *runtime.Context) {
 	if m.phase == serving {
 		m.serve(ctx)
 	} else {
-		m.enter(ctx)
+		m.advancePhase(ctx)
 	}
 	next := m.tickEvery()
 	if m.phase == serving { // a heartbeat goes out when it is due, not at the tick after
-		next = max(time.Millisecond, min(next, m.beatAt.Sub(ctx.Now())))
+		next = max(time.Millisecond, min(next, m.heartbeatDue.Sub(ctx.Now())))
 	}
 	m.tickDue = ctx.Now().Add(next)
 	ctx.After(next, tick{})
@@ -200,7 +201,7 @@ func (m *Member) onTick(ctx *runtime.Context) {
 // tickEvery returns the time to the next tick: short before the node serves, the master's interval afterwards.
 func (m *Member) tickEvery() time.Duration {
 	if m.phase == serving {
-		return min(m.cfg.MasterInterval, m.beatEvery())
+		return min(m.cfg.MasterInterval, m.heartbeatInterval())
 	}
 	return min(50*time.Millisecond, m.cfg.MasterInterval)
 }

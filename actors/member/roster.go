@@ -37,8 +37,8 @@ const (
 	maxMovedPeers = 100
 )
 
-// learn applies the roster changes in a master's announcement.
-func (m *Member) learn(ctx *runtime.Context, r *messages.MasterReady) {
+// applyRoster applies the roster changes in a master's announcement.
+func (m *Member) applyRoster(ctx *runtime.Context, r *messages.MasterReady) {
 	if m.rosterSync.generation != r.EpochGeneration {
 		m.rosterSync = rosterSync{generation: r.EpochGeneration} // another log has other indexes
 	}
@@ -70,7 +70,7 @@ func (m *Member) catchUp(ctx *runtime.Context) {
 func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 	p := &m.rosterSync
 	p.requestID, p.requestedAt = ctx.Rand()|1, ctx.Now()
-	g := m.greet(ctx)
+	g := m.newGreeting(ctx)
 	g.Header.Request = p.requestID
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath), g)
 }
@@ -95,8 +95,8 @@ func (m *Member) pickPeer(ctx *runtime.Context) string {
 	return master
 }
 
-// caughtUp handles the reply to a request of requestRoster, and requests more if there is more.
-func (m *Member) caughtUp(ctx *runtime.Context, r *messages.GreetReply) {
+// onRosterReply handles the reply to a request of requestRoster, and requests more if there is more.
+func (m *Member) onRosterReply(ctx *runtime.Context, r *messages.GreetReply) {
 	p := &m.rosterSync
 	if p.requestID == 0 || r.Header.GetRequest() != p.requestID {
 		return

@@ -12,232 +12,324 @@ import (
 	"tiercel/store/datadir"
 )
 
-// peersSaved is the outcome of writing the peers' addresses to node.yaml.
+// This file is the phase serving: it follows the master's announcements, searches for a master when they stop, and
+// sends the worker's heartbeats.
+
+const (
+	// maxSilentIntervals is the number of missed announcements after which the node searches for another master.
+	maxSilentIntervals = 3
+	// greetsPerTick limits how many peers, and how many addresses of --join, one step of such a search greets.
+	greetsPerTick = 3
+	// maxReportedLatencies limits the peers whose latency one heartbeat reports.
+	maxReportedLatencies = 64
+)
+
+// The range of heartbeat intervals that this node accepts from a master.
+const (
+	minHeartbeatInterval = 10 * time.Millisecond
+	maxHeartbeatInterval = 10 * time.Minute
+)
+
+// serve runs at every tick after the node was admitted.
+func (m *Member) serve(ctx *runtime.Context) {
+	now := ctx.Now()
+	if now.Sub(m.masterSeenAt) >= m.silenceLimit() {
+		m.tellGatewayOfSilence(ctx)
+		m.findMaster(ctx)
+	}
+	m.checkAddress(ctx)
+
+	// A round of probes starts at the tick that is nearest to its due time, so it may be up to half a tick early.
+	probeIsDue := m.probing.due.Sub(now) < m.tickEvery()/2
+	if probeIsDue && len(m.peers) > 0 {
+		m.probe(ctx)
+	}
+	if !now.Before(m.heartbeatDue) {
+		m.sendHeartbeat(ctx)
+	}
+	m.savePeers(ctx)
+}
+
+// silenceLimit returns the time after which a master or a peer that has not been heard counts as silent.
+func (m *Member) silenceLimit() time.Duration { return maxSilentIntervals * m.cfg.MasterInterval }
+
+// tellGatewayOfSilence withdraws the announcement of a master that was ready, and tells the gateway why. The member
+// itself keeps the announcement: its epoch rejects older masters, and heartbeats continue to go to that master.
+func (m *Member) tellGatewayOfSilence(ctx *runtime.Context) {
+	if !m.master.GetReady() {
+		return
+	}
+	// The local log may know more, for example which voters are missing.
+	reason := cmp.Or(m.noMasterReason, "the master is silent")
+	ctx.Send(ctx.Runtime().Local(messages.GatewayPath),
+		&messages.MasterReady{EpochTerm: m.master.EpochTerm, Reason: reason})
+}
+
+// peersSaved is the result of writing the addresses of peers to node.yaml.
 type peersSaved struct {
 	addresses []string
 	err       error
 }
 
-// maxSilentIntervals is how many intervals without an announcement pass before the node looks for another master.
-const maxSilentIntervals = 3
-
-// serve runs at every tick after the node was admitted.
-func (m *Member) serve(ctx *runtime.Context) {
-	now := ctx.Now()
-	if m.masterSilent(ctx) {
-		if m.master.GetReady() {
-			ctx.Send(ctx.Runtime().Local(messages.GatewayPath), &messages.MasterReady{
-				EpochTerm: m.master.EpochTerm, Reason: cmp.Or(m.noMasterReason, "the master is silent"),
-			})
-		}
-		m.findMaster(ctx)
+// savePeers writes the addresses of some peers to node.yaml if they have changed, so that the next start finds the
+// cluster even if --join is out of date. Only one write is in flight, because offloaded work may run in any order.
+func (m *Member) savePeers(ctx *runtime.Context) {
+	addresses := m.peerAddresses()
+	if len(addresses) == 0 {
+		return // no peer is known yet, and the addresses from before the start must not be erased
 	}
-	m.checkAddress(ctx)
-	if len(m.peers) > 0 && m.probing.due.Sub(now) < m.tickEvery()/2 { // the tick nearest to the due time
-		m.probe(ctx)
-	}
-	if !now.Before(m.beatAt) {
-		m.beat(ctx)
-	}
-	if addresses := m.addresses(); !m.saving && len(addresses) > 0 && !slices.Equal(addresses, m.savedPeers) {
-		m.saving = true
-		update := m.cfg.UpdateNode
-		ctx.Offload(func() any {
-			return &peersSaved{addresses: addresses, err: update(func(n *datadir.NodeFile) { n.Peers = addresses })}
-		})
-	}
-}
-
-// masterSilent reports whether the last announcement of a master is too long ago.
-func (m *Member) masterSilent(ctx *runtime.Context) bool {
-	return ctx.Now().Sub(m.masterSeenAt) >= maxSilentIntervals*m.cfg.MasterInterval
-}
-
-func (m *Member) onSaved(ctx *runtime.Context, s *peersSaved) {
-	m.saving = false
-	if s.err != nil {
-		ctx.Log().Warn("cannot write the addresses of peers to node.yaml; will try again", "error", s.err)
+	if m.savingPeers || slices.Equal(addresses, m.savedPeers) {
 		return
 	}
-	m.savedPeers = s.addresses
+	m.savingPeers = true
+	update := m.cfg.UpdateNode
+	ctx.Offload(func() any {
+		return &peersSaved{addresses: addresses, err: update(func(n *datadir.NodeFile) { n.Peers = addresses })}
+	})
 }
 
-// findMaster asks a few nodes, others each time, who the master is.
+func (m *Member) onPeersSaved(ctx *runtime.Context, saved *peersSaved) {
+	m.savingPeers = false
+	if saved.err != nil {
+		ctx.Log().Warn("cannot write the addresses of peers to node.yaml; will try again", "error", saved.err)
+		return
+	}
+	m.savedPeers = saved.addresses
+}
+
+// findMaster is one step of the search for a master. It asks this node and a few peers, which change with each call.
+// A coordinator exists only on the master's node, and answers with its announcement.
 func (m *Member) findMaster(ctx *runtime.Context) {
 	m.reportTerm(ctx, m.epoch())
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), m.masterQuery())
+
 	nodes := slices.Sorted(maps.Keys(m.peers))
-	for range min(3, len(nodes)) {
+	for range min(greetsPerTick, len(nodes)) {
 		node := nodes[m.nextPeer%len(nodes)]
 		m.nextPeer++
-		// By now another node may have that address: its reply says which.
-		ctx.Request(ctx.Runtime().PeerAt(m.peers[node].address, messages.MemberPath), m.greet(ctx))
+		// The reply to the greeting has a hint at the master. The greeting goes to the address and not to the node id:
+		// if the nodes have moved, another one may be there now, and its reply says which.
+		ctx.Request(ctx.Runtime().PeerAt(m.peers[node].address, messages.MemberPath), m.newGreeting(ctx))
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.CoordinatorPath), m.masterQuery())
 	}
 	m.greetSilent(ctx)
 }
 
-// reportTerm tells this node's log that a master of this epoch exists. If this node itself leads in an earlier term,
-// the nodes that know the later term ignore it (raftlog onMasterTerm).
+// reportTerm tells the local log that a master of this epoch has existed.
+//
+// If the disks of all voters were restored from an older state, they can elect a leader in a term that is lower than
+// one which other nodes have obeyed. Those nodes would ignore that master forever. A leader that learns of the higher
+// term therefore starts another election.
 func (m *Member) reportTerm(ctx *runtime.Context, epoch model.Epoch) {
-	if epoch.Generation == m.cfg.Identity().Generation {
+	if epoch.Generation == m.cfg.Identity().Generation { // terms of different cluster generations are not comparable
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.MasterTerm{Term: epoch.Term})
 	}
 }
 
-// greetsPerTick is how many addresses of --join are greeted each tick while no master is heard.
-const greetsPerTick = 3
-
-// greetSilent greets, in turn, the addresses at which no node of this cluster was heard lately: those of --join first,
-// then remembered ones. An earlier greeting or its reply may have been lost, nodes may have moved, and a
-// name in --join may have another address now.
+// greetSilent greets some of the addresses at which no peer was heard recently: a few of --join, and one of all
+// contacts, which include the addresses from node.yaml. Successive calls go through both lists. An earlier greeting or
+// its reply may have been lost, a node may have started there since, and a name may resolve to another address now.
 func (m *Member) greetSilent(ctx *runtime.Context) {
-	lately := make(map[string]bool)
+	recentlyHeard := make(map[string]bool) // by address
 	for _, p := range m.peers {
-		if !p.lastSeen.IsZero() && ctx.Now().Sub(p.lastSeen) < maxSilentIntervals*m.cfg.MasterInterval {
-			lately[p.address] = true
+		if !p.lastSeen.IsZero() && ctx.Now().Sub(p.lastSeen) < m.silenceLimit() {
+			recentlyHeard[p.address] = true
 		}
 	}
-	own := ctx.Runtime().Address()
-	unheard := func(addresses []string) []string {
+	ownAddress := ctx.Runtime().Address()
+	silentOf := func(addresses []string) []string {
 		return slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
-			return address == own || lately[address]
+			return address == ownAddress || recentlyHeard[address]
 		})
 	}
-	join, others := unheard(m.cfg.Join), unheard(m.greeted)
-	for i := range min(greetsPerTick, len(join)) {
-		m.greetAt(ctx, join[(m.greetRounds*greetsPerTick+i)%len(join)])
+	silentJoin := silentOf(m.cfg.Join)
+	silentContacts := silentOf(m.contacts)
+
+	offset := m.greetRounds * greetsPerTick
+	for i := range min(greetsPerTick, len(silentJoin)) {
+		m.greetAt(ctx, silentJoin[(offset+i)%len(silentJoin)])
 	}
-	if len(others) > 0 {
-		m.greetAt(ctx, others[m.greetRounds%len(others)])
+	if len(silentContacts) > 0 {
+		m.greetAt(ctx, silentContacts[m.greetRounds%len(silentContacts)])
 	}
 	m.greetRounds++
 }
 
-// The heartbeat intervals that a master may ask for.
-const (
-	minBeatEvery = 10 * time.Millisecond
-	maxBeatEvery = 10 * time.Minute
-)
-
-// beatEvery returns the time between two heartbeats: the master's setting if it is known, because the master counts
-// missing heartbeats by its own setting.
-func (m *Member) beatEvery() time.Duration {
+// heartbeatInterval returns the time between two heartbeats. The master's setting overrides this node's, because the
+// master counts missed heartbeats by its own.
+func (m *Member) heartbeatInterval() time.Duration {
 	return cmp.Or(m.requestedInterval, m.cfg.HeartbeatInterval)
 }
 
-// keepInterval adopts the heartbeat interval of the master.
-func (m *Member) keepInterval(ctx *runtime.Context, askedInterval time.Duration) {
-	if askedInterval < minBeatEvery || askedInterval > maxBeatEvery || askedInterval == m.beatEvery() {
+// adoptHeartbeatInterval follows the master's heartbeat interval, if that is plausible.
+func (m *Member) adoptHeartbeatInterval(ctx *runtime.Context, requested time.Duration) {
+	if requested < minHeartbeatInterval || requested > maxHeartbeatInterval || requested == m.heartbeatInterval() {
 		return
 	}
-	if askedInterval != m.cfg.HeartbeatInterval {
+	if requested != m.cfg.HeartbeatInterval {
 		ctx.Log().Warn("the master has a different heartbeat_interval; this node follows the master. "+
 			"Set the same value on all nodes",
-			"master", askedInterval, "own", m.cfg.HeartbeatInterval)
+			"master", requested, "own", m.cfg.HeartbeatInterval)
 	}
-	m.requestedInterval = askedInterval
-	if next := ctx.Now().Add(askedInterval); next.Before(m.beatAt) {
-		m.beatAt = next
+	m.requestedInterval = requested
+
+	// The next heartbeat was planned with the old interval. If that was longer, the master would count missed ones.
+	if next := ctx.Now().Add(requested); next.Before(m.heartbeatDue) {
+		m.heartbeatDue = next
 	}
 }
 
-// beat sends one heartbeat.
-func (m *Member) beat(ctx *runtime.Context) {
-	now := ctx.Now()
-	m.beatAt = now.Add(m.beatEvery())
+// sendHeartbeat sends a heartbeat to the newest known master, and plans the next one. That master may be silent, or
+// known only from a peer's hint: a heartbeat also registers this node's address, which the master needs to reach it.
+func (m *Member) sendHeartbeat(ctx *runtime.Context) {
+	m.heartbeatDue = ctx.Now().Add(m.heartbeatInterval())
 	if m.master == nil {
-		return
+		return // the first announcement triggers a heartbeat
 	}
-	m.beats++
-	id := m.cfg.Identity()
-	beat := &messages.Heartbeat{
-		Header: &messages.Header{}, Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
-		Boot:    m.cfg.Boot,
-		Address: ctx.Runtime().Address(), Worker: m.worker(ctx, &id), Sequence: m.beats,
-		ClusterId: string(id.ClusterID), ClockUnixMs: ctx.WallClock().UnixMilli(),
-		Capacity: m.report.GetDataDir(), Disks: m.report.GetDisks(),
+
+	m.heartbeatsSent++
+	identity := m.cfg.Identity()
+	heartbeat := &messages.Heartbeat{
+		Header:      &messages.Header{},
+		Sequence:    m.heartbeatsSent,
+		ClusterId:   string(identity.ClusterID),
+		Node:        string(ctx.Runtime().Node()),
+		Incarnation: ctx.Runtime().Incarnation(),
+		Boot:        m.cfg.Boot,
+		Address:     ctx.Runtime().Address(),
+		Worker:      m.workerRow(ctx, &identity),
+		ClockUnixMs: ctx.WallClock().UnixMilli(),
+		Capacity:    m.report.GetDataDir(), // from the newest report of the local worker
+		Disks:       m.report.GetDisks(),
 	}
 	for _, node := range slices.Sorted(maps.Keys(m.peers)) {
-		if p := m.peers[node]; p.latency > 0 && len(beat.Latency) < 64 {
-			beat.Latency = append(beat.Latency, &messages.PeerLatency{Node: node, Micros: p.latency.Microseconds()})
+		latency := m.peers[node].latency // 0 until a probe was answered
+		if latency > 0 && len(heartbeat.Latency) < maxReportedLatencies {
+			heartbeat.Latency = append(heartbeat.Latency,
+				&messages.PeerLatency{Node: node, Micros: latency.Microseconds()})
 		}
 	}
-	ctx.Request(ctx.Runtime().Master(messages.MembershipPath), beat)
+	ctx.Request(ctx.Runtime().Master(messages.MembershipPath), heartbeat)
 }
 
-// onMasterReady stores a master's announcement unless a newer one is known. An empty message is a request from this
-// node's gateway for the newest announcement.
-func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
-	if r.Node == "" && r.Reason == "" {
+// onMasterReady handles the three meanings of a MasterReady.
+func (m *Member) onMasterReady(ctx *runtime.Context, msg *messages.MasterReady) {
+	switch {
+	case msg.Node != "": // a master announces itself
+		if m.acceptsAnnouncement(ctx, msg) {
+			m.followAnnouncement(ctx, msg)
+		}
+	case msg.Reason != "": // the local log says why there is no master
+		m.noMasterReason = msg.Reason
+		ctx.Send(ctx.Runtime().Local(messages.GatewayPath), msg)
+	default: // a local actor, such as a gateway that has just started, asks for the newest announcement
 		if m.master != nil && m.phase == serving {
 			ctx.Reply(m.master)
 		}
-		return
-	}
-	if r.Node == "" { // from this node's log: there is no leader
-		m.noMasterReason = r.Reason
-		ctx.Send(ctx.Runtime().Local(messages.GatewayPath), r)
-		return
-	}
-	if own := string(m.cfg.Identity().ClusterID); own != "" && clusterOf(r) != "" && clusterOf(r) != own {
-		return // from another cluster, one of whose nodes had this address before
-	}
-	epoch := model.Epoch{Generation: r.EpochGeneration, Term: r.EpochTerm}
-	if epoch.Less(m.epoch()) ||
-		clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Cluster.GetFork()) {
-		return
-	}
-	m.clusterVersion = max(m.clusterVersion, r.Cluster.GetClusterVersion())
-	if !m.followVersion(ctx, r.Cluster.GetClusterVersion()) {
-		return
-	}
-	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node
-	if old := m.master.GetNetwork(); fresh && r.Node == string(ctx.Runtime().Node()) && len(old.GetSlowLinks()) > 0 {
-		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), old) // so that the new master avoids them, too
-	}
-	m.master, m.masterSeenAt, m.noMasterReason = r, ctx.Now(), ""
-	ctx.Runtime().SetMaster(model.NodeID(r.Node))
-	if r.Address != "" {
-		m.recordPeer(ctx, r.Node, r.Address, r.Incarnation, 0)
-	}
-	m.learn(ctx, r)
-	m.passSettings(ctx, r.Cluster)
-	// Orders also tell the worker where to report. But the first one may precede the start of the disk's actor, and a
-	// data directory without volumes gets no further ones.
-	if fresh || m.cfg.MetadataOnly {
-		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), r)
-	}
-	ctx.Send(ctx.Runtime().Local(messages.GatewayPath), r)
-	if fresh && m.phase == serving {
-		m.beat(ctx)
 	}
 }
 
-// onHeartbeatAck applies the master's peers, the heartbeat interval and the ranks of candidates. It ends the process if
-// the node's identity is in use elsewhere.
-func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
-	if !m.forUs(a.Boot) {
+// acceptsAnnouncement reports whether this node can follow an announcement. It also starts to record a higher cluster
+// generation or cluster version in the data directory, and either of them can halt the node.
+func (m *Member) acceptsAnnouncement(ctx *runtime.Context, announcement *messages.MasterReady) bool {
+	ownCluster := string(m.cfg.Identity().ClusterID) // "" until this node has joined
+	theirCluster := clusterOf(announcement)
+	if ownCluster != "" && theirCluster != "" && theirCluster != ownCluster {
+		return false // a node of that cluster had this address before
+	}
+	if epochOf(announcement).Less(m.epoch()) {
+		return false // that master was deposed
+	}
+
+	// The cluster generation must be durable before this node obeys its master. Announcements are repeated, so a later
+	// one is accepted. A node with a log of the older generation halts instead, because that log may have diverged.
+	if theirCluster == ownCluster && m.adoptIfNewer(ctx, announcement.EpochGeneration, announcement.Cluster.GetFork()) {
+		return false
+	}
+
+	version := announcement.Cluster.GetClusterVersion()
+	m.clusterVersion = max(m.clusterVersion, version)
+	return m.followVersion(ctx, version) // false if this program is too old for the cluster
+}
+
+func epochOf(announcement *messages.MasterReady) model.Epoch {
+	return model.Epoch{Generation: announcement.EpochGeneration, Term: announcement.EpochTerm}
+}
+
+// followAnnouncement stores an announcement, and passes it on to the local actors.
+func (m *Member) followAnnouncement(ctx *runtime.Context, announcement *messages.MasterReady) {
+	newMaster := m.master == nil || m.epoch().Less(epochOf(announcement)) || m.master.Node != announcement.Node
+
+	// The list of slow network links exists only in the master's memory and in its announcements. If this node has just
+	// become master, its placement actor inherits the list before the old announcement is replaced.
+	becameMaster := newMaster && announcement.Node == string(ctx.Runtime().Node())
+	if network := m.master.GetNetwork(); becameMaster && len(network.GetSlowLinks()) > 0 {
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), network)
+	}
+
+	m.master = announcement
+	m.masterSeenAt = ctx.Now()
+	m.noMasterReason = ""
+	ctx.Runtime().SetMaster(model.NodeID(announcement.Node))
+	if announcement.Address != "" { // it may be newer than the master's address in the roster
+		m.recordPeer(ctx, announcement.Node, announcement.Address, announcement.Incarnation, 0)
+	}
+	m.applyRoster(ctx, announcement)
+	m.passSettings(ctx, announcement.Cluster)
+
+	// The worker needs to know where to send its reports. It also learns that from the master's orders for its disks.
+	// But the first order may arrive before the disk's actor has started, so it is told of each new master. A data
+	// directory without volumes gets no further orders, so its worker gets every announcement.
+	if newMaster || m.cfg.MetadataOnly {
+		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), announcement)
+	}
+	ctx.Send(ctx.Runtime().Local(messages.GatewayPath), announcement)
+
+	// A new master has no heartbeats yet, and the next regular one may be a whole interval away.
+	if newMaster && m.phase == serving {
+		m.sendHeartbeat(ctx)
+	}
+}
+
+// onHeartbeatAck handles the master's reply to a heartbeat, and passes its parts to the worker and the log.
+func (m *Member) onHeartbeatAck(ctx *runtime.Context, ack *messages.HeartbeatAck) {
+	if !m.isForThisProcess(ack.Boot) {
 		return
 	}
-	if err := a.Error.Err("heartbeat"); err != nil {
-		if code := model.CodeOf(err); code == model.CodeConflict && !m.restored(ctx, err) {
-			ctx.Runtime().Halt(err)
-		}
+	if err := ack.Error.Err("heartbeat"); err != nil {
+		m.onHeartbeatRefused(ctx, err)
 		return
 	}
-	m.recordPeers(ctx, a.Peers)
-	if len(a.Disks) > 0 {
-		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.DisksChanged{Disks: a.Disks})
+
+	m.recordPeers(ctx, ack.Peers)
+	if len(ack.Disks) > 0 { // the states of this node's disks in the catalog
+		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.DisksChanged{Disks: ack.Disks})
 	}
-	m.keepInterval(ctx, time.Duration(a.IntervalMs)*time.Millisecond)
-	// Before cluster version 31, the catalog rejects a new Raft id without a restart.
-	if a.WithoutLogAt != 0 && m.cfg.Identity().HeldLog && m.clusterVersion >= model.Version02 {
-		ctx.Send(ctx.Runtime().Local(messages.LogPath), a)
+	m.adoptHeartbeatInterval(ctx, time.Duration(ack.IntervalMs)*time.Millisecond)
+
+	// If the master says that this node is neither voter nor learner, but the node has a log, then it was removed. The
+	// log actor cannot find that out from Raft. It gives up its log, and the running node takes a new Raft id. Before
+	// model.Version02 the catalog rejects a new Raft id without a restart, so the node keeps its log until then.
+	removedFromLog := ack.WithoutLogAt != 0 && m.cfg.Identity().HeldLog
+	if removedFromLog && m.clusterVersion >= model.Version02 {
+		ctx.Send(ctx.Runtime().Local(messages.LogPath), ack)
 	}
-	if len(a.Candidates) > 0 {
+	if len(ack.Candidates) > 0 { // the order in which the voters campaign if this master fails
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.CandidateRanks{
-			Candidates: a.Candidates, EpochGeneration: a.EpochGeneration, EpochTerm: a.EpochTerm,
+			Candidates: ack.Candidates, EpochGeneration: ack.EpochGeneration, EpochTerm: ack.EpochTerm,
 		})
 	}
+}
+
+// onHeartbeatRefused stops this process after a conflict: the node was removed, belongs to another cluster, or has an
+// identity that the master does not accept. After any other error, the next heartbeat is the retry.
+func (m *Member) onHeartbeatRefused(ctx *runtime.Context, refusal error) {
+	if model.CodeOf(refusal) != model.CodeConflict {
+		return
+	}
+	// A node whose disk was restored from an older state starts again, with an incarnation that the master accepts.
+	if m.restartIfRestored(ctx, refusal) {
+		return
+	}
+	ctx.Runtime().Halt(refusal)
 }

@@ -32,18 +32,18 @@ func (m *Member) onStaleNoted(ctx *runtime.Context, n *staleNoted) {
 	ctx.Runtime().Halt(n.reason)
 }
 
-// stale returns why a directory that was refused as a copy does not start again.
-func stale(id *datadir.NodeFile) error {
+// staleError returns why a directory that was refused as a copy does not start again.
+func staleError(id *datadir.NodeFile) error {
 	return model.Errorf(model.CodeConflict, "join", "this directory was refused as a copy or an old backup: %s had "+
 		"been started %d times elsewhere. Start the original. If its directory is lost, `tiercel recover "+
 		"--worker --discard-log` turns this directory into a worker and keeps its volumes; or start with an empty "+
 		"directory", id.NodeID, id.StaleAt)
 }
 
-// restored reports whether a node is refused because its disk was restored from an older state, while no other process
-// has its identity. The node then starts again with a higher start count. Its log is given up once the other voters are
-// enough without it (actors/raftlog learnFrom).
-func (m *Member) restored(ctx *runtime.Context, refusal error) bool {
+// restartIfRestored reports whether a node is refused because its disk was restored from an older state, while no
+// other process has its identity. The node then starts again with a higher start count. Its log is given up once the
+// other voters are enough without it (actors/raftlog learnFrom).
+func (m *Member) restartIfRestored(ctx *runtime.Context, refusal error) bool {
 	var e *model.Error
 	if !errors.As(refusal, &e) {
 		return false

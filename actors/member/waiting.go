@@ -50,7 +50,7 @@ func (m *Member) greetClusterNodes(ctx *runtime.Context) {
 		node := a.clusterNodes[a.nextNode%len(a.clusterNodes)]
 		a.nextNode++
 		// Address it by id: a node of another cluster may have its address now, and this node must not join that one.
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath), m.greet(ctx))
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath), m.newGreeting(ctx))
 	}
 }
 
@@ -84,11 +84,11 @@ func (m *Member) waitsFor(own string) string {
 	if len(m.answered) > 0 {
 		return "this node waits for a cluster, and so do all nodes that have answered; " + runInit
 	}
-	if len(m.greeted) == 0 {
+	if len(m.contacts) == 0 {
 		return "this node waits for a cluster, and --join names no other node; " + runInit
 	}
 	reason := fmt.Sprintf("this node waits for a cluster, and no node answers. "+
-		"Check that nodes run at %v, and that they can connect to %s", m.greeted, own)
+		"Check that nodes run at %v, and that they can connect to %s", m.contacts, own)
 	if slices.Contains(m.cfg.Join, own) {
 		reason += "; " + runInit
 	}
