@@ -43,7 +43,8 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 		n++
 	}
 	engaged, reason := ms.brake.Update(missing, n, now)
-	if engaged == ms.cluster.GetBrake().GetEngaged() || now.Sub(ms.braking) < decisionTimeout || ms.cluster == nil {
+	awaitsOutcome := now.Sub(ms.brakeProposedAt) < decisionTimeout
+	if engaged == ms.cluster.GetBrake().GetEngaged() || awaitsOutcome || ms.cluster == nil {
 		return
 	}
 	ms.setBrake(ctx, &messages.StormBrake{Engaged: engaged, Reason: reason, WouldMoveBytes: bytes}, nil)
@@ -52,13 +53,13 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 func (ms *Membership) setBrake(
 	ctx *runtime.Context, b *messages.StormBrake, then func(*runtime.Context, *messages.CommitOutcome),
 ) {
-	ms.braking = ctx.Now()
+	ms.brakeProposedAt = ctx.Now()
 	ctx.Log().Warn("the storm brake changes", "engaged", b.Engaged, "reason", b.Reason,
 		"would_move_bytes", b.WouldMoveBytes)
 	ms.Propose(ctx,
 		&messages.Command{Kind: &messages.Command_SetStormBrake{SetStormBrake: &messages.SetStormBrake{Brake: b}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			ms.braking = time.Time{}
+			ms.brakeProposedAt = time.Time{}
 			if propose.TookEffect(ctx, "set the storm brake", o); then != nil {
 				then(ctx, o)
 			}

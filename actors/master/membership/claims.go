@@ -33,9 +33,10 @@ const (
 	maxClaimants = 1000
 )
 
-// knownAs returns the process that is known under a node id: by its newest heartbeat, or by its row if that is newer.
-func (ms *Membership) knownAs(node string) health.Claim {
-	row, beat := ms.row(node), ms.beats[node]
+// knownProcess returns the process that is known under a node id: by its newest heartbeat, or by its row if that
+// is newer.
+func (ms *Membership) knownProcess(node string) health.Claim {
+	row, beat := ms.row(node), ms.heartbeats[node]
 	if beat == nil || row.GetIncarnation() > beat.Incarnation {
 		return health.Claim{Address: row.GetAddress(), Incarnation: row.GetIncarnation()}
 	}
@@ -64,8 +65,8 @@ func (ms *Membership) onIAmHere(ctx *runtime.Context, m *messages.IAmHere) {
 	if who == nil || who.number != m.Header.GetRequest() {
 		return
 	}
-	known := ms.knownAs(m.Node)
-	err := inUse(m.Node, known.Address)
+	known := ms.knownProcess(m.Node)
+	err := idInUseError(m.Node, known.Address)
 	if m.Boot == who.claim.Boot {
 		if health.CheckClaim(known, who.claim) != health.Confirm {
 			ms.admit(ctx, m.Node)
@@ -77,13 +78,13 @@ func (ms *Membership) onIAmHere(ctx *runtime.Context, m *messages.IAmHere) {
 	ctx.Log().Warn("refused a process that claims the identity of a node",
 		"worker", m.Node, "known", known.Address, "claimed", who.claim.Address, "reason", err)
 	if who.beat != nil {
-		ms.refuseBeat(ctx, who.to, who.beat, err)
+		ms.refuseHeartbeat(ctx, who.to, who.beat, err)
 	} else {
 		ctx.Send(who.to, ms.greetReply(ctx, who.greet, err))
 	}
 }
 
-func inUse(node, address string) *model.Error {
+func idInUseError(node, address string) *model.Error {
 	return model.Errorf(model.CodeConflict, "join",
 		"the node id %s is in use at %s: the data directory was copied; start with an empty one", node, address)
 }
@@ -98,12 +99,12 @@ func (ms *Membership) onClaimDue(ctx *runtime.Context, d claimDue) {
 func (ms *Membership) admit(ctx *runtime.Context, node string) {
 	who := ms.claims[node]
 	delete(ms.claims, node)
-	if v := health.CheckClaim(ms.knownAs(node), who.claim); v == health.Refuse || v == health.Confirm {
+	if v := health.CheckClaim(ms.knownProcess(node), who.claim); v == health.Refuse || v == health.Confirm {
 		return // the identity has changed meanwhile, or the claim needs an answer; the process repeats its claim
 	}
 	if who.beat != nil {
 		ms.acceptHeartbeat(ctx, who.to, who.beat)
 	} else {
-		ms.registerOrReply(ctx, who.to, who.greet)
+		ms.acceptGreeting(ctx, who.to, who.greet)
 	}
 }

@@ -56,7 +56,8 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 // updateDisks proposes the change of a worker's disks that is due, if any.
 func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messages.WorkerRow) {
 	w, key := ms.disks[node], "disks "+node
-	if w == nil || row == nil || !ms.started() || ms.answered <= w.outdated || ms.underDecision(key, ctx.Now()) {
+	if w == nil || row == nil || !ms.catalogIsCurrent() || ms.answeredLookup <= w.outdated ||
+		ms.awaitsOutcome(key, ctx.Now()) {
 		return
 	}
 	change := w.Changes(health.DiskInput{
@@ -66,11 +67,11 @@ func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messag
 	if change == nil {
 		return
 	}
-	ms.deciding[key] = ctx.Now()
+	ms.proposedAt[key] = ctx.Now()
 	cmd := &messages.Command{Kind: &messages.Command_ChangeDisks{ChangeDisks: change}}
 	ms.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(ms.deciding, key)
-		w.outdated = ms.lookup
+		delete(ms.proposedAt, key)
+		w.outdated = ms.lastLookup
 		if !propose.TookEffect(ctx, "change a worker's disks", o) {
 			return
 		}

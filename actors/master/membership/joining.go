@@ -15,198 +15,285 @@ import (
 	"tiercel/messages"
 )
 
-// onHeartbeat accepts or refuses a heartbeat, by the identity of the process that sends it.
-func (ms *Membership) onHeartbeat(ctx *runtime.Context, m *messages.Heartbeat) {
-	row := ms.row(m.Node)
-	if row.GetState() == messages.WorkerState_LEFT {
-		ms.refuseBeat(ctx, ctx.Sender(), m, model.NodeRemoved(model.CodeConflict, "heartbeat", model.NodeID(m.Node)))
+// This file decides which processes belong to the cluster. A new node sends a greeting, and a member sends heartbeats.
+// Both claim a node id for a process, and both can lead to a RegisterWorker command that creates or updates the node's
+// row in the catalog.
+//
+// health.CheckClaim compares a claim with the process that is known under that id. A claim is outdated if it has a
+// lower incarnation, or the same one with another boot id. The verdicts are:
+//
+//   - Accept: the node is new, or this is the known process, or its successor at the same address.
+//   - Probe: the claim is not outdated, but from another address. The node has moved, or its directory was copied.
+//   - Confirm: an outdated claim from the known address. The node's disk may have been restored from an older state.
+//   - Refuse: an outdated claim from another address.
+//
+// For Probe and Confirm, claims.go first asks the known address which process runs there. It then refuses the claim,
+// or continues with acceptHeartbeat or acceptGreeting.
+//
+// Nodes repeat their greetings and heartbeats. So a message that cannot be handled now is dropped without a reply. A
+// refusal with the code conflict, in contrast, usually makes its receiver exit.
+
+// onHeartbeat accepts or refuses a heartbeat, by the identity of the process that has sent it.
+func (ms *Membership) onHeartbeat(ctx *runtime.Context, heartbeat *messages.Heartbeat) {
+	node := heartbeat.Node
+	if ms.row(node).GetState() == messages.WorkerState_LEFT {
+		removed := model.NodeRemoved(model.CodeConflict, "heartbeat", model.NodeID(node))
+		ms.refuseHeartbeat(ctx, ctx.Sender(), heartbeat, removed)
 		return
 	}
-	if id := ms.cluster.GetClusterId(); id != "" && m.ClusterId != id {
-		ms.refuseBeat(ctx, ctx.Sender(), m, foreign(m.Node, m.ClusterId, id))
+	// The cluster's id is unknown until the catalog has been read, and no heartbeat is refused for that.
+	clusterID := ms.cluster.GetClusterId()
+	if clusterID != "" && heartbeat.ClusterId != clusterID {
+		ms.refuseHeartbeat(ctx, ctx.Sender(), heartbeat, otherClusterError(node, heartbeat.ClusterId, clusterID))
 		return
 	}
-	claim := health.Claim{Address: m.Address, Incarnation: m.Incarnation, Boot: m.Boot}
-	switch known := ms.knownAs(m.Node); health.CheckClaim(known, claim) {
+
+	claim := health.Claim{Address: heartbeat.Address, Incarnation: heartbeat.Incarnation, Boot: heartbeat.Boot}
+	known := ms.knownProcess(node)
+	switch health.CheckClaim(known, claim) {
 	case health.Refuse:
-		ms.refuseBeat(ctx, ctx.Sender(), m, model.Errorf(model.CodeConflict, "heartbeat",
+		ms.refuseHeartbeat(ctx, ctx.Sender(), heartbeat, model.Errorf(model.CodeConflict, "heartbeat",
 			"another process uses the identity %s (incarnation %d): the data directory was copied, "+
-				"or this is an old process; it ends", m.Node, known.Incarnation))
+				"or this is an old process; it ends", node, known.Incarnation))
 	case health.Probe, health.Confirm:
-		ms.probeKnownAddress(ctx, m.Node, known.Address, &claimant{claim: claim, beat: m})
+		ms.probeKnownAddress(ctx, node, known.Address, &claimant{claim: claim, beat: heartbeat})
 	default:
-		ms.acceptHeartbeat(ctx, ctx.Sender(), m)
+		ms.acceptHeartbeat(ctx, ctx.Sender(), heartbeat)
 	}
 }
 
-// acceptHeartbeat stores a heartbeat and acknowledges it with the ranking of the candidates. It registers the worker if
-// its row is missing or out of date.
-func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *messages.Heartbeat) {
-	row, now := ms.row(m.Node), ctx.Now()
-	ms.beats[m.Node], ms.lastSeen[m.Node] = m, now
-	ms.tracker.RecordHeartbeat(m.Node, now)
-	if row == nil || row.Incarnation != m.Incarnation || row.Address != m.Address ||
-		row.DiskType != m.Worker.GetDiskType() || row.RaftId != m.Worker.GetRaftId() ||
-		row.MetadataOnly != m.Worker.GetMetadataOnly() {
-		ms.register(ctx, m.Node, m.Worker, "")
+// acceptHeartbeat counts a heartbeat as a sign of life, passes on what it reports, and acknowledges it. It does not
+// wait for the commands that it proposes.
+func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, replyTo *actor.PID, heartbeat *messages.Heartbeat) {
+	node := heartbeat.Node
+	now := ctx.Now()
+	ms.heartbeats[node] = heartbeat
+	ms.heartbeatAt[node] = now // the tracker ignores a node without a row, so followWorkers repeats this later
+	ms.tracker.RecordHeartbeat(node, now)
+
+	// A member that starts again does not greet this actor, so its heartbeat updates the row.
+	row := ms.row(node)
+	if !rowMatchesHeartbeat(row, heartbeat) {
+		ms.register(ctx, node, heartbeat.Worker, "")
 	}
-	if micros := median(m.Latency); micros > 0 {
+
+	if micros := medianLatency(heartbeat.Latency); micros > 0 {
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
-			&messages.WorkerLatency{Node: m.Node, Micros: micros, Ways: m.Latency})
+			&messages.WorkerLatency{Node: node, Micros: micros, Ways: heartbeat.Latency})
 	}
-	// A heartbeat does not say whether its list of disks is complete.
-	ms.onDisks(ctx, m.Node,
-		&messages.WorkerReport{DataDir: m.Capacity, Disks: m.Disks, Opening: true, Incarnation: m.Incarnation}, false)
-	ack := ms.ackWithRole(ctx, m)
+
+	// Unlike the worker's own reports, a heartbeat does not say whether the worker has opened all its disks. Opening
+	// keeps a disk that is not listed from being logged as missing.
+	const fromWorker = false
+	ms.onDisks(ctx, node, &messages.WorkerReport{
+		DataDir: heartbeat.Capacity, Disks: heartbeat.Disks, Opening: true, Incarnation: heartbeat.Incarnation,
+	}, fromWorker)
+
+	// Voters and learners get the ranking of the candidates. Other nodes may be told that they are not in the log.
+	ack := ms.ackWithRole(ctx, heartbeat)
 	ack.Disks = row.GetDisks()
-	ctx.Send(to, ack)
+	ctx.Send(replyTo, ack)
 }
 
-func (ms *Membership) ack(ctx *runtime.Context, m *messages.Heartbeat) *messages.HeartbeatAck {
+// rowMatchesHeartbeat reports whether a row, which may be nil, is up to date. Labels such as the rack are not compared:
+// they change only with a start of the node, which raises the incarnation.
+func rowMatchesHeartbeat(row *messages.WorkerRow, heartbeat *messages.Heartbeat) bool {
+	reported := heartbeat.Worker
+	return row != nil && row.Incarnation == heartbeat.Incarnation && row.Address == heartbeat.Address &&
+		row.DiskType == reported.GetDiskType() && row.RaftId == reported.GetRaftId() &&
+		row.MetadataOnly == reported.GetMetadataOnly()
+}
+
+// newAck returns the fields that every reply to a heartbeat has.
+func (ms *Membership) newAck(ctx *runtime.Context, heartbeat *messages.Heartbeat) *messages.HeartbeatAck {
 	return &messages.HeartbeatAck{
-		Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node()),
+		Header:          messages.ReplyHeader(heartbeat.Header),
+		Sequence:        heartbeat.Sequence,
+		Boot:            heartbeat.Boot, // so that a later process at the same address ignores the reply
+		Node:            string(ctx.Runtime().Node()),
 		EpochGeneration: ms.cluster.GetGeneration(),
-		EpochTerm:       ms.cfg.Term, Sequence: m.Sequence,
-		IntervalMs: ms.cfg.HeartbeatInterval.Milliseconds(), Boot: m.Boot,
+		EpochTerm:       ms.cfg.Term,
+		IntervalMs:      ms.cfg.HeartbeatInterval.Milliseconds(),
 	}
 }
 
-func (ms *Membership) refuseBeat(ctx *runtime.Context, to *actor.PID, m *messages.Heartbeat, err error) {
-	ack := ms.ack(ctx, m)
-	ack.Error = messages.FromError(err)
-	ctx.Send(to, ack)
+func (ms *Membership) refuseHeartbeat(
+	ctx *runtime.Context, replyTo *actor.PID, heartbeat *messages.Heartbeat, refusal error,
+) {
+	ack := ms.newAck(ctx, heartbeat)
+	ack.Error = messages.FromError(refusal)
+	ctx.Send(replyTo, ack)
 }
 
-// onGreet registers a node that wants to join, or refuses it. The answer follows when the log has its row.
-func (ms *Membership) onGreet(ctx *runtime.Context, m *messages.Greet) {
+// onGreet accepts or refuses a node that wants to join, by the identity of its process.
+func (ms *Membership) onGreet(ctx *runtime.Context, greet *messages.Greet) {
 	if ms.cluster == nil {
-		return // the node greets again
+		return // the catalog has not been read yet, and the reply needs the cluster's id
 	}
-	id := ms.cluster.ClusterId
-	if m.ClusterId != "" && m.ClusterId != id {
-		ctx.Reply(ms.greetReply(ctx, m, foreign(m.Node, m.ClusterId, id)))
+	node := greet.Node
+	clusterID := ms.cluster.ClusterId
+	if greet.ClusterId != "" && greet.ClusterId != clusterID { // a new node names no cluster
+		ctx.Reply(ms.greetReply(ctx, greet, otherClusterError(node, greet.ClusterId, clusterID)))
 		return
 	}
-	if ms.row(m.Node).GetState() == messages.WorkerState_LEFT {
-		ctx.Reply(ms.greetReply(ctx, m, model.NodeRemoved(model.CodeConflict, "join", model.NodeID(m.Node))))
+	if ms.row(node).GetState() == messages.WorkerState_LEFT {
+		ctx.Reply(ms.greetReply(ctx, greet, model.NodeRemoved(model.CodeConflict, "join", model.NodeID(node))))
 		return
 	}
-	claim := health.Claim{Address: m.Address, Incarnation: m.Incarnation, Boot: m.Boot}
-	switch known := ms.knownAs(m.Node); health.CheckClaim(known, claim) {
+
+	claim := health.Claim{Address: greet.Address, Incarnation: greet.Incarnation, Boot: greet.Boot}
+	known := ms.knownProcess(node)
+	switch health.CheckClaim(known, claim) {
 	case health.Refuse:
-		err := inUse(m.Node, known.Address)
+		refusal := idInUseError(node, known.Address)
 		if claim.Incarnation < known.Incarnation {
-			err = err.With(health.StartedTimes, strconv.FormatUint(known.Incarnation, 10))
+			// The directory is an old copy. This detail makes the node record that, because repeated starts would
+			// otherwise raise its incarnation until it looks newer than the original.
+			refusal = refusal.With(health.StartedTimes, strconv.FormatUint(known.Incarnation, 10))
 		}
-		ctx.Reply(ms.greetReply(ctx, m, err))
+		ctx.Reply(ms.greetReply(ctx, greet, refusal))
 	case health.Probe, health.Confirm:
-		ms.probeKnownAddress(ctx, m.Node, known.Address, &claimant{claim: claim, greet: m})
+		ms.probeKnownAddress(ctx, node, known.Address, &claimant{claim: claim, greet: greet})
 	default:
-		ms.registerOrReply(ctx, ctx.Sender(), m)
+		ms.acceptGreeting(ctx, ctx.Sender(), greet)
 	}
 }
 
-// foreign returns the error for a node of another cluster. A node that lost its directory and was started without
-// --join bootstraps a separate cluster, at an address that is known here.
-func foreign(node, theirs, ours string) error {
+// otherClusterError returns the refusal of a node of another cluster. For example, a node that has lost its directory
+// and is started without --join bootstraps a separate cluster, at an address that this cluster knows.
+func otherClusterError(node, theirs, ours string) error {
 	return model.Errorf(model.CodeConflict, "join",
 		"%s belongs to cluster %s and this is cluster %s; start it with an empty data directory", node, theirs, ours)
 }
 
-// registerOrReply registers a node, or replies immediately if its row is up to date.
-func (ms *Membership) registerOrReply(ctx *runtime.Context, to *actor.PID, m *messages.Greet) {
-	row := ms.row(m.Node)
-	if row != nil && row.State != messages.WorkerState_LEFT && row.Incarnation == m.Incarnation &&
-		row.Address == m.Address && row.RaftId == m.RaftId {
-		ctx.Send(to, ms.greetReply(ctx, m, nil))
+// acceptGreeting admits a node, but only when the catalog has the row of this very process. If the row must be written
+// first, onRegistered replies.
+func (ms *Membership) acceptGreeting(ctx *runtime.Context, replyTo *actor.PID, greet *messages.Greet) {
+	// The node may have been removed while claims.go probed its address. The catalog then refuses the registration.
+	row := ms.row(greet.Node)
+	isMember := row != nil && row.State != messages.WorkerState_LEFT
+	if isMember && row.Incarnation == greet.Incarnation && row.Address == greet.Address && row.RaftId == greet.RaftId {
+		ctx.Send(replyTo, ms.greetReply(ctx, greet, nil))
 		return
 	}
-	if ms.greets[m.Node] == nil && len(ms.greets) >= maxGreets {
-		return // the node greets again
+
+	// A repeated greeting replaces the waiting one, so the limit applies only to further nodes.
+	if ms.greets[greet.Node] == nil && len(ms.greets) >= maxGreets {
+		return
 	}
-	ms.greets[m.Node] = &request[*messages.Greet]{to: to, m: m}
-	ms.register(ctx, m.Node, m.Worker, ms.replacedBy(m))
+	ms.greets[greet.Node] = &request[*messages.Greet]{to: replyTo, m: greet}
+	ms.register(ctx, greet.Node, greet.Worker, ms.predecessorToSupersede(greet))
 }
 
-// replacedBy returns the node that a greeting one supersedes, or "".
-func (ms *Membership) replacedBy(m *messages.Greet) string {
-	former := ms.row(m.Predecessor)
-	_, heard := ms.lastSeen[m.Predecessor]
-	if !health.MayBeSuperseded(former, heard, logconf.Voter(ms.conf, former.GetRaftId())) {
+// predecessorToSupersede returns the node whose membership ends when the greeting node is registered, or "".
+//
+// A node that a manual takeover has left behind returns with its disks under a new id, and names its old one. The old
+// id must end before the disks can be adopted. But the new node may run on a copy of the directory, so it never
+// displaces a voter, or a healthy worker that this master has heard.
+func (ms *Membership) predecessorToSupersede(greet *messages.Greet) string {
+	row := ms.row(greet.Predecessor)
+	_, heard := ms.heartbeatAt[greet.Predecessor]
+	votes := logconf.Voter(ms.conf, row.GetRaftId())
+	if !health.MayBeSuperseded(row, heard, votes) {
 		return ""
 	}
-	return m.Predecessor
+	return greet.Predecessor
 }
 
-func (ms *Membership) greetReply(ctx *runtime.Context, m *messages.Greet, err error) *messages.GreetReply {
-	r := &messages.GreetReply{
-		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), ClusterId: ms.cluster.GetClusterId(),
-		Generation: ms.cluster.GetGeneration(), Fork: ms.cluster.GetFork(), Node: string(ctx.Runtime().Node()),
-		Address:     ctx.Runtime().Address(),
-		Incarnation: ctx.Runtime().Incarnation(), Master: string(ctx.Runtime().Node()),
-		EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term,
-		Accepted: err == nil, Boot: m.Boot,
+// greetReply returns the reply to a greeting. It admits the node if refusal is nil.
+func (ms *Membership) greetReply(ctx *runtime.Context, greet *messages.Greet, refusal error) *messages.GreetReply {
+	self := string(ctx.Runtime().Node())
+	return &messages.GreetReply{
+		Header: messages.ReplyHeader(greet.Header), Boot: greet.Boot,
+		Accepted: refusal == nil, Error: messages.FromError(refusal),
+		ClusterId: ms.cluster.GetClusterId(), Generation: ms.cluster.GetGeneration(), Fork: ms.cluster.GetFork(),
+		Node: self, Address: ctx.Runtime().Address(), Incarnation: ctx.Runtime().Incarnation(),
+		Master: self, EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term,
+		Peers: ms.initialPeers(ctx),
 	}
-	// These are enough to begin with: voters, learners, and a few others from a random place in the list. The node
-	// learns of the rest from the master's announcements and from other members.
-	r.Peers = slices.Clone(ms.logMembers)
-	from := int(ctx.Rand() >> 1)
-	for i := range min(maxHints, len(ms.nodes)) {
-		at := (from%len(ms.nodes) + i) % len(ms.nodes)
-		if row := ms.rows[at]; row.State != messages.WorkerState_LEFT {
-			r.Peers = append(r.Peers, roster.PeerOf(ms.nodes[at], row))
+}
+
+// initialPeers returns the addresses with which a new node begins: all voters and learners, and up to maxHints workers
+// from a random place in the list. The node learns the rest from announcements and from these peers, so the master's
+// work for one greeting does not grow with the cluster.
+func (ms *Membership) initialPeers(ctx *runtime.Context) []*messages.Peer {
+	peers := slices.Clone(ms.logMembers)
+	start := int(ctx.Rand() >> 1) // not negative
+	for offset := range min(maxHints, len(ms.nodes)) {
+		i := (start%len(ms.nodes) + offset) % len(ms.nodes)
+		if row := ms.rows[i]; row.State != messages.WorkerState_LEFT {
+			peers = append(peers, roster.PeerOf(ms.nodes[i], row))
 		}
 	}
-	return r
+	return peers
 }
 
-// register logs a worker's row. predecessor is as in RegisterWorker.
+// register proposes the row that a node has sent, unless an earlier proposal for the node still awaits its outcome.
+// predecessor is the node that it supersedes, or "".
 func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.WorkerRow, predecessor string) {
-	// A process changes its Raft id only when it is no member of the log. So this is a message from before the change.
-	if old := ms.row(node); old != nil && old.Incarnation == row.GetIncarnation() && old.RaftId != row.GetRaftId() &&
-		logconf.Contains(ms.conf, old.RaftId) {
-		return
-	}
 	key := "register " + node
-	if row == nil || ms.underDecision(key, ctx.Now()) {
+	if row == nil || ms.hasOutdatedRaftID(node, row) || ms.awaitsOutcome(key, ctx.Now()) {
 		return
 	}
-	ms.deciding[key] = ctx.Now()
-	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_RegisterWorker{
+	ms.proposedAt[key] = ctx.Now()
+	command := &messages.Command{Kind: &messages.Command_RegisterWorker{
 		RegisterWorker: &messages.RegisterWorker{Node: node, Worker: row, Predecessor: predecessor},
-	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(ms.deciding, key)
-		if o.Dropped {
-			return // the node greets again, or sends its next heartbeat
-		}
-		err := o.Result.Err("join")
-		if err != nil {
-			ctx.Log().Warn("a node was not registered", "worker", node, "error", err)
-		}
-		if dc, stays := o.Result.GetDetails()[storage.DetailKeptDC]; stays && err == nil {
-			ctx.Log().Warn("a worker came back with the label of another datacenter, which the licence does not "+
-				"allow; it stays where it was until all workers come with that label",
-				"worker", node, "dc", dc, "asked", row.Dc)
-		}
-		if g := ms.greets[node]; g != nil {
-			delete(ms.greets, node)
-			ctx.Send(g.to, ms.greetReply(ctx, g.m, err))
-		}
-		if err == nil && row.MetadataOnly && ms.answered == ms.lookup {
-			ms.readCatalog(ctx) // the worker takes no writes until its disks are logged
-		}
-		// The coordinator reads the row in its next round, and announces it to all nodes.
+	}}
+	ms.Propose(ctx, command, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
+		delete(ms.proposedAt, key)
+		ms.onRegistered(ctx, node, row, outcome)
 	})
 }
 
-// median returns the median of the latencies from a worker to its peers, in microseconds; 0: it has measured none.
-func median(ways []*messages.PeerLatency) int64 {
-	if len(ways) == 0 {
+// hasOutdatedRaftID reports whether a row is from a delayed message, which its process sent before it took a new Raft
+// id. A running process changes its id only after that id was removed from the log. So if the registered id of the same
+// process is a voter or a learner, any other id is an earlier one. Registering it would leave that member without a
+// node. The catalog leaves this check to the master.
+func (ms *Membership) hasOutdatedRaftID(node string, sent *messages.WorkerRow) bool {
+	registered := ms.row(node)
+	sameProcess := registered != nil && registered.Incarnation == sent.Incarnation
+	return sameProcess && registered.RaftId != sent.RaftId && logconf.Contains(ms.conf, registered.RaftId)
+}
+
+// onRegistered handles the outcome of a registration, and answers the greeting that waits for it, if there is one. The
+// other nodes learn of the new row from the coordinator's announcements.
+func (ms *Membership) onRegistered(
+	ctx *runtime.Context, node string, row *messages.WorkerRow, outcome *messages.CommitOutcome,
+) {
+	if outcome.Dropped {
+		return // the command has not entered the log; the next greeting or heartbeat proposes it again
+	}
+
+	refusal := outcome.Result.Err("join")
+	if refusal != nil {
+		ctx.Log().Warn("a node was not registered", "worker", node, "error", refusal)
+	} else if keptDC, kept := outcome.Result.GetDetails()[storage.DetailKeptDC]; kept {
+		ctx.Log().Warn("a worker came back with the label of another datacenter, which the licence does not "+
+			"allow; it stays where it was until all workers come with that label",
+			"worker", node, "dc", keptDC, "asked", row.Dc)
+	}
+
+	if waiting := ms.greets[node]; waiting != nil {
+		delete(ms.greets, node)
+		ctx.Send(waiting.to, ms.greetReply(ctx, waiting.m, refusal))
+	}
+
+	// A worker whose data directory holds only metadata takes no writes until its other disks are logged, which needs
+	// its row. So the catalog is read early. A lookup in flight is not replaced, because its reply would be discarded.
+	lookupInFlight := ms.answeredLookup != ms.lastLookup
+	if refusal == nil && row.MetadataOnly && !lookupInFlight {
+		ms.readCatalog(ctx)
+	}
+}
+
+// medianLatency returns the median of the latencies from a worker to its peers in microseconds, or 0 if there are none.
+func medianLatency(latencies []*messages.PeerLatency) int64 {
+	if len(latencies) == 0 {
 		return 0
 	}
-	micros := make([]int64, 0, len(ways))
-	for _, w := range ways {
-		micros = append(micros, w.Micros)
+	micros := make([]int64, 0, len(latencies))
+	for _, latency := range latencies {
+		micros = append(micros, latency.Micros)
 	}
 	slices.Sort(micros)
 	return micros[len(micros)/2]

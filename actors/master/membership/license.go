@@ -33,15 +33,15 @@ func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 	row := ms.cluster.GetLicense()
 	clock, agreed := license.AgreedTime(ms.clocks(ctx, now))
 	clock = license.TimeToNote(row, clock)
-	if !agreed || !license.NoteDue(row, clock) || ms.underDecision(key, now) {
+	if !agreed || !license.NoteDue(row, clock) || ms.awaitsOutcome(key, now) {
 		return
 	}
-	ms.deciding[key] = now
+	ms.proposedAt[key] = now
 	ms.Propose(ctx, &messages.Command{Kind: &messages.Command_NoteLicenseTime{
 		NoteLicenseTime: &messages.NoteLicenseTime{AtUnixMs: clock.UnixMilli()},
 	}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			delete(ms.deciding, key)
+			delete(ms.proposedAt, key)
 			if !propose.TookEffect(ctx, "note the time", o) {
 				return
 			}
@@ -64,8 +64,8 @@ func (ms *Membership) clocks(ctx *runtime.Context, now time.Time) (clocks []lice
 			continue
 		}
 		healthy++
-		if clock := ms.beats[node].GetClockUnixMs(); clock != 0 {
-			clocks = append(clocks, license.EstimateClock(node, time.UnixMilli(clock), now.Sub(ms.lastSeen[node])))
+		if clock := ms.heartbeats[node].GetClockUnixMs(); clock != 0 {
+			clocks = append(clocks, license.EstimateClock(node, time.UnixMilli(clock), now.Sub(ms.heartbeatAt[node])))
 		}
 	}
 	return clocks, healthy
@@ -98,8 +98,8 @@ const maxInstalls = 100
 // installing is a licence that waits for the next read of the catalog, because it is compared with the present one.
 type installing request[*messages.InstallLicense]
 
-// install verifies the licences that wait, and logs those that are valid.
-func (ms *Membership) install(ctx *runtime.Context) {
+// installLicenses verifies the licences that wait, and logs those that are valid.
+func (ms *Membership) installLicenses(ctx *runtime.Context) {
 	waiting := ms.installs
 	ms.installs = nil
 	for _, w := range waiting {

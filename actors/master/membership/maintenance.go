@@ -11,17 +11,17 @@ import (
 
 // expireMaintenance logs the end of each maintenance whose time is up, or whose host has no workers any more.
 func (ms *Membership) expireMaintenance(ctx *runtime.Context, now time.Time) {
-	expired := ms.periods.Expired(ms.cluster.GetMaintenance(), now, ctx.WallClock())
+	expired := ms.maintenanceTimer.Expired(ms.cluster.GetMaintenance(), now, ctx.WallClock())
 	for _, m := range append(expired, maintenance.Orphaned(ms.cluster, ms.nodes, ms.rows)...) {
 		key := "maintenance " + m.Host
-		if ms.underDecision(key, now) {
+		if ms.awaitsOutcome(key, now) {
 			continue
 		}
-		ms.deciding[key] = now
+		ms.proposedAt[key] = now
 		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_SetMaintenance{
 			SetMaintenance: &messages.SetMaintenance{Host: m.Host, Expired: m.StartedAt},
 		}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			delete(ms.deciding, key)
+			delete(ms.proposedAt, key)
 			propose.TookEffect(ctx, "end a maintenance", o)
 		})
 	}

@@ -17,23 +17,24 @@ const maxRanked = 1000
 // onDescribeMaster queues the request until the catalog that was read has the start of this master. An older catalog
 // would describe the master before it.
 func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.DescribeMaster) {
-	if len(ms.describes) >= maxWaitingRequests {
+	if len(ms.describeRequests) >= maxWaitingRequests {
 		ctx.Reply(&messages.DescribeMasterReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
-			model.Errorf(model.CodeOverloaded, "describe the master", "%d such questions wait", len(ms.describes)))})
+			model.Errorf(model.CodeOverloaded, "describe the master",
+				"%d such questions wait", len(ms.describeRequests)))})
 		return
 	}
-	ms.describes = append(ms.describes, request[*messages.DescribeMaster]{to: ctx.Sender(), m: m})
-	if len(ms.describes) == 1 {
+	ms.describeRequests = append(ms.describeRequests, request[*messages.DescribeMaster]{to: ctx.Sender(), m: m})
+	if len(ms.describeRequests) == 1 {
 		ms.readCatalog(ctx)
 	}
 }
 
 func (ms *Membership) answerDescribes(ctx *runtime.Context) {
-	asked := ms.describes
+	asked := ms.describeRequests
 	if len(asked) == 0 {
 		return
 	}
-	ms.describes = nil
+	ms.describeRequests = nil
 	ranked := election.Rank(ms.workers)
 	ranked = ranked[:min(len(ranked), maxRanked)]
 	for _, d := range asked {
@@ -51,9 +52,9 @@ func (ms *Membership) promoted(ctx *runtime.Context) bool {
 	return ms.cluster.GetKeptMaster() == string(ctx.Runtime().Node())
 }
 
-// started reports whether the start of this master is in the catalog that was read last. An older catalog is out of
-// date: after a take-over it still has the nodes that were left behind.
-func (ms *Membership) started() bool {
+// catalogIsCurrent reports whether the start of this master is in the catalog that was read last. An older catalog
+// is out of date: after a take-over it still has the nodes that were left behind.
+func (ms *Membership) catalogIsCurrent() bool {
 	return ms.cluster.GetTerm() == ms.cfg.Term && ms.cluster.GetGeneration() == ms.cfg.Generation
 }
 
@@ -65,7 +66,7 @@ func (ms *Membership) onPromote(ctx *runtime.Context, m *messages.PromoteWorker)
 		return
 	}
 	h := &handOver{to: ctx.Sender(), m: m, node: m.Node, since: ctx.Now()}
-	ms.handing = h
+	ms.handOver = h
 	keep := m.Node
 	if len(ms.candidates) > 0 && ms.candidates[0].Node == m.Node {
 		keep = "" // it is the best candidate: from now on the best one leads again
@@ -79,13 +80,13 @@ func (ms *Membership) onPromote(ctx *runtime.Context, m *messages.PromoteWorker)
 // onKept continues a promotion when it is logged.
 func (ms *Membership) onKept(ctx *runtime.Context, h *handOver, err error) {
 	switch {
-	case ms.handing != h:
+	case ms.handOver != h:
 		return // the transfer was abandoned; the request times out separately
 	case err == nil && h.node != string(ctx.Runtime().Node()):
 		ms.transfer(ctx, h.node)
 		return
 	}
-	ms.handing = nil
+	ms.handOver = nil
 	ctx.Send(h.to, &messages.PromoteWorkerReply{
 		Header: messages.ReplyHeader(h.m.Header), Error: messages.FromError(err), Node: h.node,
 		EpochGeneration: ms.cluster.GetGeneration(), EpochTerm: ms.cfg.Term, Already: err == nil,
@@ -112,8 +113,8 @@ func (ms *Membership) checkPromotion(ctx *runtime.Context, node string) error {
 	if !slices.Contains(ms.conf.Voters, row.RaftId) {
 		return model.Errorf(model.CodeConflict, op, "%s cannot be master: it does not vote", node)
 	}
-	if ms.handing.underWay(ctx.Now()) {
-		return model.Errorf(model.CodeConflict, op, "a handover to %s is already in progress", ms.handing.node)
+	if ms.handOver.underWay(ctx.Now()) {
+		return model.Errorf(model.CodeConflict, op, "a handover to %s is already in progress", ms.handOver.node)
 	}
 	return nil
 }
@@ -131,12 +132,12 @@ func (ms *Membership) transfer(ctx *runtime.Context, node string) {
 // onTransferred answers the operator who asked for a promotion. The term of the new master is not known here, so the
 // answer has the lowest that it can be.
 func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLeadershipReply) {
-	h := ms.handing
+	h := ms.handOver
 	if h == nil {
 		return
 	}
 	if m.Error != nil {
-		ms.handing = nil
+		ms.handOver = nil
 		ctx.Log().Warn("leadership transfer failed", "worker", h.node, "reason", m.Error.Message)
 	}
 	if h.to != nil {
@@ -151,7 +152,7 @@ func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLe
 // maybeHandOver transfers leadership to a candidate that has been of a better class for HandOverAfter intervals. After
 // an attempt it waits for twice as long.
 func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
-	if len(ms.candidates) == 0 || ms.cfg.HandOverAfter <= 0 || ms.handing.underWay(now) {
+	if len(ms.candidates) == 0 || ms.cfg.HandOverAfter <= 0 || ms.handOver.underWay(now) {
 		return
 	}
 	i := slices.IndexFunc(ms.workers, func(c election.Candidate) bool { return c.Node == string(ctx.Runtime().Node()) })
@@ -159,22 +160,25 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 		return
 	}
 	self := ms.workers[i]
-	best, found := election.Successor(self, ms.workers, ms.promoted(ctx), ms.tried)
+	best, found := election.Successor(self, ms.workers, ms.promoted(ctx), ms.triedSuccessors)
 	if !found {
-		ms.better, ms.tried = 0, nil
+		ms.betterReads = 0
+		ms.triedSuccessors = nil
 		return
 	}
-	ms.better++
+	ms.betterReads++
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
 	// Every write waits for the master's disk, so hand over immediately. A disk is marked slow only after some time.
 	urgent := self.SlowDisk && !best.SlowDisk || self.Maintenance && !best.Maintenance
-	if !urgent && (time.Duration(ms.better)*ms.checkInterval() < window || now.Before(ms.restUntil)) ||
+	if !urgent && (time.Duration(ms.betterReads)*ms.checkInterval() < window || now.Before(ms.noHandOverBefore)) ||
 		ms.cluster.GetTerm() != ms.cfg.Term {
 		return
 	}
-	ms.better, ms.restUntil = 0, now.Add(2*window)
-	ms.tried = append(slices.DeleteFunc(ms.tried, func(node string) bool { return node == best.Node }), best.Node)
+	ms.betterReads = 0
+	ms.noHandOverBefore = now.Add(2 * window)
+	others := slices.DeleteFunc(ms.triedSuccessors, func(node string) bool { return node == best.Node })
+	ms.triedSuccessors = append(others, best.Node)
 	ctx.Log().Info("transferring leadership to a better candidate", "worker", best.Node)
-	ms.handing = &handOver{node: best.Node, since: now}
+	ms.handOver = &handOver{node: best.Node, since: now}
 	ms.transfer(ctx, best.Node)
 }

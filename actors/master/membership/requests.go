@@ -12,24 +12,24 @@ import (
 
 // onListWorkers queues the request until the catalog has been read. An answer about one worker has its volumes, too.
 func (ms *Membership) onListWorkers(ctx *runtime.Context, m *messages.ListWorkers) {
-	if len(ms.lists) >= maxWaitingRequests {
+	if len(ms.listRequests) >= maxWaitingRequests {
 		ctx.Reply(&messages.ListWorkersReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
-			model.Errorf(model.CodeOverloaded, "list workers", "%d such questions wait", len(ms.lists)))})
+			model.Errorf(model.CodeOverloaded, "list workers", "%d such questions wait", len(ms.listRequests)))})
 		return
 	}
 	// The lookup in flight has the volumes of the workers that earlier requests name. A new one would void it.
-	covered := slices.ContainsFunc(ms.lists, func(w request[*messages.ListWorkers]) bool {
+	covered := slices.ContainsFunc(ms.listRequests, func(w request[*messages.ListWorkers]) bool {
 		return m.Node == "" || m.Node == w.m.Node
 	})
-	ms.lists = append(ms.lists, request[*messages.ListWorkers]{to: ctx.Sender(), m: m})
+	ms.listRequests = append(ms.listRequests, request[*messages.ListWorkers]{to: ctx.Sender(), m: m})
 	if !covered {
 		ms.readCatalog(ctx)
 	}
 }
 
 func (ms *Membership) answerLists(ctx *runtime.Context) {
-	asked := ms.lists
-	ms.lists = nil
+	asked := ms.listRequests
+	ms.listRequests = nil
 	if len(asked) == 0 {
 		return
 	}
@@ -61,7 +61,7 @@ func (ms *Membership) answerLists(ctx *runtime.Context) {
 }
 
 func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messages.WorkerInfo {
-	node, row, beat := ms.nodes[i], ms.rows[i], ms.beats[ms.nodes[i]]
+	node, row, beat := ms.nodes[i], ms.rows[i], ms.heartbeats[ms.nodes[i]]
 	var last *messages.WorkerTransition
 	if n := len(row.Transitions); n > 0 {
 		last = row.Transitions[n-1]

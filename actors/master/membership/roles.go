@@ -18,16 +18,16 @@ import (
 
 // removalsKnown reports whether a majority of the voters knows of all removals from the log.
 func (ms *Membership) removalsKnown() bool {
-	return ms.removedBefore != 0 && ms.log.Committed >= ms.removedBefore
+	return ms.removedBefore != 0 && ms.logStatus.Committed >= ms.removedBefore
 }
 
 // ackWithRole returns the acknowledgement of an accepted heartbeat, which tells the node whether it follows the log.
 func (ms *Membership) ackWithRole(ctx *runtime.Context, m *messages.Heartbeat) *messages.HeartbeatAck {
-	ack := ms.ack(ctx, m)
+	ack := ms.newAck(ctx, m)
 	if logconf.Contains(ms.conf, ms.row(m.Node).GetRaftId()) {
 		ack.Candidates = ms.candidates // other nodes never campaign
-	} else if ms.log.GetLeading() && !logconf.Contains(ms.conf, m.Worker.GetRaftId()) && ms.removalsKnown() {
-		ack.WithoutLogAt = ms.log.Committed
+	} else if ms.logStatus.GetLeading() && !logconf.Contains(ms.conf, m.Worker.GetRaftId()) && ms.removalsKnown() {
+		ack.WithoutLogAt = ms.logStatus.Committed
 	}
 	return ack
 }
@@ -40,8 +40,8 @@ func (ms *Membership) noteRemovals(ctx *runtime.Context, old *raftpb.ConfState) 
 	if !removed && ms.removedBefore != 0 {
 		return
 	}
-	last := ms.log.Committed
-	for _, p := range ms.log.Progress {
+	last := ms.logStatus.Committed
+	for _, p := range ms.logStatus.Progress {
 		last = max(last, p.Match)
 	}
 	ms.removedBefore = last + 1
