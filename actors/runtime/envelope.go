@@ -14,53 +14,89 @@ import (
 	"tiercel/messages"
 )
 
-// MaxMessageBytes is the largest message that travels between nodes, as an Envelope's payload. Log entries are capped
-// at half of it; file content uses the bulk lane.
+// This file converts between messages and Envelopes, the only form in which a message travels between nodes. Seal and
+// SealBulk wrap a message at the sender, and Open unwraps it at the receiver. Nothing is encrypted here.
+//
+// An Envelope has the name of the message's type, the encoded message, and the node and incarnation of its sender. Both
+// sides check the type with allowedInEnvelope, because the receiver cannot rely on the sender's check.
+
+// MaxMessageBytes limits the encoded size of a control message between nodes. A log entry has at most half that size,
+// so that it always fits. File content uses the bulk transport.
 const MaxMessageBytes = 1 << 20
 
-// MaxBulkBytes is the largest message of the bulk lane.
+// MaxBulkBytes limits the encoded size of a message on the bulk transport.
 const MaxBulkBytes = 32 << 20
 
-// Seal wraps msg for another node. Errors: too_large above MaxMessageBytes, invalid_argument for a type that must not
-// leave the node.
-func Seal(rt Runtime, msg any) (*messages.Envelope, error) {
-	e, err := seal(rt, msg, false, MaxMessageBytes)
-	if err == nil {
-		e.Payload, e.Parts = e.Joined(), nil
-	}
-	return e, err
-}
-
-// SealBulk is Seal for the bulk transport, up to MaxBulkBytes. The payload is in Parts, which share the content of msg.
-func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) {
-	return seal(rt, msg, true, MaxBulkBytes)
-}
-
+// opSeal is the operation in the errors of Seal and SealBulk.
 const opSeal = "send to another node"
 
-// seal returns a new Envelope. For a result of Context.Encode it shares the payload.
-func seal(rt Runtime, msg any, share bool, limit int) (*messages.Envelope, error) {
-	e, err := encode(msg, share)
+// transport is one of the two ways in which an Envelope travels.
+type transport uint8
+
+const (
+	// controlTransport sends the Envelope as a protobuf message, with the encoded message in Payload.
+	controlTransport transport = iota
+	// bulkTransport sends the encoded message from Parts. These refer to the large fields of the original message, so
+	// that file content is not copied.
+	bulkTransport
+)
+
+// Seal wraps msg for the control transport. msg is a protobuf message, or an Envelope from Context.Encode.
+//
+// It returns too_large above MaxMessageBytes, and invalid_argument if msg must not leave the node or cannot be encoded.
+func Seal(rt Runtime, msg any) (*messages.Envelope, error) {
+	envelope, err := seal(rt, msg, controlTransport, MaxMessageBytes)
 	if err != nil {
 		return nil, err
 	}
-	if size := e.PayloadBytes(); size > limit {
-		return nil, model.Errorf(model.CodeTooLarge, opSeal,
-			"%s has %d bytes; at most %d travel between nodes, send less at a time", e.Type, size, limit)
-	}
-	if share && len(e.Parts) == 0 {
-		e.Parts, e.Payload = [][]byte{e.Payload}, nil
-	}
-	e.Origin, e.Incarnation = string(rt.Node()), rt.Incarnation()
-	return e, nil
+	// An Envelope from Context.Encode was encoded for the bulk transport, so its message is in Parts.
+	envelope.Payload = envelope.Joined()
+	envelope.Parts = nil
+	return envelope, nil
 }
 
-func encode(msg any, share bool) (e *messages.Envelope, err error) {
-	if e, ok := msg.(*messages.Envelope); ok && allowedInEnvelope(protoreflect.FullName(e.GetType())) {
-		return e.Share(), nil
+// SealBulk is Seal for the bulk transport, up to MaxBulkBytes. The result shares memory with msg, so the content of msg
+// must not change until the Envelope has been sent.
+func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) {
+	envelope, err := seal(rt, msg, bulkTransport, MaxBulkBytes)
+	if err != nil {
+		return nil, err
 	}
-	m, ok := msg.(proto.Message)
-	if !ok {
+	// msg may have been an Envelope whose message is in Payload.
+	if len(envelope.Parts) == 0 {
+		envelope.Parts = [][]byte{envelope.Payload}
+		envelope.Payload = nil
+	}
+	return envelope, nil
+}
+
+// seal returns a new Envelope for msg, with this process as its origin.
+func seal(rt Runtime, msg any, via transport, maxBytes int) (*messages.Envelope, error) {
+	envelope, err := encode(msg, via)
+	if err != nil {
+		return nil, err
+	}
+	if size := envelope.PayloadBytes(); size > maxBytes {
+		return nil, model.Errorf(model.CodeTooLarge, opSeal,
+			"%s has %d bytes; at most %d travel between nodes, send less at a time", envelope.Type, size, maxBytes)
+	}
+	envelope.Origin = string(rt.Node())
+	envelope.Incarnation = rt.Incarnation()
+	return envelope, nil
+}
+
+// encode returns a new Envelope with the type and the encoding of msg.
+func encode(msg any, via transport) (*messages.Envelope, error) {
+	// An actor that sends one message to many nodes encodes it once, with Context.Encode. Each send needs a copy of
+	// that Envelope, because the transport writes the receiver into it. The copies share the encoded bytes. An Envelope
+	// with a forbidden type is rejected below, because no Envelope may contain another one.
+	encoded, isEncoded := msg.(*messages.Envelope)
+	if isEncoded && allowedInEnvelope(protoreflect.FullName(encoded.GetType())) {
+		return encoded.Share(), nil
+	}
+
+	m, isProto := msg.(proto.Message)
+	if !isProto {
 		return nil, model.Errorf(model.CodeInvalidArgument, opSeal,
 			"a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
 	}
@@ -68,95 +104,126 @@ func encode(msg any, share bool) (e *messages.Envelope, err error) {
 	if !allowedInEnvelope(name) {
 		return nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s is not a message between nodes", name)
 	}
-	e = &messages.Envelope{Type: string(name)}
-	if share {
-		e.Classify(m)
-		e.Parts, err = messages.MarshalShared(m)
+
+	envelope := &messages.Envelope{Type: string(name)}
+	var err error
+	if via == bulkTransport {
+		envelope.Classify(m) // sets the priority and the ordering with which the bulk transport sends it
+		envelope.Parts, err = messages.MarshalShared(m)
 	} else {
-		e.Payload, err = proto.MarshalOptions{Deterministic: true}.Marshal(m)
+		envelope.Payload, err = proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	}
 	if err != nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s cannot be encoded: %w", name, err)
 	}
-	return e, nil
+	return envelope, nil
 }
 
-// Refuse counts and logs a message that Seal refused.
+// Refuse counts and logs a message that was not sent because Seal or SealBulk returned err. The sending actor is not
+// told: for it, the message is lost.
 func Refuse(host Host, to *actor.PID, err error) {
 	counter := &host.Counters().UnsendableMessages
 	if model.CodeOf(err) == model.CodeTooLarge {
 		counter = &host.Counters().OversizeMessages
 	}
-	if n, log := Count(counter); log {
+	count, worthLogging := Count(counter) // only at powers of two, so that a flood cannot fill the disk
+	if worthLogging {
 		host.Log().Error("message to another node refused",
-			slog.String("to", to.GetAddress()+"/"+to.GetId()), slog.Uint64("count", n), slog.Any("error", err))
+			slog.String("to", to.GetAddress()+"/"+to.GetId()), slog.Uint64("count", count), slog.Any("error", err))
 	}
 }
 
-// Open returns the message inside an Envelope. If the message must be dropped, it counts and logs that and returns nil.
-// An unknown type is not fatal, because it may come from a node of another version.
-func Open(host Host, e *messages.Envelope) proto.Message {
-	msg, counter, err := open(host, e)
-	if err != nil {
-		if n, log := Count(counter); log {
-			host.Log().Warn("message from another node dropped",
-				slog.String("origin", e.GetOrigin()), slog.Uint64("count", n), slog.Any("error", err))
-		}
-		return nil
+// Open returns the message inside an Envelope from another node. The message may share memory with the Envelope.
+//
+// If the message must be dropped, Open counts and logs that, and returns nil. No Envelope makes the receiver fail: an
+// unknown type, for example, may come from a node that runs a newer version.
+func Open(host Host, envelope *messages.Envelope) proto.Message {
+	msg, counter, err := open(host, envelope)
+	if err == nil {
+		return msg
 	}
-	return msg
+	count, worthLogging := Count(counter)
+	if worthLogging {
+		host.Log().Warn("message from another node dropped",
+			slog.String("origin", envelope.GetOrigin()), slog.Uint64("count", count), slog.Any("error", err))
+	}
+	return nil
 }
 
-func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error) {
+// open checks and decodes an Envelope. With an error, it returns the counter for that kind of failure.
+func open(host Host, envelope *messages.Envelope) (proto.Message, *atomic.Uint64, error) {
 	const op = "receive from another node"
 	counters := host.Counters()
-	name := protoreflect.FullName(e.GetType())
-	if misdirected(host, e) {
+	name := protoreflect.FullName(envelope.GetType())
+
+	if misdirected(host, envelope) {
 		return nil, &counters.Misdirected, model.Errorf(model.CodeUnavailable, op,
 			"the %s is for another node, which had this address before", name)
 	}
-	if !introduces[name] && !host.Admit(model.NodeID(e.GetOrigin()), e.GetIncarnation()) {
+
+	// Once a node has been heard with a higher incarnation, the delayed messages of its earlier processes are dropped.
+	origin := model.NodeID(envelope.GetOrigin())
+	if !identityMessages[name] && !host.Admit(origin, envelope.GetIncarnation()) {
 		return nil, &counters.StaleIncarnations, model.Errorf(model.CodeStaleEpoch, op,
-			"the message is of incarnation %d of %s, which has started anew since", e.GetIncarnation(), e.GetOrigin())
+			"the message is of incarnation %d of %s, which has started anew since",
+			envelope.GetIncarnation(), envelope.GetOrigin())
 	}
-	typ, err := protoregistry.GlobalTypes.FindMessageByName(name)
+
+	// The registry has every protobuf type that is linked into the program, so finding a type does not make it safe.
+	messageType, err := protoregistry.GlobalTypes.FindMessageByName(name)
 	if err != nil || !allowedInEnvelope(name) {
 		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeInvalidArgument, op,
-			"this version knows no message %q", e.GetType())
+			"this version knows no message %q", envelope.GetType())
 	}
-	msg := typ.New().Interface()
-	if err := messages.UnmarshalShared(e.Joined(), msg); err != nil {
+	msg := messageType.New().Interface()
+	if err := messages.UnmarshalShared(envelope.Joined(), msg); err != nil {
 		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeCorrupt, op, "the %s cannot be decoded: %w",
-			e.GetType(), err)
+			envelope.GetType(), err)
 	}
 	return msg, nil, nil
 }
 
-// misdirected reports whether an Envelope is for another node, which had this address before.
-func misdirected(host Host, e *messages.Envelope) bool {
-	return e.GetTo() != 0 && e.GetTo() != mark(host.Node())
+// misdirected reports whether an Envelope is for another node, which had this node's address before. Actors have the
+// same paths on all nodes, so without this check the wrong node's actor would handle the message.
+//
+// Envelope.To is the mark of the intended node: a nonzero hash of its id. It is 0 in a reply, and if the sender means
+// whichever node is at the address.
+func misdirected(host Host, envelope *messages.Envelope) bool {
+	return envelope.GetTo() != 0 && envelope.GetTo() != mark(host.Node())
 }
 
-// introduces lists the messages with which processes identify each other. They skip the incarnation check here, and
-// their receiver checks it instead. The original node must stay reachable when a copy of its data directory runs with a
-// higher incarnation.
-var introduces = map[protoreflect.FullName]bool{
+// identityMessages are the messages with which processes find out which of them owns a node id. They bypass Host.Admit,
+// and the receiving actor checks the incarnation itself.
+//
+// A copy of a data directory can run with a higher incarnation than the original. If its greeting counted here, all
+// further messages of the original would be dropped, including the answer which proves that the original still runs.
+// And a process with a lower incarnation could never be told why it is refused.
+var identityMessages = map[protoreflect.FullName]bool{
 	"tiercel.v1.Greet": true, "tiercel.v1.GreetReply": true, "tiercel.v1.AreYouThere": true, "tiercel.v1.IAmHere": true,
 	"tiercel.v1.Heartbeat": true,
 }
 
-// inside lists the messages that are valid only between actors of one node, such as committed entries and leadership
-// changes. Their receivers trust them, so a peer that could send them could corrupt this node's state.
-var inside = map[protoreflect.FullName]bool{
-	"tiercel.v1.ApplyEntries": true, "tiercel.v1.EntriesApplied": true, "tiercel.v1.CommandsApplied": true,
-	"tiercel.v1.AttachCatalog": true, "tiercel.v1.CatalogLoaded": true, "tiercel.v1.LogMembers": true,
-	"tiercel.v1.TakeSnapshot": true, "tiercel.v1.SnapshotTaken": true, "tiercel.v1.InstallSnapshot": true,
-	"tiercel.v1.SnapshotInstalled": true, "tiercel.v1.RebuildIndex": true, "tiercel.v1.LogLeft": true,
-	"tiercel.v1.LeadershipChanged": true, "tiercel.v1.CandidateRanks": true, "tiercel.v1.Admitted": true,
-	"tiercel.v1.Propose": true, "tiercel.v1.ProposeReply": true, "tiercel.v1.TransferLeadership": true,
-	"tiercel.v1.TransferLeadershipReply": true,
-	"tiercel.v1.ChangeVoters":            true, "tiercel.v1.ChangeVotersReply": true,
+// localMessages are valid only between the actors of one node. Their receivers trust them, so a peer that could send
+// them could corrupt this node's state, for example with entries that were never committed. A new message of that kind
+// must be added here, because a Tiercel message that is not listed may travel.
+var localMessages = map[protoreflect.FullName]bool{
+	// Between the log and the catalog.
+	"tiercel.v1.ApplyEntries": true, "tiercel.v1.EntriesApplied": true, "tiercel.v1.LogMembers": true,
+	"tiercel.v1.AttachCatalog": true, "tiercel.v1.CatalogLoaded": true, "tiercel.v1.RebuildIndex": true,
+	"tiercel.v1.TakeSnapshot": true, "tiercel.v1.SnapshotTaken": true,
+	"tiercel.v1.InstallSnapshot": true, "tiercel.v1.SnapshotInstalled": true,
+
+	// The node's role in the cluster and in the log.
+	"tiercel.v1.Admitted": true, "tiercel.v1.LeadershipChanged": true, "tiercel.v1.LogLeft": true,
+	"tiercel.v1.CandidateRanks": true,
+
+	// The master's use of the log, and the outcomes.
+	"tiercel.v1.Propose": true, "tiercel.v1.ProposeReply": true, "tiercel.v1.CommandsApplied": true,
+	"tiercel.v1.TransferLeadership": true, "tiercel.v1.TransferLeadershipReply": true,
+	"tiercel.v1.ChangeVoters": true, "tiercel.v1.ChangeVotersReply": true,
 	"tiercel.v1.DescribeLog": true, "tiercel.v1.DescribeLogReply": true, "tiercel.v1.StandbyMatch": true,
+
+	// Among the master's actors, and among the worker's.
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,
 	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true, "tiercel.v1.ShipBatch": true,
 	"tiercel.v1.ScoreDisks": true, "tiercel.v1.ScoreDisksReply": true, "tiercel.v1.SuspectDisk": true,
@@ -164,9 +231,11 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.DiskReport": true, "tiercel.v1.DisksChanged": true,
 }
 
-// allowedInEnvelope reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither
-// node-local nor itself a wrapper. Protoactor's own messages would let a peer control actors.
+// allowedInEnvelope reports whether messages of a type may travel between nodes.
 func allowedInEnvelope(name protoreflect.FullName) bool {
-	return strings.HasPrefix(string(name), "tiercel.v1.") && name != "tiercel.v1.Envelope" &&
-		name != "tiercel.v1.BulkFrame" && !inside[name]
+	// Protoactor's own messages would let a peer stop or restart this node's actors.
+	isTiercelMessage := strings.HasPrefix(string(name), "tiercel.v1.")
+	// The transports' own wrappers are not messages for actors, and their content would not have been checked.
+	isWrapper := name == "tiercel.v1.Envelope" || name == "tiercel.v1.BulkFrame"
+	return isTiercelMessage && !isWrapper && !localMessages[name]
 }

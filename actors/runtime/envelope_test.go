@@ -68,15 +68,15 @@ func TestSeal_RefusesWhatMustNotTravel(t *testing.T) {
 	}
 }
 
-func TestInside_NamesMessagesThatThereAre(t *testing.T) {
-	for name := range inside {
+func TestLocalMessages_NamesMessagesThatThereAre(t *testing.T) {
+	for name := range localMessages {
 		_, err := protoregistry.GlobalTypes.FindMessageByName(name)
 		assert.NoError(t, err, name)
 	}
 }
 
 func TestOpen_DropsWhatNoOtherNodeHasARightToSay(t *testing.T) {
-	for name := range inside {
+	for name := range localMessages {
 		r := &receiver{}
 		assert.Nil(t, Open(r, &messages.Envelope{Type: string(name), Origin: "n-b", Incarnation: 1}), name)
 		assert.EqualValues(t, 1, r.counters.UnknownEnvelopes.Load(), name)

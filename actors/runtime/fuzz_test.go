@@ -50,6 +50,6 @@ func FuzzEnvelope(f *testing.F) {
 		require.Zero(t, dropped)
 		require.True(t, strings.HasPrefix(name, "tiercel.v1."), name)
 		require.NotEqual(t, "tiercel.v1.Envelope", name)
-		require.False(t, inside[protoreflect.FullName(name)], name)
+		require.False(t, localMessages[protoreflect.FullName(name)], name)
 	})
 }

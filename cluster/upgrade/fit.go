@@ -10,7 +10,8 @@ import (
 // Newest is the newest cluster version that this program knows.
 const Newest = model.ClusterVersion
 
-// Added lists what the versions after the first have added to commands, rows and the requests of operators.
+// Added lists everything that the cluster versions after the first have added to commands, rows and the requests of
+// operators. Fit treats anything that is not listed as known to all programs.
 var Added = Additions{
 	{Name: "tiercel.v1.AccessRow.personal", Since: model.Version02},
 	{Name: "tiercel.v1.ClaimMapping.trusted_since", Since: model.Version02, Optional: true},
@@ -24,33 +25,42 @@ var Added = Additions{
 	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RegisterWorker.predecessor", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RemoveNode.risk_quorum", Since: model.Version02, Optional: true},
-	{Name: "tiercel.v1.Settings.access_self_service_seconds", Since: model.Version02, Optional: true, Chosen: true},
+	{Name: "tiercel.v1.Settings.access_self_service_seconds", Since: model.Version02, Optional: true, ByOperator: true},
 	{Name: "tiercel.v1.S3KeyRow.adopted", Since: model.Version02},
-	{Name: "tiercel.v1.Settings.across_disks", Since: model.Version02, Optional: true, Chosen: true},
+	{Name: "tiercel.v1.Settings.across_disks", Since: model.Version02, Optional: true, ByOperator: true},
 	{Name: "tiercel.v1.VolumeRow.archive", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.VolumeRow.shares_hosts", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.WorkerRow.superseded", Since: model.Version02, Optional: true},
 }
 
-// Additions is ordered by version.
+// Additions is ordered by version, because Fit takes the version of the last entry for the highest.
 type Additions []Addition
 
-// Addition describes a field, an enum value or an operator's request that older programs do not know.
+// Addition describes a field, an enum value or an operator's request that older programs do not know. It says what Fit
+// does with a message that uses the addition while the cluster's version is lower than Since:
+//
+//	                          in a command    in an operator's request
+//	neither flag              rejected        rejected
+//	Optional                  omitted         omitted
+//	Optional and ByOperator   omitted         rejected
+//
+// The flags apply only to fields. A newer enum value or request is always rejected.
 type Addition struct {
-	Name     protoreflect.FullName // a kind of command is a field of Command
-	Since    uint32                // the cluster version that introduced it
-	Optional bool                  // before that version the field is omitted, and the message is not rejected
-	// Chosen marks an optional field that an operator sets, such as a setting. A request that has it is rejected,
-	// because it would seem to succeed without it. Only commands omit it: they may have it as a default, or from a
-	// backup.
-	Chosen bool
+	Name  protoreflect.FullName // the protobuf name; a kind of command is a field of the message Command
+	Since uint32                // the cluster version that introduced it
+	// Optional marks a field without which the message is still correct.
+	Optional bool
+	// ByOperator marks an optional field that an operator chooses, such as a setting. Without the field, the request
+	// would seem to succeed and have no effect. A command may have the field merely as a default, or from a backup.
+	ByOperator bool
 }
 
-// of returns the zero Addition for anything that the first version has.
-func (a Additions) of(d protoreflect.Descriptor) Addition {
-	for _, added := range a {
-		if added.Name == d.FullName() {
-			return added
+// lookup returns the entry for a field, an enum value or a message. For anything that the first version has, it returns
+// the zero Addition, whose Since is not above any version.
+func (a Additions) lookup(descriptor protoreflect.Descriptor) Addition {
+	for _, addition := range a {
+		if addition.Name == descriptor.FullName() {
+			return addition
 		}
 	}
 	return Addition{}
@@ -58,86 +68,118 @@ func (a Additions) of(d protoreflect.Descriptor) Addition {
 
 // Has reports whether a cluster version has a field. Version 0 stands for the first one.
 func (a Additions) Has(field protoreflect.Descriptor, version uint32) bool {
-	return a.of(field).Since <= version
+	return a.lookup(field).Since <= version
 }
 
-// Fit adapts a command or an operator's request to a cluster version. It returns m itself, or a copy without newer
-// optional fields. It returns conflict if m requires a newer version.
+// Fit adapts a command or an operator's request to a cluster version, so that all programs which know that version
+// understand it in the same way. added is Added, except in tests.
+//
+// It never changes m. It returns m itself if that fits, or else a copy without the newer optional fields. If m cannot
+// do without something newer, it returns m and an error with the code conflict. A field counts only if it is populated,
+// so a newer number or flag that is left at its default always fits.
 func Fit[M proto.Message](added Additions, m M, version uint32) (M, error) {
+	// Every command passes through here. Once an upgrade is finalized, the cluster has all additions.
 	if len(added) == 0 || added[len(added)-1].Since <= version {
 		return m, nil
 	}
-	f, kind := fitting{added: added, version: version}, m.ProtoReflect().Descriptor()
-	f.isRequest = kind.Name() != "Command"
-	if since := added.of(kind).Since; since > version {
-		f.need(since, kind)
-	}
-	f.message(m.ProtoReflect(), false)
-	if f.needs != 0 {
+
+	// The first walk only inspects m, so that it is copied only if something must be omitted.
+	descriptor := m.ProtoReflect().Descriptor()
+	w := walker{added: added, version: version, isRequest: descriptor.Name() != "Command"}
+	w.requireIfNewer(descriptor) // a request can be new as a whole
+	w.walkMessage(m.ProtoReflect())
+
+	if w.requiredVersion != 0 {
 		return m, model.Errorf(model.CodeConflict, "upgrade",
 			"this needs cluster version %d (%s), but the cluster has version %d; "+
 				"upgrade all nodes, then run 'tiercel upgrade finalize'",
-			f.needs, f.name, version)
+			w.requiredVersion, w.requiredBy, version)
 	}
-	if f.spare {
-		m = proto.CloneOf(m)
-		f.message(m.ProtoReflect(), true)
+	if !w.foundOmittable {
+		return m, nil
 	}
-	return m, nil
+
+	// The second walk strips a copy, because a message must not change after it was sent to an actor.
+	stripped := proto.CloneOf(m)
+	w.strip = true
+	w.walkMessage(stripped.ProtoReflect())
+	return stripped, nil
 }
 
-// fitting is the state of one walk over the fields of a message.
-type fitting struct {
-	added   Additions
-	version uint32
-	spare   bool   // an optional field must be removed
-	needs   uint32 // highest version required above ours, or 0
-	name    protoreflect.FullName
+// walker visits the populated fields of a message recursively, and finds the additions that are newer than version.
+type walker struct {
+	added     Additions
+	version   uint32 // of the cluster
+	isRequest bool   // the message is an operator's request, and not a command
+	strip     bool   // clear the newer fields, instead of recording them below
 
-	isRequest bool // of an operator
+	foundOmittable  bool                  // there is a newer field that can be omitted
+	requiredVersion uint32                // the highest version of an addition that cannot be omitted, or 0
+	requiredBy      protoreflect.FullName // that addition
 }
 
-func (f *fitting) message(m protoreflect.Message, strip bool) {
-	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		if a := f.added.of(field); a.Since > f.version {
-			switch {
-			case strip:
-				m.Clear(field)
-			case a.Optional && !(a.Chosen && f.isRequest):
-				f.spare = true
-			default:
-				f.need(a.Since, field)
-			}
-			return true
-		}
-		switch {
-		case field.IsMap(): // the maps of commands hold only strings and numbers
-		case field.IsList():
-			for i := range v.List().Len() {
-				f.value(field, v.List().Get(i), strip)
-			}
-		default:
-			f.value(field, v, strip)
-		}
+func (w *walker) walkMessage(m protoreflect.Message) {
+	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		w.walkField(m, field, value)
 		return true
 	})
 }
 
-func (f *fitting) value(field protoreflect.FieldDescriptor, v protoreflect.Value, strip bool) {
+// walkField visits one populated field of m.
+func (w *walker) walkField(m protoreflect.Message, field protoreflect.FieldDescriptor, value protoreflect.Value) {
+	// A newer field is omitted or rejected as a whole, so its content is not visited.
+	if addition := w.added.lookup(field); addition.Since > w.version {
+		chosenByOperator := addition.ByOperator && w.isRequest
+		switch {
+		case w.strip:
+			m.Clear(field) // the first walk has shown that all newer fields can be omitted
+		case addition.Optional && !chosenByOperator:
+			w.foundOmittable = true
+		default:
+			w.require(addition)
+		}
+		return
+	}
+
+	switch {
+	case field.IsMap():
+		// The maps of commands hold only strings and numbers, so they cannot contain an addition.
+	case field.IsList():
+		list := value.List()
+		for i := range list.Len() {
+			w.walkValue(field, list.Get(i))
+		}
+	default:
+		w.walkValue(field, value)
+	}
+}
+
+// walkValue visits the value of a field that the cluster knows, or one element if the field is a list.
+func (w *walker) walkValue(field protoreflect.FieldDescriptor, value protoreflect.Value) {
 	switch {
 	case field.Message() != nil:
-		f.message(v.Message(), strip)
+		w.walkMessage(value.Message())
 	case field.Enum() != nil:
-		if value := field.Enum().Values().ByNumber(v.Enum()); value != nil {
-			if a := f.added.of(value); a.Since > f.version {
-				f.need(a.Since, value)
-			}
+		// An enum value cannot be omitted, because the field would then have another meaning: that of its zero value.
+		// A number that this program does not know has no name, and therefore no entry in the additions.
+		if enumValue := field.Enum().Values().ByNumber(value.Enum()); enumValue != nil {
+			w.requireIfNewer(enumValue)
 		}
 	}
 }
 
-func (f *fitting) need(version uint32, what protoreflect.Descriptor) {
-	if version > f.needs {
-		f.needs, f.name = version, what.FullName()
+// requireIfNewer records that the message cannot do without an enum value or a request, if that is newer than the
+// cluster.
+func (w *walker) requireIfNewer(descriptor protoreflect.Descriptor) {
+	if addition := w.added.lookup(descriptor); addition.Since > w.version {
+		w.require(addition)
+	}
+}
+
+// require records that the message cannot do without an addition. The error names the one with the highest version.
+func (w *walker) require(addition Addition) {
+	if addition.Since > w.requiredVersion {
+		w.requiredVersion = addition.Since
+		w.requiredBy = addition.Name
 	}
 }
