@@ -1,8 +1,11 @@
-// Package actors holds the one composition of a node: tree.go spawns the same
-// actors over a live runtime and over a simulated one. Each sub-package is one
-// actor family that knows the others only by their paths (messages/paths.go).
+// Package actors assembles the actors of one node. A real node and a simulated one use the same code, and differ only
+// in the runtime.Runtime that is passed to Start.
 //
-// ARCHITECTURE.md shows the tree.
+// The actors are in the packages below this one, and the comment of each package describes its actor. Actors do not
+// import each other. They exchange the messages of package messages, and find each other by the paths in
+// messages/paths.go. This package gives each actor its configuration and its access to the data directory.
+// ARCHITECTURE.md shows the resulting tree.
 //
-// Read first: tree.go, master.go (the master's actors), then data.go (what must be on disk before the first actor).
+// Read tree.go (the actors of every node), then master.go (those that run only on the master), and data.go (what must
+// be on disk before the first actor starts).
 package actors

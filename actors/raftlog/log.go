@@ -181,8 +181,8 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	if !l.givingUp {
 		l.dispatch(ctx, msg)
 	} else if m, ok := msg.(*gaveUp); ok {
-		// A log that is being given up must not vote, confirm or deliver anything. It only waits for
-		// node.yaml to record that.
+		// A log that is being given up must not vote, confirm or deliver anything. It only waits for node.yaml to
+		// record that.
 		l.onGaveUp(ctx, m)
 	}
 

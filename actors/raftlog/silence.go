@@ -193,8 +193,7 @@ func (l *Log) campaignInTurn(ctx *runtime.Context, now time.Time) {
 	}
 }
 
-// forgetSilentLeader makes Raft answer pre-votes again, so that a voter with a better rank can win before this node's
-// turn.
+// forgetSilentLeader lets Raft grant pre-votes, so that a voter with a better rank can win before this node's turn.
 func (l *Log) forgetSilentLeader(ctx *runtime.Context) {
 	if l.leader == raft.None {
 		return
