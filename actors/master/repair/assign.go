@@ -30,20 +30,20 @@ func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 	add := func(s *assignment) {
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
 			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Disk: s.Disk, Why: s.Why, CopiedBytes: s.copied,
-			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.serves),
+			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.isOnline),
 			RowIndex: r.status.GetApplied(),
 		})
 	}
 	for _, s := range r.output.Steps {
 		key := replication.Copy{Volume: s.Volume, Disk: s.Disk}
 		if s.Kind == replication.RemoveReplica {
-			r.behind[s.Disk] = now
+			r.usageChangedAt[s.Disk] = now
 		}
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
 			add(&assignment{Step: s})
 		} else if r.copies[key] == nil {
-			r.step++
-			r.copies[key] = &assignment{s, r.step, r.rows[s.Volume].MemberOn(s.Disk).GetReplicaGen(), 0}
+			r.lastStepID++
+			r.copies[key] = &assignment{s, r.lastStepID, r.rows[s.Volume].MemberOn(s.Disk).GetReplicaGen(), 0}
 		}
 	}
 	for _, a := range r.assignments() {
@@ -65,7 +65,7 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 		r.verified[key] = verifiedCopy{m.SoundReplicaGen, ctx.Now()}
 	}
 	if m.UsageChanged {
-		r.behind[m.Disk] = ctx.Now()
+		r.usageChangedAt[m.Disk] = ctx.Now()
 	}
 	if a := r.copies[key]; a != nil && a.id == m.EndedStep {
 		delete(r.copies, key)
@@ -76,7 +76,7 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 	}
 	if m.Succeeded {
 		delete(r.failed, key)
-		r.readCatalog(ctx)
+		r.startRound(ctx)
 	}
 }
 
@@ -97,7 +97,9 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, er
 	}
 	x.times++
 	pause := min(settlePause.Get(ctx)<<min(x.times-1, 5), settlePauseMax)
-	x.reason, x.until, x.check = err.Error(), ctx.Now().Add(pause), check
+	x.reason = err.Error()
+	x.retryAt = ctx.Now().Add(pause)
+	x.isCheck = check
 	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "disk", key.Disk, "error", err, "again_in", pause)
 }
 

@@ -79,7 +79,7 @@ func (r *Repair) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
 	reading := len(r.operatorRequests) > 0
 	r.log, r.operatorRequests, r.awaitLog = m, append(r.operatorRequests, r.awaitLog...), nil
 	if !reading {
-		r.readCatalog(ctx)
+		r.startRound(ctx)
 	}
 }
 
@@ -129,7 +129,7 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 	}
 	var start maintenanceStart
 	if m.DurationMs != 0 && r.cluster().MaintenanceOf(host.ID) == nil {
-		if ctx.Now().Before(r.starting.deadline) && r.cluster().MaintenanceOf(r.starting.host) == nil {
+		if ctx.Now().Before(r.startingMaintenance.deadline) && r.cluster().MaintenanceOf(r.startingMaintenance.host) == nil {
 			retry := func(ctx *runtime.Context) { r.onChangeMaintenance(ctx, to, m) }
 			r.operatorRequests = append(r.operatorRequests, retry)
 			return
@@ -140,13 +140,13 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 			return
 		}
 		start = maintenanceStart{host.ID, ctx.Now().Add(propose.Timeout)}
-		r.starting = start
+		r.startingMaintenance = start
 	}
 	r.change(ctx, op, &messages.Command{Kind: &messages.Command_SetMaintenance{
 		SetMaintenance: &messages.SetMaintenance{Host: host.ID, Name: host.Name, DurationMs: m.DurationMs},
 	}}, func(ctx *runtime.Context, _ uint64, err error) {
-		if r.starting == start {
-			r.starting = maintenanceStart{}
+		if r.startingMaintenance == start {
+			r.startingMaintenance = maintenanceStart{}
 		}
 		answer(ctx, err)
 	})

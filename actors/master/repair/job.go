@@ -17,7 +17,7 @@ import (
 type job struct {
 	editor
 	work     *messages.JobWork // the newest; nil before the first
-	copies   map[replication.Copy]*copying
+	copies   map[replication.Copy]*copyStep
 	scrubbed map[string]*messages.ScrubCopiesReply // the newest of each disk
 	mover    *actor.PID                            // until it has terminated; nil: none
 	moved    *messages.MoverReport                 // the newest; nil for a job without a mover
@@ -90,7 +90,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 // partialBytes returns how much of the remaining work the unfinished copies have done.
 func (j *job) partialBytes() (bytes uint64) {
 	for _, s := range j.work.Steps {
-		if c := j.copies[replication.Copy{Volume: s.Volume.Id, Disk: s.Disk}]; c != nil && !c.ended {
+		if c := j.copies[replication.Copy{Volume: s.Volume.Id, Disk: s.Disk}]; c != nil && c.state != stepEnded {
 			bytes += s.CopiedBytes
 		}
 	}

@@ -94,10 +94,10 @@ func (r *Repair) onJobCrashed(ctx *runtime.Context, m *messages.JobCrashed) {
 // startRebalance starts an automatic rebalance if the disks are unevenly full.
 func (r *Repair) startRebalance(ctx *runtime.Context) {
 	key := replication.JobKey{Kind: messages.JobKind_REBALANCE}
-	if r.jobID(key) != 0 || ctx.Now().Before(r.uneven) || r.denyRebalance() != nil {
+	if r.jobID(key) != 0 || ctx.Now().Before(r.nextRebalanceCheck) || r.denyRebalance() != nil {
 		return
 	}
-	r.uneven = ctx.Now().Add(unevenEvery * r.cfg.ReconcileTick)
+	r.nextRebalanceCheck = ctx.Now().Add(unevenEvery * r.cfg.ReconcileTick)
 	if wanted, cause := replication.WantsRebalance(r.input(ctx)); wanted {
 		r.createJob(ctx, key, cause, 0, 0)
 	}
@@ -122,7 +122,7 @@ func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause s
 			ctx.Log().Info("a job begins", "job", o.Result.Id, "kind", key.Kind.String(), "subject", key.Subject,
 				"cause", cause)
 			if o.Result.Created {
-				r.readCatalog(ctx) // its steps need not wait for the next tick
+				r.startRound(ctx) // its steps need not wait for the next tick
 			}
 		}
 	})
@@ -135,7 +135,7 @@ func (r *Repair) compaction() []replication.JobView {
 	v := replication.JobView{
 		Key: key, ID: r.jobID(key), Cause: "volumes are mostly deleted content, very small, or damaged",
 	}
-	for _, row := range r.due {
+	for _, row := range r.plannedRows {
 		if row.State == messages.VolumeState_RETIRING && !compaction.Emptied(row) {
 			v.RemainingBytes += uint64(max(0, row.LiveBytes))
 			v.RemainingItems++

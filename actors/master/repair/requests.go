@@ -77,7 +77,7 @@ func later[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Con
 	to := ctx.Sender()
 	r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) { handle(ctx, to, m) })
 	if len(r.operatorRequests) == 1 {
-		r.readCatalog(ctx)
+		r.startRound(ctx)
 	}
 }
 
@@ -92,7 +92,7 @@ func (r *Repair) change(
 			return
 		}
 		r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) { then(ctx, o.Result.GetId(), nil) })
-		r.readCatalog(ctx)
+		r.startRound(ctx)
 	})
 }
 
@@ -300,10 +300,10 @@ func (r *Repair) onDescribeReplication(ctx *runtime.Context, to *actor.PID, m *m
 
 // debtAge returns how long a tier has lacked copies, as this master has seen it.
 func (r *Repair) debtAge(now time.Time, tier int) float64 {
-	if r.inDebt[tier].IsZero() {
+	if r.inDebtSince[tier].IsZero() {
 		return 0
 	}
-	return now.Sub(r.inDebt[tier]).Seconds()
+	return now.Sub(r.inDebtSince[tier]).Seconds()
 }
 
 // noteDebt records since when each tier has lacked copies.
@@ -311,9 +311,9 @@ func (r *Repair) noteDebt(now time.Time) {
 	for i := range r.output.Tiers {
 		switch {
 		case r.output.Tiers[i].DebtBytes == 0:
-			r.inDebt[i] = time.Time{}
-		case r.inDebt[i].IsZero():
-			r.inDebt[i] = now
+			r.inDebtSince[i] = time.Time{}
+		case r.inDebtSince[i].IsZero():
+			r.inDebtSince[i] = now
 		}
 	}
 }

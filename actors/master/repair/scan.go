@@ -160,7 +160,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		}
 		return s.original != nil || now.Sub(s.since) > orderAgain.Get(ctx)
 	})
-	for _, row := range r.due {
+	for _, row := range r.plannedRows {
 		from, below, ok := row.NextUnscanned()
 		if !ok || r.scans[row.Id] != nil || len(r.scans)-waiting >= maxScans.Get(ctx) {
 			continue
@@ -252,7 +252,7 @@ func (r *Repair) markScanned(ctx *runtime.Context, s *scan, m *messages.ScanVolu
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if took(ctx, "mark a range as scanned", o) {
 			delete(r.scans, m.Volume)
-			r.readCatalog(ctx)
+			r.startRound(ctx)
 		}
 	})
 }

@@ -12,249 +12,355 @@ import (
 	"tiercel/messages"
 )
 
-// copying is a copy that a disk has the order to settle or to verify.
-type copying struct {
-	step    uint64
-	check   bool      // the order is VerifyCopy, for an already verified copy
-	sent    time.Time // when the order was last sent
-	ended   bool      // the planner may list the step until the report arrives
-	row     *messages.VolumeRow
-	index   uint64 // of the log, at which row was read
+// This file executes the steps that the planner assigns to a job. There are four kinds:
+//
+//   - AddReplica and RemoveReplica change the members of a volume in the catalog. The job keeps no state for them: if
+//     the change fails, a later plan lists it again.
+//   - Settle orders a disk to make its copy equal to the sealed volume, by fetching or trimming bytes. Then it marks
+//     the member as verified in the catalog.
+//   - Check orders a disk to read a copy that is already verified, because the planner wants to remove another one.
+//
+// A step has the volume's row as the planner has read it, which may be out of date. So each command names the volume
+// generation and the replica generation that it expects, and the catalog rejects it if they have changed. A replica
+// generation is a number from the log that tells a member from earlier members on the same disk.
+
+// stepState is the progress of a copyStep. It only advances, and may skip stepOrdered.
+type stepState uint8
+
+const (
+	stepNew     stepState = iota // the disk has no order yet
+	stepOrdered                  // the job waits for the disk, or for the commit of the verification
+	stepEnded                    // the job has reported the end; the planner lists the step until that arrives
+)
+
+// copyStep is a Settle or Check step for one copy of a volume.
+type copyStep struct {
+	id      uint64 // from the planner, which gives each attempt a new id
+	isCheck bool   // false for Settle
 	disk    string
-	offline []string // members that do not report, or whose disk has failed
-	job     uint64   // whose bandwidth it uses; 0 if the copy was written in place
+	// job is the job whose bandwidth the copy uses. It is 0 for a member that took appends while the volume was open,
+	// and only has to catch up with the seal.
+	job uint64
+
+	state     stepState
+	orderedAt time.Time // when the order was last sent
+
+	// Each JobWork updates these fields.
+	row      *messages.VolumeRow
+	rowIndex uint64   // the log index at which row was read
+	offline  []string // the disks of members that do not report to the master, or have failed
 }
 
-func (c *copying) isOffline(disk string) bool { return slices.Contains(c.offline, disk) }
+func (c *copyStep) isOffline(disk string) bool { return slices.Contains(c.offline, disk) }
 
 // takeSteps starts the new steps, repeats unanswered orders, and forgets the steps that the planner has withdrawn.
 func (j *job) takeSteps(ctx *runtime.Context) {
-	before := j.copies
-	j.copies = make(map[replication.Copy]*copying)
-	for _, s := range j.work.Steps {
-		kind, m := replication.Kind(s.Kind), s.Volume.MemberOn(s.Disk)
+	previous := j.copies
+	j.copies = make(map[replication.Copy]*copyStep)
+	for _, step := range j.work.Steps {
+		kind := replication.Kind(step.Kind)
+		member := step.Volume.MemberOn(step.Disk)
 		if kind == replication.AddReplica || kind == replication.RemoveReplica {
-			j.changeMembers(ctx, s, m)
+			j.changeMembers(ctx, step, member)
 			continue
 		}
-		key := replication.Copy{Volume: s.Volume.Id, Disk: s.Disk}
-		c := before[key]
-		if c == nil || c.step != s.Id {
-			// The step's job, if any, replaces the one that created the copy.
-			c = &copying{step: s.Id, check: kind == replication.Check, disk: s.Disk, job: cmp.Or(j.id(), m.Job)}
+
+		key := replication.Copy{Volume: step.Volume.Id, Disk: step.Disk}
+		c := previous[key]
+		if c == nil || c.id != step.Id {
+			// The job that added the member may have ended. It counts only if the step belongs to no job.
+			c = &copyStep{
+				id: step.Id, isCheck: kind == replication.Check, disk: step.Disk, job: cmp.Or(j.id(), member.Job),
+			}
 		}
-		j.copies[key], c.row, c.index, c.offline = c, s.Volume, s.RowIndex, s.Offline
+		c.row = step.Volume
+		c.rowIndex = step.RowIndex
+		c.offline = step.Offline
+		j.copies[key] = c
+
 		switch {
-		case c.ended:
-		case m.Verified && !c.check: // the outcome is on the way, or a restart has lost it
-			j.settled(ctx, c)
-		case c.sent.IsZero() || ctx.Now().Sub(c.sent) >= orderAgain.Get(ctx):
-			j.order(ctx, c, m)
+		case c.state == stepEnded:
+		case member.Verified && !c.isCheck:
+			// The verification is committed. Its outcome has not arrived yet, or was lost in a restart of this actor.
+			j.completeSettle(ctx, c)
+		case c.state == stepNew || ctx.Now().Sub(c.orderedAt) >= orderAgain.Get(ctx):
+			j.sendOrder(ctx, c, member)
 		}
 	}
 }
 
-// changeMembers proposes to add a member to a volume, or to remove one. The copy is created or deleted only after the
-// change is committed.
-func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *messages.VolumeMember) {
-	row := s.Volume
-	change := &messages.ChangeMembers{Volume: row.Id, Generation: row.Generation, Job: j.id(), Cause: s.Why}
+// changeMembers proposes to add the member of an AddReplica step, or to remove member for a RemoveReplica step.
+func (j *job) changeMembers(ctx *runtime.Context, step *messages.JobStep, member *messages.VolumeMember) {
+	row := step.Volume
+	kind := replication.Kind(step.Kind)
+	change := &messages.ChangeMembers{Volume: row.Id, Generation: row.Generation, Job: j.id(), Cause: step.Why}
+	// The planner has decided for exactly these members. The catalog rejects the change if they differ by now.
 	for _, m := range row.Members {
 		change.Expect = append(change.Expect, &messages.MemberRef{Disk: m.Disk, ReplicaGen: m.ReplicaGen})
 	}
-	if replication.Kind(s.Kind) == replication.AddReplica {
-		change.Add = []string{s.Disk}
+	if kind == replication.AddReplica {
+		change.Add = []string{step.Disk}
 		if row.Scheme().Coded() {
-			change.AddFragments = []uint32{s.Fragment}
+			change.AddFragments = []uint32{step.Fragment}
 		}
 	} else {
-		change.Remove = []*messages.MemberRef{{Disk: remove.Disk, ReplicaGen: remove.ReplicaGen}}
+		change.Remove = []*messages.MemberRef{{Disk: member.Disk, ReplicaGen: member.ReplicaGen}}
 	}
+
 	cmd := &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}}
 	j.edit(ctx, row.Id, "change the members of a volume", cmd, func(ctx *runtime.Context) {
-		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "disk", s.Disk,
-			"step", replication.Kind(s.Kind).String(), "job", change.Job, "cause", s.Why)
-		// The sweep decides about a copy that may be longer than its volume.
-		if change.Remove != nil && !remove.Unreported && !replication.LostOn(row, s.Disk) {
-			j.drop(ctx, s.Disk, row.Id, remove.ReplicaGen, false, s.Why)
+		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "disk", step.Disk,
+			"step", kind.String(), "job", change.Job, "cause", step.Why)
+		if kind == replication.AddReplica {
+			return // a later Settle step fills the copy
+		}
+		// The file is deleted only after the commit, because the catalog may reject the removal. But a file can have
+		// records beyond the end in the catalog: if its disk has not reported its length since a recovery, or if the
+		// volume was truncated because of that disk. Such a file is left to the sweep, which sees its real length.
+		mayBeLonger := member.Unreported || replication.LostOn(row, step.Disk)
+		if !mayBeLonger {
+			j.drop(ctx, step.Disk, row.Id, member.ReplicaGen, false, step.Why)
 		}
 	})
 }
 
-// order tells a disk to complete its copy, or to read and verify one that the catalog has as complete. A repeated
-// order does not restart the work.
-func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) {
+// sendOrder sends the order of a step to its disk. A repeated order does not restart the disk's work.
+func (j *job) sendOrder(ctx *runtime.Context, c *copyStep, member *messages.VolumeMember) {
+	c.state = stepOrdered
+	c.orderedAt = ctx.Now()
 	row := c.row
-	c.sent = ctx.Now()
-	if c.check {
-		ctx.Request(j.diskActor(ctx, m.Disk), &messages.VerifyCopy{
-			Header: j.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
+	if c.isCheck {
+		ctx.Request(j.diskActor(ctx, member.Disk), &messages.VerifyCopy{
+			Header: j.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: member.ReplicaGen,
 			SealedEnd: row.SealedEnd,
 		})
 		return
 	}
+	// A sealed volume can grow. RowIndex lets the disk reject a delayed order, which would trim the copy again.
 	order := &messages.SettleVolume{
-		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
+		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: member.ReplicaGen,
 		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,
-		Replace: m.Damaged, Sources: c.sources(m), RowIndex: c.index,
-		Erasure: row.Erasure, Fragment: m.Fragment, Holders: row.Holders(c.isOffline),
+		Replace: member.Damaged, Sources: c.sources(member), RowIndex: c.rowIndex,
+		Erasure: row.Erasure, Fragment: member.Fragment, Holders: row.Holders(c.isOffline),
+		KeepTailBelow: j.keepTailBelow(row, member),
 	}
-	if replication.LostOn(row, m.Disk) {
-		order.KeepTailBelow = m.ReplicaGen + 1
-	} else if row.Recovered {
-		order.KeepTailBelow = j.work.Cluster.GetAdoptBelow()
-		if storage.PredatesRecovery(j.work.Cluster, m.ReplicaGen) { // a missed generation has higher numbers
-			order.KeepTailBelow = max(order.KeepTailBelow, m.ReplicaGen+1)
-		}
-	}
-	ctx.Request(j.diskActor(ctx, m.Disk), order)
+	ctx.Request(j.diskActor(ctx, member.Disk), order)
 }
 
-// sources returns the disks from which a copy may be fetched: complete copies first, never a damaged one. If the
-// volume was sealed without a digest, any member may hold a part. A fragment is rebuilt instead of waiting for an
-// offline disk.
-func (c *copying) sources(of *messages.VolumeMember) []string {
-	var whole, lastResort, others []string
+// keepTailBelow returns a replica generation that protects the bytes beyond the sealed end. A disk usually trims them,
+// because they were never committed. It does not trim a file whose replica generation is below the result.
+func (j *job) keepTailBelow(row *messages.VolumeRow, member *messages.VolumeMember) uint64 {
+	if replication.LostOn(row, member.Disk) {
+		// The volume was truncated when this disk returned with a short copy. That may have been an outdated clone of
+		// the disk, and the original may be back now with the bytes that count as lost.
+		return member.ReplicaGen + 1
+	}
+	if !row.Recovered {
+		return 0
+	}
+	// The catalog was recovered from an older state, so files from before the recovery may have acknowledged records
+	// that it does not know. Most of them have numbers below AdoptBelow. Those from a cluster generation that the
+	// catalog has missed have higher ones.
+	below := j.work.Cluster.GetAdoptBelow()
+	if storage.PredatesRecovery(j.work.Cluster, member.ReplicaGen) {
+		below = max(below, member.ReplicaGen+1)
+	}
+	return below
+}
+
+// sources returns the disks from which target may fetch its bytes, in the order in which to try them.
+func (c *copyStep) sources(target *messages.VolumeMember) []string {
+	var verified, verifiedOffline, unverified []string
 	for _, m := range c.row.Members {
 		switch {
-		case m.Disk == of.Disk || m.Damaged || m.Fragment != of.Fragment:
+		case m.Disk == target.Disk || m.Damaged || m.Fragment != target.Fragment:
 		case c.row.Scheme().Coded() && c.isOffline(m.Disk):
+			// The disk rebuilds the fragment from the other fragments instead of waiting for this source.
 		case m.Verified && c.isOffline(m.Disk):
-			lastResort = append(lastResort, m.Disk)
+			verifiedOffline = append(verifiedOffline, m.Disk) // a failed disk may still be readable
 		case m.Verified:
-			whole = append(whole, m.Disk)
+			verified = append(verified, m.Disk)
 		default:
-			others = append(others, m.Disk)
+			unverified = append(unverified, m.Disk) // if the seal had no digest, any member may have the bytes
 		}
 	}
-	if len(whole) > 1 { // take turns, so that all disks with a copy share the reads
-		first := int(c.row.Id % uint64(len(whole)))
-		whole = slices.Concat(whole[first:], whole[:first])
+	// Rotate by the volume id, so that the disks share the reads of a repair of many volumes.
+	if len(verified) > 1 {
+		first := int(c.row.Id % uint64(len(verified)))
+		verified = slices.Concat(verified[first:], verified[:first])
 	}
-	return slices.Concat(whole, lastResort, others)
+	return slices.Concat(verified, verifiedOffline, unverified)
 }
 
-// end reports the end of a step to the planner.
-func (j *job) end(ctx *runtime.Context, c *copying, m *messages.StepReport) {
-	c.ended, m.EndedStep, m.Volume, m.Disk = true, c.step, c.row.Id, c.disk
-	j.report(ctx, m)
+// endStep reports the end of a step to the planner. It fills in the fields of report that identify the step.
+func (j *job) endStep(ctx *runtime.Context, c *copyStep, report *messages.StepReport) {
+	c.state = stepEnded
+	report.EndedStep = c.id
+	report.Volume = c.row.Id
+	report.Disk = c.disk
+	j.report(ctx, report)
 }
 
-func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
-	c := j.copies[replication.Copy{Volume: m.Volume, Disk: m.Disk}]
-	if c == nil || c.ended || c.check {
+// onSettled handles a disk's reply to SettleVolume. The step succeeds only when the catalog accepts the copy's digest.
+func (j *job) onSettled(ctx *runtime.Context, reply *messages.SettleVolumeReply) {
+	c := j.copies[replication.Copy{Volume: reply.Volume, Disk: reply.Disk}]
+	if c == nil || c.state == stepEnded || c.isCheck {
+		return // a late reply, or one to a repeated order
+	}
+	if reply.Error != nil {
+		j.onSettleFailed(ctx, c, reply)
 		return
 	}
-	if m.Error != nil {
-		j.end(ctx, c, &messages.StepReport{Error: m.Error})
-		otherIsOffline := slices.ContainsFunc(c.offline, func(disk string) bool { return disk != m.Disk })
-		someIsDamaged := slices.ContainsFunc(c.row.Members, (*messages.VolumeMember).GetDamaged)
+
+	// For a job, the disk has just fetched or read every byte. So the planner needs no Check step before it removes
+	// the copy that this one replaces.
+	if c.job != 0 {
+		j.report(ctx, &messages.StepReport{Volume: reply.Volume, Disk: reply.Disk, SoundReplicaGen: reply.ReplicaGen})
+	}
+	cmd := &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
+		Volume: reply.Volume, Generation: reply.Generation, Disk: reply.Disk, ReplicaGen: reply.ReplicaGen,
+		Digest: reply.Digest, End: reply.End,
+	}}}
+	j.Propose(ctx, cmd, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
+		err := outcome.Result.Err("verify a copy")
 		switch {
-		case c.row.Scheme().Coded():
-			j.cutTail(ctx, c, m)
-		case !otherIsOffline && replication.SoleHolder(c.row) != nil:
-			j.truncate(ctx, c.row, m)
-		case otherIsOffline, someIsDamaged: // the rest may never arrive
-			j.recordLength(ctx, c.row, m)
-		}
-		j.missing(ctx, c.row, m)
-		return
-	}
-	if c.job != 0 { // each byte has just come from another copy, or was read
-		j.report(ctx, &messages.StepReport{Volume: m.Volume, Disk: m.Disk, SoundReplicaGen: m.ReplicaGen})
-	}
-	j.Propose(ctx, &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
-		Volume: m.Volume, Generation: m.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, Digest: m.Digest,
-		End: m.End,
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		switch err := o.Result.Err("verify a copy"); {
-		case c.ended:
-		case err != nil || o.Dropped:
-			j.end(ctx, c, &messages.StepReport{Error: messages.FromError(err)})
+		case c.state == stepEnded: // for example, takeSteps has seen the verified member first
+		case err != nil || outcome.Dropped:
+			j.endStep(ctx, c, &messages.StepReport{Error: messages.FromError(err)})
 		default:
-			j.settled(ctx, c)
+			j.completeSettle(ctx, c)
 		}
 	})
 }
 
-// settled counts a copy that the catalog has as verified. The space of a copy that was written in place is not new.
-func (j *job) settled(ctx *runtime.Context, c *copying) {
+// completeSettle ends a Settle step whose member is verified in the catalog, and counts it as progress of the job.
+func (j *job) completeSettle(ctx *runtime.Context, c *copyStep) {
 	j.doneBytes += c.row.SealedEnd
 	j.doneItems++
-	j.end(ctx, c, &messages.StepReport{Succeeded: true, UsageChanged: c.job != 0})
+	// A copy without a job took its space while the volume was open, so the reports of its disk include it already.
+	j.endStep(ctx, c, &messages.StepReport{Succeeded: true, UsageChanged: c.job != 0})
 }
 
-// onVerified handles the outcome of VerifyCopy: the copy was read to its end, or could not be.
-func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
-	c := j.copies[replication.Copy{Volume: m.Volume, Disk: m.Disk}]
-	if c == nil || c.ended || !c.check || c.row.MemberOn(m.Disk).ReplicaGen != m.ReplicaGen {
-		return
+// onVerified handles a disk's reply to VerifyCopy.
+func (j *job) onVerified(ctx *runtime.Context, reply *messages.VerifyCopyReply) {
+	c := j.copies[replication.Copy{Volume: reply.Volume, Disk: reply.Disk}]
+	if c == nil || c.state == stepEnded || !c.isCheck {
+		return // a late reply, or one to a repeated order
 	}
-	switch err := m.Error.Err("verify a copy"); model.CodeOf(err) {
+	member := c.row.MemberOn(reply.Disk)
+	if member.ReplicaGen != reply.ReplicaGen {
+		return // the reply says nothing about the present member
+	}
+
+	err := reply.Error.Err("verify a copy")
+	switch model.CodeOf(err) {
 	case "":
-		j.end(ctx, c, &messages.StepReport{Succeeded: true, SoundReplicaGen: m.ReplicaGen})
+		j.endStep(ctx, c, &messages.StepReport{Succeeded: true, SoundReplicaGen: reply.ReplicaGen})
 	case model.CodeCorrupt, model.CodeConflict:
-		j.end(ctx, c, &messages.StepReport{})
-		j.markDamaged(ctx, c.row, c.row.MemberOn(m.Disk), err.Error())
+		// The copy differs from its seal, or the disk does not have it. The report has no error, because that would
+		// make the planner wait before it repairs the copy.
+		j.endStep(ctx, c, &messages.StepReport{})
+		j.markDamaged(ctx, c.row, member, err.Error())
 	default:
-		j.end(ctx, c, &messages.StepReport{Error: m.Error})
+		j.endStep(ctx, c, &messages.StepReport{Error: reply.Error})
 	}
 }
 
-// truncate logs a loss: the only holder of a volume is back, and its disk kept less than
-// was committed (a tier without fsync, and a power loss). Nobody else can have the rest.
-func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
-	holder := replication.SoleHolder(row)
-	if !m.Intact || holder.GetDisk() != m.Disk || holder.ReplicaGen != m.ReplicaGen || holder.Verified ||
-		holder.Damaged || m.End >= row.SealedEnd {
-		return
-	}
-	j.recordLoss(ctx, row, holder, m.End)
-}
+// onSettleFailed ends a Settle step with its error, so that the planner retries it after a pause. But retries cannot
+// help if no disk has the missing bytes, so it also records in the catalog what the reply shows about the copy.
+//
+// At most one of these changes is proposed, because edit skips a volume that has a proposal in flight.
+func (j *job) onSettleFailed(ctx *runtime.Context, c *copyStep, reply *messages.SettleVolumeReply) {
+	j.endStep(ctx, c, &messages.StepReport{Error: reply.Error})
 
-// recordLength logs the length of a short copy that missed its seal and cannot be completed now. Compaction then knows
-// that no working disk has the whole volume, and moves the records that this copy has.
-func (j *job) recordLength(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
-	member := row.MemberOn(m.Disk)
-	if !m.Intact || m.End >= row.SealedEnd || member.ReplicaGen != m.ReplicaGen || !replication.Unmeasured(member) ||
-		replication.SoleHolder(row) != nil {
-		return
-	}
-	j.edit(ctx, row.Id, "record the length of a copy", &messages.Command{Kind: &messages.Command_TruncateVolume{
-		TruncateVolume: &messages.TruncateVolume{
-			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: m.End,
-		},
-	}}, func(ctx *runtime.Context) {
-		ctx.Log().Warn("a copy lacks the end of its volume", "volume", row.Id, "disk", m.Disk, "from", m.End)
-	})
-}
-
-// cutTail drops the uncommitted end of a coded volume if too few members have it to complete a short one.
-func (j *job) cutTail(ctx *runtime.Context, c *copying, m *messages.SettleVolumeReply) {
-	row := c.row
-	end, ok := storage.ShorterEnd(row, row.MemberOn(m.Disk), func(disk string) bool { return !c.isOffline(disk) })
-	if !ok || !m.Intact || m.End < end || m.End >= row.SealedEnd {
-		return
-	}
-	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
-		TruncateVolume: &messages.TruncateVolume{
-			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: end,
-		},
-	}}, func(ctx *runtime.Context) {
-		ctx.Log().Info("uncommitted records with too few fragments are dropped", "volume", row.Id, "from", end)
-		j.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
-	})
-}
-
-// missing marks a copy as damaged if its disk has no file for it although it had taken appends, or if it is a
-// fragment without a record that it had synced. Compaction then saves the other records.
-func (j *job) missing(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
-	member := row.MemberOn(m.Disk)
+	otherIsOffline := slices.ContainsFunc(c.offline, func(disk string) bool { return disk != reply.Disk })
+	someIsDamaged := slices.ContainsFunc(c.row.Members, (*messages.VolumeMember).GetDamaged)
 	switch {
-	case member.ReplicaGen != m.ReplicaGen || member.Job != 0 || member.Verified || member.Damaged:
-	case m.Error.Details[model.DetailReason] == model.ReasonAbsent:
+	case c.row.Scheme().Coded():
+		j.dropUncommittedTail(ctx, c, reply)
+	case !otherIsOffline && replication.SoleHolder(c.row) != nil:
+		// The other members, if any, are unfinished copies of jobs. No loss is recorded while one of them is offline,
+		// because it may have fetched the missing bytes earlier.
+		j.recordLossIfShort(ctx, c.row, reply)
+	case otherIsOffline, someIsDamaged: // the missing bytes may never arrive
+		j.recordLengthIfShort(ctx, c.row, reply)
+	}
+	j.markDamagedIfLost(ctx, c.row, reply)
+}
+
+// isIntactButShort reports whether a disk has a sound copy that ends before the sealed end of its volume. A copy that
+// the disk cannot vouch for is no evidence of what is lost.
+func isIntactButShort(row *messages.VolumeRow, reply *messages.SettleVolumeReply) bool {
+	return reply.Intact && reply.End < row.SealedEnd
+}
+
+// recordLossIfShort truncates a replicated volume to the length of its only copy. No other disk has received the
+// content, so the rest is lost. This happens when a tier without fsync suffers a power loss.
+func (j *job) recordLossIfShort(ctx *runtime.Context, row *messages.VolumeRow, reply *messages.SettleVolumeReply) {
+	holder := replication.SoleHolder(row)
+	isFromHolder := holder.GetDisk() == reply.Disk && holder.ReplicaGen == reply.ReplicaGen
+	if isFromHolder && !holder.Verified && !holder.Damaged && isIntactButShort(row, reply) {
+		j.recordLoss(ctx, row, holder, reply.End)
+	}
+}
+
+// recordLengthIfShort records the length of a replica that missed its seal and cannot be completed now. Compaction then
+// knows that no working disk has the whole volume, and moves the records that this copy has.
+func (j *job) recordLengthIfShort(ctx *runtime.Context, row *messages.VolumeRow, reply *messages.SettleVolumeReply) {
+	member := row.MemberOn(reply.Disk)
+	if !isIntactButShort(row, reply) || member.ReplicaGen != reply.ReplicaGen || !replication.Unmeasured(member) {
+		return
+	}
+	// TruncateVolume records only a length if other members have received the content. For the only holder, the same
+	// command would declare the rest of the volume lost.
+	if replication.SoleHolder(row) != nil {
+		return
+	}
+	cmd := truncateCommand(row, reply, reply.End)
+	j.edit(ctx, row.Id, "record the length of a copy", cmd, func(ctx *runtime.Context) {
+		ctx.Log().Warn("a copy lacks the end of its volume", "volume", row.Id, "disk", reply.Disk, "from", reply.End)
+	})
+}
+
+// dropUncommittedTail truncates a coded volume if too few members have its last records to complete a short member.
+// Those records were never acknowledged, and they would prevent all repair of the volume. storage.ShorterEnd never
+// returns an end before the last committed record.
+func (j *job) dropUncommittedTail(ctx *runtime.Context, c *copyStep, reply *messages.SettleVolumeReply) {
+	row := c.row
+	isOnline := func(disk string) bool { return !c.isOffline(disk) }
+	end, canTruncate := storage.ShorterEnd(row, row.MemberOn(reply.Disk), isOnline)
+	becomesComplete := isIntactButShort(row, reply) && reply.End >= end
+	if !canTruncate || !becomesComplete {
+		return
+	}
+	j.edit(ctx, row.Id, "truncate a volume", truncateCommand(row, reply, end), func(ctx *runtime.Context) {
+		ctx.Log().Info("uncommitted records with too few fragments are dropped", "volume", row.Id, "from", end)
+		// The planner forgets the failure, and so retries the copy without a pause.
+		j.report(ctx, &messages.StepReport{Volume: row.Id, Disk: reply.Disk, Succeeded: true})
+	})
+}
+
+func truncateCommand(row *messages.VolumeRow, reply *messages.SettleVolumeReply, end uint64) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_TruncateVolume{TruncateVolume: &messages.TruncateVolume{
+		Volume: row.Id, Generation: row.Generation, Disk: reply.Disk, ReplicaGen: reply.ReplicaGen, End: end,
+	}}}
+}
+
+// markDamagedIfLost marks a member as damaged if its disk has lost bytes that it once had. Compaction can then save the
+// other records of the volume, instead of waiting for a copy that cannot be completed.
+func (j *job) markDamagedIfLost(ctx *runtime.Context, row *messages.VolumeRow, reply *messages.SettleVolumeReply) {
+	member := row.MemberOn(reply.Disk)
+	if member.ReplicaGen != reply.ReplicaGen || member.Verified || member.Damaged {
+		return
+	}
+	if member.Job != 0 {
+		return // a member that a job has added starts without a file
+	}
+	switch {
+	case reply.Error.Details[model.DetailReason] == model.ReasonAbsent:
 		j.markDamaged(ctx, row, member, "its file is gone")
-	case row.Scheme().Coded() && m.End > 0 && m.End < row.CommittedEnd:
+	case row.Scheme().Coded() && reply.End > 0 && reply.End < row.CommittedEnd:
+		// A coded write is committed only after every member has synced it.
 		j.markDamaged(ctx, row, member, "it has lost a committed record, which cannot be rebuilt now")
 	}
 }

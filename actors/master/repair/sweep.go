@@ -20,7 +20,7 @@ type sweep struct {
 	request     uint64                            // of the page in flight; 0: none
 	reports     map[uint64]*messages.VolumeReport // so far
 	before      map[uint64]*messages.VolumeMember // verified members on this disk when it was asked
-	after       uint64                            // compare only with a lookup whose number is higher
+	after       uint64                            // compare only in a round whose number is higher
 	whole       bool                              // every page has come
 	next        time.Time                         // not asked before
 	finishedAt  time.Time                         // when the first sweep of this disk finished
@@ -58,7 +58,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 			r.sweeps[disk] = s
 		}
 		switch {
-		case s.whole && r.lookup > s.after:
+		case s.whole && r.round > s.after:
 			pause := time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick
 			if r.reconcileSweep(ctx, disk, s) {
 				pause = min(pause, orderAgain.Get(ctx)) // in case the proposal fails
@@ -145,7 +145,7 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 		r.requestPage(ctx, m.Disk, s, last)
 		return
 	}
-	s.whole, s.after = true, r.lookup // the read of the next tick is new enough
+	s.whole, s.after = true, r.round // the read of the next tick is new enough
 }
 
 // reconcileSweep acts on the differences between a disk's copies and the catalog. The rows are newer than the
