@@ -97,7 +97,7 @@ func (p *planner) add(v *volume) {
 	reasons := p.reasons(v, missing)
 	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
-			p.block(p.drainReason(m.Disk).key,
+			p.addBlocker(p.drainReason(m.Disk).key,
 				fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
 		}
 		return
@@ -109,7 +109,7 @@ func (p *planner) add(v *volume) {
 		return // one change of a volume at a time
 	}
 	for _, r := range reasons {
-		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.runs(r.key) {
+		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.isRunning(r.key) {
 			continue
 		}
 		p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
@@ -117,7 +117,7 @@ func (p *planner) add(v *volume) {
 			return // a later plan continues
 		}
 		disk, decision, blocked := p.choose(v, r.key.Kind, disksOf(v.good, v.pending), nil)
-		p.block(r.key, blocked)
+		p.addBlocker(r.key, blocked)
 		p.choices[v.tier] += one(blocked == "")
 		if blocked != "" && p.yieldsSpace(v, r.key.Kind) {
 			continue // the volume may also lack a copy that can use more space
@@ -132,7 +132,7 @@ func (p *planner) add(v *volume) {
 // addOn plans a further member on a disk.
 func (p *planner) addOn(v *volume, disk string, r reason, decision string) {
 	v.added = disk
-	p.reserve(disk)
+	p.takeSlot(disk)
 	p.free[disk] -= v.footprint()
 	s := v.step(AddReplica, disk, r.key, r.cause+": "+decision)
 	if sources := v.sources(""); len(sources) > 0 {
@@ -173,18 +173,19 @@ func (p *planner) choose(
 	if len(best) == 0 {
 		return "", "", noTarget + placement.Refusals(judged)
 	}
-	if p.room(best[0]) {
+	if p.hasFreeSlot(best[0]) {
 		return best[0], placement.Decision(judged, 1), ""
 	}
 	// The best disk is busy. Take another one if it is as far from the other copies and has as good a type. Pick
 	// still gets the disks in holders, to know where the other copies are.
 	free := slices.DeleteFunc(slices.Clone(all), func(d placement.Disk) bool {
-		return !p.room(d.ID) && !slices.Contains(holders, d.ID)
+		return !p.hasFreeSlot(d.ID) && !slices.Contains(holders, d.ID)
 	})
 	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
 	if len(next) == 0 || p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "" ||
-		others[0].Terms.Disk < judged[0].Terms.Disk || !p.asGood(goal, best[0], next[0], p.known(holders), false) {
+		others[0].Terms.Disk < judged[0].Terms.Disk ||
+		!p.spreadsAsWell(goal, best[0], next[0], p.known(holders), false) {
 		return "", "", ""
 	}
 	return next[0], placement.Decision(others, 1), ""

@@ -14,10 +14,10 @@ type uncheckedRemoval struct {
 	job    JobKey
 }
 
-// hasVerifiedCopy reports whether one of the remaining copies was read or written a moment ago. The row may be out of
-// date, because a disk does not report when it goes bad: the copy to give up could be the last good one. An unfinished
-// copy of a job can always go, because all its content came from other copies.
-func (p *planner) hasVerifiedCopy(v *volume, m *messages.VolumeMember) bool {
+// hasFreshlyVerifiedCopy reports whether one of the remaining copies was read or written a moment ago. The row may be
+// out of date, because a disk does not report when it goes bad: the copy to give up could be the last good one. An
+// unfinished copy of a job can always go, because all its content came from other copies.
+func (p *planner) hasFreshlyVerifiedCopy(v *volume, m *messages.VolumeMember) bool {
 	if !Filled(m) {
 		return true
 	}
@@ -44,12 +44,12 @@ func (p *planner) check(d uncheckedRemoval) {
 		case !p.disks[disk].Reached:
 			why = fmt.Sprintf("disk %s has not reported to this master", disk)
 			continue
-		case p.room(disk):
-			p.reserve(disk)
+		case p.hasFreeSlot(disk):
+			p.takeSlot(disk)
 			p.emit(&p.checks, v.step(Check, disk, d.job, "the copy on "+d.leaves.Disk+" is to be given up"))
 		}
 		return
 	}
-	p.block(d.job, fmt.Sprintf("no other copy of volume %d could be read, so the one on %s stays: %s", v.row.Id,
+	p.addBlocker(d.job, fmt.Sprintf("no other copy of volume %d could be read, so the one on %s stays: %s", v.row.Id,
 		d.leaves.Disk, why))
 }

@@ -75,9 +75,9 @@ func usedShare(free float64, total uint64) float64 {
 	return min(1, max(0, 1-free/float64(total)))
 }
 
-// asGood reports whether a member on the disk to is spread as well as one on from. Without anyGroup, it must
-// also be as close to the others' group.
-func (p *planner) asGood(goal durability.Goal, from, to string, others []*placement.Disk, anyGroup bool) bool {
+// spreadsAsWell reports whether a member on the disk to is spread as well as one on from. Without anyGroup, it
+// must also be as close to the others' group.
+func (p *planner) spreadsAsWell(goal durability.Goal, from, to string, others []*placement.Disk, anyGroup bool) bool {
 	a, b := p.disks[from], p.disks[to]
 	return (anyGroup || b.Distance(others) <= a.Distance(others)) &&
 		goal.Gain(a.Location(), b.Location(), placement.Locations(others)) >= 0

@@ -53,13 +53,14 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 func (p *planner) removeFailed(v *volume) bool {
 	needed := min(v.target, p.staying.Count(v.domain))
 	for _, m := range v.failed {
-		if p.disks[m.Disk].Draining || p.domainsOf(v, v.good) < needed || !p.canGiveUp(v, m) {
+		if p.disks[m.Disk].Draining || p.domainsOf(v, v.good) < needed || !p.canRemove(v, m) {
 			continue
 		}
 		r := p.failedReason(m.Disk)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
-		if p.runs(r.key) && !p.heldByBrake(r.key) {
-			return p.giveUp(v, m, r.key, r.cause)
+		if p.isRunning(r.key) && !p.heldByBrake(r.key) {
+			p.planRemoval(v, m, r.key, r.cause)
+			return true
 		}
 	}
 	return false

@@ -114,16 +114,16 @@ func (p *planner) noteWork(key JobKey, cause string, volume, bytes uint64) *work
 	return w
 }
 
-// block records why a job cannot continue with some of its work.
-func (p *planner) block(key JobKey, why string) {
+// addBlocker records why a job cannot continue with some of its work.
+func (p *planner) addBlocker(key JobKey, why string) {
 	w := p.jobs.found[key]
 	if w != nil && why != "" && len(w.Blockers) < maxBlockers && !slices.Contains(w.Blockers, why) {
 		w.Blockers = append(w.Blockers, why)
 	}
 }
 
-// runs reports whether steps of a job may be taken now.
-func (p *planner) runs(key JobKey) bool {
+// isRunning reports whether steps of a job may be taken now.
+func (p *planner) isRunning(key JobKey) bool {
 	if key == (JobKey{}) {
 		return true
 	}
@@ -146,7 +146,7 @@ func (p *planner) brakeHolds(key JobKey) bool {
 	if !p.in.Brake {
 		return false
 	}
-	p.block(key, "the storm brake is engaged: "+cmp.Or(p.in.BrakeReason, "too many workers are missing"))
+	p.addBlocker(key, "the storm brake is engaged: "+cmp.Or(p.in.BrakeReason, "too many workers are missing"))
 	return true
 }
 

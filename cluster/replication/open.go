@@ -61,7 +61,7 @@ func (p *planner) openOnDraining() {
 					"its writes need %d %s, but only %d can take them; add a %s, or lower min_copies of tier %d",
 					o.volumes, t.Name(), o.least, needed, able, added, t)
 			}
-			p.block(p.drainReason(disk).key, why)
+			p.addBlocker(p.drainReason(disk).key, why)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (p *planner) strandedOnDraining() {
 		if evacuation := p.jobs.found[p.goneReason(disk).key]; evacuation != nil && evacuation.RemainingBytes > 0 {
 			r := p.drainReason(disk)
 			p.noteWork(r.key, r.cause, 0, evacuation.RemainingBytes)
-			p.block(r.key, "it ends with the evacuation of its copies; 'tiercel jobs' shows that job")
+			p.addBlocker(r.key, "it ends with the evacuation of its copies; 'tiercel jobs' shows that job")
 		}
 		why := onlyOnBadDisk(disk)
 		if !p.disks[disk].Missing {
@@ -87,7 +87,7 @@ func (p *planner) strandedOnDraining() {
 			if row.LiveBytes != 0 && row.MemberOn(disk) != nil && !p.fragmentsOf(row)[0].readable() {
 				r := p.drainReason(disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)
-				p.block(r.key, why)
+				p.addBlocker(r.key, why)
 			}
 		}
 	}
@@ -99,7 +99,7 @@ func (p *planner) awaitDiskDrains() {
 		key := workerJob(messages.JobKind_DRAIN, disk)
 		if p.disks[disk].DrainedAlone && p.jobs.active[key] != nil && p.jobs.found[p.drainReason(disk).key] != nil {
 			p.noteWork(key, "", 0, 0)
-			p.block(key, fmt.Sprintf("it ends with the drain of disk %s; 'tiercel jobs' shows that job", disk))
+			p.addBlocker(key, fmt.Sprintf("it ends with the drain of disk %s; 'tiercel jobs' shows that job", disk))
 		}
 	}
 }
@@ -122,6 +122,6 @@ func (p *planner) openToAdapt() {
 			continue
 		}
 		p.noteWork(r.key, r.cause, row.Id, 0)
-		p.block(r.key, fmt.Sprintf("open volumes of the %s tier are to be sealed first", v.tier.Name()))
+		p.addBlocker(r.key, fmt.Sprintf("open volumes of the %s tier are to be sealed first", v.tier.Name()))
 	}
 }

@@ -13,9 +13,9 @@ func Plan(in Input) Output { return plan(in, maxMoves) }
 
 func plan(in Input, ahead int) Output {
 	p := newPlanner(in)
-	p.ahead = ahead
+	p.maxMovesAhead = ahead
 	for _, v := range p.volumes {
-		p.underWay(v)
+		p.countUnfinished(v)
 	}
 	for _, v := range p.volumes {
 		p.remove(v)
@@ -64,7 +64,7 @@ type planner struct {
 	// their turn.
 	incoming               map[string]int
 	total                  int
-	ahead                  int // how many moves of a rebalance are planned ahead
+	maxMovesAhead          int // how many moves of a rebalance are planned ahead
 	settles, removes, adds []Step
 	checks                 []Step
 	uncheckedRemovals      []uncheckedRemoval
@@ -127,18 +127,18 @@ func Limits(disks []Disk) (perDisk, total int) {
 	return 2, max(32, holders*3/2)
 }
 
-// room reports whether a disk may receive another copy now.
-func (p *planner) room(disk string) bool {
+// hasFreeSlot reports whether a disk may receive another copy now.
+func (p *planner) hasFreeSlot(disk string) bool {
 	return (p.in.PerDisk <= 0 || p.incoming[disk] < p.in.PerDisk) && (p.in.Total <= 0 || p.total < p.in.Total)
 }
 
-func (p *planner) reserve(disk string) {
+func (p *planner) takeSlot(disk string) {
 	p.incoming[disk]++
 	p.total++
 }
 
-// underWay accounts for the copies that jobs have added and that are not complete yet.
-func (p *planner) underWay(v *volume) {
+// countUnfinished accounts for the copies that jobs have added and that are not complete yet.
+func (p *planner) countUnfinished(v *volume) {
 	for _, m := range v.pending {
 		waits := p.stalled(v, m) || !v.hasSource() && !v.needsRescue()
 		if m.Job == 0 || waits && !p.in.Settling[Copy{v.row.Id, m.Disk}] {
@@ -147,7 +147,7 @@ func (p *planner) underWay(v *volume) {
 		p.free[m.Disk] -= v.footprint()
 		p.unfinished[m.Disk] += v.footprint()
 		if p.isRebalance(m.Job) {
-			if from := p.surplus(v, append(disksOf(v.good), m.Disk), m.Disk); from != "" {
+			if from := p.leastNeeded(v, append(disksOf(v.good), m.Disk), m.Disk); from != "" {
 				p.free[from] += v.footprint()
 			}
 		}

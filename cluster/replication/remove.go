@@ -10,19 +10,52 @@ import (
 	"tiercel/messages"
 )
 
-// remove plans at most one member to give up, and records the copies that evacuations and drains still have to move.
+// This file decides which members a plan removes. A removal deletes data, so these rules hold:
+//
+//   - A plan removes at most one member of a volume.
+//   - The volume has all the good copies that it wants, in separate failure domains, so any replacement is verified
+//     first. The only exception is an unfinished copy of an aborted job.
+//   - The catalog would accept the removal (canRemove).
+//   - If the member has content, one of the remaining copies was read or written a moment ago (planRemoval).
+
+// remove plans the removal of at most one member of a volume.
 func (p *planner) remove(v *volume) {
-	for _, m := range p.evacuated(v) {
-		if r := p.goneReason(m.Disk); v.hasSource() {
+	p.noteMembersToVacate(v)
+
+	if v.changing() {
+		return // another fragment of the volume already loses a member in this plan
+	}
+	// This comes before the count of good copies, so that it also applies to a cancelled repair.
+	if p.removeAborted(v) {
+		return
+	}
+	if p.domainsOf(v, v.good) < v.wanted {
+		return
+	}
+	// A good copy is removed only if no other member can be.
+	if p.removeLeaving(v) || p.removeFailed(v) || p.removeUnfinished(v) {
+		return
+	}
+	p.removeSurplus(v)
+}
+
+// noteMembersToVacate counts the volume as work of the evacuations and drains that must still remove one of its
+// members, even if that is impossible now. A job without work would end.
+func (p *planner) noteMembersToVacate(v *volume) {
+	// An evacuation does not wait for a volume that has no source, because that might never end.
+	for _, m := range p.toEvacuate(v) {
+		if v.hasSource() {
+			r := p.goneReason(m.Disk)
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
 			p.awaitExcused(v, r.key)
 		}
 	}
+	// A drain does wait, because its end tells the operator that the disk is no longer needed.
 	for _, m := range p.drained(v) {
 		r := p.drainReason(m.Disk)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
 		if slices.Contains(v.failed, m) && !v.hasSource() {
-			p.block(r.key, onlyOnBadDisk(m.Disk))
+			p.addBlocker(r.key, onlyOnBadDisk(m.Disk))
 		}
 		p.awaitExcused(v, r.key)
 	}
@@ -30,31 +63,27 @@ func (p *planner) remove(v *volume) {
 		if d := p.disks[m.Disk]; d != nil && d.Draining {
 			r := p.drainReason(m.Disk)
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
-			p.block(r.key, awaitsDeadWorker(m.Disk))
+			p.addBlocker(r.key, awaitsDeadWorker(m.Disk))
 		}
-	}
-	if v.changing() {
-		return
-	}
-	if p.removeCancelled(v) || p.domainsOf(v, v.good) < v.wanted {
-		return
-	}
-	if !p.removeLeaving(v) && !p.removeFailed(v) && !p.removeUnfinished(v) {
-		p.removeSurplus(v)
 	}
 }
 
-// evacuated returns the members on disks that are gone, without the replicas that no host can replace. Those stay, and
-// no job waits for them, so that a decommissioned worker can return without copying them again.
-func (p *planner) evacuated(v *volume) []*messages.VolumeMember {
-	replaceable := p.holders.Count(v.domain) >= v.target
-	if replaceable || v.coded() || v.row.State != messages.VolumeState_SEALED || v.row.AwaitsScan() {
+// toEvacuate returns the members in v.gone that an evacuation must remove.
+//
+// Usually that is all of them. But if the cluster has too few hosts to replace a replica, its removal gains nothing. It
+// then stays a member, so that its decommissioned worker can return without copying it again, and no job waits for it.
+func (p *planner) toEvacuate(v *volume) []*messages.VolumeMember {
+	hasEnoughDomains := p.holders.Count(v.domain) >= v.target
+	isPlainSealedVolume := !v.coded() && v.row.State == messages.VolumeState_SEALED && !v.row.AwaitsScan()
+	if hasEnoughDomains || !isPlainSealedVolume {
 		return v.gone
 	}
-	return slices.DeleteFunc(slices.Clone(v.gone), func(m *messages.VolumeMember) bool {
+	return slices.DeleteFunc(slices.Clone(v.gone), func(m *messages.VolumeMember) (stays bool) {
 		d := p.disks[m.Disk]
 		mayReturn := d.State == messages.WorkerState_DECOMMISSIONED && !d.Missing && !d.DiskFailed && !d.Draining
-		return mayReturn && p.holders.DisksOn(d.Machine()) == 0 && Filled(m) && !m.Damaged && !m.Absent
+		replaceableOnItsHost := p.holders.DisksOn(d.Machine()) > 0
+		hasContent := Filled(m) && !m.Damaged && !m.Absent
+		return mayReturn && !replaceableOnItsHost && hasContent
 	})
 }
 
@@ -70,169 +99,199 @@ func onlyOnBadDisk(disk string) string {
 		"'tiercel cluster replication files', or give them up with 'tiercel disks rm %[1]s --force'", disk)
 }
 
-// removeCancelled gives up a copy that a cancelled or failed job has not finished.
-func (p *planner) removeCancelled(v *volume) bool {
+// removeAborted removes a copy that a cancelled or failed job has not finished. Like the other remove functions, it
+// reports whether it has chosen a member.
+func (p *planner) removeAborted(v *volume) bool {
 	for _, m := range slices.Concat(v.pending, v.leaving) {
-		if !m.Verified && p.jobs.byID[m.Job].Aborted() && p.canGiveUp(v, m) {
-			return p.giveUp(v, m, JobKey{}, "its job was cancelled or has failed")
+		if !m.Verified && p.jobs.byID[m.Job].Aborted() && p.canRemove(v, m) {
+			p.planRemoval(v, m, JobKey{}, "its job was cancelled or has failed")
+			return true
 		}
 	}
 	return false
 }
 
-// removeLeaving gives up a copy on a disk that is gone or being drained.
+// removeLeaving removes a copy on a disk that is gone or being drained.
 func (p *planner) removeLeaving(v *volume) bool {
-	for _, m := range slices.Concat(p.evacuated(v), p.drained(v)) {
+	for _, m := range slices.Concat(p.toEvacuate(v), p.drained(v)) {
 		r := p.drainReason(m.Disk)
 		if slices.Contains(v.gone, m) {
 			r = p.goneReason(m.Disk)
 		}
-		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.runs(r.key) {
+		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.isRunning(r.key) {
 			continue
 		}
-		if p.canGiveUp(v, m) {
-			return p.giveUp(v, m, r.key, r.cause)
+		switch {
+		case p.canRemove(v, m):
+			p.planRemoval(v, m, r.key, r.cause)
+			return true
+		case v.holdsTail(m):
+			p.addBlocker(r.key, "it ends when all workers have joined the recovered cluster, or were removed")
+		default:
+			p.addBlocker(r.key,
+				fmt.Sprintf("volume %d has %d intact copies elsewhere, %d are needed before this one is given up",
+					v.row.Id, len(v.sources(m.Disk)), p.copiesToKeep(v, m)))
 		}
-		if v.holdsTail(m) {
-			p.block(r.key, "it ends when all workers have joined the recovered cluster, or were removed")
-			continue
-		}
-		p.block(r.key,
-			fmt.Sprintf("volume %d has %d intact copies elsewhere, %d are needed before this one is given up",
-				v.row.Id, len(v.sources(m.Disk)), p.needed(v, m)))
 	}
 	return false
 }
 
-// removeUnfinished gives up an unfinished copy that is not needed any more.
+// removeUnfinished removes an unverified or damaged copy, which the volume does not need because it has enough good
+// ones. That happens, for example, when a worker returns while its copies are being replaced.
 func (p *planner) removeUnfinished(v *volume) bool {
 	for _, m := range v.pending {
-		if (p.isRebalance(m.Job) || p.widens(v, m)) && !m.Damaged {
-			continue // it will replace another copy
+		// The target of a move is an extra copy on purpose: once it is verified, removeSurplus removes another one.
+		isMoveTarget := p.isRebalance(m.Job) || p.widens(v, m)
+		if isMoveTarget && !m.Damaged {
+			continue
 		}
 		key := p.jobOf(m)
 		p.noteWork(key, "", v.row.Id, 0)
-		if p.runs(key) && !p.heldByBrake(key) && p.canGiveUp(v, m) {
-			return p.giveUp(v, m, key, "it is not needed any more")
+		if p.isRunning(key) && !p.heldByBrake(key) && p.canRemove(v, m) {
+			p.planRemoval(v, m, key, "it is not needed any more")
+			return true
 		}
 	}
 	return false
 }
 
-// removeSurplus gives up an intact copy if there are more than wanted. It does not while the storm brake is engaged,
-// because the copy may be needed in a moment.
+// removeSurplus removes a good copy if there are more than wanted. This is also the second half of each move.
 func (p *planner) removeSurplus(v *volume) {
 	if len(v.good) <= v.wanted {
 		return
 	}
-	r, disks, brought, newest := adaptReason(v, "more"), disksOf(v.good), "", uint64(0)
+
+	// The removal belongs to the adaptation of the tier, unless a rebalance has added one of the copies. The volume may
+	// have been moved more than once, so the newest such copy counts: the one with the highest replica generation.
+	r := adaptReason(v, "more")
+	var newestMoved *messages.VolumeMember
 	for _, m := range v.good {
-		if j := p.jobs.byID[m.Job]; p.isRebalance(m.Job) && m.ReplicaGen > newest { // it may have been moved before
-			r, brought, newest = reason{KeyOf(j), cmp.Or(j.Cause, "it was moved")}, m.Disk, m.ReplicaGen
+		if p.isRebalance(m.Job) && m.ReplicaGen > newestMoved.GetReplicaGen() {
+			newestMoved = m
+			job := p.jobs.byID[m.Job]
+			r = reason{KeyOf(job), cmp.Or(job.Cause, "it was moved")}
 		}
 	}
-	disk := p.surplus(v, disks, brought)
+
+	disks := disksOf(v.good)
+	disk := p.leastNeeded(v, disks, newestMoved.GetDisk())
 	if disk == "" {
 		return
 	}
 	m := v.good[slices.Index(disks, disk)]
-	if !p.canGiveUp(v, m) {
+	if !p.canRemove(v, m) {
 		return
 	}
 	p.noteWork(r.key, r.cause, v.row.Id, 0)
-	if !p.suppressed(r.key) && !p.brakeHolds(r.key) && p.runs(r.key) {
-		p.giveUp(v, m, r.key, r.cause)
+	// The storm brake holds this removal for every kind of job, because the copy may be needed in a moment.
+	if !p.suppressed(r.key) && !p.brakeHolds(r.key) && p.isRunning(r.key) {
+		p.planRemoval(v, m, r.key, r.cause)
 	}
 }
 
-// surplus returns the disk whose copy a volume needs least, or "". The remaining copies survive as much as possible.
-// Among equals it spares keep, to which a rebalance has just moved a copy, and the group of the other members, and
-// takes the fullest disk.
-func (p *planner) surplus(v *volume, disks []string, keep string) (best string) {
+// removalCandidate rates the removal of the copy on one disk.
+type removalCandidate struct {
+	disk      string
+	survives  durability.Survival // what the volume survives without the copy
+	crowding  int                 // how much the fragment shares its host, rack and datacenter with other fragments
+	justMoved bool                // a rebalance has added the copy, and would be undone by its removal
+	distance  int                 // from the groups of disks that have the other members; see placement.Group
+	used      float64             // the used share of the disk
+}
+
+// isBetterThan reports whether c should be removed rather than other. The first criterion that differs decides.
+func (c *removalCandidate) isBetterThan(other *removalCandidate) bool {
+	return cmp.Or(
+		c.survives.Compare(other.survives),
+		cmp.Compare(c.crowding, other.crowding),
+		one(other.justMoved)-one(c.justMoved),
+		cmp.Compare(c.distance, other.distance),
+		cmp.Compare(c.used, other.used),
+	) > 0
+}
+
+// leastNeeded returns the disk among disks whose copy the volume needs least. It returns "" if each removal would leave
+// too few failure domains. movedTo is the disk to which a rebalance has just added a copy, or "".
+func (p *planner) leastNeeded(v *volume, disks []string, movedTo string) string {
 	goal, _ := p.goal(v)
-	var most durability.Survival
-	var crowded, farthest int
-	for _, disk := range slices.Sorted(slices.Values(disks)) {
-		rest := without(disks, disk)
-		if durability.Domains(p.locations(rest))[v.domain] < v.wanted {
+	var best removalCandidate
+	for _, disk := range slices.Sorted(slices.Values(disks)) { // a tie goes to the lowest id
+		others := without(disks, disk)
+		if durability.Domains(p.locations(others))[v.domain] < v.wanted {
 			continue
 		}
-		survives, crowding := p.survival(v, rest), 0
-		if v.coded() { // one move may not be enough to survive more
-			rest = v.withOthers(nil)
-			crowding = goal.Crowding(p.disks[disk].Location(), p.locations(rest))
+		c := removalCandidate{
+			disk: disk, survives: p.survival(v, others), justMoved: disk == movedTo, used: p.used(disk),
 		}
-		distance := p.disks[disk].Distance(p.known(rest))
-		if best == "" || cmp.Or(survives.Compare(most), cmp.Compare(crowding, crowded),
-			one(best == keep)-one(disk == keep), distance-farthest, cmp.Compare(p.used(disk), p.used(best))) > 0 {
-			best, most, crowded, farthest = disk, survives, crowding, distance
+		// A coded volume may survive more only after several of its fragments have moved. Until then the candidates
+		// tie in survival, and the crowding shows which one is the step forward.
+		if v.coded() {
+			others = v.withOthers(nil)
+			c.crowding = goal.Crowding(p.disks[disk].Location(), p.locations(others))
+		}
+		c.distance = p.disks[disk].Distance(p.known(others))
+		if best.disk == "" || c.isBetterThan(&best) {
+			best = c
 		}
 	}
-	return best
+	return best.disk
 }
 
-// used returns the used share of a disk when all planned steps are done.
-func (p *planner) used(disk string) float64 {
-	if d := p.disks[disk]; d != nil {
-		return usedShare(p.free[disk], d.Total)
-	}
-	return 0
-}
-
-// leastUsed returns a lower bound of used. Only a disk that is too full by this bound should lose a copy, or each
-// copy that it receives would cause a move in the other direction.
-func (p *planner) leastUsed(disk string) float64 {
-	if d := p.disks[disk]; d != nil {
-		return usedShare(p.free[disk]+p.unfinished[disk], d.Total)
-	}
-	return 0
-}
-
-// canGiveUp applies the rule of cluster/catalog, which would refuse other removals.
-func (p *planner) canGiveUp(v *volume, m *messages.VolumeMember) bool {
+// canRemove reports whether enough intact copies remain without m. It mirrors the check of the catalog, so that no plan
+// repeats a removal that the catalog rejects.
+func (p *planner) canRemove(v *volume, m *messages.VolumeMember) bool {
+	// All bytes of a job's unfinished copy came from other members. They can be copied or rebuilt again.
 	if !Filled(m) && v.readable() {
 		return true
 	}
 	if v.holdsTail(m) {
 		return false
 	}
-	return len(v.sources(m.Disk)) >= p.needed(v, m)
+	return len(v.sources(m.Disk)) >= p.copiesToKeep(v, m)
 }
 
-// holdsTail reports whether a reachable member has fragments of records that a recovery may still complete.
+// holdsTail reports whether a member of a coded volume has fragments beyond the sealed end that may still be needed.
+// After a recovery of the catalog, a worker that reports later may bring the fragments that complete those records.
 func (v *volume) holdsTail(m *messages.VolumeMember) bool {
 	return v.coded() && m.Unreported && m.Fenced && !slices.Contains(v.gone, m)
 }
 
-// needed returns how many intact copies must remain when a member goes.
-func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
+// copiesToKeep returns how many other intact copies must exist before m is removed. It is at least 1.
+func (p *planner) copiesToKeep(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
 		return 1
 	}
+	// A verified copy goes only if the tier keeps its number of copies, or one in each failure domain if there are
+	// fewer. The member's own domain counts only if it has another disk that could hold a copy.
 	domains := p.holders.Count(v.domain)
 	if d := p.disks[m.Disk]; d != nil && canHold(d) {
-		if lastOfDomain := v.domain == durability.Disk || p.holders.DisksOn(d.Machine()) == 1; lastOfDomain {
+		isOnlyDiskOfDomain := v.domain == durability.Disk || p.holders.DisksOn(d.Machine()) == 1
+		if isOnlyDiskOfDomain {
 			domains--
 		}
 	}
 	return max(1, min(v.byTier, domains))
 }
 
-// giveUp plans to give up a copy, or first to read another one. It always returns true, because only one copy of a
-// volume goes at a time.
-func (p *planner) giveUp(v *volume, m *messages.VolumeMember, key JobKey, why string) bool {
+// planRemoval makes m the member that the volume loses next. It plans the step only if a remaining copy is known to be
+// good at this moment. Otherwise a later plan chooses again.
+func (p *planner) planRemoval(v *volume, m *messages.VolumeMember, key JobKey, why string) {
 	v.removed = m.Disk
-	// The space counts as free while the other copy is read, too, or a rebalance would move further volumes for it.
+
+	// The space counts as free even if the removal has to wait below. Otherwise a rebalance would move further volumes
+	// to free the same space. Only a verified copy, or one that a job is making, is known to take the full size.
 	if d := p.disks[m.Disk]; d != nil && present(d.State) && (m.Verified || m.Job != 0) {
 		p.free[m.Disk] += v.footprint()
 	}
-	if p.reliesOnFailing(v, m) {
-		return true
-	}
-	if !p.hasVerifiedCopy(v, m) {
+
+	switch {
+	case p.reliesOnFailing(v, m):
+		// A remaining copy is on a disk that is failing or silent. Wait until it recovers or stops counting as good.
+	case !p.hasFreshlyVerifiedCopy(v, m):
+		// No remaining copy was read or written a moment ago. Disks go bad unnoticed, so m could be the last good one.
+		// A Check step reads another copy first.
 		p.uncheckedRemovals = append(p.uncheckedRemovals, uncheckedRemoval{v, m, key})
-		return true
+	default:
+		p.emit(&p.removes, v.step(RemoveReplica, m.Disk, key, strings.TrimSpace(why)))
 	}
-	p.emit(&p.removes, v.step(RemoveReplica, m.Disk, key, strings.TrimSpace(why)))
-	return true
 }

@@ -61,14 +61,14 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	switch {
 	case p.in.Settling[at]:
 		return
-	case !p.runs(key), !damaged && p.heldByBrake(key):
+	case !p.isRunning(key), !damaged && p.heldByBrake(key):
 		return
 	case !p.disks[m.Disk].Reached:
-		p.block(key, fmt.Sprintf("disk %s has not reported to this master", m.Disk))
+		p.addBlocker(key, fmt.Sprintf("disk %s has not reported to this master", m.Disk))
 		return
 	}
-	room := p.room(m.Disk)
-	p.reserve(m.Disk) // also if it has to wait: it comes before new copies
+	room := p.hasFreeSlot(m.Disk)
+	p.takeSlot(m.Disk) // also if it has to wait: it comes before new copies
 	if !room {
 		return
 	}

@@ -103,7 +103,7 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 			at, classes = len(classes), append(classes, own)
 		}
 		taken := &classes[at].busy
-		if p.room(d.ID) {
+		if p.hasFreeSlot(d.ID) {
 			taken = &classes[at].idle
 		}
 		if *taken < perClass {

@@ -94,7 +94,7 @@ func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
 				continue
 			}
 			p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
-			if !p.brakeHolds(r.key) && p.runs(r.key) && to != "" {
+			if !p.brakeHolds(r.key) && p.isRunning(r.key) && to != "" {
 				p.addOn(v, to, r, decision)
 			}
 			return true
