@@ -25,13 +25,13 @@ func ArchiveApart(cluster *messages.ClusterRow, workers int) bool {
 }
 
 // planArchive returns where the volume of the archive goes, or nil if it needs none or no disk takes it.
-func (p *planner) planArchive(t Class) *tierPlan {
+func (p *planner) planArchive(t Class) *classPlan {
 	if len(p.in.Entries[t]) == 0 {
 		return nil
 	}
-	members, _, _ := p.best(t)
+	members, _, _ := p.bestMembers(t)
 	if len(members) == 0 {
 		return nil
 	}
-	return &tierPlan{best: p.placeOf(t, members), leaders: members[:1]}
+	return &classPlan{best: p.placeOf(t, members), bestPrimaries: members[:1]}
 }

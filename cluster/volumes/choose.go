@@ -10,185 +10,236 @@ import (
 	"tiercel/messages"
 )
 
-// minCopies returns the minimum number of members, which is 1 if the licence allows no more copies.
-func (p *planner) minCopies(t Class) int {
-	if t.Scheme.Coded() {
-		return t.Scheme.Fragments()
-	}
-	if p.in.Single[t.Tier] || t.Archive { // repair gives the archive its second copy when a disk returns
-		return 1
-	}
-	return tier.MinCopies(p.in.Tiers, t.Tier, tier.Domains(p.in.SingleHost, p.in.Workers))
-}
+// This file chooses the disks of a new volume. placement.Pick does the choosing by score. The functions here tell it
+// how many members the volume needs, and which disks are too full for it.
 
-// domain returns the failure domain of new volumes.
-func (p *planner) domain(t Class) durability.Level {
-	if p.in.SingleHost || t.Archive || p.in.Owed[t].SharesHosts {
-		return durability.Disk
+// wantedCopies returns how many members a new volume should have.
+func (p *planner) wantedCopies(class Class) int {
+	if class.Scheme.Coded() {
+		return class.Scheme.Fragments()
 	}
-	return durability.Host
-}
-
-func (p *planner) wanted(t Class) int {
-	if t.Scheme.Coded() {
-		return t.Scheme.Fragments()
-	}
-	wanted := tier.Wanted(p.in.Tiers, t.Tier, p.in.ReplicationFactor)
-	if p.in.Single[t.Tier] {
+	wanted := tier.Wanted(p.in.Tiers, class.Tier, p.in.ReplicationFactor)
+	if p.in.Single[class.Tier] { // the licence allows no more
 		wanted = 1
 	}
-	if t.Archive {
+	if class.Archive { // its copies do not depend on the licence
 		return max(wanted, tier.ArchiveCopies)
 	}
 	return wanted
 }
 
-// reach says how full the disks of a tier's volumes may be. It grows only while the tier has no other place. So every
-// tier keeps an open volume for compaction, even when clients may not write to it.
-type reach int8
+// minCopies returns the least number of members with which a volume may take writes.
+func (p *planner) minCopies(class Class) int {
+	switch {
+	case class.Scheme.Coded():
+		return class.Scheme.Fragments()
+	case p.in.Single[class.Tier]:
+		return 1
+	case class.Archive:
+		return 1 // one copy is better than none, and repair adds the second when a disk returns
+	}
+	return tier.MinCopies(p.in.Tiers, class.Tier, tier.Domains(p.in.SingleHost, p.in.Workers))
+}
+
+// domain returns the failure domain of a new volume: whether its members need separate hosts, or only separate disks.
+func (p *planner) domain(class Class) durability.Level {
+	if p.in.SingleHost || class.Archive || p.in.Owed[class].SharesHosts {
+		return durability.Disk
+	}
+	return durability.Host
+}
+
+// fullness says how full the disks of a class's volumes may be. Each value admits the disks of the previous one.
+//
+// As a disk fills up, it first stops taking the writes of jobs, and then those of clients, tier by tier. The share that
+// a tier may fill is its space class. The last part of a disk is its reserve, of which compaction may use some. Every
+// tier needs an open volume even then, because compaction must write the live records somewhere before it frees space.
+// Whether a client may write to such a volume is decided for each write, and not here.
+type fullness int8
 
 const (
-	withinJobRoom reach = iota - 1 // jobs have room for a volume, too
-	withinClass                    // the tier's space class has room for a volume
-	beyondClass
-	intoReserve
-	ontoSlowDisks // only for the widest volumes
+	withinJobRoom fullness = iota - 1 // jobs have room for another volume
+	withinClass                       // the tier has room for another volume; each plan starts with this zero value
+	beyondClass                       // there is room for another volume before the reserve
+	intoReserve                       // compaction can still write something
+	ontoSlowDisks                     // also, slow disks count as normal ones; only for the widest volumes
 )
 
-// within returns a disk as placement should see it for a tier.
-func (p *planner) within(t Class, d placement.Disk) placement.Disk {
-	switch p.reach[t] {
-	case withinJobRoom:
+// diskFor returns a disk as placement should see it for a class, at the class's present fullness. Placement refuses a
+// disk that is Low, has a Watermark, or has no Writable bytes.
+func (p *planner) diskFor(class Class, d placement.Disk) placement.Disk {
+	limit := p.fullness[class]
+	if limit == withinJobRoom {
 		d.Low = d.Low || d.CrowdedForJobs
-	case withinClass:
-		d.Low = d.Low || d.Crowded[t.Tier]
-	case ontoSlowDisks:
-		d.Slow, d.SlowLink = "", false
-		fallthrough
-	case intoReserve:
-		d.Low, d.Writable = false, max(d.Writable, d.CompactionRoom)
-		fallthrough
-	case beyondClass:
+	}
+	if limit == withinClass {
+		d.Low = d.Low || d.Crowded[class.Tier]
+	}
+	if limit >= beyondClass {
 		d.Watermark = ""
+	}
+	if limit >= intoReserve {
+		d.Low = false
+		d.Writable = max(d.Writable, d.CompactionRoom)
+	}
+	if limit >= ontoSlowDisks {
+		d.Slow = ""
+		d.SlowLink = false
 	}
 	return d
 }
 
-// best returns the disks on which a new volume of a tier would be if nothing but the
-// lasting part of their scores counted, the primary first. It returns no members, with the
-// reason, when there are too few for the tier.
-func (p *planner) best(t Class) (members []string, judged []placement.Evaluation, why string) {
-	members, judged = p.pick(t, "", true)
-	for p.reach[t] < intoReserve && !p.enough(t, members) {
-		p.reach[t]++
-		members, judged = p.pick(t, "", true)
+// bestMembers returns the best disks for a new volume by their stable scores, the primary first. If there are fewer
+// than minCopies, it returns no members, and the reason for operators.
+//
+// It also sets the fullness of the class. The rest of the plan uses that for new and for existing volumes alike, so
+// that a volume is not sealed for being on the disks that were just chosen for it.
+func (p *planner) bestMembers(class Class) (members []string, evaluations []placement.Evaluation, whyNone string) {
+	// Fuller disks are admitted only while the emptier ones are not enough.
+	members, evaluations = p.pickStable(class, "")
+	for p.fullness[class] < intoReserve && !p.areEnough(class, members) {
+		p.fullness[class]++
+		members, evaluations = p.pickStable(class, "")
 	}
-	if p.in.JobNeedsRoom && p.reach[t] == withinClass {
-		p.reach[t] = withinJobRoom
-		if roomy, all := p.pick(t, "", true); p.placeOf(t, roomy).asSafeAs(p.placeOf(t, members)) {
-			return roomy, all, ""
+
+	// A job that waits for space can continue only if the open volumes are on disks with room for jobs. Those are used
+	// unless that would make the writes of clients less safe.
+	if p.in.JobNeedsRoom && p.fullness[class] == withinClass {
+		p.fullness[class] = withinJobRoom
+		forJobs, evaluationsForJobs := p.pickStable(class, "")
+		if p.placeOf(class, forJobs).asSafeAs(p.placeOf(class, members)) {
+			return forJobs, evaluationsForJobs, ""
 		}
-		p.reach[t] = withinClass
+		p.fullness[class] = withinClass
 	}
-	if least := p.minCopies(t); len(members) < least {
-		if p.in.SingleHost {
-			return nil, judged, fmt.Sprintf("the %s tier needs %d separate disks, but only %d can be used%s; "+
-				"add a disk or, to accept fewer copies, remove the lost one or lower min_copies",
-				t.Tier.Name(), least, len(members), placement.Refusals(judged))
-		}
-		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
-			t.Tier.Name(), least, len(members), p.in.Workers, placement.Refusals(judged))
-		sharesHost := func(j placement.Evaluation) bool {
-			sameNode := func(disk string) bool { return messages.NodeOf(disk) == messages.NodeOf(j.ID) }
-			return j.Refusal == placement.SameHost && !slices.ContainsFunc(members, sameNode)
-		}
-		if slices.ContainsFunc(judged, sharesHost) {
-			why += "; add a worker on another host or, for a local test, restart each node with its own --host"
-		}
-		return nil, judged, why
+
+	if len(members) < p.minCopies(class) {
+		return nil, evaluations, p.explainShortage(class, members, evaluations)
 	}
-	return members, judged, ""
+	return members, evaluations, ""
 }
 
-// readmit plans to end the probation of returned workers, if a tier that has no volume can get one with them. They must
-// pass every filter except health, so they have reported in this round.
-func (p *planner) readmit(t Class) {
+// areEnough reports whether a class should be content with these members, instead of trying fuller disks.
+func (p *planner) areEnough(class Class, members []string) bool {
+	if len(members) < p.minCopies(class) {
+		return false
+	}
+	if len(members) >= p.wantedCopies(class) {
+		return true
+	}
+
+	// The volume would lack a copy. That is worthwhile if it lets writes continue for long, because all the members
+	// have plenty of room. If they are nearly full as well, the class keeps its copies instead.
+	current := p.fullness[class]
+	lacksRoom := func(disk string) bool {
+		d := p.byID[disk]
+		return (current == withinClass && d.Tight[class.Tier]) || d.Writable < placement.Plenty(d.Total)
+	}
+	if !slices.ContainsFunc(members, lacksRoom) {
+		return true
+	}
+
+	// The copy may be missing for another reason than space, such as too few hosts. Then fuller disks do not help.
+	p.fullness[class] = intoReserve
+	most, _ := p.pickStable(class, "")
+	p.fullness[class] = current
+	return len(members) >= len(most)
+}
+
+// explainShortage tells an operator why members, the best choice, are too few for a volume.
+func (p *planner) explainShortage(class Class, members []string, evaluations []placement.Evaluation) string {
+	if p.in.SingleHost {
+		return fmt.Sprintf("the %s tier needs %d separate disks, but only %d can be used%s; "+
+			"add a disk or, to accept fewer copies, remove the lost one or lower min_copies",
+			class.Tier.Name(), p.minCopies(class), len(members), placement.Refusals(evaluations))
+	}
+	why := fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
+		class.Tier.Name(), p.minCopies(class), len(members), p.in.Workers, placement.Refusals(evaluations))
+
+	// The hint about --host helps only if several nodes share a host, and not if one node has several disks.
+	isOtherNodeOnSameHost := func(e placement.Evaluation) bool {
+		onSameNode := func(member string) bool { return messages.NodeOf(member) == messages.NodeOf(e.ID) }
+		return e.Refusal == placement.SameHost && !slices.ContainsFunc(members, onSameNode)
+	}
+	if slices.ContainsFunc(evaluations, isOtherNodeOnSameHost) {
+		why += "; add a worker on another host or, for a local test, restart each node with its own --host"
+	}
+	return why
+}
+
+// readmit plans to make returned workers healthy immediately, if a tier that has no volume could get one with them.
+// Usually a worker must first send several heartbeats, and the tier would reject writes for all that time.
+func (p *planner) readmit(class Class) {
+	// Choose as if all disks were healthy. Their other filters still apply, so a disk is chosen only if it has reported
+	// in this round, which proves that its worker is back.
 	disks := make([]placement.Disk, len(p.in.Disks))
 	for i := range disks {
-		disks[i] = p.within(t, p.in.Disks[i].Disk)
+		disks[i] = p.diskFor(class, p.in.Disks[i].Disk)
 		if disks[i].State != messages.WorkerState_LEFT {
 			disks[i].State = messages.WorkerState_HEALTHY
 		}
 	}
-	members, _ := p.pickFrom(disks, t, "", true)
-	if len(members) < p.minCopies(t) {
+	members, _ := p.pickFrom(disks, class, "", true)
+	if len(members) < p.minCopies(class) {
 		return
 	}
-	healthy := func(disk string) bool { return p.byID[disk].State == messages.WorkerState_HEALTHY }
-	p.actions = append(p.actions, Action{Kind: Readmit, Tier: t.Tier, Replicas: slices.DeleteFunc(members, healthy)})
+	isHealthy := func(disk string) bool { return p.byID[disk].State == messages.WorkerState_HEALTHY }
+	returned := slices.DeleteFunc(members, isHealthy)
+	p.actions = append(p.actions, Action{Kind: Readmit, Tier: class.Tier, Replicas: returned})
 }
 
-// enough reports whether a tier can do with these members, so that it need not reach for fuller disks. It does with
-// fewer copies than it could have there only if the members have plenty of room.
-func (p *planner) enough(t Class, members []string) bool {
-	if len(members) < p.minCopies(t) {
-		return false
-	}
-	reach := p.reach[t]
-	tight := slices.ContainsFunc(members, func(disk string) bool {
-		d := p.byID[disk]
-		return reach == withinClass && d.Tight[t.Tier] || d.Writable < placement.Plenty(d.Total)
-	})
-	if !tight || len(members) >= p.wanted(t) {
-		return true
-	}
-	p.reach[t] = intoReserve
-	most, _ := p.pick(t, "", true)
-	p.reach[t] = reach
-	return len(members) >= len(most)
-}
-
-// outOfOrder reports whether a worker or its disk has failed, so that its open volumes must be replaced elsewhere.
+// outOfOrder reports whether a disk belongs to the cluster, but gets no new volumes because of a fault.
 func outOfOrder(d Disk) bool {
 	return d.State != messages.WorkerState_LEFT &&
 		(d.State != messages.WorkerState_HEALTHY || d.Failing != "" || d.Suspect != "")
 }
 
-// pick chooses disks by score (docs/design.md "Placement"). lead, if not empty, must be the primary. lasting leaves
-// out load, latency and open volumes. Disks in without are not chosen.
-func (p *planner) pick(t Class, lead string, lasting bool, without ...string) ([]string, []placement.Evaluation) {
+// pickStable chooses the members of a volume by the stable scores: free space and type of disk. It ignores I/O load,
+// latency and open volumes, which a volume changes itself, so its result can be compared with existing volumes.
+//
+// primary, if not empty, must be the first member. The disks in excluded are not chosen. The result may be too short.
+func (p *planner) pickStable(class Class, primary string, excluded ...string) ([]string, []placement.Evaluation) {
 	disks := make([]placement.Disk, 0, len(p.in.Disks))
 	for i := range p.in.Disks {
-		d := p.within(t, p.in.Disks[i].Disk)
-		if slices.Contains(without, d.ID) {
-			continue
+		d := p.diskFor(class, p.in.Disks[i].Disk)
+		d.Open = 0
+		if !slices.Contains(excluded, d.ID) {
+			disks = append(disks, d)
 		}
-		if d.Open = p.load[d.ID]; lasting {
-			d.Open = 0
-		}
-		disks = append(disks, d)
 	}
-	return p.pickFrom(disks, t, lead, lasting)
+	return p.pickFrom(disks, class, primary, true)
 }
 
-// A plan places at least minPicks new volumes of a lane, and more until it has judged maxJudged disks for them.
+// pickCurrent is like pickStable, but also prefers the disks that have less load and fewer open volumes now.
+func (p *planner) pickCurrent(class Class, primary string) ([]string, []placement.Evaluation) {
+	disks := make([]placement.Disk, len(p.in.Disks))
+	for i := range disks {
+		disks[i] = p.diskFor(class, p.in.Disks[i].Disk)
+		disks[i].Open = p.openCount[disks[i].ID]
+	}
+	return p.pickFrom(disks, class, primary, false)
+}
+
+// pickFrom calls placement.Pick with the copies and failure domains that a class needs.
+func (p *planner) pickFrom(
+	disks []placement.Disk, class Class, primary string, stable bool,
+) ([]string, []placement.Evaluation) {
+	return placement.Pick(placement.Request{
+		Tier: class.Tier, Copies: p.wantedCopies(class), Least: p.minCopies(class), First: primary, Stable: stable,
+		Goal: placement.GoalKeeping(p.in.Owed[class].Survives, class.Scheme, p.domain(class), disks),
+	}, disks, p.ranking)
+}
+
+// Each attempt to place a volume evaluates all disks. For each Lane, a plan may make minPicks attempts, and more until
+// they add up to maxEvaluations.
 const (
-	minPicks  = 4
-	maxJudged = 1 << 14
+	minPicks       = 4
+	maxEvaluations = 1 << 14
 )
 
 // mayPick counts an attempt to place a volume, and reports whether it is within those limits. They keep a round short
 // in a large cluster. Each new volume starts another round, which continues the work.
-func (p *planner) mayPick(l Lane) bool {
-	p.picks[l]++
-	return p.picks[l] <= max(minPicks, maxJudged/len(p.in.Disks))
-}
-
-func (p *planner) pickFrom(
-	disks []placement.Disk, t Class, lead string, lasting bool,
-) ([]string, []placement.Evaluation) {
-	return placement.Pick(placement.Request{
-		Tier: t.Tier, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
-		Goal: placement.GoalKeeping(p.in.Owed[t].Survives, t.Scheme, p.domain(t), disks),
-	}, disks, p.ranking)
+func (p *planner) mayPick(lane Lane) bool {
+	p.picks[lane]++
+	return p.picks[lane] <= max(minPicks, maxEvaluations/len(p.in.Disks))
 }

@@ -48,17 +48,17 @@ func (p *planner) atLimit(t Class) bool {
 }
 
 // planCoded returns where new volumes of a coded class go, or nil if there is no place. The best primary is the first
-// leader. A disk that scores like any member may be a primary, because that stores no more than a follower.
-func (p *planner) planCoded(t Class) *tierPlan {
-	members, judged, _ := p.best(t)
-	plan := &tierPlan{best: p.placeOf(t, members)}
+// in bestPrimaries. A disk that scores like any member may be a primary, because that stores no more than a follower.
+func (p *planner) planCoded(t Class) *classPlan {
+	members, judged, _ := p.bestMembers(t)
+	plan := &classPlan{best: p.placeOf(t, members)}
 	if len(members) == 0 || p.whyNotCoded(t, plan.best) != "" {
 		return nil
 	}
 	lowest := slices.MinFunc(members, func(a, b string) int {
 		return cmp.Compare(p.stableScore(t, p.byID[a]), p.stableScore(t, p.byID[b]))
 	})
-	plan.leaders = p.leaders(t, lowest, judged)
+	plan.bestPrimaries = p.primariesLike(t, lowest, judged)
 	return plan
 }
 

@@ -15,8 +15,8 @@ const maxPrimaries = 4
 
 // routeLarge assigns volumes to the large writes of each entry node, and creates those that are missing. Where none can
 // be created, the entry node uses the ordinary volumes. plan is nil if the class has no place for a new volume.
-func (p *planner) routeLarge(t Class, plan *tierPlan) {
-	byPrimary := make(map[string][]*open)
+func (p *planner) routeLarge(t Class, plan *classPlan) {
+	byPrimary := make(map[string][]*openVolume)
 	for _, o := range p.large[t] {
 		byPrimary[o.replicas[0]] = append(byPrimary[o.replicas[0]], o)
 	}
@@ -24,14 +24,15 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 	for _, entry := range p.in.Entries[t] {
 		r, served := Route{t, entry}, false
 		if home, isHome := r.Home(); isHome {
-			served = plan != nil && slices.Contains(plan.leaders, home) && p.routeTo(r, []string{home}, byPrimary, plan)
+			served = plan != nil && slices.Contains(plan.bestPrimaries, home) &&
+				p.routeTo(r, []string{home}, byPrimary, plan)
 		} else {
 			served = p.routeTo(r, p.localPrimary(r, plan, s, byPrimary), byPrimary, plan) ||
 				p.routeTo(r, p.primariesFor(entry, plan, byPrimary), byPrimary, plan)
 		}
 		if !served && t.OnDemand() { // any volume of the class is better than an ordinary one
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
-				plan != nil && p.routeTo(r, plan.leaders[:1], byPrimary, plan)
+				plan != nil && p.routeTo(r, plan.bestPrimaries[:1], byPrimary, plan)
 		}
 		if !served {
 			p.serveFromOrdinary(r)
@@ -52,17 +53,19 @@ func (p *planner) routeLarge(t Class, plan *tierPlan) {
 		case len(o.usable.Routes) == 0 && routed[messages.NodeOf(o.replicas[0])] && !p.in.DemandUnknown:
 			p.seal(o.usable, CauseSpare)
 		default:
-			p.rate(t, o, plan)
+			p.setDeficit(t, o, plan)
 			p.usable = append(p.usable, *o.usable)
 		}
 	}
 }
 
 // routeTo gives a route a volume on each of the primaries. It reports whether any of them has one, or soon will.
-func (p *planner) routeTo(r Route, primaries []string, byPrimary map[string][]*open, plan *tierPlan) (served bool) {
+func (p *planner) routeTo(
+	r Route, primaries []string, byPrimary map[string][]*openVolume, plan *classPlan,
+) (served bool) {
 	for _, primary := range primaries {
 		volumes := byPrimary[primary]
-		if !slices.ContainsFunc(volumes, func(o *open) bool { return p.whyReplace(r.Class, o, plan) == "" }) {
+		if !slices.ContainsFunc(volumes, func(o *openVolume) bool { return p.whyReplace(r.Class, o, plan) == "" }) {
 			created := p.createLarge(r.Class, primary, volumes, plan)
 			if created == nil {
 				continue
@@ -76,7 +79,7 @@ func (p *planner) routeTo(r Route, primaries []string, byPrimary map[string][]*o
 }
 
 // whyReplace returns why a volume for large writes should be sealed, or "" if it should stay.
-func (p *planner) whyReplace(t Class, o *open, plan *tierPlan) (cause string) {
+func (p *planner) whyReplace(t Class, o *openVolume, plan *classPlan) (cause string) {
 	if plan == nil && t.Widest {
 		return causeNotWider
 	}
@@ -95,7 +98,7 @@ func (p *planner) whyReplace(t Class, o *open, plan *tierPlan) (cause string) {
 }
 
 // serve assigns one of a primary's volumes to an entry node. A full one serves until its successor takes writes.
-func (p *planner) serve(r Route, volumes []*open, plan *tierPlan) {
+func (p *planner) serve(r Route, volumes []*openVolume, plan *classPlan) {
 	for _, cause := range []string{"", causeFull} {
 		for _, o := range volumes {
 			if o.usable != nil && p.whyReplace(r.Class, o, plan) == cause {
@@ -118,7 +121,7 @@ func (p *planner) serveFromOrdinary(r Route) {
 
 // primariesFor returns the primaries for the large writes of an entry node without load: one disk on each of the
 // nearest nodes.
-func (p *planner) primariesFor(entry string, plan *tierPlan, byPrimary map[string][]*open) []string {
+func (p *planner) primariesFor(entry string, plan *classPlan, byPrimary map[string][]*openVolume) []string {
 	near := p.nearest(entry, plan)
 	primaries := onePerNode(near)
 	primaries, near = primaries[:min(len(primaries), maxPrimaries)], preferOpen(near, byPrimary)
@@ -130,7 +133,7 @@ func (p *planner) primariesFor(entry string, plan *tierPlan, byPrimary map[strin
 }
 
 // preferOpen moves to the front the disks that are a primary already, so that changing scores open no further volumes.
-func preferOpen(disks []string, byPrimary map[string][]*open) []string {
+func preferOpen(disks []string, byPrimary map[string][]*openVolume) []string {
 	var first, rest []string
 	for _, disk := range disks {
 		if len(byPrimary[disk]) > 0 {
@@ -142,14 +145,14 @@ func preferOpen(disks []string, byPrimary map[string][]*open) []string {
 	return append(first, rest...)
 }
 
-// nearest returns the leaders on the host of an entry node, else those in its datacenter, else all.
-func (p *planner) nearest(node string, plan *tierPlan) []string {
+// nearest returns the best primaries on the host of an entry node, else those in its datacenter, else all.
+func (p *planner) nearest(node string, plan *classPlan) []string {
 	entry := p.byNode[node]
 	if plan == nil || entry == nil {
 		return nil
 	}
 	var byDistance [3][]string
-	for _, disk := range plan.leaders {
+	for _, disk := range plan.bestPrimaries {
 		distance := 2
 		if d := p.byID[disk]; d.Machine() == entry.Machine() {
 			distance = 0
@@ -171,11 +174,12 @@ func (p *planner) nearest(node string, plan *tierPlan) []string {
 }
 
 // createLarge plans a volume for large writes, which replaces the primary's volumes in old, or returns nil.
-func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPlan) *open {
+func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *classPlan) *openVolume {
 	if plan == nil || len(old) == 0 && p.atLimit(t) || !p.mayPick(Lane{t, true}) {
 		return nil
 	}
-	others := slices.DeleteFunc(slices.Clone(p.large[t]), func(o *open) bool { return p.whyReplace(t, o, plan) != "" })
+	others := slices.DeleteFunc(slices.Clone(p.large[t]),
+		func(o *openVolume) bool { return p.whyReplace(t, o, plan) != "" })
 	after := primary
 	for _, o := range old {
 		if o.full {
@@ -186,7 +190,7 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 	if members == nil {
 		return nil
 	}
-	created := &open{replicas: members}
+	created := &openVolume{replicas: members}
 	p.large[t] = append(p.large[t], created)
 	return created
 }
@@ -194,32 +198,32 @@ func (p *planner) createLarge(t Class, primary string, old []*open, plan *tierPl
 // outlasting removes the volumes that are nearly as long as a full one, so that its successor may take their followers.
 // Otherwise only its own followers would be free. The same disks would then share all their volumes, and a repair could
 // read only from those. It removes none if the node has no other primary to take its writes while a follower is busy.
-func outlasting(full *open, others []*open) []*open {
-	sameNode := func(o *open) bool { return messages.NodeOf(o.replicas[0]) == messages.NodeOf(full.replicas[0]) }
+func outlasting(full *openVolume, others []*openVolume) []*openVolume {
+	sameNode := func(o *openVolume) bool { return messages.NodeOf(o.replicas[0]) == messages.NodeOf(full.replicas[0]) }
 	if !slices.ContainsFunc(others, sameNode) {
 		return others
 	}
 	nearlyFull := full.usable.End / 8 * 7
-	return slices.DeleteFunc(others, func(o *open) bool { return o.usable != nil && o.usable.End > nearlyFull })
+	return slices.DeleteFunc(others, func(o *openVolume) bool { return o.usable != nil && o.usable.End > nearlyFull })
 }
 
 // createInTurn plans a volume with followers from inTurn, and returns its members. It returns nil if the volume would
 // not stay, or is premature.
-func (p *planner) createInTurn(l Lane, primary, after string, others []*open, best place) []string {
+func (p *planner) createInTurn(l Lane, primary, after string, others []*openVolume, best place) []string {
 	t := l.Class
 	members, judged := p.pickFrom(p.inTurn(t, primary, after, others), t, primary, true)
-	if len(members) < p.minCopies(t) || p.whyMove(t, members, best) != "" || p.premature(t, members) {
+	if len(members) < p.minCopies(t) || p.whyMove(t, members, best) != "" || p.isPremature(t, members) {
 		return nil
 	}
 	for i, disk := range members { // the decision shows neither the turn nor the score of a spread
-		judged[i].Open, judged[i].Score = p.load[disk], p.in.Ranking[t.Tier][disk].GetStableScore()
+		judged[i].Open, judged[i].Score = p.openCount[disk], p.in.Ranking[t.Tier][disk].GetStableScore()
 	}
 	if t.Scheme.Coded() {
 		members = p.rotateFollowers(members)
 	}
 	p.actions = append(p.actions, Action{
 		Kind: Create, Tier: t.Tier, Scheme: t.Scheme, Large: l.Large, Widest: t.Widest, Archive: t.Archive,
-		SharesHosts: p.in.Owed[t].SharesHosts, Replicas: members, Cause: placement.Decision(judged, p.wanted(t)),
+		SharesHosts: p.in.Owed[t].SharesHosts, Replicas: members, Cause: placement.Decision(judged, p.wantedCopies(t)),
 	})
 	return members
 }
@@ -228,7 +232,7 @@ func (p *planner) createInTurn(l Lane, primary, after string, others []*open, be
 // the primary's node in other volumes, then those that follow their share of all of them, then those on the nodes that
 // follow most. The rest is round-robin from the disk after the given one. Equal disks and links thus receive equal
 // traffic, in whatever order the volumes are created, and also if only one node writes.
-func (p *planner) inTurn(t Class, primary, after string, others []*open) []placement.Disk {
+func (p *planner) inTurn(t Class, primary, after string, others []*openVolume) []placement.Disk {
 	follows, followsNode, byNode := make(map[string]int), make(map[string]int), make(map[string]int)
 	for _, o := range others {
 		for _, disk := range o.replicas[1:] {
@@ -239,11 +243,11 @@ func (p *planner) inTurn(t Class, primary, after string, others []*open) []place
 			}
 		}
 	}
-	n, share, base := len(p.in.Disks), max(1, p.wanted(t)-1), len(others)+1
+	n, share, base := len(p.in.Disks), max(1, p.wantedCopies(t)-1), len(others)+1
 	first := 1 + slices.IndexFunc(p.in.Disks, func(d Disk) bool { return d.ID == after })
 	disks := make([]placement.Disk, n)
 	for i := range disks {
-		disks[i] = p.within(t, p.in.Disks[(first+i)%n].Disk)
+		disks[i] = p.diskFor(t, p.in.Disks[(first+i)%n].Disk)
 		id := disks[i].ID
 		disks[i].Open = ((followsNode[id]*base+follows[id]/share)*base+byNode[messages.NodeOf(id)]/share)*n + i
 	}

@@ -9,41 +9,23 @@ import (
 	"tiercel/messages"
 )
 
-// Class groups the volumes that can take the same writes.
+// Class groups the volumes that can take the same writes. The ordinary volumes of a tier have the class Class{Tier: t}.
 type Class struct {
 	Tier    model.Tier
-	Scheme  model.Scheme
-	Widest  bool // see widest.go
-	Archive bool // see archive.go
+	Scheme  model.Scheme // replicated, or k data and m parity fragments
+	Widest  bool         // for moved records that would survive fewer losses in any other volume; see widest.go
+	Archive bool         // for the archive of the catalog; see archive.go
 }
 
 // OnDemand reports whether the class has volumes only while it has a route.
-func (t Class) OnDemand() bool { return t.Scheme.Coded() || t.Widest || t.Archive }
+func (c Class) OnDemand() bool { return c.Scheme.Coded() || c.Widest || c.Archive }
 
 // Route identifies the large or coded writes that one node sends in one class.
 type Route struct {
 	Class
-	Entry string // empty for the coded writes of compaction; see also HomeRoute
-}
-
-// Action is one step towards a usable set of volumes.
-type Action struct {
-	Kind        Kind
-	Tier        model.Tier // Create, Open, Readmit
-	Scheme      model.Scheme
-	Volume      uint64
-	Generation  uint64   // of the row
-	Start       uint64   // Open: where appends begin
-	Recovered   uint64   // Reopen: intact length of the member
-	Replicas    []string // Open, Seal: all of the row; Create, Readmit: the chosen ones
-	Reachable   []string // Seal: members that have a copy and can be fenced
-	Cause       string   // Seal, Create
-	Large       bool     // Create: for large writes
-	Widest      bool     // Create: as in Class
-	Archive     bool     // Create: as in Class
-	SharesHosts bool     // Create: as in Owed
-	Planned     bool     // Seal: the volume works, so its writes in flight finish first
-	Urgent      bool     // Seal: planned, but its writes in flight are faster if they start again elsewhere
+	// Entry is the node that receives the writes from clients. It is empty for the coded writes of compaction. See also
+	// HomeRoute.
+	Entry string
 }
 
 // Kind says what an Action does.
@@ -51,12 +33,32 @@ type Kind uint8
 
 // The kinds of Action.
 const (
-	Create  Kind = iota // log CreateVolume
-	Open                // tell the members to open it at the row's generation
-	Reopen              // log ReopenVolume: a new generation after a restart
-	Seal                // fence what is there, then log SealVolume
+	Create  Kind = iota // add a volume to the catalog
+	Open                // tell the members to open their files at the volume generation in the row
+	Reopen              // raise the volume generation in the catalog, so that a restarted member can be opened again
+	Seal                // fence the members, so that they take no more writes, and then seal the volume in the catalog
 	Readmit             // make returned workers healthy now, because the tier has too few others
 )
+
+// Action is one step towards a usable set of volumes. The comments name the kinds that use a field.
+type Action struct {
+	Kind        Kind
+	Tier        model.Tier
+	Scheme      model.Scheme
+	Volume      uint64   // Open, Reopen, Seal
+	Generation  uint64   // Open, Reopen, Seal: the volume generation in the row
+	Start       uint64   // Open: the offset at which appends begin
+	Recovered   uint64   // Reopen: the length of the member's intact file, in bytes
+	Replicas    []string // the disks of all members, the primary first; Readmit: the disks of the returned workers
+	Reachable   []string // Seal: the members that have a copy and can be fenced
+	Cause       string   // Seal, Create: the reason, for operators
+	Large       bool     // Create: the volume takes only large writes
+	Widest      bool     // Create: as in Class
+	Archive     bool     // Create: as in Class
+	SharesHosts bool     // Create: as in Owed
+	Planned     bool     // Seal: the volume works, so its writes in flight finish first
+	Urgent      bool     // Seal: it is planned, but its writes in flight are faster if they start again elsewhere
+}
 
 // causeFull is the cause of an ordinary seal, after which writes continue in the next volume.
 const causeFull = "it is full"
@@ -66,18 +68,18 @@ type Usable struct {
 	Volume, Generation uint64
 	Tier               model.Tier
 	Scheme             model.Scheme
-	End                uint64
+	End                uint64   // the length of the primary's file, in bytes
 	Replicas           []string // the first is the primary
-	// ReplacementPending: a volume with more copies is being made to take its place.
+	// ReplacementPending is true if a volume with more copies is being made to take its place.
 	ReplacementPending bool
-	// Reserve: it takes writes only while the others of its tier cannot.
+	// Reserve is true if it takes writes only while the others of its tier cannot.
 	Reserve bool
-	// Deficit is as in placement.Open. Above 0, it takes writes only while the better volumes are busy.
+	// Deficit says how far its disks score below the best ones. Above 0, it takes writes only while the better volumes
+	// are busy.
 	Deficit int
-	// Headroom: clients may write beyond disk.full_used_share, because a disk is out of order and there is no other
-	// place.
+	// Headroom is true if clients may fill its disks beyond the setting disk.full_used_share.
 	Headroom bool
-	// Large: it takes only large writes. All coded volumes are large.
+	// Large is true if it takes only large writes. All coded volumes are large.
 	Large bool
 	// Widest and Archive are as in Class. Such volumes are large, too.
 	Widest, Archive bool
@@ -85,150 +87,188 @@ type Usable struct {
 	Routes []Route
 }
 
-// Disk is a disk that may hold volumes.
+// Disk is a disk that may hold volumes. Its field Reached is false if it did not answer in this round.
 type Disk struct {
 	placement.Disk
-	// Reports has the copies that it reported in this round. Reached is false if it did not answer.
+	// Reports has the copies that it reported in this round, by volume.
 	Reports map[uint64]*messages.VolumeReport
 }
 
-// Input is what Plan looks at.
+// Input is what a plan is made from: the catalog, and one round of reports from the disks.
 type Input struct {
-	Rows  []*messages.VolumeRow // the open ones
+	Rows  []*messages.VolumeRow // the open volumes
 	Disks []Disk
 	// Workers counts the nodes that have not left, including those without a disk.
 	Workers int
-	// SingleHost is as in the cluster row.
+	// SingleHost is true if the cluster has one host, and so keeps copies on separate disks instead of separate hosts.
 	SingleHost bool
-	// Fresh are the volumes whose creation, or whose present generation, this master
-	// logged and for which the disks have not been asked to open a file yet.
+	// Fresh has the volumes that this master has created or reopened in the catalog, and whose members it has not told
+	// to open them yet. For such a volume, a missing file is no sign of a loss.
 	Fresh map[uint64]bool
-	// Opening has the volumes that were being opened during this round of reports. Their reports may be outdated.
+	// Opening has the volumes that were being opened during this round. Their reports may be outdated.
 	Opening map[uint64]bool
 	// PerTier is the least number of volumes that each tier has open.
 	PerTier           int
 	ReplicationFactor int
 	Tiers             []*messages.TierRow
-	Ranking           placement.Ranking // from the placement actor
+	Ranking           placement.Ranking // the scores of the disks, from the placement actor
 	// Single has the tiers whose new volumes the licence limits to one copy.
 	Single map[model.Tier]bool
-	// Pending and PendingLarge are the members of volumes that are being created at this moment.
+	// Pending and PendingLarge have the members of the ordinary and the large volumes that are being created, and so
+	// are not in Rows yet.
 	Pending, PendingLarge map[Class][][]string
-	// Entries are the nodes through which large or coded writes have arrived, as in Route.
+	// Entries has, for each class, the Entry of each route that has had writes.
 	Entries map[Class][]string
 	// Owed has, for each widest class, what the newest move that had to wait for it must survive.
 	Owed map[Class]Owed
-	// Demand has the lanes under load. DemandUnknown is set while a new master cannot tell that a lane has none.
-	Demand        map[Lane]Demand
+	// Demand has the recent write load; a Lane without load may be absent.
+	Demand map[Lane]Demand
+	// DemandUnknown is true while the master is too new to tell that a Lane has no load.
 	DemandUnknown bool
-	// Closing has the causes of the planned seals that were postponed, by volume.
+	// Closing has, by volume, the causes of the planned seals that wait for writes in flight.
 	Closing map[uint64]string
 	// JobNeedsRoom is true while a job NeedsRoom. Volumes then leave the disks that are too full for jobs, if another
 	// place is as safe. Otherwise the job would wait until clients have filled those disks.
 	JobNeedsRoom bool
 }
 
-// NeedsRoom reports whether open volumes should be where a job may write. A rewrite counts as long as it runs, because
-// its wait ends with each page, and the volumes would move back and forth.
+// NeedsRoom reports whether open volumes should be where a job may write. Usually that is while the job waits for
+// space. A rewrite counts as long as it runs, because its wait ends with each page of files, and the volumes would move
+// back and forth.
 func NeedsRoom(j *messages.JobRow) bool {
 	return j.State == messages.JobState_RUNNING && (j.Kind == messages.JobKind_REWRITE || j.Walk.GetAwaitsSpace())
 }
 
-// Short says why a tier has no volume and will get none now.
+// Short has the tiers that have no open volume and too few disks for one, with the reason.
 type Short map[model.Tier]string
 
-// Plan returns the usable volumes, in each tier those for large writes last, and the actions still needed.
-// Applying the actions and planning again converges to no actions.
+// Plan returns the volumes that take writes, and the actions that are still needed. Within each tier, the volumes for
+// large writes come last. Applying the actions and planning again converges to no actions.
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
-	p := planner{
-		in: in, byID: make(map[string]*Disk, len(in.Disks)), load: make(map[string]int),
-		open: pendingOf(in.Pending), short: Short{}, reach: make(map[Class]reach),
-		large: pendingOf(in.PendingLarge), byNode: make(map[string]*Disk), ranking: in.Ranking,
-		picks: make(map[Lane]int),
-	}
-	for i := range in.Disks {
-		d := &in.Disks[i]
-		p.byID[d.ID] = d
-		if d.Reached && d.State < messages.WorkerState_UNREACHABLE {
-			p.byNode[messages.NodeOf(d.ID)] = d
-		}
-	}
+	p := newPlanner(in)
+
+	// First each volume is examined by itself: it takes writes, or must be opened or sealed. Then follow decides which
+	// of the remaining volumes are well placed, and which new ones are needed.
 	for _, row := range in.Rows {
 		if row.State == messages.VolumeState_OPEN && len(row.Members) > 0 {
-			p.row(row)
+			p.examine(row)
 		}
 	}
 	p.follow()
-	failed := slices.ContainsFunc(in.Disks, outOfOrder)
+
+	// If a failure has left a tier only disks that are too full for it, clients may use the space that is usually kept
+	// free. Without a failure, the tier is simply full.
+	someDiskIsDown := slices.ContainsFunc(in.Disks, outOfOrder)
 	for i := range p.usable {
-		p.usable[i].Headroom = failed && p.reach[Class{Tier: p.usable[i].Tier}] > withinClass
+		u := &p.usable[i]
+		u.Headroom = someDiskIsDown && p.fullness[Class{Tier: u.Tier}] > withinClass
 	}
 	return p.usable, p.actions, p.short
 }
 
-// open is a volume that takes writes, or soon will.
-type open struct {
-	replicas []string
-	usable   *Usable // nil: it does not take writes yet
-	full     bool
+// planner is the working state of one call of Plan.
+type planner struct {
+	in     Input
+	byID   map[string]*Disk
+	byNode map[string]*Disk // one disk of each node that is online
+
+	ordinary  map[Class][]*openVolume // the volumes that are not reserved for large writes
+	large     map[Class][]*openVolume
+	openCount map[string]int     // for each disk, the ordinary volumes that stay open on it or are planned
+	fullness  map[Class]fullness // how full the disks of each class may be
+	ranking   placement.Ranking  // in.Ranking, except while volumes for extra load are planned (spread.go)
+	picks     map[Lane]int       // the attempts to place a volume; see mayPick
+
+	// The results.
+	usable  []Usable
+	actions []Action
+	short   Short
 }
 
-func pendingOf(pending map[Class][][]string) map[Class][]*open {
-	out := make(map[Class][]*open)
-	for _, t := range slices.SortedFunc(maps.Keys(pending), compareClasses) {
-		for _, members := range pending[t] {
-			out[t] = append(out[t], &open{replicas: members})
+// openVolume is a volume that takes writes, or soon will. Counting the latter keeps each round from creating another.
+type openVolume struct {
+	replicas []string // the first is the primary
+	usable   *Usable  // nil while the volume is being created or opened
+	full     bool     // only a volume for large writes stays open when it is full
+}
+
+func newPlanner(in Input) *planner {
+	p := &planner{
+		in:        in,
+		byID:      make(map[string]*Disk, len(in.Disks)),
+		byNode:    make(map[string]*Disk),
+		ordinary:  pendingOf(in.Pending),
+		large:     pendingOf(in.PendingLarge),
+		openCount: make(map[string]int),
+		fullness:  make(map[Class]fullness),
+		ranking:   in.Ranking,
+		picks:     make(map[Lane]int),
+		short:     Short{},
+	}
+	for i := range in.Disks {
+		d := &in.Disks[i]
+		p.byID[d.ID] = d
+		if d.Reached && !isDown(d) {
+			p.byNode[messages.NodeOf(d.ID)] = d
+		}
+	}
+	return p
+}
+
+func pendingOf(pending map[Class][][]string) map[Class][]*openVolume {
+	out := make(map[Class][]*openVolume)
+	for _, class := range slices.SortedFunc(maps.Keys(pending), compareClasses) {
+		for _, members := range pending[class] {
+			out[class] = append(out[class], &openVolume{replicas: members})
 		}
 	}
 	return out
 }
 
-type planner struct {
-	in      Input
-	byID    map[string]*Disk
-	byNode  map[string]*Disk  // any disk of each node that is online
-	load    map[string]int    // open volumes that stay, by disk
-	open    map[Class][]*open // the ordinary volumes
-	large   map[Class][]*open // those for large writes
-	usable  []Usable
-	actions []Action
-	short   Short
-	reach   map[Class]reach
-	ranking placement.Ranking // that of the input, or of a spread
-	picks   map[Lane]int      // see mayPick
-}
+// isDown reports whether a disk is unknown (nil), or is unreachable or worse by its state. That is a stronger statement
+// than that it has not answered in this round.
+func isDown(d *Disk) bool { return d == nil || d.State >= messages.WorkerState_UNREACHABLE }
 
-// row judges one open volume.
-func (p *planner) row(row *messages.VolumeRow) {
-	t, into := Class{model.Tier(row.Tier), row.Scheme(), row.Widest, row.Archive}, p.open
+// examine plans what one open volume needs, regardless of the others. If the volume takes writes or soon will, examine
+// adds it to p.ordinary or p.large.
+func (p *planner) examine(row *messages.VolumeRow) {
+	class := Class{Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Widest: row.Widest, Archive: row.Archive}
+	byClass := p.ordinary
 	if row.Large {
-		into = p.large
+		byClass = p.large
 	}
+	keep := func(v *openVolume) { byClass[class] = append(byClass[class], v) }
+
+	// The reports may show the volume half open, which would look like a failure.
 	if p.in.Opening[row.Id] {
-		into[t] = append(into[t], &open{replicas: replicasOf(row)})
+		keep(&openVolume{replicas: replicasOf(row)})
 		return
 	}
-	if u, ok := p.writable(row); ok {
-		switch full := p.byID[u.Replicas[0]].Reports[row.Id].Full; {
-		case p.in.Closing[row.Id] != "":
-			p.seal(&u, p.in.Closing[row.Id])
-		case len(u.Replicas) < p.minCopies(t): // it was made when there were fewer workers
-			p.seal(&u, "it has fewer copies than its tier needs")
-		case full && !row.Large:
-			p.seal(&u, causeFull)
-		default:
-			into[t] = append(into[t], &open{replicas: u.Replicas, usable: &u, full: full})
+
+	u, isWritable := p.writable(row)
+	if !isWritable {
+		action, wait := p.planUnwritable(row)
+		if wait {
+			return // it does not count as open, so that the tier gets another volume meanwhile
 		}
+		if action.Kind == Open || action.Kind == Reopen {
+			keep(&openVolume{replicas: action.Replicas})
+		}
+		p.actions = append(p.actions, action)
 		return
 	}
-	a, wait := p.planUnwritable(row)
-	if wait {
-		return
+
+	full := p.byID[u.Replicas[0]].Reports[row.Id].Full
+	switch {
+	case p.in.Closing[row.Id] != "":
+		p.seal(&u, p.in.Closing[row.Id])
+	case len(u.Replicas) < p.minCopies(class): // for example, it was created when there were fewer workers
+		p.seal(&u, "it has fewer copies than its tier needs")
+	case full && !row.Large: // a volume for large writes serves its routes until its successor is open
+		p.seal(&u, causeFull)
+	default:
+		keep(&openVolume{replicas: u.Replicas, usable: &u, full: full})
 	}
-	if a.Kind == Open || a.Kind == Reopen {
-		into[t] = append(into[t], &open{replicas: a.Replicas})
-	}
-	p.actions = append(p.actions, a)
 }
 
 func replicasOf(row *messages.VolumeRow) (disks []string) {
@@ -238,16 +278,16 @@ func replicasOf(row *messages.VolumeRow) (disks []string) {
 	return disks
 }
 
-// seal ends a volume that takes writes.
+// seal plans the seal of a volume that takes writes.
 func (p *planner) seal(u *Usable, cause string) {
-	p.actions = append(p.actions, sealed(Action{
-		Volume: u.Volume, Generation: u.Generation, Tier: u.Tier, Replicas: u.Replicas, Reachable: u.Replicas,
-		Scheme: u.Scheme, Planned: true,
-	}, cause))
+	p.actions = append(p.actions, Action{
+		Kind: Seal, Cause: cause, Planned: true,
+		Volume: u.Volume, Generation: u.Generation, Tier: u.Tier, Scheme: u.Scheme,
+		Replicas: u.Replicas, Reachable: u.Replicas,
+	})
 }
 
-// writable reports whether every member takes appends. A follower that has not reported in this round is ignored,
-// because the primary watches it, unless it is known to have failed: each of its volumes would cost a write a timeout.
+// writable reports whether every member of a volume takes appends. The Usable is complete only if so.
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	u := Usable{
 		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(), Large: row.Large,
@@ -256,76 +296,106 @@ func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 	for i, m := range row.Members {
 		u.Replicas = append(u.Replicas, m.Disk)
 		d := p.byID[m.Disk]
-		if d == nil || d.State >= messages.WorkerState_UNREACHABLE || i == 0 && !d.Reached {
+		isPrimary := i == 0
+		if isDown(d) || (isPrimary && !d.Reached) {
 			return u, false
 		}
+		// A follower's report may just be late, and the primary stops the volume if the follower really fails. But if
+		// the disk is already known to have failed, waiting for that would cost a write on each volume a timeout.
 		if !d.Reached && d.Suspect == "" && d.Failing == "" {
 			continue
 		}
-		r := d.Reports[row.Id]
-		if r == nil || !r.Writable || r.Damage != "" || r.Generation != row.Generation {
+		report := d.Reports[row.Id]
+		if report == nil || !report.Writable || report.Damage != "" || report.Generation != row.Generation {
 			return u, false
 		}
-		if i == 0 {
-			u.End = r.End
+		if isPrimary {
+			u.End = report.End
 		}
 	}
 	return u, true
 }
 
-// planUnwritable decides about an open volume that is not writable; wait: nothing can be
-// done now.
-func (p *planner) planUnwritable(row *messages.VolumeRow) (a Action, wait bool) {
-	base := Action{
-		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(),
-		Start: row.GenerationStart,
-	}
-	reached, away, failing := 0, 0, false
-	var reports []*messages.VolumeReport
+// memberStates summarizes what a round has found out about the members of a volume. Each member is counted in exactly
+// one of down, answered and silent.
+type memberStates struct {
+	down     int // see isDown
+	answered int // its disk is not down, and has answered in this round, with or without a file of the volume
+	silent   int // its disk has not answered, but is not down yet
+
+	someDiskFailing bool                     // a disk that has answered reports I/O errors or hangs
+	reports         []*messages.VolumeReport // of the members that have a file
+	fenceable       []string                 // the disks whose file is undamaged and of the row's volume generation
+}
+
+func (p *planner) statesOf(row *messages.VolumeRow) (s memberStates) {
 	for _, m := range row.Members {
-		base.Replicas = append(base.Replicas, m.Disk)
 		d := p.byID[m.Disk]
 		switch {
-		case d == nil || d.State >= messages.WorkerState_UNREACHABLE:
-			away++
+		case isDown(d):
+			s.down++
 		case d.Reached:
-			reached++
-			failing = failing || d.Failing != ""
+			s.answered++
+			s.someDiskFailing = s.someDiskFailing || d.Failing != ""
+		default:
+			s.silent++
 		}
+		// A disk that counts as down can have returned and answered. Its copy is then as good as any other.
 		if d == nil || !d.Reached {
 			continue
 		}
-		if r := d.Reports[row.Id]; r != nil {
-			reports = append(reports, r)
-			if r.Damage == "" && r.Generation == row.Generation {
-				base.Reachable = append(base.Reachable, m.Disk)
+		if report := d.Reports[row.Id]; report != nil {
+			s.reports = append(s.reports, report)
+			if report.Damage == "" && report.Generation == row.Generation {
+				s.fenceable = append(s.fenceable, m.Disk)
 			}
 		}
 	}
-	switch {
-	case failing && reached == len(row.Members) && (reached == 1 || len(reports) == 0):
-		return sealed(base, "its disk has failed"), false // it cannot be opened, and repair saves only sealed volumes
-	case p.in.Fresh[row.Id] && len(reports) == 0 && reached == len(row.Members):
-		base.Kind = Open
-		return base, !p.accepts(base.Replicas)
-	case reached < row.Scheme().Data() && reached+away < len(row.Members):
-		return base, true // its holders are only away; they may be back
-	case reached == 0:
-		return sealed(base, "its holders are gone"), false
-	case len(row.Members) == 1:
-		return p.planSingleReplica(row, base, reports)
-	}
-	return sealed(base, causeOf(base, reports, reached)), false
+	return s
 }
 
-func sealed(a Action, cause string) Action {
-	a.Kind, a.Cause = Seal, cause
+// planUnwritable returns the action for an open volume that takes no writes. If wait is true, nothing can be done now,
+// and the action must be ignored.
+func (p *planner) planUnwritable(row *messages.VolumeRow) (_ Action, wait bool) {
+	members := p.statesOf(row)
+	action := Action{
+		Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Scheme: row.Scheme(),
+		Start: row.GenerationStart, Replicas: replicasOf(row), Reachable: members.fenceable,
+	}
+	allAnswered := members.down == 0 && members.silent == 0
+	hasOneMember := len(row.Members) == 1
+	hasNoFiles := len(members.reports) == 0
+
+	switch {
+	case members.someDiskFailing && allAnswered && (hasOneMember || hasNoFiles):
+		// The cases below might try to open this volume again and again, which the disk cannot do. It must be sealed,
+		// because repair saves only sealed volumes.
+		return asSeal(action, "its disk has failed"), false
+	case p.in.Fresh[row.Id] && allAnswered && hasNoFiles:
+		action.Kind = Open
+		return action, !p.haveRoom(action.Replicas)
+	case members.answered < row.Scheme().Data() && members.silent > 0:
+		// A seal needs one replica, or k fragments, to find out where the volume ends. Without them it ends at the last
+		// commit. So wait until the silent members answer or are down.
+		return action, true
+	case members.answered == 0:
+		return asSeal(action, "its holders are gone"), false
+	case hasOneMember:
+		return p.planSingleReplica(row, action, members.reports)
+	}
+	// After a failure, several copies may end at different offsets. They are not reconciled for further writes.
+	return asSeal(action, sealCause(members)), false
+}
+
+func asSeal(a Action, cause string) Action {
+	a.Kind = Seal
+	a.Cause = cause
 	return a
 }
 
-// causeOf names why a volume of several members is sealed.
-func causeOf(a Action, reports []*messages.VolumeReport, reached int) string {
-	for _, r := range reports {
+// sealCause says why a volume of several members takes no writes any more.
+func sealCause(members memberStates) string {
+	for _, r := range members.reports {
 		switch {
 		case r.Damage != "":
 			return r.Damage
@@ -337,55 +407,62 @@ func causeOf(a Action, reports []*messages.VolumeReport, reached int) string {
 			return "it was fenced and the seal was not logged"
 		}
 	}
-	if reached < len(a.Replicas) {
+	if members.down > 0 || members.silent > 0 {
 		return "a member is offline"
 	}
 	return "a member was restarted"
 }
 
-// planSingleReplica decides about a volume whose only member answered.
+// planSingleReplica is planUnwritable for a volume whose only member has answered. action lacks only its kind.
+//
+// Such a volume can take writes again after a restart, but only under a new volume generation. The restart may have
+// lost the end of the file, and a commit in flight could otherwise refer to offsets that new records have taken.
 func (p *planner) planSingleReplica(
-	row *messages.VolumeRow, a Action, reports []*messages.VolumeReport,
-) (Action, bool) {
-	fresh, open, reopen := p.in.Fresh[row.Id], a, a
-	open.Kind, reopen.Kind = Open, Reopen
-	full := !p.accepts(a.Replicas) // a full disk cannot take a new generation; it waits for space
-	if len(reports) == 0 {
-		switch {
-		case fresh:
-			return open, full
-		case row.CommittedEnd == 0:
-			// No file refers to it. It still needs a new generation, because an append in flight carries the old one.
-			return reopen, full
-		}
-		return sealed(a, "the worker has no file for it"), false
+	row *messages.VolumeRow, action Action, reports []*messages.VolumeReport,
+) (_ Action, wait bool) {
+	diskIsFull := !p.haveRoom(action.Replicas) // it can be opened again when there is space
+	reopenAt := func(intactBytes uint64) (Action, bool) {
+		action.Kind = Reopen
+		action.Recovered = intactBytes
+		return action, diskIsFull
 	}
-	switch r := reports[0]; {
-	case r.Damage != "":
-		return sealed(a, r.Damage), false
-	case r.Generation > row.Generation:
-		return sealed(a, "the worker's file is of a generation the catalog does not know"), false
-	case r.Stopped:
-		return sealed(a, "its disk or its actor failed"), false
-	case r.Fenced:
-		return sealed(a, "it was fenced and the seal was not logged"), false
-	case r.Generation < row.Generation && row.CommittedEnd > row.GenerationStart:
-		// The disk is an outdated clone. It lacks this generation's records, whose offsets must not be reused.
-		reopen.Recovered = min(r.End, row.GenerationStart)
-		return reopen, full
-	case r.Generation < row.Generation && r.End >= row.GenerationStart:
-		// The new generation was logged and the disk never opened it, so nothing
-		// was appended in it.
-		return open, full
+
+	if len(reports) == 0 {
+		if row.CommittedEnd == 0 {
+			return reopenAt(0) // nothing is lost, because no commit refers to the volume
+		}
+		// A Reopen would record the content as lost. A seal keeps it in the catalog, in case the file returns.
+		return asSeal(action, "the worker has no file for it"), false
+	}
+
+	report := reports[0]
+	missedReopening := report.Generation < row.Generation
+	switch {
+	case report.Damage != "":
+		return asSeal(action, report.Damage), false
+	case report.Generation > row.Generation:
+		return asSeal(action, "the worker's file is of a generation the catalog does not know"), false
+	case report.Stopped:
+		return asSeal(action, "its disk or its actor failed"), false
+	case report.Fenced:
+		return asSeal(action, "it was fenced and the seal was not logged"), false
+	case missedReopening && row.CommittedEnd > row.GenerationStart:
+		// Records were committed in a generation that this file never had, so the disk is an outdated clone. Whatever
+		// it has beyond the start of that generation is not those records.
+		return reopenAt(min(report.End, row.GenerationStart))
+	case missedReopening && report.End >= row.GenerationStart:
+		// The generation is in the catalog, but the disk never opened it. So it has no records, and can be used.
+		action.Kind = Open
+		return action, diskIsFull
 	default:
-		reopen.Recovered = r.End
-		return reopen, full
+		return reopenAt(report.End)
 	}
 }
 
-func (p *planner) accepts(members []string) bool {
-	for _, disk := range members {
-		if d := p.byID[disk]; d == nil || d.Writable == 0 && d.CompactionRoom == 0 {
+// haveRoom reports whether all these disks can take some content, from clients or at least from compaction.
+func (p *planner) haveRoom(disks []string) bool {
+	for _, disk := range disks {
+		if d := p.byID[disk]; d == nil || (d.Writable == 0 && d.CompactionRoom == 0) {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // spread is the plan for the further volumes of a lane.
 type spread struct {
 	Demand
-	tierPlan
+	classPlan
 	ranking placement.Ranking
 }
 
@@ -22,24 +22,24 @@ type spread struct {
 const tieBreak = 0.01
 
 // spreadOf returns nil if a lane needs no further volumes. plan is that of its best volumes, and may be nil.
-func (p *planner) spreadOf(l Lane, plan *tierPlan) *spread {
+func (p *planner) spreadOf(l Lane, plan *classPlan) *spread {
 	s := &spread{Demand: p.in.Demand[l], ranking: p.in.Ranking}
 	if plan == nil || s.Pressure == Light {
 		return nil
 	}
-	s.best, s.leaders = plan.best, plan.leaders
+	s.best, s.bestPrimaries = plan.best, plan.bestPrimaries
 	if s.Pressure >= Concurrent {
 		p.relax(l.Class, s, func(d *Disk, score *messages.DiskScore) float64 {
 			return score.StableScore - (1-tieBreak)*score.CostPerByte*float64(min(d.Free, d.Total))
 		})
 	}
-	if s.Pressure == Backlogged && 2*len(onePerNode(s.leaders)) < len(p.byNode) {
+	if s.Pressure == Backlogged && 2*len(onePerNode(s.bestPrimaries)) < len(p.byNode) {
 		p.relax(l.Class, s, func(_ *Disk, score *messages.DiskScore) float64 { return tieBreak * score.StableScore })
 	}
 	return s
 }
 
-// relax gives a spread other stable scores, and the best place and leaders that follow from them.
+// relax gives a spread other stable scores, and the best place and best primaries that follow from them.
 func (p *planner) relax(t Class, s *spread, relaxed func(*Disk, *messages.DiskScore) float64) {
 	scores := make(map[string]*messages.DiskScore, len(p.in.Disks))
 	for i := range p.in.Disks {
@@ -52,13 +52,13 @@ func (p *planner) relax(t Class, s *spread, relaxed func(*Disk, *messages.DiskSc
 	}
 	s.ranking = placement.Ranking{t.Tier: scores}
 	defer p.rankBy(s)()
-	members, judged := p.pick(t, "", true)
+	members, judged := p.pickStable(t, "")
 	at := p.placeOf(t, members)
 	if !at.asSafeAs(s.best) { // another first member can lead to a worse place
-		s.best.scores, s.leaders = nil, nil
+		s.best.scores, s.bestPrimaries = nil, nil
 		return
 	}
-	s.best.scores, s.leaders = at.scores, p.leaders(t, members[0], judged)
+	s.best.scores, s.bestPrimaries = at.scores, p.primariesLike(t, members[0], judged)
 }
 
 // rankBy makes the planner use the ranking of a spread until restore is called.
@@ -68,30 +68,30 @@ func (p *planner) rankBy(s *spread) (restore func()) {
 }
 
 // keepSpread takes from plan.move the ordinary volumes that only score too low, one for each primary.
-func (p *planner) keepSpread(t Class, plan *tierPlan) {
+func (p *planner) keepSpread(t Class, plan *classPlan) {
 	s := plan.spread
 	if s == nil {
 		return
 	}
 	defer p.rankBy(s)()
-	common, leads := shared(plan.stay), make(map[string]bool)
-	plan.move = slices.DeleteFunc(plan.move, func(o *open) bool {
+	common, leads := commonDisks(plan.stay), make(map[string]bool)
+	plan.move = slices.DeleteFunc(plan.move, func(o *openVolume) bool {
 		if leads[o.replicas[0]] || p.whyMove(t, o.replicas, s.best) != "" {
 			return false
 		}
-		leads[o.replicas[0]], plan.further = true, append(plan.further, o)
-		plan.reserve = plan.reserve || !overlap(o.replicas, common)
+		leads[o.replicas[0]], plan.forLoad = true, append(plan.forLoad, o)
+		plan.hasReserve = plan.hasReserve || !overlap(o.replicas, common)
 		return true
 	})
 }
 
-// fillSpread creates ordinary volumes until each leader of the spread is a primary, or the demand is met. The nodes
-// take turns, and the disks with the fewest volumes come first.
-func (p *planner) fillSpread(t Class, plan *tierPlan) {
+// fillSpread creates ordinary volumes until each disk in the spread's bestPrimaries has one, or the demand is met. The
+// nodes take turns, and the disks with the fewest volumes come first.
+func (p *planner) fillSpread(t Class, plan *classPlan) {
 	s := plan.spread
 	defer p.rankBy(s)()
-	leaders, led, held := slices.Clone(s.leaders), make(map[string]int), make(map[string]int)
-	volumes, primaries := slices.Concat(plan.stay, plan.further), make(map[string]bool)
+	leaders, led, held := slices.Clone(s.bestPrimaries), make(map[string]int), make(map[string]int)
+	volumes, primaries := slices.Concat(plan.stay, plan.forLoad), make(map[string]bool)
 	count := func(members []string) {
 		primaries[members[0]] = true
 		led[messages.NodeOf(members[0])]++
@@ -109,7 +109,7 @@ func (p *planner) fillSpread(t Class, plan *tierPlan) {
 		})
 		leaders = slices.DeleteFunc(leaders, func(disk string) bool { return disk == lead })
 		if members := p.createInTurn(Lane{Class: t}, lead, lead, volumes, s.best); members != nil {
-			volumes = append(volumes, &open{replicas: members})
+			volumes = append(volumes, &openVolume{replicas: members})
 			count(members)
 		}
 	}
@@ -117,13 +117,13 @@ func (p *planner) fillSpread(t Class, plan *tierPlan) {
 
 // localPrimary returns a disk on the host of an entry node under load, if that host has none of the best disks and
 // these can all be followers. That saves each write a hop. s may be nil.
-func (p *planner) localPrimary(r Route, plan *tierPlan, s *spread, byPrimary map[string][]*open) []string {
+func (p *planner) localPrimary(r Route, plan *classPlan, s *spread, byPrimary map[string][]*openVolume) []string {
 	if s == nil || s.Pressure < Concurrent || !slices.Contains(s.Entries, r.Entry) {
 		return nil
 	}
 	local := func(disk string) bool { return p.byID[disk].Machine() == p.byNode[r.Entry].Machine() }
-	for _, disk := range preferOpen(p.nearest(r.Entry, &s.tierPlan), byPrimary) {
-		if !local(disk) || slices.ContainsFunc(plan.leaders, local) {
+	for _, disk := range preferOpen(p.nearest(r.Entry, &s.classPlan), byPrimary) {
+		if !local(disk) || slices.ContainsFunc(plan.bestPrimaries, local) {
 			break
 		}
 		if slices.Min(plan.best.scores)-p.stableScore(r.Class, p.byID[disk]) < clearlyHigher {
@@ -133,9 +133,10 @@ func (p *planner) localPrimary(r Route, plan *tierPlan, s *spread, byPrimary map
 	return nil
 }
 
-// spreadLarge gives the entry nodes under load a volume on each of the nearest leaders of the spread, which may be nil.
-// A volume in which the best disks follow a lesser primary does not count, because all entry nodes share those disks.
-func (p *planner) spreadLarge(t Class, plan *tierPlan, s *spread, byPrimary map[string][]*open) {
+// spreadLarge gives the entry nodes under load a volume on each of the nearest best primaries of the spread, which may
+// be nil. A volume in which the best disks follow a lesser primary does not count, because all entry nodes share those
+// disks.
+func (p *planner) spreadLarge(t Class, plan *classPlan, s *spread, byPrimary map[string][]*openVolume) {
 	if s == nil {
 		return
 	}
@@ -143,19 +144,20 @@ func (p *planner) spreadLarge(t Class, plan *tierPlan, s *spread, byPrimary map[
 		primary := o.replicas[0]
 		if o.usable != nil && len(o.usable.Routes) > 0 && s.Pressure >= Concurrent &&
 			plan.best.scores[0]-p.stableScore(t, p.byID[primary]) >= clearlyHigher {
-			byPrimary[primary] = slices.DeleteFunc(byPrimary[primary], func(other *open) bool { return other == o })
+			byPrimary[primary] = slices.DeleteFunc(byPrimary[primary],
+				func(other *openVolume) bool { return other == o })
 		}
 	}
 	defer p.rankBy(s)()
 	for _, entry := range s.Entries {
-		primaries := preferOpen(p.nearest(entry, &s.tierPlan), byPrimary)
+		primaries := preferOpen(p.nearest(entry, &s.classPlan), byPrimary)
 		most := min(len(primaries), s.Volumes, maxVolumes/len(p.in.Entries[t]))
-		p.routeTo(Route{t, entry}, primaries[:most], byPrimary, &s.tierPlan)
+		p.routeTo(Route{t, entry}, primaries[:most], byPrimary, &s.classPlan)
 	}
 }
 
-// rate sets the Deficit of a volume that would move to a better place if there were no load.
-func (p *planner) rate(t Class, o *open, plan *tierPlan) {
+// setDeficit sets the Deficit of a volume that would move to a better place if there were no load.
+func (p *planner) setDeficit(t Class, o *openVolume, plan *classPlan) {
 	if o.usable == nil || plan == nil || p.whyMove(t, o.replicas, plan.best) != CauseHigherScore {
 		return
 	}

@@ -18,24 +18,24 @@ const causeNotWider = "the other volumes of its tier survive as much"
 
 // planWidest returns where the volume of a widest class goes, or nil if it would survive no more than the others. It
 // uses full and slow disks only as far as that gains something.
-func (p *planner) planWidest(t Class) *tierPlan {
+func (p *planner) planWidest(t Class) *classPlan {
 	usual := Class{Tier: t.Tier, Scheme: t.Scheme}
-	members, _, _ := p.best(usual)
+	members, _, _ := p.bestMembers(usual)
 	at := p.placeOf(usual, members)
 	if p.whyNotCoded(usual, at) != "" {
 		at.survives = durability.Unavailable
 	}
 	at.owes = !at.survives.Keeps(p.in.Owed[t].Survives)
-	var plan *tierPlan
+	var plan *classPlan
 	least := withinClass
 	for r := withinClass; r <= ontoSlowDisks; r++ {
-		p.reach[t] = r
-		members, _ = p.pick(t, "", true)
+		p.fullness[t] = r
+		members, _ = p.pickStable(t, "")
 		wider := p.placeOf(t, members)
 		if len(members) >= p.minCopies(t) && wider.widerThan(at) {
-			at, least, plan = wider, r, &tierPlan{best: wider, leaders: members[:1]}
+			at, least, plan = wider, r, &classPlan{best: wider, bestPrimaries: members[:1]}
 		}
 	}
-	p.reach[t] = least
+	p.fullness[t] = least
 	return plan
 }
