@@ -15,71 +15,78 @@ import (
 
 // Disk is a disk that may hold copies, as the master knows it at this moment.
 type Disk struct {
-	ID      string
-	State   messages.WorkerState
-	Suspect string // why it gets no new data for now, or ""
-	Slow    string // why it or its link is slow, or ""; a slow disk is the last resort
-	Failing string // its error, or ""
-	Busy    string // from Traffic.WhyBusy; it concerns a write, and not the members of a new volume
-	// KeepsCoding: it is slow, but coded writes that wait for it are still faster than replicas.
-	KeepsCoding bool
-	// SlowLink: Slow is about the link.
-	SlowLink bool
-	// Watermark explains that the disk is too full for new volumes; otherwise it is empty.
-	Watermark string
-	// KeptForClients: the copy of a job would exceed JobRoom.
-	KeptForClients bool
-	// ReadOnlyShare is the configured used share at which it stops taking writes; 0: none.
-	ReadOnlyShare float64
-	Reached       bool // it answered the newest round of reports
-	// Draining: it is being emptied on request.
-	Draining bool
-	// Maintenance: its host may be stopped at any moment.
-	Maintenance bool
-	// Writable is the space for new content above the reserve, in bytes; Known is false while it has not reported its
-	// disk.
-	Known       bool
-	Writable    uint64
-	Free, Total uint64 // bytes of the disk
-	// Low means that there is no room for another volume, and open volumes should move.
-	Low bool
-	// Crowded has the tiers whose space class has no room for another volume, and Tight those with less than Plenty.
-	Crowded, Tight [len(model.Tiers) + 1]bool
-	// CrowdedForJobs is true if JobRoom is too small for another volume.
-	CrowdedForJobs bool
-	// CompactionRoom is what compaction may write, which includes a part of the reserve.
-	CompactionRoom uint64
-	DiskType       string // nvme, ssd, hdd; empty: not known
-	DC             string // labels; empty: none
-	Rack           string
-	Host           string
-	IOLoad         float64 // 0..1; negative: not known
-	Latency        time.Duration
-	HasLatency     bool
-	// Open counts its open volumes. It stands in for load that no report shows yet.
-	Open int
-	// Planned is how many bytes the current plan adds to it; negative if the plan frees more.
-	Planned float64
+	ID       string
+	DiskType string // nvme, ssd or hdd; empty if unknown
+
+	// Where it is. DC, Rack and Host are labels from the operator, and may be empty.
+	DC     string
+	Rack   string
+	Host   string
+	Group  Group  // set by AssignGroups, from Joined and Path
+	Joined uint64 // the log index at which its worker joined
+	Path   string
+
+	// Whether it works and stays.
+	State       messages.WorkerState
+	Reached     bool   // it has answered the newest round of reports
+	Known       bool   // there is a report of its space; otherwise all sizes below are 0
+	Failing     string // the error that the disk reports, or ""
+	Suspect     string // why it gets no new data for now, such as a failed write to it, or ""
+	Draining    bool   // it is being emptied on request
+	Maintenance bool   // its host may be stopped at any moment
 	// CutFrom has the nodes with which its node cannot exchange messages. It is set only for open volumes.
 	CutFrom []string
-	// Group is set by AssignGroups, from the log index at which its worker joined and from its path.
-	Group  Group
-	Joined uint64
-	Path   string
+
+	// Its space, in bytes. The reserve is the part of a disk that content leaves free for metadata and compaction.
+	Free, Total    uint64
+	Writable       uint64  // the free space above the reserve that is not granted to writes yet
+	CompactionRoom uint64  // what compaction may write, which includes a part of the reserve
+	Planned        float64 // what the current plan adds; negative if the plan frees more than it adds
+
+	// The limits that it has reached.
+	Low           bool    // it has no room for another volume, so its open volumes should move
+	Watermark     string  // says that its used share has reached the setting disk.full_used_share, or is ""
+	ReadOnlyShare float64 // the configured used share at which it stops taking writes; 0 if there is none
+	// Crowded is true for each tier that may not write another volume to the disk, and Tight for each that may write
+	// less than Plenty. The index is the tier, which starts at 1.
+	Crowded, Tight [len(model.Tiers) + 1]bool
+	// Jobs such as a rebalance must leave some space for clients; see JobRoom. CrowdedForJobs is true if they have no
+	// room for another volume, and KeptForClients if they have none for the copy that is being placed.
+	CrowdedForJobs bool
+	KeptForClients bool
+
+	// Its speed and load.
+	Slow        string  // why it or its host's link is much slower than the others, or ""
+	SlowLink    bool    // Slow is about the link
+	KeepsCoding bool    // it is slow, but erasure-coded writes that wait for it are still faster than replicated ones
+	Busy        string  // from Traffic.WhyBusy; it steers single writes, and only Explain uses it here
+	IOLoad      float64 // from 0 to 1; negative if unknown
+	Latency     time.Duration
+	HasLatency  bool
+	Open        int // the number of its open volumes, which stands in for load that no report shows yet
 }
 
-// Terms are the parts of a score, each 0..1, before they are weighted.
+// Machine identifies the host of a disk. A node without a host label counts as a separate host.
+func (d *Disk) Machine() string {
+	if d.Host == "" {
+		return messages.NodeOf(d.ID)
+	}
+	return d.Host
+}
+
+// Terms are the parts of a score before they are weighted. Each is between 0 and 1, and higher is better: more free
+// space, a type of disk that suits the tier, less I/O load, and less latency.
 type Terms struct{ Free, Disk, Load, Latency float64 }
 
-// Evaluation is the result of one choice for one disk.
+// Evaluation says how one disk fared in a choice. Operators see it in `tiercel inspect explain`.
 type Evaluation struct {
 	ID      string
 	Terms   Terms
-	Score   float64 // weighted sum of the terms
-	Open    int
-	Refusal Refusal // why it cannot be chosen; empty: it can
-	Detail  string  // of the refusal
-	Chosen  int     // its place in the choice, from 1; 0: not chosen
+	Score   float64 // the weighted sum of the terms
+	Open    int     // as in Disk
+	Refusal Refusal // why it cannot be chosen; empty if it is eligible
+	Detail  string  // explains the refusal, or why an eligible disk lost against one with a lower score
+	Chosen  int     // its position among the members, from 1; 0 if it was not chosen
 }
 
 // Refusal names the filter that kept a disk out.
@@ -103,15 +110,14 @@ const (
 	SameHost       Refusal = "same_host"
 )
 
-const (
-	// SimilarScore is the largest score difference that counts as a tie. In a tie, the disk with the fewest open
-	// volumes is chosen. It lies between the differences inside a class of disks and those between classes, so an SSD
-	// is still preferred to a hard disk.
-	SimilarScore = 0.05
-)
+// SimilarScore is the largest score difference that counts as a tie. In a tie, the disk with the fewest open volumes is
+// chosen. The value is above the usual differences between disks of one type, and below those between types, so an SSD
+// is still preferred to a hard disk.
+const SimilarScore = 0.05
 
-// refuse applies the filters that do not depend on the other chosen disks.
-func refuse(d *Disk, bytes uint64) (Refusal, string) {
+// refuse returns the first filter that keeps a disk from taking a copy of this many bytes, and an explanation. It
+// applies only the filters that do not depend on the other members. Both results are empty if the disk passes.
+func refuse(d *Disk, bytes uint64) (_ Refusal, detail string) {
 	switch {
 	case d.State != messages.WorkerState_HEALTHY:
 		return NotHealthy, "it is " + messages.StateName(d.State)
@@ -119,7 +125,7 @@ func refuse(d *Disk, bytes uint64) (Refusal, string) {
 		return Drained, "it is being drained"
 	case !d.Reached || !d.Known:
 		return Unreached, "it has not reported to this master"
-	case d.Failing != "":
+	case d.Failing != "": // before the filters for space, because a failing disk also looks full
 		return FailingDisk, d.Failing
 	case d.Suspect != "":
 		return Suspected, d.Suspect
@@ -133,7 +139,10 @@ func refuse(d *Disk, bytes uint64) (Refusal, string) {
 		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", d.Writable, bytes)
 	case d.KeptForClients:
 		return KeptForClients, "its remaining space is kept for clients"
-	case d.Maintenance: // the last three, because Pick may lift them
+
+	// Pick may waive the remaining refusals, and does not check the disk again. So they must come last, in the reverse
+	// of the order in which it waives them. Otherwise one of them could hide a more serious refusal.
+	case d.Maintenance:
 		return InMaintenance, "its host is in maintenance"
 	case d.SlowLink:
 		return SlowLink, d.Slow
@@ -143,53 +152,67 @@ func refuse(d *Disk, bytes uint64) (Refusal, string) {
 	return "", ""
 }
 
-// Request is one choice.
+// Request describes the members that Pick should choose.
 type Request struct {
 	Tier   model.Tier
-	Bytes  uint64 // that must fit now
-	Copies int    // wanted
-	// Least is the number of copies for which hosts in maintenance are used if there are no others.
+	Bytes  uint64 // the space that each member needs now
+	Copies int    // the number of members to choose, in addition to Existing
+	// Least is the number of members that the caller cannot do without. Hosts in maintenance are used only to reach it.
 	Least int
 	// Stable chooses by the stable scores, which ignore load and latency.
 	Stable bool
-	// First must be the first member, whatever its score; empty: the best disk is.
+	// First, if not empty, must be the first member, whatever its score. If it is refused, no member is chosen.
 	First string
-	// Existing are disks that hold a copy already and keep it.
+	// Existing are disks that hold a copy already and keep it. The new members are spread away from them.
 	Existing []string
-	// Goal says how to spread the members. See GoalFor.
+	// Goal says how to spread the members over hosts, racks and datacenters. See GoalFor.
 	Goal durability.Goal
 }
 
-// Pick judges every disk and chooses members, the best first. There may be fewer than were asked for; the caller
-// checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower id, so
-// the same input gives the same choice.
-func Pick(req Request, disks []Disk, by Ranking) (members []string, judged []Evaluation) {
-	byID, judged := evaluate(req, disks, by)
-	members = choose(req, nil, judged, byID)
-	for _, slow := range []Refusal{SlowDisk, SlowLink} {
+// Pick chooses the members of a volume, the best first. In a new volume, the first one is the primary. There may be
+// fewer than were asked for, so the caller must check its minimum.
+//
+// evaluations has all disks that have not left the cluster: the members in their order, then the other eligible disks,
+// then the refused ones. Ties go to the lower id, so the same input gives the same choice.
+func Pick(req Request, disks []Disk, by Ranking) (members []string, evaluations []Evaluation) {
+	byID, evaluations := evaluate(req, disks, by)
+	members = choose(req, nil, evaluations, byID)
+
+	// Slow disks are the first fallback, and disks behind a slow link the second.
+	for _, slowness := range []Refusal{SlowDisk, SlowLink} {
+		// A slow copy is better than a missing one. The members so far stay, so a slow disk never displaces a fast one.
 		if len(members) < req.Copies {
-			lift(judged, slow) // a slow copy is better than none
-			members = choose(req, members, judged, byID)
+			waive(evaluations, slowness)
+			members = choose(req, members, evaluations, byID)
 		}
-		if cut := cutFollowers(members, byID); cut > 0 { // and better than one that the primary cannot reach
-			lifted := slices.Clone(judged)
-			lift(lifted, SlowDisk)
-			lift(lifted, slow)
-			if others := choose(req, nil, lifted, byID); cutFollowers(others, byID) < cut {
-				members, judged = others, lifted
+
+		// A slow copy is also better than one that the primary cannot reach. That member must be replaced, so the
+		// choice starts over, on a copy of the evaluations in case it is no better.
+		if unreachable := cutFollowers(members, byID); unreachable > 0 {
+			withSlow := slices.Clone(evaluations)
+			waive(withSlow, SlowDisk) // in the second pass, the first one may have discarded its waiver
+			waive(withSlow, slowness)
+			alternative := choose(req, nil, withSlow, byID)
+			if cutFollowers(alternative, byID) < unreachable {
+				members = alternative
+				evaluations = withSlow
 			}
 		}
 	}
-	if req.Copies = min(req.Copies, req.Least); len(members) < req.Copies {
-		lift(judged, InMaintenance)
-		members = choose(req, members, judged, byID)
+
+	// A host in maintenance may stop at any moment. It is the last fallback, and only for the indispensable members.
+	req.Copies = min(req.Copies, req.Least)
+	if len(members) < req.Copies {
+		waive(evaluations, InMaintenance)
+		members = choose(req, members, evaluations, byID)
 	}
-	return members, mark(req, judged, members, byID,
-		"another rack or datacenter comes first, then the same group of disks, "+
-			"and among similar scores the disk with fewer open volumes")
+
+	const whyPassedOver = "another rack or datacenter comes first, then the same group of disks, " +
+		"and among similar scores the disk with fewer open volumes"
+	return members, recordChoice(req, evaluations, members, byID, whyPassedOver)
 }
 
-// cutFollowers returns how many members the first one cannot reach.
+// cutFollowers returns how many members the first one, the primary, cannot reach over the network.
 func cutFollowers(members []string, byID map[string]*Disk) (n int) {
 	for _, disk := range members {
 		if byID[disk].IsCutFrom(members[0]) {
@@ -199,104 +222,117 @@ func cutFollowers(members []string, byID map[string]*Disk) (n int) {
 	return n
 }
 
-// lift lets the disks with this refusal be chosen.
-func lift(judged []Evaluation, refusal Refusal) {
-	for i := range judged {
-		if judged[i].Refusal == refusal {
-			judged[i].Refusal, judged[i].Detail = "", ""
+// waive makes the disks with this refusal eligible.
+func waive(evaluations []Evaluation, refusal Refusal) {
+	for i := range evaluations {
+		if e := &evaluations[i]; e.Refusal == refusal {
+			e.clearRefusal()
 		}
 	}
 }
 
-// Explain judges every disk for a write that goes to an open volume on members. Volumes
-// stay where they are for small differences, so others may score higher.
+func (e *Evaluation) clearRefusal() {
+	e.Refusal = ""
+	e.Detail = ""
+}
+
+// Explain evaluates all disks for a write that goes to an existing open volume on members. The result is ordered like
+// that of Pick. Other disks may score higher than the members, because volumes do not move for small differences.
 func Explain(req Request, members []string, disks []Disk, by Ranking) []Evaluation {
-	byID, judged := evaluate(req, disks, by)
-	for i := range judged {
-		if j := &judged[i]; j.Refusal == "" && byID[j.ID].Busy != "" {
-			j.Refusal, j.Detail = Busy, byID[j.ID].Busy
+	byID, evaluations := evaluate(req, disks, by)
+	for i := range evaluations {
+		if e := &evaluations[i]; e.Refusal == "" && byID[e.ID].Busy != "" {
+			e.Refusal = Busy
+			e.Detail = byID[e.ID].Busy
 		}
 	}
-	return mark(req, judged, members, byID,
-		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
+	const whyPassedOver = "open volumes stay where they are for a momentary load or latency, " +
+		"or a small difference in free space"
+	return recordChoice(req, evaluations, members, byID, whyPassedOver)
 }
 
-// evaluate lists the disks with their scores, the best first, and applies refuse to each.
-func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, judged []Evaluation) {
-	byID, judged = make(map[string]*Disk, len(disks)), make([]Evaluation, 0, len(disks))
+// evaluate returns the score and the refusal of each disk that has not left the cluster, the highest score first.
+func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, evaluations []Evaluation) {
+	byID = make(map[string]*Disk, len(disks))
+	evaluations = make([]Evaluation, 0, len(disks))
 	for i := range disks {
 		d := &disks[i]
 		if d.State == messages.WorkerState_LEFT {
-			continue // not even listed as refused
+			continue
 		}
 		byID[d.ID] = d
-		s := by[req.Tier][d.ID] // nil for a disk that has not reported, which is refused
-		j := Evaluation{
-			ID: d.ID, Open: d.Open, Score: s.GetScore() - d.Planned*s.GetCostPerByte(),
-			Terms: Terms{s.GetFree(), s.GetDiskType(), s.GetLoad(), s.GetLatency()},
+
+		// The ranking comes from the disks' reports, which lack the copies that the current plan adds. Without the
+		// correction, all of them would go to the disk that was the best at the start of the plan.
+		ranked := by[req.Tier][d.ID] // nil for a disk that has not reported, which is refused
+		e := Evaluation{
+			ID: d.ID, Open: d.Open, Score: ranked.GetScore() - d.Planned*ranked.GetCostPerByte(),
+			Terms: Terms{ranked.GetFree(), ranked.GetDiskType(), ranked.GetLoad(), ranked.GetLatency()},
 		}
 		if d.Total > 0 {
-			j.Terms.Free -= d.Planned / float64(d.Total)
+			e.Terms.Free -= d.Planned / float64(d.Total)
 		}
 		if req.Stable {
-			j.Score, j.Terms.Load, j.Terms.Latency = s.GetStableScore(), unknown, unknown
+			e.Score = ranked.GetStableScore()
+			e.Terms.Load = unknown
+			e.Terms.Latency = unknown
 		}
-		j.Refusal, j.Detail = refuse(d, req.Bytes)
-		judged = append(judged, j)
+		e.Refusal, e.Detail = refuse(d, req.Bytes)
+		evaluations = append(evaluations, e)
 	}
-	slices.SortFunc(judged, order)
-	return byID, judged
+	slices.SortFunc(evaluations, highestScoreFirst)
+	return byID, evaluations
 }
 
-// mark records which disks were chosen, which share a host with them, and why higher scores were passed over.
-func mark(
-	req Request, judged []Evaluation, members []string, byID map[string]*Disk, passedOver string,
+// recordChoice completes and sorts the evaluations once the members are known. whyPassedOver becomes the Detail of the
+// eligible disks that score higher than a member.
+func recordChoice(
+	req Request, evaluations []Evaluation, members []string, byID map[string]*Disk, whyPassedOver string,
 ) []Evaluation {
-	lowest, placed := math.Inf(1), Locations(lookUp(byID, req.Existing, members))
-	for _, j := range judged {
-		if slices.Contains(members, j.ID) {
-			lowest = min(lowest, j.Score)
+	occupied := Locations(lookUp(byID, req.Existing, members))
+	lowestChosen := math.Inf(1)
+	for _, e := range evaluations {
+		if slices.Contains(members, e.ID) {
+			lowestChosen = min(lowestChosen, e.Score)
 		}
 	}
-	for i := range judged {
-		j := &judged[i]
+
+	for i := range evaluations {
+		e := &evaluations[i]
 		switch {
-		case slices.Contains(members, j.ID):
-			j.Chosen, j.Refusal, j.Detail = slices.Index(members, j.ID)+1, "", ""
-		case j.Refusal == "" && req.Goal.Crowding(byID[j.ID].Location(), placed) == durability.Forbidden:
-			j.Refusal, j.Detail = SameHost, "another copy is on its host "+byID[j.ID].Host
-		case j.Refusal == "" && j.Score > lowest:
-			j.Detail = passedOver
+		case slices.Contains(members, e.ID):
+			e.Chosen = slices.Index(members, e.ID) + 1
+			e.clearRefusal() // a member of an existing volume takes the write even if a new volume would avoid it
+		case e.Refusal != "":
+		case req.Goal.Crowding(byID[e.ID].Location(), occupied) == durability.Forbidden:
+			e.Refusal = SameHost
+			e.Detail = "another copy is on its host " + byID[e.ID].Host
+		case e.Score > lowestChosen:
+			e.Detail = whyPassedOver
 		}
 	}
-	slices.SortFunc(judged, func(a, b Evaluation) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), order(a, b))
+
+	slices.SortFunc(evaluations, func(a, b Evaluation) int {
+		return cmp.Or(cmp.Compare(outcomeRank(a), outcomeRank(b)), highestScoreFirst(a, b))
 	})
-	return judged
+	return evaluations
 }
 
-func order(a, b Evaluation) int {
+func highestScoreFirst(a, b Evaluation) int {
 	if a.Score != b.Score {
 		return cmp.Compare(b.Score, a.Score)
 	}
 	return strings.Compare(a.ID, b.ID)
 }
 
-// rank groups judgements: chosen in their order, then eligible, then refused.
-func rank(j Evaluation) int {
+// outcomeRank is lowest for the members, in their order, then for the other eligible disks, and then for refused ones.
+func outcomeRank(e Evaluation) int {
+	const eligible, refused = 1 << 20, 1 << 21 // above any position of a member
 	switch {
-	case j.Chosen > 0:
-		return j.Chosen
-	case j.Refusal == "":
-		return 1 << 20
+	case e.Chosen > 0:
+		return e.Chosen
+	case e.Refusal == "":
+		return eligible
 	}
-	return 1 << 21
-}
-
-// Machine identifies the host of a disk. A node without a host label counts as a separate host.
-func (d *Disk) Machine() string {
-	if d.Host == "" {
-		return messages.NodeOf(d.ID)
-	}
-	return d.Host
+	return refused
 }

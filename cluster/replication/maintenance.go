@@ -41,7 +41,8 @@ func lastCopyReason(disk string) reason {
 // awaitExcused adds a blocker to a job that cannot give up a copy of a volume until an excused copy is back.
 func (p *planner) awaitExcused(v *volume, key JobKey) {
 	if len(v.excused) > 0 && p.domainsOf(v, v.good) < v.wanted {
-		p.addBlocker(key, fmt.Sprintf("it ends when worker %s is back from maintenance", messages.NodeOf(v.excused[0].Disk)))
+		p.addBlocker(key,
+			fmt.Sprintf("it ends when worker %s is back from maintenance", messages.NodeOf(v.excused[0].Disk)))
 	}
 }
 

@@ -129,7 +129,8 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 	}
 	var start maintenanceStart
 	if m.DurationMs != 0 && r.cluster().MaintenanceOf(host.ID) == nil {
-		if ctx.Now().Before(r.startingMaintenance.deadline) && r.cluster().MaintenanceOf(r.startingMaintenance.host) == nil {
+		other := r.startingMaintenance
+		if ctx.Now().Before(other.deadline) && r.cluster().MaintenanceOf(other.host) == nil {
 			retry := func(ctx *runtime.Context) { r.onChangeMaintenance(ctx, to, m) }
 			r.operatorRequests = append(r.operatorRequests, retry)
 			return
