@@ -46,23 +46,23 @@ type Keeper struct {
 	cfg  Config
 	host Host
 
-	round  *round          // in progress; nil: none
-	number uint64          // of the newest round
-	again  bool            // another round is wanted after this one
-	short  bool            // a tier had too few workers in the last round
-	fresh  map[uint64]bool // volumes that may have no file yet on their members
+	round        *round          // in progress; nil: none
+	number       uint64          // of the newest round
+	anotherRound bool            // another round is wanted after this one
+	short        bool            // a tier had too few workers in the last round
+	fresh        map[uint64]bool // volumes that may have no file yet on their members
 
 	contacts map[string]*contact // by disk
 	doubts   map[string]string   // by node: a disk that has failed since the node was last heard
 	askedAt  [16]time.Time       // when the newest rounds requested their reports, by number modulo the length
 
 	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionTimeout.
-	creating map[model.Tier]map[uint64]*creation
-	steps    map[uint64]*step
-	finished map[uint64]ended     // steps that ended during the current round, by volume
-	last     *round               // the newest one that has ended
-	dueSince map[uint64]time.Time // since when an open volume has been worth compacting
-	sealed   []uint64             // the volumes that were sealed last
+	creating  map[model.Tier]map[uint64]*creation
+	steps     map[uint64]*step
+	finished  map[uint64]ended     // steps that ended during the current round, by volume
+	lastRound *round               // the newest one that has ended
+	dueSince  map[uint64]time.Time // since when an open volume has been worth compacting
+	sealed    []uint64             // the volumes that were sealed last
 	// replicaGens has the replica generations of the members of open volumes, as of the newest round.
 	replicaGens map[replicaKey]uint64
 

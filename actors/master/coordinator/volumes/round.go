@@ -58,8 +58,8 @@ func (k *Keeper) suspect(ctx *runtime.Context, disk, by, reason string) {
 
 // Reconcile starts a round. If one is in progress, another follows it.
 func (k *Keeper) Reconcile(ctx *runtime.Context) {
-	if k.round != nil && (len(k.round.expected) > 0 || k.underWay(ctx, k.round.since)) {
-		k.again = true
+	if k.round != nil && (len(k.round.expected) > 0 || k.withinTimeout(ctx, k.round.since)) {
+		k.anotherRound = true
 		return
 	}
 	k.number++
@@ -69,7 +69,8 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 		messages.StatusLookup(k.number, &messages.ClusterStatus{}))
 }
 
-func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
+// withinTimeout reports whether an action that last made progress at since may still get its reply.
+func (k *Keeper) withinTimeout(ctx *runtime.Context, since time.Time) bool {
 	return !since.IsZero() && ctx.Now().Sub(since) < actionTimeout.Get(ctx)
 }
 
@@ -214,9 +215,9 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 		JobNeedsRoom: slices.ContainsFunc(r.status.GetJobs(), rules.NeedsRoom), Owed: k.owed,
 		SingleHost: k.Cluster.GetSingleHost(),
 	})
-	before := k.last
+	before := k.lastRound
 	k.short = len(short) > 0
-	k.last, k.Newest = r, r.collected
+	k.lastRound, k.Newest = r, r.collected
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })
 	k.host.SetUsable(usable, short)
 	for i := range actions {
@@ -226,8 +227,8 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 	k.sealIdle(ctx, r, usable)
 	k.reportLag(ctx, r)
 	k.host.RoundEnded(ctx)
-	if k.again {
-		k.again = false
+	if k.anotherRound {
+		k.anotherRound = false
 		k.Reconcile(ctx)
 	}
 }
@@ -236,7 +237,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 func (k *Keeper) opening(ctx *runtime.Context, r *round) map[uint64]bool {
 	out := make(map[uint64]bool)
 	for volume, step := range k.steps {
-		if step.action.Kind != rules.Seal && k.underWay(ctx, step.since) {
+		if step.action.Kind != rules.Seal && k.withinTimeout(ctx, step.since) {
 			out[volume] = true
 		}
 	}
@@ -269,7 +270,7 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 		for _, number := range slices.Sorted(maps.Keys(creating)) {
 			v := creating[number]
 			seen := slices.ContainsFunc(r.rows, func(row *messages.VolumeRow) bool { return row.Id == v.volume })
-			if v.volume != 0 && (seen || v.round != r.number) || !k.underWay(ctx, v.since) {
+			if v.volume != 0 && (seen || v.round != r.number) || !k.withinTimeout(ctx, v.since) {
 				delete(creating, number)
 				continue
 			}

@@ -65,7 +65,7 @@ func TestKeeper_EndsIdleCodedRoutesAndThenSealsTheirVolumes(t *testing.T) {
 	replicated := rules.Route{Class: rules.Class{Tier: model.TierImportant}, Entry: "a"}
 	coded := rules.Route{Class: rules.Class{Tier: model.TierImportant, Scheme: model.SchemeOf(2, 1)}, Entry: "a"}
 	rig, k := mastertest.New(t, 1), New(Config{}, workers.NewView(), passiveHost{})
-	k.number, k.last = 1, &round{
+	k.number, k.lastRound = 1, &round{
 		rows:    []*messages.VolumeRow{{Id: 7, Members: []*messages.VolumeMember{{Disk: "a"}}}},
 		reports: map[string]map[uint64]*messages.VolumeReport{"a": {7: {}}},
 	}
@@ -80,7 +80,7 @@ func TestKeeper_EndsIdleCodedRoutesAndThenSealsTheirVolumes(t *testing.T) {
 		if entries[coded.Class] != nil {
 			u.Routes = []rules.Route{coded}
 		}
-		k.sealIdle(ctx, k.last, []rules.Usable{u})
+		k.sealIdle(ctx, k.lastRound, []rules.Usable{u})
 		classes, seals = append(classes, len(entries)), append(seals, len(k.steps))
 		ctx.After(3*time.Minute, roundDue{})
 	})

@@ -52,11 +52,11 @@ func (k *Keeper) onVolumesInUse(ctx *runtime.Context, m *messages.VolumesInUse) 
 func (k *Keeper) postpone(a *rules.Action) bool {
 	_, busy := k.uses[a.Volume]
 	for _, disk := range a.Replicas[1:] {
-		r := k.last.reports[disk][a.Volume]
-		busy = busy || r != nil && r.End != k.last.reports[a.Replicas[0]][a.Volume].GetEnd()
+		r := k.lastRound.reports[disk][a.Volume]
+		busy = busy || r != nil && r.End != k.lastRound.reports[a.Replicas[0]][a.Volume].GetEnd()
 	}
 	if busy && k.closing[a.Volume] == "" {
-		k.closing[a.Volume], k.again = a.Cause, true // the next round creates its successor, if it has none yet
+		k.closing[a.Volume], k.anotherRound = a.Cause, true // the next round creates its successor, if it has none yet
 		k.host.Withdraw(a.Volume)
 	}
 	return busy
