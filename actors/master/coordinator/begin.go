@@ -146,12 +146,12 @@ func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 }
 
 func (c *Coordinator) requestUsage(ctx *runtime.Context, usage *messages.QuotaStand) (number uint64) {
-	c.next++
+	c.lastRequest++
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
-		Header: &messages.Header{Request: c.next},
+		Header: &messages.Header{Request: c.lastRequest},
 		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: usage}}},
 	})
-	return c.next
+	return c.lastRequest
 }
 
 // onQuotaUsage handles an answer of the catalog.

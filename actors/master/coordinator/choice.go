@@ -61,7 +61,7 @@ func (c *Coordinator) choose(
 // weigh updates how busy the disks and links of volumes would be with a write.
 func (c *Coordinator) weigh(open []placement.Open, item *messages.BeginItem) {
 	for i := range open {
-		g := c.grants[open[i].Volume]
+		g := c.usableByID[open[i].Volume]
 		open[i].Excess = c.volumes.Traffic.Excess(item.LargeFrom, g.replicas, int64(g.scheme.MemberBytes(item.Bytes)))
 	}
 }
@@ -78,7 +78,7 @@ func (c *Coordinator) avoid(open []placement.Open, troubled []uint64) []uint64 {
 			continue
 		}
 		for _, o := range open {
-			if c.grants[o.Volume].primaryNode() == c.grants[bad.Volume].primaryNode() {
+			if c.usableByID[o.Volume].primaryNode() == c.usableByID[bad.Volume].primaryNode() {
 				out = append(out, o.Volume)
 			}
 		}
@@ -97,14 +97,14 @@ const (
 // awaitCopies reports whether a critical write should wait, because a volume with more copies will soon replace this
 // one.
 func (c *Coordinator) awaitCopies(now time.Time, volume uint64) bool {
-	copies := len(c.grants[volume].replicas)
+	copies := len(c.usableByID[volume].replicas)
 	mayGrow := len(c.joined) > 0 &&
 		copies < tier.Wanted(c.Cluster.GetTiers(), model.TierCritical, int(c.Cluster.GetReplicationFactor()))
-	if !mayGrow && !c.grants[volume].replacementPending {
+	if !mayGrow && !c.usableByID[volume].replacementPending {
 		return false
 	}
-	if copies > c.awaitedFrom || now.Sub(c.awaited) >= copiesRest {
-		c.awaited, c.awaitedFrom = now, copies
+	if copies > c.copiesAtWait || now.Sub(c.copiesAwaitedAt) >= copiesRest {
+		c.copiesAwaitedAt, c.copiesAtWait = now, copies
 	}
-	return now.Sub(c.awaited) < copiesTimeout
+	return now.Sub(c.copiesAwaitedAt) < copiesTimeout
 }

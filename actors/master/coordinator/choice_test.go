@@ -9,8 +9,8 @@ import (
 
 func TestCoordinator_CriticalWritesWaitAtEachStepOfGrowth(t *testing.T) {
 	c, now := New(Config{}), time.Unix(1000, 0)
-	c.grants[1] = grant{replicas: []string{"a"}, replacementPending: true}
-	c.grants[2] = grant{replicas: []string{"a", "b"}, replacementPending: true}
+	c.usableByID[1] = usableVolume{replicas: []string{"a"}, replacementPending: true}
+	c.usableByID[2] = usableVolume{replicas: []string{"a", "b"}, replacementPending: true}
 	assert.True(t, c.awaitCopies(now, 1))
 	now = now.Add(copiesTimeout)
 	assert.False(t, c.awaitCopies(now, 1))

@@ -59,7 +59,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			continue
 		}
 		own := messages.CopyCommand(cmd)
-		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next+1
+		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.lastRequest+1
 		own.RunningMs = running
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
 		c.metadata.restrict(own)
@@ -72,9 +72,9 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			c.reject(ctx, m.Header, cmd, &messages.CommitOutcome{Dropped: true})
 			continue
 		}
-		c.next++
+		c.lastRequest++
 		tenant, bulk := pace.Classify(cmd)
-		c.proposals[c.next] = &pending{
+		c.proposals[c.lastRequest] = &pending{
 			to: to, id: cmd.Proposal, since: now, write: w, effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
 			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil, rules: cmd.GetSetEncoding().GetTenant(),
@@ -84,7 +84,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			c.arrived(ctx, cmd)
 		}
 		if w.session != 0 {
-			c.repeats.inFlight[w] = c.next
+			c.repeats.inFlight[w] = c.lastRequest
 		}
 		if bytes += len(entry.Data); bytes > maxProposeBytes.Get(ctx) && len(batch) > 0 {
 			appendToLog(ctx, batch...)
@@ -158,7 +158,7 @@ func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
 			open := c.usable[tier]
 			for i := range open {
 				if open[i].Volume == e.GetVolume() {
-					bytes := c.grants[e.Volume].scheme.MemberBytes(e.BodyBytes)
+					bytes := c.usableByID[e.Volume].scheme.MemberBytes(e.BodyBytes)
 					open[i].Outstanding = max(0, open[i].Outstanding-int64(bytes))
 				}
 			}
@@ -170,7 +170,7 @@ func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
 func (c *Coordinator) Propose(
 	ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome),
 ) {
-	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next+1
+	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.lastRequest+1
 	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.expiry.runningMs(ctx.Now())
 	cmd.NoRoom = c.metadata.full && cmd.GetExpire() != nil // it continues the publishes of clients
 	entry, err := proposal.Admit(cmd, c.terms(true))
@@ -178,8 +178,8 @@ func (c *Coordinator) Propose(
 		then(ctx, rejection(err))
 		return
 	}
-	c.next++
-	c.proposals[c.next] = &pending{since: ctx.Now(), then: then}
+	c.lastRequest++
+	c.proposals[c.lastRequest] = &pending{since: ctx.Now(), then: then}
 	appendToLog(ctx, entry)
 }
 
@@ -197,7 +197,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 	var askers []*actor.PID
 	now := ctx.Now()
 	for _, o := range outcomes {
-		c.newest = max(c.newest, o.Index)
+		c.applied = max(c.applied, o.Index)
 		p, ok := c.proposals[o.Proposal]
 		if !ok {
 			clear(c.encodings) // the forgotten command may have changed rules

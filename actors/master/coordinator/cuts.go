@@ -19,7 +19,7 @@ func (c *Coordinator) avoidCuts(m *messages.Begin, address string) *messages.Beg
 		m = proto.CloneOf(m)
 		for _, item := range m.Items {
 			for _, o := range c.usable[model.Tier(item.Tier)] {
-				if c.Cuts.Between(node, c.grants[o.Volume].primaryNode()) {
+				if c.Cuts.Between(node, c.usableByID[o.Volume].primaryNode()) {
 					item.Avoid = append(item.Avoid, o.Volume)
 				}
 			}

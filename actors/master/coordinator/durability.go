@@ -18,7 +18,7 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 	owed := c.owed(item).Survives
 	among := func(open []placement.Open, scheme model.Scheme) []placement.Open {
 		return slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {
-			g := c.grants[o.Volume]
+			g := c.usableByID[o.Volume]
 			foreign := g.archive && item.Tenant != model.SystemTenant
 			return foreign || g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
 		})
@@ -57,7 +57,7 @@ func (c *Coordinator) keepWidest(ctx *runtime.Context, item *messages.BeginItem)
 // replicated volume that was chosen for it. Compaction would reject that one, or take more space.
 func (c *Coordinator) awaitWidest(ctx *runtime.Context, item *messages.BeginItem, chosen uint64) bool {
 	scheme := model.Scheme(item.Erasure)
-	if item.Keeps == nil || !scheme.Valid() || c.grants[chosen].scheme == scheme {
+	if item.Keeps == nil || !scheme.Valid() || c.usableByID[chosen].scheme == scheme {
 		return false
 	}
 	class := rules.Class{Tier: model.Tier(item.Tier), Scheme: scheme, Widest: true}

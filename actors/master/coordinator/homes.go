@@ -31,12 +31,12 @@ func (c *Coordinator) atHome(
 	if file, inParts := fileOf(session, item); inParts {
 		home = c.homes.Of(file)
 	}
-	replicated := func(o placement.Open) bool { return len(c.grants[o.Volume].replicas) > 1 }
+	replicated := func(o placement.Open) bool { return len(c.usableByID[o.Volume].replicas) > 1 }
 	if home == "" || slices.ContainsFunc(open, replicated) {
 		return open, ""
 	}
 	elsewhere := func(o placement.Open) bool {
-		return o.Reserve || !slices.Equal(c.grants[o.Volume].replicas, []string{home})
+		return o.Reserve || !slices.Equal(c.usableByID[o.Volume].replicas, []string{home})
 	}
 	if there := slices.DeleteFunc(slices.Clone(open), elsewhere); len(there) > 0 {
 		return there, ""

@@ -13,7 +13,7 @@ type journaled struct {
 
 func (c *Coordinator) onJournalCovers(m *messages.JournalCovers) {
 	if m.Generation == c.cfg.Generation {
-		c.shipped.covers = max(c.shipped.covers, m.Index)
+		c.journal.covers = max(c.journal.covers, m.Index)
 	}
 }
 
@@ -24,10 +24,10 @@ func (c *Coordinator) notJournaled(ctx *runtime.Context, cmd *messages.Command) 
 	if drop == nil || !c.cfg.Archives {
 		return false
 	}
-	j := &c.shipped
+	j := &c.journal
 	at, known := j.after[drop.Volume]
 	if !known {
-		if at = c.newest; at == 0 {
+		if at = c.applied; at == 0 {
 			return true
 		}
 		if j.after == nil {

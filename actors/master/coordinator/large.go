@@ -43,7 +43,7 @@ func (c *Coordinator) candidates(item *messages.BeginItem) (fit []placement.Open
 func (c *Coordinator) fitting(item *messages.BeginItem, scheme model.Scheme, onRoute bool) (fit []placement.Open) {
 	routed := c.routes[routeOf(item, scheme)]
 	for _, o := range c.usable[model.Tier(item.Tier)] {
-		g := c.grants[o.Volume]
+		g := c.usableByID[o.Volume]
 		if (!onRoute || slices.Contains(routed, o.Volume)) && g.scheme == scheme && !g.widest && !g.archive &&
 			!slices.Contains(item.Avoid, o.Volume) && c.hasRoom(o.Volume, item) {
 			fit = append(fit, o)
@@ -56,7 +56,7 @@ func (c *Coordinator) fitting(item *messages.BeginItem, scheme model.Scheme, onR
 // volume: a journal with one copy is better than none, and the archive replaces it later.
 func (c *Coordinator) forArchive(item *messages.BeginItem) (fit []placement.Open) {
 	for _, o := range c.usable[model.Tier(item.Tier)] {
-		if c.grants[o.Volume].archive && c.hasRoom(o.Volume, item) {
+		if c.usableByID[o.Volume].archive && c.hasRoom(o.Volume, item) {
 			fit = append(fit, o)
 		}
 	}

@@ -53,8 +53,8 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 	c.carryOutstanding(renewed)
 	if changed || first && (!c.ready || len(c.short) > 0) {
 		c.volumes.Reconcile(ctx)
-	} else if first && !c.newcomers {
-		c.newcomers = true
+	} else if first && !c.newcomersPending {
+		c.newcomersPending = true
 		ctx.After(newcomersPause, newcomersDue{})
 	}
 	c.updateReady(ctx)
@@ -68,7 +68,7 @@ func (c *Coordinator) carryOutstanding(renewed map[string]*placement.Space) {
 			if open[i].Outstanding == 0 {
 				continue
 			}
-			for _, disk := range c.grants[open[i].Volume].replicas {
+			for _, disk := range c.usableByID[open[i].Volume].replicas {
 				if s := renewed[disk]; s != nil {
 					s.Granted += uint64(open[i].Outstanding)
 					s.Earlier = s.Granted
@@ -82,13 +82,13 @@ func (c *Coordinator) carryOutstanding(renewed map[string]*placement.Space) {
 // disksTimeout is how long writes wait for the disks of a new worker, and a new master for those of any worker.
 const disksTimeout = 5 * time.Second
 
-// findOpening updates c.opening and c.diskless at the end of a round.
+// findOpening updates c.disksOpening and c.diskless at the end of a round.
 func (c *Coordinator) findOpening(ctx *runtime.Context) {
 	diskless := make(map[string]time.Time)
-	c.opening = false
+	c.disksOpening = false
 	for i, node := range c.Nodes {
 		if row := c.Rows[i]; row.State != messages.WorkerState_LEFT && c.opensDisks(ctx, node, row) {
-			c.opening = true
+			c.disksOpening = true
 			if len(row.ContentDisks(node)) == 0 {
 				diskless[node] = cmp.Or(c.diskless[node], ctx.Now())
 			}
@@ -117,7 +117,7 @@ func (c *Coordinator) awaitDisks(now time.Time, t model.Tier, volume uint64) boo
 	for _, since := range c.diskless { // any of them: the order does not matter
 		if now.Sub(since) < disksTimeout {
 			wanted := tier.Wanted(c.Cluster.GetTiers(), t, int(c.Cluster.GetReplicationFactor()))
-			return len(c.grants[volume].replicas) < license.Copies(c.Cluster, t, wanted)
+			return len(c.usableByID[volume].replicas) < license.Copies(c.Cluster, t, wanted)
 		}
 	}
 	return false

@@ -25,7 +25,7 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 		switch {
 		case c.hasRoom(o.Volume, item):
 			fit, full = append(fit, o), false
-		case slices.ContainsFunc(c.grants[o.Volume].replicas, c.Failing):
+		case slices.ContainsFunc(c.usableByID[o.Volume].replicas, c.Failing):
 			full = false
 		}
 	}
@@ -34,7 +34,7 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 
 // hasRoom reports whether every member of a volume has room for an item in the item's space class.
 func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
-	g, fullShare := c.grants[volume], c.Cluster.GetSettings().GetFullUsedShare()
+	g, fullShare := c.usableByID[volume], c.Cluster.GetSettings().GetFullUsedShare()
 	if g.headroom && !item.ForJob {
 		fullShare = 0
 	}
@@ -86,15 +86,15 @@ func classOf(item *messages.BeginItem) writeClass {
 	return writeClass{item.Tier, uint32(bits.Len64(item.Bytes))}
 }
 
-// granted notes that writes like this one have room again.
-func (c *Coordinator) granted(item *messages.BeginItem) {
+// noteRoomFor notes that writes like this one have room again.
+func (c *Coordinator) noteRoomFor(item *messages.BeginItem) {
 	if !item.Reserved && len(c.fullSince) > 0 {
 		delete(c.fullSince, classOf(item))
 	}
 }
 
-// freeing reports whether space may be about to be freed for a write that has no room now.
-func (c *Coordinator) freeing(item *messages.BeginItem, now time.Time) bool {
+// spaceMayBeFreed reports whether space may be about to be freed for a write that has no room now.
+func (c *Coordinator) spaceMayBeFreed(item *messages.BeginItem, now time.Time) bool {
 	// A disk reports a dropped volume later than the catalog does, so the lag also follows the end of reclaiming.
 	class := classOf(item)
 	if c.fullSince[class].IsZero() || c.reclaiming() {
@@ -138,7 +138,7 @@ func (c *Coordinator) fullTier() model.Tier {
 				int64(min(model.MaxExtentBytes, placement.RoomForVolume(s.Report.TotalBytes)))
 		}
 		hasRoom := func(o placement.Open) bool {
-			return c.grants[o.Volume].headroom || !slices.ContainsFunc(c.grants[o.Volume].replicas, nearlyFull)
+			return c.usableByID[o.Volume].headroom || !slices.ContainsFunc(c.usableByID[o.Volume].replicas, nearlyFull)
 		}
 		if open := c.ordinary(tier); len(open) > 0 && !slices.ContainsFunc(open, hasRoom) && !c.space.GetReclaiming() {
 			return tier
@@ -147,9 +147,9 @@ func (c *Coordinator) fullTier() model.Tier {
 	return model.TierUnset
 }
 
-// take counts a body as granted on a volume and on the disks of its members.
-func (c *Coordinator) take(tier model.Tier, volume, body uint64) {
-	bytes := c.grants[volume].scheme.MemberBytes(body)
+// chargeGrant counts a body as granted on a volume and on the disks of its members.
+func (c *Coordinator) chargeGrant(tier model.Tier, volume, body uint64) {
+	bytes := c.usableByID[volume].scheme.MemberBytes(body)
 	open := c.usable[tier]
 	for i := range open {
 		if open[i].Volume == volume {
@@ -157,7 +157,7 @@ func (c *Coordinator) take(tier model.Tier, volume, body uint64) {
 			open[i].End += int64(bytes)
 		}
 	}
-	for _, disk := range c.grants[volume].replicas {
+	for _, disk := range c.usableByID[volume].replicas {
 		if s := c.Space[disk]; s != nil {
 			s.Granted += bytes
 		}

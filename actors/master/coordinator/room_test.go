@@ -30,12 +30,12 @@ func TestCoordinator_AnUploadThatFitsNowhereIsRefusedWhenItIsAnnounced(t *testin
 func TestCoordinator_SmallWritesThatFitDoNotKeepALargeOneWaiting(t *testing.T) {
 	c, now := New(Config{}), time.Unix(1000, 0)
 	large, small := &messages.BeginItem{Tier: 1, Bytes: 8 << 20}, &messages.BeginItem{Tier: 1, Bytes: 4096}
-	assert.True(t, c.freeing(large, now), "the compactor may not have noticed yet")
-	c.granted(small)
-	assert.False(t, c.freeing(large, now.Add(reportLag)))
-	c.granted(large)
-	assert.True(t, c.freeing(large, now.Add(2*reportLag)), "the disk has filled again")
+	assert.True(t, c.spaceMayBeFreed(large, now), "the compactor may not have noticed yet")
+	c.noteRoomFor(small)
+	assert.False(t, c.spaceMayBeFreed(large, now.Add(reportLag)))
+	c.noteRoomFor(large)
+	assert.True(t, c.spaceMayBeFreed(large, now.Add(2*reportLag)), "the disk has filled again")
 	c.onSpace(&messages.SpaceReport{Reclaiming: true})
 	c.onSpace(&messages.SpaceReport{})
-	assert.True(t, c.freeing(large, now.Add(4*reportLag)), "space was freed since the last rejection")
+	assert.True(t, c.spaceMayBeFreed(large, now.Add(4*reportLag)), "space was freed since the last rejection")
 }

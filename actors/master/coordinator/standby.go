@@ -141,5 +141,5 @@ func (c *Coordinator) tooSoon(cmd *messages.Command) bool {
 		return false
 	}
 	s := c.standby
-	return s == nil || c.newest == 0 || s.Standing && (!s.InContact || s.Match < c.newest)
+	return s == nil || c.applied == 0 || s.Standing && (!s.InContact || s.Match < c.applied)
 }

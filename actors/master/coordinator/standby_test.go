@@ -28,7 +28,7 @@ func TestCoordinator_HoldsADropBackUntilTheStandbyKnowsWhy(t *testing.T) {
 		}, 10, false},
 		"it is offline": {&messages.StandbyMatch{Standing: true, Match: 10}, 10, true},
 	} {
-		coordinator := &Coordinator{standby: c.standby, newest: c.newest}
+		coordinator := &Coordinator{standby: c.standby, applied: c.newest}
 		assert.Equal(t, c.soon, coordinator.tooSoon(drop), name)
 		assert.False(t, coordinator.tooSoon(other), name)
 	}

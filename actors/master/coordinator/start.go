@@ -30,7 +30,7 @@ func (c *Coordinator) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 func (c *Coordinator) OnCatalog(ctx *runtime.Context, status *messages.ClusterStatusReply) (busy bool) {
 	c.Cluster = status.Cluster
 	c.SetWorkers(status.WorkerNodes, status.Workers)
-	c.newest = max(c.newest, status.Applied)
+	c.applied = max(c.applied, status.Applied)
 	c.metadata.setLogMembers(status.ConfState)
 	c.voters = logconf.VoterSets(status.ConfState)
 	c.enroll()

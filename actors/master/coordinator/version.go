@@ -11,7 +11,7 @@ import (
 // terms returns the terms on which commands are admitted to the log. While the log is empty, they have the version in
 // Bootstrap.
 func (c *Coordinator) terms(fromMaster bool) proposal.Terms {
-	version := max(c.Cluster.GetClusterVersion(), c.raised)
+	version := max(c.Cluster.GetClusterVersion(), c.raisedVersion)
 	if c.Cluster == nil {
 		version = c.cfg.Bootstrap.GetClusterVersion()
 	}
@@ -29,7 +29,7 @@ func (c *Coordinator) onFinalizeUpgrade(ctx *runtime.Context, m *messages.Finali
 		reply.Error = messages.FromError(propose.Failure("finalize the upgrade", o))
 		reply.Raised = o.Result.GetCreated()
 		if reply.Raised {
-			c.raised = max(c.raised, reply.Version)
+			c.raisedVersion = max(c.raisedVersion, reply.Version)
 			ctx.Log().Info("the upgrade is finalized; older programs cannot run any more", "version", reply.Version)
 		}
 		ctx.Send(ctx.Runtime().Local(messages.ArchivePath), &messages.FinalizeUpgradeReply{}) // a checkpoint is due
