@@ -17,7 +17,7 @@ func isExcused(d *Disk, m *messages.VolumeMember) bool {
 	return d.Maintenance && !m.Damaged && (m.Verified || m.Job == 0)
 }
 
-// wantedNow returns how many reachable copies a volume should have while its excused copies are away.
+// wantedNow returns how many reachable copies a volume should have while its excused copies are offline.
 func (p *planner) wantedNow(v *volume) int {
 	if len(v.excused) == 0 {
 		return v.wanted
