@@ -10,7 +10,7 @@ import (
 )
 
 func TestCoordinator_ThePartsOfAFileWithOneCopyStayOnOneDisk(t *testing.T) {
-	c := &Coordinator{grants: map[uint64]grant{
+	c := &Coordinator{usableByID: map[uint64]usableVolume{
 		1: {replicas: []string{"a.1"}}, 2: {replicas: []string{"a.2"}}, 3: {replicas: []string{"a.2", "b.1"}},
 	}}
 	single := []placement.Open{{Volume: 1}, {Volume: 2}}
