@@ -13,47 +13,47 @@ import (
 // again.
 func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 	if m.pass.job == nil {
-		c.end(ctx, m)
+		c.endMove(ctx, m)
 		return
 	}
 	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
-		Header: &messages.Header{Request: m.id}, Job: m.pass.job.Id, Volume: m.named.Extent.Volume,
-		Bytes: m.named.Extent.RecordBytes * uint64(m.row.Scheme().Data()),
+		Header: &messages.Header{Request: m.id}, Job: m.pass.job.Id, Volume: m.record.Extent.Volume,
+		Bytes: m.record.Extent.RecordBytes * uint64(m.from.Scheme().Data()),
 	})
 }
 
 // onBandwidth continues with an extent whose bandwidth was granted. A refusal means that the job is paused, has
 // ended, or has yielded to a repair for too long; the next pass finds out which.
 func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGranted) {
-	if m := c.moveOf(b.Header.GetRequest(), moveDelayed); m != nil {
+	if m := c.moveAt(b.Header.GetRequest(), moveAwaitsMembers); m != nil {
 		c.onMembersReady(ctx, m, b)
 		return
 	}
-	m := c.moveOf(b.Header.GetRequest(), moveWaiting)
+	m := c.moveAt(b.Header.GetRequest(), moveAwaitsBandwidth)
 	switch {
 	case m == nil:
 	case b.Error != nil:
-		c.end(ctx, m)
+		c.endMove(ctx, m)
 	default:
-		m.began = ctx.Now()
-		c.tryNext(ctx, m)
+		m.progressAt = ctx.Now()
+		c.requestTarget(ctx, m)
 		c.advance(ctx)
 	}
 }
 
 // awaitMembers orders a copy as soon as the bandwidth limit of each member of its target allows.
 func (c *Compactor) awaitMembers(ctx *runtime.Context, m *move, g *messages.BeginGrant) {
-	m.target = g
+	m.grant = g
 	if c.space.Settings.GetNodeBackgroundBytesPerSecond() == 0 {
 		c.orderCopy(ctx, m)
 		return
 	}
 	bytes := make(map[string]uint64, len(g.Members))
 	for _, disk := range g.Members {
-		bytes[disk] = model.Scheme(g.Erasure).MemberBytes(m.named.Extent.BodyBytes)
+		bytes[disk] = model.Scheme(g.Erasure).MemberBytes(m.record.Extent.BodyBytes)
 	}
-	bytes[g.Primary] = m.named.Extent.BodyBytes
-	c.to(ctx, m, moveDelayed)
+	bytes[g.Primary] = m.record.Extent.BodyBytes
+	c.enterStep(ctx, m, moveAwaitsMembers)
 	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: m.id}, Job: m.pass.job.GetId(), MemberBytes: bytes,
 	})
@@ -62,10 +62,10 @@ func (c *Compactor) awaitMembers(ctx *runtime.Context, m *move, g *messages.Begi
 func (c *Compactor) onMembersReady(ctx *runtime.Context, m *move, b *messages.BandwidthGranted) {
 	if b.Error != nil {
 		m.pass.stop()
-		c.end(ctx, m)
+		c.endMove(ctx, m)
 		return
 	}
-	if ctx.Now().Sub(m.since) >= compactBusy {
+	if ctx.Now().Sub(m.stepBeganAt) >= busyRoundInterval {
 		m.pass.window = rules.Window{} // further moves would only wait longer
 	}
 	c.orderCopy(ctx, m)
@@ -73,10 +73,10 @@ func (c *Compactor) onMembersReady(ctx *runtime.Context, m *move, b *messages.Ba
 
 // measure adapts the pace to the duration of a copy, once.
 func (c *Compactor) measure(ctx *runtime.Context, m *move) {
-	if !m.ordered.IsZero() {
-		took := ctx.Now().Sub(m.ordered)
-		m.ordered = time.Time{}
-		m.pass.window.Moved(m.named.Extent.BodyBytes, took, passBytes)
+	if !m.orderedAt.IsZero() {
+		took := ctx.Now().Sub(m.orderedAt)
+		m.orderedAt = time.Time{}
+		m.pass.window.Moved(m.record.Extent.BodyBytes, took, passBytes)
 		c.yield.Moved(ctx.Now(), took)
 	}
 }

@@ -14,176 +14,249 @@ import (
 	"tiercel/messages"
 )
 
-// Config is set by the node.
+// A round takes three messages. The timer (due) asks the placement actor for the capacity of the disks. Its reply asks
+// the catalog for the status, which includes the volume rows that have changed. The status then leads to planRound.
+// Nothing in a round is retried: if a message is lost or a command fails, the next round sees the same rows again.
+
+// Config is the epoch of the master to which the compactor belongs.
 type Config struct {
-	Generation, Term uint64 // epoch of this master
+	Generation, Term uint64 // the cluster generation and the Raft term
 }
 
-// Compactor is the actor. It does not retry a failed move: the next pass finds the extent again.
+// Compactor is the actor.
 type Compactor struct {
 	propose.Proposer
-	cfg        Config
-	next       uint64 // number of the newest request
-	lookup     uint64 // number of the newest lookup of the rows
-	applied    uint64 // applied index of that lookup; a pass reads at or above it
-	cluster    *messages.ClusterRow
-	nodes      []string // workers, in order
-	workers    []*messages.WorkerRow
-	disks      []string // of all workers, in order
-	view       *inventory.View
-	rows       map[uint64]*messages.VolumeRow // of view
-	busy       bool                           // a volume is being emptied or dropped
-	proposedAt map[uint64]time.Time           // RetireVolume and DropVolume in flight, by volume
+	cfg           Config
+	lastRequest   uint64 // the counter from which all requests and moves take their numbers
+	statusRequest uint64 // number of the newest lookup of the status; replies to older ones are ignored
 
-	passes                 []*pass // the next one to start a move comes first
-	moves                  []*move // of all passes, oldest first
-	advancing              bool    // advance is running
-	window                 uint64  // bytes that all passes may have in flight
-	yield                  rules.Yield
-	urgent                 bool // a due volume is Urgent, so compaction does not yield
-	compaction, conversion work
-	loggedUnreadable       map[uint64]bool // versions of the unreadable files already logged
-	space                  rules.Space     // as of the newest rows
-	readers                readers
+	// The cluster, as of the newest status.
+	applied uint64 // the log index of that status
+	cluster *messages.ClusterRow
+	nodes   []string              // the node ids of the workers, sorted
+	workers []*messages.WorkerRow // parallel to nodes
+	disks   []string              // the ids of all their disks
+	// view is a copy of all volume rows. A round looks only at those that need attention (Due). The others are
+	// represented by running sums, so that they add nothing to the cost of a round.
+	view  *inventory.View
+	rows  map[uint64]*messages.VolumeRow // all rows of view, by id; the view keeps the map current
+	space rules.Space                    // the input of all rules
+
+	// The results of the newest round.
+	busy             bool   // a volume is being emptied, converted or dropped, so rounds are frequent
+	urgent           bool   // a retiring volume is at risk or on a full disk, so compaction does not yield to clients
+	maxInFlightBytes uint64 // of all passes together
+
+	// The work in progress.
+	compaction, conversion activity
+	passes                 []*pass              // the next one to start a move comes first
+	moves                  []*move              // of all passes, oldest first
+	advancing              bool                 // advance is running; it must not be entered again
+	yield                  rules.Yield          // pauses the passes while they delay the writes of clients
+	proposedAt             map[uint64]time.Time // of the RetireVolume or DropVolume in flight, by volume
+	loggedUnreadable       map[uint64]bool      // versions of the unreadable files that are already in the error log
+	readers                readers              // the pins that the nodes have reported; see pins.go
 	eviction               eviction
 }
 
-// Intervals of the compactor.
+// These intervals between rounds replace compactEvery.
 const (
-	compactShort = 500 * time.Millisecond // while a disk is short of space
-	compactBusy  = 250 * time.Millisecond // while a volume is being emptied
+	lowSpaceRoundInterval = 500 * time.Millisecond // while a disk is short of space
+	busyRoundInterval     = 250 * time.Millisecond // while Compactor.busy is set
 )
 
+// due is the timer that begins a round.
 type due struct{}
 
-// New makes the actor.
+// New returns a compactor that knows no volumes yet.
 func New(cfg Config) *Compactor {
 	view := inventory.NewView()
 	return &Compactor{
-		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(),
-		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
-		readers: readers{nodes: make(map[string]*pinsOf)}, conversion: work{backoffs: make(map[uint64]backoff)},
+		Proposer:         propose.New(),
+		cfg:              cfg,
+		view:             view,
+		rows:             view.Rows(),
+		proposedAt:       make(map[uint64]time.Time),
+		loggedUnreadable: make(map[uint64]bool),
+		readers:          readers{nodes: make(map[string]*pinsOf)},
+		conversion:       activity{backoffs: make(map[uint64]backoff)},
 	}
 }
 
-// Receive handles one message; each case is one line.
+// Receive implements runtime.Actor.
 func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
-		c.next = c.Start(ctx)
+		// The numbers begin at random, because replies to requests from before a restart may still arrive.
+		c.lastRequest = c.Start(ctx)
 		ctx.After(compactEvery.Get(ctx), due{})
+
+	// Rounds.
 	case due:
-		c.onCompactDue(ctx)
-	case *messages.LookupReply:
-		c.onLookup(ctx, m)
-	case *messages.CommitReply:
-		c.OnOutcomes(ctx, m)
+		c.beginRound(ctx)
 	case *messages.ScoreDisksReply:
 		c.space.Disks = m.Disks
-		c.readRows(ctx)
+		c.requestStatus(ctx)
+	case *messages.LookupReply:
+		c.onLookup(ctx, m)
 	case *messages.ListPinsReply:
 		c.onPins(ctx, m)
+	case *messages.CommitReply:
+		c.OnOutcomes(ctx, m)
+
+	// Moves, in the order of their steps.
 	case *messages.BandwidthGranted:
 		c.onBandwidth(ctx, m)
 	case *messages.BeginReply:
-		c.onBegun(ctx, m)
+		c.onTargetsGranted(ctx, m)
 	case beginAgain:
 		c.onBeginAgain(ctx, m)
-	case *messages.VolumesInUse:
-		c.yield.SlowWrites(ctx.Now())
 	case *messages.Progress:
 		c.onProgress(ctx, m)
 	case *messages.CopyRecordReply:
 		c.onCopied(ctx, m)
 	case *messages.ReportVolumesReply:
-		c.onHeld(ctx, m)
+		c.onWatermark(ctx, m)
+	case *messages.VolumesInUse: // a gateway sends it only about slow writes
+		c.yield.SlowWrites(ctx.Now())
 	}
 }
 
-// onCompactDue begins a round.
-func (c *Compactor) onCompactDue(ctx *runtime.Context) {
-	pause := compactEvery.Get(ctx)
+// beginRound schedules the next round, handles timeouts, and sends the first request of this round.
+func (c *Compactor) beginRound(ctx *runtime.Context) {
+	interval := compactEvery.Get(ctx)
 	if slices.ContainsFunc(c.disks, c.isShort) {
-		pause = compactShort
+		interval = lowSpaceRoundInterval
 	}
 	if c.busy {
-		pause = compactBusy
+		interval = busyRoundInterval
 	}
-	ctx.After(pause, due{})
+	ctx.After(interval, due{})
+
 	c.Expire(ctx.Now())
-	c.sweep(ctx)
+	c.checkTimeouts(ctx)
 	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreDisks{})
 }
 
-func (c *Compactor) readRows(ctx *runtime.Context) {
-	c.next++
-	c.lookup = c.next
-	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(c.lookup, c.view.Query()))
+// isShort reports whether a disk is short of space.
+func (c *Compactor) isShort(disk string) bool { return c.space.Short(disk) }
+
+// requestStatus asks the catalog for the status, and for the volume rows that have changed since the previous one.
+func (c *Compactor) requestStatus(ctx *runtime.Context) {
+	c.lastRequest++
+	c.statusRequest = c.lastRequest
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(c.statusRequest, c.view.Query()))
 }
 
-func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
-	if len(m.Answers) != 1 {
+// onLookup dispatches a reply of the catalog. Each lookup of the compactor has exactly one item.
+func (c *Compactor) onLookup(ctx *runtime.Context, reply *messages.LookupReply) {
+	if len(reply.Answers) != 1 {
 		return
 	}
-	if page := m.Answers[0].GetFindExtents(); page != nil {
-		c.onPage(ctx, m.Header.GetRequest(), page)
+	request := reply.Header.GetRequest()
+	switch answer := reply.Answers[0]; {
+	case answer.GetFindExtents() != nil:
+		c.onPage(ctx, request, answer.GetFindExtents())
+	case answer.GetQuotaStand() != nil:
+		c.readers.onQuotas(request, answer.GetQuotaStand())
+	case answer.GetStatus() != nil:
+		c.onStatus(ctx, request, answer.GetStatus())
+	}
+}
+
+// onStatus applies a status, and plans a round if the compactor's picture of the cluster is then complete and current.
+func (c *Compactor) onStatus(ctx *runtime.Context, request uint64, status *messages.ClusterStatusReply) {
+	// A status has only the changes since the view's position at the time of the request. An older reply could
+	// therefore undo newer rows.
+	if request != c.statusRequest || status.Error != nil {
 		return
 	}
-	if usage := m.Answers[0].GetQuotaStand(); usage != nil {
-		c.readers.onQuotas(m.Header.GetRequest(), usage)
-		return
-	}
-	s := m.Answers[0].GetStatus()
-	if s == nil || m.Header.GetRequest() != c.lookup || s.Error != nil {
-		return
-	}
-	c.applied = s.Applied
-	c.cluster, c.nodes, c.workers = s.Cluster, s.WorkerNodes, s.Workers
-	// Until this master's epoch is in the log, the rows may be outdated.
+	c.applied = status.Applied
+	c.cluster = status.Cluster
+	c.nodes = status.WorkerNodes
+	c.workers = status.Workers
+
+	// Until the catalog has applied this master's epoch, it may lack commands of the previous master.
 	if c.cluster.GetTerm() != c.cfg.Term || c.cluster.GetGeneration() != c.cfg.Generation {
 		return
 	}
-	if !c.follow(s) {
-		c.readRows(ctx)
+
+	c.updateSpace(status)
+	caughtUp := c.updateView(status)
+	if !caughtUp { // the changes did not fit into one reply
+		c.requestStatus(ctx)
 		return
 	}
-	c.compaction.job = activeJob(s.Jobs, messages.JobKind_COMPACTION)
-	c.conversion.job = activeJob(s.Jobs, messages.JobKind_CONVERSION)
+	c.planRound(ctx, status)
+}
+
+// updateSpace gives the rules the current settings, backups, jobs and disks.
+func (c *Compactor) updateSpace(status *messages.ClusterStatusReply) {
+	c.space.Settings = c.cluster.GetSettings()
+	c.space.Backups = c.cluster.GetPins()
+	c.space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
+	c.space.RunningMs = status.Expiry.GetRunningMs()
+	c.space.Evictable = status.Evictable
+	c.space.Repairing = slices.ContainsFunc(status.Jobs, rules.RestoresCopies)
+	c.space.JobWaits = slices.ContainsFunc(status.Jobs, rules.AwaitsSpace)
+
+	disks, owners := messages.DisksOf(c.nodes, c.workers)
+	c.disks = disks
+	c.space.SetDisks(c.cluster, disks, owners) // last, because it reads the settings
+}
+
+// updateView applies the changed volume rows, and reports whether the view has caught up with the catalog.
+func (c *Compactor) updateView(status *messages.ClusterStatusReply) (caughtUp bool) {
+	// space.Rest is the rule by which the view decides whether a volume needs attention. The view applies it to each
+	// row that changes, but unchanged rows must be classified again when the rule's inputs change: all of them after a
+	// change of settings, backups or hosts, and those of a disk when it becomes or stops being short of space.
+	if !c.space.Rest.Fits(&c.space) {
+		c.space.Rest = rules.NewRest(&c.space)
+		c.view.Judge(c.space.Rest)
+	}
+	changedDisks := c.space.Rest.Learn(&c.space, c.disks)
+	c.view.Recheck(changedDisks)
+
+	return c.view.Apply(status)
+}
+
+// planRound decides what to evict, convert, retire, move and drop. Each step reads what the earlier ones have stored in
+// c.space.
+func (c *Compactor) planRound(ctx *runtime.Context, status *messages.ClusterStatusReply) {
+	c.compaction.job = activeJob(status.Jobs, messages.JobKind_COMPACTION)
+	c.conversion.job = activeJob(status.Jobs, messages.JobKind_CONVERSION)
+
+	// With a large backlog, each round postpones most volumes (see below). Some return in every round, so that none
+	// is overlooked for ever.
 	c.view.Resume(rules.Resumed)
 	c.space.Rows = c.view.Due()
-	c.askReaders(ctx, c.space.Rows)
-	c.space.Readers = c.readerPins()
-	c.readers.replays.Observe(ctx.Now(), &c.space, c.nodes, c.workers)
-	c.readers.forReplays = c.readers.replays.Pin(&c.space, c.cluster.GetTermStarts())
-	needs := c.space.Needs(c.disks)
-	evicting := s.Evictable && c.evict(ctx, needs)
-	c.space.Squeezed = make(map[string]bool)
-	for _, need := range needs {
-		if !evicting {
-			c.space.Squeezed[need.Disk] = true
-		}
-	}
-	for _, disk := range c.disks {
-		if c.space.BlocksJob(disk) {
-			c.space.Squeezed[disk] = true
-		}
-	}
-	c.window = c.windowBytes()
+
+	// Pins decide how much dead space can be freed. That decides the pressure on each disk, and the pressure decides
+	// which volumes are worth compacting.
+	c.updatePins(ctx)
+	evicting := c.relieveFullDisks(ctx, status.Evictable)
+	c.maxInFlightBytes = c.inFlightLimit()
+
+	// If the licence gives new volumes of a tier only one copy, a move would cost replicated content its other copies.
 	movable := rules.Keeping(c.space.Movable(), license.SingleCopyTiers(c.cluster))
-	converting := c.planConversion(ctx, s.Reviewing)
-	c.planVolumes(ctx, slices.DeleteFunc(slices.Clone(movable), func(row *messages.VolumeRow) bool {
+
+	// Conversion plans first, and its sealed volumes are not retired yet. Otherwise their records would move twice:
+	// once for compaction, and again to change their scheme.
+	converting := c.planConversion(ctx, status.Reviewing)
+	compactable := slices.DeleteFunc(slices.Clone(movable), func(row *messages.VolumeRow) bool {
 		return converting[row.Id] && row.State == messages.VolumeState_SEALED
-	}))
+	})
+	c.planCompaction(ctx, compactable)
 	c.busy = c.busy || len(converting) > 0
 	c.dropUnpinned(ctx)
-	report := c.space.Report()
-	report.Applied = s.Applied
-	report.Reclaiming = (report.Reclaiming || evicting) &&
-		c.compaction.job.GetState() != messages.JobState_PAUSED
-	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
+
+	// The report comes before the postponement. A postponed volume is added to the sums of the view while it is still
+	// in space.Rows, so a later report would count it twice.
+	c.reportSpace(ctx, evicting)
 	c.view.Postpone(c.space.Surplus(movable))
 }
 
+// activeJob returns the job of a kind that has not ended, or nil.
 func activeJob(jobs []*messages.JobRow, kind messages.JobKind) *messages.JobRow {
 	for _, job := range jobs {
 		if job.Kind == kind && job.Active() {
@@ -193,110 +266,160 @@ func activeJob(jobs []*messages.JobRow, kind messages.JobKind) *messages.JobRow 
 	return nil
 }
 
-// follow updates the view, and reports whether it has caught up with the catalog.
-func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
-	space := &c.space
-	space.Settings, space.Backups = c.cluster.GetSettings(), c.cluster.GetPins()
-	space.RunningMs, space.Evictable = s.Expiry.GetRunningMs(), s.Evictable
-	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
-	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
-	space.JobWaits = slices.ContainsFunc(s.Jobs, rules.AwaitsSpace)
-	disks, rows := messages.DisksOf(c.nodes, c.workers)
-	c.disks = disks
-	space.SetDisks(c.cluster, disks, rows)
-	if !space.Rest.Fits(space) {
-		space.Rest = rules.NewRest(space)
-		c.view.Judge(space.Rest)
-	}
-	c.view.Recheck(space.Rest.Learn(space, disks))
-	return c.view.Apply(s)
+// updatePins asks the nodes for their pins, and gives the rules those that are known so far.
+func (c *Compactor) updatePins(ctx *runtime.Context) {
+	c.askReaders(ctx, c.space.Rows)
+	c.space.Readers = c.readerPins()
+
+	// A node that this master has not seen yet may need old coded volumes to replay log entries that the cluster has
+	// lost, so the compactor pins them on its behalf. Observe comes first: it looks for the replay pins of the nodes
+	// themselves, and would mistake the one that Pin adds for such a pin.
+	c.readers.replays.Observe(ctx.Now(), &c.space, c.nodes, c.workers)
+	c.readers.forReplays = c.readers.replays.Pin(&c.space, c.cluster.GetTermStarts())
 }
 
-// planVolumes retires the volumes that are worth compacting, and starts passes over the retiring ones.
-func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow) {
-	var due []*messages.VolumeRow
-	w, retiring := &c.compaction, make(map[uint64]backoff)
-	for _, row := range rows {
-		if row.State == messages.VolumeState_RETIRING && row.LiveBytes > 0 &&
-			(len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole) || c.space.NeedsSalvage(row)) {
-			retiring[row.Id] = w.backoffs[row.Id]
-			if !ctx.Now().Before(retiring[row.Id].until) {
-				due = append(due, row)
-			}
+// relieveFullDisks handles the disks that stay short of space after ordinary compaction. It reports whether eviction
+// may free space on them. evictable is true if a lifecycle rule allows some file to be evicted.
+func (c *Compactor) relieveFullDisks(ctx *runtime.Context, evictable bool) (evicting bool) {
+	needs := c.space.Needs(c.disks)
+	if evictable {
+		evicting = c.evict(ctx, needs)
+	}
+
+	// On a disk in space.Squeezed, even volumes with little dead content are compacted. That writes up to twenty bytes
+	// for each one that it frees, so it begins only when eviction cannot help.
+	c.space.Squeezed = make(map[string]bool)
+	if !evicting {
+		for _, need := range needs {
+			c.space.Squeezed[need.Disk] = true
 		}
 	}
-	c.urgent = slices.ContainsFunc(due, c.space.Urgent)
-	w.backoffs, c.busy = retiring, len(due) > 0 || slices.ContainsFunc(rows, rules.Emptied)
-	if w.job.GetState() == messages.JobState_PAUSED {
-		c.stopPasses(ctx, w)
+
+	// No file is evicted for a job that waits for room, and the job could wait for ever for the space of the records
+	// that it has replaced itself.
+	for _, disk := range c.disks {
+		if c.space.BlocksJob(disk) {
+			c.space.Squeezed[disk] = true
+		}
+	}
+	return evicting
+}
+
+// reportSpace tells the coordinator how much space is dead or pinned. While the report says Reclaiming, writes to full
+// disks wait instead of being rejected, so a paused job must not say that.
+func (c *Compactor) reportSpace(ctx *runtime.Context, evicting bool) {
+	report := c.space.Report()
+	report.Applied = c.applied
+	report.Reclaiming = (report.Reclaiming || evicting) && !c.compaction.paused()
+	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
+}
+
+// planCompaction retires the volumes that are worth compacting, and starts passes over those that are already retiring.
+func (c *Compactor) planCompaction(ctx *runtime.Context, rows []*messages.VolumeRow) {
+	// The backoffs are rebuilt in each round. A pass takes records only from volumes that have an entry, so running
+	// passes skip a volume that can no longer be emptied.
+	var ready []*messages.VolumeRow
+	backoffs := make(map[uint64]backoff)
+	for _, row := range rows {
+		if !c.hasRecordsToMove(row) {
+			continue
+		}
+		backoffs[row.Id] = c.compaction.backoffs[row.Id]
+		if !ctx.Now().Before(backoffs[row.Id].until) {
+			ready = append(ready, row)
+		}
+	}
+	c.compaction.backoffs = backoffs
+	c.urgent = slices.ContainsFunc(ready, c.space.Urgent)
+	c.busy = len(ready) > 0 || slices.ContainsFunc(rows, rules.Emptied)
+
+	if c.compaction.paused() {
+		c.stopPasses(ctx, &c.compaction)
 		return
 	}
+
+	// The storm brake means that many workers have become unreachable together, probably because of the network. No
+	// further volume is retired while it is engaged.
 	if !c.cluster.GetBrake().GetEngaged() {
 		for _, choice := range c.space.Retirements(rows) {
-			if !c.writesTo(choice.Volume) {
+			// A moved record looks dead until its commit, so a volume that moves have just filled looks empty. If it
+			// were retired, the catalog would reject their commits, and each later pass could fail in the same way.
+			if !c.isMoveTarget(choice.Volume) {
 				c.retire(ctx, choice)
 			}
 		}
 	}
-	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.
-	if len(due) > 0 && w.job != nil {
-		c.begin(ctx, w, due, false)
+
+	// Moves take their bandwidth from the job, which actors/master/repair creates when it sees retiring volumes.
+	if len(ready) > 0 && c.compaction.job != nil {
+		c.startPasses(ctx, &c.compaction, ready, false)
 	}
 }
 
-// whole reports whether a copy is known to be good.
-func whole(m *messages.VolumeMember) bool { return m.GetVerified() && !m.GetDamaged() }
-
-func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
-	c.once(ctx, choice.Volume, "retire a volume",
-		&messages.Command{Kind: &messages.Command_RetireVolume{RetireVolume: &messages.RetireVolume{
-			Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause, Merge: choice.Merge,
-		}}}, nil)
+// hasRecordsToMove reports whether a volume is retiring, and has live records that a pass should try to move. A volume
+// with a lost range is tried only if it has a verified, undamaged copy, or if its readable records must be salvaged.
+func (c *Compactor) hasRecordsToMove(row *messages.VolumeRow) bool {
+	if row.State != messages.VolumeState_RETIRING || row.LiveBytes <= 0 {
+		return false
+	}
+	return len(row.Lost) == 0 || slices.ContainsFunc(row.Members, (*messages.VolumeMember).Whole) ||
+		c.space.NeedsSalvage(row)
 }
 
-func (c *Compactor) isShort(disk string) bool { return c.space.Short(disk) }
+// retire proposes to retire a volume. A later round sees the new state, and starts a pass.
+func (c *Compactor) retire(ctx *runtime.Context, choice rules.Choice) {
+	cmd := &messages.Command{Kind: &messages.Command_RetireVolume{RetireVolume: &messages.RetireVolume{
+		Volume: choice.Volume, Generation: choice.Generation, Cause: choice.Cause, Merge: choice.Merge,
+	}}}
+	c.proposeOnce(ctx, choice.Volume, "retire a volume", cmd, nil)
+}
 
-// drop proposes to drop a volume. The catalog refuses while any extent refers to it.
+// drop proposes to drop an emptied volume that is not pinned. The catalog rejects that while any extent refers to the
+// volume, so its copies are deleted only after the command has taken effect.
 func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 	row := c.rows[id]
-	c.once(ctx, id, "drop a volume",
-		&messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{
-			Volume: id, Generation: row.Generation,
-		}}}, func(ctx *runtime.Context) {
-			delete(c.readers.first, id)
-			c.deleteCopies(ctx, row)
-			c.endRests(row)
-		})
+	cmd := &messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{
+		Volume: id, Generation: row.Generation,
+	}}}
+	c.proposeOnce(ctx, id, "drop a volume", cmd, func(ctx *runtime.Context) {
+		delete(c.readers.first, id) // or dropUnpinned could propose the drop again before the next status
+		c.deleteCopies(ctx, row)
+		c.resetBackoffs(row)
+	})
 }
 
-// deleteCopies frees the space of a dropped volume immediately. The sweep of actors/master/repair finds the copies of
-// disks that miss the order.
+// deleteCopies frees the space of a dropped volume immediately. It does not wait for replies, because
+// actors/master/repair finds and deletes the copies on disks that miss the order.
 func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) {
 	for _, m := range row.Members {
 		ctx.Request(runtime.DiskActor(ctx.Runtime(), m.Disk), &messages.DropCopy{
 			Header: &messages.Header{EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term},
-			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped", Checked: true,
+			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped",
+			Checked: true, // no content depends on the copy, so the disk need not quarantine it
 		})
 	}
 }
 
-// once proposes a command for a volume unless one is already pending. then is called when it has taken effect; it may
-// be nil.
-func (c *Compactor) once(
-	ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context),
+// proposeOnce proposes a command for a volume, unless an earlier one is in flight and has not timed out. Each round
+// would otherwise repeat the command until the rows show its effect. step names it in the log. onApplied is called if
+// the command has taken effect, and may be nil.
+func (c *Compactor) proposeOnce(
+	ctx *runtime.Context, volume uint64, step string, cmd *messages.Command, onApplied func(*runtime.Context),
 ) {
-	if since, already := c.proposedAt[volume]; already && ctx.Now().Sub(since) < compactSteps.Get(ctx) {
+	proposedAt, inFlight := c.proposedAt[volume]
+	if inFlight && ctx.Now().Sub(proposedAt) < compactSteps.Get(ctx) {
 		return
 	}
 	c.proposedAt[volume] = ctx.Now()
-	c.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(c.proposedAt, volume) // the next read of the rows shows the outcome
-		if o.Dropped {
+	c.Propose(ctx, cmd, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
+		delete(c.proposedAt, volume)
+		if outcome.Dropped { // the command never entered the log
 			return
 		}
-		ctx.Log().Info("compaction", "step", what, "volume", volume, "code", o.Result.GetCode())
-		if then != nil && o.Result.GetCode() == "" {
-			then(ctx)
+		rejection := outcome.Result.GetCode()
+		ctx.Log().Info("compaction", "step", step, "volume", volume, "code", rejection)
+		if onApplied != nil && rejection == "" {
+			onApplied(ctx)
 		}
 	})
 }

@@ -271,13 +271,13 @@ func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {
 
 func TestCompactor_WaitsForASlowTargetUnlessItWasSealed(t *testing.T) {
 	d := newDump(t, 1)
-	d.appendFor = (sealedLimit + stepLimit.Default) / 2
+	d.appendFor = (sealedTargetTimeout + stepLimit.Default) / 2
 	d.compact(2 * stepLimit.Default)
 	assert.True(t, d.dropped(), "the append to a slow volume was abandoned")
 	assert.Equal(t, 1, d.appends)
 
 	d = newDump(t, 1)
-	d.appendFor = (sealedLimit + stepLimit.Default) / 2
+	d.appendFor = (sealedTargetTimeout + stepLimit.Default) / 2
 	d.Status.Volumes[1].State, d.Status.Volumes[1].LiveBytes = messages.VolumeState_SEALED, 1<<30
 	d.compact(stepLimit.Default)
 	assert.Len(t, d.left, 1)
@@ -349,12 +349,12 @@ func TestCompactor_APauseEndsTheRunningPass(t *testing.T) {
 	d.compact(10 * time.Second)
 	require.Len(t, d.asked, passWaiting.Default)
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_PAUSED}}
-	d.World.Run(2 * waitLimit)
+	d.World.Run(2 * bandwidthTimeout)
 	assert.Len(t, d.asked, passWaiting.Default, "it continues with further records")
 
 	d.grant = true
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
-	d.World.Run(2 * passRestMax)
+	d.World.Run(2 * maxBackoff)
 	assert.True(t, d.dropped())
 }
 
@@ -369,7 +369,7 @@ func TestCompactor_RestsWhenAPassMovedNothing(t *testing.T) {
 	d.World.Run(10 * time.Minute)
 	assert.LessOrEqual(t, d.walks, 18, "and later one a minute")
 	d.readFails = false
-	d.World.Run(passRestMax + 20*time.Second)
+	d.World.Run(maxBackoff + 20*time.Second)
 	assert.True(t, d.dropped())
 }
 
@@ -378,7 +378,7 @@ func TestCompactor_DoesNotTryEveryExtentOfAVolumeThatCannotBeRead(t *testing.T) 
 	d.readFails = true
 	d.compact(4 * time.Second)
 	assert.Equal(t, 1, d.walks/9, "one walk of nine pages")
-	assert.LessOrEqual(t, len(d.reads), passFailures+passMoves.Default)
+	assert.LessOrEqual(t, len(d.reads), maxFailedMoves+passMoves.Default)
 }
 
 func TestCompactor_MovesNothingBeforeThereIsAJob(t *testing.T) {

@@ -21,19 +21,19 @@ func (c *Compactor) planConversion(ctx *runtime.Context, reviewing bool) (conver
 	converted := func(id uint64) bool { return len(c.rows[id].GetConvertBytes()) == 0 }
 	maps.DeleteFunc(w.backoffs, func(id uint64, _ backoff) bool { return converted(id) })
 	c.reportConversion(ctx, reviewing)
-	if w.job.GetState() == messages.JobState_PAUSED {
+	if w.paused() {
 		c.stopPasses(ctx, w)
 		return nil
 	}
 	due, reserved := c.space.Conversions(func(id uint64) bool { return ctx.Now().Before(w.backoffs[id].until) })
-	if w.job != nil && len(due) > 0 && (!reserved || len(c.running(w)) == 0) {
+	if w.job != nil && len(due) > 0 && (!reserved || len(c.runningPasses(w)) == 0) {
 		next := due[:min(len(due), rules.MaxPasses)]
 		for _, row := range next {
 			if _, known := w.backoffs[row.Id]; !known {
 				w.backoffs[row.Id] = backoff{}
 			}
 		}
-		c.begin(ctx, w, next, reserved)
+		c.startPasses(ctx, w, next, reserved)
 	}
 	converting = make(map[uint64]bool)
 	for _, row := range due {
@@ -66,7 +66,7 @@ func (c *Compactor) reportConversion(ctx *runtime.Context, reviewing bool) {
 
 // targetOf returns where a pass moves a record of a volume, or false if the record stays for now.
 func (c *Compactor) targetOf(p *pass, row *messages.VolumeRow, n *messages.NamedExtent) (rules.Target, bool) {
-	if p.work == &c.compaction {
+	if p.activity == &c.compaction {
 		return c.space.TargetOf(row, model.Scheme(n.Erasure))
 	}
 	target := rules.Target{Scheme: model.Scheme(n.Erasure), Reserved: p.reserved}
@@ -77,7 +77,7 @@ func (c *Compactor) targetOf(p *pass, row *messages.VolumeRow, n *messages.Named
 // codes on its source, so that no single link carries all content. Compaction must not: merging small volumes would
 // create as many small ones.
 func (c *Compactor) entryOf(m *move) string {
-	if m.pass.work == &c.conversion && m.form.Scheme.Coded() && !m.form.Reserved {
+	if m.pass.activity == &c.conversion && m.wanted.Scheme.Coded() && !m.wanted.Reserved {
 		return messages.NodeOf(m.pass.Source)
 	}
 	return ""

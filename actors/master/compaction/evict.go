@@ -44,7 +44,7 @@ func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bo
 				e.rest = ctx.Now()
 			}
 			if e.after != "" {
-				c.readRows(ctx)
+				c.requestStatus(ctx)
 			}
 		})
 	return !e.futile

@@ -16,8 +16,8 @@ var (
 	passRows = runtime.NewKnob[uint32]("compaction.passRows", 256, 1)
 	// passMoves limits the extents that one pass has in flight.
 	passMoves = runtime.NewKnob("compaction.passMoves", 64, 1)
-	// passWaiting is how many moves may wait for bandwidth, each for at most waitLimit. Then the next pass asks
-	// again.
+	// passWaiting is how many moves may wait for bandwidth, each for at most bandwidthTimeout. Then the next pass
+	// asks again.
 	passWaiting = runtime.NewKnob("compaction.passWaiting", 4, 1)
 	// Times without progress: moveTimeout until all members have the extent, stepLimit for one reply.
 	// moveTimeout must exceed the delay with which a worker syncs tier 3.

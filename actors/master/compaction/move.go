@@ -11,101 +11,86 @@ import (
 	"tiercel/messages"
 )
 
-// moveStep is the current step of a move.
+// moveStep says what a move waits for. A move goes through the steps in order, with two exceptions: it skips a wait
+// that is not needed, and it returns from moveCopying to moveAwaitsTarget if the source could not be read.
+//
+// Any other failure or timeout ends the move. That is safe in every step: files refer to the old record until the
+// commit, and a copy that is never committed is only dead space. bandwidth.go handles the two waits for bandwidth.
 type moveStep uint8
 
 const (
-	moveWaiting   moveStep = iota // for bandwidth
-	moveBeginning                 // a volume is being asked for
-	moveDelayed                   // by the bandwidth limit of a member of that volume
-	moveCopying                   // a disk reads and appends it
-	moveProving                   // until every member has fsynced it
-	moveCommitting
+	moveAwaitsBandwidth moveStep = iota // the job's bandwidth limit must allow the read
+	moveAwaitsTarget                    // the coordinator must grant an open volume
+	moveAwaitsMembers                   // the bandwidth limit of each member of that volume must allow the write
+	moveCopying                         // its primary reads the record from a source, and appends it
+	moveAwaitsSync                      // every member must have synced the new record
+	moveCommitting                      // MoveRecord points the references at the new record
 )
 
-// move is one extent on its way to another volume. Its content never reaches this actor.
+// move is one record on its way to another volume. Its content never reaches this actor.
 type move struct {
-	id       uint64 // of the request, the item and the grant of every step
-	pass     *pass
-	named    *messages.NamedExtent
-	step     moveStep
-	began    time.Time           // when its bandwidth was granted, or it last made progress
-	ordered  time.Time           // when the copy was ordered; zero once it is measured
-	since    time.Time           // of the step
-	row      *messages.VolumeRow // of the volume that it leaves
-	form     rules.Target
-	tried    []string             // sources, in order; the last is that of the current order
-	target   *messages.BeginGrant // nil before the first grant
-	proven   []string             // members that have fsynced it
-	behind   map[string]uint64    // the watermarks of the other members
-	extent   *messages.Extent
-	proposal uint64
+	id     uint64 // the request number in all steps, so a reply is matched by id and step; see moveAt
+	pass   *pass
+	record *messages.NamedExtent // the old location, its file, and the scheme that its encoding rule asks for
+	from   *messages.VolumeRow   // the volume that it leaves, as of the start of the move
+	wanted rules.Target          // the kind of volume to ask for
+
+	step        moveStep
+	stepBeganAt time.Time // Progress of a copy, and each poll of watermarks, begin the step anew
+	progressAt  time.Time // of the grant of bandwidth, the order to copy, or the latest progress since then
+	orderedAt   time.Time // of the order to copy; zero once measure has recorded the duration
+
+	triedSources []string             // disks, in order; the last is the source of the current copy
+	grant        *messages.BeginGrant // the target volume; nil before the first grant
+	newExtent    *messages.Extent     // the location in the target; nil until the record is copied
+	syncedOn     []string             // members of the target that have synced it
+	watermarks   map[string]uint64    // how far the other members have synced, by disk
+	proposal     uint64               // number of the newest MoveRecord
 }
 
-func (c *Compactor) start(ctx *runtime.Context, p *pass, n *messages.NamedExtent) {
-	row := c.rows[n.Extent.Volume]
-	b, movable := p.backoffs[n.Extent.Volume]
-	if !movable || row == nil || n.Extent.Offset < b.from {
-		return // a later pass finds it again
-	}
-	if p.failed[row.Id] >= passFailures {
-		p.skipped[row.Id] = cmp.Or(p.skipped[row.Id], n.Extent.Offset)
+// startMove starts to move a record that a pass has listed, or leaves it for a later pass.
+func (c *Compactor) startMove(ctx *runtime.Context, p *pass, record *messages.NamedExtent) {
+	// The volume may have become unmovable since the pass began. Records below fromOffset are skipped because the
+	// previous pass gave up there: otherwise a run of bad records would block the good ones behind it for ever.
+	from := c.rows[record.Extent.Volume]
+	backoff, movable := p.backoffs[record.Extent.Volume]
+	if !movable || from == nil || record.Extent.Offset < backoff.fromOffset {
 		return
 	}
-	if !p.moved[row.Id] {
-		p.moved[row.Id] = false
+	if p.failedMoves[from.Id] >= maxFailedMoves {
+		p.skippedFrom[from.Id] = cmp.Or(p.skippedFrom[from.Id], record.Extent.Offset)
+		return
 	}
-	form, ok := c.targetOf(p, row, n)
+
+	// The entry marks the volume as tried, so that it gets a backoff if no move succeeds.
+	if _, tried := p.moved[from.Id]; !tried {
+		p.moved[from.Id] = false
+	}
+	wanted, ok := c.targetOf(p, from, record)
 	if !ok {
 		return
 	}
-	c.next++
-	m := &move{id: c.next, pass: p, named: n, row: row, form: form, began: ctx.Now(), behind: make(map[string]uint64)}
+
+	c.lastRequest++
+	m := &move{
+		id: c.lastRequest, pass: p, record: record, from: from, wanted: wanted, progressAt: ctx.Now(),
+		watermarks: make(map[string]uint64),
+	}
 	c.moves = append(c.moves, m)
-	p.moves++
-	p.bytes += n.Extent.BodyBytes
-	c.to(ctx, m, moveWaiting)
+	p.inFlightMoves++
+	p.inFlightBytes += record.Extent.BodyBytes
+	c.enterStep(ctx, m, moveAwaitsBandwidth)
 	c.requestBandwidth(ctx, m)
 }
 
-// sourcesOf returns the copies that a move has not tried: verified ones first (on the reader's node, on the source of
-// its pass, on healthy disks, then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy
-// is usually intact. All members of a coded volume are one source, without a name.
-func (c *Compactor) sourcesOf(of *move, reader string) []string {
-	if of.row.Scheme().Coded() {
-		return []string{""}[len(of.tried):]
-	}
-	var here, healthy, others, damaged []string
-	for _, m := range of.row.Members {
-		i, known := slices.BinarySearch(c.nodes, messages.NodeOf(m.Disk))
-		switch {
-		case slices.Contains(of.tried, m.Disk):
-		case c.space.Offline[m.Disk] && !c.space.Failed[m.Disk] && c.space.NeedsSalvage(of.row):
-		// It would cost a timeout for each record.
-		case m.Damaged:
-			damaged = append(damaged, m.Disk)
-		case !whole(m) && (m.Job != 0 || m.Absent || !c.space.NeedsSalvage(of.row)):
-		case m.Disk != reader && (c.space.Offline[m.Disk] || c.space.Failed[m.Disk]):
-			others = append(others, m.Disk)
-		case messages.NodeOf(m.Disk) == messages.NodeOf(reader):
-			here = append(here, m.Disk)
-		case m.Disk == of.pass.Source:
-			healthy = slices.Insert(healthy, 0, m.Disk)
-		case known && c.workers[i].State == messages.WorkerState_HEALTHY:
-			healthy = append(healthy, m.Disk)
-		default:
-			others = append(others, m.Disk)
-		}
-	}
-	return slices.Concat(here, healthy, others, damaged)
+// enterStep sets the step of a move, and starts the timeout of that step.
+func (c *Compactor) enterStep(ctx *runtime.Context, m *move, step moveStep) {
+	m.step = step
+	m.stepBeganAt = ctx.Now()
 }
 
-func (c *Compactor) to(ctx *runtime.Context, m *move, step moveStep) {
-	m.step, m.since = step, ctx.Now()
-}
-
-// moveOf returns the move with this id if it is at this step, and nil otherwise.
-func (c *Compactor) moveOf(id uint64, step moveStep) *move {
+// moveAt returns the move with an id if it is at a step. It returns nil otherwise, as for a late or duplicate reply.
+func (c *Compactor) moveAt(id uint64, step moveStep) *move {
 	i := slices.IndexFunc(c.moves, func(m *move) bool { return m.id == id && m.step == step })
 	if i < 0 {
 		return nil
@@ -113,29 +98,92 @@ func (c *Compactor) moveOf(id uint64, step moveStep) *move {
 	return c.moves[i]
 }
 
-// tryNext asks for a target volume if a source is left, or gives the extent up for this pass. Each attempt gets its own
-// grant, because the previous target may have been sealed while a source was silent.
-func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
-	if len(c.sourcesOf(m, "")) == 0 {
-		if ctx.Now().Sub(m.began) >= slowFailure || !c.space.NeedsSalvage(m.row) {
-			m.pass.failed[m.row.Id]++
+// remainingSources returns the disks from which a move has not tried to read yet, the best first. reader is the disk
+// that will do the copy, or "" if only the number of sources matters.
+func (c *Compactor) remainingSources(m *move, reader string) []string {
+	// A coded record is read from several members together. They count as one source, whose name is empty.
+	if m.from.Scheme().Coded() {
+		if len(m.triedSources) > 0 {
+			return nil
 		}
-		c.reportUnreadable(ctx, m)
-		c.end(ctx, m)
-		return
+		return []string{""}
 	}
-	c.to(ctx, m, moveBeginning)
-	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
-		Header: &messages.Header{Request: m.id},
-		Items: []*messages.BeginItem{{
-			Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant,
-			Erasure: uint32(m.form.Scheme), Reserved: m.form.Reserved, LargeFrom: c.entryOf(m),
-			Keeps: c.space.Keeps(m.row).Message(), Home: homeOf(m.row),
-		}},
-	})
+
+	var local, healthy, doubtful, damaged []string
+	for _, member := range m.from.Members {
+		disk := member.Disk
+		if slices.Contains(m.triedSources, disk) || !c.isSource(m.from, member) {
+			continue
+		}
+		switch {
+		case member.Damaged:
+			// Most records of a damaged copy are intact, and the read verifies the checksums.
+			damaged = append(damaged, disk)
+		case disk != reader && (c.space.Offline[disk] || c.space.Failed[disk]):
+			doubtful = append(doubtful, disk)
+		case messages.NodeOf(disk) == messages.NodeOf(reader):
+			local = append(local, disk)
+		case disk == m.pass.Source: // each pass has another one, which spreads the reads
+			healthy = slices.Insert(healthy, 0, disk)
+		case c.onHealthyWorker(disk):
+			healthy = append(healthy, disk)
+		default:
+			doubtful = append(doubtful, disk)
+		}
+	}
+	return slices.Concat(local, healthy, doubtful, damaged)
 }
 
-// homeOf returns the disk of a volume with one copy, or "". Its records stay there, with the rest of their files.
+// isSource reports whether records are worth reading from a member of a replicated volume.
+func (c *Compactor) isSource(row *messages.VolumeRow, member *messages.VolumeMember) bool {
+	// In a salvage, many records fail on every other source, and a disk that does not respond would add a timeout to
+	// each of them. A failed disk still responds.
+	unresponsive := c.space.Offline[member.Disk] && !c.space.Failed[member.Disk]
+	if unresponsive && c.space.NeedsSalvage(row) {
+		return false
+	}
+	if member.Damaged || member.Whole() {
+		return true
+	}
+	// An unverified copy may be short, so only a salvage uses it, and not if a job is still creating it or if its disk
+	// has reported that it is absent.
+	return member.Job == 0 && !member.Absent && c.space.NeedsSalvage(row)
+}
+
+// onHealthyWorker reports whether the log has the worker of a disk as healthy.
+func (c *Compactor) onHealthyWorker(disk string) bool {
+	i, known := slices.BinarySearch(c.nodes, messages.NodeOf(disk))
+	return known && c.workers[i].State == messages.WorkerState_HEALTHY
+}
+
+// requestTarget asks the coordinator for a target volume, or gives the record up if no source is left. Each source gets
+// a new grant, because the previous target may have been sealed while the previous source was silent.
+func (c *Compactor) requestTarget(ctx *runtime.Context, m *move) {
+	if len(c.remainingSources(m, "")) == 0 {
+		// A salvage must expect bad records. If they fail quickly, they delay no other volume, so they do not make the
+		// pass skip the good records behind them.
+		failedSlowly := ctx.Now().Sub(m.progressAt) >= slowFailure
+		if failedSlowly || !c.space.NeedsSalvage(m.from) {
+			m.pass.failedMoves[m.from.Id]++
+		}
+		c.reportUnreadable(ctx, m)
+		c.endMove(ctx, m)
+		return
+	}
+
+	c.enterStep(ctx, m, moveAwaitsTarget)
+	item := &messages.BeginItem{
+		Item: m.id, Tier: m.from.Tier, Bytes: m.record.Extent.BodyBytes, Tenant: m.record.Tenant,
+		Erasure: uint32(m.wanted.Scheme), Reserved: m.wanted.Reserved, LargeFrom: c.entryOf(m),
+		Keeps: c.space.Keeps(m.from).Message(), // the target must survive as many losses as the old volume
+		Home:  homeOf(m.from),
+	}
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath),
+		&messages.Begin{Header: &messages.Header{Request: m.id}, Items: []*messages.BeginItem{item}})
+}
+
+// homeOf returns the disk of a volume with one copy, or "". Its records should stay on that disk with the rest of their
+// files, because a file with one copy is lost with any of the disks that it is spread over.
 func homeOf(row *messages.VolumeRow) string {
 	if len(row.Members) != 1 || row.Scheme().Coded() {
 		return ""
@@ -143,177 +191,231 @@ func homeOf(row *messages.VolumeRow) string {
 	return row.Members[0].Disk
 }
 
-// beginAgain has the id of a move whose coded or widest volume was not open yet.
+// reportUnreadable reports the file of a record that no source could provide. It does so only in a salvage. Any other
+// volume has a copy that should be good, so the failure is probably temporary.
+func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
+	record := m.record
+	current := c.rows[record.Extent.Volume] // m.from may be outdated
+	if !c.space.NeedsSalvage(current) {
+		return
+	}
+	// The compaction job shows these files to the operator.
+	ctx.Send(ctx.Runtime().Local(messages.RepairPath), &messages.FileUnread{
+		Volume: record.Extent.Volume, Tenant: record.Tenant, Path: record.Path, Version: record.Version,
+	})
+
+	// Unless the volume is Damaged, an intact copy may still return with a disk that is down. The advice to delete the
+	// file would then be wrong.
+	if c.loggedUnreadable[record.Version] || !rules.Damaged(current) {
+		return
+	}
+	if len(c.loggedUnreadable) >= maxLoggedUnreadable {
+		clear(c.loggedUnreadable)
+	}
+	c.loggedUnreadable[record.Version] = true
+	ctx.Log().Error("a piece of a file has no readable copy; delete the file or store it again",
+		"tenant", record.Tenant, "path", record.Path, "version", record.Version, "volume", record.Extent.Volume,
+		"offset", record.Extent.Offset)
+}
+
+// onTargetsGranted handles the coordinator's reply to requestTarget.
+func (c *Compactor) onTargetsGranted(ctx *runtime.Context, reply *messages.BeginReply) {
+	for _, grant := range reply.Grants {
+		m := c.moveAt(grant.Item, moveAwaitsTarget)
+		switch {
+		case m == nil:
+		case grant.Error != nil:
+			c.onTargetRefused(ctx, m, grant.Error)
+		case !c.space.Accepts(m.from, m.wanted, model.Scheme(m.record.Erasure), grant):
+			// The coordinator has fallen back to another scheme or to fewer copies, which this record may not get.
+			m.pass.failedMoves[m.from.Id]++
+			c.endMove(ctx, m)
+		default:
+			c.awaitMembers(ctx, m, grant) // continues with orderCopy
+		}
+	}
+}
+
+// onTargetRefused asks again if a suitable volume may be about to open, and otherwise ends the move.
+func (c *Compactor) onTargetRefused(ctx *runtime.Context, m *move, refusal *messages.Error) {
+	timedOut := ctx.Now().Sub(m.progressAt) >= targetOpenTimeout
+	if refusal.GetCode() == string(model.CodeUnavailable) && !timedOut {
+		ctx.After(targetOpenPause, beginAgain(m.id))
+		return
+	}
+	if timedOut {
+		// Each further record would wait as long, so the pass skips the rest of this volume.
+		m.pass.failedMoves[m.from.Id] = maxFailedMoves
+	}
+	c.endMove(ctx, m)
+}
+
+// beginAgain is the timer after which the move with this id asks for a target again.
 type beginAgain uint64
 
 func (c *Compactor) onBeginAgain(ctx *runtime.Context, id beginAgain) {
-	if m := c.moveOf(uint64(id), moveBeginning); m != nil {
-		c.tryNext(ctx, m)
+	if m := c.moveAt(uint64(id), moveAwaitsTarget); m != nil {
+		c.requestTarget(ctx, m)
 	}
 }
 
-// reportUnreadable reports a file with an extent that no copy can provide. It notifies the job in each pass, and logs
-// an error once, unless an intact copy may return.
-func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
-	at := m.named
-	if !c.space.NeedsSalvage(c.rows[at.Extent.Volume]) {
-		return
-	}
-	ctx.Send(ctx.Runtime().Local(messages.RepairPath), &messages.FileUnread{
-		Volume: at.Extent.Volume, Tenant: at.Tenant, Path: at.Path, Version: at.Version,
-	})
-	if !c.loggedUnreadable[at.Version] && rules.Damaged(c.rows[at.Extent.Volume]) {
-		if len(c.loggedUnreadable) >= maxLoggedUnreadable {
-			clear(c.loggedUnreadable)
-		}
-		c.loggedUnreadable[at.Version] = true
-		ctx.Log().Error("a piece of a file has no readable copy; delete the file or store it again",
-			"tenant", at.Tenant, "path", at.Path, "version", at.Version, "volume", at.Extent.Volume,
-			"offset", at.Extent.Offset)
-	}
-}
-
-// onBegun continues with the moves that got a suitable volume.
-func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
-	for _, g := range r.Grants {
-		m := c.moveOf(g.Item, moveBeginning)
-		switch {
-		case m == nil:
-			continue
-		case g.Error.GetCode() == string(model.CodeUnavailable) && ctx.Now().Sub(m.began) < openLimit:
-			ctx.After(openPause, beginAgain(m.id))
-			continue
-		case g.Error != nil:
-			if ctx.Now().Sub(m.began) >= openLimit { // each further record of its volume would wait as long
-				m.pass.failed[m.row.Id] = passFailures
-			}
-			c.end(ctx, m) // there is no place now; the next pass tries again
-			continue
-		case !c.space.Accepts(m.row, m.form, model.Scheme(m.named.Erasure), g):
-			m.pass.failed[m.row.Id]++
-			c.end(ctx, m)
-			continue
-		}
-		c.awaitMembers(ctx, m, g)
-	}
-}
-
-// orderCopy orders the primary of the granted volume to copy the record.
+// orderCopy orders the primary of the granted volume to read the record from the best remaining source, and append it.
 func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
-	g := m.target
-	m.began, m.ordered = ctx.Now(), ctx.Now()
-	sources := c.sourcesOf(m, g.Primary)
-	if len(sources) == 0 { // the last one has just gone offline
-		c.end(ctx, m)
+	m.progressAt = ctx.Now()
+	m.orderedAt = ctx.Now()
+
+	sources := c.remainingSources(m, m.grant.Primary)
+	if len(sources) == 0 { // the last one has gone offline since requestTarget
+		c.endMove(ctx, m)
 		return
 	}
 	source := sources[0]
-	m.tried = append(m.tried, source)
-	c.to(ctx, m, moveCopying)
-	ctx.Request(runtime.DiskActor(ctx.Runtime(), g.Primary), &messages.CopyRecord{
+	m.triedSources = append(m.triedSources, source)
+
+	c.enterStep(ctx, m, moveCopying)
+	ctx.Request(runtime.DiskActor(ctx.Runtime(), m.grant.Primary), &messages.CopyRecord{
 		Header: &messages.Header{
 			Request: m.id, EpochGeneration: c.cfg.Generation, EpochTerm: c.cfg.Term,
-			BudgetMs: readLimit.Milliseconds(),
+			BudgetMs: sourceReadTimeout.Milliseconds(),
 		},
-		Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
-		Volume: g.Volume, Generation: g.Generation, Erasure: m.row.Erasure,
-		KeepOriginal: c.space.KeepsOriginal(m.row), MarkIndirect: c.cluster.GetClusterVersion() >= model.Version02,
-		Holders: m.row.Holders(func(disk string) bool { return c.space.Offline[disk] }),
+		// What to read. A coded record is read from the holders of its fragments.
+		Extent: m.record.Extent, Source: source, Erasure: m.from.Erasure,
+		Holders: m.from.Holders(func(disk string) bool { return c.space.Offline[disk] }),
+		// Where to append it.
+		Volume: m.grant.Volume, Generation: m.grant.Generation,
+		// The header of the new record names its file and its original, for the scan after a recovery. Nodes before
+		// Version02 would misread the mark of a copy of a copy.
+		Tenant: m.record.Tenant, Path: m.record.Path, KeepOriginal: c.space.KeepsOriginal(m.from),
+		MarkIndirect: c.cluster.GetClusterVersion() >= model.Version02,
 	})
 }
 
-// onProgress restarts the timeouts of copies that are advancing.
-func (c *Compactor) onProgress(ctx *runtime.Context, p *messages.Progress) {
-	for _, id := range p.Requests {
-		if m := c.moveOf(id, moveCopying); m != nil {
-			m.since, m.began = ctx.Now(), ctx.Now()
+// onProgress restarts the timeouts of the copies that a disk reports as advancing.
+func (c *Compactor) onProgress(ctx *runtime.Context, progress *messages.Progress) {
+	for _, id := range progress.Requests {
+		if m := c.moveAt(id, moveCopying); m != nil {
+			m.stepBeganAt = ctx.Now()
+			m.progressAt = ctx.Now()
 		}
 	}
 }
 
-// onCopied handles the disk's reply. Only a failure of the source counts against the source.
-func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) {
-	m := c.moveOf(r.Header.GetRequest(), moveCopying)
-	switch {
-	case m == nil || r.Source != m.tried[len(m.tried)-1]:
-	case r.Unread:
-		volume := m.named.Extent.Volume
-		if r.Error.GetCode() == string(model.CodeCorrupt) && whole(c.rows[volume].MemberOn(r.Source)) {
-			ctx.Send(runtime.DiskActor(ctx.Runtime(), r.Source), &messages.CheckCopy{
-				Volume: volume, Cause: "compaction met damage: " + r.Error.GetMessage(),
-			})
-		}
-		c.tryNext(ctx, m)
-	case r.Error != nil || r.Extent.GetVolume() != m.target.Volume ||
-		r.Extent.GetBodyBytes() != m.named.Extent.BodyBytes:
-		c.end(ctx, m)
-	default:
-		m.extent, m.proven = r.Extent, r.DurableOn
-		if len(m.target.Members) == 1 { // the transfer has ended, and tier 3 syncs late
-			c.measure(ctx, m)
-		}
-		c.proceed(ctx, m)
-	}
-}
-
-// proceed commits once every member has fsynced the new record, even if the tier requires less of a write: the old
-// copies, which will be dropped, were complete and durable.
-func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
-	if slices.ContainsFunc(m.target.Members, func(disk string) bool { return !slices.Contains(m.proven, disk) }) {
-		c.prove(ctx, m)
+// onCopied handles the primary's reply to orderCopy.
+func (c *Compactor) onCopied(ctx *runtime.Context, reply *messages.CopyRecordReply) {
+	// All attempts of a move have the same id, so only the source tells the reply to an earlier attempt apart.
+	m := c.moveAt(reply.Header.GetRequest(), moveCopying)
+	if m == nil || reply.Source != m.triedSources[len(m.triedSources)-1] {
 		return
 	}
+
+	if reply.Unread { // the source has failed, and another one may have the record
+		c.reportCorruptSource(ctx, m, reply)
+		c.requestTarget(ctx, m)
+		return
+	}
+
+	// Any other failure is the target's. It says nothing about the old volume, so it is not counted in failedMoves.
+	asOrdered := reply.Extent.GetVolume() == m.grant.Volume && reply.Extent.GetBodyBytes() == m.record.Extent.BodyBytes
+	if reply.Error != nil || !asOrdered {
+		c.endMove(ctx, m)
+		return
+	}
+
+	m.newExtent = reply.Extent
+	m.syncedOn = reply.DurableOn
+	if len(m.grant.Members) == 1 {
+		// Without followers, the transfer is over. Tier 3 delays its sync on purpose, and counting that wait would make
+		// the move look slow, and shrink the window of its pass.
+		c.measure(ctx, m)
+	}
+	c.commitIfSynced(ctx, m)
+}
+
+// reportCorruptSource tells a disk to check its copy if a read has found damage that the catalog does not know of.
+func (c *Compactor) reportCorruptSource(ctx *runtime.Context, m *move, reply *messages.CopyRecordReply) {
+	volume := m.record.Extent.Volume
+	if reply.Error.GetCode() == string(model.CodeCorrupt) && c.rows[volume].MemberOn(reply.Source).Whole() {
+		ctx.Send(runtime.DiskActor(ctx.Runtime(), reply.Source), &messages.CheckCopy{
+			Volume: volume, Cause: "compaction met damage: " + reply.Error.GetMessage(),
+		})
+	}
+}
+
+// commitIfSynced commits the new location if every member of the target has synced the record, and otherwise polls
+// them. This holds for all tiers, even those that acknowledge a client's write sooner: the commit gives up old copies
+// that were complete and durable.
+func (c *Compactor) commitIfSynced(ctx *runtime.Context, m *move) {
+	if slices.ContainsFunc(m.grant.Members, m.awaitsSyncOn) {
+		c.pollWatermarks(ctx, m)
+		return
+	}
+
 	c.measure(ctx, m)
-	c.to(ctx, m, moveCommitting)
+	c.enterStep(ctx, m, moveCommitting)
 	cmd := &messages.Command{Kind: &messages.Command_MoveRecord{
-		MoveRecord: &messages.MoveRecord{From: m.named.Extent, To: m.extent},
+		MoveRecord: &messages.MoveRecord{From: m.record.Extent, To: m.newExtent},
 	}}
-	m.proposal = c.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if !o.Dropped {
-			m.pass.moved[m.row.Id] = true // a refusal counts too: the file has changed meanwhile
+	m.proposal = c.Propose(ctx, cmd, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
+		// Any command that reached the log spares the volume a backoff. A rejection only means that the catalog has
+		// changed since the move began.
+		if !outcome.Dropped {
+			m.pass.moved[m.from.Id] = true
 		}
-		if o.Result.GetId() != 0 { // further references are left
-			c.proceed(ctx, m)
+		// One command updates a bounded number of the files that share a record. It is repeated for the others.
+		referencesLeft := outcome.Result.GetId() != 0
+		if referencesLeft {
+			c.commitIfSynced(ctx, m)
 			return
 		}
-		c.end(ctx, m)
+		c.endMove(ctx, m)
 	})
 }
 
-// prove requests the watermarks of the members that have not confirmed the record.
-func (c *Compactor) prove(ctx *runtime.Context, m *move) {
-	c.to(ctx, m, moveProving)
-	for _, disk := range m.target.Members {
-		if !slices.Contains(m.proven, disk) {
+// awaitsSyncOn reports whether a member of the target has yet to confirm that it has synced the new record.
+func (m *move) awaitsSyncOn(disk string) bool { return !slices.Contains(m.syncedOn, disk) }
+
+// pollWatermarks asks the members that have not confirmed the record how far they have synced. checkTimeouts repeats
+// the poll.
+func (c *Compactor) pollWatermarks(ctx *runtime.Context, m *move) {
+	c.enterStep(ctx, m, moveAwaitsSync)
+	for _, disk := range m.grant.Members {
+		if m.awaitsSyncOn(disk) {
 			ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), &messages.ReportVolumes{
 				Header: &messages.Header{
 					Request: m.id, EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term,
 				},
-				Volumes: []uint64{m.extent.Volume},
+				Volumes: []uint64{m.newExtent.Volume},
 			})
 		}
 	}
 }
 
-// onHeld handles a member's report of its copy. A copy that takes no more records will not get this one soon, so the
-// move ends, and does not hold up its pass.
-func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply) {
-	m := c.moveOf(r.Header.GetRequest(), moveProving)
-	if m == nil || r.Error != nil || slices.Contains(m.proven, r.Disk) {
+// onWatermark handles a member's reply to pollWatermarks.
+func (c *Compactor) onWatermark(ctx *runtime.Context, reply *messages.ReportVolumesReply) {
+	m := c.moveAt(reply.Header.GetRequest(), moveAwaitsSync)
+	if m == nil || reply.Error != nil || !m.awaitsSyncOn(reply.Disk) {
 		return
 	}
-	var v *messages.VolumeReport
-	if len(r.Volumes) > 0 && r.Volumes[0].Volume == m.extent.Volume {
-		v = r.Volumes[0]
+	var replica *messages.VolumeReport // nil if the disk has no copy of the target
+	if len(reply.Volumes) > 0 && reply.Volumes[0].Volume == m.newExtent.Volume {
+		replica = reply.Volumes[0]
 	}
+
+	recordEnd := m.newExtent.Offset + m.newExtent.RecordBytes
 	switch {
-	case v.GetGeneration() == m.extent.Generation && v.GetWatermark() >= m.extent.Offset+m.extent.RecordBytes:
-		if m.proven = append(slices.Clone(m.proven), r.Disk); len(m.proven) >= len(m.target.Members) {
-			c.proceed(ctx, m)
+	case replica.GetGeneration() == m.newExtent.Generation && replica.GetWatermark() >= recordEnd:
+		// The slice may still be that of a message, which must not change.
+		m.syncedOn = append(slices.Clone(m.syncedOn), reply.Disk)
+		if len(m.syncedOn) >= len(m.grant.Members) {
+			c.commitIfSynced(ctx, m)
 		}
-	case v == nil || v.Fenced || v.Stopped && v.End < m.extent.Offset+m.extent.RecordBytes: // else it is being synced
-		c.end(ctx, m)
-	case v.Watermark > m.behind[r.Disk]:
-		m.behind[r.Disk], m.began = v.Watermark, ctx.Now()
+	case replica == nil || replica.Fenced || (replica.Stopped && replica.End < recordEnd):
+		// The member takes no more records, so waiting would only hold up the pass. A stopped member that has already
+		// written the record is different: it only has to sync, and giving up would leave a dead copy behind.
+		c.endMove(ctx, m)
+	case replica.Watermark > m.watermarks[reply.Disk]:
+		// The member is slow, but it is catching up.
+		m.watermarks[reply.Disk] = replica.Watermark
+		m.progressAt = ctx.Now()
 	}
 }

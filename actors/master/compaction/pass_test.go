@@ -17,7 +17,7 @@ func TestPass_SkipsAVolumeForWhichNoTargetOpens(t *testing.T) {
 		n.Extent.BodyBytes = passBytes // one move at a time
 	}
 	d.refused = make(map[uint64]bool)
-	d.compact(10 * openLimit)
+	d.compact(10 * targetOpenTimeout)
 	assert.Greater(t, len(d.refused), 1)
 	assert.Len(t, d.refused, d.walks, "each pass waits for only one record")
 
@@ -32,10 +32,10 @@ func TestPass_BeginsAgainWhenADropMakesRoomOnAShortDisk(t *testing.T) {
 	d := newDump(t, 3)
 	d.report = &messages.CapacityReport{TotalBytes: 1 << 30, FreeBytes: 64 << 20}
 	d.refused = make(map[uint64]bool)
-	d.compact(3 * passRestMax)
+	d.compact(3 * maxBackoff)
 	walks := d.walks
-	d.World.RunUntil(func() bool { return d.walks > walks }, 2*passRestMax)
-	d.World.Run(2 * openLimit) // that pass has failed, and the longest pause has begun
+	d.World.RunUntil(func() bool { return d.walks > walks }, 2*maxBackoff)
+	d.World.Run(2 * targetOpenTimeout) // that pass has failed, and the longest pause has begun
 	require.Len(t, d.left, 3)
 
 	d.refused = nil

@@ -53,8 +53,8 @@ type pinsOf struct {
 func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow) {
 	r, now := &c.readers, ctx.Now()
 	c.lookupAllowances(ctx)
-	c.next++
-	req := &messages.ListPins{Header: &messages.Header{Request: c.next}, AllowanceBytes: r.allowances}
+	c.lastRequest++
+	req := &messages.ListPins{Header: &messages.Header{Request: c.lastRequest}, AllowanceBytes: r.allowances}
 	first := make(map[uint64]uint64)
 	for _, row := range rows {
 		// The volumes that backups hold are named, too, so that the status shows all that holds them.
@@ -64,13 +64,13 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		req.Volumes, req.VolumeBytes = append(req.Volumes, row.Id), append(req.VolumeBytes, row.SealedEnd)
 		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
 			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
-				first[row.Id], r.news = c.next, c.next
+				first[row.Id], r.news = c.lastRequest, c.lastRequest
 			}
 			req.Short = req.Short ||
 				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Disk) })
 		}
 	}
-	due := r.news == c.next || now.Sub(r.askedAt) >= pinsEvery.Get(ctx)
+	due := r.news == c.lastRequest || now.Sub(r.askedAt) >= pinsEvery.Get(ctx)
 	if due {
 		r.askedAt = now
 	}
@@ -114,8 +114,8 @@ func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
 	}
 	slices.Sort(tenants)
 	tenants = slices.Compact(tenants)
-	c.next++
-	r.lookup, r.tenants = c.next, tenants[:min(len(tenants), maxAllowances)]
+	c.lastRequest++
+	r.lookup, r.tenants = c.lastRequest, tenants[:min(len(tenants), maxAllowances)]
 	usage := &messages.QuotaStand{}
 	for _, tenant := range r.tenants {
 		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{Tenant: tenant, Tier: uint32(model.TierCritical)})
@@ -149,7 +149,7 @@ func (r *readers) awaits(n *pinsOf, now time.Time) bool { return n.request < r.n
 func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
 	r, request := &c.readers, m.Header.GetRequest()
 	n := r.nodes[m.Node]
-	if n == nil || request <= n.request || request > c.next {
+	if n == nil || request <= n.request || request > c.lastRequest {
 		return
 	}
 	awaited, hadPins := r.awaits(n, ctx.Now()) && request >= r.news, len(n.pins) > 0
@@ -164,7 +164,7 @@ func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
 
 // dropUnpinned drops the emptied volumes for which every node has answered without a pin, or is silent.
 func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
-	answered, pinned := c.next, make(map[uint64]bool)
+	answered, pinned := c.lastRequest, make(map[uint64]bool)
 	for _, id := range c.readers.forReplays {
 		pinned[id] = true
 	}
@@ -178,7 +178,7 @@ func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
 			}
 		}
 	}
-	if c.compaction.job.GetState() == messages.JobState_PAUSED {
+	if c.compaction.paused() {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.readers.first)) {

@@ -84,6 +84,6 @@ func TestPins_TheLastAnswerDropsAVolumeBeforeTheNextRound(t *testing.T) {
 	r := newReadersRig(t)
 	r.compact(0)
 	assert.True(t, r.World.RunUntil(func() bool { return r.first != 0 }, time.Minute))
-	r.World.Run(compactBusy / 2)
+	r.World.Run(busyRoundInterval / 2)
 	assert.True(t, r.dropped())
 }
