@@ -42,9 +42,13 @@ type disk struct {
 	saving  *job[struct{}]  // of disk.yaml
 	saved   []datadir.Mount // what the last attempt stored there
 	savedAt time.Time
-	// outdates is an incarnation for disk.yaml above that of a clone, so that the clone stays refused without the disk.
-	outdates uint64
+	// minIncarnation, if not 0, is an incarnation for disk.yaml above that of a clone, so that the clone stays refused
+	// without the disk.
+	minIncarnation uint64
 }
+
+// inUse reports whether the disk is open, or its actor is still stopping.
+func (d *disk) inUse() bool { return d.at != nil || d.child != nil }
 
 func (s *State) search(id string) (int, bool) {
 	return slices.BinarySearchFunc(s.disks, id, func(d *disk, id string) int { return cmp.Compare(d.ID, id) })
@@ -57,8 +61,8 @@ func (s *State) disk(id string) *disk {
 	return nil
 }
 
-// lastAt returns a disk that was last opened at a path, preferably an open one, or the zero value.
-func (s *State) lastAt(path string) (last datadir.KnownDisk) {
+// lastDiskAt returns a disk that was last opened at a path, preferably an open one, or the zero value.
+func (s *State) lastDiskAt(path string) (last datadir.KnownDisk) {
 	for _, d := range s.disks {
 		if d.Path == path && (d.at != nil || last.ID == "") {
 			last = d.KnownDisk
@@ -84,7 +88,7 @@ func (s *State) isRemoved(id string) bool {
 func (w *Worker) noteAbsent(path, present string) {
 	for _, d := range w.disks {
 		if d.Path == path && d.ID != present && !d.absent {
-			d.absent, d.restUntil, w.urgent = true, time.Time{}, true
+			d.absent, d.restUntil, w.reportDue = true, time.Time{}, true
 		}
 	}
 }
@@ -112,8 +116,8 @@ func (w *Worker) attach(ctx *runtime.Context, m *mount) {
 	}
 }
 
-// supervise starts the actor of an open disk, or releases the disk.
-func (w *Worker) supervise(ctx *runtime.Context, d *disk) {
+// superviseDisk starts the actor of an open disk, or releases the disk.
+func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	d.Removed = w.isRemoved(d.ID)
 	if d.at == nil {
 		return
@@ -151,7 +155,7 @@ func (w *Worker) startChild(ctx *runtime.Context, d *disk) {
 	}
 	w.cfg.Readers.Attach(d.ID, &volume.Disk{Store: h.volumes, Progress: h.Progress})
 	d.child = spawn(ctx, d.ID, func() runtime.Actor { return produce(opened) }, runtime.StopWhenExhausted())
-	m.answer(ctx, d.ID, nil)
+	m.answerAddition(ctx, d.ID, nil)
 }
 
 // onOwnInfo learns which disks the cluster no longer needs. A failed disk cannot tell, because it cannot delete copies.
@@ -174,7 +178,7 @@ func (w *Worker) release(ctx *runtime.Context, d *disk, cause string) {
 	w.endAttempt(ctx, d.at, nil)
 	d.report = proto.CloneOf(cmp.Or(d.report, &messages.CapacityReport{Disk: d.ID, Path: d.Path}))
 	d.report.AcceptsWrites, d.report.WritableBytes = false, 0
-	d.at, w.urgent = nil, true
+	d.at, w.reportDue = nil, true
 }
 
 // fail releases a disk, reports it as unreadable, and lets it rest.

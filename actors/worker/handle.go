@@ -25,7 +25,7 @@ type job[T any] struct {
 
 type jobEnded struct{}
 
-func start[T any](ctx *runtime.Context, device runtime.Device, work func() (T, error)) *job[T] {
+func startJob[T any](ctx *runtime.Context, device runtime.Device, work func() (T, error)) *job[T] {
 	j, deliver := &job[T]{}, ctx.Callback()
 	device.Offload(func() any {
 		j.result, j.err = work()
@@ -150,7 +150,7 @@ func (w *Worker) discard(ctx *runtime.Context, h *handle) {
 func (w *Worker) closeReleased(ctx *runtime.Context) {
 	for _, h := range w.closing {
 		if h.closed == nil && h.pending.Load() == 0 {
-			h.closed = start(ctx, h.Device, func() (struct{}, error) { return struct{}{}, h.close() })
+			h.closed = startJob(ctx, h.Device, func() (struct{}, error) { return struct{}{}, h.close() })
 		}
 	}
 	w.closing = slices.DeleteFunc(w.closing, func(h *handle) bool { return h.closed != nil && h.closed.ended.Load() })

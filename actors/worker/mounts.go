@@ -30,8 +30,8 @@ const (
 // mount is a path that the node uses as a disk.
 type mount struct {
 	datadir.Mount
-	recorded bool // it has had a disk, so it belongs into node.yaml
-	unlisted bool // it is no longer in the configuration, and is not examined
+	listing  listing // change it only with setListing
+	recorded bool    // it has had a disk, so it belongs into node.yaml
 
 	handle    *handle // of the attempt in progress, or of the open disk
 	examining *job[disks.Found]
@@ -61,8 +61,8 @@ func (w *Worker) mountID(path string) string {
 	return w.cfg.MountID(path)
 }
 
-// advance takes the next step towards an open disk at a path.
-func (w *Worker) advance(ctx *runtime.Context, m *mount) {
+// advanceMount takes the next step towards an open disk at a path.
+func (w *Worker) advanceMount(ctx *runtime.Context, m *mount) {
 	switch {
 	case m.examining != nil && m.examining.ended.Load():
 		w.onExamined(ctx, m, m.examining.result, m.examining.err)
@@ -70,11 +70,11 @@ func (w *Worker) advance(ctx *runtime.Context, m *mount) {
 		w.onOpened(ctx, m, m.opening.result, m.opening.err)
 	case m.examining != nil || m.opening != nil:
 		w.watch(ctx, m)
-	case m.handle == nil && !m.unlisted && !ctx.Now().Before(m.nextAt) && len(w.closing) < maxClosing:
+	case m.handle == nil && m.listed() && !ctx.Now().Before(m.nextAt) && len(w.closing) < maxClosing:
 		path, inspect := m.Path, w.cfg.Inspect
 		h := &handle{Device: ctx.Runtime().Device(path), mountID: w.mountID(path)}
 		m.handle, m.began = h, ctx.Now()
-		m.examining = start(ctx, h, func() (disks.Found, error) { return h.examine(path, inspect) })
+		m.examining = startJob(ctx, h, func() (disks.Found, error) { return h.examine(path, inspect) })
 	}
 }
 
@@ -85,7 +85,7 @@ func (w *Worker) watch(ctx *runtime.Context, m *mount) {
 		return
 	}
 	w.setProblem(ctx, m, model.Errorf(model.CodeUnavailable, op, "%s does not respond", m.Path))
-	if m.unlisted || stall > 2*hangsAfter<<m.abandoned || w.mountID(m.Path) != m.handle.mountID {
+	if !m.listed() || stall > 2*hangsAfter<<m.abandoned || w.mountID(m.Path) != m.handle.mountID {
 		m.abandoned = min(m.abandoned+1, 20)
 		w.endAttempt(ctx, m, m.problem)
 	}
@@ -100,12 +100,12 @@ func (w *Worker) endAttempt(ctx *runtime.Context, m *mount, problem error) {
 
 func (w *Worker) setProblem(ctx *runtime.Context, m *mount, problem error) {
 	if problem != nil && text(problem) != text(m.problem) {
-		ctx.Log().Error("a directory cannot be used as a disk", "path", m.Path, "disk", w.lastAt(m.Path).ID,
+		ctx.Log().Error("a directory cannot be used as a disk", "path", m.Path, "disk", w.lastDiskAt(m.Path).ID,
 			"reason", text(problem))
 	}
 	m.problem, m.examined, m.tried = problem, true, true
 	if problem != nil {
-		m.answer(ctx, "", problem)
+		m.answerAddition(ctx, "", problem)
 	}
 }
 
@@ -119,21 +119,21 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		return
 	}
 	node, h, d := w.cfg.Dir.Identity(), m.handle, w.disk(found.Label.Disk)
-	last := w.lastAt(m.Path)
+	last := w.lastDiskAt(m.Path)
 	known := disks.Known{
 		Cluster: node.ClusterID, Node: node.NodeID, Place: disks.Place{MountPoint: m.MountPoint, Subdir: m.Subdir},
 		Removed: w.isRemoved(found.Label.Disk), Taken: last.ID != "" && !last.Removed,
 	}
 	if d != nil {
 		home := w.mount(d.Path)
-		listed := home != nil && !home.unlisted
+		listed := home != nil && home.listed()
 		if listed && !home.examined {
 			return // the original of a clone must win
 		}
 		known.Path, known.Incarnation = d.Path, d.Incarnation
 		known.StillThere = listed && !d.absent && d.report != nil
-		if d.at != nil && d.outdates == 0 && found.Label.Incarnation == d.Incarnation {
-			d.outdates, d.savedAt = d.Incarnation+1, time.Time{}
+		if d.at != nil && d.minIncarnation == 0 && found.Label.Incarnation == d.Incarnation {
+			d.minIncarnation, d.savedAt = d.Incarnation+1, time.Time{}
 		}
 	}
 	if other := w.holder(found.Label.Disk, m); other != nil {
@@ -157,7 +157,7 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 	}
 	dir, mustWrite := w.cfg.Dir, d != nil && d.unused
 	m.examining, m.began = nil, ctx.Now()
-	m.opening = start(ctx, h, func() (disks.Found, error) {
+	m.opening = startJob(ctx, h, func() (disks.Found, error) {
 		return found, h.open(dir, action, found.Label.Disk, mustWrite)
 	})
 }

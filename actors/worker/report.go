@@ -15,17 +15,17 @@ import (
 
 // onMasterReady reports to a new master immediately.
 func (w *Worker) onMasterReady(ctx *runtime.Context, m *messages.MasterReady) {
-	if epoch := (model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}); w.epoch.Less(epoch) {
+	if epoch := (model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}); w.masterEpoch.Less(epoch) {
 		w.follow(m.Address, epoch)
-		w.urgent = true
+		w.reportDue = true
 		w.report(ctx)
 	}
 }
 
 // follow directs the reports to a master, unless a newer one is known.
 func (w *Worker) follow(address string, epoch model.Epoch) {
-	if address != "" && !epoch.Less(w.epoch) {
-		w.master, w.epoch = address, epoch
+	if address != "" && !epoch.Less(w.masterEpoch) {
+		w.master, w.masterEpoch = address, epoch
 	}
 }
 
@@ -37,37 +37,37 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 	case from == nil:
 		return
 	case m.Capacity.GetDisk() == string(ctx.Runtime().Node()):
-		w.dirReport, w.urgent = m.Capacity, true
+		w.dataDirReport, w.reportDue = m.Capacity, true
 	case d != nil && d.at != nil && d.child != nil && d.attachment == m.Capacity.Attachment:
-		w.urgent = w.urgent || m.Urgent || d.report == nil
+		w.reportDue = w.reportDue || m.Urgent || d.report == nil
 		from, d.report = d.child, m.Capacity
-		if w.accepted.Less(epoch) {
-			w.accepted = epoch
+		if w.diskEpoch.Less(epoch) {
+			w.diskEpoch = epoch
 		}
 	default:
 		return
 	}
-	if from.fresh.Swap(false) && w.settings != nil {
+	if from.needsSettings.Swap(false) && w.settings != nil {
 		ctx.Send(from.pid, w.settings)
 	}
 	w.follow(m.Master, epoch)
-	if w.urgent {
+	if w.reportDue {
 		w.reconcile(ctx)
 	}
 }
 
 // report sends the state of all disks, if that is due.
 func (w *Worker) report(ctx *runtime.Context) {
-	untried := slices.ContainsFunc(w.mounts, func(m *mount) bool { return !m.tried && !m.unlisted })
+	untried := slices.ContainsFunc(w.mounts, func(m *mount) bool { return !m.tried && m.listed() })
 	opening := untried || slices.ContainsFunc(w.disks, func(d *disk) bool { return d.at != nil && d.report == nil })
 	if !opening && !w.started.Swap(true) {
-		w.urgent = true
+		w.reportDue = true
 	}
-	if !w.urgent || w.dirReport == nil {
+	if !w.reportDue || w.dataDirReport == nil {
 		return
 	}
-	w.urgent = false
-	r := &messages.WorkerReport{DataDir: w.dirReport, Opening: opening, Incarnation: ctx.Runtime().Incarnation()}
+	w.reportDue = false
+	r := &messages.WorkerReport{DataDir: w.dataDirReport, Opening: opening, Incarnation: ctx.Runtime().Incarnation()}
 	for _, d := range w.disks {
 		switch {
 		case d.Removed:
@@ -92,7 +92,7 @@ func (w *Worker) report(ctx *runtime.Context) {
 
 func (w *Worker) whyMissing(d *disk) string {
 	m := w.mount(d.Path)
-	if m == nil || m.unlisted {
+	if m == nil || !m.listed() {
 		return "the node was started without --disk " + d.Path
 	}
 	return cmp.Or(text(m.problem), d.report.GetFailing(), "it is no longer at "+d.Path)
@@ -101,7 +101,7 @@ func (w *Worker) whyMissing(d *disk) string {
 // warnings names the paths that cannot be used, and the first two that share a device.
 func (w *Worker) warnings() (out []*messages.Warning) {
 	for _, m := range w.mounts {
-		if m.problem != nil && !m.unlisted && !w.lastAt(m.Path).Removed {
+		if m.problem != nil && m.listed() && !w.lastDiskAt(m.Path).Removed {
 			out = append(out, warning.DiskRefused.Newf("%s", text(m.problem)))
 		}
 	}
