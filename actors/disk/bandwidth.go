@@ -34,15 +34,15 @@ func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Durat
 // requestBandwidth asks the master's node whether the job may fetch the piece now. A retry keeps the request number, so
 // that the bytes are granted only once.
 func (d *Disk) requestBandwidth(ctx *runtime.Context, s *settling) {
-	ctx.Request(ctx.Runtime().PeerAt(s.to.GetAddress(), d.cfg.RepairPath), &messages.AskBandwidth{
-		Header: &messages.Header{Request: s.requestID}, Job: s.req.Job, Bytes: s.bytes, Volume: s.req.Volume,
-		Disk: d.cfg.ID, CopiedBytes: s.at(),
+	ctx.Request(ctx.Runtime().PeerAt(s.replyTo.GetAddress(), d.cfg.RepairPath), &messages.AskBandwidth{
+		Header: &messages.Header{Request: s.requestID}, Job: s.req.Job, Bytes: s.pieceBytes, Volume: s.req.Volume,
+		Disk: d.cfg.ID, CopiedBytes: s.nextOffset(),
 	})
 	ctx.After(grantTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
 
 func (d *Disk) onBandwidthSilent(ctx *runtime.Context, s *settling) {
-	if s.silent++; s.silent < maxSilent {
+	if s.unanswered++; s.unanswered < maxUnanswered {
 		d.requestBandwidth(ctx, s)
 		return
 	}
@@ -65,7 +65,7 @@ func (d *Disk) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 		return
 	}
 	if m.Bytes != 0 {
-		s.bytes = min(s.bytes, m.Bytes)
+		s.pieceBytes = min(s.pieceBytes, m.Bytes)
 	}
 	d.takeTurn(ctx, s)
 }
@@ -73,9 +73,9 @@ func (d *Disk) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 // takeTurn fetches the piece as soon as the load of this disk allows. The master has applied the node's full limit to
 // all jobs together, but does not know what share of it clients leave.
 func (d *Disk) takeTurn(ctx *runtime.Context, s *settling) {
-	wait := d.incoming.take(ctx.Now(), d.settings.GetNodeBackgroundBytesPerSecond(), s.bytes, d.load.foreground)
+	wait := d.incoming.take(ctx.Now(), d.settings.GetNodeBackgroundBytesPerSecond(), s.pieceBytes, d.load.foreground)
 	if wait == 0 {
-		d.fetch(ctx, s)
+		d.fetchPiece(ctx, s)
 		return
 	}
 	s.awaits, s.requestID = awaitTurn, ctx.Rand()
@@ -117,7 +117,7 @@ func (d *Disk) onScrubGranted(ctx *runtime.Context, c *check, m *messages.Bandwi
 func (d *Disk) onScrubGrantSilent(ctx *runtime.Context, m scrubGrant) {
 	switch c := d.scrub.now; {
 	case c == nil || c.grant != m:
-	case m.tries < maxSilent && !c.job.paused:
+	case m.tries < maxUnanswered && !c.job.paused:
 		d.requestScrubGrant(ctx, c)
 	default:
 		c.grant, c.job.paused = scrubGrant{}, true

@@ -33,33 +33,33 @@ func fragmentOf(m *messages.SettleVolume) model.Fragment {
 	return model.Fragment{Scheme: model.Scheme(m.Erasure), Index: int(m.Fragment)}
 }
 
-// sources returns the number of sources, including the rebuild.
-func (s *settling) sources() int { return len(s.req.Sources) + min(1, len(s.req.Holders)) }
+// sourceCount returns the number of sources, including the rebuild.
+func (s *settling) sourceCount() int { return len(s.req.Sources) + min(1, len(s.req.Holders)) }
 
-func (s *settling) rebuilds() bool { return s.source == len(s.req.Sources) && s.source < s.sources() }
+func (s *settling) rebuilds() bool { return s.source == len(s.req.Sources) && s.source < s.sourceCount() }
 
 // within returns how many bytes of the current record's header and of its fragment the copy has.
 func (s *settling) within() (header, fragment uint64) {
-	header = min(s.at()-s.rebuild.record.Offset, uint64(len(s.rebuild.header)))
-	return header, s.at() - s.rebuild.record.Offset - header
+	header = min(s.nextOffset()-s.rebuild.record.Offset, uint64(len(s.rebuild.header)))
+	return header, s.nextOffset() - s.rebuild.record.Offset - header
 }
 
-// planRebuild fits the next piece to s.bytes of bandwidth, and lowers s.bytes if it needs less. A piece has at least
+// planRebuild fits the next piece to s.pieceBytes of bandwidth, and lowers s.pieceBytes if it needs less. A piece has at least
 // one block, so it may need several grants. It returns false if it has to fetch the record's header first.
 func (d *Disk) planRebuild(ctx *runtime.Context, s *settling) bool {
 	r, k := &s.rebuild, uint64(fragmentOf(s.req).Scheme.Data())
-	if s.at() < r.record.Offset || s.at() >= r.record.Offset+r.record.RecordBytes {
+	if s.nextOffset() < r.record.Offset || s.nextOffset() >= r.record.Offset+r.record.RecordBytes {
 		d.requestHeader(ctx, s)
 		return false
 	}
 	if r.owed == 0 {
 		header, from := s.within()
 		from -= from % erasure.BlockBytes
-		r.to = min(from+max(1, s.bytes/k/erasure.BlockBytes)*erasure.BlockBytes,
+		r.to = min(from+max(1, s.pieceBytes/k/erasure.BlockBytes)*erasure.BlockBytes,
 			r.record.RecordBytes-uint64(len(r.header)))
 		r.owed = k*(r.to-from) + uint64(len(r.header)) - header
 	}
-	s.bytes = min(s.bytes, r.owed)
+	s.pieceBytes = min(s.pieceBytes, r.owed)
 	return true
 }
 
@@ -73,17 +73,17 @@ func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
 	}
 	if disk == "" {
 		s.source++
-		d.outOfSources(ctx, s)
+		d.failIfOutOfSources(ctx, s)
 		return
 	}
 	from := uint64(volume.DataStart)
-	if s.at() == r.record.Offset+r.record.RecordBytes {
-		from = s.at()
+	if s.nextOffset() == r.record.Offset+r.record.RecordBytes {
+		from = s.nextOffset()
 	}
 	s.awaits, s.requestID, r.asked = awaitHeader, ctx.Rand(), append(r.asked, disk)
 	ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), &messages.ReadVolume{
 		Header: &messages.Header{Request: s.requestID, Background: true}, Volume: s.req.Volume,
-		Generation: s.req.Generation, Offset: s.at(), HeaderFrom: from,
+		Generation: s.req.Generation, Offset: s.nextOffset(), HeaderFrom: from,
 	})
 	s.timeout.Start(ctx, pieceTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
@@ -91,7 +91,7 @@ func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
 func (d *Disk) onHeader(ctx *runtime.Context, s *settling, m *messages.ReadVolumeReply) {
 	header, record, err := volume.HeaderFor(fragmentOf(s.req), m.Data, m.Offset)
 	end := record.Offset + record.RecordBytes
-	if err != nil || record.Offset > s.at() || end <= s.at() || end > s.req.SealedEnd {
+	if err != nil || record.Offset > s.nextOffset() || end <= s.nextOffset() || end > s.req.SealedEnd {
 		d.requestHeader(ctx, s)
 		return
 	}
@@ -103,7 +103,7 @@ func (d *Disk) onHeader(ctx *runtime.Context, s *settling, m *messages.ReadVolum
 func (d *Disk) fetchFragments(ctx *runtime.Context, s *settling) {
 	r := &s.rebuild
 	planned := r.owed > 0 // it is not if a source has just failed
-	if r.owed -= min(r.owed, s.bytes); !planned || r.owed > 0 {
+	if r.owed -= min(r.owed, s.pieceBytes); !planned || r.owed > 0 {
 		d.nextPiece(ctx, s)
 		return
 	}
@@ -131,6 +131,6 @@ func (d *Disk) onRebuilt(ctx *runtime.Context, m *rebuilt) {
 		d.failFetch(ctx, s, model.Errorf(model.CodeOf(m.err), "settle volume",
 			"the record at byte %d of volume %d cannot be rebuilt: %w", s.rebuild.record.Offset, s.req.Volume, m.err))
 	default:
-		d.fill(ctx, s, m.data)
+		d.writePiece(ctx, s, m.data)
 	}
 }
