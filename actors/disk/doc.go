@@ -1,8 +1,8 @@
 // Package disk has the three actors that run one disk of a node:
 //
 //   - Disk executes the master's orders: it opens, fences, settles, drops and checks the copies of volumes. It also
-//     serves reads, and reports the disk's capacity and health. The catalog decides the state of a volume; the disk only
-//     reports and executes. The data directory is a disk, too, and keeps a reserve for the log and the catalog.
+//     serves reads, and reports the disk's capacity and health. The catalog decides the state of a volume; the disk
+//     only reports and executes. The data directory is a disk, too, and keeps a reserve for the log and the catalog.
 //   - Volume, a child for each writable copy, does the group commit. On the primary it orders the appends, and on a
 //     follower it writes the primary's batches.
 //   - pipeline, a child for each peer disk, sends the batches of all primaries on this disk to the followers there.
@@ -17,8 +17,8 @@
 // and then takes no appends. FenceVolume durably ends the appends of its generation, so that the master can seal the
 // volume. SettleVolume makes a copy equal to the sealed volume, or creates one. DropCopy deletes or quarantines it.
 //
-// The Disk queues orders while it makes a higher epoch durable. After I/O errors or a hang, it reports itself as failing
-// and probes for recovery. A pipeline has only queued batches and batches in flight.
+// The Disk queues orders while it makes a higher epoch durable. After I/O errors or a hang, it reports itself as
+// failing and probes for recovery. A pipeline has only queued batches and batches in flight.
 //
 // # Messages
 //
@@ -52,14 +52,14 @@
 // # Restart
 //
 // The volume files, their fences and the epoch are durable. A restarted Disk loses its children and the orders in
-// progress, which the master repeats. Disk steps that were already issued still run before any new ones. Its copies take
-// no appends until they are opened again.
+// progress, which the master repeats. Disk steps that were already issued still run before any new ones. Its copies
+// take no appends until they are opened again.
 //
 // A restarted Volume does not know the outcome of its writes in flight. It stops and reports that, and the master seals
 // the volume. A restarted pipeline loses its batches. That can stop a volume, but can neither acknowledge an append nor
 // make it wait without a limit.
 //
-// Start reading at volume.go (group commit), replicate.go and pipeline.go. Then read disk.go, orders.go and open.go, and
-// settle.go (completing or creating a copy). bandwidth.go and budget.go have the limits, copy_record.go serves
+// Start reading at volume.go (group commit), replicate.go and pipeline.go. Then read disk.go, orders.go and open.go,
+// and settle.go (completing or creating a copy). bandwidth.go and budget.go have the limits, copy_record.go serves
 // compaction, scrub.go and routine.go check copies, and report.go, health.go and probe.go handle faults.
 package disk

@@ -36,7 +36,9 @@ func fragmentOf(m *messages.SettleVolume) model.Fragment {
 // sourceCount returns the number of sources, including the rebuild.
 func (s *settling) sourceCount() int { return len(s.req.Sources) + min(1, len(s.req.Holders)) }
 
-func (s *settling) rebuilds() bool { return s.source == len(s.req.Sources) && s.source < s.sourceCount() }
+func (s *settling) rebuilds() bool {
+	return s.source == len(s.req.Sources) && s.source < s.sourceCount()
+}
 
 // within returns how many bytes of the current record's header and of its fragment the copy has.
 func (s *settling) within() (header, fragment uint64) {
@@ -44,8 +46,8 @@ func (s *settling) within() (header, fragment uint64) {
 	return header, s.nextOffset() - s.rebuild.record.Offset - header
 }
 
-// planRebuild fits the next piece to s.pieceBytes of bandwidth, and lowers s.pieceBytes if it needs less. A piece has at least
-// one block, so it may need several grants. It returns false if it has to fetch the record's header first.
+// planRebuild fits the next piece to s.pieceBytes of bandwidth, and lowers s.pieceBytes if it needs less. A piece has
+// at least one block, so it may need several grants. It returns false if it has to fetch the record's header first.
 func (d *Disk) planRebuild(ctx *runtime.Context, s *settling) bool {
 	r, k := &s.rebuild, uint64(fragmentOf(s.req).Scheme.Data())
 	if s.nextOffset() < r.record.Offset || s.nextOffset() >= r.record.Offset+r.record.RecordBytes {

@@ -186,8 +186,9 @@ func (d *Disk) onSettled(ctx *runtime.Context, result *settled) {
 	d.nextPiece(ctx, s)
 }
 
-// discardFetchedCopy deletes a copy that does not match the seal although all its bytes were fetched. One of the sources
-// used must be damaged, so each is told to check its copy. The next attempt begins one source further down the list.
+// discardFetchedCopy deletes a copy that does not match the seal although all its bytes were fetched. One of the
+// sources used must be damaged, so each is told to check its copy. The next attempt begins one source further down the
+// list.
 func (d *Disk) discardFetchedCopy(ctx *runtime.Context, s *settling) {
 	usedSources := s.req.Sources[s.discarded:min(s.source+1, len(s.req.Sources))]
 	for _, disk := range usedSources {
@@ -202,7 +203,8 @@ func (d *Disk) discardFetchedCopy(ctx *runtime.Context, s *settling) {
 	req := s.req
 	wasReplacement := s.replaceReason != ""
 	d.changeCopy(ctx, req.Volume, func() any {
-		// A replacement that fails its check has already deleted itself. Drop would delete the old copy, which must stay.
+		// A replacement that fails its check has already deleted itself. Drop would delete the old copy, which must
+		// stay.
 		var err error
 		if !wasReplacement {
 			err = volumes.Drop(model.VolumeID(req.Volume), req.ReplicaGen)
@@ -263,8 +265,8 @@ func (d *Disk) failIfOutOfSources(ctx *runtime.Context, s *settling) bool {
 	return true
 }
 
-// failFetch ends a settling that cannot get its next piece. If that was the first piece, the error also tells the master
-// that this disk has no usable copy at all.
+// failFetch ends a settling that cannot get its next piece. If that was the first piece, the error also tells the
+// master that this disk has no usable copy at all.
 func (d *Disk) failFetch(ctx *runtime.Context, s *settling, err *model.Error) {
 	if s.startsCopy {
 		_ = err.With(model.DetailReason, model.ReasonAbsent) // changes err in place
@@ -280,8 +282,8 @@ func (s *settling) sourceNames() string {
 	return strings.Join(s.req.Sources, ", ")
 }
 
-// fetchPiece asks the current source for the piece whose bandwidth was granted. If a source fails, the next one is asked
-// under the same grant.
+// fetchPiece asks the current source for the piece whose bandwidth was granted. If a source fails, the next one is
+// asked under the same grant.
 func (d *Disk) fetchPiece(ctx *runtime.Context, s *settling) {
 	if d.failIfOutOfSources(ctx, s) {
 		return
@@ -365,14 +367,15 @@ func (s *settling) nextSource() {
 	s.laggingSource = ""
 }
 
-// writePiece starts the disk step that writes a piece. The step creates the copy before its first piece, and verifies it
-// after the last.
+// writePiece starts the disk step that writes a piece. The step creates the copy before its first piece, and verifies
+// it after the last.
 func (d *Disk) writePiece(ctx *runtime.Context, s *settling, data []byte) {
 	step := filling{
 		volumes: d.cfg.Volumes, req: s.req, at: s.nextOffset(), data: data, why: s.replaceReason,
 		replacement: s.replacement,
 	}
-	// The step owns the replacement until its result returns it. Otherwise a new order could discard it during the write.
+	// The step owns the replacement until its result returns it. Otherwise a new order could discard it during the
+	// write.
 	s.replacement = nil
 	s.awaits = awaitDisk
 
@@ -432,8 +435,8 @@ func (d *Disk) endSettle(ctx *runtime.Context, s *settling, result *settled) {
 
 // settleReply answers a SettleVolume order.
 func (d *Disk) settleReply(ctx *runtime.Context, to *actor.PID, header *messages.Header, result *settled) {
-	// Intact promises that the ordered copy is durable and undamaged up to End, even if the order has failed. The master
-	// relies on it to log the length of a short copy, or the loss of the rest if there is no other copy.
+	// Intact promises that the ordered copy is durable and undamaged up to End, even if the order has failed. The
+	// master relies on it to log the length of a short copy, or the loss of the rest if there is no other copy.
 	req := result.req
 	state, exists := d.cfg.Volumes.State(model.VolumeID(req.Volume))
 	isOrderedCopy := exists && state.Generation == req.Generation && state.ReplicaGen == req.ReplicaGen

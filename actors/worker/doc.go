@@ -12,8 +12,8 @@
 //
 // # States
 //
-// A mount that is listed (see listing) goes through these states. After a refusal, a failure or the release of its disk,
-// it is idle for two seconds:
+// A mount that is listed (see listing) goes through these states. After a refusal, a failure or the release of its
+// disk, it is idle for two seconds:
 //
 //	idle ──▶ examining ──▶ opening ──▶ has an open disk ──▶ idle
 //
@@ -39,17 +39,18 @@
 //
 // # Invariants
 //
-//   - A disk gets its actor only after node.yaml has its mount. Otherwise the next start could format a bare mount point.
+//   - A disk gets its actor only after node.yaml has its mount. Otherwise the next start could format a bare mount
+//     point.
 //   - A disk is open at one path at most, and is not opened again while work from its previous use is in flight.
 //   - Nothing is written to a directory that is refused.
-//   - A disk that hangs or fails never stops the others. An actor that keeps crashing fails only its disk.
+//   - A disk that hangs or fails never stops the others. If its actor keeps crashing, only that disk fails.
 //
 // # Restart
 //
-// Open disks and unfinished jobs are in State, which outlives the actor. A restart of the actor only stops the children,
-// which reconcile starts again. A restart of the process loses State. The mounts and disks are then loaded from
-// node.yaml and the configuration, all paths are examined again, and the rows come from the master. The waits of failed
-// disks and unanswered AddDisk requests are lost.
+// Open disks and unfinished jobs are in State, which outlives the actor. A restart of the actor only stops the
+// children, which reconcile starts again. A restart of the process loses State. The mounts and disks are then loaded
+// from node.yaml and the configuration, all paths are examined again, and the rows come from the master. The waits of
+// failed disks and unanswered AddDisk requests are lost.
 //
 // Start reading at worker.go, then mounts.go (from a path to an open disk), disks.go (from there to its release) and
 // known.go (what the node remembers).

@@ -14,9 +14,9 @@ import (
 	"tiercel/store/datadir"
 )
 
-// This file decides which paths (w.mounts) and disks (w.disks) the node remembers, and keeps them in node.yaml. The node
-// must remember a disk to report it as missing or to refuse it after its removal. It must remember the file system that
-// was mounted at a path to tell an empty new disk from a bare mount point.
+// This file decides which paths (w.mounts) and disks (w.disks) the node remembers, and keeps them in node.yaml. The
+// node must remember a disk to report it as missing or to refuse it after its removal. It must remember the file system
+// that was mounted at a path to tell an empty new disk from a bare mount point.
 
 // listing says whether the worker examines a path, and why.
 //
@@ -141,8 +141,9 @@ func (w *Worker) checkAddition(given Mount, m *mount) error {
 	return disks.CheckPath(given.Path, w.cfg.DirPath, others)
 }
 
-// answerAddition replies to the AddDisk that waits for this path, if there is one. After an error, a new path is unlisted
-// again. Otherwise the node would later format a disk that is mounted there, although the operator was told no.
+// answerAddition replies to the AddDisk that waits for this path, if there is one. After an error, a new path is
+// unlisted again. Otherwise the node would later format a disk that is mounted there, although the operator was told
+// no.
 func (m *mount) answerAddition(ctx *runtime.Context, diskID string, err error) {
 	request := m.adding
 	if request == nil {
@@ -157,8 +158,8 @@ func (m *mount) answerAddition(ctx *runtime.Context, diskID string, err error) {
 	})
 }
 
-// forget drops the disks and paths that the node no longer has to remember. Each step enables the next: the removal of a
-// disk unlists its added path, an unlisted path lets the removed disk go, and then the path has no disk left.
+// forget drops the disks and paths that the node no longer has to remember. Each step enables the next: the removal of
+// a disk unlists its added path, an unlisted path lets the removed disk go, and then the path has no disk left.
 func (w *Worker) forget() {
 	for i := len(w.disks) - 1; i >= 0; i-- { // backwards, because it deletes
 		d := w.disks[i]
@@ -185,7 +186,8 @@ func (w *Worker) forget() {
 func (m *mount) active() bool { return m.handle != nil }
 
 // unlistPathOf undoes the AddDisk of a disk that was removed, unless another disk has taken its path or an attempt in
-// progress may still find one there. A configured path stays listed, because only the operator changes the configuration.
+// progress may still find one there. A configured path stays listed, because only the operator changes the
+// configuration.
 func (w *Worker) unlistPathOf(removed *disk) {
 	m := w.mount(removed.Path)
 	if m != nil && m.listing == added && !m.active() && !w.hasCurrentDisk(removed.Path) {
@@ -281,9 +283,9 @@ func (w *Worker) writeNodeFile(ctx *runtime.Context, mounts []datadir.Mount, kno
 // disk.
 const checkDiskFileEvery = 10 * time.Second
 
-// refreshDiskFiles starts a job for each open disk whose disk.yaml is due for a check. The job rewrites the file if it is
-// damaged or out of date. Each disk has a copy of all mounts, from which a node that has lost its data directory finds
-// the other disks. Errors are ignored here, because the disk's actor reports a failing disk.
+// refreshDiskFiles starts a job for each open disk whose disk.yaml is due for a check. The job rewrites the file if it
+// is damaged or out of date. Each disk has a copy of all mounts, from which a node that has lost its data directory
+// finds the other disks. Errors are ignored here, because the disk's actor reports a failing disk.
 func (w *Worker) refreshDiskFiles(ctx *runtime.Context, mounts []datadir.Mount) {
 	for _, d := range w.disks {
 		due := !slices.Equal(d.saved, mounts) || ctx.Now().Sub(d.savedAt) >= checkDiskFileEvery

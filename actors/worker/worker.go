@@ -47,10 +47,12 @@ type Config struct {
 	State   *State       // the same for each restart of the actor
 	Dir     *datadir.Dir // the node's data directory, which has node.yaml
 	DirPath string       // its path, which no disk may overlap
-	// DirDevice is the Hardware.Device of the data directory, if that holds volumes. The worker warns if a disk shares it.
+	// DirDevice is the Hardware.Device of the data directory, if that holds volumes. The worker warns if a disk shares
+	// it.
 	DirDevice string
 	Mounts    []Mount // the paths given with --disk
-	// Readers is where code outside the actors finds the local volumes. The worker attaches each disk while it is in use.
+	// Readers is where code outside the actors finds the local volumes. The worker attaches each disk while it is in
+	// use.
 	Readers *volume.Disks
 
 	// DataDir makes the actor of the data directory, and Disk that of any other disk.
@@ -102,7 +104,8 @@ type Worker struct {
 type child struct {
 	pid *actor.PID
 	// needsSettings is set when the child starts or restarts. The worker is not told of a restart, so it checks this
-	// flag with each report of the child, and then sends the settings. It is atomic because the child's goroutine sets it.
+	// flag with each report of the child, and then sends the settings. It is atomic because the child's goroutine sets
+	// it.
 	needsSettings atomic.Bool
 }
 
@@ -182,8 +185,8 @@ func (w *Worker) onSettings(ctx *runtime.Context, settings *messages.SettingsCha
 	}
 }
 
-// reconcile takes all steps that are due. It never blocks, and it is harmless to call it too often. It runs at least with
-// each periodic report of the data directory, so the worker needs no timer.
+// reconcile takes all steps that are due. It never blocks, and it is harmless to call it too often. It runs at least
+// with each periodic report of the data directory, so the worker needs no timer.
 func (w *Worker) reconcile(ctx *runtime.Context) {
 	// While the worker stops or restarts, it still receives Terminated from its children. It must not replace them.
 	if w.dataDir == nil {

@@ -2,8 +2,8 @@
 // "Space"). They are pure functions of a Space, which holds the volume rows, the disks and the settings.
 //
 // The rules choose sealed volumes to retire: those without live content, those with too much dead content, small ones
-// that can be merged, and those that repair cannot restore. The master's compactor then moves their live records to open
-// volumes, and drops them. Conversion moves records in the same way to change their scheme, but retires no volume.
+// that can be merged, and those that repair cannot restore. The master's compactor then moves their live records to
+// open volumes, and drops them. Conversion moves records in the same way to change their scheme, but retires no volume.
 //
 // # Terms
 //

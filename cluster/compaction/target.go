@@ -11,8 +11,8 @@ import (
 
 // A move must not lower what a record survives, and compaction must not change a record's scheme without need. For each
 // move, the compactor asks TargetOf which kind of volume to request and Keeps what that volume must survive, and it
-// checks the coordinator's grant with Accepts. The second half of this file chooses the volumes that are emptied because
-// repair cannot restore them.
+// checks the coordinator's grant with Accepts. The second half of this file chooses the volumes that are emptied
+// because repair cannot restore them.
 
 // Target is the kind of volume to which a record moves.
 type Target struct {
@@ -45,8 +45,8 @@ func (s *Space) TargetOf(row *messages.VolumeRow, wanted model.Scheme) (Target, 
 }
 
 // changeScheme returns the target with another scheme for the records of a coded volume that cannot keep theirs. It
-// returns true only if they are at risk, or if the change frees space on a disk that is short of it. A brief outage of a
-// host therefore does not turn coded content into replicas.
+// returns true only if they are at risk, or if the change frees space on a disk that is short of it. A brief outage of
+// a host therefore does not turn coded content into replicas.
 func (s *Space) changeScheme(row *messages.VolumeRow, scheme model.Scheme) (Target, bool) {
 	to := formOf(row).with(scheme)
 	if s.hosts.obstacle(to) != "" {
@@ -124,8 +124,8 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 }
 
 // Accepts reports whether a record of a volume may move to the volume that was granted for the target t. The grant may
-// differ from the request: the coordinator grants replicas if it cannot open a coded volume, and fewer replicas if hosts
-// are missing. wanted is the scheme that the record's encoding rule asks for.
+// differ from the request: the coordinator grants replicas if it cannot open a coded volume, and fewer replicas if
+// hosts are missing. wanted is the scheme that the record's encoding rule asks for.
 func (s *Space) Accepts(row *messages.VolumeRow, t Target, wanted model.Scheme, grant *messages.BeginGrant) bool {
 	granted := model.Scheme(grant.Erasure)
 	mayUseReserve := t.Reserved
@@ -155,9 +155,9 @@ func (s *Space) Accepts(row *messages.VolumeRow, t Target, wanted model.Scheme, 
 
 // Retirements returns the volumes to retire now, out of the Movable ones.
 //
-// The volumes form four groups: those that need salvage, unfit ones, cramped ones, and the ordinary rest. Each group has
-// separate limits on how many volumes retire together. The first three may have to wait for room or for an operator, and
-// would otherwise use up the limits of their disks, and stop the ordinary compaction that frees room.
+// The volumes form four groups: those that need salvage, unfit ones, cramped ones, and the ordinary rest. Each group
+// has separate limits on how many volumes retire together. The first three may have to wait for room or for an
+// operator, and would otherwise use up the limits of their disks, and stop the ordinary compaction that frees room.
 func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 	var salvage []Choice
 	var ordinary, cramped, unfit []*messages.VolumeRow
@@ -224,9 +224,9 @@ func (s *Space) cramped(row *messages.VolumeRow) bool {
 	return row.LiveBytes > 0 && onWritableDisk && onExhaustedDisk
 }
 
-// NeedsSalvage reports whether a volume has live content, and the working disks have only damaged or short copies of it.
-// Repair copies whole volumes and has no source then, so compaction moves the readable records one by one. It does not
-// wait for a disk that is down, which may never return.
+// NeedsSalvage reports whether a volume has live content, and the working disks have only damaged or short copies of
+// it. Repair copies whole volumes and has no source then, so compaction moves the readable records one by one. It does
+// not wait for a disk that is down, which may never return.
 func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool {
 	return damagedWithout(row, s.hosts.down) || onlyShortCopies(row, s.hosts.down) || lacksTail(row, s.hosts.down)
 }
@@ -256,8 +256,9 @@ func onlyShortCopies(row *messages.VolumeRow, down map[string]bool) bool {
 }
 
 // lacksTail reports whether every replica on a working disk is known to be short, and only a disk that is down may have
-// the rest. That happens when a primary fails before its followers have caught up. The primary has then missed the seal,
-// so onlyShortCopies does not know it to be complete. The newest records must wait for it, but the older ones must not.
+// the rest. That happens when a primary fails before its followers have caught up. The primary has then missed the
+// seal, so onlyShortCopies does not know it to be complete. The newest records must wait for it, but the older ones
+// must not.
 func lacksTail(row *messages.VolumeRow, down map[string]bool) bool {
 	var hasShortReplica, hasDownReplica bool
 	for _, m := range row.GetMembers() {

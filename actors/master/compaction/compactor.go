@@ -401,8 +401,8 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 }
 
 // proposeOnce proposes a command for a volume, unless an earlier one is in flight and has not timed out. Each round
-// would otherwise repeat the command until the rows show its effect. step names it in the log. onApplied is called if
-// the command has taken effect, and may be nil.
+// would otherwise repeat the command until the rows show its effect. step is a label for the log message. onApplied
+// is called if the command has taken effect, and may be nil.
 func (c *Compactor) proposeOnce(
 	ctx *runtime.Context, volume uint64, step string, cmd *messages.Command, onApplied func(*runtime.Context),
 ) {
