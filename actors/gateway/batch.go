@@ -45,8 +45,8 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 			continue
 		}
 		if g.enqueue(ctx, m.Header, o) {
-			g.to(ctx, o, needVolume)
-			g.begin = append(g.begin, o)
+			g.setState(ctx, o, needVolume)
+			g.beginQueue = append(g.beginQueue, o)
 		}
 	}
 	g.flushBegin(ctx)

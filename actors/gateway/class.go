@@ -31,9 +31,9 @@ func (g *Gateway) schemeFor(o *op) model.Scheme {
 	if !tier.AllowsScheme(cluster.GetTiers(), model.Tier(file.Tier), int(cluster.GetReplicationFactor()), scheme) {
 		return model.Replicated
 	}
-	body, fileBytes := uint64(len(o.body)), o.needs
-	if o.opening {
-		body = o.needs
+	body, fileBytes := uint64(len(o.body)), o.writeBytes
+	if o.opensUpload {
+		body = o.writeBytes
 	}
 	if file.Part != nil || o.staysCoded {
 		fileBytes = encoding.UnknownSize
@@ -54,7 +54,7 @@ func (o *op) missedScheme() uint32 {
 	if o.scheme.Coded() {
 		return 0
 	}
-	return uint32(o.wanted)
+	return uint32(o.wantedScheme)
 }
 
 func (g *Gateway) tierOf(f *messages.FileAttributes) model.Tier {

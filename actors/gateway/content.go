@@ -13,201 +13,256 @@ import (
 	"tiercel/messages"
 )
 
-// maxBeginPathBytes makes a Begin fit into a message. Further writes go into the next one.
+// A write with content takes three round trips. Each carries the items of many writes:
+//
+//	flushBegin ── Begin ──▶ coordinator         onBegun gets a volume for each write
+//	onBegun ── AppendRecords ──▶ its primary    onAppended gets the extents, which locate the stored records
+//	commit ── Commit ──▶ coordinator            onCommitted gets the outcomes from the log
+//
+// The first two can be repeated freely, because a record to which no command refers is only dead space. A command is
+// repeated only under its sequence. Replies may be late or duplicated, so each handler checks that the op still exists
+// and is in the state that waits for that reply.
+
+// maxBeginPathBytes limits the paths in one Begin, so that it fits into a message.
 const maxBeginPathBytes = runtime.MaxMessageBytes / 2
 
-// retryBegin asks for a volume again after a short pause.
+// queueBegin starts o from the beginning: it asks for a volume with the next Begin.
+func (g *Gateway) queueBegin(ctx *runtime.Context, o *op) {
+	g.forgetVolume(ctx, o)
+	g.beginQueue = append(g.beginQueue, o)
+	g.flushBegin(ctx)
+}
+
+// retryOnAnotherVolume starts o again after its volume has failed or was sealed.
+func (g *Gateway) retryOnAnotherVolume(ctx *runtime.Context, o *op) {
+	failedBefore := slices.Contains(o.avoid, o.volume)
+	o.avoid = appendUnique(o.avoid, o.volume)
+	if !failedBefore {
+		g.queueBegin(ctx, o)
+		return
+	}
+	// The master has granted a volume that o asked to avoid, so it has no other yet. An immediate retry would spin.
+	g.forgetVolume(ctx, o)
+	g.retryQueue = append(g.retryQueue, o)
+	g.scheduleRetry(ctx)
+}
+
+// retryBegin is the timer after which the writes in retryQueue ask for a volume again.
 type retryBegin struct{}
 
-// retryLater schedules the retry of the writes in g.later. They share one timer: a retry can lead to several replies,
-// so a timer for each reply would multiply.
-func (g *Gateway) retryLater(ctx *runtime.Context) {
-	if !g.retrying {
-		g.retrying = true
+// scheduleRetry sets the timer for retryQueue, unless it is set. All writes share it: one retry can lead to several
+// replies, so timers for each reply would multiply.
+func (g *Gateway) scheduleRetry(ctx *runtime.Context) {
+	if !g.retryTimerSet {
+		g.retryTimerSet = true
 		ctx.After(retryPause.Get(ctx), retryBegin{})
 	}
 }
 
-// onRetryBegin requeues the writes that were refused a volume.
 func (g *Gateway) onRetryBegin(ctx *runtime.Context) {
-	g.begin = append(g.begin, g.later...)
-	g.later, g.retrying = nil, false
+	g.beginQueue = append(g.beginQueue, g.retryQueue...)
+	g.retryQueue = nil
+	g.retryTimerSet = false
 	g.flushBegin(ctx)
 }
 
-// queueBegin asks for a volume for o's content with the next Begin. Writes that arrive while a Begin is in flight share
-// the next one.
-func (g *Gateway) queueBegin(ctx *runtime.Context, o *op) {
-	g.forgetVolume(ctx, o)
-	g.begin = append(g.begin, o)
-	g.flushBegin(ctx)
-}
-
-// elsewhere retries o on another volume after its volume failed. If the same volume has failed o before, the master has
-// no other, so the retry waits for retryPause.
-func (g *Gateway) elsewhere(ctx *runtime.Context, o *op) {
-	again := slices.Contains(o.avoid, o.volume)
-	o.avoid = appendUnique(o.avoid, o.volume)
-	if !again {
-		g.queueBegin(ctx, o)
-		return
-	}
-	g.forgetVolume(ctx, o)
-	g.later = append(g.later, o)
-	g.retryLater(ctx)
-}
-
-// forgetVolume resets o to needVolume and discards its extent and command.
+// forgetVolume resets o to needVolume, and discards its extent and the command that refers to it.
 func (g *Gateway) forgetVolume(ctx *runtime.Context, o *op) {
-	g.to(ctx, o, needVolume)
-	o.extent, o.volume = nil, 0
+	g.setState(ctx, o, needVolume)
+	o.extent = nil
+	o.volume = 0
 	g.forgetCommand(o)
 }
 
-// forgetCommand lets o propose a new command.
+// forgetCommand lets o propose a new command. If it has proposed one, the outcome of that must be known.
 func (g *Gateway) forgetCommand(o *op) {
 	o.command = nil
-	if o.sequence != 0 {
-		// The command has ended under this sequence. A duplicate may still be in flight, so o gets a new id: the
-		// duplicate's reply must not be mistaken for that of the retry.
-		g.window.done(o.sequence)
-		o.sequence = 0
-		delete(g.ops, o.id)
-		g.nextID++
-		o.id = g.nextID
-		g.ops[o.id] = o
+	if o.sequence == 0 {
+		return
 	}
+	g.sequences.done(o.sequence)
+	o.sequence = 0
+
+	// Outcomes are matched by the op's id, and a duplicate of the old outcome may still be in flight. Under the same
+	// id, a late rejection would pass for the outcome of the new command, and the write could be applied twice.
+	delete(g.ops, o.id)
+	g.nextID++
+	o.id = g.nextID
+	g.ops[o.id] = o
 }
 
+// flushBegin sends a Begin for the queued writes, if one may be sent now. Only one is in flight at a time, so the
+// writes that arrive meanwhile share the next one. Small writes may also wait briefly for others (gathers).
 func (g *Gateway) flushBegin(ctx *runtime.Context) {
-	g.admitWaiting(ctx)
-	if len(g.begin) == 0 || g.beginReq != 0 || !g.serving() || g.gathers(ctx) {
+	g.admitWaiting(ctx) // queues the writes for which their flow has room again
+	if len(g.beginQueue) == 0 || g.beginRequest != 0 || !g.serving() || g.gathers(ctx) {
 		return
 	}
 	g.stopGathering()
-	most := maxBeginItems.Get(ctx)
-	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), most))}
-	rest, pathBytes := g.begin[:0], 0
-	for _, o := range g.begin {
-		if g.ops[o.id] != o || o.state != needVolume {
-			continue // answered meanwhile
-		}
-		if pathBytes += len(o.file.Path); len(m.Items) == most || pathBytes > maxBeginPathBytes {
-			rest = append(rest, o)
-			continue
-		}
-		g.resolveTier(o)
-		o.wanted = g.schemeFor(o)
-		o.large = o.large || o.wanted.Coded() || o.needs > largeBytes.Get(ctx)
-		if !g.enterFlow(ctx, o) {
-			continue
-		}
-		g.to(ctx, o, beginning)
-		o.began = o.since
-		item := &messages.BeginItem{
-			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
-			Part: o.file.Part,
-			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
-			ReserveOnly: o.opening, Erasure: uint32(o.wanted), ForJob: o.forJob(),
-			Keeps: o.wholeFile().Conditions.GetKeeps(),
-		}
-		if o.appends == 0 { // later, a volume may still be reading the body, so it cannot be encoded again
-			item.RulesVersion = o.file.RulesVersion
-		}
-		if o.large {
-			item.LargeFrom = string(ctx.Runtime().Node())
-		}
-		if o.replaces != nil {
-			item.Tenant = "" // no quota applies
-		}
-		m.Items = append(m.Items, item)
+
+	maxItems := maxBeginItems.Get(ctx)
+	begin := &messages.Begin{
+		Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.beginQueue), maxItems)),
 	}
-	clear(g.begin[len(rest):])
-	g.begin = rest
-	if len(m.Items) == 0 {
+	leftOver := g.beginQueue[:0] // filters in place
+	pathBytes := 0
+	for _, o := range g.beginQueue {
+		if !g.inProgress(o) || o.state != needVolume {
+			continue // it was answered or has moved on since it was queued
+		}
+		pathBytes += len(o.file.Path)
+		if len(begin.Items) == maxItems || pathBytes > maxBeginPathBytes {
+			leftOver = append(leftOver, o)
+			continue
+		}
+
+		// Tier and scheme depend on the master's announcement, so they are chosen only now. They select the flow.
+		g.resolveTier(o)
+		o.wantedScheme = g.schemeFor(o)
+		o.large = o.large || o.wantedScheme.Coded() || o.writeBytes > largeBytes.Get(ctx)
+		if !g.enterFlow(ctx, o) {
+			continue // it waits in its flow, until admitWaiting queues it again
+		}
+
+		g.setState(ctx, o, beginning)
+		o.began = o.since
+		begin.Items = append(begin.Items, beginItem(ctx, o))
+	}
+	clear(g.beginQueue[len(leftOver):]) // the array must not keep finished ops alive
+	g.beginQueue = leftOver
+	if len(begin.Items) == 0 {
 		return
 	}
+
 	g.nextID++
-	g.beginReq, g.beginAt = g.nextID, ctx.Now()
-	m.Header = &messages.Header{Request: g.beginReq}
-	ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
+	g.beginRequest = g.nextID
+	g.beginAt = ctx.Now()
+	begin.Header = &messages.Header{Request: g.beginRequest}
+	ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), begin)
 }
 
-// onBegun sends each body to the volume that the master granted.
-func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
-	if m.Header.GetRequest() == g.beginReq {
-		g.beginReq = 0
+// beginItem returns o's request for a volume and for a quota reservation.
+func beginItem(ctx *runtime.Context, o *op) *messages.BeginItem {
+	item := &messages.BeginItem{
+		Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Part: o.file.Part,
+		// For the choice of the volume.
+		Tier: o.file.Tier, Bytes: uint64(len(o.body)), Erasure: uint32(o.wantedScheme), Avoid: o.avoid, Batch: o.batch,
+		ForJob: o.forJob(), Keeps: o.wholeFile().Conditions.GetKeeps(),
+		// For the reservation, which covers the whole file.
+		Write: o.write, WriteBytes: o.writeBytes, Upload: o.upload.inLog(), ReserveOnly: o.opensUpload,
 	}
-	var order []target
-	batches := make(map[target]*messages.AppendRecords)
-	bytes := make(map[target]int)
-	retry := false
-	for _, grant := range m.Grants {
+	// If the body was encoded under outdated rules, the master rejects it, and the caller encodes it again in place.
+	// That is impossible once a volume may be reading the body, so the check is only asked for before the first append.
+	if o.appends == 0 {
+		item.RulesVersion = o.file.RulesVersion
+	}
+	if o.large {
+		item.LargeFrom = string(ctx.Runtime().Node()) // the master prefers a primary on this node
+	}
+	if o.replaces != nil {
+		item.Tenant = "" // a rewritten record changes no file, so no quota applies
+	}
+	return item
+}
+
+// appendTarget is an open volume, and the disk of its primary.
+type appendTarget struct {
+	volume, generation uint64
+	primary            string
+}
+
+// onBegun sends each body to the volume that the master has granted. The bodies for one volume share a message, up to
+// maxBulkBytes, and so one group commit.
+func (g *Gateway) onBegun(ctx *runtime.Context, reply *messages.BeginReply) {
+	// The grants of an older Begin are still usable, but only the newest one frees the way for the next.
+	if reply.Header.GetRequest() == g.beginRequest {
+		g.beginRequest = 0
+	}
+
+	var targets []appendTarget // the keys of batches, in a deterministic order
+	batches := make(map[appendTarget]*messages.AppendRecords)
+	batchBytes := make(map[appendTarget]int)
+	anyRequeued := false
+	for _, grant := range reply.Grants {
 		o, ok := g.ops[grant.Item]
 		if !ok || o.state != beginning {
-			g.strayGrant(ctx, grant, o)
+			g.strayGrant(ctx, grant, o) // its quota reservation must not leak
 			continue
 		}
 		g.noteReserved(o, grant.Reserved)
 		if grant.Error != nil {
-			retry = g.refused(ctx, o, grant.Error.Err("begin")) || retry
+			if g.requeueOrFail(ctx, o, grant.Error.Err("begin")) {
+				anyRequeued = true
+			}
 			continue
 		}
-		if o.opening {
+		if o.opensUpload { // it has no content, and needed only the reservation
 			o.upload.singleNode = grant.SingleNode
 			g.finish(ctx, o, nil, nil)
 			continue
 		}
-		t := target{grant.Volume, grant.Generation, grant.Primary}
-		b := batches[t]
-		if b == nil || bytes[t]+len(o.body) > maxBulkBytes.Get(ctx) {
-			if b == nil {
-				order = append(order, t)
-			} else {
-				g.appendTo(ctx, t, b)
+
+		target := appendTarget{grant.Volume, grant.Generation, grant.Primary}
+		batch := batches[target]
+		if batch == nil {
+			targets = append(targets, target)
+		} else if batchBytes[target]+len(o.body) > maxBulkBytes.Get(ctx) {
+			g.sendAppend(ctx, target, batch)
+			batch = nil
+		}
+		if batch == nil {
+			batch = &messages.AppendRecords{
+				Header: &messages.Header{}, Volume: target.volume, Generation: target.generation,
 			}
-			b = &messages.AppendRecords{Header: &messages.Header{}, Volume: t.volume, Generation: t.generation}
-			batches[t], bytes[t] = b, 0
+			batches[target] = batch
+			batchBytes[target] = 0
 		}
-		bytes[t] += len(o.body)
-		o.volume, o.replicas, o.scheme = grant.Volume, grant.Members, model.Scheme(grant.Erasure)
-		o.appends++
-		o.setPrimary(t.primary)
-		g.to(ctx, o, appending)
-		item := &messages.AppendItem{
-			Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
-			Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
-			SyncAll: o.forJob(), // its commit gives up a record that has all its copies
-		}
-		if o.replaces != nil { // as in compaction: the header names the old record, which was durable on all members
-			item.NameOriginal(o.replaces)
-		}
-		b.Items = append(b.Items, item)
+		batchBytes[target] += len(o.body)
+		batch.Items = append(batch.Items, g.startAppend(ctx, o, grant))
 	}
-	for _, t := range order {
-		g.appendTo(ctx, t, batches[t])
+
+	for _, target := range targets {
+		g.sendAppend(ctx, target, batches[target])
 	}
-	if retry {
-		g.retryLater(ctx)
+	if anyRequeued {
+		g.scheduleRetry(ctx)
 	}
 	g.flushBegin(ctx)
 }
 
-// target is a volume that content goes to.
-type target struct {
-	volume, generation uint64
-	primary            string // a disk
+// startAppend moves o to the state appending, and returns its item for the granted volume.
+func (g *Gateway) startAppend(ctx *runtime.Context, o *op, grant *messages.BeginGrant) *messages.AppendItem {
+	o.volume = grant.Volume
+	o.replicas = grant.Members
+	o.scheme = model.Scheme(grant.Erasure)
+	o.appends++
+	o.setPrimary(grant.Primary)
+	g.setState(ctx, o, appending)
+
+	item := &messages.AppendItem{
+		Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
+		Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
+		// The commit of a job gives up a record that has all its copies, so all members must sync the new one first,
+		// even in a tier that does not wait for them.
+		SyncAll: o.forJob(),
+	}
+	if o.replaces != nil {
+		// As in compaction, the header names the old record. The scan after a recovery then knows this one as a copy.
+		item.NameOriginal(o.replaces)
+	}
+	return item
 }
 
-// appendTo sends content to a volume's primary and watches it, so that the writes are retried immediately if it dies.
-func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRecords) {
-	pid := runtime.VolumeActor(ctx.Runtime(), t.primary, t.volume, t.generation)
-	if key := pid.Address + "/" + pid.Id; g.watched[key] == 0 {
-		g.watched[key] = t.volume
-		ctx.Watch(pid)
+// sendAppend sends content to a volume's primary. It watches that actor, so that the writes are retried without waiting
+// for a timeout if it dies.
+func (g *Gateway) sendAppend(ctx *runtime.Context, target appendTarget, batch *messages.AppendRecords) {
+	primary := runtime.VolumeActor(ctx.Runtime(), target.primary, target.volume, target.generation)
+	if key := primary.Address + "/" + primary.Id; g.watched[key] == 0 {
+		g.watched[key] = target.volume
+		ctx.Watch(primary)
 	}
-	g.beginTransfer(pid, m)
-	ctx.RequestBulk(pid, m)
+	g.beginTransfer(primary, batch) // numbers the request, so that its Progress extends the deadlines of its writes
+	ctx.RequestBulk(primary, batch)
 }
 
 // onPrimaryGone retries the appends in flight to a dead primary on other volumes.
@@ -215,114 +270,145 @@ func (g *Gateway) onPrimaryGone(ctx *runtime.Context, m *actor.Terminated) {
 	key := m.Who.Address + "/" + m.Who.Id
 	volume := g.watched[key]
 	delete(g.watched, key)
-	for _, o := range g.inOrder() {
+	for _, o := range g.opsByID() {
 		if o.state == appending && o.volume == volume {
-			g.elsewhere(ctx, o)
+			g.retryOnAnotherVolume(ctx, o)
 		}
 	}
 }
 
-// refused handles an error from Begin or from an append, and reports whether o was requeued. The retry avoids a sealed
-// volume. An error that a retry cannot fix fails the write.
-func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
+// requeueOrFail handles an error from Begin or from an append. If a retry may succeed, it puts o into retryQueue and
+// returns true, and the caller must call scheduleRetry. Otherwise it fails the write.
+func (g *Gateway) requeueOrFail(ctx *runtime.Context, o *op, err error) (requeued bool) {
 	switch model.CodeOf(err) {
 	case model.CodeVolumeSealed:
 		o.avoid = appendUnique(o.avoid, o.volume)
 	case model.CodeUnavailable, model.CodeNoMaster, model.CodeStaleEpoch:
+		// A volume is being opened, or the master is changing.
 	case model.CodeInsufficientReplicas:
-		o.refusal = err // returned if the deadline passes
+		// Workers may return in time. If the deadline passes first, the client gets this error instead of a timeout.
+		o.refusal = err
 	default:
+		// Likewise, a full cluster is worth waiting for only if space is being freed.
 		if model.ReasonOf(err) != model.ReasonReclaiming {
 			g.fail(ctx, o, err)
 			return false
 		}
 		o.refusal = err
 	}
-	g.to(ctx, o, needVolume)
+
+	g.setState(ctx, o, needVolume)
 	o.volume = 0
-	o.leaveFlow()
-	g.later = append(g.later, o)
+	o.leaveFlow() // a write that waits must not hold up others
+	g.retryQueue = append(g.retryQueue, o)
 	return true
 }
 
-// onAppended records the new extents and commits the writes that are first in their lanes.
-func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsReply) {
-	if t := g.transfers[m.Header.GetRequest()]; t != nil {
-		t.arrived, t.progressAt = true, g.now
+// onAppended records where the content is stored, and commits the writes whose turn it is. finish commits each of the
+// others when the write before it in its commit lanes has ended.
+func (g *Gateway) onAppended(ctx *runtime.Context, reply *messages.AppendRecordsReply) {
+	// The primary may reply for one message in several parts. The first one shows that the whole message has arrived.
+	if transfer := g.transfers[reply.Header.GetRequest()]; transfer != nil {
+		transfer.arrived = true
+		transfer.progressAt = g.now
 	}
-	ready := make([]*op, 0, len(m.Items))
-	retry := false
-	for _, item := range m.Items {
+
+	ready := make([]*op, 0, len(reply.Items))
+	anyRequeued := false
+	for _, item := range reply.Items {
 		o, ok := g.ops[item.Item]
-		if !ok || o.state != appending || o.volume != m.Volume {
-			continue // answered meanwhile, or it went to another volume
+		if !ok || o.state != appending || o.volume != reply.Volume {
+			continue // it was answered meanwhile, or has gone to another volume
 		}
 		if item.Error != nil {
 			err := item.Error.Err("append")
-			if blamesDisk(err, o.appends) {
+			if blamesDisk(err, o.appends) { // treat the volume as sealed, so that the retry avoids it
 				err = model.Errorf(model.CodeVolumeSealed, "append", "%w", err)
 			}
-			retry = g.refused(ctx, o, err) || retry
+			if g.requeueOrFail(ctx, o, err) {
+				anyRequeued = true
+			}
 			continue
 		}
-		o.extent, o.durableOn, o.inSync, o.refusal = item.Extent, item.DurableOn, item.InSync, nil
-		o.flow.progressAt = g.now
+
+		o.extent = item.Extent
+		o.durableOn = item.DurableOn
+		o.inSync = item.InSync
+		o.refusal = nil           // an earlier refusal no longer explains a timeout
+		o.flow.progressAt = g.now // extends the deadlines of the writes that wait for room in the flow
 		o.leaveFlow()
-		g.to(ctx, o, inLane)
-		if g.atHead(o) {
+		g.setState(ctx, o, inLane)
+		if g.mayCommit(o) {
 			ready = append(ready, o)
 		}
 	}
+
 	g.commit(ctx, ready)
-	if g.admitWaiting(ctx) {
+	if g.admitWaiting(ctx) { // the stored writes have made room in their flows
 		g.flushBegin(ctx)
 	}
-	if retry {
-		g.retryLater(ctx)
+	if anyRequeued {
+		g.scheduleRetry(ctx)
 	}
 }
 
-// blamesDisk reports whether another disk may take a write whose append has failed. One full queue may be that of a
-// hung disk, but several mean overload.
+// blamesDisk reports whether another disk may take a write whose append has failed. appends counts the attempts so far.
 func blamesDisk(err error, appends int) bool {
-	code := model.CodeOf(err)
-	return code == model.CodeInternal || code == model.CodeCorrupt || code == model.CodeUnavailable ||
-		code == model.CodeOverloaded && appends <= 2
+	switch model.CodeOf(err) {
+	case model.CodeInternal, model.CodeCorrupt, model.CodeUnavailable:
+		return true
+	case model.CodeOverloaded:
+		// One full queue may be that of a hung disk. Several mean overload, which further retries would add to.
+		return appends <= 2
+	}
+	return false
 }
 
-// commit proposes ops that are at the head of their lanes, in one message. An op
-// that was proposed before goes again under the same sequence.
+// commit proposes the commands of ops whose turn it is, in as few messages as possible. An op that was proposed before
+// repeats the same command under the same sequence. If the gateway is not serving, resendAll calls commit again later.
 func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 	if len(ops) == 0 || !g.serving() {
 		return
 	}
-	m := &messages.Commit{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(ops))}
-	bytes, proposed := 0, ctx.WallClock().UnixMilli()
+	batch := &messages.Commit{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(ops))}
+	batchBytes := 0
+	nowUnixMs := ctx.WallClock().UnixMilli()
 	for _, o := range ops {
-		if g.ops[o.id] != o {
+		if !g.inProgress(o) {
 			continue
 		}
 		if o.command == nil {
-			var err error
-			if o.command, err = g.buildCommand(ctx, o); err != nil {
+			cmd, err := g.buildCommand(ctx, o)
+			if err != nil {
 				g.fail(ctx, o, err)
 				continue
 			}
-			o.sequence = g.window.next()
-			o.command.Proposal, o.command.Session, o.command.Sequence = o.id, g.session, o.sequence
-			o.command.ProposedUnixMs = proposed
+			// From here on, the write may take effect, so a timeout means that its outcome is unknown.
+			o.sequence = g.sequences.next()
+			cmd.Proposal = o.id
+			cmd.Session = g.session
+			cmd.Sequence = o.sequence
+			cmd.ProposedUnixMs = nowUnixMs
+			o.command = cmd
 		}
-		g.to(ctx, o, committing)
-		c := messages.CopyCommand(o.command) // a message must not change after it was sent
-		c.LowWater, c.Reserved = g.window.low, g.reservationEndedBy(o)
-		if bytes += messages.SizeAtMost(c); bytes > maxCommitBytes.Get(ctx) && len(m.Commands) > 0 {
-			ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
-			m, bytes = &messages.Commit{Header: &messages.Header{}}, messages.SizeAtMost(c)
+		g.setState(ctx, o, committing)
+
+		// These fields may differ between attempts, and a message must not change after it was sent.
+		attempt := messages.CopyCommand(o.command)
+		attempt.LowWater = g.sequences.low
+		attempt.Reserved = g.reservationEndedBy(o)
+
+		size := messages.SizeAtMost(attempt)
+		batchBytes += size
+		if batchBytes > maxCommitBytes.Get(ctx) && len(batch.Commands) > 0 {
+			ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), batch)
+			batch = &messages.Commit{Header: &messages.Header{}}
+			batchBytes = size
 		}
-		m.Commands = append(m.Commands, c)
+		batch.Commands = append(batch.Commands, attempt)
 	}
-	if len(m.Commands) > 0 {
-		ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
+	if len(batch.Commands) > 0 {
+		ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), batch)
 	}
 }
 
@@ -330,53 +416,61 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 // logged.
 func (g *Gateway) buildCommand(ctx *runtime.Context, o *op) (*messages.Command, error) {
 	cmd := o.build(o)
-	if cmd == nil {
+	if cmd == nil { // only the steps of a failed upload have none
 		return nil, uploadFailed()
 	}
-	cmd.Principal, cmd.Author = o.principal, o.author
+	cmd.Principal = o.principal
+	cmd.Author = o.author
+
+	// Prepare also checks the encoding and the size, so that a bad command cannot spoil a message that it shares with
+	// others. The hot path skips that: its commands are far below the size limit, and reach a master on the same node
+	// without being encoded.
 	terms := proposal.Terms{Version: g.clusterVersion(), Added: g.cfg.Added}
-	if o.content && g.master.Node == string(ctx.Runtime().Node()) {
-		// The hot path. Its commands are far below the size limit, and reach the master without being encoded.
+	if o.hasContent && g.master.Node == string(ctx.Runtime().Node()) {
 		return upgrade.Fit(terms.Added, cmd, terms.Version)
 	}
 	return proposal.Prepare(cmd, terms)
 }
 
-// onCommitted handles the outcomes of commands.
-func (g *Gateway) onCommitted(ctx *runtime.Context, m *messages.CommitReply) {
-	for _, out := range m.Outcomes {
-		if out.Proposal == g.openID {
-			g.onSessionOpened(ctx, out)
+// onCommitted handles the outcomes of commands, including the one that opens the gateway session.
+func (g *Gateway) onCommitted(ctx *runtime.Context, reply *messages.CommitReply) {
+	for _, outcome := range reply.Outcomes {
+		if outcome.Proposal == g.openID {
+			g.onSessionOpened(ctx, outcome)
 			continue
 		}
-		o, ok := g.ops[out.Proposal]
+		o, ok := g.ops[outcome.Proposal]
 		if !ok || o.state != committing {
 			continue
 		}
-		if out.Dropped {
-			// It never entered the log; the same sequence goes again at the next sweep.
+		if outcome.Dropped {
+			// This attempt never entered the log. The sweep repeats a command stepTimeout after o.since, so backdating
+			// that makes it repeat this one after only retryPause.
 			o.since = ctx.Now().Add(retryPause.Get(ctx) - stepTimeout.Get(ctx))
 			continue
 		}
-		o.index = out.Index
-		g.pauseLane(ctx, o.bulkLane, time.Duration(out.PauseUs)*time.Microsecond)
-		g.finishOrRetry(ctx, o, out.Result)
+		o.index = outcome.Index
+		// The pause after a bulk command must begin before finish commits the next one in that lane.
+		g.pauseLane(ctx, o.bulkLane, time.Duration(outcome.PauseUs)*time.Microsecond)
+		g.finishOrRetry(ctx, o, outcome.Result)
 	}
 }
 
-// finishOrRetry ends an op by its result, or sends its content to another volume.
+// finishOrRetry answers an op with the result of its command, unless that result calls for another command.
 func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.CommandResult) {
 	err := result.Err("commit")
 	switch {
-	case err == nil && o.replaces != nil && result.Id != 0: // further references are left
+	case err == nil && o.replaces != nil && result.Id != 0:
+		// One command updates a bounded number of the files that share a rewritten record, and some are left.
 		g.forgetCommand(o)
 		g.commit(ctx, []*op{o})
 	case err == nil:
 		g.finish(ctx, o, result, nil)
-	case model.CodeOf(err) == model.CodeVolumeSealed && o.content:
-		g.elsewhere(ctx, o)
+	case model.CodeOf(err) == model.CodeVolumeSealed && o.hasContent:
+		// The volume was sealed without this record. The command has had no effect, so the content is written again.
+		g.retryOnAnotherVolume(ctx, o)
 	case model.CodeOf(err) == model.CodeOutcomeUnknown && model.ReasonOf(err) == "no_session":
-		g.sessionLost(ctx)
+		g.sessionLost(ctx) // fails o and all other proposed writes
 	default:
 		g.finish(ctx, o, result, err)
 	}

@@ -1,15 +1,59 @@
-// Package gateway is the actor through which every request of this node passes:
-// it batches writes to the master and to volumes, keeps the order of writes to one
-// path, retries under one logged session, and queues while there is no master.
+// Package gateway is the actor through which every request of this node reaches the cluster. It batches writes to the
+// master and to volumes, keeps the writes to one path in order, retries them safely, and queues them while there is no
+// master. It also confirms reads, forwards the requests of operators, and keeps the pins of this node's readers.
 //
-// It owns a session in the log and the order of its requests, and stores nothing on disk. It refuses a request that is
-// malformed, does not fit into the queue, or is past its deadline.
+// Three mechanisms appear throughout:
 //
-// Invariants:
-//   - Writes to one path take effect in the order they came (invariant 9).
-//   - A command is repeated only under the sequence it was first sent with.
-//   - Every request gets exactly one answer within its deadline (invariant 12).
-//   - A read is answered from an index confirmed after the read arrived.
+//   - The gateway session is a row of the catalog, under which the gateway numbers its commands with sequences. The
+//     catalog answers a repeated sequence with the first result, so a retry is never applied twice. The low-water mark
+//     tells it up to which sequence nothing will be sent again.
+//   - A commit lane is the queue of the writes to one path, of the steps of one upload, or of a tenant's bulk commands.
+//     A write is committed only when it is first in all its lanes. Its content may be appended before that.
+//   - A flow limits the content in flight, for each tier, and separately for large and small writes.
 //
-// Read first: gateway.go (messages), op.go (the life of a write), reads.go.
+// # States
+//
+// The gateway is serving when a master has announced that it is ready, and a gateway session is open. Otherwise writes
+// wait until their deadline. Reads are then soon answered from the local catalog, and marked as unchecked.
+//
+// Each write is an op. One without content, such as a delete, begins at inLane:
+//
+//	needVolume ──▶ beginning ──▶ appending ──▶ inLane ──▶ committing ──▶ answered
+//
+// An op returns to needVolume if it gets no volume, or if its volume fails or is sealed before the commit. A timer, the
+// sweep, repeats steps that got no reply, and fails the requests whose deadline has passed.
+//
+// # Messages
+//
+// Requests come from internal/data/edge. Each gets one reply, and Progress while it is slow but advancing:
+//
+//	writes      Put, PutBatch, Delete, Move, Compose, RewriteRecord, EditVersions, EditLink, EditKeys
+//	uploads     OpenUpload, UploadPart, FinishUpload, DropUpload
+//	reads       Stat, List, Query, ReadManifest, ReadLink, ClusterStatus, DescribeVolumes, FindAffected
+//	others      UpdatePin, ListKeys, and the requests of operators. Abandon withdraws a write, and has no reply
+//
+// The gateway exchanges these with other actors:
+//
+//	member actor        MasterReady announces the master, its capacity reports and the faults that it has detected
+//	coordinator         Begin asks for volumes, and Commit proposes commands; also ReleaseQuota and VolumesInUse
+//	volume primaries    AppendRecords; Terminated if the primary dies
+//	logs                ReadIndex and PollLeader confirm the index for a batch of reads
+//	catalogs            Lookup answers those reads
+//	compactor           ListPins asks which emptied volumes are still being read
+//
+// # Invariants
+//
+//   - Writes to one path take effect in the order in which they arrived (invariant 9 in docs/design.md).
+//   - A command is repeated only under the sequence with which it was first sent.
+//   - Every request gets exactly one answer within its deadline, which progress extends (invariant 12).
+//   - A read is answered from an index that was confirmed after the read arrived, or is marked as unchecked.
+//
+// # Restart
+//
+// The gateway stores nothing on disk. A restart loses its session, and all requests and uploads in progress. Their
+// callers time out, and a write that was already proposed may still take effect. The new actor asks the member actor
+// for the master, and opens a new session. The pins are kept outside the actor, and last as long as the process.
+//
+// Start reading at gateway.go (messages and session), then op.go and content.go (the steps of a write), uploads.go and
+// reads.go.
 package gateway

@@ -31,7 +31,7 @@ func (g *Gateway) flowOf(o *op) *flow {
 
 // enterFlow reports whether o may ask for a volume. If not, o waits in its flow.
 func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
-	if o.flow != nil || !o.content {
+	if o.flow != nil || !o.hasContent {
 		return true
 	}
 	f, tenant := g.flowOf(o), o.file.Tenant
@@ -102,7 +102,7 @@ func (o *op) leaveFlow() {
 // admitWaiting moves the writes for which there is room to the Begin queue, and reports whether there were any. Tenants
 // take turns.
 func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
-	before := len(g.begin)
+	before := len(g.beginQueue)
 	for i := range g.flows {
 		for f := &g.flows[i]; len(f.turns) > 0; {
 			tenant := f.turns[0]
@@ -111,7 +111,7 @@ func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
 				if !f.admit(ctx, o) {
 					break
 				}
-				g.begin = append(g.begin, o)
+				g.beginQueue = append(g.beginQueue, o)
 			}
 			f.waiting[tenant] = rest
 			if len(rest) == 0 {
@@ -122,7 +122,7 @@ func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
 			}
 		}
 	}
-	return len(g.begin) > before
+	return len(g.beginQueue) > before
 }
 
 // reportUse tells the master which volumes have slow writes in flight, so that it postpones planned seals.

@@ -48,24 +48,24 @@ type Gateway struct {
 
 	metered model.Epoch // of the newest master that the metrics have counted
 
-	master   *messages.MasterReady // latest announcement; nil before the first
-	reason   string                // why this node cannot serve; empty: it can
-	session  uint64
-	opening  time.Time     // when the pending OpenSession was sent
-	openID   uint64        // its proposal number, the same for all tries
-	openWait time.Duration // until the next try
-	window   window
-	nextID   uint64
-	ops      map[uint64]*op
-	opens    []*queuedOpen // uploads that wait for a master
-	lanes    map[string][]*op
-	paused   map[string]bool // bulk lanes
-	held     int64           // body bytes in ops
-	begin    []*op           // waiting for a volume
-	later    []*op           // were refused a volume; retried after a pause
-	retrying bool            // the timer for later is running
-	beginAt  time.Time
-	beginReq uint64
+	master        *messages.MasterReady // latest announcement; nil before the first
+	reason        string                // why this node cannot serve; empty: it can
+	session       uint64                // the id of the gateway session; 0: none is open
+	opening       time.Time             // when the pending OpenSession was sent
+	openID        uint64                // its proposal number, the same for all tries
+	openWait      time.Duration         // until the next try
+	sequences     window
+	nextID        uint64
+	ops           map[uint64]*op
+	queuedOpens   []*queuedOpen    // uploads that wait for a master
+	lanes         map[string][]*op // the commit lanes, by key; see doc.go
+	paused        map[string]bool  // bulk lanes
+	held          int64            // body bytes in ops
+	beginQueue    []*op            // waiting for a volume
+	retryQueue    []*op            // were refused a volume; retried after a pause
+	retryTimerSet bool             // for retryQueue
+	beginAt       time.Time        // when the newest Begin was sent
+	beginRequest  uint64           // its number while it is in flight; 0: none is
 
 	flows       [2 * len(model.Tiers)]flow
 	reportedUse time.Time
@@ -285,7 +285,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 		return
 	}
 	g.session = o.Result.Id
-	g.window = window{}
+	g.sequences = window{}
 	g.announce("")
 	g.resendAll(ctx)
 	g.flushOpens(ctx)
@@ -297,7 +297,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 // old session fail with outcome_unknown.
 func (g *Gateway) sessionLost(ctx *runtime.Context) {
 	g.session, g.opening = 0, time.Time{}
-	for _, o := range g.inOrder() {
+	for _, o := range g.opsByID() {
 		if o.sequence != 0 {
 			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit",
 				"the session ended while the request was in flight; read the file to see whether it took effect"))

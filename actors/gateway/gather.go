@@ -14,13 +14,13 @@ type gatherDue struct{}
 // gathers reports whether the writes that need a volume wait for more (pace.Grouping). If so, a timer ends the wait.
 func (g *Gateway) gathers(ctx *runtime.Context) bool {
 	bytes := 0
-	for _, o := range g.begin[:min(len(g.begin), pace.GroupWrites)] {
+	for _, o := range g.beginQueue[:min(len(g.beginQueue), pace.GroupWrites)] {
 		if !o.small {
 			return false
 		}
 		bytes += len(o.body)
 	}
-	left := g.grouping.Delay(len(g.begin), bytes) - g.now.Sub(g.begin[0].since)
+	left := g.grouping.Delay(len(g.beginQueue), bytes) - g.now.Sub(g.beginQueue[0].since)
 	if left > 0 && g.gatherTimer == nil {
 		g.gatherTimer = ctx.After(left, gatherDue{})
 	}

@@ -35,7 +35,7 @@ func (g *Gateway) onEditKeys(ctx *runtime.Context, m *messages.EditKeys) {
 // file, and so waits for no other write and needs no quota.
 func (g *Gateway) onRewriteRecord(ctx *runtime.Context, m *messages.RewriteRecord) {
 	o := &op{
-		file: cloneAttributes(m.File), body: m.Body, encoding: m.Encoding, content: true, part: m.Part,
+		file: cloneAttributes(m.File), body: m.Body, encoding: m.Encoding, hasContent: true, part: m.Part,
 		replaces: m.From, staysCoded: m.Coded, reply: replyMutation,
 	}
 	o.build = func(o *op) *messages.Command {

@@ -30,14 +30,14 @@ type op struct {
 	deadline time.Time
 	state    state
 	since    time.Time // when it entered the state
-	lanes    []string  // the paths (and upload) within which it is ordered
+	lanes    []string  // the keys of its commit lanes: its paths, and its upload
 	bulkLane string    // of a bulk command; joinBulkLane adds it to the lanes
 	access   bool      // it changes the access table
 
 	file       *messages.FileAttributes
 	body       []byte
 	encoding   *messages.Encoding // of body
-	content    bool               // has a body to append, even an empty one
+	hasContent bool               // has a body to append, even an empty one
 	small      bool               // a small put that came alone: it may wait for others
 	began      time.Time          // when it last asked for a volume
 	volume     uint64             // granted
@@ -47,8 +47,8 @@ type op struct {
 	replaces   *messages.Extent // the record of which body is another encoding, or nil
 	staysCoded bool             // as in RewriteRecord.coded
 	replicas   []string
-	// wanted is the scheme that it asked for, and scheme that of the granted volume.
-	wanted, scheme model.Scheme
+	// wantedScheme is the scheme that it asked for, and scheme that of the granted volume.
+	wantedScheme, scheme model.Scheme
 	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.
 	durableOn, inSync []string
 	refusal           error // why the master last refused a volume; nil once the content is stored
@@ -63,35 +63,35 @@ type op struct {
 	primary string // the disk for which it counts in flow, or empty
 	waitsIn *flow  // in which it waits for room, or nil
 
-	upload   *upload
-	opening  bool // opens the upload: reserves quota and has no content
-	part     uint64
-	batch    uint64 // its PutBatch, whose items share a volume; 0 if none
-	write    uint64 // one number for all tries of a put, and for all parts of an upload
-	needs    uint64 // total size of the write if known, else the size so far
-	reserved bool   // the master holds a quota reservation for the write
-	sequence uint64
-	command  *messages.Command
-	author   *messages.AuditAuthor         // may be nil
-	index    uint64                        // log index of its outcome
-	build    func(o *op) *messages.Command // the command, once the content is durable
-	reply    func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error)
+	upload      *upload
+	opensUpload bool // opens the upload: reserves quota and has no content
+	part        uint64
+	batch       uint64 // its PutBatch, whose items share a volume; 0 if none
+	write       uint64 // one number for all tries of a put, and for all parts of an upload
+	writeBytes  uint64 // total size of the write if known, else the size so far
+	reserved    bool   // the master holds a quota reservation for the write
+	sequence    uint64
+	command     *messages.Command
+	author      *messages.AuditAuthor         // may be nil
+	index       uint64                        // log index of its outcome
+	build       func(o *op) *messages.Command // the command, once the content is durable
+	reply       func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error)
 }
 
 type state uint8
 
 const (
-	needVolume state = iota
-	beginning
-	appending
-	inLane
-	committing
+	needVolume state = iota // it waits for the next Begin, for room in its flow, or for a retry
+	beginning               // its Begin is in flight
+	appending               // its content is on the way to the granted volume
+	inLane                  // it waits for the earlier writes in its commit lanes
+	committing              // its command is in flight
 )
 
 // admit queues a write and starts it. If the queue is full, it replies with an error and returns false.
 func (g *Gateway) admit(ctx *runtime.Context, h *messages.Header, o *op) bool {
 	admitted := g.enqueue(ctx, h, o)
-	if admitted && o.content {
+	if admitted && o.hasContent {
 		g.queueBegin(ctx, o)
 	} else if admitted {
 		g.enterLane(ctx, o)
@@ -113,7 +113,7 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	g.nextID++
 	o.id = g.nextID
 	if o.write == 0 {
-		o.write, o.needs = o.id, o.contentBytes()
+		o.write, o.writeBytes = o.id, o.contentBytes()
 	}
 	o.budget = g.budget(h)
 	o.deadline = g.now.Add(o.budget)
@@ -147,14 +147,18 @@ func (g *Gateway) budget(h *messages.Header) time.Duration {
 
 // enterLane commits o if it is first in all its lanes. Otherwise o waits for the earlier writes to its paths.
 func (g *Gateway) enterLane(ctx *runtime.Context, o *op) {
-	g.to(ctx, o, inLane)
+	g.setState(ctx, o, inLane)
 	g.joinBulkLane(o)
-	if g.atHead(o) {
+	if g.mayCommit(o) {
 		g.commit(ctx, []*op{o})
 	}
 }
 
-func (g *Gateway) atHead(o *op) bool {
+// inProgress reports whether o has not been answered yet. Queues may still point to an op that has.
+func (g *Gateway) inProgress(o *op) bool { return g.ops[o.id] == o }
+
+// mayCommit reports whether it is o's turn in all its commit lanes.
+func (g *Gateway) mayCommit(o *op) bool {
 	return g.firstInLanes(o) && !o.awaitsPart() && !g.paused[o.bulkLane]
 }
 
@@ -167,7 +171,7 @@ func (g *Gateway) firstInLanes(o *op) bool {
 	return true
 }
 
-func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
+func (g *Gateway) setState(ctx *runtime.Context, o *op, s state) {
 	meterStep(ctx, o, s)
 	g.endTransfer(ctx, o)
 	o.state, o.since = s, g.now
@@ -188,7 +192,7 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 		g.grouping.Ended(g.now.Sub(o.began))
 	}
 	if o.sequence != 0 {
-		g.window.done(o.sequence)
+		g.sequences.done(o.sequence)
 	}
 	var next []*op
 	for _, lane := range o.lanes {
@@ -208,14 +212,14 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 		g.joinBulkLane(n)
 	}
 	o.reply(g, ctx, o, result, err)
-	next = slices.DeleteFunc(next, func(n *op) bool { return g.ops[n.id] != n || !g.atHead(n) })
+	next = slices.DeleteFunc(next, func(n *op) bool { return g.ops[n.id] != n || !g.mayCommit(n) })
 	g.commit(ctx, next)
 }
 
 func (g *Gateway) fail(ctx *runtime.Context, o *op, err error) { g.finish(ctx, o, nil, err) }
 
-// inOrder returns the ops sorted by id, so that the order of messages does not depend on map order.
-func (g *Gateway) inOrder() []*op {
+// opsByID returns the ops sorted by id, so that the order of messages does not depend on map order.
+func (g *Gateway) opsByID() []*op {
 	return slices.SortedFunc(maps.Values(g.ops), func(a, b *op) int { return cmp.Compare(a.id, b.id) })
 }
 
@@ -245,12 +249,12 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 	g.sweepUploads(ctx, now)
 	g.flushOpens(ctx)
 	g.reportUse(ctx)
-	g.begin = slices.DeleteFunc(g.begin, func(o *op) bool { return g.ops[o.id] != o })
+	g.beginQueue = slices.DeleteFunc(g.beginQueue, func(o *op) bool { return g.ops[o.id] != o })
 	if len(g.ops) == 0 {
 		return
 	}
 	var again []*op
-	for _, o := range g.inOrder() {
+	for _, o := range g.opsByID() {
 		if g.ops[o.id] != o {
 			continue // it ended with an earlier one
 		}
@@ -271,7 +275,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 	}
 	g.commit(ctx, again)
 	if now.Sub(g.beginAt) >= 2*blockingStepTimeout.Get(ctx) {
-		g.beginReq = 0
+		g.beginRequest = 0
 	}
 	g.flushBegin(ctx)
 }
@@ -302,16 +306,16 @@ func (g *Gateway) late(o *op) error {
 
 // resendAll resends every pending step to a new master.
 func (g *Gateway) resendAll(ctx *runtime.Context) {
-	g.beginReq = 0
+	g.beginRequest = 0
 	if !g.serving() {
 		return
 	}
 	var again []*op
-	for _, o := range g.inOrder() {
+	for _, o := range g.opsByID() {
 		switch {
 		case o.state == beginning, o.state == appending && g.idle(o) >= appendTimeout.Get(ctx)/2:
 			g.queueBegin(ctx, o)
-		case o.state == committing, o.state == inLane && g.atHead(o):
+		case o.state == committing, o.state == inLane && g.mayCommit(o):
 			again = append(again, o)
 		case o.bulkLane != "":
 			o.since = g.now // the time without a master does not count for maxBulkWait

@@ -302,7 +302,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	var reply proto.Message
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
-		k.Stat.Silent, k.Stat.Faults = g.silentAmong(nil), g.faults()
+		k.Stat.Silent, k.Stat.Faults = g.silentWorkers(nil), g.faults()
 		reply = k.Stat
 	case *messages.LookupAnswer_Manifest:
 		reply = k.Manifest
@@ -316,7 +316,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 		}
 		reply = k.Status
 	case *messages.LookupAnswer_DescribeVolumes:
-		k.DescribeVolumes.Silent = g.silentAmong(k.DescribeVolumes.Away)
+		k.DescribeVolumes.Silent = g.silentWorkers(k.DescribeVolumes.Away)
 		reply = k.DescribeVolumes
 	case *messages.LookupAnswer_Link:
 		reply = k.Link

@@ -18,92 +18,185 @@ import (
 	"tiercel/messages"
 )
 
-// completeStatus adds what the gateway knows and the catalog does not.
+// The catalog knows only what is in the log. Capacity, overdue heartbeats and network faults are in the master's
+// memory, and reach the gateway with each announcement (g.master). This file adds them to the replies of reads.
+
+// The values of ClusterStatusReply.State. If several apply, the first in this list wins.
+const (
+	stateReadOnly = "read_only" // no disk accepts writes, according to the newest announcement
+	stateNoMaster = "no_master" // this gateway is not serving
+	stateDegraded = "degraded"  // a fault has reduced redundancy or availability
+	stateHealthy  = "healthy"   // there may still be warnings
+)
+
+// completeStatus adds the master's announcement, the warnings and the overall state to a status from the catalog.
+// Warnings are listed in the order in which they are added here.
 func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	s.Ready = g.serving()
 	if !s.Ready && g.reason != "" {
 		s.Warnings = append(s.Warnings, warning.NoMaster.Newf("%s", g.reason))
 	}
-	if g.master == nil {
-		s.State = "no_master"
+	if g.master == nil { // there has been no announcement since the start
+		s.State = stateNoMaster
 		return
 	}
-	s.Leader, s.RaftTerm, s.Capacity = g.master.Node, g.master.EpochTerm, g.master.Capacity
-	s.State, s.Space = "healthy", g.master.Space
-	if !g.serving() {
-		s.State = "no_master"
+
+	// If the master is gone, these are the last values that it announced.
+	s.Leader = g.master.Node
+	s.RaftTerm = g.master.EpochTerm
+	s.Capacity = g.master.Capacity
+	s.Space = g.master.Space
+
+	acceptsWrites := func(c *messages.CapacityReport) bool { return c.AcceptsWrites }
+	switch {
+	case len(s.Capacity) > 0 && !slices.ContainsFunc(s.Capacity, acceptsWrites): // no reports yet is not read-only
+		s.State = stateReadOnly
+	case !s.Ready:
+		s.State = stateNoMaster
+	default:
+		s.State = stateHealthy
 	}
-	degraded := s.Ready && g.master.Reason != ""
-	if degraded {
+
+	degraded := g.addWarnings(s)
+	if degraded && s.State == stateHealthy {
+		s.State = stateDegraded
+	}
+}
+
+// addWarnings adds all warnings to a status, and reports whether any of their causes degrades the cluster. Each step
+// that can degrade it returns whether it does.
+func (g *Gateway) addWarnings(s *messages.ClusterStatusReply) (degraded bool) {
+	// A ready master that gives a reason cannot accept all writes.
+	writesBlocked := s.Ready && g.master.Reason != ""
+	if writesBlocked {
 		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf("%s", g.master.Reason))
 	}
-	accepts := func(c *messages.CapacityReport) bool { return c.AcceptsWrites }
-	if len(s.Capacity) > 0 && !slices.ContainsFunc(s.Capacity, accepts) {
-		s.State = "read_only"
+	votersBehind := g.addFaults(s)
+	workersSilent := g.warnOfSilentWorkers(s)
+	warnOfStormBrake(s)
+
+	s.Warnings = append(s.Warnings, shortage.Of(s.Cluster, s.WorkerNodes, s.Workers)...)
+	tooFewWorkers := shortage.Waits(s.Cluster, s.WorkerNodes, s.Workers)
+	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(); notice != nil {
+		s.Warnings = append(s.Warnings, notice)
 	}
-	degraded = degraded || g.master.SilentWorkers > 0
-	if f := g.faults(); f != nil && !s.Unchecked {
-		inventory.AddFaults(s, f, logconf.VoterSets(s.ConfState))
-		if len(f.Voters) > 0 {
-			degraded = true
-			s.Warnings = append(s.Warnings, warning.VoterBehind.Newf("%s runs, but does not keep up with the log, so "+
-				"its vote does not count; check the space and the speed of its data directory, and its network",
-				strings.Join(f.Voters, ", ")))
-		}
+
+	contentAffected := warnOfContent(s)
+	disksFaulty := warnOfDisks(s)
+	networkCut := g.addNetwork(s)
+	degraded = writesBlocked || votersBehind || workersSilent || tooFewWorkers || contentAffected || disksFaulty ||
+		networkCut
+
+	// A blocked repair is usually the consequence of a fault above, whose warning already names the cause. It gets a
+	// warning only if the cluster would otherwise look healthy while copies are missing.
+	if blocked := shortage.BlockedRepair(s); blocked != nil && !degraded {
+		s.Warnings = append(s.Warnings, blocked)
+		degraded = true
 	}
+
+	// A full disk may still accept small writes. The cluster is then not read-only, and the master may give no reason.
+	// One full disk does not degrade the cluster, but all of them do.
+	if s.State == stateHealthy && g.master.Reason == "" && allDisksFull(s) {
+		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
+			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))
+		degraded = true
+	}
+	return degraded
+}
+
+// addFaults lowers what the status says the log and the tiers survive, by the faults that the master has detected and
+// that may not be in the log yet. It warns of voters that do not keep up, and reports whether there are any.
+func (g *Gateway) addFaults(s *messages.ClusterStatusReply) (votersBehind bool) {
+	faults := g.faults()
+	if faults == nil || s.Unchecked { // the rows of an unchecked status may be outdated
+		return false
+	}
+	inventory.AddFaults(s, faults, logconf.VoterSets(s.ConfState))
+	if len(faults.Voters) == 0 {
+		return false
+	}
+	s.Warnings = append(s.Warnings, warning.VoterBehind.Newf("%s runs, but does not keep up with the log, so "+
+		"its vote does not count; check the space and the speed of its data directory, and its network",
+		strings.Join(faults.Voters, ", ")))
+	return true
+}
+
+// warnOfSilentWorkers warns of hosts in maintenance, and of workers from which the master does not hear. It reports
+// whether any worker is silent. One in maintenance counts for that, although it gets only the warning about
+// maintenance.
+func (g *Gateway) warnOfSilentWorkers(s *messages.ClusterStatusReply) (anySilent bool) {
 	s.Warnings = append(s.Warnings, maintenance.Warnings(s.Cluster)...)
-	if silent, n := maintenance.Unplanned(s, g.master.Silent, int(g.master.SilentWorkers)); n > 0 {
+	if names, count := maintenance.Unplanned(s, g.master.Silent, int(g.master.SilentWorkers)); count > 0 {
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
 			"no heartbeat from %s; start them, or remove them from the cluster if they are lost",
-			warning.NamedOf(silent, n)))
+			warning.NamedOf(names, count)))
 	}
-	// The master's warning about unreported workers travels in its capacity reports, of which it has none at first.
+
+	// The master itself warns of workers that it has not heard from. But that warning travels in its capacity reports,
+	// and a new master has none at first.
 	if s.Ready && len(s.Capacity) == 0 && len(s.Workers) > 1 {
 		s.Warnings = append(s.Warnings, warning.WorkersUnreported.Newf(
 			"the new master has not heard from any worker yet; check again in a few seconds"))
 	}
-	if b := s.GetCluster().GetBrake(); b.GetEngaged() {
+	return g.master.SilentWorkers > 0
+}
+
+func warnOfStormBrake(s *messages.ClusterStatusReply) {
+	if brake := s.GetCluster().GetBrake(); brake.GetEngaged() {
 		s.Warnings = append(s.Warnings, warning.StormBrake.Newf(
 			"the storm brake has paused mass repair: %s; %d bytes would be copied. Repair resumes when the workers "+
 				"return; if they are permanently lost, release the brake ('tiercel workers "+
-				"release-brake')", b.Reason, b.WouldMoveBytes))
-	}
-	s.Warnings = append(s.Warnings, shortage.Of(s.Cluster, s.WorkerNodes, s.Workers)...)
-	degraded = degraded || shortage.Waits(s.Cluster, s.WorkerNodes, s.Workers)
-	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(); notice != nil {
-		s.Warnings = append(s.Warnings, notice)
-	}
-	if out := append(affected.Warnings(s.VolumeTotals), unscanned(s)...); len(out) > 0 {
-		s.Warnings, degraded = append(s.Warnings, out...), true
-	}
-	degraded = warnOfWorkers(s) || degraded
-	if s.Ready {
-		s.Network = g.master.Network
-		s.Warnings = append(s.Warnings, network.Warnings(s.Network)...)
-		degraded = degraded || s.Network.GetCut() > 0
-	}
-	if blocked := shortage.BlockedRepair(s); blocked != nil && !degraded { // otherwise another warning has the cause
-		s.Warnings, degraded = append(s.Warnings, blocked), true
-	}
-	if s.State == "healthy" && g.master.Reason == "" && allFull(s) {
-		degraded = true
-		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
-			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))
-	}
-	if degraded && s.State == "healthy" {
-		s.State = "degraded"
+				"release-brake')", brake.Reason, brake.WouldMoveBytes))
 	}
 }
 
-// warnOfWorkers adds the warnings about workers and their disks. It reports whether they degrade the cluster.
-func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
-	var failing, slow, full, filling []string
-	for _, c := range s.Capacity {
-		s.Warnings = append(s.Warnings, c.Warnings...)
-		degraded = degraded || slices.ContainsFunc(c.Warnings, warning.IsCritical)
-		failing, slow = append(failing, c.FailingDisks...), append(slow, c.SlowDisks...)
-		full, filling = append(full, c.FullDisks...), append(filling, c.BeyondWarning...)
+// warnOfContent warns of content that is lost, stranded or damaged, or that a recovery has not scanned yet. It reports
+// whether there is any.
+func warnOfContent(s *messages.ClusterStatusReply) (affectsContent bool) {
+	warnings := append(affected.Warnings(s.VolumeTotals), recoveryScanWarnings(s)...)
+	s.Warnings = append(s.Warnings, warnings...)
+	return len(warnings) > 0
+}
+
+// recoveryScanWarnings returns one warning while the scan after a recovery or takeover is not complete, and else nil.
+func recoveryScanWarnings(s *messages.ClusterStatusReply) []*messages.Warning {
+	volumes := s.VolumeTotals.GetAwaitScan()
+	if volumes == 0 {
+		return nil
 	}
+	text := fmt.Sprintf("%d volumes may hold content that is newer than the recovered catalog; it goes to "+
+		"/lost+found when they are scanned. Start all old workers with --join, and remove those that will not "+
+		"return", volumes)
+
+	// The scan also waits for the workers that a takeover has superseded. 'tiercel workers' does not list them, so the
+	// operator needs their ids from this text.
+	var superseded []string
+	for i, w := range s.Workers {
+		if w.Superseded {
+			superseded = append(superseded, s.WorkerNodes[i])
+		}
+	}
+	if len(superseded) > 0 {
+		text += ". When all hosts that the takeover left behind are back or lost, run " +
+			"'tiercel workers rm ID --force' for " + strings.Join(superseded, ", ")
+	}
+	return warning.RecoveryScan.Each(text)
+}
+
+// warnOfDisks passes on the warnings in the capacity reports, and adds one for each kind of disk problem. It reports
+// whether a disk is failing or slow, or a report has a critical warning. Disks that are only full do not count.
+func warnOfDisks(s *messages.ClusterStatusReply) (faulty bool) {
+	var failing, slow, full, filling []string
+	critical := false
+	for _, report := range s.Capacity {
+		s.Warnings = append(s.Warnings, report.Warnings...)
+		critical = critical || slices.ContainsFunc(report.Warnings, warning.IsCritical)
+		failing = append(failing, report.FailingDisks...)
+		slow = append(slow, report.SlowDisks...)
+		full = append(full, report.FullDisks...)
+		filling = append(filling, report.BeyondWarning...)
+	}
+
 	warn := func(kind warning.Kind, disks []string, text string) {
 		if len(disks) > 0 {
 			s.Warnings = append(s.Warnings, kind.Newf("the disk of %s %s", strings.Join(disks, ", "), text))
@@ -120,23 +213,37 @@ func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
 		"is full up to its reserve or disk.read_only_used_share, and accepts almost no new data "+
 			"(reads and deletes still work); delete files, or add capacity or a worker")
 	warn(warning.DiskFilling, filling, "is fuller than disk.warn_used_share; delete files, or add capacity or a worker")
-	return degraded || len(failing)+len(slow) > 0
+	return critical || len(failing) > 0 || len(slow) > 0
 }
 
-// allFull reports whether every content disk is named as full, or is draining.
-func allFull(s *messages.ClusterStatusReply) bool {
+// addNetwork adds what a ready master knows about the links between hosts. It reports whether any pair of hosts is cut
+// off from each other. A slow link only causes a warning.
+func (g *Gateway) addNetwork(s *messages.ClusterStatusReply) (cut bool) {
+	if !s.Ready {
+		return false
+	}
+	s.Network = g.master.Network
+	s.Warnings = append(s.Warnings, network.Warnings(s.Network)...)
+	return s.Network.GetCut() > 0
+}
+
+// allDisksFull reports whether the capacity reports name as many full disks as there are disks that could take content.
+func allDisksFull(s *messages.ClusterStatusReply) bool {
 	full := 0
-	for _, c := range s.Capacity {
-		full += len(c.FullDisks)
+	for _, report := range s.Capacity {
+		full += len(report.FullDisks)
 	}
 	if full == 0 {
 		return false
 	}
+	// DisksOf returns a worker row for each content disk, so CountWorkers counts the disks that have not left.
 	_, disks := messages.DisksOf(s.WorkerNodes, s.Workers)
-	return full == license.CountWorkers(slices.DeleteFunc(disks, (*messages.WorkerRow).GetDraining))
+	notDraining := slices.DeleteFunc(disks, (*messages.WorkerRow).GetDraining)
+	return full == license.CountWorkers(notDraining)
 }
 
-// markSilent records since when the master has not heard from the workers that the status names as silent.
+// markSilent sets SilentSinceUnixMs in a list of workers, for those that the master has announced as silent. Without a
+// known heartbeat, the silence counts from the start of this master.
 func (g *Gateway) markSilent(workers []*messages.WorkerInfo) {
 	for _, w := range workers {
 		if slices.Contains(g.master.GetSilent(), w.Node) {
@@ -145,41 +252,22 @@ func (g *Gateway) markSilent(workers []*messages.WorkerInfo) {
 	}
 }
 
-// silentAmong returns workers that do not report to the master. away, the workers that the catalog has as unreachable,
-// counts only if the master's list is incomplete, because it still has a worker that returned a moment ago.
-func (g *Gateway) silentAmong(away []string) []string {
-	switch {
-	case !g.serving():
+// silentWorkers returns the workers that do not report to the master, possibly with duplicates. It returns nil if the
+// gateway is not serving. unreachable has workers that the catalog knows as unreachable.
+func (g *Gateway) silentWorkers(unreachable []string) []string {
+	if !g.serving() {
 		return nil
-	case int(g.master.GetSilentWorkers()) > len(g.master.GetSilent()):
-		return slices.Concat(g.master.Silent, away)
+	}
+	// The master's list is more current: the catalog may still have a worker as unreachable that returned a moment ago.
+	// But an announcement names only the first few silent workers. If there are more, the catalog's list fills the gap.
+	truncated := int(g.master.GetSilentWorkers()) > len(g.master.GetSilent())
+	if truncated {
+		return slices.Concat(g.master.Silent, unreachable)
 	}
 	return g.master.GetSilent()
 }
 
-// unscanned returns a warning if the scan after a recovery is not complete.
-func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
-	count := s.VolumeTotals.GetAwaitScan()
-	if count == 0 {
-		return nil
-	}
-	text := fmt.Sprintf("%d volumes may hold content that is newer than the recovered catalog; it goes to "+
-		"/lost+found when they are scanned. Start all old workers with --join, and remove those that will not "+
-		"return", count)
-	var superseded []string
-	for i, w := range s.Workers {
-		if w.Superseded {
-			superseded = append(superseded, s.WorkerNodes[i])
-		}
-	}
-	if len(superseded) > 0 { // 'tiercel workers' does not list them
-		text += ". When all hosts that the takeover left behind are back or lost, run " +
-			"'tiercel workers rm ID --force' for " + strings.Join(superseded, ", ")
-	}
-	return warning.RecoveryScan.Each(text)
-}
-
-// faults returns what the master has detected, or nil if there is no master.
+// faults returns the faults that the master has detected, or nil if the gateway is not serving.
 func (g *Gateway) faults() *messages.Faults {
 	if !g.serving() {
 		return nil

@@ -15,71 +15,50 @@ import (
 	"tiercel/messages"
 )
 
-// upload is a large write in progress. Its parts are appended concurrently but staged in the log in order, so the
-// staged extents are always a prefix of the file.
+// A large file is written as an upload (not to be confused with a multipart upload of S3, each of whose parts may be
+// one). Each request becomes an op in the commit lane of the upload:
+//
+//	OpenUpload      reserves quota at the master; nothing is logged
+//	UploadPart      appends one record, and stages its extent in the log. The first one creates the upload there
+//	FinishUpload    turns the staged extents into the file, which only then becomes visible
+//
+// Parts are appended concurrently, but staged in the order of their numbers, so the staged extents are always a prefix
+// of the file. After any failure, the upload stays failed and the client must send the file again. sweepUploads then
+// frees what was reserved and staged.
+
+// upload is a large write in progress.
 type upload struct {
-	id         uint64 // local id; logID is assigned with the first staged part
-	file       *messages.FileAttributes
-	lastActive time.Time
-	parts      uint64 // parts accepted
-	staged     uint64 // extents in the log
-	bytes      uint64 // bytes of content accepted
-	logID      uint64
-	begun      uint64 // sequence of an unanswered part that may have created it in the log
-	failed     bool
-	cause      error // of the first part that failed
+	id         uint64                   // the id within this gateway, which the client uses
+	file       *messages.FileAttributes // as declared in OpenUpload; the size is 0 if it is not known
+	lastActive time.Time                // of the newest request or staged part; an idle upload is dropped
+
+	acceptedParts uint64
+	acceptedBytes uint64 // the content in those parts
+	stagedParts   uint64 // also the number of the part that is staged next
+
+	logID uint64 // the id in the catalog; 0 until the outcome of the first part is known
+	// unknownSequence is the sequence of a first part that was proposed and got no outcome, or 0. That command may have
+	// created the upload in the catalog, under an id that the gateway never learned.
+	unknownSequence uint64
+
+	failed bool
+	cause  error // the error of the first part that failed; nil if the upload failed in another way
 
 	reserved   bool // the master holds a quota reservation for it
-	singleNode bool // as in OpenUploadReply
+	singleNode bool // the cluster has one node, so the parts will not cross the network
 
-	volumes      []*messages.VolumeRow // hold its parts; a member is Verified if it fsynced them all
-	extents      []*messages.Extent    // for the receipt; nil if there are more than maxReceiptExtents
-	missedScheme uint32                // of any part; see op.missedScheme
+	// For the receipt, which tells the client where and how durably the file is stored.
+	volumes      []*messages.VolumeRow // that hold its parts; a member is Verified if it has synced all of them
+	extents      []*messages.Extent    // nil if there are more than maxReceiptExtents
+	missedScheme uint32                // not 0 if any part went to replicas in place of this erasure scheme
 }
 
 const maxReceiptExtents = 256
 
-// hold adds the volume of a part that is stored.
-func (u *upload) hold(v *messages.VolumeRow) {
-	at := slices.IndexFunc(u.volumes, func(known *messages.VolumeRow) bool { return known.Id == v.Id })
-	if at < 0 {
-		u.volumes = append(u.volumes, proto.CloneOf(v)) // other writes share v
-		return
-	}
-	for _, m := range u.volumes[at].Members {
-		m.Verified = m.Verified && slices.ContainsFunc(v.Members, func(now *messages.VolumeMember) bool {
-			return now.Disk == m.Disk && now.Verified
-		})
-	}
-}
+// uploadLane returns the key of an upload's commit lane.
+func uploadLane(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
 
-func (g *Gateway) onOpenUpload(ctx *runtime.Context, m *messages.OpenUpload) {
-	r := &messages.OpenUploadReply{Header: messages.ReplyHeader(m.Header)}
-	file := cloneAttributes(m.File)
-	switch err := checkFile(file, ""); {
-	case err != nil:
-		r.Error = messages.FromError(err)
-	case len(g.uploads) >= maxUploads:
-		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload",
-			"%d uploads are in progress; try again", len(g.uploads)))
-	case !g.serving():
-		// Delay the reply, so that the body of a large file is not read before there is a master.
-		if len(g.opens) < maxUploads {
-			g.opens = append(g.opens, &queuedOpen{
-				from: ctx.Sender(), header: m.Header, file: file, deadline: ctx.Now().Add(g.budget(m.Header)),
-			})
-			return
-		}
-		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload",
-			"%d uploads wait for a master; try again", len(g.opens)))
-	default:
-		g.open(ctx, ctx.Sender(), m.Header, file)
-		return
-	}
-	ctx.Reply(r)
-}
-
-// queuedOpen is an upload that waits for a master.
+// queuedOpen is an OpenUpload that waits for a master.
 type queuedOpen struct {
 	from     *actor.PID
 	header   *messages.Header
@@ -87,203 +66,275 @@ type queuedOpen struct {
 	deadline time.Time
 }
 
-// open creates an upload. If the size is known, it reserves quota for the whole file before it replies, and thus before
-// the body is read. The version of the encoding rules is checked then too, and not for each part.
-func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
-	g.nextID++
-	u := &upload{id: g.nextID, file: file, lastActive: ctx.Now()}
-	g.uploads[u.id] = u
-	o := &op{
-		upload: u, opening: true, lanes: []string{uploadLane(u)}, write: u.id, needs: file.SizeBytes,
-		file: &messages.FileAttributes{Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked,
-			Part: file.Part},
-		reply: func(g *Gateway, ctx *runtime.Context, o *op, _ *messages.CommandResult, err error) {
-			if u.lastActive = ctx.Now(); err != nil {
-				u.failed = true // the sweep drops it and releases any reservation
-			}
-			ctx.Send(from, &messages.OpenUploadReply{
-				Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err), SingleNode: u.singleNode,
-			})
-		},
-	}
-	o.file.RulesVersion = file.RulesVersion
-	if file.SizeBytes == 0 && file.RulesVersion == nil {
-		o.reply(g, ctx, o, nil, nil)
+// onOpenUpload opens an upload, or queues the request until there is a master. The client reads the body only after the
+// reply, so the delay keeps large bodies out of memory while nothing can be stored.
+func (g *Gateway) onOpenUpload(ctx *runtime.Context, m *messages.OpenUpload) {
+	file := cloneAttributes(m.File)
+	err := checkFile(file, "")
+	switch {
+	case err != nil:
+	case len(g.uploads) >= maxUploads:
+		err = model.Errorf(model.CodeOverloaded, "open upload", "%d uploads are in progress; try again", len(g.uploads))
+	case g.serving():
+		g.openUpload(ctx, ctx.Sender(), m.Header, file)
 		return
+	case len(g.queuedOpens) < maxUploads:
+		g.queuedOpens = append(g.queuedOpens, &queuedOpen{
+			from: ctx.Sender(), header: m.Header, file: file, deadline: ctx.Now().Add(g.budget(m.Header)),
+		})
+		return
+	default:
+		err = model.Errorf(model.CodeOverloaded, "open upload",
+			"%d uploads wait for a master; try again", len(g.queuedOpens))
 	}
-	if g.enqueue(ctx, h, o) {
-		g.queueBegin(ctx, o)
-	}
+	ctx.Reply(&messages.OpenUploadReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})
 }
 
-// flushOpens opens the queued uploads in order of arrival, and fails the expired ones.
+// flushOpens opens the queued uploads in the order of their arrival, and fails those whose deadline has passed.
 func (g *Gateway) flushOpens(ctx *runtime.Context) {
-	waiting := g.opens
-	g.opens = nil
-	for _, o := range waiting {
+	queue := g.queuedOpens
+	g.queuedOpens = nil
+	for _, queued := range queue {
 		switch {
 		case g.serving() && len(g.uploads) < maxUploads:
-			g.open(ctx, o.from, o.header, o.file)
-		case ctx.Now().After(o.deadline):
-			ctx.Send(o.from, &messages.OpenUploadReply{Header: messages.ReplyHeader(o.header),
-				Error: messages.FromError(model.Errorf(model.CodeNoMaster, "open upload",
-					"there was no master within the time allowed; nothing was read or stored"))})
+			g.openUpload(ctx, queued.from, queued.header, queued.file)
+		case ctx.Now().After(queued.deadline):
+			err := model.Errorf(model.CodeNoMaster, "open upload",
+				"there was no master within the time allowed; nothing was read or stored")
+			ctx.Send(queued.from,
+				&messages.OpenUploadReply{Header: messages.ReplyHeader(queued.header), Error: messages.FromError(err)})
 		default:
-			g.opens = append(g.opens, o)
+			g.queuedOpens = append(g.queuedOpens, queued)
 		}
 	}
 }
 
-func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
-	o := &op{body: m.Body, encoding: m.Encoding, content: true, part: m.Part, reply: replyPart}
-	u, err := g.uploadOf(m.Upload)
+// openUpload creates an upload. Before it replies, the master reserves quota for the declared size and checks the
+// version of the encoding rules. So a file that would be rejected for either is rejected before its body is read. The
+// parts do not check the rules again.
+func (g *Gateway) openUpload(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
+	g.nextID++
+	u := &upload{id: g.nextID, file: file, lastActive: ctx.Now()}
+	g.uploads[u.id] = u
+
+	o := &op{
+		upload: u, opensUpload: true, lanes: []string{uploadLane(u)}, write: u.id, writeBytes: file.SizeBytes,
+		file: u.stepAttributes(),
+	}
+	o.file.RulesVersion = file.RulesVersion
+	o.reply = func(_ *Gateway, ctx *runtime.Context, _ *op, _ *messages.CommandResult, err error) {
+		u.lastActive = ctx.Now()
+		if err != nil {
+			u.failed = true
+		}
+		ctx.Send(from, &messages.OpenUploadReply{
+			Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err), SingleNode: u.singleNode,
+		})
+	}
+
+	if file.SizeBytes == 0 && file.RulesVersion == nil { // the master has nothing to reserve or check
+		o.reply(g, ctx, o, nil, nil)
+		return
+	}
+	if g.enqueue(ctx, h, o) { // otherwise it has replied with an error
+		g.queueBegin(ctx, o)
+	}
+}
+
+// stepAttributes returns the attributes of the file that the opening and the parts need to ask for a volume.
+func (u *upload) stepAttributes() *messages.FileAttributes {
+	return &messages.FileAttributes{
+		Tenant: u.file.Tenant, Path: u.file.Path, TierAsked: u.file.TierAsked, Part: u.file.Part,
+	}
+}
+
+// activeUpload returns the upload with an id, or an error if it is gone or has failed.
+func (g *Gateway) activeUpload(id uint64) (*upload, error) {
+	u, ok := g.uploads[id]
 	switch {
-	case err != nil:
-	case len(m.Body) == 0 || o.tooLarge():
-		err = model.Errorf(model.CodeInvalidArgument, "upload", "a part must have 1 to %d bytes", model.MaxExtentBytes)
-	case m.Part < u.staged ||
-		slices.ContainsFunc(g.lanes[uploadLane(u)], func(o *op) bool { return !o.content || o.part == m.Part }):
-		err = model.Errorf(model.CodeInvalidArgument, "upload", "part %d came twice, or after the last one", m.Part)
+	case !ok:
+		return nil, model.Errorf(model.CodeUnavailable, "upload",
+			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
+	case u.failed && u.cause != nil:
+		return nil, u.cause
+	case u.failed:
+		return nil, uploadFailed()
+	}
+	return u, nil
+}
+
+// uploadFailed returns the error for a step of an upload that has already failed.
+func uploadFailed() error {
+	return model.Errorf(model.CodeUnavailable, "upload", "an earlier part of the upload failed; send the file again")
+}
+
+// onUploadPart starts to store a part. Parts may arrive in any order.
+func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
+	o := &op{body: m.Body, encoding: m.Encoding, hasContent: true, part: m.Part, reply: replyPart}
+	u, err := g.activeUpload(m.Upload)
+	if err == nil {
+		err = g.checkPart(u, o)
 	}
 	if err != nil {
+		// replyPart fails the upload of its op. It gets a placeholder, because the real one may be missing, and an
+		// invalid request leaves it unchanged.
 		o.upload = &upload{id: m.Upload}
-		g.admitChecked(ctx, m.Header, o, err)
+		g.admitChecked(ctx, m.Header, o, err) // only replies
 		return
 	}
 	u.lastActive = ctx.Now()
-	o.upload, o.lanes = u, []string{uploadLane(u)}
-	bytes := o.contentBytes()
-	o.write, o.needs = u.id, max(u.file.SizeBytes, u.bytes+bytes)
-	o.file = &messages.FileAttributes{
-		Tenant: u.file.Tenant, Path: u.file.Path, TierAsked: u.file.TierAsked, Part: u.file.Part,
-	}
+
+	contentBytes := o.contentBytes()
+	o.upload = u
+	o.file = u.stepAttributes()
+	o.lanes = []string{uploadLane(u)}
+	// All parts share one quota reservation, which grows with them if the size was not declared.
+	o.write = u.id
+	o.writeBytes = max(u.file.SizeBytes, u.acceptedBytes+contentBytes)
+	// The command is built at the part's turn, when the earlier parts have set logID and stagedParts.
 	o.build = func(o *op) *messages.Command {
 		if u.failed {
 			return nil
 		}
 		return &messages.Command{Kind: &messages.Command_StageExtents{StageExtents: &messages.StageExtents{
-			Upload: u.logID, Tenant: u.file.Tenant, First: u.staged, Extents: []*messages.Extent{o.extent},
+			Upload: u.logID, Tenant: u.file.Tenant, First: u.stagedParts, Extents: []*messages.Extent{o.extent},
 			Replay: u.file.ReplayOf != 0,
 		}}}
 	}
+
 	if g.admit(ctx, m.Header, o) {
-		u.parts++
-		u.bytes += bytes
+		u.acceptedParts++
+		u.acceptedBytes += contentBytes
+		// Other lanes are in the order of arrival. This one must be in the order of the file.
 		slices.SortFunc(g.lanes[uploadLane(u)], func(a, b *op) int { return cmp.Compare(a.part, b.part) })
 	}
 }
 
-// awaitsPart reports whether o is a part that has overtaken an earlier one, which must be staged first.
-func (o *op) awaitsPart() bool {
-	return o.upload != nil && o.content && !o.upload.failed && o.part > o.upload.staged
+// checkPart returns invalid_argument unless an upload can take a part.
+func (g *Gateway) checkPart(u *upload, part *op) error {
+	if len(part.body) == 0 || part.tooLarge() {
+		return model.Errorf(model.CodeInvalidArgument, "upload", "a part must have 1 to %d bytes", model.MaxExtentBytes)
+	}
+	// An op without content in the lane finishes the upload, or is still opening it.
+	conflicts := func(queued *op) bool { return !queued.hasContent || queued.part == part.part }
+	if part.part < u.stagedParts || slices.ContainsFunc(g.lanes[uploadLane(u)], conflicts) {
+		return model.Errorf(model.CodeInvalidArgument, "upload", "part %d came twice, or after the last one", part.part)
+	}
+	return nil
 }
 
-// refusalOf returns why a write has had to wait for a volume, or nil. The steps of an upload wait for its earlier
-// parts, and may expire before them, so they share the refusal of a part.
+// awaitsPart reports whether o is a part that must not be staged yet, although it may be first in its lane, because an
+// earlier part is still missing. The parts of a failed upload do not wait, so that they fail promptly.
+func (o *op) awaitsPart() bool {
+	return o.upload != nil && o.hasContent && !o.upload.failed && o.part > o.upload.stagedParts
+}
+
+// refusalOf returns why the master has refused a volume to a write, or nil. A step of an upload may expire while it
+// only waits for an earlier part. It then takes the refusal of such a part, so that the client learns the real cause,
+// such as a full disk, and not only of a timeout.
 func (g *Gateway) refusalOf(o *op) error {
-	if o.refusal == nil && o.upload != nil {
-		for _, part := range g.lanes[uploadLane(o.upload)] {
-			if part.refusal != nil {
-				return part.refusal
-			}
+	if o.refusal != nil || o.upload == nil {
+		return o.refusal
+	}
+	for _, part := range g.lanes[uploadLane(o.upload)] {
+		if part.refusal != nil {
+			return part.refusal
 		}
 	}
-	return o.refusal
+	return nil
 }
 
-func uploadLane(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
-
-func (g *Gateway) uploadOf(id uint64) (*upload, error) {
-	u, ok := g.uploads[id]
-	if !ok {
-		return nil, model.Errorf(model.CodeUnavailable, "upload",
-			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
-	}
-	if u.failed {
-		return nil, cmp.Or(u.cause, uploadFailed())
-	}
-	return u, nil
-}
-
-func uploadFailed() error {
-	return model.Errorf(model.CodeUnavailable, "upload", "an earlier part of the upload failed; send the file again")
-}
-
-// replyPart replies to an UploadPart. An unknown outcome becomes a retryable error, because no part is visible before
-// the upload is committed.
+// replyPart records the outcome of a part in its upload, and replies to the UploadPart.
 func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
+	// Whether the part was staged does not matter to the client: the upload fails, so the file never becomes visible.
 	if model.CodeOf(err) == model.CodeOutcomeUnknown {
 		err = model.Errorf(model.CodeUnavailable, "upload",
 			"a part of the upload got no answer in time; nothing was stored, send the file again")
 	}
-	if u := o.upload; err != nil {
-		err = cmp.Or(u.cause, givenUp(err))
-		u.failed, u.cause = true, err
-		if u.logID == 0 && result == nil {
-			u.begun = max(u.begun, o.sequence)
-		}
+
+	u := o.upload
+	if err == nil {
+		u.logID = result.Id
+		u.lastActive = ctx.Now()
+		u.stagedParts++
+		u.addToReceipt(o, g.volumeOf(o))
 	} else {
-		u.logID, u.lastActive = result.Id, ctx.Now()
-		u.staged++
-		u.hold(g.volumeOf(o))
-		u.extents = append(u.extents, o.extent)
-		if u.staged > maxReceiptExtents {
-			u.extents = nil
+		// The first failure makes the other parts fail, too. They all report that first error.
+		if u.cause == nil {
+			u.cause = retryableIfAborted(err)
 		}
-		u.missedScheme = max(u.missedScheme, o.missedScheme())
+		err = u.cause
+		u.failed = true
+		if u.logID == 0 && result == nil {
+			u.unknownSequence = max(u.unknownSequence, o.sequence) // o.sequence is 0 if the part was never proposed
+		}
 	}
+
 	ctx.Send(o.from, &messages.UploadPartReply{
-		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Upload: o.upload.id,
-		Part: o.part, BodyHeld: o.appends > 1,
+		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Upload: u.id, Part: o.part,
+		// After a retry, the first volume may still be reading the body, so the client must not reuse its buffer.
+		BodyHeld: o.appends > 1,
 	})
 }
 
-// onFinishUpload commits the staged extents. It waits in the upload's lane for all parts, and in the path's lane for
-// earlier writes.
+// addToReceipt records a part that was just staged, and the volume that holds it.
+func (u *upload) addToReceipt(part *op, volume *messages.VolumeRow) {
+	u.extents = append(u.extents, part.extent)
+	if u.stagedParts > maxReceiptExtents {
+		u.extents = nil
+	}
+	u.missedScheme = max(u.missedScheme, part.missedScheme())
+
+	i := slices.IndexFunc(u.volumes, func(known *messages.VolumeRow) bool { return known.Id == volume.Id })
+	if i < 0 {
+		u.volumes = append(u.volumes, proto.CloneOf(volume)) // other writes share the row, and later parts change it
+		return
+	}
+	for _, member := range u.volumes[i].Members {
+		syncedThisPart := func(m *messages.VolumeMember) bool { return m.Disk == member.Disk && m.Verified }
+		member.Verified = member.Verified && slices.ContainsFunc(volume.Members, syncedThisPart)
+	}
+}
+
+// onFinishUpload commits the staged extents as a file. It waits in the upload's lane for all parts, and in the path's
+// lane for earlier writes. So an upload takes its place among the writes to its path only when it is finished.
 func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload) {
 	o := &op{file: cloneAttributes(m.File), reply: replyPut}
-	u, err := g.uploadOf(m.Upload)
+	u, err := g.activeUpload(m.Upload)
 	if err == nil {
 		err = checkFinish(o.file, m.IdempotencyKey, u)
 	}
 	if err != nil {
-		g.admitChecked(ctx, m.Header, o, err)
+		g.admitChecked(ctx, m.Header, o, err) // only replies
 		return
 	}
 	u.lastActive = ctx.Now()
-	o.upload, o.lanes = u, []string{uploadLane(u), lane(o.file.Tenant, o.file.Path)}
+
+	o.upload = u
+	o.lanes = []string{uploadLane(u), lane(o.file.Tenant, o.file.Path)}
 	o.write = u.id
 	key := m.IdempotencyKey
 	o.build = func(o *op) *messages.Command {
 		if u.failed {
 			return nil
 		}
-		o.file.Tier = u.file.Tier
+		o.file.Tier = u.file.Tier // the tier in which the parts are stored; it was resolved at the first Begin
 		return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_CommitUpload{
-			CommitUpload: &messages.CommitUpload{File: o.file, Upload: u.logID, Extents: u.staged},
+			CommitUpload: &messages.CommitUpload{File: o.file, Upload: u.logID, Extents: u.stagedParts},
 		}}
 	}
 	o.reply = func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 		if err == nil {
 			delete(g.uploads, u.id)
 		} else {
-			u.failed = true // dropped by the sweep
+			u.failed = true
 		}
-		replyPut(g, ctx, o, result, givenUp(err))
+		replyPut(g, ctx, o, result, retryableIfAborted(err))
 	}
 	g.admit(ctx, m.Header, o)
 }
 
-// givenUp turns "upload not found" into a retryable error. The catalog drops the uploads of a node that is offline for
-// too long.
-func givenUp(err error) error {
-	if model.CodeOf(err) != model.CodeNotFound || model.ReasonOf(err) == model.ReasonNoMultipart {
-		return err
-	}
-	return model.Errorf(model.CodeUnavailable, "upload",
-		"the upload was aborted because this node was offline for too long; send the file again")
-}
-
+// checkFinish returns an error unless the final attributes of a file are valid and match its upload.
 func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) error {
 	if err := checkFile(f, idempotencyKey); err != nil {
 		return err
@@ -291,11 +342,11 @@ func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) e
 	switch {
 	case f.Tenant != u.file.Tenant || f.Path != u.file.Path:
 		return model.Errorf(model.CodeInvalidArgument, "upload", "the upload was begun for %s", u.file.Path)
-	case u.parts == 0:
+	case u.acceptedParts == 0:
 		return model.Errorf(model.CodeInvalidArgument, "upload", "the upload has no parts")
-	case f.SizeBytes != u.bytes:
+	case f.SizeBytes != u.acceptedBytes:
 		return model.Errorf(model.CodeInvalidArgument, "upload",
-			"%d bytes arrived but %d were announced", u.bytes, f.SizeBytes)
+			"%d bytes arrived but %d were announced", u.acceptedBytes, f.SizeBytes)
 	case f.SizeBytes > model.MaxContentBytes:
 		return model.Errorf(model.CodeTooLarge, "upload",
 			"a file may have at most %d bytes", int64(model.MaxContentBytes))
@@ -303,35 +354,53 @@ func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) e
 	return nil
 }
 
+// retryableIfAborted turns "upload not found" into a retryable error, and returns any other error unchanged. The
+// catalog aborts the uploads of a node that is offline for too long. A missing multipart upload of S3 stays not_found,
+// because sending the file again would not help.
+func retryableIfAborted(err error) error {
+	if model.CodeOf(err) != model.CodeNotFound || model.ReasonOf(err) == model.ReasonNoMultipart {
+		return err
+	}
+	return model.Errorf(model.CodeUnavailable, "upload",
+		"the upload was aborted because this node was offline for too long; send the file again")
+}
+
+// onDropUpload fails an upload that its client has given up. It also succeeds if the upload is gone.
 func (g *Gateway) onDropUpload(ctx *runtime.Context, m *messages.DropUpload) {
 	if u, ok := g.uploads[m.Upload]; ok {
 		u.failed = true
 		g.abortParts(ctx, u)
-		g.releaseQuota(ctx, u.id, &u.reserved) // now, because the client may open the upload again
+		// This cannot wait for the sweep. The client may open the upload again, and would need the quota twice.
+		g.releaseQuota(ctx, u.id, &u.reserved)
 	}
 	ctx.Reply(&messages.MutationReply{Header: messages.ReplyHeader(m.Header)})
 }
 
-// abortParts ends the parts of a failed upload that are not being committed, so that they are not sent in vain.
+// abortParts fails the parts of a failed upload, so that their content is not sent in vain. A part whose command is in
+// flight waits for its outcome, which may have the upload's id in the catalog.
 func (g *Gateway) abortParts(ctx *runtime.Context, u *upload) {
+	// The last part ends first, because the end of an op gives the next one in its lane its turn.
 	for _, o := range slices.Backward(slices.Clone(g.lanes[uploadLane(u)])) {
-		if o.content && o.state != committing {
+		if o.hasContent && o.state != committing {
 			g.fail(ctx, o, uploadFailed())
 		}
 	}
 }
 
-// forgetStaged fails the uploads that have parts, because the catalog dropped them with the session. It clears their
-// log ids and sequences, which could refer to other uploads in the next session.
+// forgetStaged is called when the gateway session is lost. The catalog has dropped the staged extents with the session,
+// so the uploads that have parts fail. Their log ids and sequences are cleared, because those could refer to other
+// uploads in the next session.
 func (g *Gateway) forgetStaged() {
 	for _, u := range g.uploads {
-		u.failed = u.failed || u.parts > 0
-		u.logID, u.begun = 0, 0
+		if u.acceptedParts > 0 {
+			u.failed = true
+		}
+		u.logID = 0
+		u.unknownSequence = 0
 	}
 }
 
-// sweepUploads drops failed, abandoned and idle uploads, and proposes AbortUpload to free their space. If that command
-// is lost, the end of the session frees it.
+// sweepUploads fails idle uploads, and removes the failed ones that have no step in progress.
 func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	if len(g.uploads) == 0 || !g.serving() {
 		return
@@ -342,33 +411,43 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 			g.abortParts(ctx, u)
 		}
 		if len(g.lanes[uploadLane(u)]) > 0 {
-			continue // it waits for the cluster, not for its client
+			continue // it waits for the cluster and not for its client, so it is not idle
 		}
 		if now.Sub(u.lastActive) >= g.cfg.UploadIdle {
 			u.failed = true
 		}
-		if !u.failed || u.begun > g.window.low {
-			continue // active, or its unanswered first part may still be applied
+		if !u.failed {
+			continue
+		}
+
+		// A first part without an outcome may still be applied, and could create the upload after its abort. The
+		// catalog applies no sequence at or below the low-water mark, so the abort waits until the mark has reached it.
+		if u.unknownSequence > g.sequences.low {
+			continue
 		}
 		delete(g.uploads, id)
 		g.releaseQuota(ctx, u.id, &u.reserved)
-		if u.logID == 0 && u.begun == 0 {
-			continue
+		mayBeInCatalog := u.logID != 0 || u.unknownSequence != 0
+		if mayBeInCatalog {
+			g.proposeAbort(ctx, u)
 		}
-		g.admit(ctx, &messages.Header{}, &op{
-			lanes: []string{uploadLane(u)},
-			build: func(*op) *messages.Command {
-				return &messages.Command{
-					Kind: &messages.Command_AbortUpload{
-						AbortUpload: &messages.AbortUpload{Upload: u.logID, Begun: u.begun},
-					},
-				}
-			},
-			reply: func(g *Gateway, _ *runtime.Context, _ *op, _ *messages.CommandResult, err error) {
-				if err != nil && model.CodeOf(err) != model.CodeNotFound {
-					g.uploads[u.id] = u // the next sweep tries again
-				}
-			},
-		})
 	}
+}
+
+// proposeAbort frees the extents that a removed upload has staged. If the command never succeeds, the end of the
+// gateway session frees them.
+func (g *Gateway) proposeAbort(ctx *runtime.Context, u *upload) {
+	g.admit(ctx, &messages.Header{}, &op{
+		lanes: []string{uploadLane(u)},
+		build: func(*op) *messages.Command {
+			return &messages.Command{Kind: &messages.Command_AbortUpload{
+				AbortUpload: &messages.AbortUpload{Upload: u.logID, Begun: u.unknownSequence},
+			}}
+		},
+		reply: func(g *Gateway, _ *runtime.Context, _ *op, _ *messages.CommandResult, err error) {
+			if err != nil && model.CodeOf(err) != model.CodeNotFound {
+				g.uploads[u.id] = u // the next sweep tries again
+			}
+		},
+	})
 }

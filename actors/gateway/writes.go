@@ -19,18 +19,20 @@ import (
 // onPut stores a body of at most one extent: one append, one commit.
 func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 	o, err := newPut(m)
-	o.reply, o.small = replyPut, o.content && len(o.body) <= smallWriteBytes
+	o.reply, o.small = replyPut, o.hasContent && len(o.body) <= smallWriteBytes
 	g.admitChecked(ctx, m.Header, o, err)
 }
 
 // newPut creates the op for a Put and validates it. The caller sets op.reply.
 func newPut(m *messages.Put) (*op, error) {
 	key, shares := m.GetIdempotencyKey(), m.GetShares()
-	o := &op{file: cloneAttributes(m.GetFile()), body: m.GetBody(), encoding: m.GetEncoding(), content: shares == nil}
+	o := &op{
+		file: cloneAttributes(m.GetFile()), body: m.GetBody(), encoding: m.GetEncoding(), hasContent: shares == nil,
+	}
 	o.lanes = []string{lane(o.file.GetTenant(), o.file.GetPath())}
 	o.build = func(o *op) *messages.Command {
 		put := &messages.PutFile{File: o.file, Shares: shares}
-		if o.content {
+		if o.hasContent {
 			put.Extents = []*messages.Extent{o.extent}
 		}
 		return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{PutFile: put}}
