@@ -1,9 +1,18 @@
-// Package edge is the blocking interface of a node for code that is not an actor: HTTP handlers, the benchmark,
-// embedding programs. It reads bodies in bounded pieces, sends requests to the gateway, and reads verified content from
-// volumes.
+// Package edge is the blocking interface of a node for code that is not an actor: HTTP handlers, the benchmark and
+// embedding programs. It reads the bodies of writes in bounded pieces and sends them to the gateway actor, which stores
+// and commits them. It also reads verified content from volumes. Its functions may block and start goroutines, so no
+// actor may import it.
 //
-// It owns the memory credit for bodies: all bodies together never hold more memory than the credit, whatever lengths
-// clients declare. Its functions may block and start goroutines, so no actor may import it.
+// Two limits protect the node from its clients:
 //
-// Read first: client.go, put.go, credit.go.
+//   - The credit (credit.go) bounds the memory of all bodies together, whatever lengths clients declare. A body is held
+//     in buffers, whose sizes come in a few classes from 8 KiB to 8 MiB. Each buffer counts against the share of an
+//     owner, which is a tenant or one of its principals. Parts of the credit are reserved for small requests.
+//   - The backlog (package backlog) lets large bodies be read only as fast as the node stores them. Such a body waits
+//     for its turn before each part.
+//
+// Sizes pass through Client.weigh before they are compared with a limit. It changes nothing in production. A simulation
+// uses it to make small files take the path of large ones.
+//
+// Start reading at client.go, then put.go and put_parts.go (a write), and credit.go.
 package edge

@@ -146,7 +146,7 @@ func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) er
 }
 
 // putWhole stores a file whose content is in p.buf, and gives up that buffer.
-func (p *putting) putWhole(ctx context.Context) (reply *messages.PutReply, err error) {
+func (p *pendingPut) putWhole(ctx context.Context) (reply *messages.PutReply, err error) {
 	w := write{req: p.req, put: &messages.Put{File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey}}
 	err = p.client.withRules(ctx, p.req.Tenant, func(rules writeRules) (err error) {
 		if err := p.client.encodeWrite(ctx, rules, &w); err != nil {
@@ -262,7 +262,7 @@ func overtaken(writes []write, replies []*messages.PutReply) bool {
 }
 
 // putStored stores the records of PutRequest.Stored unchanged, one after the other.
-func (p *putting) putStored(ctx context.Context) (err error) {
+func (p *pendingPut) putStored(ctx context.Context) (err error) {
 	if p.req.Checksum == nil {
 		return model.Errorf(model.CodeInvalidArgument, "put", "stored records need the checksum of their content")
 	}
@@ -271,7 +271,7 @@ func (p *putting) putStored(ctx context.Context) (err error) {
 		if record.Bytes == 0 {
 			continue
 		}
-		if !p.uploads {
+		if !p.isUpload {
 			if err := p.open(ctx); err != nil {
 				return err
 			}
@@ -283,12 +283,12 @@ func (p *putting) putStored(ctx context.Context) (err error) {
 	if err := p.expectEnd(); err != nil {
 		return err
 	}
-	p.buf, err = p.client.buffer(ctx, p.holder, p.from, 0) // an empty last part
+	p.buf, err = p.client.buffer(ctx, p.creditOwner, p.creditPart, 0) // an empty last part
 	return err
 }
 
-func (p *putting) sendStored(ctx context.Context, record model.StoredBody) error {
-	buf, err := p.client.buffer(ctx, p.holder, credit.Shared, classFor(p.client.weigh(int64(record.Bytes))))
+func (p *pendingPut) sendStored(ctx context.Context, record model.StoredBody) error {
+	buf, err := p.client.buffer(ctx, p.creditOwner, credit.Shared, classFor(p.client.weigh(int64(record.Bytes))))
 	if err != nil {
 		return err
 	}
@@ -301,7 +301,7 @@ func (p *putting) sendStored(ctx context.Context, record model.StoredBody) error
 		return bodyError(err)
 	}
 	_, err = consult[*messages.UploadPartReply](ctx, p.client, "upload part", &messages.UploadPart{
-		Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: body,
+		Header: &messages.Header{}, Upload: p.uploadID, Part: p.parts, Body: body,
 		Encoding: messages.EncodingOf(record.Encoding),
 	})
 	p.parts++

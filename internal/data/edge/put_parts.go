@@ -23,7 +23,7 @@ type part struct {
 // partClass returns the class of the buffer for the part that begins at an offset. The links between nodes are idle
 // while the first part arrives and the last is synced. So parts begin small and double, up to about a quarter of the
 // body.
-func (p *putting) partClass(offset int64) int {
+func (p *pendingPut) partClass(offset int64) int {
 	size, offset := p.client.weigh(p.req.Size), p.client.weigh(offset)
 	switch {
 	case size < 0:
@@ -43,8 +43,8 @@ const (
 )
 
 // receive reads from the client, and measures for how long an upload does that.
-func (p *putting) receive(into []byte) (int, error) {
-	if !p.uploads {
+func (p *pendingPut) receive(into []byte) (int, error) {
+	if !p.isUpload {
 		return p.req.Body.Read(into)
 	}
 	began := p.client.cfg.Env.Now()
@@ -55,8 +55,8 @@ func (p *putting) receive(into []byte) (int, error) {
 
 // smoothBytes limits the next part by the client's rate so far. Waits for the cluster do not count, because smaller
 // parts would slow a busy cluster further.
-func (p *putting) smoothBytes() int64 {
-	if !p.uploads || p.file.Erasure == 0 {
+func (p *pendingPut) smoothBytes() int64 {
+	if !p.isUpload || p.file.Erasure == 0 {
 		return model.MaxExtentBytes
 	}
 	bytes := p.client.weigh(p.size) / int64(1+p.readTime/burstTime)
@@ -67,40 +67,40 @@ func (p *putting) smoothBytes() int64 {
 }
 
 // awaitTurn waits until the node's backlog has room for the next part.
-func (p *putting) awaitTurn(ctx context.Context) error {
-	if p.turns == nil {
-		p.turns = p.client.backlog.Open(p.holder, p.client.weigh(p.req.Size))
+func (p *pendingPut) awaitTurn(ctx context.Context) error {
+	if p.backlogEntry == nil {
+		p.backlogEntry = p.client.backlog.Open(p.creditOwner, p.client.weigh(p.req.Size))
 	}
 	defer p.client.waitFor(pace.UploadTurn)()
-	bytes, err := p.turns.Await(ctx, int64(classes[p.partClass(p.size)]))
-	p.granted = classFor(bytes)
+	bytes, err := p.backlogEntry.Await(ctx, int64(classes[p.partClass(p.size)]))
+	p.grantedClass = classFor(bytes)
 	return err
 }
 
 // partBytes returns how many bytes the buffer may take.
-func (p *putting) partBytes() int {
-	if p.turns == nil {
+func (p *pendingPut) partBytes() int {
+	if p.backlogEntry == nil {
 		return p.client.credit.capacity(p.buf.class)
 	}
-	return p.client.credit.capacity(min(p.buf.class, p.granted))
+	return p.client.credit.capacity(min(p.buf.class, p.grantedClass))
 }
 
 // makeRoom replaces a full buffer by a larger one, or else sends it as a part.
-func (p *putting) makeRoom(ctx context.Context) error {
-	if p.turns == nil && p.req.Size < 0 && p.buf.class == headClass {
+func (p *pendingPut) makeRoom(ctx context.Context) error {
+	if p.backlogEntry == nil && p.req.Size < 0 && p.buf.class == headClass {
 		if err := p.awaitTurn(ctx); err != nil {
 			return err
 		}
 	}
-	class := p.granted
-	if p.turns == nil {
+	class := p.grantedClass
+	if p.backlogEntry == nil {
 		class = p.partClass(0)
 	}
 	if p.buf.class < min(class, leastPartClass) {
 		return p.admit(ctx, min(class, leastPartClass))
 	}
 	if p.buf.class < class {
-		if larger := p.client.credit.spare(p.holder, class); larger != nil {
+		if larger := p.client.credit.spare(p.creditOwner, class); larger != nil {
 			p.buf = p.client.credit.move(p.buf, larger)
 			return nil
 		}
@@ -110,10 +110,10 @@ func (p *putting) makeRoom(ctx context.Context) error {
 
 // admit waits for a buffer that holds a part of reasonable size. From then on the upload always keeps a buffer, so it
 // never waits for memory again.
-func (p *putting) admit(ctx context.Context, class int) error {
+func (p *pendingPut) admit(ctx context.Context, class int) error {
 	if p.buf.class < headClass { // the length is unknown
 		class = headClass
-		if head := p.client.credit.try(p.holder, p.from, class); head != nil {
+		if head := p.client.credit.try(p.creditOwner, p.creditPart, class); head != nil {
 			p.buf = p.client.credit.move(p.buf, head)
 			return nil
 		}
@@ -128,9 +128,9 @@ func (p *putting) admit(ctx context.Context, class int) error {
 
 // renew keeps the gateway from dropping the upload as idle while it waits for memory or its client is slow. It sends
 // what has arrived, or opens the upload again if it has no parts yet.
-func (p *putting) renew(ctx context.Context) error {
+func (p *pendingPut) renew(ctx context.Context) error {
 	switch {
-	case !p.uploads || p.client.cfg.Env.Now().Sub(p.activeAt) < p.client.cfg.StepTimeout:
+	case !p.isUpload || p.client.cfg.Env.Now().Sub(p.activeAt) < p.client.cfg.StepTimeout:
 		return nil
 	case p.parts == 0:
 		p.drop()
@@ -142,7 +142,7 @@ func (p *putting) renew(ctx context.Context) error {
 }
 
 // open begins an upload. Without a master it waits for one.
-func (p *putting) open(ctx context.Context) error {
+func (p *pendingPut) open(ctx context.Context) error {
 	return p.client.withRules(ctx, p.req.Tenant, func(rules writeRules) (err error) {
 		if p.options, err = p.client.applyRule(ctx, rules, p.req, p.file); err != nil {
 			return err
@@ -150,7 +150,7 @@ func (p *putting) open(ctx context.Context) error {
 		r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
 			&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 		if err == nil {
-			p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Env.Now()
+			p.uploadID, p.isUpload, p.activeAt = r.Upload, true, p.client.cfg.Env.Now()
 			p.client.singleNode.Store(r.SingleNode)
 		}
 		return err
@@ -158,15 +158,15 @@ func (p *putting) open(ctx context.Context) error {
 }
 
 // drop gives the upload up. The gateway would drop it when it is idle, only later.
-func (p *putting) drop() {
-	drop := &messages.DropUpload{Header: &messages.Header{}, Upload: p.upload}
+func (p *pendingPut) drop() {
+	drop := &messages.DropUpload{Header: &messages.Header{}, Upload: p.uploadID}
 	_, _ = ask[*messages.MutationReply](context.Background(), p.client, drop)
 }
 
 // flush sends the buffer as the next part. If memory is plentiful, the upload continues in another buffer. Otherwise it
 // waits until the part is stored, and uses the same buffer again.
-func (p *putting) flush(ctx context.Context) error {
-	if !p.uploads {
+func (p *pendingPut) flush(ctx context.Context) error {
+	if !p.isUpload {
 		if err := p.open(ctx); err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func (p *putting) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if next := p.client.credit.spare(p.holder, min(p.partClass(p.size), p.granted+1)); next != nil {
+	if next := p.client.credit.spare(p.creditOwner, min(p.partClass(p.size), p.grantedClass+1)); next != nil {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next
 	} else {
@@ -193,12 +193,12 @@ func (p *putting) flush(ctx context.Context) error {
 }
 
 // sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
-func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
+func (p *pendingPut) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
 	buf, sent := p.buf, &part{bytes: p.client.weigh(int64(len(p.buf.data)))}
-	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
+	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.uploadID, Part: p.parts, Body: buf.data}
 	p.flight, p.flightBytes = append(p.flight, sent), p.flightBytes+sent.bytes
 	p.parts++
-	ended, awaitHash := p.turns.Send(sent.bytes), p.hash(buf.data)
+	ended, awaitHash := p.backlogEntry.Send(sent.bytes), p.hash(buf.data)
 	sent.start(p.client.cfg.Env, func() {
 		var stored, unused bool // they stay false after a panic
 		defer func() { then(buf, unused) }()
@@ -217,7 +217,7 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 }
 
 // hash adds a part to the digest in the background, after the parts before it.
-func (p *putting) hash(content []byte) (wait func()) {
+func (p *pendingPut) hash(content []byte) (wait func()) {
 	if p.req.Digest == nil {
 		return func() {}
 	}
@@ -232,7 +232,7 @@ func (p *putting) hash(content []byte) (wait func()) {
 }
 
 // storePart encodes the body of a part, and sends it.
-func (p *putting) storePart(ctx context.Context, msg *messages.UploadPart) (_ *messages.UploadPartReply, err error) {
+func (p *pendingPut) storePart(ctx context.Context, msg *messages.UploadPart) (_ *messages.UploadPartReply, err error) {
 	if msg.Body, msg.Encoding, err = p.client.encode(msg.Body, p.options); err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func (p *putting) storePart(ctx context.Context, msg *messages.UploadPart) (_ *m
 }
 
 // await waits until at most mostBytes are in flight. It returns the error of the first part that has failed.
-func (p *putting) await(mostBytes int64) error {
+func (p *pendingPut) await(mostBytes int64) error {
 	for len(p.flight) > 0 {
 		oldest := p.flight[0]
 		if !oldest.finished() && p.flightBytes <= mostBytes {

@@ -155,8 +155,8 @@ func TestPut_ASlowUploadDoesNotBecomeIdle(t *testing.T) {
 }
 
 func TestPut_CodedPartsFollowTheRateOfTheClient(t *testing.T) {
-	p := &putting{
-		client: New(Config{}), uploads: true, req: &model.PutRequest{Size: 1 << 30},
+	p := &pendingPut{
+		client: New(Config{}), isUpload: true, req: &model.PutRequest{Size: 1 << 30},
 		file: &messages.FileAttributes{Erasure: uint32(model.SchemeOf(4, 2))}, size: 100 << 20,
 	}
 	for took, bytes := range map[time.Duration]int{0: 8 << 20, time.Second: 4 << 20, time.Hour: 1 << 20} {

@@ -35,7 +35,7 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 
 // keepsKey reports whether a copy may have the encryption of its source. It reads the current rules, because the
 // coordinator checks them only for writes with content. After an error it returns false, and the write reports it.
-func (p *putting) keepsKey(ctx context.Context, source *messages.FileRow) bool {
+func (p *pendingPut) keepsKey(ctx context.Context, source *messages.FileRow) bool {
 	_, err := p.client.EncodingRules(ctx, p.req.Tenant)
 	if err == nil {
 		_, err = p.client.applyRule(ctx, p.client.cachedRules(p.req.Tenant), p.req, p.file)
@@ -44,7 +44,7 @@ func (p *putting) keepsKey(ctx context.Context, source *messages.FileRow) bool {
 }
 
 // share commits a copy that refers to the records of its source. It reads the body only if a digest needs it.
-func (p *putting) share(ctx context.Context, source *messages.StatReply) (*messages.PutReply, error) {
+func (p *pendingPut) share(ctx context.Context, source *messages.StatReply) (*messages.PutReply, error) {
 	if p.req.Digest != nil {
 		if _, err := io.Copy(p.req.Digest, p.req.Body); err != nil {
 			return nil, bodyError(err)
@@ -52,7 +52,7 @@ func (p *putting) share(ctx context.Context, source *messages.StatReply) (*messa
 	}
 	p.size, p.crc, p.file.Tier = int64(source.Row.SizeBytes), source.Row.Crc32C, source.Row.Tier
 	p.file.Encryption, p.file.Erasure = source.Row.Encryption, 0
-	p.describe()
+	p.completeAttributes()
 	reply, err := consult[*messages.PutReply](ctx, p.client, "copy", &messages.Put{
 		Header: &messages.Header{}, File: p.file, IdempotencyKey: p.req.IdempotencyKey,
 		Shares: &messages.SharedContent{Path: p.req.CopyOf.Path, VersionId: p.req.CopyOf.VersionID},
