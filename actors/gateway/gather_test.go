@@ -72,8 +72,8 @@ func TestVolumeOf_OnlyEqualWritesShareARow(t *testing.T) {
 func TestVolumeOf_AnUploadLeavesTheRowOfOtherWritesAlone(t *testing.T) {
 	g, u := &Gateway{}, &upload{}
 	answered := g.volumeOf(durableWrite("a", "b"))
-	u.hold(g.volumeOf(durableWrite("a", "b")))
-	u.hold(g.volumeOf(durableWrite("a")))
+	u.addVolume(g.volumeOf(durableWrite("a", "b")))
+	u.addVolume(g.volumeOf(durableWrite("a")))
 	require.False(t, u.volumes[0].Members[1].Verified)
 	require.True(t, answered.Members[1].Verified, "the answer to another write was changed")
 }

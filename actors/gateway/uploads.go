@@ -284,7 +284,12 @@ func (u *upload) addToReceipt(part *op, volume *messages.VolumeRow) {
 		u.extents = nil
 	}
 	u.missedScheme = max(u.missedScheme, part.missedScheme())
+	u.addVolume(volume)
+}
 
+// addVolume records the volume of a staged part. If earlier parts are in that volume, a member stays Verified only if
+// it has synced this part, too.
+func (u *upload) addVolume(volume *messages.VolumeRow) {
 	i := slices.IndexFunc(u.volumes, func(known *messages.VolumeRow) bool { return known.Id == volume.Id })
 	if i < 0 {
 		u.volumes = append(u.volumes, proto.CloneOf(volume)) // other writes share the row, and later parts change it
