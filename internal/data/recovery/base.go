@@ -18,84 +18,125 @@ import (
 	"tiercel/store/vfs"
 )
 
-// base is a catalog at a log index, which a recovery starts from.
+// This file finds the newest catalog that the inputs of a recovery can give. Two rules always hold:
+//
+//   - A base is the state after some entry of the old log. Its snapshot must have the right state hash, and entries are
+//     applied in order, never across a gap.
+//   - Damage makes the recovery fall back to an older state, with a note in the report if it is in the archive. A
+//     checkpoint that needs another version of this program is not damaged, and stops the recovery instead.
+
+// base is a catalog that was loaded from a checkpoint, a backup or a snapshot, and to which later entries are applied.
 type base struct {
-	op      string // name of the operation, for errors
-	ix      kv.Stored
-	cat     *catalog.Catalog
-	from    uint64 // log index of the checkpoint, backup or snapshot
-	term    uint64
-	written time.Time // of the newest command
+	op          string    // the name of the operation, for errors
+	index       kv.Stored // holds the rows of cat
+	cat         *catalog.Catalog
+	loadedAt    uint64    // the log index of the checkpoint, backup or snapshot
+	term        uint64    // the highest Raft term of that snapshot and of the applied entries
+	lastWritten time.Time // when the newest applied command was proposed; zero if that is not known
 }
 
+// generation returns the cluster generation of the catalog, or 0 if it has no cluster yet.
 func (b *base) generation() uint64 { return b.cat.Cluster().GetGeneration() }
 
-// before reports whether the catalog is older than the one at a log index of a generation. A nil base is older.
-func (b *base) before(generation, index uint64) bool {
-	return b == nil || cmp.Or(cmp.Compare(b.generation(), generation), cmp.Compare(b.cat.Applied(), index)) < 0
+// olderThan reports whether the catalog is older than the one at a log index of a cluster generation. The generation
+// decides first. A nil base is older than any catalog.
+func (b *base) olderThan(generation, index uint64) bool {
+	if b == nil {
+		return true
+	}
+	if b.generation() != generation {
+		return b.generation() < generation
+	}
+	return b.cat.Applied() < index
 }
 
-// base returns the backup, or else the checkpoint or rest of a log that reaches furthest, with the journal applied.
-func (s *sources) base(backup Dir) (best *base, err error) {
+// chooseBase returns the catalog to recover, with the journal applied. That is the backup, if the operator has named
+// one. Otherwise it is the checkpoint or the rest of a log from which the journal reaches furthest.
+func (s *sources) chooseBase(backup Dir) (*base, error) {
 	if backup.Name != "" {
 		return s.fromBackup(backup)
 	}
-	var newer error // the catalog is not damaged, so an older state must not take its place
-	consider := func(what string, b *base, err error) {
-		if b != nil {
-			err = s.replay(b)
+
+	var choice baseChoice
+	for _, dir := range s.dirs {
+		s.step("reading the log of " + dir.name)
+		s.consider(&choice, "the log of "+dir.name, dir.fromLog(s.scratch), nil)
+	}
+	for _, candidate := range archive.Candidates(s.sorted()) {
+		// Reaches follows from the names of the segments, so the candidate cannot do better, only worse. Loading is
+		// slow, and is skipped unless the candidate can win.
+		if !choice.best.olderThan(candidate.Generation, candidate.Reaches) {
+			continue
 		}
-		if model.ReasonOf(err) == model.ReasonFormat {
-			newer = err
-		} else if err != nil {
-			s.report.note("%s cannot be used: %s", what, text(err))
-		} else if b != nil && best.before(b.generation(), b.cat.Applied()) {
-			best = b
-		}
+		s.step(fmt.Sprintf("loading the checkpoint at %d", candidate.Index))
+		loaded, err := s.fromCheckpoint(candidate.Item)
+		s.consider(&choice, fmt.Sprintf("the checkpoint at %d", candidate.Index), loaded, err)
 	}
-	for _, d := range s.dirs {
-		s.step("reading the log of " + d.name)
-		consider("the log of "+d.name, d.fromLog(s.scratch), nil)
+
+	if choice.formatErr != nil {
+		return nil, choice.formatErr
 	}
-	for _, c := range archive.Candidates(s.sorted()) {
-		if best.before(c.Generation, c.Reaches) {
-			s.step(fmt.Sprintf("loading the checkpoint at %d", c.Index))
-			b, err := s.fromCheckpoint(c.Item)
-			consider(fmt.Sprintf("the checkpoint at %d", c.Index), b, err)
-		}
-	}
-	if newer != nil {
-		return nil, newer
-	}
-	if best == nil {
+	if choice.best == nil {
 		return nil, model.Errorf(model.CodeNotFound, op,
 			"there is no complete checkpoint of the catalog in these directories (%d pieces were seen); "+
 				"name the directories of more nodes, or a backup with --catalog", len(s.items))
 	}
-	return best, nil
+	return choice.best, nil
 }
 
-// fromCheckpoint joins the parts of a checkpoint in tmp/, and loads it.
-func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
-	fs, offset := s.dirs[0].dir.FS, uint64(0)
-	for ; c.Part < c.Of; c.Part++ {
-		s.scratch.Poll()
-		body, err := s.read(c)
+// baseChoice is the outcome of the candidates that chooseBase has tried so far.
+type baseChoice struct {
+	best *base // nil if none was usable
+	// formatErr is set if a candidate needs another version of this program. That candidate is not damaged, so
+	// recovering an older state in its place would lose changes for no reason.
+	formatErr error
+}
+
+// consider applies the journal to a candidate, and makes it the best one if it then is the newest. name describes it
+// in the report. candidate is nil if there is none, or if loading it has failed with err.
+func (s *sources) consider(choice *baseChoice, name string, candidate *base, err error) {
+	if candidate != nil {
+		err = s.replayJournal(candidate)
+	}
+	switch {
+	case model.ReasonOf(err) == model.ReasonFormat:
+		choice.formatErr = err
+	case err != nil:
+		s.report.note("%s cannot be used: %s", name, plainMessage(err))
+	case candidate != nil && choice.best.olderThan(candidate.generation(), candidate.cat.Applied()):
+		choice.best = candidate
+	}
+}
+
+// fromCheckpoint joins the parts of a checkpoint in tmp/ of the first directory, and loads it. part is the first part.
+func (s *sources) fromCheckpoint(part archive.Item) (*base, error) {
+	fs := s.dirs[0].dir.FS
+	var offset uint64
+	for ; part.Part < part.Of; part.Part++ {
+		s.scratch.Poll() // ends the recovery if the operator has interrupted it
+		body, err := s.read(part)
 		if err == nil {
-			err = snapshot.WritePiece(fs, c.Index, offset, body)
+			err = snapshot.WritePiece(fs, part.Index, offset, body)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("part %d of %d: %w", c.Part+1, c.Of, err)
+			return nil, fmt.Errorf("part %d of %d: %w", part.Part+1, part.Of, err)
 		}
 		offset += uint64(len(body))
 	}
-	b, err := load(op, s.scratch, snapshot.LoadPieces, fs, c.Index)
-	if err == nil && b.generation() != c.Generation {
-		return nil, model.Errorf(model.CodeCorrupt, op, "it is of generation %d, not %d", b.generation(), c.Generation)
+
+	b, err := load(op, s.scratch, snapshot.LoadPieces, fs, part.Index)
+	if err != nil {
+		return nil, err
 	}
-	return b, err
+	// The candidates were ranked by the generation in their names, so the content must agree with it.
+	if b.generation() != part.Generation {
+		return nil, model.Errorf(model.CodeCorrupt, op,
+			"it is of generation %d, not %d", b.generation(), part.Generation)
+	}
+	return b, nil
 }
 
+// fromBackup loads a backup of the catalog, and applies the journal that the directories have for it.
 func (s *sources) fromBackup(file Dir) (*base, error) {
 	s.step("loading " + file.Name)
 	b, err := load(s.op, s.scratch, snapshot.LoadFile, file.FS, file.Name)
@@ -105,13 +146,14 @@ func (s *sources) fromBackup(file Dir) (*base, error) {
 	if b.generation() == 0 {
 		return nil, model.Errorf(model.CodeInvalidArgument, s.op, "%s holds no cluster", file.Name)
 	}
-	return b, s.replay(b)
+	return b, s.replayJournal(b)
 }
 
-// fromLog loads a log that no takeover can continue: what is left of that of a sole voter, or that of a node which was
-// removed. It returns nil if there is no such log. The log may reach further than the journal, which is written with a
-// delay.
+// fromLog loads a log that no takeover can continue: what is left of the log of a sole voter, or the log of a node that
+// was removed. Such a log may reach further than the journal, which is written with a delay. It returns nil if the
+// directory has no such log, or if it is unusable; a checkpoint may still be intact then.
 func (d *source) fromLog(scratch *lsm.Scratch) *base {
+	// A sole voter commits every entry that it makes durable, so its log mark is a commit index.
 	committed := datadir.ReadLogMark(d.dir.FS, d.node)
 	if committed == 0 {
 		committed = d.committedIfRemoved()
@@ -119,15 +161,25 @@ func (d *source) fromLog(scratch *lsm.Scratch) *base {
 	if committed == 0 {
 		return nil
 	}
+
 	b, err := newestSnapshot(op, scratch, d.dir.FS)
-	if err != nil || b.applyLog(d.dir.FS, committed, nil) != nil && b.cat.Err() != nil || b.cat.Cluster() == nil {
-		return nil // a checkpoint may be intact
+	if err != nil {
+		return nil
+	}
+	// The log is expected to be damaged or incomplete. If it cannot be read further, the state reached so far is still
+	// valid, and the journal may continue it. Only an error of the catalog itself makes that state unusable.
+	if err := b.applyLog(d.dir.FS, committed, nil); err != nil && b.cat.Err() != nil {
+		return nil
+	}
+	if b.cat.Cluster() == nil {
+		return nil // the first snapshot is empty, and the entry that creates the cluster is lost
 	}
 	return b
 }
 
-// committedIfRemoved returns the last committed entry of an intact log that its own entries exclude from a takeover. It
-// returns 0 for any other log, because the operator may be discarding that for a reason.
+// committedIfRemoved returns the commit index of an intact log whose own entries have removed its node, from the
+// members of the log or from the cluster. It returns 0 for any other log: that one would allow a takeover, so an
+// operator who discards it may have a reason to distrust it.
 func (d *source) committedIfRemoved() uint64 {
 	end, err := ReadLog(op, d.dir.FS, d.node, true)
 	if err != nil {
@@ -136,6 +188,7 @@ func (d *source) committedIfRemoved() uint64 {
 	if !logconf.Contains(end.Conf, d.node.RaftID) {
 		return end.Committed
 	}
+	// The catalog can have a node as removed while the Raft configuration still lists it.
 	left, err := LeftBehind(op, d.dir.FS, nil, d.node.RaftID, nil)
 	if err != nil || !slices.Contains(left.Removed, d.node.RaftID) {
 		return 0
@@ -143,7 +196,8 @@ func (d *source) committedIfRemoved() uint64 {
 	return end.Committed
 }
 
-// withNewestSnapshot calls fn with the newest intact snapshot.
+// withNewestSnapshot calls fn with the newest intact snapshot of a data directory. The base is valid only until fn
+// returns, because its index is temporary.
 func withNewestSnapshot(op string, fs vfs.FS, fn func(*base) error) error {
 	return lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {
 		b, err := newestSnapshot(op, scratch, fs)
@@ -154,90 +208,96 @@ func withNewestSnapshot(op string, fs vfs.FS, fn func(*base) error) error {
 	})
 }
 
-// newestSnapshot returns the newest intact snapshot.
+// newestSnapshot loads the newest intact snapshot of a data directory. If all of them fail, it returns the error of the
+// oldest.
 func newestSnapshot(op string, scratch *lsm.Scratch, fs vfs.FS) (b *base, err error) {
 	indexes, err := snapshot.List(fs)
 	for _, index := range slices.Backward(indexes) {
-		if b, err = load(op, scratch, snapshot.Load, fs, index); err == nil {
+		b, err = load(op, scratch, snapshot.Load, fs, index)
+		if err == nil {
 			return b, nil
 		}
 	}
-	return nil, cmp.Or[error](err, model.Errorf(model.CodeCorrupt, op, "there is no snapshot"))
+	if err != nil {
+		return nil, err
+	}
+	return nil, model.Errorf(model.CodeCorrupt, op, "there is no snapshot")
 }
 
-// loader is one of the functions of package snapshot that read a snapshot.
+// loader is a function of package snapshot that passes the rows of a snapshot to a callback. Name identifies the
+// snapshot: it is a log index or a file name.
 type loader[Name any] = func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error)
 
-// load reads a snapshot, and verifies the hash of its state.
+// load reads a snapshot into a temporary index, and verifies its state hash. The base is nil if there is an error.
 func load[Name any](op string, scratch *lsm.Scratch, read loader[Name], fs vfs.FS, name Name) (*base, error) {
-	b := &base{op: op, ix: scratch.NewIndex()}
+	b := &base{op: op, index: scratch.NewIndex()}
 	meta, err := read(fs, name, func(pairs []kv.Pair) error {
-		b.ix.Load(pairs)
+		b.index.Load(pairs)
 		return nil
 	})
 	if err == nil {
-		b.cat, b.from, b.term = catalog.New(b.ix), meta.Index, meta.Term
+		b.cat = catalog.New(b.index)
+		b.loadedAt = meta.Index
+		b.term = meta.Term
 		err = b.cat.Resume(meta.Index, meta.StateHash)
 	}
-	if model.ReasonOf(err) == model.ReasonFormat {
-		return nil, err
-	} else if err != nil {
-		return nil, model.Errorf(model.CodeOf(err), op, "%s", text(err))
+
+	switch {
+	case err == nil:
+		return b, nil
+	case model.ReasonOf(err) == model.ReasonFormat:
+		return nil, err // a new error would lose the reason, by which consider tells this case from damage
+	default:
+		return nil, model.Errorf(model.CodeOf(err), op, "%s", plainMessage(err))
 	}
-	return b, nil
 }
 
-// replay applies the journal until no readable segment has the next entry. Nothing after such a gap may be applied.
-func (s *sources) replay(b *base) error {
+// replayJournal applies the journal until no readable segment has the next entry. The end of the journal is no error,
+// but the report says if damage has caused it. An error means that an entry could not be decoded or applied.
+func (s *sources) replayJournal(b *base) error {
 	s.step("replaying the journal")
 	items := s.sorted()
 	segments, _ := archive.Follow(items, b.generation(), b.cat.Applied())
-	var damaged archive.Item // the unreadable segment that reaches furthest
-	var damage error
+	var damaged archive.Item // of the unreadable segments, the one that reaches furthest
+	var damage error         // why it is unreadable
+
 	for len(segments) > 0 {
 		item := segments[0]
-		segment, err := s.segment(item, b.cat.Cluster().GetClusterId())
-		if err != nil { // the segments that it was merged from may still exist
+		segment, err := s.readSegment(item, b.cat.Cluster().GetClusterId())
+		if err != nil {
+			// Segments overlap, because the master merges small ones into a large one, and the small ones may still
+			// exist. So the search is repeated without this segment.
 			items = slices.DeleteFunc(items, func(other archive.Item) bool { return other == item })
 			segments, _ = archive.Follow(items, b.generation(), b.cat.Applied())
 			if item.To > damaged.To {
-				damaged, damage = item, err
+				damaged = item
+				damage = err
 			}
 			continue
 		}
+
 		segments = segments[1:]
-		if gap, err := b.applyAll(segment.Entries); err != nil {
+		afterGap, err := b.applyBatch(segment.Entries)
+		if err != nil {
 			return err
-		} else if gap != 0 {
-			s.report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), gap)
+		}
+		if afterGap != 0 {
+			s.report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), afterGap)
 			return nil
 		}
 	}
+
+	// Damage has cost nothing if other segments had all of its entries.
 	if damaged.To > b.cat.Applied() {
 		s.report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
-			damaged.From, damaged.To, text(damage))
+			damaged.From, damaged.To, plainMessage(damage))
 	}
 	return nil
 }
 
-// applyAll applies the new entries in one batch. If an entry is missing, it stops and returns the index after the gap.
-func (b *base) applyAll(entries []*messages.LogEntry) (gap uint64, err error) {
-	b.cat.Begin()
-	for _, e := range entries {
-		if e.Index > b.cat.Applied()+1 {
-			gap = e.Index
-		} else if e.Index > b.cat.Applied() {
-			err = b.apply(e)
-		}
-		if gap != 0 || err != nil {
-			break
-		}
-	}
-	b.cat.End()
-	return gap, err
-}
-
-func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalSegment, error) {
+// readSegment reads and decodes a segment of the journal. It returns corrupt unless the segment belongs to the cluster,
+// and has the generation and the range that its name promises.
+func (s *sources) readSegment(item archive.Item, clusterID string) (*messages.JournalSegment, error) {
 	body, err := s.read(item)
 	if err != nil {
 		return nil, err
@@ -250,26 +310,49 @@ func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalS
 	if err := messages.FromBackup.Decode(raw, segment); err != nil {
 		return nil, err
 	}
-	if segment.ClusterId != cluster || segment.Generation != item.Generation || segment.From != item.From ||
-		segment.To != item.To {
+
+	sameLog := segment.ClusterId == clusterID && segment.Generation == item.Generation
+	sameRange := segment.From == item.From && segment.To == item.To
+	if !sameLog || !sameRange {
 		return nil, model.Errorf(model.CodeCorrupt, op, "its content does not match its name")
 	}
 	return segment, nil
 }
 
-// apply applies one entry as a voter would.
-func (b *base) apply(e *messages.LogEntry) error {
-	b.term = max(b.term, e.Term)
-	cmd, err := e.Command()
+// applyBatch applies entries in one batch of the catalog. It skips those that the catalog has already, because a
+// segment can begin before the base or overlap the previous segment. If an entry is missing, it stops and returns the
+// index of the first entry after the gap; otherwise afterGap is 0.
+func (b *base) applyBatch(entries []*messages.LogEntry) (afterGap uint64, err error) {
+	b.cat.Begin()
+	for _, entry := range entries {
+		if entry.Index <= b.cat.Applied() {
+			continue
+		}
+		if entry.Index > b.cat.Applied()+1 {
+			afterGap = entry.Index
+			break
+		}
+		if err = b.apply(entry); err != nil {
+			break
+		}
+	}
+	b.cat.End()
+	return afterGap, err
+}
+
+// apply applies one entry as a voter would. A command that the catalog refuses is no error: the voters refused it, too.
+func (b *base) apply(entry *messages.LogEntry) error {
+	b.term = max(b.term, entry.Term)
+	cmd, err := entry.Command()
 	if err != nil {
 		return err
 	}
-	if cmd == nil {
-		return b.cat.Advance(e.Index)
+	if cmd == nil { // an entry of Raft itself, such as a change of voters
+		return b.cat.Advance(entry.Index)
 	}
 	if cmd.ProposedUnixMs != 0 {
-		b.written = time.UnixMilli(cmd.ProposedUnixMs)
+		b.lastWritten = time.UnixMilli(cmd.ProposedUnixMs)
 	}
-	_, err = b.cat.Apply(e.Index, cmd)
+	_, err = b.cat.Apply(entry.Index, cmd)
 	return err
 }

@@ -42,7 +42,7 @@ func replayed(t *testing.T, segments []segment) (uint64, []string) {
 		item := archive.Item{Kind: archive.Journal, Generation: b.generation(), From: seg.from, To: seg.to}
 		s.items[item] = []piece{func() ([]byte, error) { return body, nil }}
 	}
-	require.NoError(t, s.replay(b))
+	require.NoError(t, s.replayJournal(b))
 	return b.cat.Applied(), s.report.Notes
 }
 

@@ -123,7 +123,7 @@ func (all *Disks) find(id string) *Disk {
 func (all *Disks) WhyMissing(d datadir.KnownDisk) string {
 	why := "another disk is there, or the path is no longer used"
 	if err := all.Errors[d.Path]; err != nil {
-		why = text(err)
+		why = plainMessage(err)
 	}
 	return d.ID + " was last at " + d.Path + ": " + why + "; if it is mounted elsewhere, name that path with --disk"
 }

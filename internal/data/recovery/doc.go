@@ -1,17 +1,39 @@
-// Package recovery rebuilds the catalog when the log of every voter is lost, and stores it in the data directory of a
-// stopped node. It loads a base (a checkpoint in the volumes, the rest of a log, or a backup) and applies the commit
-// journal. `tiercel backup restore-catalog` is the case of a backup and an empty directory. The last stage, the scan of
-// the volumes for newer records, runs in the recovered cluster (actors/master/repair).
+// Package recovery works on the logs and data directories of nodes that cannot simply continue. The catalog is the
+// cluster's metadata, which results from applying the replicated Raft log. File content is in volumes, which survive
+// the loss of a log.
 //
-// It also sets a log aside that its node must not follow any more (GiveUpLog), and repeats the changes that only this
-// log had (Redo).
+// # Recovering a catalog
 //
-// It contains no rules: cluster/archive decides which checkpoint and journal to use, and cluster/catalog how a
-// recovered catalog differs. It refuses a directory with an intact log, because a take-over would lose less, and
-// directories of different clusters.
+// Recover rebuilds the catalog when the log of every voter is lost, from the data directories of stopped nodes. A
+// running cluster archives its catalog in volumes, as checkpoints (snapshots of the catalog) and a journal (segments of
+// the log entries since). A recovery loads a base, which is a checkpoint, the rest of a log or a backup, and applies
+// the journal. It then begins a new cluster generation, the part of the epoch that fences the old cluster, and writes a
+// new log into the first directory. The last stage, the scan of the volumes for newer records, runs in the recovered
+// cluster (actors/master/repair).
 //
-// Invariants: without Apply it writes only to tmp/ and counts a start. With Apply it deletes nothing: what it replaces
-// goes to quarantine/. It writes node.yaml last, so that an interrupted recovery can simply be repeated.
+// Restore is the same from a backup into an empty directory. AsWorker only quarantines the logs of directories, so that
+// their nodes can join a cluster with their volumes.
 //
-// Read first: recover.go, giveup.go.
+// A recovery refuses a directory with an intact log, because a normal start or a takeover would lose less. In a
+// takeover, one surviving member of the log becomes the only voter. A recovery also refuses directories of different
+// clusters. It keeps these invariants:
+//
+//   - Without Options.Apply it is a preview, which replaces no log and no identity. It writes to tmp/, counts a start
+//     of the node, and may raise the log mark.
+//   - With Apply it deletes no log and no volume. The logs that it replaces go to quarantine/.
+//   - It writes node.yaml last, so that an interrupted recovery can simply be repeated.
+//
+// The log mark is the index of the newest entry that a node has made durable as the only voter. It is stored with the
+// volumes, so it shows when such a log has lost its end.
+//
+// # Replaying lost changes
+//
+// If most voters lose their newest entries, for example because their disks were restored from snapshots, the cluster
+// continues without those entries. A node that still has them must not follow its log any more. GiveUpLog saves their
+// changes and quarantines the log, and Redo later repeats the changes in the running cluster.
+//
+// The rules are in other packages: cluster/archive decides which checkpoint and journal to use and what happens to each
+// replayed file, and cluster/catalog how a recovered catalog differs.
+//
+// Read first: recover.go and base.go, or giveup.go and redo.go.
 package recovery

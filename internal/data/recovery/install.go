@@ -157,7 +157,7 @@ func writeSnapshot(fs vfs.FS, b *base, raftID, term uint64) error {
 	if err != nil {
 		return err
 	}
-	walk := kv.Walk{View: b.ix.Snapshot()}
+	walk := kv.Walk{View: b.index.Snapshot()}
 	defer walk.Close()
 	for pairs := walk.Next(chunkBytes); pairs != nil && err == nil; pairs = walk.Next(chunkBytes) {
 		err = out.WriteChunk(pairs)

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"errors"
 	iofs "io/fs"
 	"math"
@@ -20,123 +19,166 @@ import (
 	"tiercel/store/wal"
 )
 
+// This file reads the Raft log in the data directory of a stopped node. That log consists of snapshots of the catalog
+// in snapshots/, and of a write-ahead log of entries in log/. It is usable only if the entries continue the newest
+// intact snapshot without a gap.
+
 // LogEnd describes the end of the log of a stopped node.
 type LogEnd struct {
-	Conf        *raftpb.ConfState // the members
-	Last, Term  uint64
-	Committed   uint64    // entries up to here are known to be committed
-	LastWritten time.Time // when the newest entry was proposed; zero if not known
+	// Conf has the voters and learners after the last entry, including changes that are not known to be committed.
+	Conf        *raftpb.ConfState
+	Last, Term  uint64    // the index and the term of the last entry, or of the snapshot if no entry follows it
+	Committed   uint64    // entries up to this index are known to be committed
+	LastWritten time.Time // when the newest command after the snapshot was proposed; zero if that is not known
 }
 
-// logChunk limits how many bytes of a log are in memory at a time.
-const logChunk = 4 << 20
+// logChunkBytes limits how much of a log is in memory at a time.
+const logChunkBytes = 4 << 20
 
-// ReadLog reads the log of a stopped node to its end, as a start would. op is the operation for errors. Unless readOnly
-// is set, everything that was read is durable afterwards.
+// ReadLog reads the log of a stopped node to its end, as a start would, but does not build the catalog. op is the
+// operation for errors. If readOnly is set, it changes nothing on disk. Otherwise everything that it has read is
+// durable afterwards.
 //
 // Errors: conflict if the log is lost or has no intact snapshot; invalid_argument if it is for a newer program; corrupt
 // if it is damaged or has lost its end; unavailable if its files cannot be read, such as for lack of permission.
-func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *LogEnd, err error) {
-	lost, err := datadir.LostLog(fs, node)
+func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (*LogEnd, error) {
+	meta, err := startOfLog(op, fs, node)
 	if err != nil {
 		return nil, err
 	}
-	if lost != "" {
-		return nil, model.Errorf(model.CodeConflict, op,
-			"this directory has no usable log: %s. If the cluster is running without this node, `tiercel recover "+
-				"--worker` keeps its volumes, and a start with --join rejoins the cluster. If not, take over on "+
-				"another voter, or on the standby (role learner in `tiercel workers`), that has a log; if all of "+
-				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
-	}
-	meta, found, err := newestIntact(fs)
-	if err != nil {
-		return nil, err
-	}
-	if !found {
-		return nil, model.Errorf(model.CodeConflict, op,
-			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
-				"`tiercel workers`) or on a voter. "+
-				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
-	}
-	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}, meta.Index
+
+	end := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}
 	if err := messages.DecodeStored(meta.Conf, end.Conf); err != nil {
-		return nil, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", snapshot, err)
+		return nil, model.Errorf(model.CodeCorrupt, op,
+			"the voters in snapshot %d cannot be read: %w", meta.Index, err)
 	}
-	before := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}
-	end.Conf = logconf.Start(end.Conf, snapshot, before)
-	rec, err := eachEntry(fs, readOnly, snapshot+1, math.MaxUint64, func(e *messages.LogEntry) (err error) {
-		end.Term = e.Term
-		if cmd, _ := e.Command(); cmd.GetProposedUnixMs() != 0 {
+	// An earlier takeover has made this node the only voter without a log entry: only node.yaml records that. It
+	// overrides the members in the snapshot and in all entries up to its index.
+	takeover := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}
+	end.Conf = logconf.Start(end.Conf, meta.Index, takeover)
+
+	log, err := eachEntry(fs, readOnly, meta.Index+1, math.MaxUint64, func(entry *messages.LogEntry) (err error) {
+		end.Term = entry.Term
+		// The time only informs the operator, so an entry without a readable command is no error here.
+		if cmd, _ := entry.Command(); cmd.GetProposedUnixMs() != 0 {
 			end.LastWritten = time.UnixMilli(cmd.ProposedUnixMs)
 		}
-		end.Conf, err = logconf.Fold(end.Conf, e.Index, raftpb.EntryType(e.Kind), e.Data, before)
+		end.Conf, err = logconf.Fold(end.Conf, entry.Index, raftpb.EntryType(entry.Kind), entry.Data, takeover)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	if rec.First > snapshot+1 {
+	if log.First > meta.Index+1 {
 		return nil, model.Errorf(model.CodeCorrupt, op,
 			"log/ begins with entry %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
-			rec.First, snapshot)
+			log.First, meta.Index)
 	}
-	end.Last, end.Committed = max(rec.Last, snapshot), max(rec.State.Commit, snapshot)
+
+	// The snapshot is ahead of the entries if the node stopped while it installed one from the leader. A snapshot has
+	// only committed entries.
+	end.Last = max(log.Last, meta.Index)
+	end.Committed = max(log.State.Commit, meta.Index)
+
+	// A log that has lost its end looks intact. If it has other members, they may have the missing entries. Otherwise
+	// acknowledged changes are gone, and the node's log mark is the only evidence.
 	if len(end.Conf.Voters)+len(end.Conf.Learners) == 1 {
-		err = datadir.RefuseShortLog(fs, node, end.Last)
+		return end, datadir.RefuseShortLog(fs, node, end.Last)
 	}
-	return end, err
+	return end, nil
 }
 
-// newestIntact describes the newest snapshot whose checksums and state hash are right. It needs no index. The error is
-// that of a snapshot that this user may not read.
-func newestIntact(fs vfs.FS) (_ snapshot.Meta, found bool, _ error) {
-	indexes, _ := snapshot.List(fs)
+// startOfLog describes the snapshot from which a log is read. It returns conflict if the node has no usable log.
+func startOfLog(op string, fs vfs.FS, node datadir.NodeFile) (snapshot.Meta, error) {
+	whatIsLost, err := datadir.LostLog(fs, node)
+	if err != nil {
+		return snapshot.Meta{}, err
+	}
+	if whatIsLost != "" {
+		return snapshot.Meta{}, model.Errorf(model.CodeConflict, op,
+			"this directory has no usable log: %s. If the cluster is running without this node, `tiercel recover "+
+				"--worker` keeps its volumes, and a start with --join rejoins the cluster. If not, take over on "+
+				"another voter, or on the standby (role learner in `tiercel workers`), that has a log; if all of "+
+				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", whatIsLost)
+	}
+
+	meta, found, err := newestIntactSnapshot(fs)
+	if err != nil {
+		return snapshot.Meta{}, err
+	}
+	if !found {
+		return snapshot.Meta{}, model.Errorf(model.CodeConflict, op,
+			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
+				"`tiercel workers`) or on a voter. "+
+				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
+	}
+	return meta, nil
+}
+
+// newestIntactSnapshot describes the newest snapshot whose checksums and state hash are right. It only hashes the rows,
+// so it needs no index for them.
+//
+// It skips damaged snapshots, but returns an error for one that this user may not read, or whose format this program
+// does not support. Such a snapshot may be intact, and a recovery must not replace its log as if it were lost.
+func newestIntactSnapshot(fs vfs.FS) (_ snapshot.Meta, found bool, _ error) {
+	indexes, _ := snapshot.List(fs) // datadir.LostLog has just listed them, and reported any error
 	for _, index := range slices.Backward(indexes) {
-		var rows table.Hasher
-		meta, err := snapshot.Load(fs, index, rows.Add)
+		var hasher table.Hasher
+		meta, err := snapshot.Load(fs, index, hasher.Add)
 		if errors.Is(err, iofs.ErrPermission) || model.ReasonOf(err) == model.ReasonFormat {
 			return meta, false, err
 		}
-		if err == nil && rows.Matches(meta.StateHash) {
+		if err == nil && hasher.Matches(meta.StateHash) {
 			return meta, true, nil
 		}
 	}
 	return snapshot.Meta{}, false, nil
 }
 
-// applyLog applies the entries of the log after the present state, up to an entry. before, if not nil, is called with
-// each entry before it is applied.
-func (b *base) applyLog(fs vfs.FS, upTo uint64, before func(*messages.LogEntry)) error {
-	_, err := eachEntry(fs, true, b.cat.Applied()+1, upTo, func(e *messages.LogEntry) error {
-		if next := b.cat.Applied() + 1; e.Index != next {
+// applyLog applies to a loaded catalog the entries that follow its state, up to the index upTo or the end of the log.
+// It changes nothing on disk. beforeApply, if not nil, is called with each entry while the catalog does not have it
+// yet.
+func (b *base) applyLog(fs vfs.FS, upTo uint64, beforeApply func(*messages.LogEntry)) error {
+	const readOnly = true
+	_, err := eachEntry(fs, readOnly, b.cat.Applied()+1, upTo, func(entry *messages.LogEntry) error {
+		// eachEntry starts later than it was asked to if the log lacks the first entries.
+		if next := b.cat.Applied() + 1; entry.Index != next {
 			return model.Errorf(model.CodeCorrupt, b.op,
-				"log/ begins with entry %d, and the snapshot ends before %d", e.Index, next)
+				"log/ begins with entry %d, and the snapshot ends before %d", entry.Index, next)
 		}
-		if before != nil {
-			before(e)
+		if beforeApply != nil {
+			beforeApply(entry)
 		}
-		return b.apply(e)
+		return b.apply(entry)
 	})
-	return cmp.Or(err, b.cat.Err())
+	if err != nil {
+		return err
+	}
+	return b.cat.Err()
 }
 
-// eachEntry calls each for the entries from..to in the log of a stopped node, as far as they exist. It returns the
-// bounds and the state of that log.
-func eachEntry(fs vfs.FS, readOnly bool, from, to uint64, each func(*messages.LogEntry) error) (*wal.Recovery, error) {
-	w, rec, err := wal.Open(fs, wal.Options{ReadOnly: readOnly, Verify: true})
+// eachEntry calls visit for those entries from..to, both included, that the write-ahead log has. It stops at the first
+// error. It returns the first and last index and the Raft state of the whole log.
+func eachEntry(fs vfs.FS, readOnly bool, from, to uint64, visit func(*messages.LogEntry) error) (*wal.Recovery, error) {
+	log, found, err := wal.Open(fs, wal.Options{ReadOnly: readOnly, Verify: true})
 	if err != nil {
 		return nil, err
 	}
-	defer w.Close() // nothing was appended
-	for at, last := max(from, rec.First), min(to, rec.Last); at <= last && err == nil; {
-		var entries []wal.Entry
-		entries, err = w.Entries(at, last+1, logChunk)
+	defer log.Close() // nothing was appended, so an error does not matter
+
+	last := min(to, found.Last)
+	for next := max(from, found.First); next <= last; {
+		entries, err := log.Entries(next, last+1, logChunkBytes)
+		if err != nil {
+			return found, err
+		}
 		for _, e := range entries {
-			if err == nil {
-				err = each(&messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data})
+			entry := &messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data}
+			if err := visit(entry); err != nil {
+				return found, err
 			}
 		}
-		at += uint64(len(entries))
+		next += uint64(len(entries))
 	}
-	return rec, err
+	return found, nil
 }

@@ -23,7 +23,7 @@ func TestNewestIntact_SkipsASnapshotWhoseRowsHaveAnotherHash(t *testing.T) {
 		require.NoError(t, out.WriteChunk(rows))
 		require.NoError(t, out.Finish())
 	}
-	meta, found, err := newestIntact(fs)
+	meta, found, err := newestIntactSnapshot(fs)
 	require.NoError(t, err)
 	assert.True(t, found)
 	assert.EqualValues(t, 5, meta.Index)

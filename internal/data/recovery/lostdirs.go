@@ -40,7 +40,7 @@ func groupDisks(opt Options) (nodes []namedDisks, _ error) {
 }
 
 func diskError(path string, err error) error {
-	return model.Errorf(model.CodeUnavailable, op, "%s cannot be used as a disk: %s", path, text(err))
+	return model.Errorf(model.CodeUnavailable, op, "%s cannot be used as a disk: %s", path, plainMessage(err))
 }
 
 // replacesLostDir reports whether the only directory may be empty, and then becomes that of the first disk's node.
@@ -98,7 +98,7 @@ func (s *sources) openDisks(d *source, open OpenPath) error {
 	}
 	for _, m := range d.node.Mounts { // a new directory knows only the paths of its disks
 		if err := disks.Errors[m.Path]; err != nil && d.node.Returning() {
-			s.report.note("%s had a disk at %s, which may have a newer journal: %s", d.id, m.Path, text(err))
+			s.report.note("%s had a disk at %s, which may have a newer journal: %s", d.id, m.Path, plainMessage(err))
 		}
 	}
 	for _, missing := range disks.Missing {

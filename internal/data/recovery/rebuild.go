@@ -11,54 +11,89 @@ import (
 	"tiercel/messages"
 )
 
-// nextGeneration turns the catalog into that of a new generation.
-func (b *base) nextGeneration(generation uint64, fork string, first model.NodeID, now time.Time) error {
+// This file has two steps of a recovery that follow the journal: the start of the new cluster generation, and the
+// description of the resulting catalog for the operator. Neither changes a data directory, so a preview runs them, too.
+
+// startGeneration moves the catalog to a higher cluster generation, with a command that is in no log. fork is the
+// random id of this recovery, and firstNode the node that becomes the only voter.
+func (b *base) startGeneration(generation uint64, fork string, firstNode model.NodeID, now time.Time) error {
+	// The versions of files are log indexes, and the lost log may have had more entries than the journal. The command
+	// therefore skips a large range of indexes, so that no version that a client has seen is given to other content.
+	// The range grows with the generation, so that two recoveries from one base share no version either.
 	index := b.cat.Applied() + b.cat.GapBefore(generation)
-	res, err := b.cat.Apply(index, &messages.Command{
+	result, err := b.cat.Apply(index, &messages.Command{
 		ProposedUnixMs: now.UnixMilli(),
 		Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
-			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(first),
+			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(firstNode),
 		}},
 	})
 	if err != nil {
 		return err
 	}
-	return res.Err(b.op)
+	return result.Err(b.op) // nil unless the catalog has refused the command
 }
 
-// describe adds to the report what is in the catalog, and which workers and files are absent.
+// describe adds to the report what the catalog contains, and which of its workers and files the directories lack.
 func (s *sources) describe(cat *catalog.Catalog) {
 	s.step("looking for files whose content is elsewhere")
-	report := &s.report
-	found := make(map[uint64][]*messages.VolumeMember)
-	for _, d := range s.dirs {
-		for _, v := range d.states {
-			if !v.Broken {
-				found[uint64(v.ID)] = append(found[uint64(v.ID)],
-					&messages.VolumeMember{Fragment: uint32(v.Fragment.Index), Fenced: true, FencedEnd: v.End})
-			}
-		}
-	}
+	s.reportTotals(cat)
+	s.reportAbsentWorkers(cat)
+	s.reportFilesElsewhere(cat)
+}
+
+// reportTotals counts the files, bytes and tenants of a catalog.
+func (s *sources) reportTotals(cat *catalog.Catalog) {
 	totals := cat.Totals()
-	report.Files, report.Bytes = totals.Files, totals.UsedBytes
-	if own, there := cat.Tenant(model.SystemTenant); there {
-		report.OwnFiles = own.Files
+	s.report.Files = totals.Files
+	s.report.Bytes = totals.UsedBytes
+	// The system tenant holds the checkpoints and the journal. They are counted apart from the files of users.
+	if system, exists := cat.Tenant(model.SystemTenant); exists {
+		s.report.OwnFiles = system.Files
 	}
-	tenants, _ := cat.Tenants("", math.MaxInt-1, false)
-	for _, t := range tenants {
-		if t.Row.GetFiles() > 0 {
-			report.Tenants++
+
+	const noLimit, onlyWithQuota = math.MaxInt - 1, false
+	tenants, _ := cat.Tenants("", noLimit, onlyWithQuota)
+	for _, tenant := range tenants {
+		if tenant.Row.GetFiles() > 0 {
+			s.report.Tenants++
 		}
 	}
+}
+
+// reportAbsentWorkers lists the workers of which the recovery has neither a directory nor a disk. A worker that has
+// left the cluster keeps its row, but is not expected to return.
+func (s *sources) reportAbsentWorkers(cat *catalog.Catalog) {
 	nodes, rows := cat.Workers()
 	for i, node := range nodes {
-		here := slices.ContainsFunc(s.dirs, func(d *source) bool { return string(d.id) == node })
-		if !here && rows[i].State != messages.WorkerState_LEFT {
-			report.Absent = append(report.Absent, model.NodeID(node))
+		present := slices.ContainsFunc(s.dirs, func(d *source) bool { return string(d.id) == node })
+		if !present && rows[i].State != messages.WorkerState_LEFT {
+			s.report.Absent = append(s.report.Absent, model.NodeID(node))
 		}
 	}
-	left, missing := countBeyond(cat, func(row *messages.VolumeRow) uint64 {
-		return storage.FencedEnd(&messages.VolumeRow{Erasure: row.Erasure, Members: found[row.Id]})
-	})
-	report.Elsewhere, report.Missing = left.Files, missing
+}
+
+// reportFilesElsewhere counts the files that the copies in the directories cannot serve completely, and lists the
+// first of them. It goes by the copies that exist, not by the members in the catalog, which may be outdated.
+func (s *sources) reportFilesElsewhere(cat *catalog.Catalog) {
+	// storage.FencedEnd returns how far a volume can be read: to the end of its longest replica, or, if it is
+	// erasure-coded, as far as enough different fragments reach. It counts only fenced members, whose length is final.
+	// The nodes are stopped, so each copy is presented as such a member.
+	copies := make(map[uint64][]*messages.VolumeMember) // by volume id
+	for _, dir := range s.dirs {
+		for _, state := range dir.states {
+			if state.Broken {
+				continue
+			}
+			id := uint64(state.ID)
+			member := &messages.VolumeMember{Fragment: uint32(state.Fragment.Index), Fenced: true, FencedEnd: state.End}
+			copies[id] = append(copies[id], member)
+		}
+	}
+	readableEnd := func(row *messages.VolumeRow) uint64 {
+		return storage.FencedEnd(&messages.VolumeRow{Erasure: row.Erasure, Members: copies[row.Id]})
+	}
+
+	unreadable, firstPaths := countBeyond(cat, readableEnd)
+	s.report.Elsewhere = unreadable.Files
+	s.report.Missing = firstPaths
 }

@@ -21,7 +21,7 @@ func TestNextGeneration_TwoRestoresOfOneBackupShareNoVersion(t *testing.T) {
 			ClusterId: "c", ReplicationFactor: 2, ClusterVersion: upgrade.Newest,
 		}}})
 		require.NoError(t, err)
-		require.NoError(t, b.nextGeneration(generation, "fork", "n-1", time.Unix(1000, 0)))
+		require.NoError(t, b.startGeneration(generation, "fork", "n-1", time.Unix(1000, 0)))
 		return b.cat.Applied()
 	}
 	assert.GreaterOrEqual(t, restored(3)-restored(2), uint64(storage.RecoveryGap))

@@ -22,7 +22,23 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Cluster is what Redo needs of the cluster (internal/data/edge Client).
+// This file replays the lost part of a log: entries that this node had, but that the cluster has continued without.
+// GiveUpLog has saved their outcome in a directory below quarantine/:
+//
+//   - one tar for each tenant with the kept files, whose content was on this node. A second tar, marked as unsure, has
+//     the files of entries that are not known to be committed;
+//   - a list (messages.LostPart) of everything else: the paths that existed, the "away" files whose content is on other
+//     nodes, and the buckets, uploads and releases.
+//
+// The replay uses ordinary requests, while clients use the cluster. It keeps these invariants:
+//
+//   - It never overwrites a change that a client has made since. Each write is conditional on the version that the
+//     replay has seen, and a kept file whose path has changed goes under archive.LostFound.
+//   - It can be interrupted and repeated. A write carries the id of the lost write, by which a later attempt, or
+//     another node that kept the same file, recognizes it.
+//   - A tar or the list is marked as done only when its changes are as durable as acknowledged writes.
+
+// Cluster is what Redo needs of the running cluster. The Client of internal/data/edge implements it.
 type Cluster interface {
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
@@ -40,20 +56,20 @@ type Cluster interface {
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 }
 
-// Redone counts the replayed changes.
+// Redone counts the changes that one attempt has replayed from one log.
 type Redone struct {
-	Created  int // files stored at their path
-	Replaced int // files stored in place of the version that they had replaced before
+	Created  int // files stored at a path that was free
+	Replaced int // files stored in place of the version that they had replaced in the lost part
 	Aside    int // files stored under archive.LostFound, because the cluster has changed the path since
 	Removed  int // files deleted or renamed
-	Refilled int // files that the cluster had without their content
-	// Named counts what operators must decide: files that may have been deleted, or could not be stored, and settings.
-	// The file NamedIn lists them.
+	Refilled int // files whose row the cluster had, but whose content it could not read
+	// Named counts the cases that an operator must decide: files that may have been deleted or could not be stored, and
+	// changed settings. NamedIn is the path of the text file that lists them, within the data directory.
 	Named   int
 	NamedIn string
 }
 
-// Notice returns what was done, for operators, or "" if nothing had to be done.
+// Notice returns a summary for operators, or "" if nothing had to be done.
 func (r *Redone) Notice() string {
 	if *r == (Redone{}) {
 		return ""
@@ -69,10 +85,9 @@ func (r *Redone) Notice() string {
 	return s
 }
 
-// Redo repeats the changes that the cluster's log does not have, and that this node kept when it gave up its log
-// (GiveUpLog). It returns one Redone for each such log. Changes that clients have made since are not touched. It can be
-// interrupted and repeated; after an error some work is left.
-func Redo(ctx context.Context, cluster Cluster, fs vfs.FS) (out []Redone, err error) {
+// Redo replays the lost part of each log that this node has given up. fs is its data directory. Redo returns one Redone
+// for each log that it has finished. After an error some work is left, and the caller should call it again later.
+func Redo(ctx context.Context, cluster Cluster, fs vfs.FS) (finished []Redone, err error) {
 	names, err := fs.List("quarantine")
 	for _, name := range names {
 		dir := path.Join("quarantine", name)
@@ -81,307 +96,421 @@ func Redo(ctx context.Context, cluster Cluster, fs vfs.FS) (out []Redone, err er
 		}
 		part, partErr := readLostPart(fs, dir)
 		if model.CodeOf(partErr) == model.CodeNotFound {
-			continue // it was done before
+			continue // an earlier call has finished this log, and renamed its list
 		}
-		r := &redoing{
-			cluster: cluster, fs: fs, dir: dir, part: part, copied: make(map[*messages.LostFile]bool),
-			gone: make(map[uint64]bool),
+
+		r := &redoRun{
+			cluster: cluster, fs: fs, dir: dir, part: part,
+			storedAway: make(map[*messages.LostFile]bool), unreadableVolumes: make(map[uint64]bool),
 		}
 		if partErr == nil {
-			partErr = r.redoAll(ctx)
+			partErr = r.run(ctx)
 		}
 		if partErr != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %w", dir, partErr))
-			continue
+			continue // the other logs do not depend on this one
 		}
-		out = append(out, r.done)
+		finished = append(finished, r.done)
 	}
-	return out, err
+	return finished, err
 }
 
-// redoing is the work on one log that was given up.
-type redoing struct {
-	cluster    Cluster
-	fs         vfs.FS
-	dir        string
-	part       *messages.LostPart
-	gap        archive.Gap
-	disks      []string // that can be reached
-	away       []string // disks that cannot be reached
-	generation uint64   // of the cluster, for paths under LostFound
-	done       Redone
-	named      []string
-	copied     map[*messages.LostFile]bool // files that were renamed, and are stored under the new name
-	noRoom     error                       // why the last of the waiting files did not fit
-	waiting    []*messages.FileRow         // files that did not fit
-	copying    bool                        // first pass of remove, which deletes nothing
-	failed     error                       // why content could not be fetched
-	gone       map[uint64]bool             // volumes that could not be read
+// redoRun is one attempt to replay the lost part of one log.
+type redoRun struct {
+	cluster Cluster
+	fs      vfs.FS
+	dir     string             // the directory in fs with the tars and the list
+	part    *messages.LostPart // that list
 
-	decommissioned []string // disks
-	bucketNotes    []string // changes of buckets that are not replayed, for named
-	unconfirmed    string   // the tenant of a tier 1 row that was seen since the last Barrier; empty: none
+	// The state of the cluster at the start of the attempt.
+	gap                 archive.Gap // where its log differs from the old one; decides what happens to each file
+	clusterGeneration   uint64      // part of the paths under archive.LostFound
+	reachableDisks      []string    // these are asked for the content of away files
+	unreachableDisks    []string
+	decommissionedDisks []string
+
+	done        Redone
+	openCases   []string // the lines of the file Redone.NamedIn
+	bucketNotes []string // lines for openCases about changes of buckets that are not replayed
+
+	// waiting has the files of this pass that the cluster has refused for now (see mustWait), and waitCause the newest
+	// such refusal. No file that may have the same content as a waiting one is deleted.
+	waiting   []*messages.FileRow
+	waitCause error
+	// unconfirmedTenant is not empty if the attempt has found a row of tier 1 since its last barrier. It is the tenant
+	// of the newest such row. See awaitStandby.
+	unconfirmedTenant string
+	unreadableVolumes map[uint64]bool // volumes in which a probe has failed
+
+	// The state of replayRemovals.
+	storedAway map[*messages.LostFile]bool // away files that need no further write
+	copyOnly   bool                        // renamed files get their new names, but nothing is deleted yet
+	fetchErr   error                       // why the content of an away file could not be fetched
 }
 
-func (r *redoing) redoAll(ctx context.Context) error {
-	if err := cmp.Or(r.suspendAccess(ctx), r.pinFragments(ctx, pinLease)); err != nil {
+// run replays the lost part, and marks its list as done if nothing is left.
+func (r *redoRun) run(ctx context.Context) error {
+	// The pin is taken even if the suspension fails, because a later attempt still needs the fragments.
+	suspendErr := r.suspendAccess(ctx)
+	pinErr := r.pinFragments(ctx, pinLease)
+	if err := cmp.Or(suspendErr, pinErr); err != nil {
 		return err
 	}
-	status, err := r.cluster.Cluster(ctx)
-	if err != nil {
+	if err := r.readClusterState(ctx); err != nil {
 		return err
 	}
-	if status.Unchecked {
-		return model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
-	}
-	r.generation = status.Cluster.GetGeneration()
-	disks, rows := messages.DisksOf(status.WorkerNodes, status.Workers)
-	for i, disk := range disks {
-		switch rows[i].ReadState(disk) {
-		case messages.WorkerState_HEALTHY, messages.WorkerState_DEGRADED:
-			r.disks = append(r.disks, disk)
-		case messages.WorkerState_UNREACHABLE:
-			r.away = append(r.away, disk)
-		case messages.WorkerState_DECOMMISSIONED:
-			r.decommissioned = append(r.decommissioned, disk)
-		}
-	}
-	r.gap = archive.Gap{
-		From: r.part.From, Common: catalog.CommonBelow(r.part.Cluster, r.part.Committed, status.Cluster),
-		RemovedAt: status.RemovedAt,
-	}
+
+	// Buckets and files are stored before anything is deleted. After a deletion, the next attempt cannot tell a name
+	// that was always free from one that a client has deleted (Gap.RemovedAt), and would not restore it in place.
 	if err := r.storeBuckets(ctx); err != nil {
 		return err
 	}
-	for range 2 { // the deletes of the first pass make room for the second
-		if err := r.storeAll(ctx); err != nil {
+	// A file may fit only after the deletions of the lost part have made room, so a second pass retries such files.
+	for range 2 {
+		if err := r.storeTars(ctx); err != nil {
 			return err
 		}
-		if err := r.remove(ctx); err != nil {
+		if err := r.replayRemovals(ctx); err != nil { // it stores the away files first, which may be renamed ones
 			return err
 		}
 		if len(r.waiting) == 0 {
-			if err := cmp.Or(r.storeUploads(ctx), r.writeNamed()); err != nil {
-				return err
-			}
-			if err := r.confirm(ctx); err != nil {
-				return err
-			}
-			if err := r.pinFragments(ctx, 0); err != nil {
-				return err
-			}
-			list := path.Join(r.dir, lostPartFile)
-			return rename(r.fs, list, list+storedSuffix)
+			return r.finish(ctx)
 		}
 	}
-	return r.noRoom
+	return r.waitCause
 }
 
-// suspendAccess suspends all credentials, once, if the lost part may have revoked one. Changes of access are not
-// replayed: the holder of a revived credential may have created others since.
-func (r *redoing) suspendAccess(ctx context.Context) error {
+// suspendAccess suspends all credentials if the lost part may have revoked one. Changes of access are not replayed,
+// because the holder of a revived credential may have created others since.
+func (r *redoRun) suspendAccess(ctx context.Context) error {
 	if !r.part.AccessRestricted {
 		return nil
 	}
 	if err := r.cluster.ChangeAccess(ctx, &messages.ChangeAccess{SuspendAll: true}); err != nil {
 		return err
 	}
+	// The list records this, so that a later attempt does not suspend credentials that an admin has resumed.
 	r.part.AccessRestricted = false
 	return writeLostPart(r.fs, r.dir, r.part)
 }
 
-// storeAll stores the files of all tars that are not done.
-func (r *redoing) storeAll(ctx context.Context) error {
-	names, err := r.fs.List(r.dir)
-	r.waiting = nil
-	for _, name := range names {
-		if err == nil && strings.HasSuffix(name, keptSuffix) {
-			err = r.storeTar(ctx, path.Join(r.dir, name))
+// readClusterState finds out which disks can be read, and where the cluster's log differs from the old one.
+func (r *redoRun) readClusterState(ctx context.Context) error {
+	status, err := r.cluster.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if status.Unchecked {
+		return errNoMaster()
+	}
+
+	r.clusterGeneration = status.Cluster.GetGeneration()
+	disks, workers := messages.DisksOf(status.WorkerNodes, status.Workers)
+	for i, disk := range disks {
+		switch workers[i].ReadState(disk) {
+		case messages.WorkerState_HEALTHY, messages.WorkerState_DEGRADED:
+			r.reachableDisks = append(r.reachableDisks, disk)
+		case messages.WorkerState_UNREACHABLE:
+			r.unreachableDisks = append(r.unreachableDisks, disk)
+		case messages.WorkerState_DECOMMISSIONED:
+			r.decommissionedDisks = append(r.decommissionedDisks, disk)
 		}
 	}
-	return err
+	r.gap = archive.Gap{
+		From:      r.part.From,
+		Common:    catalog.CommonBelow(r.part.Cluster, r.part.Committed, status.Cluster),
+		RemovedAt: status.RemovedAt,
+	}
+	return nil
 }
 
-// storeTar stores the files of one tar, and marks it as done if all of them fit.
-func (r *redoing) storeTar(ctx context.Context, name string) error {
+// errNoMaster returns the error for an unchecked reply, which no master has confirmed. Such a reply may be outdated,
+// so the replay bases no decision on it.
+func errNoMaster() error {
+	return model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
+}
+
+// finish does the steps that follow the files, and marks the list as done.
+func (r *redoRun) finish(ctx context.Context) error {
+	// The operator gets the list of open cases even if an upload fails.
+	uploadErr := r.storeUploads(ctx)
+	listErr := r.writeOpenCases()
+	if err := cmp.Or(uploadErr, listErr); err != nil {
+		return err
+	}
+	if err := r.awaitStandby(ctx); err != nil {
+		return err
+	}
+	if err := r.pinFragments(ctx, 0); err != nil { // a duration of 0 releases the pin
+		return err
+	}
+	// The rename comes last, because no attempt follows it.
+	list := path.Join(r.dir, lostPartFile)
+	return rename(r.fs, list, list+storedSuffix)
+}
+
+// storeTars begins a pass: it stores the files of each tar that is not marked as done.
+func (r *redoRun) storeTars(ctx context.Context) error {
+	r.waiting = nil
+	names, err := r.fs.List(r.dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !strings.HasSuffix(name, keptSuffix) {
+			continue
+		}
+		if err := r.storeTar(ctx, path.Join(r.dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storeTar stores the files of one tar, and marks it as done unless one of them must wait.
+func (r *redoRun) storeTar(ctx context.Context, name string) error {
 	tenant, unsure := strings.CutSuffix(strings.TrimSuffix(path.Base(name), keptSuffix), unsureSuffix)
 	file, err := r.fs.OpenReadOnly(name)
 	if err != nil {
 		return err
 	}
 	defer file.Close() // it was only read
-	before := len(r.waiting)
-	err = eachInTar(file, name+" cannot be read", func(head *tar.Header, body *io.SectionReader) error {
-		f := &messages.LostFile{Tenant: tenant, Path: "/" + head.Name, Row: &messages.FileRow{}}
-		row, err := base64.StdEncoding.DecodeString(head.PAXRecords[paxRow])
-		if err = cmp.Or(err, messages.DecodeStored(row, f.Row)); err != nil {
-			return model.Errorf(model.CodeCorrupt, "read kept files", "%s in %s has no row: %w", f.Path, name, err)
+
+	waitingBefore := len(r.waiting)
+	err = eachInTar(file, name+" cannot be read", func(header *tar.Header, body *io.SectionReader) error {
+		kept := &messages.LostFile{Tenant: tenant, Path: "/" + header.Name, Row: &messages.FileRow{}}
+		encodedRow, err := base64.StdEncoding.DecodeString(header.PAXRecords[paxRow])
+		if err == nil {
+			err = messages.DecodeStored(encodedRow, kept.Row)
 		}
-		return r.store(ctx, f, !unsure, func(req *model.PutRequest) error {
-			setBody(req, f.Row, io.NewSectionReader(body, 0, body.Size()))
+		if err != nil {
+			return model.Errorf(model.CodeCorrupt, "read kept files", "%s in %s has no row: %w", kept.Path, name, err)
+		}
+		return r.store(ctx, kept, !unsure, func(req *model.PutRequest) error {
+			// Each call gets a new reader, because store may send the content twice.
+			setBody(req, kept.Row, io.NewSectionReader(body, 0, body.Size()))
 			_, err := r.cluster.Put(ctx, req)
 			return err
 		})
 	})
-	if err != nil || len(r.waiting) > before {
+	if err != nil || len(r.waiting) > waitingBefore {
 		return err
 	}
-	if err := r.confirm(ctx); err != nil {
+
+	if err := r.awaitStandby(ctx); err != nil {
 		return err
 	}
 	return rename(r.fs, name, name+storedSuffix)
 }
 
-// noteFound records a row that may make a write unnecessary. The row may be nil.
-func (r *redoing) noteFound(tenant string, row *messages.FileRow) {
-	if model.Tier(row.GetTier()) == model.TierCritical {
-		r.unconfirmed = tenant
-	}
-}
-
-// confirm waits until the standby has the tier 1 rows that were found. One Barrier covers all tenants.
-func (r *redoing) confirm(ctx context.Context) error {
-	if r.unconfirmed == "" {
-		return nil
-	}
-	if err := r.cluster.Barrier(ctx, r.unconfirmed); err != nil {
-		return err
-	}
-	r.unconfirmed = ""
-	return nil
-}
-
-// now returns the cluster's present file at a path, or nil.
-func (r *redoing) now(ctx context.Context, tenant, path string) (*messages.FileRow, error) {
-	s, err := r.cluster.Stat(ctx, tenant, path, false)
+// currentFile returns the row that the cluster has at a path, or nil if the path is free.
+func (r *redoRun) currentFile(ctx context.Context, tenant, path string) (*messages.FileRow, error) {
+	reply, err := r.cluster.Stat(ctx, tenant, path, false)
 	switch {
 	case model.CodeOf(err) == model.CodeNotFound:
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case s.Unchecked:
-		return nil, model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
+	case reply.Unchecked:
+		return nil, errNoMaster()
 	}
-	r.noteFound(tenant, s.Row)
-	return s.Row, nil
+	r.noteFound(tenant, reply.Row)
+	return reply.Row, nil
 }
 
-// store stores a file again by calling put, if the cluster does not have it. A file that does not fit is added to
-// waiting.
-func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, put func(*model.PutRequest) error) error {
-	now, err := r.now(ctx, f.Tenant, f.Path)
+// noteFound records for awaitStandby that the cluster has a row which may make a write unnecessary. row may be nil.
+func (r *redoRun) noteFound(tenant string, row *messages.FileRow) {
+	if model.Tier(row.GetTier()) == model.TierCritical {
+		r.unconfirmedTenant = tenant
+	}
+}
+
+// awaitStandby waits until the standby has the rows of tier 1 that the attempt has found. A read can see a write that
+// only the master has so far. If the replay marked its work as done because of that write, a takeover by the standby
+// would lose the file. One barrier covers all tenants.
+func (r *redoRun) awaitStandby(ctx context.Context) error {
+	if r.unconfirmedTenant == "" {
+		return nil
+	}
+	if err := r.cluster.Barrier(ctx, r.unconfirmedTenant); err != nil {
+		return err
+	}
+	r.unconfirmedTenant = ""
+	return nil
+}
+
+// store replays the write of one file, if the cluster lacks it. put adds the content to a request and sends it.
+// committed says whether the write is known to have been committed; if not, it replaces no file. If the cluster refuses
+// the file for now, store adds it to r.waiting and returns nil.
+func (r *redoRun) store(
+	ctx context.Context, kept *messages.LostFile, committed bool, put func(*model.PutRequest) error,
+) error {
+	current, err := r.currentFile(ctx, kept.Tenant, kept.Path)
 	if err != nil {
 		return err
 	}
-	req := &model.PutRequest{
-		Tenant: f.Tenant, Path: f.Path, Tier: model.Tier(f.Row.TierAsked), ContentType: f.Row.ContentType,
-		Meta: f.Row.Meta, MustNotExist: true, Size: int64(f.Row.SizeBytes), Checksum: &f.Row.Crc32C,
-		Lock: f.Row.Lock.Request(), Digests: f.Row.Digests.Request(), ReplayOf: f.Row.WriteID(),
-		Placed: model.Tier(f.Row.Tier),
-		Public: f.Row.Public && (now == nil || now.Public), // its owner may have made the path private since
-	}
-	count := &r.done.Created
-	again, err := r.unlessStagingEnded(ctx, f, r.gap.Store(f.Row, now, sure))
+	action, err := r.chooseAction(ctx, kept, current, committed)
 	if err != nil {
 		return err
 	}
-	if model.InReleasesDir(f.Path) && again != archive.Leave {
-		again = archive.Aside // a release is never assembled file by file
-	}
-	switch again {
+
+	req := createRequest(kept, current)
+	counter := &r.done.Created
+	switch action {
 	case archive.Leave:
-		otherKey := (now.NeedsCustomerKey() || f.Row.NeedsCustomerKey()) &&
-			!proto.Equal(now.GetEncryption(), f.Row.Encryption)
-		// The version keeps its SHA-256, so a peer's word that the content is equal is not enough.
-		unproven := f.Row.LinkStamp != nil && now.SHA256() != nil && string(now.SHA256()) != string(f.Row.SHA256())
-		if otherKey || unproven || !archive.Identical(now, f.Row) {
-			return nil
-		}
-		if there, err := r.readable(ctx, f, now); err != nil || there {
+		refill, err := r.needsRefill(ctx, kept, current)
+		if err != nil || !refill {
 			return err
 		}
-		req.Tier, req.ContentType, req.Meta = model.Tier(now.TierAsked), now.ContentType, now.Meta
-		req.SameContent, req.Placed, req.Lock = true, model.Tier(now.Tier), model.Lock{} // the version stays as it is
-		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
-		req.Inherited = now.Encryption.Request()
-		count = &r.done.Refilled
+		keepAttributes(req, current)
+		requireVersion(req, current.Version)
+		counter = &r.done.Refilled
 	case archive.Replace:
-		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
-		count = &r.done.Replaced
+		requireVersion(req, current.Version)
+		counter = &r.done.Replaced
 	case archive.Aside:
-		was := release.UserPath(f.Path)
-		req.Path = archive.LostPath(r.generation, was, r.part.From, f.Row.Version, 0)
-		req.Meta, req.Public, req.Placed = archive.LostMeta(was, 0), false, model.TierUnset
-		count = &r.done.Aside
-		if there, err := r.now(ctx, f.Tenant, req.Path); err != nil || there != nil {
-			return err // an earlier call has stored it
+		r.redirectToLostFound(req, kept)
+		stored, err := r.currentFile(ctx, kept.Tenant, req.Path)
+		if err != nil || stored != nil {
+			return err // nil if an earlier attempt has stored it
 		}
+		counter = &r.done.Aside
 	}
-	if err = put(req); model.CodeOf(err) == model.CodeConflict && req.Lock != (model.Lock{}) {
-		req.Lock = model.Lock{} // the directory has no object lock: it is LostFound, or its rule was lost, too
+
+	err = put(req)
+	if model.CodeOf(err) == model.CodeConflict && req.Lock != (model.Lock{}) {
+		// The directory has no object lock: it is archive.LostFound, or its rule was lost, too. The content is still
+		// worth storing.
+		req.Lock = model.Lock{}
 		err = put(req)
 	}
+
 	if mustWait(err) {
-		r.noRoom, r.waiting = err, append(r.waiting, f.Row)
+		r.waiting = append(r.waiting, kept.Row)
+		r.waitCause = err
 		return nil
 	}
 	switch model.CodeOf(err) {
 	case "":
-		*count++
+		*counter++
 		return nil
 	case model.CodePreconditionFailed:
-		if again == archive.Aside {
-			r.noteFound(f.Tenant, f.Row)
-			return nil // an earlier call has stored it
+		if action == archive.Aside {
+			// The path under archive.LostFound names the version, so another attempt has stored this same file.
+			r.noteFound(kept.Tenant, kept.Row)
+			return nil
 		}
-		return err // a client has just changed the path; the next call will see that
+		return err // a client has just changed the path; the next attempt decides again
 	default:
-		return unlessLinked(err)
+		return unlessLinked(err) // ignores the refusal of a path that a link keeps up to date
 	}
 }
 
-// mustWait reports whether a file cannot be stored until there is room, or an operator has changed a key or a rule. The
-// other files do not wait for it.
+// chooseAction decides where a kept file goes. current is the cluster's file at its path, or nil. The result is one of:
+//
+//   - Leave: the cluster has had this version, or has the same content;
+//   - Create: the path is free, and no client can have deleted the file;
+//   - Replace: the path still has the version that the lost part replaced;
+//   - Aside: the file goes under archive.LostFound.
+func (r *redoRun) chooseAction(
+	ctx context.Context, kept *messages.LostFile, current *messages.FileRow, committed bool,
+) (archive.Again, error) {
+	action := r.gap.Store(kept.Row, current, committed)
+	if action == archive.Leave {
+		return action, nil
+	}
+	if area := model.StagingOf(kept.Path); area != "" {
+		// The cluster rejects writes to a staging area that has ended, or that only the lost part had created.
+		page, err := messages.Ask(ctx, r.cluster, kept.Tenant, &messages.StagingsQuery{Prefix: area})
+		if len(page.GetAreas()) == 0 {
+			return archive.Aside, err
+		}
+	}
+	if model.InReleasesDir(kept.Path) {
+		return archive.Aside, nil // a release is published as a whole, never file by file
+	}
+	return action, nil
+}
+
+// createRequest returns a request without a body that stores a kept file at its path, if that path is free.
+func createRequest(kept *messages.LostFile, current *messages.FileRow) *model.PutRequest {
+	row := kept.Row
+	madePrivateSince := current != nil && !current.Public
+	return &model.PutRequest{
+		Tenant: kept.Tenant, Path: kept.Path, MustNotExist: true, ReplayOf: row.WriteID(),
+		Size: int64(row.SizeBytes), Checksum: &row.Crc32C, Digests: row.Digests.Request(),
+		Tier: model.Tier(row.TierAsked), Placed: model.Tier(row.Tier), // Placed applies if the client named no tier
+		ContentType: row.ContentType, Meta: row.Meta, Lock: row.Lock.Request(),
+		Public: row.Public && !madePrivateSince,
+	}
+}
+
+// requireVersion makes a request replace exactly one version, so that it fails if a client changes the path first.
+func requireVersion(req *model.PutRequest, version uint64) {
+	req.MustNotExist = false
+	req.IfMatch = true
+	req.Versions = []uint64{version}
+}
+
+// keepAttributes makes a request supply only the content of the current file. Its attributes and its lock stay.
+func keepAttributes(req *model.PutRequest, current *messages.FileRow) {
+	req.SameContent = true
+	req.Tier = model.Tier(current.TierAsked)
+	req.Placed = model.Tier(current.Tier)
+	req.ContentType = current.ContentType
+	req.Meta = current.Meta
+	req.Lock = model.Lock{}
+	req.Inherited = current.Encryption.Request()
+}
+
+// redirectToLostFound makes a request store a private file under archive.LostFound, with the old path in its metadata.
+func (r *redoRun) redirectToLostFound(req *model.PutRequest, kept *messages.LostFile) {
+	oldPath := release.UserPath(kept.Path)
+	req.Path = archive.LostPath(r.clusterGeneration, oldPath, r.part.From, kept.Row.Version, 0)
+	req.Meta = archive.LostMeta(oldPath, 0)
+	req.Public = false
+	req.Placed = model.TierUnset
+}
+
+// needsRefill reports whether the cluster's file has the same content as the kept one, but cannot be read. That happens
+// if compaction has moved the content in the lost part, and dropped the volumes in which the cluster looks for it.
+// current may be nil.
+func (r *redoRun) needsRefill(ctx context.Context, kept *messages.LostFile, current *messages.FileRow) (bool, error) {
+	// Encrypted records are replayed unchanged, so a refill must not change which key a client has to supply.
+	usesCustomerKey := current.NeedsCustomerKey() || kept.Row.NeedsCustomerKey()
+	otherKey := usesCustomerKey && !proto.Equal(current.GetEncryption(), kept.Row.Encryption)
+	// A linked cluster can declare two contents equal. That is not enough here, because the refilled version keeps its
+	// SHA-256, which must stay true.
+	fromLink := kept.Row.LinkStamp != nil
+	unproven := fromLink && current.SHA256() != nil && string(current.SHA256()) != string(kept.Row.SHA256())
+	if otherKey || unproven || !archive.Identical(current, kept.Row) {
+		return false, nil
+	}
+
+	extents, err := r.cluster.Extents(ctx, kept.Tenant, kept.Path, current)
+	if model.CodeOf(err) == model.CodeCorrupt {
+		return true, nil // the catalog knows that an extent is lost
+	}
+	if err != nil {
+		return false, err
+	}
+	for _, extent := range extents {
+		if !r.unreadableVolumes[extent.Volume] {
+			r.unreadableVolumes[extent.Volume] = r.cluster.ProbeExtent(ctx, extent) != nil
+		}
+		if r.unreadableVolumes[extent.Volume] {
+			return true, ctx.Err() // a probe that was cancelled proves no loss
+		}
+	}
+	return false, nil
+}
+
+// mustWait reports whether a file cannot be stored until there is room, or until an operator has changed a key or a
+// rule. The other files do not wait for it.
 func mustWait(err error) bool {
 	switch model.ReasonOf(err) {
 	case model.ReasonNoKey, model.ReasonKeyMissing:
 		return true
 	}
 	return model.CodeOf(err) == model.CodeQuotaExceeded || model.CodeOf(err) == model.CodeClusterFull
-}
-
-// unlessStagingEnded returns archive.Aside in place of a write to a staging area that the cluster does not have.
-func (r *redoing) unlessStagingEnded(
-	ctx context.Context, f *messages.LostFile, again archive.Again,
-) (archive.Again, error) {
-	area := model.StagingOf(f.Path)
-	if area == "" || again == archive.Leave {
-		return again, nil
-	}
-	page, err := messages.Ask(ctx, r.cluster, f.Tenant, &messages.StagingsQuery{Prefix: area})
-	if len(page.GetAreas()) == 0 {
-		return archive.Aside, err
-	}
-	return again, nil
-}
-
-// readable reports whether the cluster has the content of its file. Compaction may have moved the content in the lost
-// part of the log, and dropped the volumes in which the cluster looks for it.
-func (r *redoing) readable(ctx context.Context, f *messages.LostFile, now *messages.FileRow) (bool, error) {
-	extents, err := r.cluster.Extents(ctx, f.Tenant, f.Path, now)
-	if err != nil {
-		if model.CodeOf(err) == model.CodeCorrupt {
-			err = nil // the catalog says that a piece is lost
-		}
-		return false, err
-	}
-	for _, e := range extents {
-		if !r.gone[e.Volume] {
-			r.gone[e.Volume] = r.cluster.ProbeExtent(ctx, e) != nil
-		}
-		if r.gone[e.Volume] {
-			return false, ctx.Err()
-		}
-	}
-	return true, nil
 }

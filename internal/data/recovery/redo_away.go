@@ -15,7 +15,7 @@ var errNowhere = errors.New("its content is on no node")
 
 // fetch stores a file whose content is not on this node. Other nodes may have it in quarantine, in volumes that were
 // created in the lost part of the log.
-func (r *redoing) fetch(ctx context.Context, f *messages.LostFile) error {
+func (r *redoRun) fetch(ctx context.Context, f *messages.LostFile) error {
 	waiting := len(r.waiting)
 	err := r.store(ctx, f, r.isCommitted(f), func(req *model.PutRequest) error {
 		body := r.bodyOf(ctx, f.Row)
@@ -29,21 +29,21 @@ func (r *redoing) fetch(ctx context.Context, f *messages.LostFile) error {
 		}
 		return err
 	})
-	r.copied[f] = err == nil && len(r.waiting) == waiting
+	r.storedAway[f] = err == nil && len(r.waiting) == waiting
 	return err
 }
 
 // awayBody reads the kept form of a file extent by extent from any node that has it.
 type awayBody struct {
 	ctx      context.Context
-	from     *redoing
+	from     *redoRun
 	piece    []byte
 	rest     []*messages.Extent
 	err      error
 	asStored bool
 }
 
-func (r *redoing) bodyOf(ctx context.Context, row *messages.FileRow) *awayBody {
+func (r *redoRun) bodyOf(ctx context.Context, row *messages.FileRow) *awayBody {
 	return &awayBody{ctx: ctx, from: r, rest: row.Extents, asStored: verbatim(row, row.Extents)}
 }
 
@@ -75,12 +75,12 @@ func (b *awayBody) next() {
 }
 
 // readBody returns the stored body of a record.
-func (r *redoing) readBody(ctx context.Context, e *messages.Extent) ([]byte, error) {
+func (r *redoRun) readBody(ctx context.Context, e *messages.Extent) ([]byte, error) {
 	if row := codedRow(r.part, e.Volume); row != nil {
 		return r.readFragments(ctx, row, e)
 	}
-	failed := mayBeOn(r.away)
-	for _, disk := range r.disks {
+	failed := mayBeOn(r.unreachableDisks)
+	for _, disk := range r.reachableDisks {
 		reply, err := r.cluster.ReadAside(ctx, disk, &messages.ReadExtent{Extent: e, To: e.BodyBytes})
 		if err == nil {
 			return reply.Body, nil

@@ -27,7 +27,7 @@ func (k *fileSaver) buckets(tenant string) {
 }
 
 // storeBuckets replays the creations and changes of buckets. It must precede all deletions (Gap.RemovedAt).
-func (r *redoing) storeBuckets(ctx context.Context) error {
+func (r *redoRun) storeBuckets(ctx context.Context) error {
 	for _, kept := range r.part.Buckets {
 		if kept.Row.Version < min(r.gap.Common, r.gap.From) {
 			continue
@@ -61,7 +61,7 @@ func (r *redoing) storeBuckets(ctx context.Context) error {
 }
 
 // removeBuckets replays the deletions of a tenant's buckets.
-func (r *redoing) removeBuckets(ctx context.Context, tenant string) error {
+func (r *redoRun) removeBuckets(ctx context.Context, tenant string) error {
 	had := map[string]bool{}
 	for _, b := range r.part.Buckets {
 		if b.Tenant == tenant {

@@ -52,7 +52,7 @@ func (k *fileSaver) keepSchemes(extents []*messages.Extent) {
 const pinLease = 7 * 24 * time.Hour
 
 // pinFragments keeps compaction from dropping the coded volumes that the replay reads. A lease of 0 releases them.
-func (r *redoing) pinFragments(ctx context.Context, lease time.Duration) error {
+func (r *redoRun) pinFragments(ctx context.Context, lease time.Duration) error {
 	pin := &messages.ReaderPin{ // the ids of other readers count up from 1
 		Id: pathHash("", r.dir), Kind: messages.PinKind_PIN_REPLAY, LeaseMs: uint64(lease.Milliseconds()),
 	}
@@ -77,10 +77,10 @@ func codedRow(part *messages.LostPart, volume uint64) *messages.VolumeRow {
 
 // readFragments reads the body of a coded record from the members of that time. Repair may have moved the fragments
 // since, so it then asks every disk for those that are missing.
-func (r *redoing) readFragments(ctx context.Context, row *messages.VolumeRow, e *messages.Extent) ([]byte, error) {
+func (r *redoRun) readFragments(ctx context.Context, row *messages.VolumeRow, e *messages.Extent) ([]byte, error) {
 	var members, others []erasure.Holder
 	for fragment := range row.Scheme().Fragments() {
-		for _, disk := range r.disks {
+		for _, disk := range r.reachableDisks {
 			h := erasure.Holder{Node: disk, Fragment: fragment}
 			if m := row.MemberOn(disk); m != nil && int(m.Fragment) == fragment {
 				members = append(members, h)
@@ -108,8 +108,8 @@ func (r *redoing) readFragments(ctx context.Context, row *messages.VolumeRow, e 
 	if err == nil {
 		return read.Append(nil, 0, e.BodyBytes), nil
 	}
-	awaited := slices.Concat(slices.Sorted(maps.Keys(silent)), r.away)
-	for _, disk := range r.decommissioned {
+	awaited := slices.Concat(slices.Sorted(maps.Keys(silent)), r.unreachableDisks)
+	for _, disk := range r.decommissionedDisks {
 		if row.MemberOn(disk) != nil {
 			awaited = append(awaited, disk)
 		}

@@ -30,7 +30,7 @@ func (k *fileSaver) releases(tenant string) {
 
 // nameReleases tells operators what the lost part did to releases. It is not done again, because that would replace
 // what clients have stored in their directories since.
-func (r *redoing) nameReleases(ctx context.Context, tenants []string) error {
+func (r *redoRun) nameReleases(ctx context.Context, tenants []string) error {
 	var notes []string
 	owner := func(x *messages.ListedRelease) string { return x.Directory + " of tenant " + x.Tenant }
 	note := func(x *messages.ListedRelease, format string, args ...any) {
@@ -60,6 +60,6 @@ func (r *redoing) nameReleases(ctx context.Context, tenants []string) error {
 		}
 	}
 	slices.Sort(notes)
-	r.named = append(r.named, slices.Compact(notes)...)
+	r.openCases = append(r.openCases, slices.Compact(notes)...)
 	return nil
 }

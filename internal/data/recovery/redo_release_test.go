@@ -23,7 +23,7 @@ func TestRedo_ChangesNoReleaseAndKeepsTheFilesOfALostOne(t *testing.T) {
 	}
 	c := &playedCluster{room: 9, files: map[string]*messages.FileRow{}}
 	c.releases = append(c.releases, listed("kept", 40), listed("old", 50), listed("later", 100))
-	r := &redoing{cluster: c, gap: archive.Gap{From: 100, Common: 100}, part: &messages.LostPart{
+	r := &redoRun{cluster: c, gap: archive.Gap{From: 100, Common: 100}, part: &messages.LostPart{
 		From: 100, Paths: []uint64{releaseHash(c.releases[0])}, Releases: []*messages.ListedRelease{listed("new", 120)},
 	}}
 	f := &messages.LostFile{Tenant: "t", Path: release.FilesDir("/m/", "b") + "w", Row: &messages.FileRow{Version: 120}}
@@ -31,11 +31,11 @@ func TestRedo_ChangesNoReleaseAndKeepsTheFilesOfALostOne(t *testing.T) {
 		_, err := c.Put(t.Context(), req)
 		return err
 	}))
-	require.NoError(t, r.remove(t.Context()))
+	require.NoError(t, r.replayRemovals(t.Context()))
 
 	assert.Equal(t, []string{archive.LostPath(0, "/m/w", 100, 120, 0)}, slices.Sorted(maps.Keys(c.files)))
-	require.Len(t, r.named, 3)
-	assert.Contains(t, r.named[0], "the release old was deleted")
-	assert.Contains(t, r.named[1], `the current release was "new"`)
-	assert.Contains(t, r.named[2], "the release new was published")
+	require.Len(t, r.openCases, 3)
+	assert.Contains(t, r.openCases[0], "the release old was deleted")
+	assert.Contains(t, r.openCases[1], `the current release was "new"`)
+	assert.Contains(t, r.openCases[2], "the release new was published")
 }

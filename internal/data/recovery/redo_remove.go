@@ -29,11 +29,11 @@ func contentOf(tenant string, row *messages.FileRow) content {
 	return content{tenant, row.SizeBytes, row.Crc32C}
 }
 
-// remove deletes the files that were deleted or renamed in the lost part of the log, and lists what operators must
-// decide.
-func (r *redoing) remove(ctx context.Context) error {
-	r.failed = nil
-	r.named = slices.Clone(r.bucketNotes)
+// replayRemovals stores the away files, deletes the files that were deleted or renamed in the lost part of the log, and
+// lists what operators must decide.
+func (r *redoRun) replayRemovals(ctx context.Context) error {
+	r.fetchErr = nil
+	r.openCases = slices.Clone(r.bucketNotes)
 	away := make(map[content][]*messages.LostFile)
 	for _, f := range r.part.Away {
 		if f.Row.LogIndex() >= r.gap.Common { // older files are here only because their content was moved
@@ -44,40 +44,40 @@ func (r *redoing) remove(ctx context.Context) error {
 	// After the first delete it is not certain any more that a free path was always free (Gap.RemovedAt). So the first
 	// pass deletes nothing: if Redo is interrupted later, all files are at their paths already.
 	if len(away) > 0 {
-		r.copying = true
+		r.copyOnly = true
 		_, err := r.removeAll(ctx, away)
-		r.copying = false
+		r.copyOnly = false
 		if err != nil {
 			return err
 		}
 	}
 	for _, f := range r.part.Away {
-		if r.copied[f] {
+		if r.storedAway[f] {
 			continue
 		}
 		switch err := r.fetch(ctx, f); {
 		case errors.Is(err, errNowhere):
-			r.addNamed(f, "it was stored, but "+errNowhere.Error())
+			r.addOpenCase(f, "it was stored, but "+errNowhere.Error())
 		case err != nil:
-			r.failed = err // continue with the other files; the next call of Redo tries this one again
+			r.fetchErr = err // continue with the other files; the next call of Redo tries this one again
 		}
 	}
-	if r.failed != nil {
-		return r.failed
+	if r.fetchErr != nil {
+		return r.fetchErr
 	}
 	limits, err := r.removeAll(ctx, away)
 	if err != nil {
 		return err
 	}
 	for _, f := range r.part.Unsure {
-		r.addNamed(f, "perhaps it was deleted or renamed, as one of the last changes; it is not deleted again")
+		r.addOpenCase(f, "perhaps it was deleted or renamed, as one of the last changes; it is not deleted again")
 	}
 	r.nameSettings(limits)
 	return r.nameReleases(ctx, slices.Sorted(maps.Keys(limits)))
 }
 
 // removeAll checks the files of all tenants, and returns the tenants' limits.
-func (r *redoing) removeAll(
+func (r *redoRun) removeAll(
 	ctx context.Context, away map[content][]*messages.LostFile,
 ) (map[string]*messages.QuotaInfo, error) {
 	limits := make(map[string]*messages.QuotaInfo)
@@ -100,57 +100,59 @@ func (r *redoing) removeAll(
 
 // nameSettings lists the settings of operators that differ from those in the lost part. They may have been changed on
 // purpose.
-func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
+func (r *redoRun) nameSettings(limits map[string]*messages.QuotaInfo) {
 	for _, t := range r.part.Tenants {
 		if now := limits[t.Name]; t.Row.Limited && (!now.GetLimited() || now.GetLimitBytes() != t.Row.LimitBytes) {
-			r.named = append(r.named, fmt.Sprintf("tenant %s had a limit of %d bytes", t.Name, t.Row.LimitBytes))
+			r.openCases = append(r.openCases,
+				fmt.Sprintf("tenant %s had a limit of %d bytes", t.Name, t.Row.LimitBytes))
 		} else if !t.Row.Limited && now.GetLimited() {
-			r.named = append(r.named, fmt.Sprintf("tenant %s had no limit", t.Name))
+			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s had no limit", t.Name))
 		}
 		was, now := t.Row.FileLimit, limits[t.Name].GetFileLimit()
 		if was != nil && (now == nil || now.Files != was.Files) {
-			r.named = append(r.named, fmt.Sprintf("tenant %s had a limit of %d files", t.Name, was.Files))
+			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s had a limit of %d files", t.Name, was.Files))
 		} else if was == nil && now != nil {
-			r.named = append(r.named, fmt.Sprintf("tenant %s had no file limit", t.Name))
+			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s had no file limit", t.Name))
 		}
 		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
-			r.named = append(r.named, fmt.Sprintf("tenant %s changed versioning rules, lifecycle or encoding rules "+
-				"or object locks, or deleted versions; look at `tiercel versioning`", t.Name))
+			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s changed versioning rules, lifecycle or encoding "+
+				"rules or object locks, or deleted versions; look at `tiercel versioning`", t.Name))
 		}
 	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {
-		r.named = append(r.named, "the settings of the cluster were changed; look at `tiercel config show`")
+		r.openCases = append(r.openCases, "the settings of the cluster were changed; look at `tiercel config show`")
 	}
 	if r.part.Cluster.GetLicense().GetInstalledAt() >= r.part.From {
-		r.named = append(r.named, "a licence was installed; look at `tiercel license show`")
+		r.openCases = append(r.openCases, "a licence was installed; look at `tiercel license show`")
 	}
 }
 
 // isCommitted reports whether a file of the lost part is known to have been committed.
-func (r *redoing) isCommitted(f *messages.LostFile) bool { return f.Row.LogIndex() <= r.part.Committed }
+func (r *redoRun) isCommitted(f *messages.LostFile) bool { return f.Row.LogIndex() <= r.part.Committed }
 
-func (r *redoing) addNamed(f *messages.LostFile, why string) {
-	if r.copying {
+func (r *redoRun) addOpenCase(f *messages.LostFile, why string) {
+	if r.copyOnly {
 		return // the second pass lists it
 	}
-	r.named = append(r.named, fmt.Sprintf("%s of tenant %s, version %d: %s", f.Path, f.Tenant, f.Row.GetVersion(), why))
+	r.openCases = append(r.openCases,
+		fmt.Sprintf("%s of tenant %s, version %d: %s", f.Path, f.Tenant, f.Row.GetVersion(), why))
 }
 
-// writeNamed writes the list for operators.
-func (r *redoing) writeNamed() error {
-	r.done.Named = len(r.named)
-	if len(r.named) == 0 {
+// writeOpenCases writes the list for operators.
+func (r *redoRun) writeOpenCases() error {
+	r.done.Named = len(r.openCases)
+	if len(r.openCases) == 0 {
 		return nil
 	}
 	r.done.NamedIn = path.Join(r.dir, "left.txt")
 	return writeFile(r.fs, r.done.NamedIn, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, strings.Join(r.named, "\n"))
+		_, err := fmt.Fprintln(w, strings.Join(r.openCases, "\n"))
 		return err
 	})
 }
 
 // removeOf checks all files of a tenant.
-func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content][]*messages.LostFile) error {
+func (r *redoRun) removeOf(ctx context.Context, tenant string, away map[content][]*messages.LostFile) error {
 	for after, more := "", true; more; more = after != "" {
 		page, err := r.cluster.List(ctx, &messages.List{
 			Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, After: after, Limit: model.MaxListLimit,
@@ -165,7 +167,7 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 			gone := &messages.LostFile{Tenant: tenant, Path: f.Path, Row: f.Row}
 			switch r.gap.Missing(f.Row) {
 			case archive.Name:
-				r.addNamed(gone, "it is not certain that this version was deleted or renamed")
+				r.addOpenCase(gone, "it is not certain that this version was deleted or renamed")
 			case archive.Remove:
 				if err := r.removeOne(ctx, gone, away[contentOf(tenant, f.Row)]); err != nil {
 					return err
@@ -174,7 +176,7 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 		}
 		after = page.Next
 	}
-	if r.copying {
+	if r.copyOnly {
 		return nil
 	}
 	return cmp.Or(r.removeUploads(ctx, tenant), r.removeBuckets(ctx, tenant))
@@ -182,7 +184,7 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 
 // removeOne deletes one version of a file, unless its content is still needed: by a file that waits for room, or by a
 // file without content on this node, which may be the same file under another name.
-func (r *redoing) removeOne(ctx context.Context, f *messages.LostFile, similar []*messages.LostFile) error {
+func (r *redoRun) removeOne(ctx context.Context, f *messages.LostFile, similar []*messages.LostFile) error {
 	if slices.ContainsFunc(r.waiting, func(w *messages.FileRow) bool { return !messages.Differ(f.Row, w) }) {
 		return nil
 	}
@@ -192,7 +194,7 @@ func (r *redoing) removeOne(ctx context.Context, f *messages.LostFile, similar [
 			return err
 		}
 	}
-	if r.copying {
+	if r.copyOnly {
 		return nil
 	}
 	_, err := r.cluster.Delete(ctx, f.Tenant, f.Path, &messages.Conditions{Versions: []uint64{f.Row.Version}})
@@ -229,29 +231,29 @@ func unlessLinked(err error) error {
 }
 
 // moveAgain stores the content of a file under its new name, and reports whether the old name can be deleted.
-func (r *redoing) moveAgain(ctx context.Context, f, renamed *messages.LostFile) (bool, error) {
-	if r.copied[renamed] {
+func (r *redoRun) moveAgain(ctx context.Context, f, renamed *messages.LostFile) (bool, error) {
+	if r.storedAway[renamed] {
 		return true, nil
 	}
-	there, err := r.now(ctx, renamed.Tenant, renamed.Path)
+	there, err := r.currentFile(ctx, renamed.Tenant, renamed.Path)
 	if err != nil {
 		return false, err
 	}
 	if r.gap.Store(renamed.Row, there, r.isCommitted(renamed)) == archive.Leave {
 		return true, nil
 	}
-	now, err := r.now(ctx, f.Tenant, f.Path)
+	now, err := r.currentFile(ctx, f.Tenant, f.Path)
 	if err != nil || now.GetVersion() != f.Row.Version {
 		return false, err
 	}
 	if !sameRecords(now, renamed.Row) || verbatim(renamed.Row, renamed.Row.Extents) { // a copy would need the key
 		if err := r.fetch(ctx, renamed); !errors.Is(err, errNowhere) {
 			if err != nil {
-				r.failed = err
+				r.fetchErr = err
 			}
-			return r.copied[renamed], nil
+			return r.storedAway[renamed], nil
 		}
-		r.addNamed(f,
+		r.addOpenCase(f,
 			fmt.Sprintf("it was deleted, but %s may have had the same content, which is on no node", renamed.Path))
 		return false, nil
 	}
@@ -260,8 +262,8 @@ func (r *redoing) moveAgain(ctx context.Context, f, renamed *messages.LostFile) 
 		_, err := r.cluster.CopyVersion(ctx, f.Path, now, req)
 		return err
 	})
-	r.copied[renamed] = err == nil && len(r.waiting) == waiting
-	return r.copied[renamed], err
+	r.storedAway[renamed] = err == nil && len(r.waiting) == waiting
+	return r.storedAway[renamed], err
 }
 
 // sameRecords reports whether two rows refer to the same records.

@@ -273,7 +273,7 @@ func TestRedo_RefillsAHashedFileFromALinkOnlyIfTheHashesAreEqual(t *testing.T) {
 		"equal hashes": {a, a, 1}, "another hash": {a, b, 0}, "no proof": {a, nil, 0}, "no stored hash": {nil, b, 1},
 	} {
 		c := &playedCluster{files: map[string]*messages.FileRow{"/f": declaredEqual(150, tc.stored)}}
-		r, puts := &redoing{cluster: withoutContent{c}, gap: archive.Gap{From: 100, Common: 100}}, 0
+		r, puts := &redoRun{cluster: withoutContent{c}, gap: archive.Gap{From: 100, Common: 100}}, 0
 		kept := &messages.LostFile{Tenant: "t", Path: "/f", Row: declaredEqual(120, tc.kept)}
 		require.NoError(t, r.store(t.Context(), kept, true, func(*model.PutRequest) error { puts++; return nil }))
 		assert.Equal(t, tc.refills, puts, name)

@@ -44,7 +44,7 @@ func (k *fileSaver) uploads(tenant string, from uint64) error {
 
 // storeUploads replays the uploads and parts that the cluster lacks. It skips those that the cluster rejects: their
 // clients find them missing, and send them again.
-func (r *redoing) storeUploads(ctx context.Context) error {
+func (r *redoRun) storeUploads(ctx context.Context) error {
 	for _, kept := range r.part.Uploads {
 		switch err := r.storeUpload(ctx, kept); model.CodeOf(err) {
 		case "", model.CodeNotFound, model.CodeQuotaExceeded:
@@ -57,7 +57,7 @@ func (r *redoing) storeUploads(ctx context.Context) error {
 	return nil
 }
 
-func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (err error) {
+func (r *redoRun) storeUpload(ctx context.Context, kept *messages.LostUpload) (err error) {
 	ref, row := kept.Upload.Ref, kept.Upload.Row
 	u := &multipart.Upload{Store: r.cluster, Tenant: kept.Tenant, Bucket: ref.Bucket, Name: ref.Name}
 	if row.File.LogIndex() < min(r.gap.Common, r.gap.From) {
@@ -82,7 +82,7 @@ func (r *redoing) storeUpload(ctx context.Context, kept *messages.LostUpload) (e
 }
 
 // storePart stores a kept part in place of a version, which is 0 if there is none.
-func (r *redoing) storePart(ctx context.Context, u *multipart.Upload, p *messages.LostFile, now uint64) error {
+func (r *redoRun) storePart(ctx context.Context, u *multipart.Upload, p *messages.LostFile, now uint64) error {
 	away := r.bodyOf(ctx, p.Row)
 	req := &model.PutRequest{
 		Meta: p.Row.Meta, Size: int64(p.Row.SizeBytes), Checksum: &p.Row.Crc32C, MustNotExist: now == 0,
@@ -104,7 +104,7 @@ func (r *redoing) storePart(ctx context.Context, u *multipart.Upload, p *message
 }
 
 // removeUploads ends the uploads of a tenant that were completed or aborted in the lost part of the log.
-func (r *redoing) removeUploads(ctx context.Context, tenant string) error {
+func (r *redoRun) removeUploads(ctx context.Context, tenant string) error {
 	had := map[uint64]bool{}
 	for _, kept := range r.part.Uploads {
 		had[kept.Upload.Ref.Id] = true

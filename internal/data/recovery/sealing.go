@@ -24,7 +24,7 @@ func NeedsSealingFile(p kv.Pair) bool {
 }
 
 func (b *base) needsSealingFile() (needs bool) {
-	kv.Each(b.ix, sealingKeys, func(key, value string) {
+	kv.Each(b.index, sealingKeys, func(key, value string) {
 		needs = needs || NeedsSealingFile(kv.Pair{Key: key, Value: value})
 	})
 	return needs
@@ -36,7 +36,7 @@ func (d *source) lacksKeys() bool { return d.node.Returning() || d.successor != 
 
 func (b *base) authorities() (rows []*messages.AccessRow) {
 	prefix := table.Access.Prefix + access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_Authority{}})
-	kv.Each(b.ix, prefix, func(_, value string) {
+	kv.Each(b.index, prefix, func(_, value string) {
 		if row := new(messages.AccessRow); messages.DecodeStored([]byte(value), row) == nil {
 			rows = append(rows, row)
 		}

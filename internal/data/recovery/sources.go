@@ -107,7 +107,7 @@ func (s *sources) readInputs(opt Options) error {
 	for _, d := range opt.Dirs {
 		isNew, err := datadir.IsNew(d.FS)
 		if err != nil {
-			return model.Errorf(model.CodeOf(err), op, "%s: %s", d.Name, text(err))
+			return model.Errorf(model.CodeOf(err), op, "%s: %s", d.Name, plainMessage(err))
 		}
 		if isNew && !opt.replacesLostDir() {
 			return model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node", d.Name)
@@ -128,7 +128,7 @@ func (s *sources) readInputs(opt Options) error {
 func (s *sources) refuseUsed(dirs []Dir) error {
 	isNew, err := datadir.IsNew(dirs[0].FS)
 	if err != nil {
-		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", dirs[0].Name, text(err))
+		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", dirs[0].Name, plainMessage(err))
 	}
 	if !isNew || len(dirs) > 1 {
 		return model.Errorf(model.CodeConflict, s.op,
@@ -141,7 +141,7 @@ func (s *sources) refuseUsed(dirs []Dir) error {
 func (s *sources) open(d Dir, opt Options, former ...datadir.DiskFile) error {
 	dir, err := datadir.Open(d.FS, opt.Random, opt.restore || len(former) > 0, former...)
 	if err != nil {
-		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, text(err))
+		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, plainMessage(err))
 	}
 	src := &source{name: d.Name, dir: dir, node: dir.Identity(), id: cmp.Or(d.Node, dir.Identity().NodeID)}
 	s.dirs, s.opened = append(s.dirs, src), append(s.opened, dir)
@@ -187,7 +187,7 @@ func (s *sources) surveyDisk(name string, volumes *volume.Store) {
 			return nil
 		})
 		if err != nil {
-			s.report.note("%s: %s", name, text(err))
+			s.report.note("%s: %s", name, plainMessage(err))
 		}
 	}
 }
