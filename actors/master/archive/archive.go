@@ -17,66 +17,93 @@ import (
 
 // Config is set by the node.
 type Config struct {
-	Generation, Term uint64 // epoch of this master
+	Generation, Term uint64 // the epoch of this master: the cluster generation and the Raft term
 	ClusterID        string
-	// Every is the pause between two pieces of the commit journal; 0: backups only, no archive.
+	// Every is the pause between two rounds, each of which extends the journal. If it is 0, the actor archives nothing,
+	// and only prepares backups.
 	Every time.Duration
 	// CheckpointAfter is the number of journal segments that causes a checkpoint; 0 means the default.
 	CheckpointAfter int
 }
 
-// Archive is the actor.
+// Archive is the actor. The package comment describes its states.
 type Archive struct {
 	cfg Config
 	propose.Proposer
-	number    uint64 // of the newest request
-	clusterID string
-	items     map[string]rules.Item // by path, as the rows have them
-	listed    bool
-	listedAt  time.Time // when the newest listing began
-	outdated  bool      // since the newest listing began, content was lost, writes got more copies or an upgrade ended
-	// unreadable are the items whose content could not be read at the newest listing.
-	unreadable []rules.Item
-	// singleCopy are the items that had one copy at the newest listing, and that repair will not give a second.
-	singleCopy []rules.Item
-	copies     int    // of the newest write; 0: there was none
-	mergeAfter uint64 // segments up to this log index cannot be merged
-	merges     int
+	lastRequest uint64 // the number of the newest request of an operation
 
-	finalizedAt uint64 // as in the cluster row
+	// items are the files of the archive by path: those that a listing has found or this actor has written, without
+	// those that it has deleted.
+	items map[string]rules.Item
+	// listed is false at the start and after a failure. No checkpoint starts or resumes until a listing is complete.
+	listed bool
+	// listingOutdated asks the next round for another listing, because files may have lost copies, new files get more
+	// copies than before, or an upgrade was finalized. Unlike a false listed, it holds back no checkpoint.
+	listingOutdated bool
+	listedAt        time.Time // when the newest listing began
 
-	task    *task          // lists the archive, or extends or merges the journal; nil: none is running
-	check   *checkpointing // runs concurrently with task; nil: none
-	applied uint64         // index of the log at the newest read
-	gone    uint64         // the log is known to have been truncated up to here
-	covers  uint64         // the archive is complete up to this log index
-	coverAt time.Time      // when the archive was last up to date
-	written int64          // of the newest item, in Unix milliseconds
-	newest  time.Time      // when the newest checkpoint was complete; zero: by an earlier master
-	// Why the newest task and the newest checkpoint failed; "" after a success.
-	failure, checkFailure string
-	failingSince          time.Time // of the first of these failures
-	warned                bool      // about these failures
-	backups               []*backupWait
+	// Further results of the newest listing.
+	clusterID   string
+	finalizedAt uint64       // the log index at which the newest upgrade was finalized
+	unreadable  []rules.Item // files whose content cannot be read
+	singleCopy  []rules.Item // files that have one copy, and that repair will not give a second
+	lastWriteMs int64        // when the newest listed file was written, in Unix milliseconds
+
+	// The two operations that can run concurrently. nil: there is none.
+	journalOp  *operation // lists the archive, or extends or merges the journal
+	checkpoint *checkpointing
+
+	writeCopies int    // how many copies the newest write has got; 0: there was no write
+	mergeAfter  uint64 // segments up to this log index cannot be merged
+	merges      int    // the number of completed merges
+
+	applied      uint64    // the applied index that the log has reported at the newest read
+	truncatedTo  uint64    // the log is known to lack its entries up to this index
+	coveredIndex uint64    // the archive has all that a recovery needs up to this log index; 0: not known yet
+	upToDateAt   time.Time // when the archive last had all applied entries; the reported lag counts from then
+	checkpointAt time.Time // when this actor last completed a checkpoint; zero if it has not
+
+	// journalFailure says why journalOp has failed, and checkpointFailure why the checkpoint has; "" after a success. A
+	// period of failure lasts while one of them is set.
+	journalFailure, checkpointFailure string
+	failingSince                      time.Time // the start of that period
+	warned                            bool      // a warning was logged in that period
+
+	backups []*backupWait // requests for backups that have no reply yet
 }
 
-// task is a piece of work in progress.
-type task struct {
-	what   string
-	since  time.Time                               // of its newest step
-	number uint64                                  // of the request that it waits for; 0: none
-	then   func(*runtime.Context, messages.Headed) // handles the reply
-	writes bool                                    // it has begun to write a file
+// operation is a sequence of requests to other actors, of which one is in flight at a time.
+type operation struct {
+	what    string                                  // describes it in failures
+	since   time.Time                               // when it last made progress; its timeout counts from then
+	request uint64                                  // the number of the request that it waits for; 0: none
+	onReply func(*runtime.Context, messages.Headed) // continues it with the reply to that request
+	writing bool                                    // it has begun to write a file
 }
 
+// due is the timer message that starts a round.
 type due struct{}
+
+const (
+	// firstRound is how soon a new master lists what an earlier one has archived. Until then it does not know how far
+	// the archive is behind.
+	firstRound = time.Second
+	// listEveryRounds is the number of rounds after which the files are listed again in any case. A file can lose
+	// copies without a message to this actor, as when compaction moves it to an ordinary volume.
+	listEveryRounds = 30
+	// wantedTimeout is the shorter timeout of a step of a journal write while the coordinator waits for the journal.
+	wantedTimeout = 3 * time.Second
+	// failureGrace is how long a period of failure is reported as recent. Writes fail for some seconds while volumes
+	// are replaced, for example after the cluster has grown.
+	failureGrace = 20 * time.Second
+)
 
 // New makes the actor.
 func New(cfg Config) *Archive {
 	return &Archive{cfg: cfg, Proposer: propose.New(), items: make(map[string]rules.Item)}
 }
 
-// Receive handles one message; each case is one line.
+// Receive handles one message.
 func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
@@ -84,9 +111,9 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 	case due:
 		a.onDue(ctx)
 	case *messages.JournalCovers:
-		a.onWanted(ctx, m)
+		a.onJournalWanted(ctx, m)
 	case *messages.DisksChanged, *messages.FinalizeUpgradeReply:
-		a.outdated = true
+		a.listingOutdated = true
 	case *messages.TrimMetadata:
 		a.onTrim(ctx, m)
 	case *messages.SnapshotAdvanced:
@@ -103,151 +130,179 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onDescribe(ctx, m)
 	case *messages.Progress:
 		a.onProgress(ctx, m)
-	case messages.Headed:
+	case messages.Headed: // last, because it matches every message with a header
 		a.onReply(ctx, m)
 	}
 }
 
 func (a *Archive) onStarted(ctx *runtime.Context) {
 	a.Start(ctx)
-	a.number = ctx.Rand() >> 16 << 16 // random, so that replies from before a restart do not match
-	a.coverAt = ctx.Now()
-	ctx.After(min(a.every(), firstRound), due{})
+	a.lastRequest = ctx.Rand() >> 16 << 16 // random, so that replies from before a restart do not match
+	a.upToDateAt = ctx.Now()
+	ctx.After(min(a.roundInterval(), firstRound), due{})
 }
 
-// firstRound is how soon a new master reads what an earlier one has archived. Until then it does not know how far the
-// archive is behind.
-const firstRound = time.Second
+// enabled reports whether the actor writes an archive.
+func (a *Archive) enabled() bool { return a.cfg.Every > 0 }
 
-// every returns the pause between two rounds. There are rounds without an archive, too, for backups.
-func (a *Archive) every() time.Duration {
-	if a.cfg.Every <= 0 {
+// failing reports whether a period of failure has begun and not ended.
+func (a *Archive) failing() bool { return a.journalFailure != "" || a.checkpointFailure != "" }
+
+// roundInterval returns the pause between two rounds. There are rounds without an archive, too, because they retry and
+// time out the steps of backups.
+func (a *Archive) roundInterval() time.Duration {
+	if !a.enabled() {
 		return time.Second
 	}
 	return a.cfg.Every
 }
 
-// onDue starts the next task, unless one is already running.
+// onDue runs a round: it gives up work that has stalled, and starts the next journal operation unless one is running.
 func (a *Archive) onDue(ctx *runtime.Context) {
-	pause := a.every()
-	if !a.listed && a.failure == "" && a.checkFailure == "" {
-		pause = min(pause, firstRound) // this master's epoch may not be in the log yet
+	pause := a.roundInterval()
+	if !a.listed && !a.failing() {
+		// A listing is discarded while this master's epoch is not in the log. That passes soon, and the entries that
+		// the previous master has not archived should not wait for a long interval.
+		pause = min(pause, firstRound)
 	}
 	ctx.After(pause, due{})
-	a.Expire(ctx.Now())
+
+	a.Expire(ctx.Now()) // forgets proposed commands whose outcome is lost
 	a.sweepBackups(ctx)
-	for _, t := range a.tasks() {
-		if ctx.Now().Sub(t.since) > stepTimeout.Get(ctx) {
-			a.fail(ctx, t, "it got no answer in time")
+	for _, op := range a.operations() {
+		if ctx.Now().Sub(op.since) > stepTimeout.Get(ctx) {
+			a.fail(ctx, op, "it got no answer in time")
 		}
 	}
+
+	if !a.enabled() || a.journalOp != nil {
+		return
+	}
+	listingIsOld := ctx.Now().Sub(a.listedAt) > listEveryRounds*a.cfg.Every
+	if !a.listed || a.listingOutdated || listingIsOld {
+		a.list(ctx, "") // its end calls startDueWork
+		return
+	}
+	a.startDueWork(ctx)
+}
+
+// onJournalWanted extends the journal ahead of the next round. The coordinator sends the message each time that it
+// cannot drop a volume because the journal does not cover m.Index, so the space of that volume depends on the journal.
+func (a *Archive) onJournalWanted(ctx *runtime.Context, m *messages.JournalCovers) {
+	if !a.enabled() || a.coveredIndex >= m.Index {
+		return
+	}
+	if op := a.journalOp; op != nil {
+		// A write may get no reply if its volume was sealed meanwhile. It is given up early, so that the coordinator's
+		// next message can start another attempt.
+		if op.writing && ctx.Now().Sub(op.since) > wantedTimeout {
+			a.fail(ctx, op, "it got no answer in time")
+		}
+		return
+	}
 	switch {
-	case a.cfg.Every <= 0:
-	case a.task == nil && (!a.listed || a.outdated || ctx.Now().Sub(a.listedAt) > listEveryRounds*a.cfg.Every):
-		a.list(ctx, "")
-	case a.task == nil:
-		a.next(ctx)
-	}
-}
-
-// listEveryRounds bounds how long the archive does not know that its files have lost copies, as when compaction has
-// moved one to an ordinary volume.
-const listEveryRounds = 30
-
-// wantedTimeout is the timeout of a step of the journal while a volume waits for it to be dropped.
-const wantedTimeout = 3 * time.Second
-
-// onWanted starts the next task immediately, because the coordinator waits until the journal covers an index.
-func (a *Archive) onWanted(ctx *runtime.Context, m *messages.JournalCovers) {
-	switch t := a.task; {
-	case a.cfg.Every <= 0 || a.covers >= m.Index:
-	case t != nil && t.writes && ctx.Now().Sub(t.since) > wantedTimeout:
-		a.fail(ctx, t, "it got no answer in time") // its volume may have been sealed
-	case t != nil:
 	case a.listed:
-		a.next(ctx)
-	case a.failure != "":
+		a.startDueWork(ctx)
+	case a.journalFailure != "":
 		a.list(ctx, "")
+	default:
+		// This master has no listing yet, or a checkpoint has failed. The next round lists the files.
 	}
 }
 
-// tasks returns the running tasks.
-func (a *Archive) tasks() (out []*task) {
-	if a.task != nil {
-		out = append(out, a.task)
+// operations returns the running operations. A paused checkpoint waits for nothing, so it is not among them.
+func (a *Archive) operations() (running []*operation) {
+	if a.journalOp != nil {
+		running = append(running, a.journalOp)
 	}
-	if a.check != nil && !a.check.paused {
-		out = append(out, &a.check.task)
+	if a.checkpoint != nil && !a.checkpoint.paused {
+		running = append(running, &a.checkpoint.operation)
 	}
-	return out
+	return running
 }
 
-// await returns the header of a task's next request, and registers then for its reply.
-func await[R messages.Headed](
-	a *Archive, ctx *runtime.Context, t *task, then func(*runtime.Context, R),
+// expectReply returns the header for the next request of an operation, and restarts its timeout. then is called at most
+// once, with the reply of type R, unless the operation is given up first.
+func expectReply[R messages.Headed](
+	a *Archive, ctx *runtime.Context, op *operation, then func(*runtime.Context, R),
 ) *messages.Header {
-	a.number++
-	t.number, t.since = a.number, ctx.Now()
-	t.then = func(ctx *runtime.Context, m messages.Headed) {
+	a.lastRequest++
+	op.request = a.lastRequest
+	op.since = ctx.Now()
+	op.onReply = func(ctx *runtime.Context, m messages.Headed) {
 		if reply, ok := m.(R); ok {
-			t.number = 0
+			op.request = 0
 			then(ctx, reply)
 		}
 	}
-	return &messages.Header{Request: a.number}
+	return &messages.Header{Request: a.lastRequest}
 }
 
+// onProgress restarts the timeout of an operation whose content is still being transferred, so that a slow network
+// does not make it fail.
 func (a *Archive) onProgress(ctx *runtime.Context, m *messages.Progress) {
-	for _, t := range a.tasks() {
-		if slices.Contains(m.Requests, t.number) {
-			t.since = ctx.Now()
+	for _, op := range a.operations() {
+		if slices.Contains(m.Requests, op.request) {
+			op.since = ctx.Now()
 		}
 	}
 }
 
+// onReply passes a reply to the operation that waits for it. A late reply to an abandoned operation matches none.
 func (a *Archive) onReply(ctx *runtime.Context, m messages.Headed) {
-	for _, t := range a.tasks() {
-		if t.number != 0 && t.number == m.GetHeader().GetRequest() {
-			t.then(ctx, m)
+	for _, op := range a.operations() {
+		if op.request != 0 && op.request == m.GetHeader().GetRequest() {
+			op.onReply(ctx, m)
 		}
 	}
 }
 
-// fail gives a task up. The next round reads the rows of the archive again. A write that fails once is not logged,
-// because its volume can be sealed at any time.
-func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
-	if a.failure == "" && a.checkFailure == "" {
-		a.warned, a.failingSince = false, ctx.Now()
+// fail gives up a journal operation, or pauses or gives up the checkpoint. A single failed write is normal, because its
+// volume can be sealed at any time. So only a repeated failure is logged, once in each period of failure.
+func (a *Archive) fail(ctx *runtime.Context, op *operation, why string) {
+	if !a.failing() {
+		a.failingSince = ctx.Now()
+		a.warned = false
 	}
+	// A write that has timed out may still have been committed, so items cannot be trusted until the next listing.
 	a.listed = false
-	repeated := a.failure != ""
-	if t == a.task {
-		a.task, a.failure = nil, t.what+": "+why
+
+	var repeated bool
+	if op == a.journalOp {
+		repeated = a.journalFailure != ""
+		a.journalOp = nil
+		a.journalFailure = op.what + ": " + why
 	} else {
-		a.check = a.check.pause()
-		if repeated = a.check == nil || a.check.failures > 1; repeated {
-			a.checkFailure = t.what + ": " + why
+		a.checkpoint = a.checkpoint.pause() // nil if it cannot resume at the failed part, and must start over
+		repeated = a.checkpoint == nil || a.checkpoint.failures > 1
+		if repeated { // one failed part does not show in the status either
+			a.checkpointFailure = op.what + ": " + why
 		}
 	}
+
 	if repeated && !a.warned {
 		a.warned = true
 		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss the latest changes",
-			"step", t.what, "reason", why)
+			"step", op.what, "reason", why)
 	}
 }
 
-// list reads the rows of the system's tenant, page by page.
+// list requests a page of the archive's files from the catalog, together with the cluster row. after is the path after
+// which the page begins; "" starts a new listing.
 func (a *Archive) list(ctx *runtime.Context, after string) {
-	a.task = &task{what: "list the archive"}
+	a.journalOp = &operation{what: "list the archive"}
 	if after == "" {
-		a.unreadable, a.singleCopy, a.outdated = nil, nil, false
+		a.unreadable = nil
+		a.singleCopy = nil
+		a.listingOutdated = false
 		a.listedAt = ctx.Now()
+		// A routine listing keeps the items: they are still right, and the status reports them meanwhile.
 		if !a.listed {
 			clear(a.items)
 		}
 	}
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
-		Header: await(a, ctx, a.task, a.onListed),
+		Header: expectReply(a, ctx, a.journalOp, a.onListed),
 		Items: []*messages.LookupItem{
 			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{Select: &messages.VolumeSelection{}}}},
 			{Kind: &messages.LookupItem_List{List: &messages.List{
@@ -257,127 +312,163 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 	})
 }
 
+// onListed records a page of the listing. After the last page, it starts the work that is due.
 func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 	if len(m.Answers) != 2 {
+		return // the operation times out
+	}
+	cluster := m.Answers[0].GetStatus().GetCluster()
+	page := m.Answers[1].GetList()
+	// Until the catalog has applied the start of this master's epoch, it may lack files of the previous master.
+	inOwnEpoch := cluster.GetTerm() == a.cfg.Term && cluster.GetGeneration() == a.cfg.Generation
+	if page == nil || page.Error != nil || !inOwnEpoch {
+		// Even a routine listing must be repeated now, because it has emptied a.unreadable. A plan would take an
+		// unreadable merged segment for intact, and delete the segments from which it was made.
+		a.journalOp = nil
+		a.listed = false
 		return
 	}
-	cluster, page := m.Answers[0].GetStatus().GetCluster(), m.Answers[1].GetList()
-	// Until this master's epoch is in the log, the rows may be outdated.
-	if page == nil || page.Error != nil || cluster.GetTerm() != a.cfg.Term ||
-		cluster.GetGeneration() != a.cfg.Generation {
-		a.task, a.listed = nil, false // unreadable is incomplete
-		return
-	}
-	a.clusterID, a.finalizedAt = cluster.ClusterId, cluster.FinalizedAt
-	for _, f := range page.Files {
-		if item, ok := rules.Parse(f.Path); ok {
-			item.Bytes = f.Row.GetSizeBytes()
-			a.items[f.Path] = item
-			if f.Unreadable {
-				a.unreadable = append(a.unreadable, item)
-			}
-			if f.SingleCopy {
-				a.singleCopy = append(a.singleCopy, item)
-			}
-			a.written = max(a.written, f.Row.GetModifiedUnixMs())
-		}
+
+	a.clusterID = cluster.ClusterId
+	a.finalizedAt = cluster.FinalizedAt
+	for _, file := range page.Files {
+		a.noteListedFile(file)
 	}
 	if page.Next != "" {
 		a.list(ctx, page.Next)
 		return
 	}
-	if a.covers == 0 && a.written > 0 {
-		// Count the lag from the previous master's last write, because unarchived entries may predate this master.
-		a.coverAt = time.UnixMilli(a.written)
+
+	if a.coveredIndex == 0 && a.lastWriteMs > 0 {
+		// This master has covered nothing yet. The entries that are not archived may be older than its start, so the
+		// lag counts from the last write of the previous master.
+		a.upToDateAt = time.UnixMilli(a.lastWriteMs)
 	}
-	a.task, a.listed = nil, true
-	a.next(ctx)
+	a.journalOp = nil
+	a.listed = true
+	a.startDueWork(ctx)
 }
 
-// plan decides, from the files in the archive, which files to write and to delete.
+// noteListedFile records a listed file if it is a part of a checkpoint or a segment of the journal.
+func (a *Archive) noteListedFile(file *messages.ListedFile) {
+	item, ok := rules.Parse(file.Path)
+	if !ok {
+		return
+	}
+	item.Bytes = file.Row.GetSizeBytes()
+	a.items[file.Path] = item
+	if file.Unreadable {
+		a.unreadable = append(a.unreadable, item)
+	}
+	if file.SingleCopy {
+		a.singleCopy = append(a.singleCopy, item)
+	}
+	a.lastWriteMs = max(a.lastWriteMs, file.Row.GetModifiedUnixMs())
+}
+
+// plan asks the rules which files to write and to delete. It changes nothing.
 func (a *Archive) plan() rules.Output {
 	in := rules.Input{
-		Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone,
+		Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.truncatedTo,
 		Segments: a.cfg.CheckpointAfter, MergeAfter: a.mergeAfter, Unreadable: a.unreadable,
 		FinalizedAt: a.finalizedAt,
 	}
-	if a.copies > 1 { // otherwise their replacements would be no safer
+	// A file with one copy causes a new checkpoint. While new files get only one copy, too, that checkpoint would be no
+	// safer, and would cause the next one.
+	if a.writeCopies > 1 {
 		in.SingleCopy = a.singleCopy
 	}
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
 		in.Items = append(in.Items, a.items[path])
 	}
-	if a.check != nil {
-		in.Under = a.check.index
+	if a.checkpoint != nil {
+		in.Under = a.checkpoint.index // so that the parts of this incomplete checkpoint are not deleted
 	}
 	return rules.Plan(in)
 }
 
-// next deletes obsolete files, starts or resumes a checkpoint, and starts the next piece of the journal.
-func (a *Archive) next(ctx *runtime.Context) {
+// startDueWork deletes obsolete files, starts or resumes a checkpoint, and starts the next segment of the journal. No
+// journal operation may be running.
+func (a *Archive) startDueWork(ctx *runtime.Context) {
 	plan := a.plan()
 	a.retire(ctx, plan.Retire)
-	switch {
-	case !a.listed:
-	case a.check != nil:
-		a.resumeCheckpoint(ctx)
-	case plan.Checkpoint:
-		a.beginCheckpoint(ctx)
-	default:
-		a.checkFailure = ""
+
+	// listed is false here if the checkpoint has failed during the journal operation that has just ended. The
+	// checkpoint then waits for the next listing, but the journal continues.
+	if a.listed {
+		switch {
+		case a.checkpoint != nil:
+			a.resumeCheckpoint(ctx)
+		case plan.Checkpoint:
+			a.beginCheckpoint(ctx)
+		default:
+			a.checkpointFailure = "" // no checkpoint is needed, so an earlier failure does not matter any more
+		}
 	}
-	// The journal needs a checkpoint to continue, and the entries that follow its end.
-	if plan.Newest != 0 && plan.Journaled >= a.gone {
+
+	// A segment is useful only if it continues a checkpoint without a gap. If the log has been truncated beyond the end
+	// of the journal, the plan asks for a new checkpoint, and the journal continues from that one.
+	hasCheckpoint := plan.Newest != 0
+	logHasNextEntry := plan.Journaled >= a.truncatedTo
+	if hasCheckpoint && logHasNextEntry {
 		a.readJournal(ctx, plan.Journaled)
 	}
 }
 
-// retire deletes files that no recovery needs any more.
+// retire deletes files that no recovery needs any more. A file stays in items until its deletion is confirmed, so a
+// later round deletes those that fail or exceed the limit of a round.
 func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
 	for _, item := range items[:min(len(items), maxRetires.Get(ctx))] {
 		path := item.Path()
-		a.Propose(ctx, &messages.Command{Kind: &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{
+		deletion := &messages.Command{Kind: &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{
 			Tenant: model.SystemTenant, Path: path,
-		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			if err := o.Result.Err("retire"); !o.Dropped && (err == nil || model.CodeOf(err) == model.CodeNotFound) {
+		}}}
+		a.Propose(ctx, deletion, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
+			err := outcome.Result.Err("retire")
+			gone := err == nil || model.CodeOf(err) == model.CodeNotFound // an earlier round may have deleted it
+			if gone && !outcome.Dropped {
 				delete(a.items, path)
 			}
 		})
 	}
 }
 
-// covered stores up to which index the archive goes, and sends it to the coordinator, which drops a volume only when a
-// recovery would not need it.
-func (a *Archive) covered(ctx *runtime.Context, index uint64, at time.Time) {
-	a.failure = ""
-	a.covers, a.coverAt = max(a.covers, index), at
+// markCovered records that the archive has all that a recovery needs up to a log index, and when it was last up to
+// date. It tells the coordinator, which drops a volume only when a recovered catalog would not refer to it.
+func (a *Archive) markCovered(ctx *runtime.Context, index uint64, upToDateAt time.Time) {
+	a.journalFailure = ""
+	a.coveredIndex = max(a.coveredIndex, index) // a checkpoint can end after the journal has passed it
+	a.upToDateAt = upToDateAt
 	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath),
-		&messages.JournalCovers{Index: a.covers, Generation: a.cfg.Generation})
+		&messages.JournalCovers{Index: a.coveredIndex, Generation: a.cfg.Generation})
 }
 
-// failureGrace is how long failures count as recent. Writes fail for some seconds while volumes are replaced, for
-// example after the cluster has grown.
-const failureGrace = 20 * time.Second
-
+// onDescribe reports the state of the archive, for the status and the metrics.
 func (a *Archive) onDescribe(ctx *runtime.Context, m *messages.DescribeArchive) {
-	r := &messages.DescribeArchiveReply{
-		Header: messages.ReplyHeader(m.Header), JournalIndex: a.covers, IntervalMs: a.cfg.Every.Milliseconds(),
-		Failure: cmp.Or(a.failure, a.checkFailure),
-		LagMs:   ctx.Now().Sub(a.coverAt).Milliseconds(), Applied: a.applied,
-	}
-	r.FailureIsRecent = r.Failure != "" && ctx.Now().Sub(a.failingSince) < failureGrace
 	plan := a.plan()
-	r.CheckpointIndex, r.CheckpointBytes = plan.Newest, plan.Bytes
-	if !a.newest.IsZero() {
-		r.CheckpointUnixMs = a.newest.UnixMilli()
+	reply := &messages.DescribeArchiveReply{
+		Header:          messages.ReplyHeader(m.Header),
+		JournalIndex:    a.coveredIndex,
+		Applied:         a.applied,
+		IntervalMs:      a.cfg.Every.Milliseconds(),
+		LagMs:           ctx.Now().Sub(a.upToDateAt).Milliseconds(),
+		Failure:         cmp.Or(a.journalFailure, a.checkpointFailure),
+		FailureIsRecent: a.failing() && ctx.Now().Sub(a.failingSince) < failureGrace,
+		CheckpointIndex: plan.Newest,
+		CheckpointBytes: plan.Bytes,
+		StoredBytes:     a.storedBytes(),
+		Copies:          uint32(a.writeCopies),
 	}
-	r.StoredBytes, r.Copies = a.storedBytes(), uint32(a.copies)
-	if plan.SingleCopy {
-		r.Copies = 1
+	if !a.checkpointAt.IsZero() {
+		reply.CheckpointUnixMs = a.checkpointAt.UnixMilli()
 	}
-	ctx.Reply(r)
+	if plan.SingleCopy { // a recovery needs an older file with one copy, however many the new ones get
+		reply.Copies = 1
+	}
+	ctx.Reply(reply)
 }
 
+// storedBytes returns the size of all files of the archive, without their further copies.
 func (a *Archive) storedBytes() (sum uint64) {
 	for _, item := range a.items {
 		sum += item.Bytes

@@ -8,7 +8,7 @@ import (
 
 // checkpointing is a catalog snapshot that is being written to volumes, in parts.
 type checkpointing struct {
-	task
+	operation
 	index  uint64 // 0: the snapshot is being taken
 	offset uint64 // read so far
 	total  uint64
@@ -29,13 +29,13 @@ func (c *checkpointing) pause() *checkpointing {
 		return nil
 	}
 	return &checkpointing{
-		task: task{what: c.what}, index: c.index, part: c.part, offset: uint64(c.part) * rules.PartBytes,
+		operation: operation{what: c.what}, index: c.index, part: c.part, offset: uint64(c.part) * rules.PartBytes,
 		paused: true, failures: c.failures + 1,
 	}
 }
 
 func (a *Archive) resumeCheckpoint(ctx *runtime.Context) {
-	if c := a.check; c.paused {
+	if c := a.checkpoint; c.paused {
 		c.paused = false
 		a.nextPiece(ctx, c)
 	}
@@ -49,20 +49,20 @@ const (
 
 // onTrim replaces an oversized archive. Deletes add little to the journal, so they cause no checkpoint by themselves.
 func (a *Archive) onTrim(ctx *runtime.Context, m *messages.TrimMetadata) {
-	if a.listed && a.check == nil && a.storedBytes() > oversizedCopies*m.CatalogBytes+oversizedBytes {
+	if a.listed && a.checkpoint == nil && a.storedBytes() > oversizedCopies*m.CatalogBytes+oversizedBytes {
 		a.beginCheckpoint(ctx)
 	}
 }
 
 // beginCheckpoint requests a snapshot. It is the same verified file that the log uses.
 func (a *Archive) beginCheckpoint(ctx *runtime.Context) {
-	a.check = &checkpointing{task: task{what: "write a checkpoint", since: ctx.Now()}}
+	a.checkpoint = &checkpointing{operation: operation{what: "write a checkpoint", since: ctx.Now()}}
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.WantSnapshot{Header: &messages.Header{}})
 }
 
 // onSnapshotAdvanced extends the waits for a snapshot, which may take any time as long as it makes progress.
 func (a *Archive) onSnapshotAdvanced(ctx *runtime.Context) {
-	if c := a.check; c != nil && c.index == 0 {
+	if c := a.checkpoint; c != nil && c.index == 0 {
 		c.since = ctx.Now()
 	}
 	a.extendBackups(ctx)
@@ -70,12 +70,12 @@ func (a *Archive) onSnapshotAdvanced(ctx *runtime.Context) {
 
 func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	a.backupTaken(ctx, m)
-	c := a.check
+	c := a.checkpoint
 	if c == nil || c.index != 0 {
 		return
 	}
 	if m.Error != nil {
-		a.fail(ctx, &c.task, m.Error.Message)
+		a.fail(ctx, &c.operation, m.Error.Message)
 		return
 	}
 	c.index = m.Index
@@ -84,16 +84,16 @@ func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 
 func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.FetchSnapshot{
-		Header: await(a, ctx, &c.task, a.onPiece), Index: c.index, Offset: c.offset,
+		Header: expectReply(a, ctx, &c.operation, a.onPiece), Index: c.index, Offset: c.offset,
 	})
 }
 
 // onPiece collects pieces of the snapshot, and writes each complete part.
 func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
-	c := a.check
+	c := a.checkpoint
 	if m.Error != nil || len(m.Data) == 0 || m.TotalBytes == 0 {
 		c.failures = maxPartFailures // the next one takes a new snapshot
-		a.fail(ctx, &c.task, "snapshot "+m.Error.GetMessage())
+		a.fail(ctx, &c.operation, "snapshot "+m.Error.GetMessage())
 		return
 	}
 	c.total, c.offset = m.TotalBytes, c.offset+uint64(len(m.Data))
@@ -108,7 +108,7 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 	}
 	body := c.body // the part size is a multiple of the piece size
 	c.body = nil
-	a.writeFile(ctx, &c.task, item, body, func(ctx *runtime.Context) { a.partWritten(ctx, c, item) })
+	a.writeFile(ctx, &c.operation, item, body, func(ctx *runtime.Context) { a.partWritten(ctx, c, item) })
 }
 
 func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules.Item) {
@@ -117,10 +117,10 @@ func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules
 		a.nextPiece(ctx, c)
 		return
 	}
-	a.check, a.checkFailure, a.newest = nil, "", ctx.Now()
-	a.covered(ctx, c.index, a.coverAt)
+	a.checkpoint, a.checkpointFailure, a.checkpointAt = nil, "", ctx.Now()
+	a.markCovered(ctx, c.index, a.upToDateAt)
 	ctx.Log().Info("a checkpoint of the catalog is complete", "index", c.index, "bytes", c.total)
-	if a.task == nil && a.listed {
-		a.next(ctx)
+	if a.journalOp == nil && a.listed {
+		a.startDueWork(ctx)
 	}
 }

@@ -59,7 +59,7 @@ func requestsOfCheckpoint(t *testing.T, failures int) (requests []int, warned bo
 	a := New(Config{Term: mastertest.Term, Generation: mastertest.Generation, Every: time.Second})
 	r.Start("a", "archive", func() runtime.Actor { return a })
 	r.World.RunUntil(func() bool { return slices.Contains(requests, 2) }, time.Minute)
-	assert.Equal(t, a.warned, a.checkFailure != "", "the status and the log agree")
+	assert.Equal(t, a.warned, a.checkpointFailure != "", "the status and the log agree")
 	return requests, a.warned
 }
 

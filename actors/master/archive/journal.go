@@ -16,7 +16,7 @@ const worthBytes = 1 << 20
 
 // readJournal asks for the entries after the journal's end.
 func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
-	a.task = &task{what: "read the log"}
+	a.journalOp = &operation{what: "read the log"}
 	from, at := journaled+1, ctx.Now()
 	a.readLog(ctx, from, func(ctx *runtime.Context, m *messages.ReadLogReply) { a.onLogRead(ctx, m, from, at) })
 }
@@ -24,21 +24,21 @@ func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 // readLog requests entries for one segment.
 func (a *Archive) readLog(ctx *runtime.Context, from uint64, then func(*runtime.Context, *messages.ReadLogReply)) {
 	ctx.Request(ctx.Runtime().Local(messages.LogPath),
-		&messages.ReadLog{Header: await(a, ctx, a.task, then), From: from, Bytes: segmentBytes.Get(ctx)})
+		&messages.ReadLog{Header: expectReply(a, ctx, a.journalOp, then), From: from, Bytes: segmentBytes.Get(ctx)})
 }
 
 // onLogRead writes the entries as a journal segment, if they are worth archiving. at is the time of the request.
 func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply, from uint64, at time.Time) {
 	switch err := m.Error.Err("read the log"); {
 	case model.CodeOf(err) == model.CodeNotFound:
-		a.gone, a.task = max(a.gone, from), nil // a new checkpoint makes up for it
-		a.next(ctx)
+		a.truncatedTo, a.journalOp = max(a.truncatedTo, from), nil // a new checkpoint makes up for it
+		a.startDueWork(ctx)
 		return
 	case err != nil:
-		a.fail(ctx, a.task, err.Error())
+		a.fail(ctx, a.journalOp, err.Error())
 		return
 	}
-	a.task, a.applied = nil, m.Applied
+	a.journalOp, a.applied = nil, m.Applied
 	entries := m.Entries
 	if len(entries) > 0 && entries[0].Index != from {
 		entries = nil
@@ -47,7 +47,7 @@ func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply, from
 	if a.worth(entries) {
 		a.extendJournal(ctx, entries, whole, at)
 	} else if whole {
-		a.covered(ctx, m.Applied, at)
+		a.markCovered(ctx, m.Applied, at)
 	}
 }
 
@@ -64,20 +64,20 @@ func (a *Archive) worth(entries []*messages.LogEntry) bool {
 }
 
 func (a *Archive) extendJournal(ctx *runtime.Context, entries []*messages.LogEntry, whole bool, at time.Time) {
-	a.task = &task{what: "write the journal"}
+	a.journalOp = &operation{what: "write the journal"}
 	to := entries[len(entries)-1].Index
 	a.writeSegment(ctx, entries, func(ctx *runtime.Context) {
 		if whole {
-			a.covered(ctx, to, at)
+			a.markCovered(ctx, to, at)
 			a.mergeJournal(ctx)
 			return
 		}
-		a.covered(ctx, to, a.coverAt)
-		a.next(ctx) // there is more
+		a.markCovered(ctx, to, a.upToDateAt)
+		a.startDueWork(ctx) // there is more
 	})
 }
 
-// writeSegment writes entries as the last step of the running task, and calls then if it succeeds.
+// writeSegment writes entries as the last step of the running operation, and calls then if it succeeds.
 func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntry, then func(*runtime.Context)) {
 	segment := &messages.JournalSegment{
 		ClusterId: a.clusterID, Generation: a.cfg.Generation,
@@ -85,12 +85,12 @@ func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntr
 	}
 	raw, err := messages.MarshalDeterministic(segment)
 	if err != nil {
-		a.fail(ctx, a.task, err.Error())
+		a.fail(ctx, a.journalOp, err.Error())
 		return
 	}
 	item := rules.Item{Kind: rules.Journal, Generation: segment.Generation, From: segment.From, To: segment.To}
-	a.writeFile(ctx, a.task, item, snapshot.PackArchive(raw), func(ctx *runtime.Context) {
-		a.task = nil
+	a.writeFile(ctx, a.journalOp, item, snapshot.PackArchive(raw), func(ctx *runtime.Context) {
+		a.journalOp = nil
 		then(ctx)
 	})
 }

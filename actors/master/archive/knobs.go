@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	// stepTimeout is the timeout of one step. After it, the task starts over.
+	// stepTimeout is the timeout of one step. After it, the operation starts over.
 	stepTimeout = runtime.NewKnob("archive.stepTimeout", 15*time.Second, time.Second)
 	// maxRetires bounds the files that are deleted in one round.
 	maxRetires = runtime.NewKnob("archive.maxRetires", 64, 1)

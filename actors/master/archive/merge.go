@@ -15,7 +15,7 @@ func (a *Archive) mergeJournal(ctx *runtime.Context) {
 	if run == nil || !a.listed {
 		return
 	}
-	a.task = &task{what: "merge the journal"}
+	a.journalOp = &operation{what: "merge the journal"}
 	a.readLog(ctx, run[0].From, func(ctx *runtime.Context, m *messages.ReadLogReply) { a.onRunRead(ctx, m, run) })
 }
 
@@ -31,7 +31,7 @@ func (a *Archive) onRunRead(ctx *runtime.Context, m *messages.ReadLogReply, run 
 		a.mergeAfter = run[len(run)-1].To
 	}
 	if len(run) == 1 || m.Entries[0].Index != from {
-		a.task = nil
+		a.journalOp = nil
 		return
 	}
 	a.writeSegment(ctx, m.Entries[:run[len(run)-1].To-from+1], func(ctx *runtime.Context) {

@@ -123,7 +123,7 @@ func TestMerge_KeepsTheSourcesOfAnUnreadableSegmentIfAListingFails(t *testing.T)
 	}
 	a, relisted := New(Config{Term: mastertest.Term, Generation: mastertest.Generation, Every: time.Second}), false
 	r.Spawn("a", "archive", func(ctx *runtime.Context, msg any) {
-		if a.Receive(ctx, msg); a.listed && a.task == nil && !relisted {
+		if a.Receive(ctx, msg); a.listed && a.journalOp == nil && !relisted {
 			relisted = true
 			a.list(ctx, "") // as after mergesPerListing merges
 		}

@@ -15,10 +15,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // writeFile writes a file of the archive, and calls then if it succeeds. It takes the normal write path: get a tier 1
 // volume, append to all members, commit to the log. The record includes its path, so a recovery finds it without the
 // log.
-func (a *Archive) writeFile(ctx *runtime.Context, t *task, item rules.Item, body []byte, then func(*runtime.Context)) {
-	t.writes, item.Bytes = true, uint64(len(body))
-	header := await(a, ctx, t, func(ctx *runtime.Context, m *messages.BeginReply) {
-		a.appendFile(ctx, t, m.Grants[0], item, body, then)
+func (a *Archive) writeFile(
+	ctx *runtime.Context, op *operation, item rules.Item, body []byte, then func(*runtime.Context),
+) {
+	op.writing = true
+	item.Bytes = uint64(len(body))
+	header := expectReply(a, ctx, op, func(ctx *runtime.Context, m *messages.BeginReply) {
+		a.appendFile(ctx, op, m.Grants[0], item, body, then)
 	})
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
 		Header: header,
@@ -32,23 +35,24 @@ func (a *Archive) writeFile(ctx *runtime.Context, t *task, item rules.Item, body
 // appendFile commits the record only if every member has fsynced it, because the archive is needed exactly when disks
 // are lost.
 func (a *Archive) appendFile(
-	ctx *runtime.Context, t *task, g *messages.BeginGrant, item rules.Item, body []byte, then func(*runtime.Context),
+	ctx *runtime.Context, op *operation, g *messages.BeginGrant, item rules.Item, body []byte,
+	then func(*runtime.Context),
 ) {
 	if g.Error != nil {
-		a.fail(ctx, t, g.Error.Message)
+		a.fail(ctx, op, g.Error.Message)
 		return
 	}
-	header := await(a, ctx, t, func(ctx *runtime.Context, m *messages.AppendRecordsReply) {
+	header := expectReply(a, ctx, op, func(ctx *runtime.Context, m *messages.AppendRecordsReply) {
 		for _, done := range m.Items {
 			lacks := func(disk string) bool { return !slices.Contains(done.DurableOn, disk) }
 			switch {
 			case done.Error != nil:
-				a.fail(ctx, t, done.Error.Message)
+				a.fail(ctx, op, done.Error.Message)
 			case !done.Durable || slices.ContainsFunc(g.Members, lacks):
-				a.fail(ctx, t, "not every replica of the volume has it on disk")
+				a.fail(ctx, op, "not every replica of the volume has it on disk")
 			default:
 				a.noteCopies(len(g.Members))
-				a.commitFile(ctx, t, done.Extent, item, crc32.Checksum(body, castagnoli), then)
+				a.commitFile(ctx, op, done.Extent, item, crc32.Checksum(body, castagnoli), then)
 			}
 		}
 	})
@@ -65,16 +69,17 @@ func (a *Archive) appendFile(
 // noteCopies records the copies of a write. When they rise above one, the next round looks for the files that were
 // written before, to replace them.
 func (a *Archive) noteCopies(copies int) {
-	if a.copies == 1 && copies > 1 {
-		a.outdated = true
+	if a.writeCopies == 1 && copies > 1 {
+		a.listingOutdated = true
 	}
-	a.copies = copies
+	a.writeCopies = copies
 }
 
 func (a *Archive) commitFile(
-	ctx *runtime.Context, t *task, extent *messages.Extent, item rules.Item, crc uint32, then func(*runtime.Context),
+	ctx *runtime.Context, op *operation, extent *messages.Extent, item rules.Item, crc uint32,
+	then func(*runtime.Context),
 ) {
-	t.since = ctx.Now()
+	op.since = ctx.Now()
 	a.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 		File: &messages.FileAttributes{
 			Tenant: model.SystemTenant, Path: item.Path(), Tier: uint32(model.TierCritical),
@@ -83,9 +88,9 @@ func (a *Archive) commitFile(
 		Extents: []*messages.Extent{extent},
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		switch {
-		case !slices.Contains(a.tasks(), t): // given up meanwhile
+		case !slices.Contains(a.operations(), op): // given up meanwhile
 		case o.Dropped || o.Result.Err("commit") != nil:
-			a.fail(ctx, t, "the log did not accept it: "+o.Result.GetMessage())
+			a.fail(ctx, op, "the log did not accept it: "+o.Result.GetMessage())
 		default:
 			a.items[item.Path()] = item
 			then(ctx)
