@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"crypto/rand"
 	"os"
 	"path/filepath"
@@ -63,13 +62,21 @@ With --catalog, a --secure cluster gets a new CA, as after 'tiercel backup resto
 
 No data is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
 
+// recoverFlags are the flags of `tiercel recover`. They select one of three modes: --export writes the archived
+// checkpoints and journal to a file, --worker converts directories to workers, and without these two the command
+// rebuilds the catalog.
+type recoverFlags struct {
+	opt     recovery.Options // has the flags that need no conversion; opt.Apply is --yes
+	dirs    []string         // --data-dir
+	imports []string         // files that --export has written on other machines
+	catalog string           // a backup of the catalog to start from, or ""
+	export  string           // the file to export to, or ""
+	worker  bool
+}
+
+// recoverCommand returns the command `tiercel recover`.
 func recoverCommand() *cli.Command {
-	var (
-		opt             = recovery.Options{Random: rand.Reader, OpenDisk: recovery.OpenLive}
-		dirs, imports   []string
-		catalog, export string
-		worker          bool
-	)
+	f := &recoverFlags{opt: recovery.Options{Random: rand.Reader, OpenDisk: recovery.OpenLive}}
 	cmd := cli.Local(&cli.Command{
 		Use:   "recover --data-dir DIR [--data-dir DIR…] [--yes]",
 		Short: "Rebuild the catalog when all voters lost their logs, or let one node rejoin",
@@ -82,64 +89,92 @@ func recoverCommand() *cli.Command {
   tiercel recover --data-dir /srv/a --import d.pieces --import e.pieces --yes
   tiercel recover --worker --data-dir /srv/d --yes
   tiercel recover --worker --config /etc/tiercel.yaml --yes`,
-	}, func(c *cli.Call) error {
-		if err := recoverModes(worker, export, opt.Apply, imports, catalog); err != nil {
-			return err
-		}
-		if opt.NewID && !worker {
-			return cli.Usagef("--new-id needs --worker")
-		}
-		if err := addDirs(&opt, dirs); err != nil {
-			return err
-		}
-		if export != "" {
-			return exportPieces(c, opt, export)
-		}
-		for _, name := range imports {
-			file, err := fileOf(name)
-			if err != nil {
-				return err
-			}
-			opt.Carried = append(opt.Carried, file)
-		}
-		if worker {
-			return runRecovery(c, "recover --worker", recovery.AsWorker, opt, "")
-		}
-		return runRecovery(c, "recover", recovery.Recover, opt, catalog)
-	})
+	}, f.run)
 	flags := cmd.Flags()
-	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
+	flags.StringArrayVar(&f.dirs, "data-dir", []string{"./tiercel-data"},
 		"`DIR` of a stopped node; may be given several times, the first becomes the voter")
 	addConfigFlag(cmd)
-	flags.StringArrayVar(&opt.Disks, "disk", nil,
+	flags.StringArrayVar(&f.opt.Disks, "disk", nil,
 		"`PATH` of a disk that has moved, or whose data directory is lost; may be given several times")
-	flags.StringVar(&catalog, "catalog", "",
+	flags.StringVar(&f.catalog, "catalog", "",
 		"build on this `FILE` of 'tiercel backup save-catalog' instead of a checkpoint")
-	flags.StringVar(&export, "export", "", "only write the pieces of checkpoint and journal found here to this `FILE`")
-	flags.StringArrayVar(&imports, "import", nil,
+	flags.StringVar(&f.export, "export", "",
+		"only write the pieces of checkpoint and journal found here to this `FILE`")
+	flags.StringArrayVar(&f.imports, "import", nil,
 		"read pieces from this `FILE` of another machine; may be given several times")
-	flags.BoolVar(&worker, "worker", false,
+	flags.BoolVar(&f.worker, "worker", false,
 		"only convert the directories to workers: the cluster runs without their logs, or was recovered elsewhere")
-	flags.BoolVar(&opt.NewID, "new-id", false, "with --worker: join as a new node, because this one was removed")
-	flags.BoolVar(&opt.DiscardLog, "discard-log", false,
+	flags.BoolVar(&f.opt.NewID, "new-id", false, "with --worker: join as a new node, because this one was removed")
+	flags.BoolVar(&f.opt.DiscardLog, "discard-log", false,
 		"quarantine a log even if it is intact, is for a newer program, or this user may not read it")
-	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
+	flags.BoolVar(&f.opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
 	return cmd
 }
 
-// addDirs opens the data directories of a recovery. Each must be named once, and exist unless disks replace it.
-func addDirs(opt *recovery.Options, dirs []string) (err error) {
-	for i, disk := range opt.Disks { // nodes record absolute paths, and a disk must not be opened under two
-		if opt.Disks[i], err = filepath.Abs(disk); err != nil {
+// run carries out the mode that the flags select.
+func (f *recoverFlags) run(c *cli.Call) error {
+	// The flags are checked first, because addDirs may create a directory.
+	if err := f.checkMode(); err != nil {
+		return err
+	}
+	if err := addDirs(&f.opt, f.dirs); err != nil {
+		return err
+	}
+
+	if f.export != "" {
+		return exportPieces(c, f.opt, f.export)
+	}
+	if f.worker {
+		return runRecovery(c, "recover --worker", recovery.AsWorker, f.opt, "")
+	}
+	for _, name := range f.imports {
+		file, err := fileOf(name)
+		if err != nil {
 			return err
 		}
+		f.opt.Carried = append(f.opt.Carried, file)
 	}
+	return runRecovery(c, "recover", recovery.Recover, f.opt, f.catalog)
+}
+
+// checkMode returns a usage error for a flag that the selected mode would ignore.
+func (f *recoverFlags) checkMode() error {
+	hasCatalogSource := f.catalog != "" || len(f.imports) > 0
+	switch {
+	case f.export != "" && (f.worker || f.opt.Apply || hasCatalogSource):
+		return cli.Usagef(
+			"--export only writes what is here to a file; it cannot be used with --yes, --worker, " +
+				"--import or --catalog")
+	case f.worker && hasCatalogSource:
+		return cli.Usagef(
+			"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered")
+	case f.opt.NewID && !f.worker:
+		return cli.Usagef("--new-id needs --worker")
+	}
+	return nil
+}
+
+// addDirs adds the named data directories to opt, and makes the paths of its disks absolute. Each directory must be
+// named once, and must be that of a node, with one exception.
+func addDirs(opt *recovery.Options, dirs []string) error {
+	// Nodes record the absolute paths of their disks. Under a relative path, the same disk would be opened twice.
+	for i, disk := range opt.Disks {
+		absolute, err := filepath.Abs(disk)
+		if err != nil {
+			return err
+		}
+		opt.Disks[i] = absolute
+	}
+
+	// The exception: if all data directories are lost, the operator names the disks and one empty directory, which
+	// replaces that of the first disk's node.
+	mayReplaceLostDir := len(dirs) == 1 && len(opt.Disks) > 0
 	for i, dir := range dirs {
-		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
+		if slices.ContainsFunc(dirs[:i], func(earlier string) bool { return sameDir(dir, earlier) }) {
 			return cli.Usagef("--data-dir %s is given twice; name each directory once", dir)
 		}
 		fs, err := existingDir("recover", dir)
-		if err != nil && len(dirs) == 1 && len(opt.Disks) > 0 {
+		if err != nil && mayReplaceLostDir {
 			fs, err = replacementDir(dir, opt.Apply)
 		}
 		if err != nil {
@@ -150,7 +185,8 @@ func addDirs(opt *recovery.Options, dirs []string) (err error) {
 	return nil
 }
 
-// replacementDir opens the directory that replaces a lost one. It creates it only if the recovery is applied.
+// replacementDir opens the directory that replaces a lost one. NewDirFS creates a missing directory, which a preview
+// must not do, so a preview gets an empty one in memory instead.
 func replacementDir(dir string, apply bool) (vfs.FS, error) {
 	if _, err := os.Stat(dir); os.IsNotExist(err) && !apply {
 		return vfs.NewMemFS(1), nil
@@ -158,58 +194,65 @@ func replacementDir(dir string, apply bool) (vfs.FS, error) {
 	return vfs.NewDirFS(dir)
 }
 
+// sameDir reports whether two paths lead to the same existing directory, for example through a symbolic link.
 func sameDir(a, b string) bool {
 	infoA, errA := os.Stat(a)
 	infoB, errB := os.Stat(b)
 	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
-// recoverModes refuses flags that do not apply to the chosen mode: recover, --worker or --export.
-func recoverModes(worker bool, export string, yes bool, imports []string, catalog string) error {
-	switch {
-	case export != "" && (worker || yes || len(imports) > 0 || catalog != ""):
-		return cli.Usagef(
-			"--export only writes what is here to a file; it cannot be used with --yes, --worker, " +
-				"--import or --catalog")
-	case worker && (catalog != "" || len(imports) > 0):
-		return cli.Usagef(
-			"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered")
-	}
-	return nil
-}
-
-// runRecovery calls run, with the named backup if there is one. It writes the audit logs and prints the report.
+// runRecovery calls run, which is Recover, AsWorker or Restore of package recovery, and prints its report. command is
+// the name for errors and for the audit logs. backup is the path of a backup of the catalog, or "".
 func runRecovery(
 	c *cli.Call, command string, run func(recovery.Options) (*recovery.Report, error),
 	opt recovery.Options, backup string,
-) (err error) {
+) error {
 	if backup != "" {
-		if opt.Backup, err = backupFile(command, backup); err != nil {
+		file, err := backupFile(command, backup)
+		if err != nil {
 			return err
 		}
+		opt.Backup = file
 	}
-	opt.Now, opt.Stop, opt.Step = time.Now(), c.Context().Done(), c.SlowSteps()
-	report, err := run(opt)
-	opt.Step("")
+	opt.Now = time.Now()
+	opt.Stop = c.Context().Done()
+	opt.Step = c.SlowSteps() // names a step on standard error if it takes long
+
+	report, runErr := run(opt)
+	opt.Step("") // ends the last step, so that its name is not printed into the report
 	if report == nil {
+		return runErr // it has failed before it replaced any log
+	}
+
+	// A report can come with an error, if the recovery has failed after it changed some directories. Their audit logs
+	// and the operator must learn of those changes, too.
+	actedOn(c, report, command, runErr)
+	succeeded := runErr == nil
+	if err := reportRecovery(c, report, succeeded); err != nil {
 		return err
 	}
-	actedOn(c, report, command, err)
-	return cmp.Or(reportRecovery(c, report, err == nil), err)
+	return runErr
 }
 
-// exportPieces writes the pieces of checkpoint and journal to a file.
+// exportPieces writes the parts of checkpoints and the segments of the journal that the directories have to the file
+// target. After any error, target is as it was.
 func exportPieces(c *cli.Call, opt recovery.Options, target string) error {
+	opt.Stop = c.Context().Done()
+	opt.Step = c.SlowSteps()
 	var count int
-	opt.Stop, opt.Step = c.Context().Done(), c.SlowSteps()
 	err := atomicfile.Write(target, func(f *os.File) (err error) {
 		count, err = recovery.Export(opt, f)
-		if opt.Step(""); err == nil && count == 0 {
-			err = model.Errorf(model.CodeNotFound, "recover",
+		opt.Step("")
+		if err != nil {
+			return err
+		}
+		// This error is returned from within Write, so that no empty export is left for the operator to transfer.
+		if count == 0 {
+			return model.Errorf(model.CodeNotFound, "recover",
 				"there is no piece of a checkpoint or journal in these directories, so nothing was written; "+
 					"export from the directories of other nodes")
 		}
-		return err
+		return nil
 	})
 	return c.Result(count, err, "%s: %s of checkpoint and journal\n", target, cli.Count(count, "piece"))
 }

@@ -13,13 +13,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-func restoreCommand() *cli.Command {
-	var dir string
-	opt := recovery.Options{Random: rand.Reader}
-	cmd := cli.Local(&cli.Command{
-		Use:   "restore-catalog FILE --data-dir DIR",
-		Short: "Create a new node from a backup of the catalog",
-		Long: `Creates a node in DIR, which must be empty or absent. It belongs to the cluster in the
+const restoreCatalogHelp = `Creates a node in DIR, which must be empty or absent. It belongs to the cluster in the
 backup FILE, one generation higher. Then:
 1. start that node, without --join. To keep the S3 keys, give it the cluster's
    keyring or, if there was none, first copy an old node's sealing.keys into DIR;
@@ -46,24 +40,24 @@ until --join brings an old node and the new one together. But every member of
 the old log that sees the higher generation stops permanently, as after a takeover. So a single
 old worker that joins stops the whole old cluster. To only inspect a backup, start the node
 where no old node can reach it, without --join, and discard its directory
-afterwards.`,
+afterwards.`
+
+// restoreWarning follows the report of a successful restore. It is aligned with the rows of that report.
+const restoreWarning = `warning     the old cluster, if it still serves, is left alone. Join its nodes to this one only when it is
+            given up: the first node that joins stops all its voters.`
+
+// restoreCommand returns the command `tiercel backup restore-catalog`. Unlike recover, it has no preview and needs no
+// confirmation: it writes only to an empty directory, and contacts no other node.
+func restoreCommand() *cli.Command {
+	var dir string
+	opt := recovery.Options{Random: rand.Reader}
+	cmd := cli.Local(&cli.Command{
+		Use:   "restore-catalog FILE --data-dir DIR",
+		Short: "Create a new node from a backup of the catalog",
+		Long:  restoreCatalogHelp,
 		Example: `  tiercel backup restore-catalog catalog.backup --data-dir /srv/tiercel
   tiercel backup restore-catalog catalog.backup --data-dir /srv/tiercel && tiercel server --data-dir /srv/tiercel`,
-	}, func(c *cli.Call) error {
-		_, missing := os.Stat(dir)
-		fs, err := vfs.NewDirFS(dir)
-		if err != nil {
-			return err
-		}
-		opt.Dirs = []recovery.Dir{{Name: dir, FS: fs}}
-		err = runRecovery(c, "restore", recovery.Restore, opt, c.Args[0])
-		if err == nil && !c.JSON {
-			_, err = fmt.Fprintln(c, restoreWarning)
-		} else if err != nil && os.IsNotExist(missing) {
-			_ = os.Remove(dir) // it was made here; if something is in it, it stays
-		}
-		return err
-	})
+	}, func(c *cli.Call) error { return restoreCatalog(c, opt, c.Args[0], dir) })
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the new node, empty or absent")
 	addConfigFlag(cmd)
@@ -72,20 +66,46 @@ afterwards.`,
 	return cmd
 }
 
-const restoreWarning = `warning     the old cluster, if it still serves, is left alone. Join its nodes to this one only when it is
-            given up: the first node that joins stops all its voters.`
+// restoreCatalog creates a node in dir from the file backup. recovery.Restore refuses the directory of an existing
+// node.
+func restoreCatalog(c *cli.Call, opt recovery.Options, backup, dir string) error {
+	// NewDirFS creates a missing directory, so the check for that must come before it.
+	_, statErr := os.Stat(dir)
+	createdHere := os.IsNotExist(statErr)
+	fs, err := vfs.NewDirFS(dir)
+	if err != nil {
+		return err
+	}
+	opt.Dirs = []recovery.Dir{{Name: dir, FS: fs}}
 
-// backupFile returns the named file if its first bytes are those of a backup.
+	if err := runRecovery(c, "restore", recovery.Restore, opt, backup); err != nil {
+		// A bad backup should leave no new directory behind. Remove deletes only an empty one, so it fails harmlessly
+		// if the restore has written anything.
+		if createdHere {
+			_ = os.Remove(dir)
+		}
+		return err
+	}
+	if c.JSON {
+		return nil // the output must stay one JSON document
+	}
+	_, err = fmt.Fprintln(c, restoreWarning)
+	return err
+}
+
+// backupFile checks that a path names a backup of the catalog, and returns it as fileOf does. op is the operation for
+// errors. It reads only the first bytes, to catch a wrong file early; the recovery verifies the rest.
 func backupFile(op, name string) (recovery.Dir, error) {
 	info, err := os.Stat(name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return recovery.Dir{}, model.Errorf(model.CodeNotFound, op,
 			"%s cannot be read: %w; name a file that 'tiercel backup save-catalog' has written", name, err)
-	case !info.Mode().IsRegular():
+	}
+	if !info.Mode().IsRegular() {
 		return recovery.Dir{}, model.Errorf(model.CodeInvalidArgument, op,
 			"%s is not a file; name one that 'tiercel backup save-catalog' has written", name)
 	}
+
 	file, err := fileOf(name)
 	if err != nil {
 		return file, err
@@ -97,7 +117,8 @@ func backupFile(op, name string) (recovery.Dir, error) {
 	return file, nil
 }
 
-// fileOf names a file within its directory.
+// fileOf converts a path to the form in which package recovery takes a file: a file system that is rooted at the file's
+// directory, and the name within it.
 func fileOf(name string) (recovery.Dir, error) {
 	fs, err := vfs.NewDirFS(filepath.Dir(name))
 	return recovery.Dir{Name: filepath.Base(name), FS: fs}, err
