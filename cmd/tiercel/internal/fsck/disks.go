@@ -20,13 +20,13 @@ type diskCheck struct {
 // openDisks opens each disk behind an overlay, and reports those that are missing.
 func (c *check) openDisks() (*recovery.Disks, error) {
 	disks, err := recovery.OpenDisks(c.dir, func(path string) (vfs.FS, error) {
-		below, err := c.o.OpenDisk(path)
+		below, err := c.opt.OpenDisk(path)
 		return newOverlay(below), err
-	}, c.o.Disks...)
+	}, c.opt.Disks...)
 	if err != nil {
 		return nil, err
 	}
-	for _, path := range c.o.Disks {
+	for _, path := range c.opt.Disks {
 		if err := disks.Errors[path]; err != nil {
 			c.report.add(Problem{Kind: KindDisk, Message: path + ": " + message(err)})
 		}

@@ -35,17 +35,17 @@ func (f oneFile) own() bool { return f.tenant == model.SystemTenant }
 
 // checkFiles checks every file of every tenant. One goroutine walks the catalog, and several read content.
 func (c *check) checkFiles() {
-	queue, view := make(chan oneFile, 16*c.o.Jobs), c.catalog.View()
+	queue, view := make(chan oneFile, 16*c.opt.Jobs), c.catalog.View()
 	defer view.Close()
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	defer close(queue)
-	for range c.o.Jobs {
+	for range c.opt.Jobs {
 		workers.Go(func() {
 			r := reader{c: c, view: view}
 			for f := range queue {
 				r.file(f)
-				c.o.Watch.Done()
+				c.opt.Watch.Done()
 			}
 		})
 	}
@@ -70,7 +70,7 @@ func (c *check) checkFiles() {
 			c.report.Files++
 			c.report.FileBytes += int64(f.row.SizeBytes)
 		}
-		c.o.Watch.Found(1, int64(f.row.SizeBytes))
+		c.opt.Watch.Found(1, int64(f.row.SizeBytes))
 		queue <- f
 	})
 }
@@ -97,7 +97,7 @@ func (r *reader) file(f oneFile) {
 	}
 	switch {
 	case err == nil:
-		err = sum.compare(f.row, r.c.o.Quick)
+		err = sum.compare(f.row, r.c.opt.Quick)
 	case errors.Is(err, errElsewhere):
 		if f.own() {
 			atomic.AddInt64(&r.c.report.OwnElsewhere, 1)
@@ -173,7 +173,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 		return c.ctx.Err()
 	}
 	id := model.VolumeID(e.Volume)
-	row := c.rows[e.Volume]
+	row := c.volumeRows[e.Volume]
 	d := c.holderOf(row)
 	switch state := storage.ExtentState(row, e); {
 	case state == storage.ExtentLost:
@@ -193,7 +193,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 			e.Offset+e.RecordBytes, id, end)
 	}
 	sum.bytes += e.ContentBytes()
-	if c.o.Quick {
+	if c.opt.Quick {
 		return nil
 	}
 	crc, err := r.record(d, row, e)
@@ -203,7 +203,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	sum.crc = model.JoinChecksums(sum.crc, crc, e.ContentBytes())
 	atomic.AddInt64(&c.report.CheckedBytes, int64(e.ContentBytes()))
 	atomic.AddInt64(d.covered[id], int64(e.RecordBytes))
-	c.o.Watch.Moved(int64(e.ContentBytes()))
+	c.opt.Watch.Moved(int64(e.ContentBytes()))
 	return nil
 }
 

@@ -3,6 +3,7 @@ package fsck
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -17,245 +18,302 @@ import (
 	"tiercel/store/wal"
 )
 
-// replayBytes bounds how much of the log is held at a time.
+// This file rebuilds the catalog from the snapshots and the log, and reports their damage.
+//
+// The catalog gets only the entries that are known to be committed. But the stored commit index lags, so the node may
+// already have acted on later entries, and have deleted copies of volumes that this catalog still lists. Those entries
+// are therefore handled in two steps: notePendingRemovals excuses the copies that they remove, and confirmRemovals
+// checks at the end that the catalog really accepts each removal.
+
+// replayBytes limits how much of the log is read at a time.
 const replayBytes = 4 << 20
 
-// loadCatalog takes the newest intact snapshot and replays the log on it, as a start does. It needs both: a snapshot
-// alone may refer to data that has since been replaced or compacted.
+// loadCatalog loads the newest intact snapshot and replays the log on it, as a start does. A snapshot alone would not
+// do, because it may refer to data that has since been replaced or compacted.
+//
+// It leaves c.catalog nil if the node holds no log, if the log is lost, or if no snapshot is intact. It reports damage
+// as problems, and returns an error only if the directory cannot be examined.
 func (c *check) loadCatalog() error {
-	if lost, err := datadir.LostLog(c.fs, c.node); err != nil || lost != "" {
-		c.lost(lost)
+	whatIsLost, err := datadir.LostLog(c.fs, c.node)
+	if whatIsLost != "" {
+		c.reportLostLog(whatIsLost)
+	}
+	if err != nil || whatIsLost != "" {
 		return err
 	}
-	indexes, err := snapshot.List(c.fs)
+
+	snapshots, err := snapshot.List(c.fs)
 	if err != nil {
 		return err
 	}
-	if c.report.HoldsLog, err = c.holdsLog(indexes); err != nil || !c.report.HoldsLog {
+	c.report.HoldsLog, err = c.holdsLog(snapshots)
+	if err != nil || !c.report.HoldsLog {
 		return err
 	}
-	var meta snapshot.Meta
-	for i := len(indexes) - 1; i >= 0; i-- {
-		index := indexes[i]
-		if c.catalog != nil {
-			// The older one is what a start falls back on: it must be intact too.
-			if _, err := snapshot.Verify(c.fs, index); err != nil {
-				c.damaged(KindSnapshot, err)
-			}
-			continue
-		}
-		if meta, err = c.loadSnapshot(index); err != nil {
-			c.damaged(KindSnapshot, err)
-		}
-	}
-	switch {
-	case len(indexes) == 0:
-		// A start died before it had made anything: there is nothing to lose.
+	if len(snapshots) == 0 {
+		// The node's first start has ended before it wrote its first snapshot, so nothing is lost. In any other case,
+		// holdsLog has reported a problem.
 		c.index = kv.NewIndex()
 		c.catalog = catalog.New(c.index)
 		return nil
-	case c.catalog == nil:
+	}
+
+	meta := c.checkSnapshots(snapshots)
+	if c.catalog == nil {
 		return nil
 	}
-	c.report.Snapshot, c.report.Applied = meta.Index, meta.Index
-	c.o.Step("replaying the log")
+	c.report.Snapshot = meta.Index
+	c.report.Applied = meta.Index
+	c.opt.Step("replaying the log")
 	c.replay(meta)
 	return nil
 }
 
-// lost reports a missing log or snapshot, unless what is empty.
-func (c *check) lost(what string) {
-	if what == "" {
-		return
-	}
+// reportLostLog reports that the log or its snapshots are gone. whatIsLost is the sentence of datadir.LostLog, which
+// begins with the directory concerned.
+func (c *check) reportLostLog(whatIsLost string) {
 	kind := KindLog
-	if strings.HasPrefix(what, "snapshots/") {
+	if strings.HasPrefix(whatIsLost, "snapshots/") {
 		kind = KindSnapshot
 	}
-	c.report.HoldsLog = true
-	c.report.add(Problem{Kind: kind, Message: what + ". " + datadir.LostLogHelp(c.fs, c.node)})
+	c.report.HoldsLog = true // it should hold one, so a check without a catalog is incomplete
+	c.report.add(Problem{Kind: kind, Message: whatIsLost + ". " + datadir.LostLogHelp(c.fs, c.node)})
 }
 
-// holdsLog reports whether the node has a copy of the log. A worker that joined and never received a log or snapshot
-// has only volumes.
+// awaitsFirstLog reports whether node.yaml is that of a node which has joined an existing cluster, and has not become a
+// member of its log. Such a node normally has only volumes.
+func (c *check) awaitsFirstLog() bool { return c.node.Joined && !c.node.HeldLog }
+
+// holdsLog reports whether the node has, or should have, a copy of the log. snapshots are the indexes of its snapshots.
 func (c *check) holdsLog(snapshots []uint64) (bool, error) {
-	if c.node.HeldLog || !c.node.Joined || len(snapshots) > 0 {
+	if !c.awaitsFirstLog() || len(snapshots) > 0 {
 		return true, nil
 	}
-	w, rec, err := wal.Open(c.fs, wal.Options{ReadOnly: true, Verify: true})
+	// This looks like a plain worker. Then log/ must be empty, because a log starts from a snapshot.
+	log, found, err := wal.Open(c.fs, wal.Options{ReadOnly: true, Verify: true})
 	if err != nil {
-		c.damaged(KindLog, err)
+		c.reportDamage(KindLog, err)
 		return true, nil
 	}
-	if rec.Last > 0 {
+	hasEntries := found.Last > 0
+	if hasEntries {
 		c.report.add(Problem{
 			Kind: KindSnapshot, Message: "there is none in snapshots/, though log/ is not empty. " + wal.DamagedHelp,
 		})
 	}
-	return rec.Last > 0, w.Close()
+	return hasEntries, log.Close()
 }
 
-func (c *check) damaged(kind Kind, err error) {
-	c.report.add(Problem{Kind: kind, Message: message(err)})
-}
-
-// message is err for a person: without operation and code.
-func message(err error) string {
-	var e *model.Error
-	if errors.As(err, &e) {
-		return e.Message
+// checkSnapshots reports each damaged snapshot, and loads the newest intact one into c.catalog. It returns the
+// description of that one, which is meaningless if c.catalog stays nil. indexes are in ascending order.
+func (c *check) checkSnapshots(indexes []uint64) (loaded snapshot.Meta) {
+	for _, index := range slices.Backward(indexes) {
+		var err error
+		if c.catalog == nil {
+			loaded, err = c.loadSnapshot(index)
+		} else {
+			// A start falls back on an older snapshot if the newer one gets damaged, so it must be intact, too.
+			_, err = snapshot.Verify(c.fs, index)
+		}
+		if err != nil {
+			c.reportDamage(KindSnapshot, err)
+		}
 	}
-	return err.Error()
+	return loaded
 }
 
-func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
-	ix := c.scratch.NewIndex()
-	meta, err := snapshot.Load(c.fs, index, func(pairs []kv.Pair) error {
-		ix.Load(pairs)
+// loadSnapshot sets c.index and c.catalog from a snapshot, if its checksums and its state hash are right.
+func (c *check) loadSnapshot(logIndex uint64) (snapshot.Meta, error) {
+	index := c.scratch.NewIndex()
+	meta, err := snapshot.Load(c.fs, logIndex, func(pairs []kv.Pair) error {
+		index.Load(pairs)
 		return nil
 	})
 	if err != nil {
 		return meta, err
 	}
-	cat := catalog.New(ix)
+	cat := catalog.New(index)
 	if err := cat.Resume(meta.Index, meta.StateHash); err != nil {
 		return meta, err
 	}
-	c.index, c.catalog = ix, cat
+	c.index = index
+	c.catalog = cat
 	return meta, nil
 }
 
-// replay applies the log entries after the snapshot. An error is reported as a log problem, and the check continues
-// with the state reached.
-func (c *check) replay(meta snapshot.Meta) {
-	w, rec, err := wal.Open(c.fs, wal.Options{Verify: true})
+// replay checks that the log continues the loaded snapshot, and applies its committed entries. It reports any error as
+// a problem of the log, and the check continues with the state reached.
+func (c *check) replay(loaded snapshot.Meta) {
+	// The log is opened as at a start, which cuts off an unfinished append. That repair stays in the overlay.
+	log, found, err := wal.Open(c.fs, wal.Options{Verify: true})
 	if err != nil {
-		c.damaged(KindLog, err)
+		c.reportDamage(KindLog, err)
 		return
 	}
-	defer w.Close() // nothing was appended, and the overlay is thrown away
-	r := c.report
-	r.LogFirst, r.LogLast, r.LogCommitted, r.LogTornBytes = rec.First, rec.Last, rec.State.Commit, rec.Torn
-	if rec.Last == 0 && (meta.Index <= snapshot.FirstIndex || c.node.Joined && !c.node.HeldLog) {
-		return // a start died before it had begun its log, or installed its first snapshot
+	defer log.Close() // nothing was appended, and the overlay is thrown away
+	c.report.LogFirst = found.First
+	c.report.LogLast = found.Last
+	c.report.LogCommitted = found.State.Commit
+	c.report.LogTornBytes = found.Torn
+
+	// A snapshot is written before the log that continues it. So an empty log is normal if the node stopped right after
+	// its first snapshot: the empty one of a new cluster, or the one that it received as a new member of the log.
+	hasOnlyFirstSnapshot := loaded.Index <= snapshot.FirstIndex || c.awaitsFirstLog()
+	if found.Last == 0 && hasOnlyFirstSnapshot {
+		return
 	}
-	if datadir.ReadLogMark(c.fs, c.node) > rec.Last { // an error unless the snapshot or other members have the rest
+
+	// The log mark is the newest entry that the node has made durable as the only voter. A log that ends before it has
+	// lost acknowledged changes, unless the snapshot or other members have them; ReadLog decides that. This check
+	// precedes the next one, because its advice is more specific.
+	if datadir.ReadLogMark(c.fs, c.node) > found.Last {
 		if _, err := recovery.ReadLog(op, c.fs, c.node, true); err != nil {
-			c.damaged(KindLog, err)
+			c.reportDamage(KindLog, err)
 			return
 		}
 	}
-	if rec.First > meta.Index+1 || rec.Last < meta.Index {
-		r.add(Problem{Kind: KindLog, Message: fmt.Sprintf(
+	if found.First > loaded.Index+1 || found.Last < loaded.Index {
+		c.report.add(Problem{Kind: KindLog, Message: fmt.Sprintf(
 			"it holds entries %d to %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
-			rec.First, rec.Last, meta.Index)})
+			found.First, found.Last, loaded.Index)})
 		return
 	}
-	if err := c.applyEntries(w, meta, rec); err != nil {
-		c.damaged(KindLog, err)
+
+	if err := c.applyCommitted(log, loaded, found); err != nil {
+		c.reportDamage(KindLog, err)
 	}
-	r.Applied = c.catalog.Applied()
+	c.report.Applied = c.catalog.Applied()
 }
 
-func (c *check) applyEntries(w *wal.Log, meta snapshot.Meta, rec *wal.Recovery) error {
-	end, err := c.lastToApply(meta, rec)
+// applyCommitted applies the entries after the snapshot that are known to be committed, and notes the removals in the
+// remaining ones.
+func (c *check) applyCommitted(log *wal.Log, loaded snapshot.Meta, found *wal.Recovery) error {
+	committed, err := c.lastCommitted(loaded, found)
 	if err != nil {
 		return err
 	}
-	for at := meta.Index + 1; at <= end; {
-		entries, err := w.Entries(at, end+1, replayBytes)
+	for next := loaded.Index + 1; next <= committed; {
+		entries, err := log.Entries(next, committed+1, replayBytes)
 		if err != nil {
 			return err
 		}
-		c.catalog.Begin()
-		for i := range entries {
-			if err := c.applyOne(&entries[i]); err != nil {
-				c.catalog.End()
-				return err
-			}
+		if err := c.applyBatch(entries); err != nil {
+			return err
 		}
-		c.catalog.End()
-		at += uint64(len(entries))
+		next += uint64(len(entries))
 	}
-	return c.noteRemovals(w, end+1, rec.Last)
+	return c.notePendingRemovals(log, committed+1, found.Last)
 }
 
-// noteRemovals records which of this node's copies the entries first to last remove. They are beyond the stored commit
-// index, but the master may have committed them and had the copies deleted.
-func (c *check) noteRemovals(w *wal.Log, first, last uint64) error {
-	c.removed = map[uint64]bool{}
-	for at := first; at <= last; {
-		entries, err := w.Entries(at, last+1, replayBytes)
+// lastCommitted returns the index of the last entry that counts as committed. In general that is the stored commit
+// index, which lags. But if the snapshot has this node as the only voter, every durable entry counts, because the node
+// is a majority by itself. That does not hold while a change of voters also needs the outgoing ones.
+func (c *check) lastCommitted(loaded snapshot.Meta, found *wal.Recovery) (uint64, error) {
+	conf := &raftpb.ConfState{}
+	if err := messages.DecodeStored(loaded.Conf, conf); err != nil {
+		return 0, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", loaded.Index, err)
+	}
+	soleVoter := slices.Equal(conf.GetVoters(), []uint64{c.node.RaftID}) && len(conf.GetVotersOutgoing()) == 0
+	if soleVoter {
+		return found.Last, nil
+	}
+	return max(found.State.Commit, loaded.Index), nil
+}
+
+// notePendingRemovals keeps the entries first to last in c.unapplied, and records which copies of this node they
+// remove: by dropping the volume, or by removing one of the node's disks from its members.
+func (c *check) notePendingRemovals(log *wal.Log, first, last uint64) error {
+	c.pendingRemovals = map[uint64]bool{}
+	for next := first; next <= last; {
+		entries, err := log.Entries(next, last+1, replayBytes)
 		if err != nil {
 			return err
 		}
-		for _, e := range entries {
-			cmd, err := (&messages.LogEntry{Index: e.Index, Kind: uint32(e.Kind), Data: e.Data}).Command()
+		for i := range entries {
+			cmd, err := commandOf(&entries[i])
 			if err != nil {
 				return err
 			}
 			if drop := cmd.GetDropVolume(); drop != nil {
-				c.removed[drop.Volume] = true
+				c.pendingRemovals[drop.Volume] = true
 			}
-			for _, member := range cmd.GetChangeMembers().GetRemove() {
+			change := cmd.GetChangeMembers()
+			for _, member := range change.GetRemove() {
 				if messages.NodeOf(member.GetDisk()) == string(c.node.NodeID) {
-					c.removed[cmd.GetChangeMembers().Volume] = true
+					c.pendingRemovals[change.Volume] = true
 				}
 			}
 		}
-		c.newest, at = append(c.newest, entries...), at+uint64(len(entries))
+		c.unapplied = append(c.unapplied, entries...)
+		next += uint64(len(entries))
 	}
 	return nil
 }
 
-// confirmRemovals reports each missing copy whose removal the catalog rejects. It applies the newest entries, so it
-// must be the last step of a check.
+// confirmRemovals applies the remaining entries, and reports each missing copy that the catalog still lists then. A
+// command in the log can be refused, and a refused removal is no reason for a copy to be gone. It changes the catalog,
+// so it must be the last step of a check.
 func (c *check) confirmRemovals() {
-	if len(c.removed) == 0 {
+	if len(c.pendingRemovals) == 0 {
 		return
 	}
-	c.catalog.Begin()
-	for i := range c.newest {
-		if err := c.applyOne(&c.newest[i]); err != nil {
-			c.damaged(KindLog, err)
-			break
-		}
+	if err := c.applyBatch(c.unapplied); err != nil {
+		c.reportDamage(KindLog, err)
 	}
-	c.catalog.End()
 	c.eachDisk((*diskCheck).reportUnremoved)
 }
 
+// reportUnremoved is the part of confirmRemovals for one disk.
 func (c *diskCheck) reportUnremoved() {
 	for _, row := range c.catalog.Volumes() {
-		_, exists := c.states[model.VolumeID(row.Id)]
-		if c.removed[row.Id] && !exists && row.MemberOn(c.disk.DiskID) != nil {
-			c.noteBehind(row)
+		_, onDisk := c.states[model.VolumeID(row.Id)]
+		stillMember := row.MemberOn(c.disk.DiskID) != nil
+		if c.pendingRemovals[row.Id] && !onDisk && stillMember {
+			c.noteBehind(row) // first, because reportMissing excuses a copy that has yet to receive its content
 			c.reportMissing(row)
 		}
 	}
 }
 
-// lastToApply is the last entry that is certainly committed. The stored commit
-// index lags behind; for a lone voter all that is durable is committed.
-func (c *check) lastToApply(meta snapshot.Meta, rec *wal.Recovery) (uint64, error) {
-	conf := &raftpb.ConfState{}
-	if err := messages.DecodeStored(meta.Conf, conf); err != nil {
-		return 0, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", meta.Index, err)
+// applyBatch applies entries in one batch of the catalog, up to the first error.
+func (c *check) applyBatch(entries []wal.Entry) (err error) {
+	c.catalog.Begin()
+	for i := range entries {
+		if err = c.applyOne(&entries[i]); err != nil {
+			break
+		}
 	}
-	if len(conf.GetVoters()) == 1 && conf.GetVoters()[0] == c.node.RaftID && len(conf.GetVotersOutgoing()) == 0 {
-		return rec.Last, nil
-	}
-	return max(rec.State.Commit, meta.Index), nil
+	c.catalog.End()
+	return err
 }
 
-func (c *check) applyOne(e *wal.Entry) error {
-	cmd, err := (&messages.LogEntry{Index: e.Index, Kind: uint32(e.Kind), Data: e.Data}).Command()
+// applyOne applies an entry as a voter would. A command that the catalog refuses is no error.
+func (c *check) applyOne(entry *wal.Entry) error {
+	cmd, err := commandOf(entry)
 	if err != nil {
 		return err
 	}
 	if cmd == nil {
-		return c.catalog.Advance(e.Index)
+		return c.catalog.Advance(entry.Index)
 	}
-	_, err = c.catalog.Apply(e.Index, cmd)
+	_, err = c.catalog.Apply(entry.Index, cmd)
 	return err
+}
+
+// commandOf decodes the command in an entry. It returns nil for an entry of Raft itself, such as a change of voters.
+func commandOf(entry *wal.Entry) (*messages.Command, error) {
+	return (&messages.LogEntry{Index: entry.Index, Kind: uint32(entry.Kind), Data: entry.Data}).Command()
+}
+
+// reportDamage adds an error to the report as a problem.
+func (c *check) reportDamage(kind Kind, err error) {
+	c.report.add(Problem{Kind: kind, Message: message(err)})
+}
+
+// message returns the text of an error for a person, without its operation and code.
+func message(err error) string {
+	if e, ok := errors.AsType[*model.Error](err); ok {
+		return e.Message
+	}
+	return err.Error()
 }

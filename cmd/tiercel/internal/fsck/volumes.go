@@ -50,7 +50,7 @@ func (c *diskCheck) checkVolumes() {
 	}
 	next := c.catalog.Cluster().GetNextVolume()
 	for id, state := range c.states {
-		if c.rows[uint64(id)] != nil {
+		if c.volumeRows[uint64(id)] != nil {
 			continue
 		}
 		c.report.OrphanedBytes += payload(state.End)
@@ -98,7 +98,7 @@ func (c *diskCheck) reportMissing(row *messages.VolumeRow) {
 func payload(end uint64) int64 { return max(0, int64(end)-volume.DataStart) }
 
 func (c *diskCheck) holdsReplica(row *messages.VolumeRow) bool {
-	if _, exists := c.states[model.VolumeID(row.Id)]; !exists && c.removed[row.Id] {
+	if _, exists := c.states[model.VolumeID(row.Id)]; !exists && c.pendingRemovals[row.Id] {
 		return false
 	}
 	for _, m := range row.Members {
@@ -112,10 +112,10 @@ func (c *diskCheck) holdsReplica(row *messages.VolumeRow) bool {
 // scanVolumes checks the records that no file refers to, including uploads in progress. Damage there affects no file,
 // but indicates a bad disk.
 func (c *diskCheck) scanVolumes() {
-	if c.o.Quick {
+	if c.opt.Quick {
 		return
 	}
-	c.o.Step("checking the volumes")
+	c.opt.Step("checking the volumes")
 	for id, state := range c.states {
 		if c.ctx.Err() != nil {
 			return
