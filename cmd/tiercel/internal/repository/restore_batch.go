@@ -22,7 +22,9 @@ const maxReopenings = 16
 // upload. The others open it again, and usually find their remaining files unchanged.
 func (r *restoring) flush(ctx context.Context) error {
 	batch := r.batch
-	r.batch, r.bytes, r.content = nil, 0, 0
+	r.batch = nil
+	r.batchBytes = 0
+	r.batchContentBytes = 0
 	for reopenings := 0; ; reopenings++ {
 		err := r.install(ctx, batch)
 		if !lostUpload(err) || reopenings == maxReopenings {
@@ -42,7 +44,8 @@ func lostUpload(err error) bool {
 
 // openUpload opens the upload, unless another run has done so.
 func (r *restoring) openUpload(ctx context.Context) error {
-	_, err := r.step(ctx, &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: r.contents.NewestVersion})
+	begin := &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: r.contents.NewestVersion}
+	_, err := r.sendStep(ctx, begin)
 	return err
 }
 
@@ -88,12 +91,12 @@ func (r *restoring) decide(
 	ctx context.Context, action messages.Restore_Action, items []*item,
 	then func(it *item, v messages.RestoreVerdict, refusal string),
 ) error {
-	for most := batchEntries; len(items) > 0; {
+	for most := maxBatchEntries; len(items) > 0; {
 		m := &messages.Restore{Action: action}
 		for _, it := range items[:min(most, len(items))] {
 			m.Entries = append(m.Entries, it.BackupEntry)
 		}
-		res, err := r.step(ctx, m)
+		res, err := r.sendStep(ctx, m)
 		if err != nil || res == nil || len(res.Verdicts) > len(items) {
 			return cmp.Or(err, errAnswer)
 		}

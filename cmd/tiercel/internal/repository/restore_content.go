@@ -52,7 +52,7 @@ func (r *restoring) prepare(ctx context.Context, it *item) error {
 	case row.NeedsCustomerKey():
 		row.Digests = row.Digests.WithSHA256(nil) // no node can verify it
 	// Like a file from a link, it gets the named key of an admin's rule. A whole tenant is restored as it was.
-	case r.o.Prefix != "" && row.SizeBytes > 0 && encoding.Guard(r.rules[it.Tenant], it.Path).GetKeyName() != "":
+	case r.opt.Prefix != "" && row.SizeBytes > 0 && encoding.Guard(r.rules[it.Tenant], it.Path).GetKeyName() != "":
 		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
 	case row.Encryption == nil && row.SizeBytes > 0 && (rule.GetEncrypt() || slices.ContainsFunc(f.Records, encrypted)):
 		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
@@ -130,7 +130,7 @@ func (r *restoring) sendRecords(ctx context.Context, files []*item) (map[string]
 			for _, p := range pieces {
 				find.Parts = append(find.Parts, partOf(p.entry, p.record))
 			}
-			res, err := r.step(ctx, find)
+			res, err := r.sendStep(ctx, find)
 			if err != nil || len(res.GetVerdicts()) != len(pieces) {
 				return cmp.Or(err, errAnswer)
 			}
@@ -156,7 +156,7 @@ func (r *restoring) join(ctx context.Context, f *messages.BackupFile, names []st
 	first := uint64(0)
 	for parts := range slices.Chunk(names, partsPerCommand) {
 		step := &messages.Restore{Action: messages.Restore_APPEND, Part: f.Part, First: first, Parts: parts}
-		if _, err := r.step(ctx, step); err != nil {
+		if _, err := r.sendStep(ctx, step); err != nil {
 			return err
 		}
 		first += uint64(len(parts))
@@ -169,7 +169,8 @@ func (r *restoring) join(ctx context.Context, f *messages.BackupFile, names []st
 
 // hash makes a node compute the SHA-256 of a part.
 func (r *restoring) hash(ctx context.Context, part string) error {
-	m := &messages.BackupCall{Kind: &messages.BackupCall_Hash{Hash: &messages.MultipartRef{Name: r.name, Part: part}}}
+	ref := &messages.MultipartRef{Name: r.uploadName, Part: part}
+	m := &messages.BackupCall{Kind: &messages.BackupCall_Hash{Hash: ref}}
 	for {
 		if answer, err := call(ctx, r.client, m, 0); err != nil || !answer.Unfinished {
 			return err

@@ -16,7 +16,7 @@ func TestPrepare_APartialRestoreUsesTheKeyOfAGuard(t *testing.T) {
 		byAdmin bool
 		want    string
 	}{{"/hr", true, "hr"}, {"/hr", false, "saved"}, {"", true, "saved"}} {
-		r := &restoring{o: RestoreOptions{Scope: Scope{Tenant: "t", Prefix: c.prefix}}}
+		r := &restoring{opt: RestoreOptions{Scope: Scope{Tenant: "t", Prefix: c.prefix}}}
 		r.rules = map[string][]*messages.EncodingRule{
 			"t": {{Prefix: "/hr/", Encrypt: true, KeyName: "hr", ByAdmin: c.byAdmin}},
 		}

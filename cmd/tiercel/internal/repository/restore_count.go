@@ -38,7 +38,7 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 				"restored; check 'tiercel storage tier' and 'tiercel config'")
 			return
 		case it.GetAccess() != nil:
-			r.otherOwner[access.RowKey(it.GetAccess())] = true
+			r.foreignPrincipals[access.RowKey(it.GetAccess())] = true
 		}
 		r.Note("%s: %s, which was kept", describe(it.BackupEntry), what)
 	case messages.RestoreVerdict_RESTORE_UNCHANGED:

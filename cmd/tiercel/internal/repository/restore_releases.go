@@ -52,7 +52,7 @@ type releasesAt struct {
 const maxKnownPlaces = 4096
 
 // mayMix reports whether the cluster can have other files than those of this restore.
-func (r *restoring) mayMix() bool { return !r.whole() || r.o.Overwrite }
+func (r *restoring) mayMix() bool { return !r.replacesCluster() || r.opt.Overwrite }
 
 // releasesAt asks the cluster, unless the answer for a parent directory rules out releases at the place.
 func (r *restoring) releasesAt(ctx context.Context, at place) (*releasesAt, error) {
@@ -99,10 +99,10 @@ func (r *restoring) otherRelease(ctx context.Context, at place) (*api.Release, e
 
 // releasesStem begins the keys of the releases in the scope, and of their files.
 func (r *restoring) releasesStem() string {
-	if r.o.Tenant == "" {
+	if r.opt.Tenant == "" {
 		return string(rune(releaseSection))
 	}
-	return string(rune(releaseSection)) + r.o.Tenant + "\x00" + r.o.Prefix + "/"
+	return string(rune(releaseSection)) + r.opt.Tenant + "\x00" + r.opt.Prefix + "/"
 }
 
 // bindBranches reserves the addresses of the saved branches. Those from cluster version 30 have no saved binding, so
@@ -123,8 +123,8 @@ func (r *restoring) bindBranches(ctx context.Context) error {
 // meet other plain files. It runs before anything is written.
 func (r *restoring) surveyReleases(ctx context.Context) error {
 	stems := []string{r.releasesStem()}
-	if r.o.Into == "" {
-		for above := range placesAbove(r.o.Tenant, r.o.Prefix) {
+	if r.opt.Into == "" {
+		for above := range placesAbove(r.opt.Tenant, r.opt.Prefix) {
 			stems = append(stems, string(rune(releaseSection))+above.key()+"\x00")
 		}
 	}
@@ -135,7 +135,7 @@ func (r *restoring) surveyReleases(ctx context.Context) error {
 			}
 			at := place{e.Tenant, r.destinationOf(e.Path)}
 			r.scratch.set(currentKeys+at.key(), e)
-			if r.o.Overwrite || !r.o.includes(e) {
+			if r.opt.Overwrite || !r.opt.includes(e) {
 				return nil
 			}
 			return r.noteForeignFile(ctx, at, e.Path)
@@ -246,7 +246,7 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) error {
 	var obstacles []obstacle
 	blocked := map[obstacle][]*item{}
 	for _, it := range needed {
-		if !isPlain(it.BackupEntry) || (r.o.Overwrite && it.named) {
+		if !isPlain(it.BackupEntry) || (r.opt.Overwrite && it.isScope) {
 			continue
 		}
 		o, err := r.obstacleTo(ctx, it.BackupEntry)
@@ -285,7 +285,7 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) error {
 	return nil
 }
 
-// withoutPresent returns those of at most batchEntries files that a client does not find with their saved content.
+// withoutPresent returns those of at most maxBatchEntries files that a client does not find with their saved content.
 func withoutPresent(ctx context.Context, client *tiercel.Client, items []*item) ([]*item, error) {
 	if len(items) == 0 {
 		return nil, nil

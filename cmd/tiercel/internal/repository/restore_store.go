@@ -62,7 +62,7 @@ func (r *restoring) storeClass(ctx context.Context, class storageClass, pieces [
 			return err
 		}
 		// An outage looks the same, and must end the run. A step without content tells the two apart.
-		if _, outage := r.step(ctx, &messages.Restore{Action: messages.Restore_FIND}); outage != nil {
+		if _, outage := r.sendStep(ctx, &messages.Restore{Action: messages.Restore_FIND}); outage != nil {
 			return outage
 		}
 		obstacle = fmt.Errorf("the cluster has not accepted writes of %v: %s; check 'tiercel status', and repeat "+
@@ -88,7 +88,7 @@ func mayConcernOneClass(err error) bool {
 
 // putRecords sends the pieces that could be read in one call.
 func (r *restoring) putRecords(ctx context.Context, class storageClass, pieces []*piece) error {
-	m, bytes := &messages.RestoreRecords{Name: r.name}, 0
+	m, bytes := &messages.RestoreRecords{Name: r.uploadName}, 0
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.err != nil })
 	for _, p := range pieces {
 		row, rule := p.entry.GetFile().Attributes, encoding.For(r.rules[p.entry.Tenant], p.entry.Path)

@@ -21,7 +21,7 @@ func (r *restoring) keepCurrent(ctx context.Context, batch []*item) error {
 			it.GetRelease().Current = false
 			r.noteNotCurrent(it.BackupEntry, "the directory has other files, such as "+foreign.Path)
 		}
-		if !r.o.Overwrite { // the catalog replaces no current release then
+		if !r.opt.Overwrite { // the catalog replaces no current release then
 			continue
 		}
 		if other, err := r.otherRelease(ctx, at); err != nil {
@@ -44,7 +44,7 @@ func (r *restoring) switchReleases(ctx context.Context) error {
 		return err
 	}
 	return each(r.scratch, currentKeys, func(saved *messages.BackupEntry) error {
-		if !r.o.includes(saved) {
+		if !r.opt.includes(saved) {
 			return nil
 		}
 		other, err := r.otherRelease(ctx, place{saved.Tenant, r.destinationOf(saved.Path)})

@@ -53,9 +53,9 @@ func (g rig) restoreEdited(o RestoreOptions, edit func(*messages.BackupEntry)) R
 	defer repository.Close()
 	b, err := repository.Open(ctx, "", Scope{})
 	require.NoError(g.t, err)
-	r := &restoring{Backup: b, client: g.node.Client, o: o, name: "edited"}
+	r := &restoring{Backup: b, client: g.node.Client, opt: o, uploadName: "edited"}
 	r.rules, r.places = map[string][]*messages.EncodingRule{}, map[place]*releasesAt{}
-	_, err = r.step(ctx, &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion})
+	_, err = r.sendStep(ctx, &messages.Restore{Action: messages.Restore_BEGIN, NewestVersion: b.contents.NewestVersion})
 	require.NoError(g.t, err)
 	_, err = b.walk(ctx, defaultScope, func(e *messages.BackupEntry) error {
 		if e.GetFile() == nil {
