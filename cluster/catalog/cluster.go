@@ -14,36 +14,35 @@ import (
 	"tiercel/messages"
 )
 
-// bootstrap creates the cluster: its id, and every default, so that later programs with other defaults do not change
-// it. It works once in the life of a cluster.
+// This file has the commands that create the cluster row, record its master and raise its version, and the check that
+// all nodes have the same state. Each command is a method that gets its log entry e and returns one of three results:
+//
+//   - a success, whose Version is usually the index of the entry;
+//   - a refusal, which has changed nothing;
+//   - nil, if this node's catalog has halted and must apply nothing more.
+//
+// All nodes compute the same success or refusal, whichever release they run. So the rules here, including the order of
+// their checks, change only together with the cluster version (docs/howto/format.md).
+
+// maxTermStarts is how many masters ClusterRow.TermStarts remembers, the newest last.
+const maxTermStarts = 64
+
+// bootstrap creates the cluster row, once in the life of a cluster. The command carries the defaults of the first node,
+// so that a later program with other defaults does not change the cluster.
 func (c *Catalog) bootstrap(e core.Entry, boot *messages.Bootstrap) *messages.CommandResult {
 	if c.state.ClusterRow != nil {
 		return refusal.New("already_bootstrapped", "cluster_id", c.state.ClusterRow.ClusterId)
 	}
+	// The version comes before the fields. A program that does not know the version cannot judge them, and must halt
+	// instead of refusing what other nodes accept.
 	c.state.CheckVersion(boot.GetClusterVersion())
 	if c.state.Halted != nil {
 		return nil
 	}
-	field := ""
-	switch {
-	case !core.ValidName(boot.GetClusterId()):
-		field = "cluster_id"
-	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= core.MaxReplicas:
-		field = "replication_factor"
-	case boot.ClusterVersion == 0:
-		field = "cluster_version"
-	case boot.IdempotencyKeysPerTenant > core.MaxIdempotencyKeysPerTenant:
-		field = "idempotency_keys_per_tenant"
-	case !validTiers(boot.Tiers):
-		field = "tiers"
-	case boot.Settings != nil && wrongSetting(boot.Settings) != "":
-		field = "settings"
-	case boot.License != nil && wrongLicense(boot.License) != "":
-		field = "license"
-	}
-	if field != "" {
+	if field := wrongBootstrapField(boot); field != "" {
 		return refusal.New("bad_bootstrap", "field", field)
 	}
+
 	row := &messages.ClusterRow{
 		ClusterId:                boot.ClusterId,
 		Generation:               1,
@@ -60,7 +59,8 @@ func (c *Catalog) bootstrap(e core.Entry, boot *messages.Bootstrap) *messages.Co
 		row.Settings.Version = e.Index
 	}
 	if boot.License != nil {
-		row.License, _, _ = license.Install(nil, boot.License, e.Index) // nil if it has expired
+		// If the licence has expired, the result is nil, and the cluster starts without one.
+		row.License, _, _ = license.Install(nil, boot.License, e.Index)
 	}
 	for _, tier := range boot.Tiers {
 		row.Tiers = append(row.Tiers, proto.CloneOf(tier))
@@ -70,100 +70,140 @@ func (c *Catalog) bootstrap(e core.Entry, boot *messages.Bootstrap) *messages.Co
 	return &messages.CommandResult{Version: e.Index, Created: true}
 }
 
-// validTiers reports whether a table of tiers is valid: known tiers, with patterns that can match a path.
+// wrongBootstrapField returns the name of the first invalid field of a Bootstrap command, or "" if it is valid.
+func wrongBootstrapField(boot *messages.Bootstrap) string {
+	switch {
+	case !core.ValidName(boot.GetClusterId()):
+		return "cluster_id"
+	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= core.MaxReplicas:
+		return "replication_factor"
+	case boot.ClusterVersion == 0:
+		return "cluster_version"
+	case boot.IdempotencyKeysPerTenant > core.MaxIdempotencyKeysPerTenant:
+		return "idempotency_keys_per_tenant"
+	case !validTiers(boot.Tiers):
+		return "tiers"
+	case boot.Settings != nil && wrongSetting(boot.Settings) != "":
+		return "settings"
+	case boot.License != nil && wrongLicense(boot.License) != "":
+		return "license"
+	}
+	return ""
+}
+
+// validTiers reports whether a table that assigns paths to tiers is valid: it has only known tiers, its patterns can
+// match a path, and its rows and patterns together stay within their limit.
 func validTiers(rows []*messages.TierRow) bool {
-	total := len(rows)
+	size := len(rows)
 	for _, row := range rows {
 		if !core.ValidTier(row.GetTier()) {
 			return false
 		}
-		total += len(row.Prefixes) + len(row.Suffixes)
-		for _, p := range row.Prefixes {
-			if !core.ValidName(p) || p[0] != '/' {
+		size += len(row.Prefixes) + len(row.Suffixes)
+		for _, prefix := range row.Prefixes {
+			if !core.ValidName(prefix) || prefix[0] != '/' { // a valid name is not empty
 				return false
 			}
 		}
-		for _, p := range row.Suffixes {
-			if !core.ValidName(p) {
+		for _, suffix := range row.Suffixes {
+			if !core.ValidName(suffix) {
 				return false
 			}
 		}
 	}
-	return total <= core.MaxTierPatterns
+	return size <= core.MaxTierPatterns
 }
 
-// masterStarted records the master of a term. Raft has one leader in a term, so the same term from another node is
-// refused like an older term.
+// masterStarted records the master of a Raft term. Each new master logs this command before it changes any file.
 func (c *Catalog) masterStarted(e core.Entry, started *messages.MasterStarted) *messages.CommandResult {
-	node, term, old := started.GetNode(), started.GetTerm(), c.state.ClusterRow
+	node := started.GetNode()
+	term := started.GetTerm()
+	old := c.state.ClusterRow
 	switch {
 	case !core.ValidName(node):
 		return refusal.BadField("node")
 	case term == 0:
 		return refusal.BadField("term")
-	case started.Generation != 0 && started.Generation != old.Generation:
+	case started.Generation != 0 && started.Generation != old.Generation: // 0: it names no cluster generation
 		return refusal.New("stale_generation_of_cluster", "generation", refusal.Decimal(old.Generation))
-	case term < old.Term, term == old.Term && node != old.Master:
+	case term < old.Term || (term == old.Term && node != old.Master): // Raft has only one leader in a term
 		return refusal.New("stale_term", "term", refusal.Decimal(old.Term), "master", old.Master)
-	case term == old.Term:
+	case term == old.Term: // the same master has repeated its command
 		return &messages.CommandResult{Version: e.Index}
 	}
+
 	row := c.state.NextCluster()
-	row.Term, row.Master, row.MasterSinceUnixMs = term, node, e.Cmd.ProposedUnixMs
+	row.Term = term
+	row.Master = node
+	row.MasterSinceUnixMs = e.Cmd.ProposedUnixMs
 	if row.KeptMaster != node {
 		row.KeptMaster = "" // the node that an operator chose has failed, or could not become master
 	}
+
+	// The voters may have lost the last entries of an earlier master, for example if their disks were restored. Workers
+	// can still have volumes and copies with the numbers that those entries gave out. So that no number is given twice,
+	// each master but the first skips a random count of them. The count comes with the command, because the catalog
+	// draws no random numbers.
 	if old.Term != 0 {
-		storage.SkipVolumeIDs(row, row.NextVolume+min(started.Skip, storage.MaxSkip))
-		storage.SkipReplicaGens(row, row.NextReplicaGen+min(started.Skip, storage.MaxSkip))
+		skip := min(started.Skip, storage.MaxSkip)
+		storage.SkipVolumeIDs(row, row.NextVolume+skip)
+		storage.SkipReplicaGens(row, row.NextReplicaGen+skip)
 	}
+
+	// From these starts, a node can later tell where its log differs from the cluster's. See ReplacedFrom.
 	row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: term, Index: e.Index})
 	if n := len(row.TermStarts); n > maxTermStarts {
 		row.TermStarts = row.TermStarts[n-maxTermStarts:]
 	}
-	c.state.InheritPins(e, row)
+
+	c.state.InheritPins(e, row) // shortens the pins of unfinished backups, whose ids may have reached no client
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_MASTER_ELECTED,
 		&core.Event{Worker: node, Subject: old.Master, Election: started.Election})
 	return &messages.CommandResult{Version: e.Index}
 }
 
-// maxTermStarts limits ClusterRow.term_starts.
-const maxTermStarts = 64
-
-// ReplacedFrom returns the first index from which the cluster's log has other entries than a log in which the entry at
-// index was committed in term. It returns 0 if there is none, as far as the row can tell. Normally a later master has
-// all entries that were committed before it. It lacks some only if the voters that elected it had lost a part of their
-// logs.
+// ReplacedFrom compares the cluster's log with that of a node, which has committed the entry at index in term. It
+// returns the index from which the cluster's log has other entries, or 0 if the row shows no such difference.
+//
+// In Raft, a later master has all entries that were committed before it, so it starts after index. It can start at or
+// before index only if the voters that elected it had lost a part of their logs.
 func ReplacedFrom(cluster *messages.ClusterRow, term, index uint64) uint64 {
-	for _, s := range cluster.GetTermStarts() {
-		if s.Term > term && s.Index <= index {
-			return s.Index
+	for _, start := range cluster.GetTermStarts() {
+		if start.Term > term && start.Index <= index {
+			return start.Index
 		}
 	}
 	return 0
 }
 
-// MasterOf returns the fields of a row that Follows compares.
+// MasterOf returns a row with only the fields that Follows compares, to be sent to another node.
 func MasterOf(row *messages.ClusterRow) *messages.ClusterRow {
 	return &messages.ClusterRow{
 		Term: row.Term, Generation: row.Generation, Master: row.Master, MasterSinceUnixMs: row.MasterSinceUnixMs,
 	}
 }
 
-// Follows reports whether a catalog with the row own, whose newest entry is of term, has applied a prefix of the log of
-// the master with the row master. Only then does an index mean the same in both. A term alone does not identify a log:
-// a takeover, or voters with restored disks, can use it again.
+// Follows reports whether a catalog has applied a prefix of a master's log. Only then does a log index mean the same in
+// both. own is the cluster row of that catalog, term the Raft term of its newest entry, and master the master's row.
 func Follows(own *messages.ClusterRow, term uint64, master *messages.ClusterRow) bool {
-	return term == master.GetTerm() && own.GetTerm() == term && own.GetGeneration() == master.GetGeneration() &&
-		own.GetMaster() == master.GetMaster() && own.GetMasterSinceUnixMs() == master.GetMasterSinceUnixMs()
+	// A row gets its term from a MasterStarted, which is not the first entry of that term. So the row and the newest
+	// entry can have different terms, and both must be the master's.
+	sameTerm := term == master.GetTerm() && own.GetTerm() == term
+	// A term alone does not identify a log: a takeover, or voters with restored disks, can use it again.
+	sameMaster := own.GetGeneration() == master.GetGeneration() && own.GetMaster() == master.GetMaster() &&
+		own.GetMasterSinceUnixMs() == master.GetMasterSinceUnixMs()
+	return sameTerm && sameMaster
 }
 
-// keepMaster records which node an operator wants as master. Without a node, the best candidate leads.
+// keepMaster records which node an operator wants as master. An empty node ends that choice, and the best candidate
+// leads again.
 func (c *Catalog) keepMaster(e core.Entry, keep *messages.KeepMaster) *messages.CommandResult {
 	node := keep.GetNode()
-	if refused := c.state.CheckWorker(node); node != "" && refused != nil {
-		return refused
+	if node != "" {
+		if refused := c.state.CheckWorker(node); refused != nil {
+			return refused
+		}
 	}
 	if c.state.ClusterRow.KeptMaster != node {
 		row := c.state.NextCluster()
@@ -174,64 +214,78 @@ func (c *Catalog) keepMaster(e core.Entry, keep *messages.KeepMaster) *messages.
 	return &messages.CommandResult{Version: e.Index}
 }
 
-// raiseVersion raises the cluster version. All nodes switch to the new rules at the same log entry. The row
-// records that entry, so that each node takes a snapshot after it, and the master archives a checkpoint. No entry of
-// the old version then has to be applied again, and the next release can do without the old forms of the rules.
+// raiseVersion raises the cluster version, which finalizes an upgrade. All nodes switch to the new rules at this entry.
+// It is refused while a worker that has not left runs a program that does not know the version.
 func (c *Catalog) raiseVersion(e core.Entry, raise *messages.RaiseVersion) *messages.CommandResult {
 	version := raise.GetVersion()
-	if c.state.Since(version) {
+	if c.state.Since(version) { // the cluster has this version or a higher one, and never goes back
 		return &messages.CommandResult{Version: e.Index}
 	}
 	nodes, rows := c.state.Workers()
-	switch older := upgrade.Older(version, nodes, rows); {
-	case len(nodes) == 0:
+	if len(nodes) == 0 {
 		return refusal.New("no_worker", "node", "that knows version "+refusal.Decimal(uint64(version)))
-	case len(older) > 0:
+	}
+	if older := upgrade.Older(version, nodes, rows); len(older) > 0 {
 		return refusal.New("older_nodes", "node", older[0], "version", refusal.Decimal(uint64(version)))
 	}
-	// All nodes knew the version when they started last. If this one does not, it runs an older program again.
-	if c.state.CheckVersion(version); c.state.Halted != nil {
+
+	// By their rows, all nodes knew the version at their last start. If this one does not, it was started with an older
+	// program since, and must halt. This check follows the refusals, so that a refused command halts no node.
+	c.state.CheckVersion(version)
+	if c.state.Halted != nil {
 		return nil
 	}
+
+	// FinalizedAt makes each node take a snapshot after this entry, and the master archive a checkpoint. No entry of
+	// the old version then has to be applied again, so the next release can do without the old forms of the rules.
 	row := c.state.NextCluster()
-	row.ClusterVersion, row.FinalizedAt = version, e.Index
+	row.ClusterVersion = version
+	row.FinalizedAt = e.Index
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_VERSION_RAISED, &core.Event{Number: uint64(version)})
 	return &messages.CommandResult{Version: e.Index, Created: true}
 }
 
-// hashAt is the state hash after a log entry.
+// hashAt is the state hash after a log entry. hash is nil if none was recorded.
 type hashAt struct {
 	index uint64
 	hash  []byte
 }
 
-// checkStateHash compares the proposer's hash of the state after entry at_index with this node's. If they differ, one
-// of the two nodes is wrong, and this node stops: it must not vote with a different state.
+// checkStateHash compares the master's hash of the state after the entry AtIndex with this node's. If they differ, one
+// of the two nodes is wrong, and this node halts: it must not vote with a different state.
 //
-// Under load, other entries lie between at_index and the check. Each node then remembers its present hash, and the
-// result has it, so that the master can log a second check for that index. A node that restarts meanwhile skips that.
+// A node knows only its present hash, so it can compare directly only if AtIndex is the entry just before the check.
+// Under load, other entries come between the two. The comparison then takes two checks: at the first, each node
+// remembers its present hash, and the result gives that hash and its index to the master, which logs them as the second
+// check. A node that restarts between the two has forgotten its hash, and skips that comparison.
 func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *messages.CommandResult {
-	at, theirs := check.GetAtIndex(), check.GetHash()
+	index := check.GetAtIndex()
+	mastersHash := check.GetHash()
 	switch {
-	case len(theirs) != len(c.state.Hash.Bytes()):
+	case len(mastersHash) != len(c.state.Hash.Bytes()):
 		return refusal.BadField("hash")
-	case at >= e.Index:
+	case index >= e.Index:
 		return refusal.New("future_hash")
 	}
-	previous := c.checked
-	c.checked = hashAt{c.state.AppliedIndex, c.StateHash()}
-	for _, ours := range []hashAt{previous, c.checked} {
-		if ours.index == at && ours.hash != nil && !bytes.Equal(ours.hash, theirs) {
+
+	remembered := c.checked
+	present := hashAt{c.state.AppliedIndex, c.StateHash()}
+	c.checked = present
+	for _, own := range []hashAt{remembered, present} {
+		if own.index == index && own.hash != nil && !bytes.Equal(own.hash, mastersHash) {
 			c.state.Halt("corrupt", "the state after entry %d is %x here and %x at the master; "+
 				"this node has diverged. Start it with the master's program: see \"Voters diverge\" in "+
-				"docs/operations/recover.md", at, ours.hash, theirs)
+				"docs/operations/recover.md", index, own.hash, mastersHash)
 			return nil
 		}
 	}
-	if at == c.checked.index {
+
+	// The result does not say whether the remembered hash was compared. That hash is not part of the state, and the
+	// result must be the same on a node that has restarted.
+	if index == present.index {
 		return &messages.CommandResult{Details: map[string]string{"compared": "true"}}
 	}
-	details := map[string]string{"compared": "false", "hash": hex.EncodeToString(c.checked.hash)}
-	return &messages.CommandResult{Id: c.checked.index, Details: details}
+	details := map[string]string{"compared": "false", "hash": hex.EncodeToString(present.hash)}
+	return &messages.CommandResult{Id: present.index, Details: details}
 }

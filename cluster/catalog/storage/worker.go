@@ -12,8 +12,21 @@ import (
 	"tiercel/messages"
 )
 
-// MaxWorkerTransitions is how many transitions are kept of each worker, the newest last.
+// This file has the rules for the rows of workers: their registration and their health. It also records that a copy
+// of a volume is verified, and that repair is paused. For workers, these invariants hold:
+//
+//   - A worker that has left keeps its row, and its node id is never admitted again.
+//   - The incarnation of a worker, which counts the starts of its data directory, never decreases.
+//   - No two workers have the same Raft id.
+//   - The licence can refuse a new worker, but never one that is registered.
+//   - A worker's row is never changed in place, because readers share it. A change stores a copy.
+
+// MaxWorkerTransitions is how many changes of health the row of a worker keeps, the newest last.
 const MaxWorkerTransitions = 16
+
+// DetailKeptDC is a key in the details of a registration's result. Its value is the datacenter in which the worker
+// stays, because the licence does not allow the one that it asked for.
+const DetailKeptDC = "kept_dc"
 
 // SetWorker replaces a worker's row. The old row stays unchanged for its readers.
 func (c *State) SetWorker(node string, row *messages.WorkerRow) {
@@ -21,98 +34,71 @@ func (c *State) SetWorker(node string, row *messages.WorkerRow) {
 	c.SetRow(workerKey(node), row)
 }
 
-// CheckWorker refuses a worker that is unknown or has left.
+// CheckWorker returns a refusal if a worker is unknown or has left, and nil otherwise.
 func (c *State) CheckWorker(node string) *messages.CommandResult {
-	switch w := c.WorkerByNode[node]; {
-	case w == nil:
+	row := c.WorkerByNode[node]
+	switch {
+	case row == nil:
 		return refusal.New("no_worker", "node", node)
-	case w.State == messages.WorkerState_LEFT:
+	case row.State == messages.WorkerState_LEFT:
 		return refusal.New("worker_left", "node", node)
 	}
 	return nil
 }
 
-// IndexWorker updates the cached data about a worker.
+// IndexWorker updates what the state caches about a worker, without storing its row. The loading of a catalog calls it
+// for each stored row.
 func (c *State) IndexWorker(node string, row *messages.WorkerRow) {
 	old, known := c.WorkerByNode[node]
 	if !known {
-		c.nodes, c.ordered = append(c.nodes, node), false
+		c.nodes = append(c.nodes, node)
+		c.ordered = false // Workers sorts the nodes when it is next called
 	}
+
+	// Labels counts the workers of each datacenter that have not left. The licence check takes its keys for the
+	// datacenters in use, so a count of 0 must be deleted.
 	if known && old.State != messages.WorkerState_LEFT {
-		if c.Labels[old.Dc]--; c.Labels[old.Dc] == 0 {
+		c.Labels[old.Dc]--
+		if c.Labels[old.Dc] == 0 {
 			delete(c.Labels, old.Dc)
 		}
 	}
 	if row.State != messages.WorkerState_LEFT {
 		c.Labels[row.Dc]++
 	}
+
 	if known && old.RaftId != row.RaftId {
 		delete(c.RaftIDs, old.RaftId)
 	}
-	if row.RaftId != 0 {
+	if row.RaftId != 0 { // 0 means that the id is not known
 		c.RaftIDs[row.RaftId] = node
 	}
+
+	// A view of the catalog may be reading the map on another goroutine, so the first change after it makes a copy.
 	if c.WorkersShared {
-		c.WorkerByNode, c.WorkersShared = maps.Clone(c.WorkerByNode), false
+		c.WorkerByNode = maps.Clone(c.WorkerByNode)
+		c.WorkersShared = false
 	}
 	c.WorkerByNode[node] = row
 }
 
-// RegisterWorker registers a worker, or a new start of it. Its health stays as it is, because the master decides when a
-// worker counts as healthy again.
+// RegisterWorker registers a new worker, or records how a known one describes itself now, usually after a restart. The
+// result says whether the worker is new, and has DetailKeptDC if it must stay in its old datacenter.
 func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) *messages.CommandResult {
-	node, row := register.GetNode(), register.GetWorker()
-	if !core.ValidName(node) {
-		return refusal.BadField("node")
+	node := register.GetNode()
+	reported := register.GetWorker()
+	old := c.WorkerByNode[node] // nil for a new worker
+	if refused := c.checkRegistration(node, old, reported); refused != nil {
+		return refused
 	}
-	if row == nil || !validLabels(row) {
-		return refusal.BadField("worker")
-	}
-	old := c.WorkerByNode[node]
-	switch {
-	case old.GetState() == messages.WorkerState_LEFT:
-		return refusal.New("worker_left", "node", node)
-	case old.GetIncarnation() > row.Incarnation:
-		return refusal.New("stale_incarnation", "incarnation", refusal.Decimal(old.Incarnation))
-	case row.MaxClusterVersion < uint64(c.ClusterRow.ClusterVersion):
-		return refusal.New("version_too_old", "has", refusal.Decimal(row.MaxClusterVersion),
-			"needs", refusal.Decimal(uint64(c.ClusterRow.ClusterVersion)))
-	case old.GetRaftId() != 0 && row.RaftId != 0 && old.RaftId != row.RaftId && row.Incarnation == old.Incarnation &&
-		!c.Since(model.Version02):
-		// From cluster version 31 on, a running node takes a new Raft id when it was removed from the log. Only the
-		// master knows the members of the log, so it checks that.
-		return refusal.New("raft_id_changed", "node", node)
-	}
-	if other, taken := c.RaftIDs[row.RaftId]; taken && other != node {
-		return refusal.New("raft_id_taken", "node", other)
-	}
+	// This is the last step that can refuse, because it changes the row of a predecessor if it succeeds.
 	if old == nil {
 		if refused := c.admitWorker(e, register); refused != nil {
 			return refused
 		}
 	}
-	next := proto.CloneOf(row)
-	next.DcAsked, next.Superseded = "", false
-	if old != nil && row.Dc != old.Dc && c.checkDC(node, row.Dc) != nil {
-		// A registered worker is never refused: it stays in its old datacenter.
-		next.Dc, next.DcAsked = old.Dc, row.Dc
-	}
-	next.State, next.Transitions, next.RegisteredAt, next.ChangedAt, next.Draining =
-		messages.WorkerState_HEALTHY, nil, e.Index, e.Index, false
-	if old != nil {
-		next.State, next.Transitions, next.RegisteredAt, next.Draining =
-			old.State, old.Transitions, old.RegisteredAt, old.Draining
-		if next.State == messages.WorkerState_WORKER_STATE_UNSPECIFIED {
-			next.State = messages.WorkerState_HEALTHY
-		}
-		if next.RaftId == 0 {
-			next.RaftId = old.RaftId
-		}
-		if next.Address == old.Address && next.Incarnation == old.Incarnation && next.RaftId == old.RaftId {
-			next.ChangedAt = old.ChangedAt
-		}
-	}
-	c.keepDisks(e, node, old, next)
+
+	next := c.registeredRow(e, node, old, reported)
 	c.SetWorker(node, next)
 	if old == nil {
 		c.NotePeakWorkers()
@@ -120,50 +106,50 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 	} else if next.Incarnation > old.Incarnation {
 		c.RecordEvent(e, messages.EventRow_WORKER_RESTARTED, &core.Event{Worker: node, Subject: next.Version})
 	}
-	if next.DcAsked != "" || old != nil && old.Dc != next.Dc {
+
+	// This worker may be the last one to ask for a new name of the datacenter. Or it has moved, and so no longer holds
+	// back the others.
+	moved := old != nil && old.Dc != next.Dc
+	if next.DcAsked != "" || moved {
 		c.Relabel()
 	}
-	res := &messages.CommandResult{Created: old == nil}
-	if now := c.WorkerByNode[node]; now.DcAsked != "" {
-		res.Details = map[string]string{DetailKeptDC: now.Dc}
+	result := &messages.CommandResult{Created: old == nil}
+	if final := c.WorkerByNode[node]; final.DcAsked != "" { // Relabel may have replaced next
+		result.Details = map[string]string{DetailKeptDC: final.Dc}
 	}
-	return res
+	return result
 }
 
-// admitWorker checks a new worker, and supersedes its predecessor.
-func (c *State) admitWorker(e core.Entry, register *messages.RegisterWorker) *messages.CommandResult {
-	predecessor := register.Predecessor
-	if predecessor == "" || !c.Since(model.Version02) {
-		return c.checkNewWorker(register.Worker, c.presentWorkers())
+// checkRegistration returns a refusal if a registration is malformed, outdated or in conflict with another worker, and
+// nil otherwise. old is the worker's present row, or nil.
+func (c *State) checkRegistration(node string, old, reported *messages.WorkerRow) *messages.CommandResult {
+	switch {
+	case !core.ValidName(node):
+		return refusal.BadField("node")
+	case reported == nil || !validLabels(reported):
+		return refusal.BadField("worker")
+	case old.GetState() == messages.WorkerState_LEFT:
+		return refusal.New("worker_left", "node", node)
+	case old.GetIncarnation() > reported.Incarnation: // it comes from an earlier start, or from an old copy of the node
+		return refusal.New("stale_incarnation", "incarnation", refusal.Decimal(old.Incarnation))
+	case reported.MaxClusterVersion < uint64(c.ClusterRow.ClusterVersion):
+		return refusal.New("version_too_old", "has", refusal.Decimal(reported.MaxClusterVersion),
+			"needs", refusal.Decimal(uint64(c.ClusterRow.ClusterVersion)))
 	}
-	if !core.ValidName(predecessor) || predecessor == register.Node {
-		return refusal.BadField("predecessor")
+
+	// Before cluster version 31, a node changes its Raft id only across a restart. From then on, a running node takes a
+	// new one when it was removed from the log. Only the master knows the members of the log, so it checks that case.
+	raftIDChanged := old.GetRaftId() != 0 && reported.RaftId != 0 && old.RaftId != reported.RaftId
+	if raftIDChanged && reported.Incarnation == old.Incarnation && !c.Since(model.Version02) {
+		return refusal.New("raft_id_changed", "node", node)
 	}
-	others := c.presentWorkers()
-	if c.CheckWorker(predecessor) == nil {
-		others-- // the successor takes its place in the licence
+	if other, taken := c.RaftIDs[reported.RaftId]; taken && other != node {
+		return refusal.New("raft_id_taken", "node", other)
 	}
-	if refused := c.checkNewWorker(register.Worker, others); refused != nil {
-		return refused
-	}
-	c.supersedePredecessor(e, predecessor, register.Node)
 	return nil
 }
 
-// Relabel moves workers to the datacenter that they asked for, once the licence and the other workers allow it.
-func (c *State) Relabel() {
-	nodes, rows := c.Workers()
-	for _, i := range c.Grant().Relabel(rows) {
-		next := proto.CloneOf(rows[i])
-		next.Dc, next.DcAsked = next.DcAsked, ""
-		c.SetWorker(nodes[i], next)
-	}
-}
-
-// DetailKeptDC is the detail of a registration's result that names the datacenter in which the worker stays, because
-// the licence does not allow the one that it asked for.
-const DetailKeptDC = "kept_dc"
-
+// validLabels reports whether the labels with which a worker describes itself are valid texts of limited length.
 func validLabels(row *messages.WorkerRow) bool {
 	for _, label := range [...]string{
 		row.Address, row.DiskType, row.Dc, row.Rack, row.Host, row.Hostname, row.Version, row.Http,
@@ -175,12 +161,95 @@ func validLabels(row *messages.WorkerRow) bool {
 	return true
 }
 
-// ChangeWorkerState records one transition of a worker's health.
+// admitWorker returns a refusal if the licence does not allow a new worker, and nil otherwise.
+//
+// A new worker can have a predecessor: a node whose volumes and disks it has kept under a new id. On success, the
+// membership of that node ends. Clusters before version 31 ignore the predecessor.
+func (c *State) admitWorker(e core.Entry, register *messages.RegisterWorker) *messages.CommandResult {
+	predecessor := register.Predecessor
+	if predecessor == "" || !c.Since(model.Version02) {
+		return c.checkNewWorker(register.Worker, c.presentWorkers())
+	}
+	if !core.ValidName(predecessor) || predecessor == register.Node {
+		return refusal.BadField("predecessor")
+	}
+
+	others := c.presentWorkers()
+	if c.CheckWorker(predecessor) == nil {
+		others-- // the predecessor still counts, but its successor takes its place in the licence
+	}
+	if refused := c.checkNewWorker(register.Worker, others); refused != nil {
+		return refused
+	}
+	c.supersedePredecessor(e, predecessor, register.Node)
+	return nil
+}
+
+// registeredRow returns the row of a worker after an accepted registration. old is its present row, or nil. The node
+// reports its address, labels and versions. The fields that the catalog owns are never taken from that report.
+func (c *State) registeredRow(e core.Entry, node string, old, reported *messages.WorkerRow) *messages.WorkerRow {
+	next := proto.CloneOf(reported)
+	next.DcAsked = ""
+	next.Superseded = false
+	next.ChangedAt = e.Index
+
+	if old == nil {
+		next.State = messages.WorkerState_HEALTHY
+		next.Transitions = nil
+		next.RegisteredAt = e.Index
+		next.Draining = false
+	} else {
+		// A refusal would take the worker's copies out of service because of a label. So if the licence does not allow
+		// the new datacenter, the worker stays in the old one, and its row remembers the request for Relabel.
+		if reported.Dc != old.Dc && c.checkDC(node, reported.Dc) != nil {
+			next.Dc = old.Dc
+			next.DcAsked = reported.Dc
+		}
+		inheritFromOldRow(next, old)
+	}
+	c.keepDisks(e, node, old, next) // the list of disks does not come from the report either
+	return next
+}
+
+// inheritFromOldRow copies to the new row of a known worker what a registration does not change.
+func inheritFromOldRow(next, old *messages.WorkerRow) {
+	// A restart does not make a worker healthy. The master decides that, with ChangeWorkerState.
+	next.State = old.State
+	if next.State == messages.WorkerState_WORKER_STATE_UNSPECIFIED {
+		next.State = messages.WorkerState_HEALTHY
+	}
+	next.Transitions = old.Transitions
+	next.RegisteredAt = old.RegisteredAt
+	next.Draining = old.Draining
+	if next.RaftId == 0 { // the report does not know it
+		next.RaftId = old.RaftId
+	}
+	// ChangedAt orders the roster, the list of addresses that all nodes follow. It advances only with these fields.
+	if next.Address == old.Address && next.Incarnation == old.Incarnation && next.RaftId == old.RaftId {
+		next.ChangedAt = old.ChangedAt
+	}
+}
+
+// Relabel moves workers to the datacenter that they have asked for, if the licence allows that now. A licence for one
+// datacenter does so when all labelled workers agree on the label: a datacenter can be renamed, but not split.
+func (c *State) Relabel() {
+	nodes, rows := c.Workers()
+	for _, i := range c.Grant().Relabel(rows) {
+		next := proto.CloneOf(rows[i])
+		next.Dc = next.DcAsked
+		next.DcAsked = ""
+		c.SetWorker(nodes[i], next)
+	}
+}
+
+// ChangeWorkerState records one change of a worker's health. It is a compare-and-set on the state, so a command that is
+// repeated or outdated is refused. It cannot make a worker leave; other commands do that.
 func (c *State) ChangeWorkerState(e core.Entry, change *messages.ChangeWorkerState) *messages.CommandResult {
 	if refused := c.CheckWorker(change.GetNode()); refused != nil {
 		return refused
 	}
-	switch old := c.WorkerByNode[change.Node]; {
+	old := c.WorkerByNode[change.Node]
+	switch {
 	case change.To < messages.WorkerState_HEALTHY || change.To > messages.WorkerState_DECOMMISSIONED:
 		return refusal.BadField("to")
 	case !core.ValidText(change.Cause, core.MaxDecisionBytes):
@@ -192,10 +261,13 @@ func (c *State) ChangeWorkerState(e core.Entry, change *messages.ChangeWorkerSta
 	return &messages.CommandResult{Version: e.Index}
 }
 
-func (c *State) transit(e core.Entry, node string, to messages.WorkerState, missed uint32, cause string) {
+// transit sets the state of a known worker, and records the change in its row and as an event. missedHeartbeats and
+// cause only explain the change to operators.
+func (c *State) transit(e core.Entry, node string, to messages.WorkerState, missedHeartbeats uint32, cause string) {
 	next := proto.CloneOf(c.WorkerByNode[node])
 	next.Transitions = append(next.Transitions, &messages.WorkerTransition{
-		From: next.State, To: to, Missed: missed, Cause: cause, AtUnixMs: e.Cmd.ProposedUnixMs, Index: e.Index,
+		From: next.State, To: to, Missed: missedHeartbeats, Cause: cause,
+		AtUnixMs: e.Cmd.ProposedUnixMs, Index: e.Index,
 	})
 	if n := len(next.Transitions); n > MaxWorkerTransitions {
 		next.Transitions = slices.Clone(next.Transitions[n-MaxWorkerTransitions:])
@@ -203,53 +275,75 @@ func (c *State) transit(e core.Entry, node string, to messages.WorkerState, miss
 	next.State = to
 	c.SetWorker(node, next)
 	c.RecordEvent(e, messages.EventRow_WORKER_CHANGED, &core.Event{Worker: node, WorkerState: to, Cause: cause})
+
 	if to == messages.WorkerState_DECOMMISSIONED || to == messages.WorkerState_LEFT {
-		c.OnWorkerGone(node)
+		c.OnWorkerGone(node) // a higher layer drops the unfinished uploads of that node
 	}
 }
 
-// VerifyMember records that a member's copy of a sealed volume is whole. If an adopted copy makes lost content
-// readable, the loss is withdrawn.
+// VerifyMember records that a member's copy of a sealed volume is complete and intact. A member is the entry for one
+// copy in the row of a volume. The first verified copy sets the digest of the volume, and all later ones must match it.
 func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messages.CommandResult {
-	v, refused := c.volumeAt(verify.GetVolume(), verify.GetGeneration())
+	// The report must be about the present volume generation, and about the present copy on that disk: each new copy
+	// gets another replica generation.
+	volume, refused := c.volumeAt(verify.GetVolume(), verify.GetGeneration())
 	if refused != nil {
 		return refused
 	}
-	row := v.Row
-	m := row.MemberOn(verify.Disk)
+	row := volume.Row
+	member := row.MemberOn(verify.Disk)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
-	case m == nil || m.ReplicaGen != verify.ReplicaGen:
+	case member == nil || member.ReplicaGen != verify.ReplicaGen:
 		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	case len(verify.Digest) == 0 || len(verify.Digest) > core.MaxNameBytes:
 		return refusal.BadField("digest")
-	case len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest),
-		row.Scheme().Coded() && verify.End != row.SealedEnd, // its end has moved meanwhile
-		verify.End < row.SealedEnd:                          // a longer copy has extended the volume meanwhile
+	case !matchesVolume(verify, row):
 		return refusal.New("digest_mismatch", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	}
-	row.Digest = slices.Clone(verify.Digest)
-	m.Verified, m.Damaged = true, false
+
+	row.Digest = slices.Clone(verify.Digest) // unlike the row of a worker, that of a volume is changed in place
+	member.Verified = true
+	member.Damaged = false
+
+	// Content that was recorded as lost can return, on a copy that the cluster has adopted. The loss is withdrawn once
+	// enough copies are verified to read the volume. They prove nothing about ranges beyond its end.
 	lostBelowEnd := slices.ContainsFunc(row.Lost, func(l *messages.LostRange) bool { return l.From < row.SealedEnd })
 	if c.Since(model.Version02) && lostBelowEnd && row.Tolerates((*messages.VolumeMember).Whole) >= 0 {
 		c.withdrawLoss(e, row)
 	}
-	c.VolumeChanged(v)
+	c.VolumeChanged(volume)
 	return volumeResult(row)
 }
 
-// SetStormBrake engages or releases the storm brake.
+// matchesVolume reports whether a verified copy has the content that the row of its volume describes now. The end of a
+// sealed volume can move while a copy is being read: a longer copy that is found extends it, and an erasure-coded
+// volume can also be shortened.
+func matchesVolume(verify *messages.VerifyMember, row *messages.VolumeRow) bool {
+	if len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest) {
+		return false
+	}
+	if row.Scheme().Coded() {
+		return verify.End == row.SealedEnd
+	}
+	return verify.End >= row.SealedEnd
+}
+
+// SetStormBrake engages or releases the storm brake. The brake pauses repair when many workers become unreachable
+// together, because a network failure is then more likely than a loss of data.
 func (c *State) SetStormBrake(e core.Entry, set *messages.SetStormBrake) *messages.CommandResult {
 	if set.GetBrake() == nil || !core.ValidText(set.Brake.Reason, core.MaxDecisionBytes) {
 		return refusal.BadField("brake")
 	}
+	wasEngaged := c.ClusterRow.Brake.GetEngaged()
 	row := c.NextCluster()
 	row.Brake = proto.CloneOf(set.Brake)
 	row.Brake.SinceUnixMs = e.Cmd.ProposedUnixMs
-	if was := c.ClusterRow.Brake.GetEngaged(); row.Brake.Engaged && !was {
+	switch {
+	case row.Brake.Engaged && !wasEngaged:
 		c.RecordEvent(e, messages.EventRow_BRAKE_ENGAGED, &core.Event{Cause: row.Brake.Reason})
-	} else if was && !row.Brake.Engaged {
+	case !row.Brake.Engaged && wasEngaged:
 		c.RecordEvent(e, messages.EventRow_BRAKE_RELEASED, &core.Event{Cause: row.Brake.Reason})
 	}
 	c.SetCluster(row)
