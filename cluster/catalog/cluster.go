@@ -196,8 +196,8 @@ func Follows(own *messages.ClusterRow, term uint64, master *messages.ClusterRow)
 	return sameTerm && sameMaster
 }
 
-// keepMaster records which node an operator wants as master. An empty node ends that choice, and the best candidate
-// leads again.
+// keepMaster records which node an operator wants as master. Without a node it clears that choice, and the best
+// candidate leads again.
 func (c *Catalog) keepMaster(e core.Entry, keep *messages.KeepMaster) *messages.CommandResult {
 	node := keep.GetNode()
 	if node != "" {

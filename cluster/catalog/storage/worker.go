@@ -163,8 +163,8 @@ func validLabels(row *messages.WorkerRow) bool {
 
 // admitWorker returns a refusal if the licence does not allow a new worker, and nil otherwise.
 //
-// A new worker can have a predecessor: a node whose volumes and disks it has kept under a new id. On success, the
-// membership of that node ends. Clusters before version 31 ignore the predecessor.
+// A new worker can have a predecessor: a node whose volumes and disks it has kept under a new id. On success, that
+// node loses its membership. Clusters before version 31 ignore the predecessor.
 func (c *State) admitWorker(e core.Entry, register *messages.RegisterWorker) *messages.CommandResult {
 	predecessor := register.Predecessor
 	if predecessor == "" || !c.Since(model.Version02) {
