@@ -121,7 +121,7 @@ func (s *serving) checkDecided() error {
 
 // awaitOpen implements httpapi.Config.AwaitOpen.
 func (s *serving) awaitOpen(ctx context.Context, diagnostic bool) error {
-	if !s.undecided() || diagnostic && !s.once.Load() {
+	if !s.undecided() || diagnostic && !s.wasReady.Load() {
 		return nil
 	}
 	s.env.WaitFor(ctx, stepTimeout, s.mayOpen)

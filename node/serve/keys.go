@@ -35,9 +35,9 @@ func (s *serving) openKeyring() (err error) {
 	sec := &s.secrets
 	reload := func() (string, error) { return sec.keys.Reload() }
 	if path := s.cfg.Keyring; path != "" {
-		s.watch(watch.Files(path), "keyring", path, reload)
+		s.reloadOnChange(watch.Files(path), "keyring", path, reload)
 	} else if s.cfg.KeyringCommand != "" {
-		s.watch(watch.Files(), "keyring", "--keyring-command", reload)
+		s.reloadOnChange(watch.Files(), "keyring", "--keyring-command", reload)
 	}
 	sec.keys, err = keyring.Open(s.env, func() (keyring.Ring, error) {
 		return keyringSource(s.cfg).Read(s.base, s.env)
@@ -49,7 +49,7 @@ func (s *serving) openKeyring() (err error) {
 func (s *serving) repeatKeyCommand(ctx context.Context, e env.Env) error {
 	for e.Sleep(ctx, keyCommandEvery) {
 		if changes, err := s.secrets.keys.Reload(); changes != "" || err != nil {
-			s.readAgain("keyring", "--keyring-command", changes, err)
+			s.reportReload("keyring", "--keyring-command", changes, err)
 		}
 	}
 	return nil

@@ -112,15 +112,15 @@ func (s *serving) chooseAddress(ctx context.Context) error {
 	ip, err := address.Choose(ctx, s.env, s.machine, knownPeers(s.cfg))
 	switch {
 	case errors.Is(err, address.ErrAlone):
-		s.chosen = loopback
+		s.chosenIP = loopback
 		s.noteAddress("only this machine can reach the node, which advertises " + loopback + ": " + address.Line(err) +
 			". It restarts itself when that changes, unless you set --advertise")
 	case err != nil:
 		return fmt.Errorf("%w; to start without waiting, set --advertise", err)
 	default:
-		s.chosen = ip.String()
+		s.chosenIP = ip.String()
 	}
-	s.cfg.Advertise = net.JoinHostPort(s.chosen, portOf(s.cfg.RPC))
+	s.cfg.Advertise = net.JoinHostPort(s.chosenIP, portOf(s.cfg.RPC))
 	return nil
 }
 
@@ -145,11 +145,11 @@ func knownPeers(cfg config.Server) address.Node {
 
 // saveAddress stores the chosen address for the next start.
 func (s *serving) saveAddress() {
-	if s.chosen == loopback || s.chosen == s.data.Dir.Identity().Address {
+	if s.chosenIP == loopback || s.chosenIP == s.data.Dir.Identity().Address {
 		return
 	}
 	// The node must also start on a full disk.
-	if err := s.data.Dir.UpdateNode(func(n *datadir.NodeFile) { n.Address = s.chosen }); err != nil {
+	if err := s.data.Dir.UpdateNode(func(n *datadir.NodeFile) { n.Address = s.chosenIP }); err != nil {
 		s.log.Warn("cannot write the node's address to node.yaml", "error", err)
 	}
 }
@@ -167,7 +167,7 @@ func (s *serving) noteAddress(text string) {
 
 // watchAddress is the task that follows up on an advertised address that was provisional or not usable at the start.
 func (s *serving) watchAddress(ctx context.Context, e env.Env) error {
-	if chosen, err := netip.ParseAddr(s.chosen); err == nil {
+	if chosen, err := netip.ParseAddr(s.chosenIP); err == nil {
 		s.awaitBetterAddress(ctx, e, chosen)
 		return nil
 	}

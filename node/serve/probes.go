@@ -17,11 +17,11 @@ import (
 // ReadsAlone implements httpapi.Node. That needs a current catalog, and contact with a master since the start.
 func (s *serving) ReadsAlone() bool {
 	id := s.data.Dir.Identity()
-	return s.once.Load() && (id.HeldLog || !id.Joined)
+	return s.wasReady.Load() && (id.HeldLog || !id.Joined)
 }
 
 // hasServed reports whether the node has had a master, and has tried to open all its disks. It stays true.
-func (s *serving) hasServed() bool { return s.once.Load() && s.data.Worker.Started() }
+func (s *serving) hasServed() bool { return s.wasReady.Load() && s.data.Worker.Started() }
 
 // tokensReady returns why this node cannot identify the cluster's clients at the moment.
 func (s *serving) tokensReady() error {

@@ -28,8 +28,8 @@ func (s *serving) samePorts() (args []string) {
 	if s.listener != nil && portOf(s.cfg.HTTP) == "0" {
 		args = append(args, "--http", s.listener.Addr().String())
 	}
-	if s.s3 != nil && portOf(s.cfg.S3) == "0" {
-		args = append(args, "--s3", s.s3.Addr().String())
+	if s.s3Listener != nil && portOf(s.cfg.S3) == "0" {
+		args = append(args, "--s3", s.s3Listener.Addr().String())
 	}
 	if host, port, err := net.SplitHostPort(s.cfg.RPC); err == nil && port == "0" && s.node != nil {
 		args = append(args, "--rpc", net.JoinHostPort(host, portOf(s.node.Address())))

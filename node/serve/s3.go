@@ -17,16 +17,20 @@ import (
 	"tiercel/messages"
 )
 
-// listenS3 opens the port of the S3 interface. The default one may belong to another node of this machine.
+// listenS3 opens the port of the S3 interface. It leaves s.s3Listener nil if S3 is off, or stays off because the
+// default port is taken.
 func (s *serving) listenS3() (err error) {
-	if s.cfg.S3 == "" {
+	if s.cfg.S3 == "" { // --s3 off
 		return nil
 	}
-	s.s3, err = net.Listen("tcp", s.cfg.S3)
-	switch {
-	case err == nil:
+	s.s3Listener, err = net.Listen("tcp", s.cfg.S3)
+	if err == nil {
 		return nil
-	case s.cfg.S3IsDefault() && errors.Is(err, syscall.EADDRINUSE):
+	}
+
+	// The default port may belong to another node of this machine. That must not keep a node from starting whose
+	// operator has not asked for S3. Any other port was asked for, so a failure there is an error.
+	if s.cfg.S3IsDefault() && errors.Is(err, syscall.EADDRINUSE) {
 		s.log.Warn("this node answers no S3 requests, because the default port is taken; give it one with --s3",
 			"address", s.cfg.S3)
 		return nil
@@ -35,57 +39,84 @@ func (s *serving) listenS3() (err error) {
 		"--s3 %s cannot be used: %s; choose another with --s3, or say --s3 off", s.cfg.S3, listenProblem(err))
 }
 
-// s3Ready returns the S3 part of the ready line.
-func (s *serving) s3Ready() string {
-	if s.s3 == nil {
+// s3InReadyLine returns the S3 address as it ends the line that Run prints when the node is ready, or "" without S3.
+func (s *serving) s3InReadyLine() string {
+	if s.s3Listener == nil {
 		return ""
 	}
-	return " s3=" + s.s3.Addr().String()
+	return " s3=" + s.s3Listener.Addr().String()
 }
 
-// openKeys has the keys of a node without --auth-tokens.
-type openKeys struct{}
+// openNodeKeys implements s3.Keys for an open node. S3 clients sign their requests even if the server needs no
+// credentials, so such a node accepts a few well-known keys.
+type openNodeKeys struct{}
 
-// Key returns the secret key of one of access.DefaultKeys.
-func (openKeys) Key(given string, _ time.Time) (string, *model.Principal, error) {
-	if !slices.Contains(access.DefaultKeys, given) {
+// Key accepts only access.DefaultKeys. Each of them is its own secret key, and stands for the anonymous admin.
+func (openNodeKeys) Key(accessKey string, _ time.Time) (secret string, who *model.Principal, err error) {
+	if !slices.Contains(access.DefaultKeys, accessKey) {
 		return "", nil, model.Errorf(model.CodeUnauthenticated, "authenticate",
 			"without --auth-tokens the access key and the secret key are both %s", access.DefaultKeys[0])
 	}
-	return given, &model.Anonymous, nil
+	return accessKey, &model.Anonymous, nil
 }
 
-// HasPrincipal implements s3.Keys.
-func (openKeys) HasPrincipal(_, name string) bool { return name == model.Anonymous.Name }
+// HasPrincipal reports whether a bucket policy can name a principal. An open node has only one, in every tenant.
+func (openNodeKeys) HasPrincipal(_, name string) bool { return name == model.Anonymous.Name }
 
+// serveS3 serves the S3 port until the HTTP server is shut down or the listener fails. Both ports share that server's
+// TLS settings and its limits on connections and requests.
 func (s *serving) serveS3() error {
-	keys, sessions := s3.Keys(openKeys{}), &sts.Sessions{Sealer: s.sealer, Rows: s.identity}
+	// STS issues temporary credentials in exchange for a key, also on an open node. Exchanging an OpenID Connect token
+	// needs authentication.
+	var keys s3.Keys = openNodeKeys{}
+	stsSessions := &sts.Sessions{Sealer: s.sealer, Rows: s.identity}
 	if s.cfg.Authenticates() {
-		keys, sessions.WebIdentity = s.identity, s.issuers.Principals
+		keys = s.identity
+		stsSessions.WebIdentity = s.issuers.Principals
 	}
-	sessions.Keys = keys.Key
-	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
-		Store: s.client, Buckets: s.policies, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-		Audit: s.auditS3, AdmitAudit: s.admitS3, WithAuthor: s.withS3Author, Watched: s.watched,
-		Sessions: sessions, Leases: s.http.Leases(), Mirror: s.mirror,
-	}))
+	stsSessions.Keys = keys.Key
+
+	server := s3.New(s3.Config{
+		Store: s.client, Domain: s.cfg.S3Domain, Log: s.log, Keys: keys, Sessions: stsSessions,
+
+		// The node's other interfaces use the same bucket policies, release leases and mirror.
+		Buckets: s.policies, Leases: s.http.Leases(), Mirror: s.mirror,
+
+		// They also write to the same audit log; see audit.go.
+		Audit: s.auditS3, AdmitAudit: s.admitS3, Refused: s.refusedS3, WithAuthor: s.withS3Author, Watched: s.watched,
+	})
+	return s.http.ServeProtocol(s.s3Listener, "s3", server)
 }
 
-// createBuckets creates those of --buckets that are missing.
+// createBuckets is the task that creates the missing buckets of --buckets, once the node has a master. After an error,
+// its supervisor runs it again. The node's startup probe fails until it has succeeded.
 func (s *serving) createBuckets(ctx context.Context, _ env.Env) error {
 	for _, name := range s.cfg.Buckets {
-		// Read first, so that a restart also works while the disks are full.
-		query := &messages.BucketsQuery{NamePrefix: name, Limit: 1}
-		page, err := messages.Ask(ctx, s.client, model.DefaultTenant, query)
-		if err == nil && page.Bucket(name) == nil {
-			err = s.client.ChangeBucket(ctx, &messages.ChangeBucket{
-				Tenant: model.DefaultTenant, Name: name, Row: &messages.BucketRow{}, IfVersion: new(uint64),
-			})
-		}
+		err := s.createBucketIfMissing(ctx, name)
+		// Several nodes may start with the same --buckets. A failed precondition means that the bucket exists by now.
 		if err != nil && model.CodeOf(err) != model.CodePreconditionFailed {
 			return fmt.Errorf("cannot create the bucket %s of --buckets: %w", name, err)
 		}
 	}
 	s.hasBuckets.Store(true)
 	return nil
+}
+
+// createBucketIfMissing creates an empty bucket in the default tenant. It never changes an existing one. It returns
+// precondition_failed if the bucket is created concurrently.
+func (s *serving) createBucketIfMissing(ctx context.Context, name string) error {
+	// Read first, so that a restart with existing buckets needs no write, and also works while the disks are full. One
+	// result is enough, because a name sorts before all longer names that begin with it.
+	page, err := messages.Ask(ctx, s.client, model.DefaultTenant, &messages.BucketsQuery{NamePrefix: name, Limit: 1})
+	if err != nil {
+		return err
+	}
+	if page.Bucket(name) != nil {
+		return nil
+	}
+
+	mustNotExist := new(uint64) // the condition "at version 0"
+	return s.client.ChangeBucket(ctx, &messages.ChangeBucket{
+		Tenant: model.DefaultTenant, Name: name, Row: &messages.BucketRow{}, IfVersion: mustNotExist,
+	})
 }

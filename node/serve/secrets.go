@@ -26,79 +26,123 @@ import (
 	"tiercel/node/watch"
 )
 
-// reloadInterval is how often the files of tokens and certificates are checked for changes.
+// This file reads the secrets that the settings name, and reads them again when their files change, so that an operator
+// can revoke a token or replace a certificate without a restart.
+//
+// At the start, an invalid file is an error. Later it is only logged, and the previous content stays in force. The
+// token file is the exception: it may hold a revocation, so its credentials stop working after tokenFileGrace.
+
+// reloadInterval is how often the files of secrets are checked for changes.
 const reloadInterval = 2 * time.Second
 
-// tokenFileLease is how long the credentials of the token file work after the node has last seen them in that file.
-const tokenFileLease = time.Minute
+// tokenFileGrace is how long the credentials of the token file work after the node has last seen them in that file.
+const tokenFileGrace = time.Minute
 
-// secrets holds the node's tokens, certificates, link secrets, keyring and audit log.
+// secrets holds the node's credentials, certificates and keys, and the audit log that records their use.
 type secrets struct {
-	tokens  *tokens.Live    // empty without a token file and a root key
-	certs   *certs.Live     // nil: plain TCP
-	managed *authority.Node // nil: certs come from files
-	local   *localnode.Node // nil: there is no local token
-	audit   *audit.Log
-	peers   *peer.Dialer
-	keys    *keyring.Live
-	reloads []task.Task // one for each watched file
-
+	tokens     *tokens.Live // the credentials of the token file and the root key; empty without both
 	tokenWatch *watch.Watch // nil without a token file
+
+	certs   *certs.Live     // nil without TLS. On a managed node, openManaged sets it
+	managed *authority.Node // renews certs; nil unless the node is managed
+
+	local *localnode.Node // the admin token for commands on this machine; nil if there is none
+	peers *peer.Dialer    // calls other clusters with the tokens of --link-secrets
+	keys  *keyring.Live   // encryption keys
+	audit *audit.Log
+
+	reloads []task.Task // one for each call of reloadOnChange; they start with the actors
 }
 
-// openSecrets reads the files; the error lists everything that is wrong with all of them.
+// reloadFunc reads a secret again. It may return a description of what has changed, for the log and the audit log.
+type reloadFunc func() (changes string, err error)
+
+// openSecrets reads all secrets, and registers the tasks that reload them. It goes on after an invalid file, so that
+// its error lists everything that the operator must repair.
+//
+// Each step calls watch.Files before it reads its files. In the other order, a change between the two would never be
+// noticed.
 func (s *serving) openSecrets() error {
-	sec := &s.secrets
-	var problems []error
-	var err error
-	if path := s.cfg.AuthTokens; path != "" {
-		sec.tokenWatch = watch.Files(path)
-		s.watch(sec.tokenWatch, "tokens", path, func() (string, error) {
-			changes, err := sec.tokens.Reload()
-			return changes.String(), err
-		})
-	}
-	sec.tokens, err = tokens.Open(s.cfg.AuthTokens, s.cfg.RootKeys()...)
-	problems = append(problems, err)
-	if s.cfg.TLSCert != "" {
-		f := certFiles(s.cfg)
-		files := watch.Files(f.Paths()...)
-		sec.certs, err = certs.Open(f, s.env.Now)
-		problems = append(problems, err)
-		s.watch(files, "certificates", f.Cert, func() (string, error) { return "", sec.certs.Reload() })
-		sec.reloads[len(sec.reloads)-1].Vital = f.CA != ""
-	}
-	if path := s.cfg.LinkSecrets; path != "" {
-		s.watch(watch.Files(path), "link secrets", path, func() (string, error) { return "", sec.peers.Reload() })
-	}
-	sec.peers, err = peer.Open(s.env, s.cfg.LinkSecrets)
-	problems = append(problems, err, s.openKeyring())
-	if err := errors.Join(problems...); err != nil {
+	err := errors.Join(s.openTokens(), s.openCertificates(), s.openLinkSecrets(), s.openKeyring())
+	if err != nil {
 		return model.Errorf(model.CodeInvalidArgument, "read tokens and certificates", "%w", err)
 	}
 	return nil
 }
 
-// tokenFileStale reports whether the token file may have a revocation that this node has not read.
-func (s *serving) tokenFileStale() bool {
-	return s.secrets.tokenWatch != nil && s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileLease)
+// openTokens reads the token file, if there is one, and adds the root key to its credentials.
+func (s *serving) openTokens() (err error) {
+	path := s.cfg.AuthTokens
+	if path != "" {
+		s.secrets.tokenWatch = watch.Files(path)
+		s.reloadOnChange(s.secrets.tokenWatch, "tokens", path, func() (string, error) {
+			changes, err := s.secrets.tokens.Reload()
+			return changes.String(), err
+		})
+	}
+	s.secrets.tokens, err = tokens.Open(path, s.cfg.RootKeys()...)
+	return err
 }
 
-// CheckFiles reads every file that the settings name, and lists what is wrong with all of
-// them. Nothing is kept open.
+// openCertificates reads the files of --tls-cert, --tls-key and --tls-ca, if the node has them.
+func (s *serving) openCertificates() (err error) {
+	if s.cfg.TLSCert == "" {
+		return nil
+	}
+	files := certFiles(s.cfg)
+	watched := watch.Files(files.Paths()...)
+	s.secrets.certs, err = certs.Open(files, s.env.Now)
+	s.reloadOnChange(watched, "certificates", files.Cert, func() (string, error) {
+		return "", s.secrets.certs.Reload()
+	})
+
+	// With --tls-ca, the files decide which peers this node trusts. If their task keeps crashing, the node halts,
+	// because it would otherwise go on trusting an authority that the operator has removed.
+	reloadTask := &s.secrets.reloads[len(s.secrets.reloads)-1]
+	reloadTask.Vital = files.CA != ""
+	return err
+}
+
+// openLinkSecrets reads the tokens that links present to other clusters. Without the file, links can still call
+// clusters that need no token.
+func (s *serving) openLinkSecrets() (err error) {
+	path := s.cfg.LinkSecrets
+	if path != "" {
+		s.reloadOnChange(watch.Files(path), "link secrets", path, func() (string, error) {
+			return "", s.secrets.peers.Reload()
+		})
+	}
+	s.secrets.peers, err = peer.Open(s.env, path)
+	return err
+}
+
+// tokenFileStale reports whether the token file may have a revocation that this node has not read: the file has been
+// invalid or unreadable for tokenFileGrace, or its last reload has panicked. Its credentials then get 503.
+func (s *serving) tokenFileStale() bool {
+	return s.secrets.tokenWatch != nil && s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileGrace)
+}
+
+// CheckFiles reads the licence and the secrets that the settings name, and returns everything that is wrong with them.
+// It keeps nothing open. cfg may itself be invalid, because 'tiercel server' reports the problems of the settings and
+// those of their files together.
 func CheckFiles(cfg config.Server) error {
 	e := env.Live{}
+	var problems []error // errors.Join drops the nil ones
+
 	_, err := licensing.Read(cfg.License)
 	var coded *model.Error
 	if errors.As(err, &coded) {
-		err = errors.New(coded.Message)
+		err = errors.New(coded.Message) // without the name of the operation
 	}
-	problems := []error{err}
+	problems = append(problems, err)
+
 	if cfg.AuthTokens != "" {
 		_, err = tokens.Open(cfg.AuthTokens, cfg.RootKeys()...)
 		problems = append(problems, err)
 	}
+	// The node also refuses to start if it cannot read its list of revoked credentials.
 	problems = append(problems, tokens.CheckHistory(cfg.DataDir))
+
 	if cfg.TLSCert != "" && cfg.TLSKey != "" { // package config reports if only one is set
 		_, err = certs.Open(certFiles(cfg), e.Now)
 		problems = append(problems, err)
@@ -107,81 +151,115 @@ func CheckFiles(cfg config.Server) error {
 		_, err = certs.ReadAuthority(cfg.InitialCA)
 		problems = append(problems, err)
 	}
-	_, err = keyringSource(cfg).Read(context.Background(), e)
+
+	_, err = keyringSource(cfg).Read(context.Background(), e) // this runs --keyring-command
 	problems = append(problems, err)
 	_, err = peer.Open(e, cfg.LinkSecrets)
-	return errors.Join(append(problems, err)...)
+	problems = append(problems, err)
+	return errors.Join(problems...)
 }
 
+// certFiles returns the TLS settings of a node whose certificate comes from files.
 func certFiles(cfg config.Server) certs.Files {
-	host, _, _ := net.SplitHostPort(cfg.Advertise) // package config reports a malformed one
-	if bound, err := net.ResolveTCPAddr("tcp", cfg.RPC); host == "" && err == nil && bound.IP != nil &&
-		!bound.IP.IsUnspecified() {
-		host = bound.IP.String()
-	}
 	return certs.Files{
-		Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA, Clients: cfg.TLSClients == "require", Advertised: host,
+		Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA,
+		Clients:    cfg.TLSClients == "require",
+		Advertised: advertisedHost(cfg),
 	}
 }
 
-// watch calls reload when the files change, and on SIGHUP. A node without watched files still exits on SIGHUP. reload
-// may return a description of the changes.
-func (s *serving) watch(files *watch.Watch, what, path string, reload func() (changes string, err error)) {
+// advertisedHost returns the host that other nodes dial, which the certificate must cover for TLS between nodes. It
+// returns "" if the settings do not determine it, as with --rpc 0.0.0.0:8892 and no --advertise.
+func advertisedHost(cfg config.Server) string {
+	host, _, _ := net.SplitHostPort(cfg.Advertise) // package config reports a malformed one
+
+	// Without --advertise, a node advertises the IP address to which it is bound, even if --rpc is a name.
+	bound, err := net.ResolveTCPAddr("tcp", cfg.RPC)
+	boundToOneIP := err == nil && bound.IP != nil && !bound.IP.IsUnspecified()
+	if host == "" && boundToOneIP {
+		return bound.IP.String()
+	}
+	return host
+}
+
+// reloadOnChange appends a task to secrets.reloads that calls reload when the files change, on SIGHUP, and periodically
+// after a reload has failed. kind names the secret in the task's name and in the logs, and path is shown with it.
+func (s *serving) reloadOnChange(files *watch.Watch, kind, path string, reload reloadFunc) {
+	// SIGHUP is caught from now on, although the task starts later. A node that has nothing to reload never gets here,
+	// so the signal ends its process.
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	context.AfterFunc(s.base, func() { signal.Stop(hangup) })
+
+	reloadAndReport := func(isRetry bool) error {
+		changes, err := reload()
+		// The failure of an unchanged file was reported at the first attempt. Its retries would flood the logs.
+		if err == nil || !isRetry {
+			s.reportReload(kind, path, changes, err)
+		}
+		return err
+	}
 	s.secrets.reloads = append(s.secrets.reloads, task.Task{
-		Name: "reload-" + strings.ReplaceAll(what, " ", "-"),
+		Name: "reload-" + strings.ReplaceAll(kind, " ", "-"),
 		Run: func(ctx context.Context, e env.Env) error {
-			files.Run(ctx, e, reloadInterval, hangup, func(retry bool) error {
-				changes, err := reload()
-				if err == nil || !retry {
-					s.readAgain(what, path, changes, err)
-				}
-				return err
-			})
+			files.Run(ctx, e, reloadInterval, hangup, reloadAndReport)
 			return nil
 		},
 	})
 }
 
-// readAgain logs and audits the result of a reload.
-func (s *serving) readAgain(what, path, changes string, err error) {
-	a := httpapi.Action{
-		At: s.env.Now().UTC(), Name: "node", Route: "reload " + what, Subject: path, Outcome: httpapi.Done,
+// reportReload writes the result of a reload to the log and to the audit log, where the node itself is the author.
+func (s *serving) reportReload(kind, path, changes string, err error) {
+	record := httpapi.Action{
+		At: s.env.Now().UTC(), Name: "node", Route: "reload " + kind, Subject: path, Outcome: httpapi.Done,
 		Detail: changes,
 	}
 	if err != nil {
 		s.log.Error("a file was changed and cannot be used; what was read before is in force "+
 			"(a token file only for one minute)", "path", path, "error", err)
-		a.Outcome, a.Detail = string(model.CodeInvalidArgument), err.Error()
+		record.Outcome = string(model.CodeInvalidArgument)
+		record.Detail = err.Error()
 	} else {
-		s.log.Info("a file was read again", "what", what, "path", path, "changes", changes)
+		s.log.Info("a file was read again", "what", kind, "path", path, "changes", changes)
 	}
-	s.secrets.audit.Write(a)
+	s.secrets.audit.Write(record)
 }
 
-// guard adds tokens, TLS and auditing to the HTTP configuration.
-func (s *serving) guard(cfg httpapi.Config) httpapi.Config {
-	cfg.Access, cfg.TokensReady = clusterAccess{Directory: s.identity, Sealer: s.sealer}, s.tokensReady
+// withAccessControl returns the configuration of the HTTP server with authentication, TLS and auditing added.
+func (s *serving) withAccessControl(cfg httpapi.Config) httpapi.Config {
+	// Authentication. An open node leaves Tokens nil, and the server then requires none. If that node does not know yet
+	// whether its cluster has credentials, requests wait for the answer.
+	cfg.Access = clusterAccess{Directory: s.identity, Sealer: s.sealer}
+	cfg.TokensReady = s.tokensReady
 	if s.cfg.Authenticates() {
-		cfg.Tokens, cfg.Issuers = s.identity, s.issuers
+		cfg.Tokens = s.identity
+		cfg.Issuers = s.issuers
 	}
 	if s.mayOpen != nil {
 		cfg.AwaitOpen = s.awaitOpen
 	}
+
+	// TLS, and the addresses under which clients reach the node.
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}
 	if s.secrets.managed != nil {
-		cfg.Authority, cfg.CAFile = s.secrets.managed, s.cfg.ManagedCA()
+		cfg.Authority = s.secrets.managed
+		cfg.CAFile = s.cfg.ManagedCA()
 	}
-	if s.s3 != nil {
-		cfg.S3, _ = s.s3.Addr().(*net.TCPAddr)
+	if s.s3Listener != nil {
+		cfg.S3, _ = s.s3Listener.Addr().(*net.TCPAddr)
 	}
-	cfg.Hosts, cfg.Balancers = s.cfg.Hosts(), s.cfg.Balancers
-	cfg.Audit, cfg.Refused, cfg.Warnings = s.secrets.audit.Write, s.secrets.audit.Refuse, s.ownWarnings
-	cfg.Watched, cfg.SearchAudit, cfg.AdmitAudit = s.watched, s.searchAudit, s.secrets.audit.Admit
+	cfg.Hosts = s.cfg.Hosts()
+	cfg.Balancers = s.cfg.Balancers
+	cfg.Warnings = s.ownWarnings
+
+	// The audit log. A path is watched if an audit rule asks that the access to its content is recorded.
+	cfg.Audit = s.secrets.audit.Write
+	cfg.Refused = s.secrets.audit.Refuse
+	cfg.AdmitAudit = s.secrets.audit.Admit
+	cfg.SearchAudit = s.searchAudit
+	cfg.Watched = s.watched
 	cfg.WatchedPrefixes = s.watchedPrefixes
 	return cfg
 }

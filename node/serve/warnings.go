@@ -52,14 +52,14 @@ func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 	for e.Sleep(ctx, reloadInterval) {
 		s.retireUnconfigured()  // the cluster may get its first credential at any time
 		s.secrets.tokens.Save() // ends its warning once the disk has room
-		s.ofFiles.Store(new(s.fileWarnings()))
+		s.lastFileWarnings.Store(new(s.fileWarnings()))
 	}
 	return nil
 }
 
 // reportedWarnings returns the warnings that the worker reports to the master. It does not block.
 func (s *serving) reportedWarnings() []*messages.Warning {
-	return slices.Concat(*s.ofFiles.Load(), s.sealer.Warnings(), warning.PeerUnreachable.Each(s.node.OneWay()...),
+	return slices.Concat(*s.lastFileWarnings.Load(), s.sealer.Warnings(), warning.PeerUnreachable.Each(s.node.OneWay()...),
 		s.issuers.Warnings(), s.mirror.Warnings(), s.replayer.Warnings(),
 		warning.FormatMismatch.Each(s.node.FormatMismatches()...))
 }
