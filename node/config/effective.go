@@ -35,7 +35,7 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 			value = "(hidden)"
 		case set.name == "no-auth" && s.StaysClosed() && where == "default":
 			where = "the data directory, which has had credentials"
-		case set.name == "secure" && !s.Secure && s.marked:
+		case set.name == "secure" && !s.Secure && s.markedSecure:
 			value, where = "true", "the data directory"
 		case set.name == "secure" && !s.Secure && s.Managed():
 			value, where = "true", "join-token"
@@ -64,7 +64,7 @@ func UnknownVariables(environ []string) error {
 		name, value, _ := strings.Cut(pair, "=")
 		bare, ours := strings.CutPrefix(name, EnvPrefix)
 		key := strings.ReplaceAll(strings.ToLower(bare), "_", "-")
-		known := clientVariables[key] && name == EnvName(key) || slices.Contains(names(), key) || key == configFlag
+		known := clientVariables[key] && name == EnvName(key) || slices.Contains(settingNames(), key) || key == configFlag
 		if !ours || known || isServiceLink(name, value) {
 			continue
 		}

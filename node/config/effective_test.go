@@ -73,7 +73,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 			value = "x"
 		}
 		assert.NotEmpty(t, s.usage, s.name)
-		require.NoError(t, s.parse(&before, s.value), s.name)
+		require.NoError(t, s.parse(&before, s.defaultText), s.name)
 		if err := s.parse(&after, value); err != nil && given {
 			t.Errorf("%s: %v", s.name, err)
 		}

@@ -33,12 +33,12 @@ func Example() string {
 
 func (set *setting) yamlDefault() string {
 	if set.boolean {
-		return set.value
+		return set.defaultText
 	}
-	if set.value == "" || strings.ContainsAny(set.value, ":#'\"{}[],&*!|>%@`") {
-		return strconv.Quote(set.value)
+	if set.defaultText == "" || strings.ContainsAny(set.defaultText, ":#'\"{}[],&*!|>%@`") {
+		return strconv.Quote(set.defaultText)
 	}
-	return set.value
+	return set.defaultText
 }
 
 // wrap breaks text between words into lines of at most width bytes.

@@ -24,7 +24,7 @@ const (
 
 // Managed reports whether the cluster manages the node's certificates: because of --secure or --join-token, or because
 // the data directory was started so before.
-func (s *Server) Managed() bool { return s.Secure || s.JoinToken != "" || s.marked }
+func (s *Server) Managed() bool { return s.Secure || s.JoinToken != "" || s.markedSecure }
 
 // ManagedCA returns the file in which a managed node keeps the certificates of the cluster's authorities.
 func (s *Server) ManagedCA() string { return filepath.Join(s.DataDir, "tls", "ca.crt") }
@@ -64,7 +64,7 @@ func (s *Server) CertificateNames(hostname string) []string {
 
 // applyManaged finds out whether the node is managed. If so, it replaces the defaults of the addresses.
 func applyManaged(s *Server, layers []layer) {
-	s.marked = datadir.IsSecure(os.DirFS(s.DataDir))
+	s.markedSecure = datadir.IsSecure(os.DirFS(s.DataDir))
 	if !s.Managed() {
 		return
 	}
@@ -120,9 +120,9 @@ func checkManaged(s *Server) (problems []error) {
 	add(s.TLSCert+s.TLSKey+s.TLSCA != "",
 		"tls-cert, tls-key and tls-ca: "+why+"so the cluster issues its certificate; leave them out")
 	add(s.Insecure, "insecure: "+why+"and never serves without TLS; leave it out")
-	add(!s.marked && s.JoinToken != "" && len(s.Join) == 0,
+	add(!s.markedSecure && s.JoinToken != "" && len(s.Join) == 0,
 		"join-token: it needs --join with the rpc address of a node")
-	add(!s.marked && s.JoinToken+s.InitialCA == "" && len(s.Join) > 0,
+	add(!s.markedSecure && s.JoinToken+s.InitialCA == "" && len(s.Join) > 0,
 		"join: a secure node needs --join-token to join; run 'tiercel access join-token create' on a node of the "+
 			"cluster, with --rejoin if this node was a member and still has its disks. Do not remove --join if the "+
 			"cluster exists, because this node would create a second one")
