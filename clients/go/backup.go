@@ -130,7 +130,7 @@ func (c *Client) BackupCall(
 		defer resp.Body.Close()
 		answer = make([]byte, min(max(resp.ContentLength, 0), maxBytes))
 		_, err = io.ReadFull(&watched{Reader: resp.Body, watch: w}, answer)
-		return false, c.explained(ctx, &k, err)
+		return false, c.classifyReadError(ctx, &k, err)
 	})
 	return answer, err
 }

@@ -46,7 +46,7 @@ func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tie
 		}
 		var last *model.Error
 		if _, refused, last = c.classifyOutcome(k, b, answer.Items); last != nil {
-			return false, &failure{err: last, again: true, server: k.server}
+			return false, &failure{err: last, retryable: true, server: k.server}
 		}
 		return false, nil
 	})

@@ -260,7 +260,7 @@ func (c *Client) FollowEvents(ctx context.Context, after uint64, each func(api.E
 // worthWaiting reports whether a question may succeed later as it is.
 func worthWaiting(err error) bool {
 	var f *failure
-	return errors.As(err, &f) && (f.again || f.elsewhere)
+	return errors.As(err, &f) && (f.retryable || f.failover)
 }
 
 // CreateJoinToken creates a token with which nodes join a secure cluster. Its secret cannot be read again.

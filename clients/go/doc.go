@@ -55,5 +55,6 @@
 // A server that refuses an upload may close the connection before it has read the body. The
 // client looks for its answer before it reports the failure to write (conn.go).
 //
-// Read first: client.go (one attempt), retry.go, servers.go, put.go, get.go, order.go, peers.go, route.go.
+// Read first: client.go (one attempt), errors.go (what its failure allows), retry.go (the decision to retry), then
+// servers.go, put.go, get.go, order.go, peers.go, route.go.
 package tiercel

@@ -21,28 +21,40 @@ import (
 	"tiercel/httpapi/api"
 )
 
+// This file turns a failed attempt into a failure: an error that tells a person what to do, and the facts from which
+// repeat (retry.go) decides whether to try again. transportError handles the attempts without a response, and
+// responseError those with an error status.
+//
+// One rule protects the data: a failure must be ambiguous unless the request certainly had no effect. A call that is
+// not idempotent is never repeated after an ambiguous failure.
+//
+// Messages name the fields of Options. Client.errorf lets a program replace those by the names of its own flags.
+
+// maxErrorBytes limits how much of an error response is read.
 const maxErrorBytes = 64 << 10
 
-// failure wraps the error of one attempt with what a retry needs to know.
+// maxRetryAfterSeconds is one day. A Retry-After of this many seconds or more is ignored.
+const maxRetryAfterSeconds = 86400
+
+// failure is the error of one attempt, with what a retry needs to know. If no flag is set, the failure is permanent and
+// the request had no effect.
 type failure struct {
-	err *model.Error
-	// again: a later attempt may succeed.
-	again bool
-	// ambiguous: this attempt may have taken effect.
-	ambiguous bool
-	// unreachable: no server was there to answer.
-	unreachable bool
-	server      *url.URL // where it happened; nil if no server was involved
-	// elsewhere: another server may do better, also where again is false.
-	elsewhere bool
-	// busy: the server asks for a pause. Another server would add to the load of the same cluster.
-	busy bool
-	// costly: the request has a large body.
-	costly bool
-	// stalled: the server accepted the connection, but did not begin its answer in time.
-	stalled bool
-	// stale: the server has no master, and its response was unchecked.
-	stale bool
+	err    *model.Error
+	server *url.URL // where it happened; nil if no server is at fault
+
+	// Whether another attempt makes sense, and is safe.
+	retryable bool // an attempt after a pause may succeed
+	failover  bool // another server may succeed. Without retryable, each server is tried once, without a pause
+	ambiguous bool // this attempt may have taken effect
+
+	// How soon it may follow.
+	busy      bool // the server asks for a pause. Another server would only add to the load of the same cluster
+	largeBody bool // the request has a large body, so only a few attempts may follow each other without a pause
+	stalled   bool // the server accepted the connection, but did not respond in time. The next attempt waits longer
+
+	// What went wrong.
+	unreachable bool // no connection could be made
+	stale       bool // the server has no master, and answered a read from a catalog that may be out of date
 }
 
 func (f *failure) Error() string { return f.err.Error() }
@@ -54,111 +66,129 @@ func Unreachable(err error) bool {
 	return errors.As(err, &f) && f.unreachable
 }
 
-// Message formats err for a person: without Go's wrapping, with the code and, for a fault on the server's side, the
-// request id for its log.
+// Message formats err for a person, as in "put /a: the disk is full (cluster_full)". It leaves out the errors that wrap
+// the client's own. For a fault of the server it adds the id under which the server has logged the request.
 func Message(err error) string {
 	var e *model.Error
 	if !errors.As(err, &e) {
 		return err.Error()
 	}
-	s := e.Message
+	text := e.Message
 	if e.Op != "" {
-		s = e.Op + ": " + s
+		text = e.Op + ": " + text
 	}
-	// Hide the code of a local error, which is internal without a request id.
-	if e.Code != "" && e.Code != model.CodeInternal || e.Details["request_id"] != "" {
-		s += " (" + string(e.Code)
-		if id := e.Details["request_id"]; id != "" {
-			s += ", request " + id
-		}
-		s += ")"
+
+	// A local error, such as an unreadable file, has the code internal and no request id. Showing that code would
+	// suggest a fault of the server.
+	requestID := e.Details["request_id"]
+	switch {
+	case requestID != "":
+		return text + " (" + string(e.Code) + ", request " + requestID + ")"
+	case e.Code != "" && e.Code != model.CodeInternal:
+		return text + " (" + string(e.Code) + ")"
 	}
-	return s
+	return text
 }
 
-// localError marks a fault on this side, in the midst of a transfer: a source
-// that cannot be read, a target that cannot be written. Never retried.
+// localError marks a fault on the client's side during a transfer: a source that cannot be read, or a target that
+// cannot be written. Without the mark it would look like a broken connection. It is never retried.
 type localError struct{ err error }
 
 func (e *localError) Error() string { return e.err.Error() }
 func (e *localError) Unwrap() error { return e.err }
 
-// transportError explains a request that got no answer.
+// transportError returns the failure of an attempt that got no response, or only a part of one.
 func (c *Client) transportError(ctx context.Context, k *call, err error) *failure {
-	op := k.op
 	var local *localError
 	if errors.As(err, &local) {
-		return &failure{err: model.Errorf(model.CodeInternal, op, "%w", local.err)}
+		return &failure{err: model.Errorf(model.CodeInternal, k.op, "%w", local.err)}
 	}
+	// The end of the context makes net/http fail in many ways. Only its cause says what has happened.
 	if cause := context.Cause(ctx); cause != nil {
-		f := c.contextFailure(op, cause)
+		f := c.contextFailure(k.op, cause)
 		f.server = k.server
 		return f
 	}
-	f := &failure{again: true, ambiguous: true, server: k.server}
+
+	if e := c.connectError(k, err); e != nil {
+		// Nothing was sent. If this client has reached a server before, this one is probably restarting. Otherwise its
+		// address is probably wrong, and the user should learn that now, not after the timeout.
+		return &failure{err: e, server: k.server, unreachable: true, failover: true, retryable: c.everConnected.Load()}
+	}
+	if e := c.handshakeError(k, err); e != nil {
+		// No node has accepted the request, and only a change of the configuration can help.
+		return &failure{err: e, server: k.server}
+	}
+	// The server may have carried out the request before the connection broke.
+	e := c.errorf(model.CodeOutcomeUnknown, k.op, "the connection to %s broke: %w", k.server.String(), rootCause(err))
+	return &failure{err: e, server: k.server, retryable: true, ambiguous: true}
+}
+
+// connectError explains err if it means that no connection could be made, and returns nil otherwise.
+func (c *Client) connectError(k *call, err error) *model.Error {
 	server := k.server.String()
 	var dns *net.DNSError
-	var certificate *tls.CertificateVerificationError
-	var name x509.HostnameError
-	var invalid x509.CertificateInvalidError
-	switch {
+	switch { // the first two cases are dial errors, too
 	case errors.As(err, &dns):
-		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
-		f.err = c.errorf(model.CodeUnavailable, op, "the host of %s is not known; check Options.Server", server)
+		return c.errorf(model.CodeUnavailable, k.op, "the host of %s is not known; check Options.Server", server)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
-		f.err = c.errorf(model.CodeUnavailable, op,
+		return c.errorf(model.CodeUnavailable, k.op,
 			"nothing listens at %s; is the server running, and is Options.Server right?", server)
 	case isDial(err):
-		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
-		f.err = c.errorf(model.CodeUnavailable, op, "cannot connect to %s: %w", server, rootCause(err))
-	case errors.As(err, &name):
-		f.again, f.ambiguous = false, false
-		f.err = c.errorf(model.CodeUnauthenticated, op,
+		return c.errorf(model.CodeUnavailable, k.op, "cannot connect to %s: %w", server, rootCause(err))
+	}
+	return nil
+}
+
+// handshakeError explains err if it means that client and server disagree about certificates or about the protocol. It
+// returns nil otherwise.
+func (c *Client) handshakeError(k *call, err error) *model.Error {
+	server := k.server.String()
+	var wrongName x509.HostnameError
+	var invalid x509.CertificateInvalidError
+	var untrusted *tls.CertificateVerificationError
+	switch {
+	// A CertificateVerificationError also wraps the first two errors, so they must come first.
+	case errors.As(err, &wrongName):
+		return c.errorf(model.CodeUnauthenticated, k.op,
 			"the certificate that answers at %s is for other names: %s. Use one of them in Options.Server, "+
 				"or add this name ('tiercel server --tls-names', or 'tiercel security certs node --names')",
-			server, strings.Join(certificateNames(name.Certificate), ", "))
+			server, strings.Join(certificateNames(wrongName.Certificate), ", "))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		f.again, f.ambiguous = false, false
-		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate of %s has expired or is not valid yet (%s); "+
+		return c.errorf(model.CodeUnauthenticated, k.op, "the certificate of %s has expired or is not valid yet (%s); "+
 			"replace it on that node ('tiercel security certs node --help'), or set this machine's clock", server,
 			invalid.Detail)
-	case errors.As(err, &certificate):
-		f.again, f.ambiguous = false, false
-		f.err = c.errorf(model.CodeUnauthenticated, op,
+	case errors.As(err, &untrusted):
+		return c.errorf(model.CodeUnauthenticated, k.op,
 			"the certificate of %s is not trusted; name its certificate authority in Options.Authorities "+
 				"('tiercel security certs fetch' gets it): %w",
-			server, certificate.Err)
+			server, untrusted.Err)
+
+	// The remaining errors of the standard library are recognized by their text.
 	case strings.Contains(err.Error(), "remote error: tls: "):
-		f.again, f.ambiguous = false, false
-		f.err = c.errorf(model.CodeUnauthenticated, op,
+		return c.errorf(model.CodeUnauthenticated, k.op,
 			"%s refuses this client's certificate, or requires one: %w; see Options.Certificate, "+
 				"and whether this is the port for clients (--http)", server, rootCause(err))
 	case strings.Contains(err.Error(), "malformed HTTP"):
-		f.again, f.ambiguous = false, false
-		f.err = c.errorf(model.CodeInvalidArgument, op,
+		return c.errorf(model.CodeInvalidArgument, k.op,
 			"the server at %s speaks another protocol; a node has two ports, and clients use that of --http", server)
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		f.again, f.ambiguous = false, false
-		f.err = c.errorf(model.CodeInvalidArgument, op, "%s does not speak TLS; use http://", server)
-	default:
-		f.err = c.errorf(model.CodeOutcomeUnknown, op, "the connection to %s broke: %w", server, rootCause(err))
+		return c.errorf(model.CodeInvalidArgument, k.op, "%s does not speak TLS; use http://", server)
 	}
-	f.again = f.again && (c.connected.Load() || !f.unreachable)
-	return f
+	return nil
 }
 
+// contextFailure returns the failure of an attempt whose context has ended with cause. It is always ambiguous, because
+// the server may be working on the request. A timeout can be retried, but a cancellation by the caller cannot.
 func (c *Client) contextFailure(op string, cause error) *failure {
-	switch {
-	case errors.Is(cause, errStalled), errors.Is(cause, context.DeadlineExceeded):
-		return &failure{again: true, ambiguous: true,
-			err: c.errorf(model.CodeDeadlineExceeded, op, "the server made no progress in time; see Options.Timeout")}
-	default:
-		return &failure{ambiguous: true, err: model.Errorf(model.CodeOutcomeUnknown, op, "interrupted")}
+	if errors.Is(cause, errStalled) || errors.Is(cause, context.DeadlineExceeded) {
+		e := c.errorf(model.CodeDeadlineExceeded, op, "the server made no progress in time; see Options.Timeout")
+		return &failure{err: e, retryable: true, ambiguous: true}
 	}
+	return &failure{err: model.Errorf(model.CodeOutcomeUnknown, op, "interrupted"), ambiguous: true}
 }
 
-// certificateNames are the names and addresses that a certificate is for.
+// certificateNames returns the names and addresses that a certificate is valid for, or the word "none".
 func certificateNames(c *x509.Certificate) []string {
 	names := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
@@ -175,7 +205,8 @@ func isDial(err error) bool {
 	return errors.As(err, &op) && op.Op == "dial"
 }
 
-// rootCause strips what net/http wraps around: `Put "http://…": write tcp …:`.
+// rootCause returns the innermost error of err, without prefixes such as `Put "http://…": write tcp …:`. It rewords the
+// errors that would mean nothing to a user.
 func rootCause(err error) error {
 	for {
 		next := errors.Unwrap(err)
@@ -199,52 +230,85 @@ func rootCause(err error) error {
 	return err
 }
 
-// answerError decodes the error in an answer of status 300 and above.
-func (c *Client) answerError(k *call, resp *http.Response) *failure {
-	var wire api.Error
+// responseError returns the failure for a response with an error status. It reads the body, but does not close it.
+func (c *Client) responseError(k *call, resp *http.Response) *failure {
+	e := c.decodeError(k, resp)
+	f := &failure{
+		err: e, server: k.server,
+		stale:     isUnchecked(resp) && k.needsCheck(),
+		largeBody: k.length >= spreadBytes,
+	}
+
+	// Any status that is not listed is a permanent rejection of the request.
+	switch resp.StatusCode {
+	case http.StatusTooManyRequests:
+		f.retryable = true
+
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		// Content is stranded if all its copies are on workers that are down. No other node can read it either, and it
+		// may stay so for long.
+		stranded := e.Details[model.DetailReason] == model.ReasonStranded
+		noMaster := e.Code == model.CodeNoMaster
+		f.failover = !stranded
+		f.retryable = !stranded && (!noMaster || k.waitsForMaster())
+		// A 503 promises that nothing was done, unless its code says otherwise. A 502 or 504 only says that a proxy or
+		// the node has stopped waiting.
+		f.ambiguous = e.Code == model.CodeOutcomeUnknown || resp.StatusCode != http.StatusServiceUnavailable
+
+	case http.StatusInternalServerError:
+		// An internal error may have happened at any step. Corrupt means that stored content could not be read.
+		f.ambiguous = e.Code != model.CodeCorrupt
+	}
+
+	// Sending a large body again is expensive, so any request for a pause counts. The exception is a node without a
+	// master: it may be cut off from the others, and the next server may work.
+	mustPauseUpload := f.largeBody && e.RetryAfter > 0 && e.Code != model.CodeNoMaster
+	f.busy = f.retryable && (e.Code == model.CodeOverloaded || mustPauseUpload)
+	return f
+}
+
+// decodeError returns the error in a response. If the body is not the JSON of the API, the status decides the code.
+func (c *Client) decodeError(k *call, resp *http.Response) *model.Error {
+	var decoded api.Error
 	body, readErr := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes))
 	e := &model.Error{Op: k.op, RetryAfter: retryAfter(resp.Header.Get("Retry-After"))}
 	switch {
-	case k.method == http.MethodHead:
-		e.Code, e.Message = codeOfStatus(resp.StatusCode), c.headMessage(resp.StatusCode)
-	case readErr == nil && json.Unmarshal(body, &wire) == nil && wire.Error.Code != "":
-		e.Code, e.Message = model.Code(wire.Error.Code), c.words.Replace(wire.Error.Message)
-		for name, value := range wire.Error.Details {
-			_ = e.With(name, value)
+	case k.method == http.MethodHead: // the response has no body
+		e.Code = codeOfStatus(resp.StatusCode)
+		e.Message = c.headMessage(resp.StatusCode)
+	case readErr == nil && json.Unmarshal(body, &decoded) == nil && decoded.Error.Code != "":
+		e.Code = model.Code(decoded.Error.Code)
+		e.Message = c.words.Replace(decoded.Error.Message)
+		for name, value := range decoded.Error.Details {
+			_ = e.With(name, value) // it changes e
 		}
-	case resp.Header.Get("X-Amz-Request-Id") != "":
+	case resp.Header.Get("X-Amz-Request-Id") != "": // a node's S3 port is easily mistaken for that of its API
 		e.Code = codeOfStatus(resp.StatusCode)
 		e.Message = fmt.Sprintf("%s is an S3 endpoint; use the node's HTTP address (--http)", k.server)
-	default:
+	default: // a proxy, or another program
 		e.Code = codeOfStatus(resp.StatusCode)
 		e.Message = fmt.Sprintf("the answer was %q, not in the form of Tiercel's API; is %s a Tiercel server?",
 			resp.Status, k.server)
 	}
-	if wire.Error.RequestID != "" && resp.StatusCode >= 500 {
-		_ = e.With("request_id", wire.Error.RequestID)
+
+	// Only a fault of the server sends the user to the server's log.
+	if decoded.Error.RequestID != "" && resp.StatusCode >= 500 {
+		_ = e.With("request_id", decoded.Error.RequestID)
 	}
-	f := &failure{err: e, server: k.server, stale: isUnchecked(resp) && k.needsCheck()}
-	switch resp.StatusCode {
-	case http.StatusTooManyRequests:
-		f.again = true
-	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		f.elsewhere = e.Details[model.DetailReason] != model.ReasonStranded
-		f.again = f.elsewhere && (e.Code != model.CodeNoMaster || k.waitsForMaster())
-		f.ambiguous = e.Code == model.CodeOutcomeUnknown || resp.StatusCode != http.StatusServiceUnavailable
-	case http.StatusInternalServerError:
-		f.ambiguous = e.Code != model.CodeCorrupt
-	}
-	f.costly = k.length >= spreadBytes
-	f.busy = f.again && (e.Code == model.CodeOverloaded || f.costly && e.RetryAfter > 0 && e.Code != model.CodeNoMaster)
-	return f
+	return e
 }
 
-// waitsForMaster reports whether a call is retried until there is a master. Management calls fail immediately,
-// because an operator needs to know that there is none.
+// waitsForMaster reports whether a call is retried until the cluster has a master. Calls for files are, so that they
+// survive an election. Calls that manage the cluster fail as soon as every server has been tried, because an operator
+// needs to know that there is no master. The status and the calls of a backup are the exceptions.
 func (k *call) waitsForMaster() bool {
+	switch k.path {
+	case "/cluster/status", "/cluster/backup", "/cluster/backup-calls":
+		return true
+	}
 	for _, managing := range []string{"/cluster/", "/tiers", "/quotas", "/license"} {
 		if strings.HasPrefix(k.path, managing) {
-			return k.path == "/cluster/status" || k.path == "/cluster/backup" || k.path == "/cluster/backup-calls"
+			return false
 		}
 	}
 	return true
@@ -264,7 +328,7 @@ var statusCodes = map[int]model.Code{
 	http.StatusGatewayTimeout:               model.CodeDeadlineExceeded,
 }
 
-// codeOfStatus is for answers without a body: HEAD, and proxies.
+// codeOfStatus returns the error code for a response that states none, such as that to HEAD or that of a proxy.
 func codeOfStatus(status int) model.Code {
 	if code, known := statusCodes[status]; known {
 		return code
@@ -284,7 +348,7 @@ func (c *Client) headMessage(status int) string {
 		return "the release is ambiguous, or is partly mirrored and lacks this file; list the releases"
 	case status == http.StatusForbidden:
 		return "the token may not read this file; 'tiercel whoami --can read PATH' says why"
-	case status == http.StatusUnauthorized && c.token == "" && c.source != nil:
+	case status == http.StatusUnauthorized && c.token == "" && c.tokenSource != nil:
 		return "the server does not accept the current token"
 	case status == http.StatusUnauthorized && c.token == "":
 		return c.words.Replace("a token is needed; give one in Options.Token")
@@ -294,9 +358,9 @@ func (c *Client) headMessage(status int) string {
 	return "the server answered " + strconv.Itoa(status) + " " + http.StatusText(status)
 }
 
-// retryAfter reads the header's seconds or HTTP date; zero: not given.
+// retryAfter parses a Retry-After header, which has seconds or an HTTP date. It returns 0 if it is missing or invalid.
 func retryAfter(value string) time.Duration {
-	if seconds, err := strconv.Atoi(value); err == nil && seconds >= 0 && seconds < 86400 {
+	if seconds, err := strconv.Atoi(value); err == nil && seconds >= 0 && seconds < maxRetryAfterSeconds {
 		return time.Duration(seconds) * time.Second
 	}
 	if at, err := http.ParseTime(value); err == nil {

@@ -16,103 +16,117 @@ import (
 	"tiercel/httpapi/api"
 )
 
+// This file has the calls that list, delete, move and copy files, and callWithin, which runs all calls with a small
+// response. Their main concern is the retry after a lost response: a listing is simply repeated, a delete is repeated
+// and allows for its own earlier success, and a move or a copy is not repeated at all.
+
 // pageFiles is how many entries one request for a listing asks for.
 const pageFiles = model.MaxListLimit
 
-// Entry is one line of a listing: a file, or a common prefix (a "directory")
-// when a delimiter was given.
+// Entry is one line of a listing: a file, or, if a delimiter was given, a common prefix (a "directory").
 type Entry struct {
 	File   api.File
-	Prefix string // not empty: this is a prefix
+	Prefix string // if it is not empty, the entry is a prefix, and File is the zero value
 }
 
-// name is what entries are ordered by.
+// name returns the prefix or the file's path, by which entries are ordered.
 func (e Entry) name() string { return cmp.Or(e.Prefix, e.File.Path) }
 
-// List yields everything below prefix in byte order, page by page as it is consumed. With delimiter "/" deeper paths
-// are grouped as prefixes. It ends after an error.
+// List yields all files whose paths begin with prefix, in byte order. It fetches each page when the caller gets to it.
+// With the delimiter "/", deeper paths are grouped as prefixes. The sequence ends after an error.
 func (c *Client) List(ctx context.Context, prefix, delimiter string) iter.Seq2[Entry, error] {
 	return Pages(func(cursor string) ([]Entry, string, error) {
-		p, err := c.listPage(ctx, prefix, delimiter, cursor, pageFiles)
-		return entries(p), p.NextCursor, err
+		page, err := c.listPage(ctx, prefix, delimiter, cursor, pageFiles)
+		return sortedEntries(page), page.NextCursor, err
 	})
 }
 
-// Find returns the listing entry of the file at path, if there is one.
+// Find returns the listing entry of the file at path, and reports whether there is such a file.
 func (c *Client) Find(ctx context.Context, path string) (api.File, bool, error) {
-	// In byte order nothing that begins with path comes before path itself.
-	p, err := c.listPage(ctx, path, "", "", 1)
-	if err != nil || len(p.Files) == 0 || p.Files[0].Path != path {
+	// One entry is enough, because path sorts before all longer paths that begin with it.
+	page, err := c.listPage(ctx, path, "", "", 1)
+	if err != nil {
 		return api.File{}, false, err
 	}
-	return p.Files[0], true, nil
+	if len(page.Files) == 0 || page.Files[0].Path != path {
+		return api.File{}, false, nil
+	}
+	return page.Files[0], true, nil
 }
 
-// Holds reports whether a directory contains any file. Its path must not end with a slash.
+// Holds reports whether a directory contains any file, at any depth. Its path must not end with a slash.
 func (c *Client) Holds(ctx context.Context, directory string) (bool, error) {
-	p, err := c.listPage(ctx, directory+"/", "", "", 1)
-	return len(p.Files) > 0, err
+	page, err := c.listPage(ctx, directory+"/", "", "", 1)
+	return len(page.Files) > 0, err
 }
 
+// listPage returns one page of a listing. cursor is empty for the first page.
 func (c *Client) listPage(ctx context.Context, prefix, delimiter, cursor string, limit int) (api.Listing, error) {
 	query := given("prefix", prefix, "delimiter", delimiter, "cursor", cursor, "limit", strconv.Itoa(limit))
 	return get[api.Listing](ctx, c, "list "+prefix, "/files", query)
 }
 
-// entries merges the files and the prefixes of a page in byte order.
-func entries(p api.Listing) (all []Entry) {
-	for _, file := range p.Files {
+// sortedEntries merges the files and the prefixes of a page, which the server lists separately, in byte order.
+func sortedEntries(page api.Listing) (all []Entry) {
+	for _, file := range page.Files {
 		all = append(all, Entry{File: file})
 	}
-	for _, prefix := range p.Prefixes {
+	for _, prefix := range page.Prefixes {
 		all = append(all, Entry{Prefix: prefix})
 	}
 	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.name(), b.name()) })
 	return all
 }
 
-// Delete removes the file at path; not_found if there is none.
-func (c *Client) Delete(ctx context.Context, path string) error { return c.remove(ctx, path, nil) }
+// Delete removes the file at path. It returns not_found if there is none.
+func (c *Client) Delete(ctx context.Context, path string) error { return c.deleteFile(ctx, path, nil) }
 
-func (c *Client) remove(ctx context.Context, path string, query url.Values) error {
+// deleteFile deletes the file at path, or the version of it that query names.
+func (c *Client) deleteFile(ctx context.Context, path string, query url.Values) error {
 	return c.delete(ctx, &call{op: "rm " + path, method: http.MethodDelete, path: "/files" + path, query: query})
 }
 
+// delete performs a DELETE of any resource, and retries it for at most Options.Timeout.
 func (c *Client) delete(ctx context.Context, k *call) error {
-	whole, cancel := context.WithTimeout(ctx, c.timeout)
+	callCtx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	perhapsDone := false
-	return c.repeat(whole, k.op, true, func(timeout time.Duration) (bool, error) {
-		ctx, end := context.WithTimeoutCause(whole, timeout, errStalled)
-		defer end()
-		resp, err := c.send(ctx, k)
+
+	const repeatable = true
+	mayHaveDeleted := false
+	return c.repeat(callCtx, k.op, repeatable, func(timeout time.Duration) (progress bool, _ error) {
+		attemptCtx, cancelAttempt := context.WithTimeoutCause(callCtx, timeout, errStalled)
+		defer cancelAttempt()
+		resp, err := c.send(attemptCtx, k)
 		if err == nil {
 			return false, resp.Body.Close()
 		}
+
 		var f *failure
 		if errors.As(err, &f) && f.ambiguous {
-			perhapsDone = true
+			mayHaveDeleted = true
 		}
-		if perhapsDone && model.CodeOf(err) == model.CodeNotFound {
-			return false, nil // an earlier attempt has done it, only its answer was lost
+		// An earlier attempt may have succeeded, and only its response was lost. Then not_found is the result of this
+		// very call. Without such an attempt, the resource was missing before, and the caller must learn that.
+		if mayHaveDeleted && model.CodeOf(err) == model.CodeNotFound {
+			return false, nil
 		}
 		return false, err
 	})
 }
 
-// copyBytesPerSecond is the rate from which the timeout of Copy is computed, since the server reports no progress.
-const copyBytesPerSecond = 4 << 20
-
-// Move renames a file; the tier stays. Copy copies it, of the given size, on the
-// server. Both refuse an existing target with conflict unless overwrite is set.
+// Move renames a file, which keeps its tier. It returns conflict if to exists, unless overwrite is set.
 func (c *Client) Move(ctx context.Context, from, to string, overwrite bool) error {
-	return c.transferOnServer(ctx, c.timeout, "mv", "/move", from, to, overwrite)
+	return c.relocate(ctx, c.timeout, "mv", "/move", from, to, overwrite)
 }
 
-// Copy is described at Move.
+// copyBytesPerSecond is the lowest rate that Copy expects of the server.
+const copyBytesPerSecond = 4 << 20
+
+// Copy copies a file on the server. It returns conflict if to exists, unless overwrite is set. size is that of the
+// file, in bytes. It only extends the timeout, because the server reports no progress while it copies.
 func (c *Client) Copy(ctx context.Context, from, to string, size int64, overwrite bool) error {
 	timeout := c.timeout + time.Duration(size/copyBytesPerSecond)*time.Second
-	return c.transferOnServer(ctx, timeout, "cp", "/copy", from, to, overwrite)
+	return c.relocate(ctx, timeout, "cp", "/copy", from, to, overwrite)
 }
 
 // MoveDirectory renames a directory atomically; both paths end in "/". It returns conflict if to has files, unless
@@ -124,54 +138,68 @@ func (c *Client) MoveDirectory(ctx context.Context, from, to string, overwrite b
 	})
 }
 
-func (c *Client) transferOnServer(
-	ctx context.Context, timeout time.Duration, action, route, from, to string, overwrite bool,
+// relocate asks the server to move or copy one file. verb names the operation in errors, and route is its API path.
+func (c *Client) relocate(
+	ctx context.Context, timeout time.Duration, verb, route, from, to string, overwrite bool,
 ) error {
+	// The source may have been stored through S3, which allows longer paths than this API does for a new file.
 	if err := model.CheckStoredPath(from); err != nil {
 		return err
 	}
 	if err := model.CheckPath(to); err != nil {
 		return err
 	}
-	k := &call{op: action + " " + from, method: http.MethodPost, path: route}
+
+	k := &call{op: verb + " " + from, method: http.MethodPost, path: route}
 	body := api.Relocation{From: from, To: to, Overwrite: overwrite, FromRelease: c.release}
 	if err := k.carryJSON(body); err != nil {
 		return err
 	}
-	return c.within(ctx, timeout, k, false, nil)
+	// After a success whose response was lost, a second attempt would report a missing source or an existing target.
+	const repeatable = false
+	return c.callWithin(ctx, timeout, k, repeatable, nil)
 }
 
-// simple performs a call whose answer is small. All its attempts end after Timeout without a byte of it.
-func (c *Client) simple(ctx context.Context, k *call, repeatable bool, use func(*http.Response) error) error {
-	return c.within(ctx, c.timeout, k, repeatable, use)
-}
-
-func (c *Client) within(
-	ctx context.Context, limit time.Duration, k *call, repeatable bool, use func(*http.Response) error,
+// callWithin performs a call whose response is small, and passes a successful response to read, which may be nil. It
+// fails when no byte of a successful response has arrived for limit, all attempts together.
+//
+// repeatable says that the call may be carried out twice. Otherwise it is retried only after an attempt that certainly
+// had no effect.
+func (c *Client) callWithin(
+	ctx context.Context, limit time.Duration, k *call, repeatable bool, read func(*http.Response) error,
 ) error {
-	whole, all := newWatch(ctx, limit, context.DeadlineExceeded)
-	defer all.stop()
-	return c.repeat(whole, k.op, repeatable, func(timeout time.Duration) (bool, error) {
-		ctx, one := whole, all
+	// A watch cancels its context after a time without progress.
+	callCtx, callWatch := newWatch(ctx, limit, context.DeadlineExceeded)
+	defer callWatch.stop()
+
+	return c.repeat(callCtx, k.op, repeatable, func(timeout time.Duration) (progress bool, _ error) {
+		// A repeatable call abandons a slow attempt early, and tries another server. Any other call could not be sent
+		// again after that, so its attempt gets all the time of the call.
+		attemptCtx := callCtx
+		attemptWatch := callWatch
 		if repeatable {
-			ctx, one = newWatch(whole, timeout, errStalled)
-			defer one.stop()
+			attemptCtx, attemptWatch = newWatch(callCtx, timeout, errStalled)
+			defer attemptWatch.stop()
 		}
-		resp, err := c.send(ctx, k)
+
+		resp, err := c.send(attemptCtx, k)
 		if err != nil {
 			return false, err
 		}
 		defer resp.Body.Close()
-		if use == nil {
+		if read == nil {
 			return false, nil
 		}
-		resp.Body = io.NopCloser(&watched{Reader: &watched{Reader: resp.Body, watch: one}, watch: all})
-		return false, c.explained(ctx, k, use(resp))
+		// Each byte that arrives is progress for both watches, so a slow response is not cut off.
+		resp.Body = io.NopCloser(&watched{Reader: &watched{Reader: resp.Body, watch: attemptWatch}, watch: callWatch})
+		return false, c.classifyReadError(attemptCtx, k, read(resp))
 	})
 }
 
-// explained wraps an error from reading an answer, so that a connection error can be retried.
-func (c *Client) explained(ctx context.Context, k *call, err error) error {
+// classifyReadError takes the error from reading the body of a response, which may be nil. A *model.Error is a verdict
+// on the content, and is returned as it is. Any other error comes from the connection, and becomes a failure that can
+// be retried.
+func (c *Client) classifyReadError(ctx context.Context, k *call, err error) error {
 	var e *model.Error
 	if err != nil && !errors.As(err, &e) {
 		return c.transportError(ctx, k, err)
@@ -179,10 +207,13 @@ func (c *Client) explained(ctx context.Context, k *call, err error) error {
 	return err
 }
 
-// DropUnreadable permanently deletes one version of a file if it is in tier 3, is not locked, and a read of it fails
-// because it is stranded or corrupt. Otherwise it returns why the version is kept. With dryRun it only checks.
+// DropUnreadable permanently deletes one version of a file whose content is lost. It does so only if the version is in
+// tier 3, whose files can be rebuilt, is not locked, and a read of it fails now: because it is corrupt, or because it is
+// stranded, with all its copies on workers that are down.
+//
+// It returns why the version is kept, or "" if it was deleted. With dryRun it only checks, and "" means that the
+// version would be deleted.
 func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64, dryRun bool) (string, error) {
-	op := "drop " + path
 	info, err := c.HeadVersion(ctx, path, version)
 	switch {
 	case model.CodeOf(err) == model.CodeNotFound:
@@ -194,28 +225,43 @@ func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64
 	case info.Lock.LegalHold || info.Lock.RetainUntil.Time().After(time.Now()):
 		return "locked", nil
 	}
+
+	// Read the whole content, because a worker may have returned since the caller learned of the loss. Only the two
+	// errors below say that the content is gone. A timeout, for example, must not cost the file.
 	_, err = c.GetVersion(ctx, path, version, discard{}, Resume{}, nil)
-	var why *model.Error
-	stranded := errors.As(err, &why) && why.Details[model.DetailReason] == model.ReasonStranded
-	switch {
-	case err == nil:
+	if err == nil {
 		return "readable", nil
-	case !stranded && model.CodeOf(err) != model.CodeCorrupt:
+	}
+	var coded *model.Error
+	stranded := errors.As(err, &coded) && coded.Details[model.DetailReason] == model.ReasonStranded
+	corrupt := model.CodeOf(err) == model.CodeCorrupt
+	if !stranded && !corrupt {
 		return "", err
-	case dryRun:
+	}
+
+	if dryRun {
 		return "", nil
 	}
-	// Delete the current file first. With versioning this leaves a marker, so that no older version becomes current.
-	err = c.delete(ctx, &call{
-		op: op, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {info.ETag}},
+	return "", c.dropVersion(ctx, path, version, info.ETag)
+}
+
+// dropVersion deletes one version of a file, current or old, so that no older version takes its place. etag is that of
+// the version.
+func (c *Client) dropVersion(ctx context.Context, path string, version uint64, etag string) error {
+	// If the version is the current one, first delete the file in the ordinary way. With versioning this leaves a delete
+	// marker, so that no older version becomes current. If-Match protects a newer version: the condition then fails,
+	// and only the old version is left to delete.
+	err := c.delete(ctx, &call{
+		op: "drop " + path, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {etag}},
 	})
 	if err == nil || model.CodeOf(err) == model.CodePreconditionFailed {
 		err = c.DeleteVersion(ctx, path, version)
 	}
+	// Without versioning, the first delete has already removed the version.
 	if model.CodeOf(err) == model.CodeNotFound {
-		return "", nil
+		return nil
 	}
-	return "", err
+	return err
 }
 
 // discard is a Sink that keeps nothing.

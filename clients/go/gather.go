@@ -98,7 +98,7 @@ func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
 			missing = &model.Error{Op: k.op, Code: model.Code(code), Message: h.PAXRecords[paxMessage]}
 		}
 		if missing != nil && temporary(missing.Code) {
-			return &failure{err: missing, again: true, server: k.server}
+			return &failure{err: missing, retryable: true, server: k.server}
 		}
 		path := g.paths[0]
 		g.paths = g.paths[1:]

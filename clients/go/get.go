@@ -193,7 +193,7 @@ func (d *download) open(ctx context.Context, k *call) (*http.Response, error) {
 	err = decodeJSON(ctx, k.op, resp, &found)
 	_ = body.Close()
 	if err != nil {
-		return nil, d.c.explained(ctx, k, err)
+		return nil, d.c.classifyReadError(ctx, k, err)
 	}
 	k.watch.pause()
 	d.c.discover(ctx, discoverBytes)
@@ -343,7 +343,7 @@ func (d *download) verify(ctx context.Context) error {
 func (c *Client) Head(ctx context.Context, path string) (Info, error) {
 	k := &call{op: "look up " + path, method: http.MethodHead, path: "/files" + path}
 	var info Info
-	err := c.simple(ctx, k, true, func(resp *http.Response) error {
+	err := c.callWithin(ctx, c.timeout, k, true, func(resp *http.Response) error {
 		var err error
 		info, err = infoOf(k.op, resp)
 		return err

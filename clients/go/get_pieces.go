@@ -95,7 +95,7 @@ func (d *download) readPieces(ctx context.Context, written func()) (err error) {
 		for next < size && err == nil && len(queue) <= 2*d.c.peers.width() {
 			p := pieceAt(d.ranges, next, size)
 			if len(queue) > 0 {
-				if !d.c.ahead.take() {
+				if !d.c.readAhead.take() {
 					break
 				}
 				p.buffer, p.done = pieceBuffers.Get().(*bytes.Buffer), make(chan error, 1)
@@ -128,7 +128,7 @@ func (d *download) deliver(ctx context.Context, p *piece, failed error) error {
 	}
 	p.buffer.Reset()
 	pieceBuffers.Put(p.buffer)
-	d.c.ahead.give()
+	d.c.readAhead.give()
 	return failed
 }
 

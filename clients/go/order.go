@@ -45,7 +45,7 @@ func doJSON[T any](ctx context.Context, c *Client, o order) (answer T, err error
 		}
 	}
 	repeatable := o.method == http.MethodGet || o.repeatable
-	err = c.within(ctx, c.timeout+o.longer, k, repeatable, func(resp *http.Response) error {
+	err = c.callWithin(ctx, c.timeout+o.longer, k, repeatable, func(resp *http.Response) error {
 		if warnings, wanted := ctx.Value(warningsKey{}).(*[]string); wanted {
 			*warnings = resp.Header.Values(api.HeaderWarning)
 		}

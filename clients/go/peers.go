@@ -90,7 +90,7 @@ func (c *Client) discover(ctx context.Context, bytes int64) {
 func (c *Client) refresh() {
 	ps, began := c.peers, time.Now()
 	defer ps.endWait()
-	ctx, cancel := context.WithTimeout(c.life, firstStallTimeout)
+	ctx, cancel := context.WithTimeout(c.background, firstStallTimeout)
 	defer cancel()
 	k := &call{op: "list nodes", method: http.MethodGet, path: "/nodes"}
 	if resp, err := c.send(ctx, k); err == nil {
@@ -104,7 +104,7 @@ func (c *Client) refresh() {
 	var probes sync.WaitGroup
 	for _, p := range ps.list() {
 		probes.Go(func() {
-			up := isReady(c.life, p.http, p.url)
+			up := isReady(c.background, p.http, p.url)
 			ps.mu.Lock()
 			defer ps.mu.Unlock()
 			p.up, p.seen = up, p.seen || up

@@ -124,12 +124,12 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, o PutOpti
 // finalIfSpent makes a retryable failure final if the source cannot be read again. The error keeps the original cause.
 func finalIfSpent(err error, src Source) error {
 	var f *failure
-	if src.Spent == nil || !errors.As(err, &f) || !f.again || !src.Spent() {
+	if src.Spent == nil || !errors.As(err, &f) || !f.retryable || !src.Spent() {
 		return err
 	}
 	g, e := *f, *f.err
 	e.Message += "; " + ErrReadOnce.Error()
-	g.err, g.again = &e, false
+	g.err, g.retryable = &e, false
 	return &g
 }
 
@@ -198,7 +198,7 @@ func (c *Client) putOnce(
 	}
 	defer resp.Body.Close()
 	w.moved()
-	if err := c.explained(ctx, &k, decodeJSON(ctx, k.op, resp, &receipt)); err != nil {
+	if err := c.classifyReadError(ctx, &k, decodeJSON(ctx, k.op, resp, &receipt)); err != nil {
 		return api.Receipt{}, err
 	}
 	return receipt, sent.compare(k.op, receipt)

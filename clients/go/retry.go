@@ -31,12 +31,12 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 	var failingSince, staleSince time.Time
 	var last *failure // of an attempt that was answered
 	pause, elsewhere, resends := c.backOff, 0, 0
-	needed, stalls := max(c.firstStall, time.Duration(c.needed.Load())), 0
+	needed, stalls := max(c.firstStall, time.Duration(c.learnedStall.Load())), 0
 	for number := 1; ; number++ {
 		began, timeout := time.Now(), min(c.timeout, max(needed, c.stallTimeout(number)))
 		progress, err := try(timeout)
 		if err == nil {
-			c.needed.Store(int64(min(needed, 2*time.Since(began))))
+			c.learnedStall.Store(int64(min(needed, 2*time.Since(began))))
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -46,13 +46,13 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		if !errors.As(err, &f) {
 			return err
 		}
-		if f.costly {
+		if f.largeBody {
 			resends++
 		}
 		if c.peers.avoid(f) {
 			continue // its route limits how often
 		}
-		if !f.again && !f.elsewhere {
+		if !f.retryable && !f.failover {
 			return err
 		}
 		if f.ambiguous && !repeatable {
@@ -76,14 +76,14 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		if f.stalled { // the whole cluster may be slow, and each repeat adds to its load
 			needed, stalls = min(c.timeout, 2*needed), stalls+1
 		}
-		immediate := !f.busy && stalls < maxStalls && (!f.costly || resends <= maxHastyResends)
+		immediate := !f.busy && stalls < maxStalls && (!f.largeBody || resends <= maxHastyResends)
 		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && immediate {
 			elsewhere++
 			c.onRetry(err, 0)
 			continue
 		}
 		elsewhere = 0
-		if !f.again {
+		if !f.retryable {
 			return c.unreached(last)
 		}
 		wait := max(jitter(pause), f.err.RetryAfter)
@@ -178,5 +178,5 @@ func (c *Client) checkStale(k *call, allowed bool) error {
 	}
 	err := c.errorf(model.CodeNoMaster, k.op, "%s; use another node, or accept stale data with Options.AllowStale",
 		problem).With(model.DetailConsistency, model.ConsistencyUnchecked)
-	return &failure{err: err, again: true, stale: true, server: k.server}
+	return &failure{err: err, retryable: true, stale: true, server: k.server}
 }

@@ -75,7 +75,7 @@ func TestFirstContact_WithNobodyThereFailsAtOnce(t *testing.T) {
 	assert.True(t, Unreachable(err))
 	assert.Contains(t, Message(err), "nothing listens at http://"+address)
 
-	c.connected.Store(true) // the server has been there before: it may be restarting
+	c.everConnected.Store(true) // the server has been there before: it may be restarting
 	c.timeout, c.backOff, c.onRetry = 20*time.Millisecond, time.Millisecond, func(error, time.Duration) {}
 	_, err = c.Status(t.Context())
 	assert.Contains(t, Message(err), "gave up after")

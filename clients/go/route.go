@@ -130,7 +130,7 @@ func (ps *peers) release(p *peer) {
 func (ps *peers) avoid(f *failure) bool {
 	code := f.err.Code
 	refused := code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInternal
-	if f.busy || !f.again && !f.elsewhere && !refused {
+	if f.busy || !f.retryable && !f.failover && !refused {
 		return false
 	}
 	ps.mu.Lock()

@@ -111,7 +111,7 @@ func getWeights(t *testing.T, c *Client) {
 	_, err := c.Get(t.Context(), "/w", sink, Resume{}, nil)
 	require.NoError(t, err)
 	assert.True(t, sink.String() == string(weights))
-	assert.Empty(t, c.ahead, "buffers in use")
+	assert.Empty(t, c.readAhead, "buffers in use")
 	for _, p := range c.peers.list() {
 		assert.Zero(t, p.busy)
 	}

@@ -72,10 +72,10 @@ func checkToken(token string, words *strings.Replacer) error {
 
 // bearer returns the token for one attempt, or "" if the client has none.
 func (c *Client) bearer(ctx context.Context, op string) (string, error) {
-	if c.token != "" || c.source == nil {
+	if c.token != "" || c.tokenSource == nil {
 		return c.token, nil
 	}
-	token, err := c.source(ctx)
+	token, err := c.tokenSource(ctx)
 	if err == nil {
 		return token, checkToken(token, c.words)
 	}
@@ -83,7 +83,7 @@ func (c *Client) bearer(ctx context.Context, op string) (string, error) {
 	if coded, ok := errors.AsType[*model.Error](err); ok {
 		e.Code, e.Message = coded.Code, coded.Message
 	}
-	return "", &failure{err: e, again: e.Code == model.CodeUnavailable}
+	return "", &failure{err: e, retryable: e.Code == model.CodeUnavailable}
 }
 
 // retryIfReplaced makes a rejection retryable if the token has been replaced since it was sent. The server may have
@@ -91,7 +91,7 @@ func (c *Client) bearer(ctx context.Context, op string) (string, error) {
 func (c *Client) retryIfReplaced(ctx context.Context, sent string, f *failure) *failure {
 	if f.err.Code == model.CodeUnauthenticated {
 		if token, _ := c.bearer(ctx, ""); token != sent { // the next attempt reports an error of the source
-			f.again, f.ambiguous, f.server = true, true, nil
+			f.retryable, f.ambiguous, f.server = true, true, nil
 		}
 	}
 	return f

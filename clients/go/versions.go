@@ -51,7 +51,7 @@ func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
 // DeleteVersion permanently removes a version or a delete marker. It returns not_found if there is none. If it was the
 // newest version of its path, the previous one becomes current.
 func (c *Client) DeleteVersion(ctx context.Context, path string, version uint64) error {
-	return c.remove(ctx, path, given("version", strconv.FormatUint(version, 10)))
+	return c.deleteFile(ctx, path, given("version", strconv.FormatUint(version, 10)))
 }
 
 // versionQuery returns the query that reads a version. 0 is the current one.
@@ -74,7 +74,7 @@ func (c *Client) SetLock(ctx context.Context, change api.LockChange, bypassGover
 
 // DeleteGovernedVersion is DeleteVersion that bypasses a governance retention. It needs the role admin.
 func (c *Client) DeleteGovernedVersion(ctx context.Context, path string, version uint64) error {
-	return c.remove(ctx, path, given("version", strconv.FormatUint(version, 10), "bypass_governance", "true"))
+	return c.deleteFile(ctx, path, given("version", strconv.FormatUint(version, 10), "bypass_governance", "true"))
 }
 
 func lockOf(h http.Header) api.Lock {

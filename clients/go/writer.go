@@ -246,7 +246,7 @@ func (c *Client) post(ctx context.Context, o *WriterOptions, b *batch) (failed [
 		if b = b.only(rest); len(rest) == 0 {
 			return false, nil
 		}
-		return progress, &failure{err: last, again: true, server: k.server}
+		return progress, &failure{err: last, retryable: true, server: k.server}
 	})
 	if broken != nil {
 		for _, f := range b.files {
@@ -284,7 +284,7 @@ func (c *Client) postOnce(
 	}
 	defer resp.Body.Close()
 	resp.Body = io.NopCloser(&watched{Reader: resp.Body, watch: w})
-	return answer, c.explained(ctx, k, decodeJSON(ctx, k.op, resp, &answer))
+	return answer, c.classifyReadError(ctx, k, decodeJSON(ctx, k.op, resp, &answer))
 }
 
 // watched is a reader that reports progress to a watch.
