@@ -136,7 +136,7 @@ func (c *completion) choose(file *messages.FileAttributes, stored multipart.Part
 	file.Lock = deferredLock(upload)
 	meta := model.DecodeMeta(file.Meta)
 	for _, key := range []model.SystemKey{
-		metaAlgorithm, metaFull, metaLockMode, metaLockUntil, metaLegalHold, metaAdminHold,
+		metaAlgorithm, metaFullObject, metaLockMode, metaLockUntil, metaLegalHold, metaAdminHold,
 	} {
 		meta.Set(key, "")
 	}
@@ -163,7 +163,7 @@ func (c *completion) errPart(p *namedPart) error {
 func (c *completion) chooseParts(
 	upload *messages.FileRow, stored multipart.Parts,
 ) (parts multipart.Parts, chosen []*messages.FileRow, err error) {
-	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
+	if _, kind := uploadChecksum(upload); c.kind != "" && kind != "" && c.kind != kind {
 		return nil, nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete "+
 			"request must use the same checksum mode.", kind)
 	}
@@ -212,7 +212,7 @@ func (c *completion) checkPartSum(p *namedPart, upload, row *messages.FileRow) e
 		}
 		sent = sum{algorithm, element.Value}
 	}
-	switch wanted, kind := announced(upload); {
+	switch wanted, kind := uploadChecksum(upload); {
 	case sent.value == "" && kind == composite:
 		return s3err.InvalidRequest("The upload was created using a %s checksum. The complete request must include "+
 			"the checksum for each part. It was missing for part %d in the request.", wanted, *p.PartNumber)
@@ -229,7 +229,7 @@ func (c *completion) checkPartSum(p *namedPart, upload, row *messages.FileRow) e
 // wholeSum computes the checksum of an object from its parts. If the upload was created with a checksum, the one in the
 // request must match.
 func (c *completion) wholeSum(upload *messages.FileRow, chosen []*messages.FileRow) (whole sum, err error) {
-	wanted, kind := announced(upload)
+	wanted, kind := uploadChecksum(upload)
 	whole.algorithm = cmp.Or(wanted, checksum.Default)
 	parts := make([]checksum.Part, len(chosen))
 	for i, row := range chosen {

@@ -12,263 +12,376 @@ import (
 	"tiercel/messages"
 )
 
-// copyTries bounds the attempts at a copy whose source is replaced meanwhile.
-const copyTries = 8
+// This file has CopyObject and UploadPartCopy. Both run after the request has been authorized for its target and for
+// its source, r.source. A row is the catalog's entry for one version of a file.
+//
+// CopyObject takes the cheapest of four ways that gives the result which S3 prescribes:
+//
+//   - A copy of the current version onto itself replaces only the attributes (changeAttributes).
+//   - A copy of an old version onto its own key, without changes, makes that version current again (restore).
+//   - Any other copy is a new file (copyContent). It refers to the stored records of its source, if it can.
+//   - Otherwise that new file gets the bytes of the source, read and written again.
 
+const (
+	// maxCopyAttempts limits the attempts at a copy whose source is replaced meanwhile.
+	maxCopyAttempts = 8
+	// maxSharingAttempts is how many of them try to share the records of the source. Sharing fails if the source is
+	// replaced before the copy is committed, so it might never succeed for a busy source. Copying the bytes does not.
+	maxSharingAttempts = 2
+)
+
+// copyResult is the XML response of both operations.
 type copyResult struct {
 	ETag, LastModified string
 	Sum                sum
 	ChecksumType       string `xml:",omitempty"`
 }
 
-// copying is a CopyObject.
-type copying struct {
+// objectCopy is a CopyObject request.
+type objectCopy struct {
 	*request
-	wanted                     *attributes
-	replacesMeta, replacesTags bool
-	algorithm                  checksum.Algorithm // "": that of the source
-	shares                     bool               // the copy may refer to the records of its source
+	wanted       *attributes        // as the headers of the request state them
+	replacesMeta bool               // the content type and the metadata are those of wanted, not those of the source
+	replacesTags bool               // the same for the tags
+	algorithm    checksum.Algorithm // of the copy's checksum; empty: that of the source
+	mayShare     bool               // in this attempt, the copy may refer to the records of its source
 }
 
-// copyObject stores the content of one object as another. A copy onto itself changes only the attributes, unless
-// it also changes the encryption.
-func (r *request) copyObject() (err error) {
-	c := &copying{request: r, shares: true}
-	if c.replacesMeta, err = r.replaces("metadata"); err != nil {
+// copyObject answers CopyObject.
+func (r *request) copyObject() error {
+	c, err := r.parseCopy()
+	if err != nil {
 		return err
 	}
-	if c.replacesTags, err = r.replaces("tagging"); err != nil {
-		return err
-	}
-	if c.algorithm, err = r.algorithmIn(sumPrefix + "algorithm"); err != nil {
-		return err
-	}
-	if c.wanted, err = r.attributes(); err != nil {
-		return err
-	}
-	row, err := c.copy()
-	// Sharing fails if the source is replaced before the copy is committed. Copying its bytes does not.
-	for try := 1; try < copyTries && (changed(err) || isNotFound(err)); try++ {
-		c.shares, r.source = try < 2, nil
-		if err = r.authorize(); err == nil {
-			err = r.issuePermit(r.source, model.ActionRead, true)
-		}
-		if err == nil {
-			row, err = c.copy()
-		}
+
+	// These errors mean that the version which was looked up as the source may have been replaced or deleted since.
+	row, err := c.attempt()
+	for attempts := 1; attempts < maxCopyAttempts && (changed(err) || isNotFound(err)); attempts++ {
+		c.mayShare = attempts < maxSharingAttempts
+		row, err = c.retry()
 	}
 	if err != nil {
 		return err
 	}
+
 	r.setHeader(headerVersion, versionHeader(row))
 	r.setHeader("x-amz-copy-source-version-id", versionHeader(r.source.row))
 	r.describeEncryption(row)
 	stored := storedSum(row)
-	return r.reply("CopyObjectResult", copyResult{etagOf(row), timestamp(modified(row)), stored, stored.kind()})
+	return r.reply("CopyObjectResult", copyResult{
+		ETag: etagOf(row), LastModified: timestamp(modified(row)), Sum: stored, ChecksumType: stored.kind(),
+	})
 }
 
-// replaces reports whether a directive is REPLACE.
-func (r *request) replaces(what string) (bool, error) {
-	field := "x-amz-" + what + "-directive"
+// parseCopy reads the headers of a CopyObject request.
+func (r *request) parseCopy() (c *objectCopy, err error) {
+	c = &objectCopy{request: r, mayShare: true}
+	if c.replacesMeta, err = r.isReplaceDirective("metadata"); err != nil {
+		return nil, err
+	}
+	if c.replacesTags, err = r.isReplaceDirective("tagging"); err != nil {
+		return nil, err
+	}
+	if c.algorithm, err = r.algorithmIn(sumPrefix + "algorithm"); err != nil {
+		return nil, err
+	}
+	if c.wanted, err = r.attributes(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// isReplaceDirective reports whether the header x-amz-<subject>-directive is REPLACE. Its default is COPY.
+func (r *request) isReplaceDirective(subject string) (bool, error) {
+	field := "x-amz-" + subject + "-directive"
 	directive := r.field(field)
 	if directive != "" && directive != "COPY" && directive != "REPLACE" {
-		return false, s3err.InvalidArgument(field, directive, "Unknown %s directive.", what)
+		return false, s3err.InvalidArgument(field, directive, "Unknown %s directive.", subject)
 	}
 	return directive == "REPLACE", nil
 }
 
-// sourceRow returns the row of the source of a copy, if it meets the conditions of the request.
+// retry makes another attempt, with the version that the source has by now.
+func (c *objectCopy) retry() (*messages.FileRow, error) {
+	// The access decision was about the previous version, and a policy may depend on an object's tags. With source
+	// reset, authorize looks it up and decides again. The permit opens its content, and records the read for the audit.
+	c.source = nil
+	if err := c.authorize(); err != nil {
+		return nil, err
+	}
+	if err := c.issuePermit(c.source, model.ActionRead, true); err != nil {
+		return nil, err
+	}
+	return c.attempt()
+}
+
+// attempt copies the source as it is now, and returns the row of the copy.
+func (c *objectCopy) attempt() (*messages.FileRow, error) {
+	source, err := c.sourceRow()
+	if err != nil {
+		return nil, err
+	}
+	algorithm := cmp.Or(c.algorithm, storedSum(source).algorithm)
+	target := c.targetAttributes(source)
+	put, err := target.request()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.addConditions(put); err != nil {
+		return nil, err
+	}
+
+	inPlace, err := c.canStayInPlace(source, target, algorithm)
+	if err != nil {
+		return nil, err
+	}
+	if !inPlace {
+		return c.copyContent(source, algorithm, put)
+	}
+
+	sameMetadata := !c.replacesMeta && !c.replacesTags && c.wanted.meta.System[metaRedirect] == ""
+	switch {
+	case sameMetadata && c.source.version == "" && c.field(fieldStorageClass) == "":
+		// S3 rejects a copy that asks for nothing. Naming a version or a storage class counts, even the present one.
+		return nil, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to " +
+			"itself without changing the object's metadata, storage class, website redirect location or " +
+			"encryption attributes.")
+
+	case put.MustNotExist || put.IfMatch:
+		// The request has conditions on its target. Only an ordinary copy has them checked when it is committed.
+
+	case !source.Old():
+		return c.changeAttributes(source, put)
+
+	case sameMetadata && !target.public && target.lock == (model.Lock{}):
+		// A restore cannot set attributes, so it serves only a request that sets none. While versioning is suspended,
+		// the catalog rejects it with conflict, and S3 prescribes an ordinary copy.
+		restored, err := c.restore(source)
+		if model.CodeOf(err) != model.CodeConflict {
+			return restored, err
+		}
+	}
+	return c.copyContent(source, algorithm, put)
+}
+
+// sourceRow returns the row of the source, if it meets the request's x-amz-copy-source-if-* conditions.
 func (r *request) sourceRow() (*messages.FileRow, error) {
-	if err := r.enter(r.source.address, true); err != nil {
+	// If the source is a file of a release, keep that release readable.
+	const reading = true
+	if err := r.enter(r.source.address, reading); err != nil {
 		return nil, err
 	}
 	row, err := r.readable(r.source)
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := r.checkRead(fieldCopySource+"-", row)
-	if fresh {
+	// Where a GET would answer 304 Not Modified, a copy fails with 412.
+	notModified, err := r.checkRead(fieldCopySource+"-", row)
+	if notModified {
 		err = errCondition(fieldCopySource + "-If-None-Match")
 	}
 	return row, err
 }
 
-func (c *copying) copy() (*messages.FileRow, error) {
-	row, err := c.sourceRow()
-	if err != nil {
-		return nil, err
+// targetAttributes returns the attributes of the copy of a source. As in S3, a redirect, an ACL, a lock and the storage
+// class come only from the request.
+func (c *objectCopy) targetAttributes(source *messages.FileRow) *attributes {
+	// Each attempt works on its own copy of wanted, because its source may be another version.
+	target := *c.wanted
+	target.meta.System = maps.Clone(target.meta.System)
+
+	sourceMeta := model.DecodeMeta(source.Meta)
+	if !c.replacesMeta {
+		target.contentType = source.ContentType
+		target.meta.User = sourceMeta.User
+		target.meta.Headers = sourceMeta.Headers
 	}
-	algorithm := cmp.Or(c.algorithm, storedSum(row).algorithm)
-	sameSum, a := algorithm == storedSum(row).algorithm, c.merge(row)
-	req, err := a.request()
-	if err == nil {
-		err = c.addConditions(req)
+	if !c.replacesTags {
+		target.meta.Set(metaTags, sourceMeta.System[metaTags])
 	}
-	if err != nil {
-		return nil, err
+	// These attributes describe the parts of a multipart object. They must survive a change in place.
+	for _, key := range contentKeys {
+		target.meta.Set(key, sourceMeta.System[key])
 	}
-	inPlace := c.source.path == a.path && a.keepsTier(row) && sameSum
-	if inPlace {
-		if inPlace, err = c.keepsEncryption(row); err != nil {
-			return nil, err
-		}
-	}
-	if inPlace {
-		switch same := !c.replacesMeta && !c.replacesTags && c.wanted.meta.System[metaRedirect] == ""; {
-		case same && c.source.version == "" && c.field(fieldStorageClass) == "":
-			return nil, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to " +
-				"itself without changing the object's metadata, storage class, website redirect location or " +
-				"encryption attributes.")
-		case req.MustNotExist || req.IfMatch: // only an ordinary copy checks conditions when it is applied
-		case !row.Old():
-			return c.change(row, req)
-		case same && !a.public && a.lock == model.Lock{}:
-			// While versioning is suspended a restore is rejected, and S3 wants an ordinary copy.
-			if restored, err := c.restore(row); model.CodeOf(err) != model.CodeConflict {
-				return restored, err
-			}
-		}
-	}
-	return c.copyContent(row, algorithm, req)
+	return &target
 }
 
-// keepsTier reports whether a copy of a row onto itself can keep the row's tier, and the tier that was asked for.
+// canStayInPlace reports whether the copy is onto its source's own key, and can keep the stored content untouched: in
+// the same tier, with the same checksum and with the same encryption.
+func (c *objectCopy) canStayInPlace(
+	source *messages.FileRow, target *attributes, algorithm checksum.Algorithm,
+) (bool, error) {
+	if c.source.path != target.path || !target.keepsTier(source) || algorithm != storedSum(source).algorithm {
+		return false, nil
+	}
+	return c.keepsEncryption(source) // last, because it reads the encoding rules
+}
+
+// keepsTier reports whether a copy onto itself leaves the tier of a row as it is. A row has a tier because its writer
+// asked for it (TierAsked), or else because of its path.
 func (a *attributes) keepsTier(row *messages.FileRow) bool {
 	if row.TierAsked != 0 {
+		// The storage class is not copied. Unless the request asks for it again, the copy gets the tier of its path.
 		return uint32(a.tier) == row.TierAsked
 	}
 	return a.namedTier() == model.TierUnset || uint32(a.namedTier()) == row.Tier
 }
 
-// keepsEncryption reports whether a copy of a row onto itself needs no new encryption, by its request or by its rule.
-func (c *copying) keepsEncryption(row *messages.FileRow) (bool, error) {
-	if c.wanted.encryption.Mode != model.NotEncrypted || row.NeedsCustomerKey() {
+// keepsEncryption reports whether a copy onto itself needs no new encryption, by its request or by the encoding rule of
+// its path. Copying an object onto itself is how a user changes its key.
+func (c *objectCopy) keepsEncryption(source *messages.FileRow) (bool, error) {
+	// A customer's key (SSE-C) is never inherited, so content that has one is always written again.
+	if c.wanted.encryption.Mode != model.NotEncrypted || source.NeedsCustomerKey() {
 		return false, nil
 	}
 	rule, err := c.encodingRule(c.wanted.path)
-	return !rule.GetEncrypt() || row.Encryption != nil && row.Encryption.KeyName == rule.KeyName, err
+	if err != nil {
+		return false, err
+	}
+	if !rule.GetEncrypt() {
+		return true, nil
+	}
+	return source.Encryption != nil && source.Encryption.KeyName == rule.KeyName, nil
 }
 
-// merge returns the attributes of the copy of a row. A redirect and an ACL are never copied.
-func (c *copying) merge(row *messages.FileRow) *attributes {
-	a, old := *c.wanted, model.DecodeMeta(row.Meta)
-	if a.meta.System = maps.Clone(a.meta.System); !c.replacesMeta {
-		a.contentType, a.meta.User, a.meta.Headers = row.ContentType, old.User, old.Headers
-	}
-	if !c.replacesTags {
-		a.meta.Set(metaTags, old.System[metaTags])
-	}
-	for _, key := range contentKeys {
-		a.meta.Set(key, old.System[key])
-	}
-	return &a
-}
-
-// copyContent stores req with the content of a row. A copy counts as stored in one piece, so its sums are computed
-// unless the source was stored like that, with the same algorithm, and neither has a customer's key.
-func (c *copying) copyContent(
-	row *messages.FileRow, algorithm checksum.Algorithm, req *model.PutRequest,
+// copyContent stores put as a new file with the content of source, and with a checksum of the given algorithm.
+func (c *objectCopy) copyContent(
+	source *messages.FileRow, algorithm checksum.Algorithm, put *model.PutRequest,
 ) (*messages.FileRow, error) {
-	body, err := c.source.permit.Reader(c.ctx, c.Store, c.source.path, row, 0, row.SizeBytes)
+	// The body is needed even for a copy that may share records: the store may decide against sharing, for example for
+	// another tier, and new digests are computed from it.
+	body, err := c.source.permit.Reader(c.ctx, c.Store, c.source.path, source, 0, source.SizeBytes)
 	if err != nil {
 		return nil, err
 	}
 	defer body.Close()
-	req.Size, req.Checksum, req.Body, req.Inherited = int64(row.SizeBytes), &row.Crc32C, body, row.Encryption.Request()
-	keyed := row.NeedsCustomerKey() || req.Encryption.CustomerKey != nil
-	if c.shares && !keyed {
-		req.CopyOf = c.source.permit.Shared(c.source.path, row)
+	put.Body = body
+	put.Size = int64(source.SizeBytes)
+	put.Checksum = &source.Crc32C
+	put.Inherited = source.Encryption.Request()
+
+	// The records and the ETag of content with a customer's key both depend on that key, so neither can be taken over.
+	customerKey := source.NeedsCustomerKey() || put.Encryption.CustomerKey != nil
+	if c.mayShare && !customerKey {
+		put.CopyOf = c.source.permit.Shared(c.source.path, source)
 	}
-	if c.source.path == req.Path && c.source.version == "" { // it must not undo a write that came in between
-		req.Source, req.SourceVersion = req.Path, row.Version
+	// A copy of the current version onto itself must not undo a write that has come in between. With this condition it
+	// fails instead, and copyObject retries with the new version.
+	if c.source.path == put.Path && c.source.version == "" {
+		put.Source = put.Path
+		put.SourceVersion = source.Version
 	}
-	if !keyed && row.Digests.ETag() != "" && partCount(row) == 0 && algorithm == storedSum(row).algorithm {
-		req.Digests = row.Digests.Request()
-		return c.put(req)
+
+	// In S3, a copy counts as uploaded in one piece, so its ETag is the MD5 of its content. A multipart object has no
+	// such ETag, and neither has a file that was not stored through S3.
+	hasPlainETag := source.Digests.ETag() != "" && partCount(source) == 0
+	if hasPlainETag && !customerKey && algorithm == storedSum(source).algorithm {
+		put.Digests = source.Digests.Request()
+		return c.put(put)
 	}
+
+	// Compute new digests. The parts of the source no longer describe the copy.
 	for _, key := range contentKeys {
-		delete(req.Meta, string(key))
+		delete(put.Meta, string(key))
 	}
-	if algorithm == checksum.SHA256 && row.LinkStamp != nil && row.SHA256() == nil {
-		req.CopyOf = nil // the peer could replace the records of this version while they are hashed
+	// A linked cluster can send other bytes for a version that has no SHA-256 yet. If it did so while the version is
+	// hashed, a copy that shares its records would get the new bytes with the hash of the old ones.
+	if algorithm == checksum.SHA256 && source.LinkStamp != nil && source.SHA256() == nil {
+		put.CopyOf = nil
 	}
-	summed := &content{body: body, size: req.Size}
-	summed.begin(algorithm)
-	return c.putContent(summed, req)
+	hashed := &content{body: body, size: put.Size}
+	hashed.begin(algorithm)
+	return c.putContent(hashed, put)
 }
 
-// change replaces the attributes of a file.
-func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*messages.FileRow, error) {
+// changeAttributes gives the current version of a file the attributes of put, and keeps its content. The catalog
+// rejects that if the file is no longer at the version of row.
+func (c *objectCopy) changeAttributes(row *messages.FileRow, put *model.PutRequest) (*messages.FileRow, error) {
 	return c.compose(&messages.ComposeFile{
 		OwnVersion: row.Version,
 		File: &messages.FileAttributes{
-			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
-			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Lock: messages.LockOf(req.Lock),
-			Digests: row.Digests, Public: req.Public, Encryption: row.Encryption,
+			Tenant: c.Tenant, Path: put.Path,
+			ContentType: put.ContentType, Meta: put.Meta, Lock: messages.LockOf(put.Lock), Public: put.Public,
+			Tier: row.Tier, TierAsked: row.TierAsked, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
+			Digests: row.Digests, Encryption: row.Encryption,
 		},
 	})
 }
 
-// restore makes an old version the current one, as a new version. Its content is not copied.
-func (c *copying) restore(row *messages.FileRow) (*messages.FileRow, error) {
+// restore makes an old version the current one, as a new version, without copying its content. The row that it returns
+// has only the fields that the response needs.
+func (c *objectCopy) restore(old *messages.FileRow) (*messages.FileRow, error) {
 	result, err := c.Store.ChangeVersion(c.ctx, &messages.ChangeVersion{
-		Tenant: c.Tenant, Path: c.source.path, VersionId: row.VersionID(), Action: messages.ChangeVersion_RESTORE,
+		Tenant: c.Tenant, Path: c.source.path, VersionId: old.VersionID(), Action: messages.ChangeVersion_RESTORE,
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &messages.FileRow{
-		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs, Crc32C: row.Crc32C,
-		Digests: row.Digests, Encryption: row.Encryption,
+		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs,
+		Crc32C: old.Crc32C, Digests: old.Digests, Encryption: old.Encryption,
 	}, nil
 }
 
-// copyPart stores a range of an object as a part of an upload.
+// copyPart answers UploadPartCopy: it stores a range of an object as a part of an upload. It always copies the bytes.
 func (r *request) copyPart() error {
 	number, upload, err := r.findPart()
 	if err != nil {
 		return err
 	}
-	row, err := r.sourceRow()
+	source, err := r.sourceRow()
 	if err != nil {
 		return err
 	}
-	s, err := parseSourceRange(r.field(fieldCopySource+"-range"), row.SizeBytes)
+	selected, err := parseSourceRange(r.field(fieldCopySource+"-range"), source.SizeBytes)
 	if err != nil {
 		return err
 	}
-	body, err := r.source.permit.Reader(r.ctx, r.Store, r.source.path, row, s.from, s.length)
+	body, err := r.source.permit.Reader(r.ctx, r.Store, r.source.path, source, selected.from, selected.length)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	algorithm, _ := announced(upload.Row.File)
-	part, err := r.putPart(upload, number, &content{body: body, size: int64(s.length), sent: sum{algorithm: algorithm}})
+
+	// The client cannot send a checksum for these bytes, but putPart may require one of the upload's algorithm. Naming
+	// the algorithm without a value makes the node compute it.
+	algorithm, _ := uploadChecksum(upload.Row.File)
+	copied := &content{body: body, size: int64(selected.length), sent: sum{algorithm: algorithm}}
+	part, err := r.putPart(upload, number, copied)
 	if err != nil {
 		return err
 	}
-	r.setHeader("x-amz-copy-source-version-id", versionHeader(row))
+
+	r.setHeader("x-amz-copy-source-version-id", versionHeader(source))
 	return r.reply("CopyPartResult",
 		copyResult{ETag: etagOf(part), LastModified: timestamp(modified(part)), Sum: partSum(part)})
 }
 
-// parseSourceRange reads x-amz-copy-source-range. Unlike Range, it must be valid and lie within the source.
+// parseSourceRange parses x-amz-copy-source-range, "bytes=first-last", for a source of size bytes. Without the header
+// it selects the whole source. Unlike the Range of a GET, it must be well-formed and lie within the source.
 func parseSourceRange(header string, size uint64) (span, error) {
 	const field = fieldCopySource + "-range"
 	if header == "" {
-		return span{0, size}, nil
+		return span{from: 0, length: size}, nil
 	}
-	spec, inBytes := strings.CutPrefix(header, "bytes=")
-	first, last, ranged := strings.Cut(spec, "-")
-	from, badFirst := strconv.ParseUint(first, 10, 63)
-	to, badLast := strconv.ParseUint(cmp.Or(last, strconv.FormatUint(max(size, from+1)-1, 10)), 10, 63)
+	spec, hasUnit := strings.CutPrefix(header, "bytes=")
+	firstText, lastText, hasDash := strings.Cut(spec, "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 63)
+
+	// An open range ends with the source. If it begins beyond that, it is out of range, and not malformed.
+	last := max(size, first+1) - 1
+	var lastErr error
+	if lastText != "" {
+		last, lastErr = strconv.ParseUint(lastText, 10, 63)
+	}
+
 	switch {
-	case !inBytes || !ranged || badFirst != nil || badLast != nil || to < from:
+	case !hasUnit || !hasDash || firstErr != nil || lastErr != nil || last < first:
 		return span{}, s3err.InvalidArgument(field, header, "The %s value must be of the form bytes=first-last where "+
 			"first and last are the zero-based offsets of the first and last bytes to copy", field)
-	case to >= size:
+	case last >= size:
 		return span{}, s3err.InvalidArgument(field, header,
 			"Range specified is not valid for source object of size: %d", size)
 	}
-	return span{from, to - from + 1}, nil
+	return span{from: first, length: last - first + 1}, nil
 }

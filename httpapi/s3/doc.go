@@ -6,7 +6,12 @@
 // answers it. Handlers read only the parsed request. The packages below this one know nothing of the store: signature,
 // form, policy, cors, checksum, lifecyclexml, sse, storageclass, sts and s3err.
 //
-// A key such as acme/llm@v2/config.json may be a file of a release (decision 81).
+// A release is a named, immutable state of a directory. A key such as acme/llm@v2/config.json may be a file of the
+// release v2 of acme/llm/ (decision 81). The part acme/llm@v2/ is called the address of the release.
+//
+// A tier says how many copies a file has, and is what S3 calls a storage class. A row is an entry of the catalog, the
+// cluster's metadata. A sum is a checksum that S3 clients see, and a field is a header, or what stands for one in a
+// presigned URL or an HTML form.
 //
 // S3's own state is stored in two places:
 //

@@ -20,17 +20,36 @@ import (
 	"tiercel/messages"
 )
 
-// The record of an upload has the attributes of the future object, and these.
+// This file has the operations on multipart uploads, except for the completion (complete.go) and UploadPartCopy
+// (copy.go). Package multipart stores uploads and parts in the catalog, so any node can serve any request of an upload.
+//
+// The row of an upload holds the attributes of its future object. Completing an upload copies no content, so each part
+// must already be stored as the object will be. The tier and the encryption are therefore fixed when the upload is
+// created, and apply to all its parts.
+
+// The row of an upload also has these hidden attributes, which the completion removes. They hold the checksum that the
+// client has chosen for the object. That is either a full-object checksum, of the whole content, or a composite one, of
+// the checksums of the parts.
 const (
-	metaAlgorithm model.SystemKey = model.MetaHidden + "kind" // required of each part's checksum; empty: any
-	metaFull      model.SystemKey = model.MetaHidden + "full" // the object's checksum is not a composite one
+	metaAlgorithm  model.SystemKey = model.MetaHidden + "kind" // the algorithm; empty if the client has chosen none
+	metaFullObject model.SystemKey = model.MetaHidden + "full" // not empty if it has asked for a full-object checksum
 )
 
 const (
 	maxParts      = model.MaxComposeParts
-	uploadIDBytes = 16
+	uploadIDBytes = 16 // an id has twice as many hex digits
 )
 
+// newUploadID returns 7 bytes of the time in microseconds and 9 random bytes, in hex. S3 lists the uploads of one key by
+// age, and with the time in front, that is the order of their ids.
+func newUploadID() string {
+	var raw [uploadIDBytes]byte
+	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8)
+	_, _ = rand.Read(raw[7:]) // crypto/rand never fails
+	return hex.EncodeToString(raw[:])
+}
+
+// isUploadID reports whether id has the form that newUploadID returns.
 func isUploadID(id string) bool {
 	raw, err := hex.DecodeString(id)
 	return err == nil && len(raw) == uploadIDBytes
@@ -38,7 +57,8 @@ func isUploadID(id string) bool {
 
 func (r *request) uploadID() string { return r.param("uploadId") }
 
-// upload returns an upload without looking it up. It must belong to the bucket and key that were authorized.
+// upload returns a handle for an upload, without looking it up. The upload counts as missing unless it belongs to the
+// bucket and the key of the request. Only those were authorized, so an id alone must not give access to another key.
 func (r *request) upload(id string) *multipart.Upload {
 	return &multipart.Upload{
 		Store: r.Store, Tenant: r.Tenant, Bucket: r.bucket, Name: id,
@@ -55,56 +75,69 @@ func (r *request) uploadError(err error) error {
 		"ID may be invalid, or the upload may have been aborted or completed.").With("UploadId", r.uploadID())
 }
 
-// findUpload returns the request's upload with its record.
+// findUpload looks up the upload that the request names, and returns it with its Row set, or NoSuchUpload.
 func (r *request) findUpload() (*multipart.Upload, error) {
 	if !isUploadID(r.uploadID()) {
 		return nil, r.uploadError(multipart.ErrNoUpload)
 	}
-	u := r.upload(r.uploadID())
-	return u, r.uploadError(u.Find(r.ctx))
+	upload := r.upload(r.uploadID())
+	return upload, r.uploadError(upload.Find(r.ctx))
 }
 
-// announced returns the checksum that an upload was created with; both are empty if it has none.
-func announced(upload *messages.FileRow) (algorithm checksum.Algorithm, kind string) {
-	switch algorithm, known := checksum.Parse(metaAlgorithm.In(upload.Meta)); {
-	case !known:
+// uploadChecksum returns the checksum that an upload was created with. kind is fullObject or composite. Both results
+// are empty if the client has chosen none.
+func uploadChecksum(upload *messages.FileRow) (algorithm checksum.Algorithm, kind string) {
+	algorithm, known := checksum.Parse(metaAlgorithm.In(upload.Meta))
+	if !known {
 		return "", ""
-	case algorithm == checksum.CRC64NVME || metaFull.In(upload.Meta) != "":
-		return algorithm, fullObject
-	default:
-		return algorithm, composite
 	}
+	// The default is a composite checksum, but S3 has none for CRC64NVME.
+	if algorithm == checksum.CRC64NVME || metaFullObject.In(upload.Meta) != "" {
+		return algorithm, fullObject
+	}
+	return algorithm, composite
 }
 
-// addAnnounced adds the checksum that CreateMultipartUpload asks for to the record of the upload.
-func (r *request) addAnnounced(meta *model.Meta) error {
-	algorithm, badAlgorithm := r.algorithmIn(sumPrefix + "algorithm")
-	kind, badKind := r.sumKind()
-	switch {
-	case badAlgorithm != nil || badKind != nil:
-		return cmp.Or(badAlgorithm, badKind)
-	case kind != "" && algorithm == "":
+// addUploadChecksum validates the checksum that CreateMultipartUpload asks for, and stores it for uploadChecksum.
+func (r *request) addUploadChecksum(meta *model.Meta) error {
+	algorithm, err := r.algorithmIn(sumPrefix + "algorithm")
+	if err != nil {
+		return err
+	}
+	kind, err := r.sumKind()
+	if err != nil {
+		return err
+	}
+	if kind != "" && algorithm == "" {
 		return s3err.InvalidRequest(
 			"The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
-	case kind == fullObject && !algorithm.Combinable(), kind == composite && algorithm == checksum.CRC64NVME:
+	}
+	// The completion reads no content, so a full-object checksum must be computable from those of the parts.
+	if (kind == fullObject && !algorithm.Combinable()) || (kind == composite && algorithm == checksum.CRC64NVME) {
 		return s3err.InvalidRequest("The %s checksum type cannot be used with the %s checksum algorithm.", kind,
 			algorithm)
-	case kind == fullObject:
-		meta.Set(metaFull, "yes")
+	}
+
+	if kind == fullObject {
+		meta.Set(metaFullObject, "yes")
 	}
 	meta.Set(metaAlgorithm, string(algorithm))
 	return nil
 }
 
-// fixEncryption gives a new upload the encryption of its rule, unless it asks for one, and checks the key.
-func (r *request) fixEncryption(a *attributes) error {
+// chooseEncryption gives a new upload the encryption of its path's encoding rule, unless the request asks for one. It
+// checks that the cluster has the key, so that the client fails now and not with its first part.
+func (r *request) chooseEncryption(a *attributes) error {
 	switch a.encryption.Mode {
 	case model.WithCustomerKey:
-		return nil
+		return nil // the client sends the key with each part
 	case model.NotEncrypted:
 		rule, err := r.encodingRule(a.path)
-		if err != nil || !rule.GetEncrypt() {
+		if err != nil {
 			return err
+		}
+		if !rule.GetEncrypt() {
+			return nil
 		}
 		a.encryption = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
 		if rule.KeyName == "" {
@@ -114,49 +147,60 @@ func (r *request) fixEncryption(a *attributes) error {
 	return r.Store.CheckKey(r.ctx, r.Tenant, a.encryption.KeyName)
 }
 
+// chooseTier returns the tier of a new upload: that of its storage class, or else that of its object's path.
+func (r *request) chooseTier(a *attributes) (model.Tier, error) {
+	if tier := a.namedTier(); tier != model.TierUnset {
+		return tier, nil
+	}
+	status, err := r.Store.Cluster(r.ctx)
+	if err != nil {
+		return model.TierUnset, err
+	}
+	tier, _ := r.Store.TierOf(status.GetCluster().GetTiers(), a.path)
+	return tier, nil
+}
+
+// createUpload answers CreateMultipartUpload.
 func (r *request) createUpload() error {
 	a, err := r.attributes()
-	if err == nil {
-		err = r.addAnnounced(&a.meta)
-	}
-	if err == nil {
-		err = r.fixEncryption(a)
-	}
 	if err != nil {
 		return err
 	}
-	tier := a.namedTier()
-	if tier == model.TierUnset {
-		status, err := r.Store.Cluster(r.ctx)
-		if err != nil {
-			return err
-		}
-		tier, _ = r.Store.TierOf(status.GetCluster().GetTiers(), a.path)
+	if err := r.addUploadChecksum(&a.meta); err != nil {
+		return err
 	}
-	var raw [uploadIDBytes]byte
-	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
-	_, _ = rand.Read(raw[7:])                                             // never fails (crypto/rand)
-	id := hex.EncodeToString(raw[:])
-	r.deferLock(a)
-	req, err := a.request()
+	if err := r.chooseEncryption(a); err != nil {
+		return err
+	}
+	tier, err := r.chooseTier(a)
 	if err != nil {
 		return err
 	}
-	u := r.upload(id)
-	req.Placed = tier
-	_, err = u.Begin(r.ctx,
-		multipart.Target{File: multipart.Attributes(req), Key: r.key, NeedsBucket: r.record != nil &&
-			r.record.row != nil})
+
+	id := newUploadID()
+	r.deferLock(a) // an object lock is for the future object; until then it is only stored, in hidden attributes
+	put, err := a.request()
+	if err != nil {
+		return err
+	}
+	put.Placed = tier
+
+	// The bucket was read from a cache, and may have been deleted since, so the catalog must check it again. A
+	// directory that was not created through S3 also serves as a bucket, but has no row that could be checked.
+	bucketHasRow := r.record != nil && r.record.row != nil
+	upload := r.upload(id)
+	_, err = upload.Begin(r.ctx, multipart.Target{File: multipart.Attributes(put), Key: r.key, NeedsBucket: bucketHasRow})
 	if model.ReasonOf(err) == model.ReasonNoBucket {
 		return errNoBucket(r.bucket)
 	}
 	if err != nil {
 		return err
 	}
-	algorithm, kind := announced(u.Row.File)
+
+	algorithm, kind := uploadChecksum(upload.Row.File)
 	r.setHeader(sumPrefix+"algorithm", algorithm.Upper())
 	r.setHeader(sumPrefix+"type", kind)
-	r.describeEncryption(u.Row.File)
+	r.describeEncryption(upload.Row.File)
 	return r.reply("InitiateMultipartUploadResult", struct{ Bucket, Key, UploadId string }{r.bucket, r.key, id})
 }
 
@@ -171,12 +215,14 @@ func (r *request) partNumber() (int, error) {
 
 // findPart returns the number of the part that a request writes, and its upload.
 func (r *request) findPart() (number int, upload *multipart.Upload, err error) {
-	if number, err = r.partNumber(); err == nil {
-		upload, err = r.findUpload()
+	if number, err = r.partNumber(); err != nil {
+		return 0, nil, err
 	}
+	upload, err = r.findUpload()
 	return number, upload, err
 }
 
+// uploadPart answers UploadPart.
 func (r *request) uploadPart() error {
 	number, upload, err := r.findPart()
 	if err != nil {
@@ -191,57 +237,85 @@ func (r *request) uploadPart() error {
 	return nil
 }
 
-// putPart stores a part. It takes the place of an earlier one of its number.
-func (r *request) putPart(u *multipart.Upload, number int, c *content) (*messages.FileRow, error) {
-	wanted, kind := announced(u.Row.File)
-	if sent := c.sent.algorithm; wanted != "" && sent != wanted && (sent != "" || kind == composite) {
-		return nil, s3err.InvalidRequest(
-			"Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
-			wanted.Upper(), cmp.Or(strings.ToUpper(string(sent)), "null"))
-	}
-	if c.begin(wanted); wanted == "" && c.sent.algorithm != checksum.Default {
-		c.extra = checksum.Default.New()
-	}
-	e := u.Row.File.Encryption.Request()
-	key, err := r.sse.Key(e)
-	if err := cmp.Or(r.sse.CheckUpload(e), err); err != nil {
+// putPart stores body as a part, in place of any earlier part of that number, and returns its row.
+func (r *request) putPart(upload *multipart.Upload, number int, body *content) (*messages.FileRow, error) {
+	if err := beginPartChecksums(upload.Row.File, body); err != nil {
 		return nil, err
 	}
-	e.CustomerKey = key
-	req, err := c.into(&model.PutRequest{Encryption: e})
+
+	// The part gets the encryption of its upload. A customer's key (SSE-C) is never stored, so each part must bring it.
+	encryption := upload.Row.File.Encryption.Request()
+	if err := r.sse.CheckUpload(encryption); err != nil {
+		return nil, err
+	}
+	customerKey, err := r.sse.Key(encryption)
 	if err != nil {
 		return nil, err
 	}
-	row, err := u.PutPart(r.ctx, multipart.PartName(int32(number)), req)
+	encryption.CustomerKey = customerKey
+
+	put, err := body.into(&model.PutRequest{Encryption: encryption})
 	if err != nil {
-		return nil, r.uploadError(c.failure(err))
+		return nil, err
 	}
-	r.describeEncryption(row)
-	return row, nil
+	part, err := upload.PutPart(r.ctx, multipart.PartName(int32(number)), put)
+	if err != nil {
+		// If the body was at fault, as with a wrong checksum, report that, and not the store's error about reading it.
+		return nil, r.uploadError(body.failure(err))
+	}
+	r.describeEncryption(part)
+	return part, nil
 }
 
-// partSum returns the checksum of a part, if its client sent or announced one.
+// beginPartChecksums makes the body of a part compute the checksums that the completion will need. It rejects a part
+// whose client sends another algorithm than the upload was created with.
+func beginPartChecksums(upload *messages.FileRow, body *content) error {
+	required, kind := uploadChecksum(upload)
+	sent := body.sent.algorithm
+
+	// For a full-object checksum the client may send none with a part, and the node computes it. For a composite one,
+	// S3 requires that the client sends it.
+	mayOmit := sent == "" && kind != composite
+	if required != "" && sent != required && !mayOmit {
+		return s3err.InvalidRequest(
+			"Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
+			required.Upper(), cmp.Or(strings.ToUpper(string(sent)), "null"))
+	}
+	body.begin(required)
+
+	// The object of an upload without an algorithm gets the default checksum, which is combined from those of its
+	// parts. So each part needs that one, too, whatever its client has sent.
+	if required == "" && body.sent.algorithm != checksum.Default {
+		body.extra = checksum.Default.New()
+	}
+	return nil
+}
+
+// partSum returns the checksum of a part, if its client has sent one or its upload requires one.
 func partSum(part *messages.FileRow) sum {
 	if part.Digests.GetChecksum() == "" {
-		return sum{}
+		return sum{} // storedSum would show the CRC32C that every file has, which the client has not asked for
 	}
 	return storedSum(part)
 }
 
+// abortUpload answers AbortMultipartUpload.
 func (r *request) abortUpload() error {
 	upload, err := r.findUpload()
 	if err != nil {
 		return err
 	}
 	if text := r.field("x-amz-if-match-initiated-time"); text != "" {
-		at, _ := parseDate(text)
-		if !at.Equal(modified(upload.Row.File)) && !at.After(time.Now()) { // S3 ignores the future
+		// A malformed date is the zero time, and fails the condition. S3 ignores a date in the future.
+		initiated, _ := parseDate(text)
+		if !initiated.Equal(modified(upload.Row.File)) && !initiated.After(time.Now()) {
 			return errCondition("If-Match")
 		}
 	}
 	return r.noContent(r.uploadError(upload.Abort(r.ctx)))
 }
 
+// partEntry is a part in an XML response.
 type partEntry struct {
 	PartNumber         int
 	LastModified, ETag string `xml:",omitempty"`
@@ -249,7 +323,8 @@ type partEntry struct {
 	Sum                sum
 }
 
-// uploadEntry describes an upload. In firstUploads one without an id is a common prefix.
+// uploadEntry is an upload in an XML response. Within a listing of uploads, an entry without an UploadId stands for a
+// common prefix.
 type uploadEntry struct {
 	Key, UploadId, Initiated, StorageClass string
 	Initiator, Owner                       owner
@@ -257,114 +332,149 @@ type uploadEntry struct {
 }
 
 func (r *request) describeUpload(id string, upload *messages.MultipartRow) uploadEntry {
-	row := upload.File
-	algorithm, kind := announced(row)
+	algorithm, kind := uploadChecksum(upload.File)
 	return uploadEntry{
-		upload.Key, id, timestamp(modified(row)), storageclass.Of(row.Tier), *r.owner(), *r.owner(),
-		algorithm.Upper(), kind,
+		Key: upload.Key, UploadId: id, Initiated: timestamp(modified(upload.File)),
+		StorageClass: storageclass.Of(upload.File.Tier), Initiator: *r.owner(), Owner: *r.owner(),
+		ChecksumAlgorithm: algorithm.Upper(), ChecksumType: kind,
 	}
 }
 
+// listParts answers ListParts.
 func (r *request) listParts() error {
-	after, badMarker := count("part-number-marker", r.param("part-number-marker"), 0)
-	most, badSize := r.pageSize("max-parts")
-	if err := cmp.Or(badMarker, badSize); err != nil {
+	after, err := count("part-number-marker", r.param("part-number-marker"), 0)
+	if err != nil {
+		return err
+	}
+	limit, err := r.pageSize("max-parts")
+	if err != nil {
 		return err
 	}
 	upload, err := r.findUpload()
 	if err != nil {
 		return err
 	}
+
 	out := struct {
 		Bucket string
 		uploadEntry
 		partsPage
-	}{r.bucket, r.describeUpload(r.uploadID(), upload.Row), partsPage{PartNumberMarker: after, MaxParts: most}}
+	}{r.bucket, r.describeUpload(r.uploadID(), upload.Row), partsPage{PartNumberMarker: after, MaxParts: limit}}
 	var parts []*messages.ListedFile
-	if most > 0 {
-		parts, out.IsTruncated, err = upload.Parts(r.ctx, multipart.PartName(int32(min(after, maxParts))), most)
+	if limit > 0 { // max-parts=0 asks for an empty page
+		// The name of a part is its number, padded with zeros. A longer number would not sort after all names.
+		afterName := multipart.PartName(int32(min(after, maxParts)))
+		parts, out.IsTruncated, err = upload.Parts(r.ctx, afterName, limit)
 		if err != nil {
 			return r.uploadError(err)
 		}
 	}
 	for _, part := range parts {
-		out.NextPartNumberMarker, _ = strconv.Atoi(part.Path) // only putPart names these parts
+		number, _ := strconv.Atoi(part.Path) // only putPart names these parts
 		entry := partEntry{
-			PartNumber: out.NextPartNumberMarker, LastModified: timestamp(modified(part.Row)), ETag: etagOf(part.Row),
+			PartNumber: number, LastModified: timestamp(modified(part.Row)), ETag: etagOf(part.Row),
 			Size: part.Row.SizeBytes,
 		}
 		if out.ChecksumAlgorithm != "" {
-			entry.Sum = r.visibleSum(part.Row)
+			entry.Sum = r.visibleSum(part.Row) // empty unless the request has the upload's SSE-C key, if it needs one
 		}
 		out.Part = append(out.Part, entry)
+		out.NextPartNumberMarker = number
 	}
-	out.ChecksumAlgorithm, out.ChecksumType = cmp.Or(out.ChecksumAlgorithm, "null"), cmp.Or(out.ChecksumType, "null")
+	out.ChecksumAlgorithm = cmp.Or(out.ChecksumAlgorithm, "null")
+	out.ChecksumType = cmp.Or(out.ChecksumType, "null")
 	return r.reply("ListPartsResult", out)
 }
 
-// listUploads lists the uploads of a bucket, by key and then by age. A marker is a position in that order: its upload
-// may have ended.
+// listUploads answers ListMultipartUploads. It lists the uploads of a bucket by key, and then by age. The markers are
+// only a position in that order, so the upload that they name may have ended.
 func (r *request) listUploads() error {
-	l, err := r.newListing("max-uploads")
+	page, err := r.newListing("max-uploads")
 	if err != nil {
 		return err
 	}
-	after := uploadEntry{Key: r.param("key-marker"), UploadId: r.param("upload-id-marker")}
-	if after.Key != "" && after.UploadId != "" && !isUploadID(after.UploadId) {
-		return s3err.InvalidArgument("upload-id-marker", after.UploadId, "Invalid uploadId marker")
+	// Without a key-marker, S3 ignores the upload-id-marker.
+	marker := uploadEntry{Key: r.param("key-marker"), UploadId: r.param("upload-id-marker")}
+	if marker.Key != "" && marker.UploadId != "" && !isUploadID(marker.UploadId) {
+		return s3err.InvalidArgument("upload-id-marker", marker.UploadId, "Invalid uploadId marker")
 	}
-	found, err := r.firstUploads(&l, after)
+	found, err := r.uploadsAfter(&page, marker)
 	if err != nil {
 		return err
 	}
+
 	out := struct {
 		Bucket, KeyMarker, UploadIdMarker, NextKeyMarker, NextUploadIdMarker string
 		MaxUploads                                                           int
 		*listing
 		Upload []uploadEntry
-	}{Bucket: r.bucket, KeyMarker: l.encode(after.Key), UploadIdMarker: after.UploadId, MaxUploads: l.most, listing: &l}
-	l.IsTruncated = len(found) > l.most
-	for _, u := range found[:min(len(found), l.most)] {
-		if l.IsTruncated {
-			out.NextKeyMarker, out.NextUploadIdMarker = l.encode(u.Key), u.UploadId
+	}{
+		Bucket: r.bucket, KeyMarker: page.encode(marker.Key), UploadIdMarker: marker.UploadId, MaxUploads: page.most,
+		listing: &page,
+	}
+	page.IsTruncated = len(found) > page.most
+	for _, entry := range found[:min(len(found), page.most)] {
+		if page.IsTruncated { // the next page continues after the last entry
+			out.NextKeyMarker = page.encode(entry.Key)
+			out.NextUploadIdMarker = entry.UploadId
 		}
-		if u.UploadId == "" {
-			l.addPrefix(u.Key)
+		if entry.UploadId == "" {
+			page.addPrefix(entry.Key)
 			continue
 		}
-		u.Key = l.encode(u.Key)
-		out.Upload = append(out.Upload, u)
+		entry.Key = page.encode(entry.Key)
+		out.Upload = append(out.Upload, entry)
 	}
 	return r.reply("ListMultipartUploadsResult", out)
 }
 
-// firstUploads returns the entries of a page, and one more if there is one. Uploads into a staging area are listed
-// only within it.
-func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEntry, err error) {
-	for next := ""; ; {
-		page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.UploadsQuery{Bucket: r.bucket, After: next})
+// uploadsAfter returns the first entries of a listing that follow marker, in order. It returns up to one more than the
+// page holds, so that the caller can tell whether the page is truncated.
+//
+// The catalog orders uploads by id, and not by key, so each page of the listing must scan all uploads of the bucket. To
+// bound its memory, the scan keeps only the entries that come first so far.
+func (r *request) uploadsAfter(page *listing, marker uploadEntry) (found []uploadEntry, err error) {
+	cursor := ""
+	for {
+		stored, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.UploadsQuery{Bucket: r.bucket, After: cursor})
 		if err != nil {
 			return nil, err
 		}
-		for _, listed := range page.Uploads {
-			u := r.describeUpload(listed.Ref.Name, listed.Row)
-			rest, wanted := strings.CutPrefix(u.Key, l.prefix)
-			if head, _, grouped := strings.Cut(rest, l.delimiter); grouped && l.delimiter != "" {
-				u = uploadEntry{Key: l.prefix + head + l.delimiter}
+		for _, upload := range stored.Uploads {
+			entry := r.describeUpload(upload.Ref.Name, upload.Row)
+			rest, hasPrefix := strings.CutPrefix(entry.Key, page.prefix)
+			if head, _, grouped := strings.Cut(rest, page.delimiter); grouped && page.delimiter != "" {
+				entry = uploadEntry{Key: page.prefix + head + page.delimiter}
 			}
-			follows := u.Key > after.Key || u.Key == after.Key && after.UploadId != "" && u.UploadId > after.UploadId
-			if wanted && follows && r.isVisible(listed.Row.Path) &&
-				model.StagingOf(listed.Row.Path) == model.StagingOf(prefixOf(r.bucket, l.prefix)) {
-				found = append(found, u)
+			if hasPrefix && entry.follows(marker) && r.showsUpload(upload.Row.Path, page.prefix) {
+				found = append(found, entry)
 			}
 		}
+
 		slices.SortFunc(found, func(a, b uploadEntry) int {
 			return cmp.Or(strings.Compare(a.Key, b.Key), strings.Compare(a.UploadId, b.UploadId))
 		})
-		found = slices.Compact(found)
-		found = found[:min(len(found), l.most+1)]
-		if next = page.Next; next == "" {
+		found = slices.Compact(found) // the uploads below one common prefix are one entry
+		found = found[:min(len(found), page.most+1)]
+
+		cursor = stored.Next
+		if cursor == "" {
 			return found, nil
 		}
 	}
+}
+
+// follows reports whether an entry comes after a marker. A marker without an id skips all uploads of its key.
+func (e uploadEntry) follows(marker uploadEntry) bool {
+	if e.Key != marker.Key {
+		return e.Key > marker.Key
+	}
+	return marker.UploadId != "" && e.UploadId > marker.UploadId
+}
+
+// showsUpload reports whether a listing with a prefix may show an upload to path. The caller must have a right to see
+// the path. An upload into a staging area, a hidden directory for the files of a future release, is shown only if the
+// prefix lies within that area.
+func (r *request) showsUpload(path, prefix string) bool {
+	return r.isVisible(path) && model.StagingOf(path) == model.StagingOf(prefixOf(r.bucket, prefix))
 }
