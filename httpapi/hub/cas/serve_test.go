@@ -16,12 +16,12 @@ import (
 	"tiercel/internal/data/xet/wire"
 )
 
-func TestSendList_KeepsTheClientWaitingAndEndsWithAValidShard(t *testing.T) {
+func TestSendShard_KeepsTheClientWaitingAndEndsWithAValidShard(t *testing.T) {
 	offered := wire.AppendXorb(nil, wire.Hash{1}, []wire.Chunk{{Bytes: 1}})
 	for _, failure := range []error{nil, xet.ErrUnknownChunk} {
 		var out bytes.Buffer
 		ticks := make(chan time.Time)
-		err := sendList(t.Context(), bufio.NewWriter(&out), ticks, func(context.Context) ([][]byte, error) {
+		err := sendShard(t.Context(), bufio.NewWriter(&out), ticks, func(context.Context) ([][]byte, error) {
 			ticks <- time.Time{}
 			return [][]byte{offered}, failure
 		})
@@ -35,7 +35,7 @@ func TestSendList_KeepsTheClientWaitingAndEndsWithAValidShard(t *testing.T) {
 	}
 }
 
-func TestReport_SendsHeartbeatsAndCancelsTheWorkOfAClientThatLeft(t *testing.T) {
+func TestSendEvents_SendsHeartbeatsAndCancelsTheWorkOfAClientThatLeft(t *testing.T) {
 	from, to := io.Pipe()
 	ticks := make(chan time.Time, 2)
 	ticks <- time.Time{}
@@ -45,13 +45,13 @@ func TestReport_SendsHeartbeatsAndCancelsTheWorkOfAClientThatLeft(t *testing.T) 
 		assert.JSONEq(t, `{"type":"validating","verified":0,"total":1}`, line)
 		from.Close()
 	}()
-	report(t.Context(), bufio.NewWriter(to), ticks, func(ctx context.Context) error {
+	sendEvents(t.Context(), bufio.NewWriter(to), ticks, func(ctx context.Context) error {
 		<-ctx.Done()
 		return ctx.Err()
 	})
 
 	var out bytes.Buffer
-	report(t.Context(), bufio.NewWriter(&out), nil, func(context.Context) error {
+	sendEvents(t.Context(), bufio.NewWriter(&out), nil, func(context.Context) error {
 		return model.Errorf(model.CodeInvalidArgument, "push", "no")
 	})
 	assert.JSONEq(t, `{"type":"error","message":"no","retryable":false}`, out.String())
