@@ -1,3 +1,7 @@
-// Package admin has the handlers that show and manage the cluster: status, workers, jobs, settings, tiers, quotas,
-// licence, backups and the probes of this node. Without a master, some answer from the local catalog (nomaster.go).
+// Package admin has the HTTP handlers that show and manage the cluster: status, workers, jobs, settings, tiers, quotas,
+// licence, backups and the probes of this node. Package httpapi routes each request here after it has authorized it.
+//
+// A handler gets a request.Call, and reaches the cluster through its Env.Gateway. The catalog, the cluster's replicated
+// metadata, has the last word on every change. Without a master, some handlers answer from the node's own copy of it,
+// which may be out of date, and mark the response as unchecked (nomaster.go).
 package admin

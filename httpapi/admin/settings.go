@@ -18,164 +18,29 @@ import (
 	"tiercel/messages"
 )
 
+// This file has GET and PUT /cluster/config, which show and change the settings of the whole cluster.
+//
+// Package settings declares each setting with a dotted key, such as placement.weights.io_load. The API shows them as
+// nested JSON objects. A *branch* is a key that has settings below it, such as placement.weights.
+//
+// The cluster stores all settings as one value with a version, and a change replaces that value. A PUT therefore reads
+// the present settings, applies its patch, and writes the result on the condition that the version is still the same.
+// Either the whole patch is applied, or nothing.
+
 const (
-	keyAutomatic = "rebalance.automatic"
-	// maxNestedShown limits the length of a value quoted in an error.
-	maxNestedShown = 200
-	// keyWithoutEffect is a field of the answer that is no setting. A change may have it, and it is ignored there.
+	keyAutomaticRebalance = "rebalance.automatic"
+	// keyWithoutEffect is a field of the response that is no setting.
 	keyWithoutEffect = "without_effect"
+
+	// maxExampleBytes limits the JSON that an error shows as an example.
+	maxExampleBytes = 200
+	// weightTolerance is how far the sum of the placement weights may be from 1.
+	weightTolerance = 0.001
 )
 
-// insteadOfZero has hints for shares that must not be 0.
+// insteadOfZero has, by key, advice for an operator who sets a share to 0 where that is not allowed.
 var insteadOfZero = map[string]string{
-	"rebalance.spread": "; to turn off automatic rebalancing, set " + keyAutomatic + " to false",
-}
-
-// ConfigTree is the configuration as a JSON document.
-func ConfigTree(s *messages.Settings) parse.Object {
-	doc := parse.Object{"version": s.GetVersion()}
-	for _, f := range settings.All() {
-		at, names := doc, strings.Split(f.Key, ".")
-		for _, name := range names[:len(names)-1] {
-			if at[name] == nil {
-				at[name] = parse.Object{}
-			}
-			at = at[name].(parse.Object)
-		}
-		at[names[len(names)-1]] = f.Of(s)
-	}
-	return doc
-}
-
-// withoutEffect lists the settings that are on and do nothing, because the licence lacks a
-// feature; none if the licence is not known.
-func withoutEffect(s *messages.Settings, info *messages.LicenseInfo) (out []api.IdleSetting) {
-	for _, f := range settings.All() {
-		for _, has := range info.GetFeatures() {
-			if f.Feature == has.Name && f.Of(s) == true && !has.Granted {
-				out = append(out, api.IdleSetting{
-					Key: f.Key, Feature: f.Feature, Level: has.Level, Current: info.Level,
-				})
-			}
-		}
-	}
-	return out
-}
-
-// decodePatch applies a JSON merge patch (RFC 7396) to the settings, and also returns the keys that it sets. It refuses
-// null, because no setting can be removed. If old is nil, all settings must be given. The error lists all problems.
-func decodePatch(patch parse.Object, old *messages.Settings) (*messages.Settings, []string, error) {
-	s := &messages.Settings{}
-	if old != nil {
-		s = proto.CloneOf(old)
-	}
-	p := &parse.Problems{}
-	if v, given := patch["version"]; given {
-		if n := p.Whole("version", v, 0, math.MaxInt64); len(p.List) == 0 && n != old.GetVersion() {
-			p.Add("version", "is %d; it is counted by the cluster and cannot be set", old.GetVersion())
-		}
-		delete(patch, "version")
-	}
-	delete(patch, keyWithoutEffect)
-	given := applyPatch(p, patch, "", s)
-	for _, f := range settings.All() {
-		if old == nil && !slices.Contains(given, f.Key) {
-			p.Add(f.Key, "must be given: this cluster has no settings yet")
-		}
-	}
-	checkSettings(p, s)
-	if err := p.Err("change the configuration"); err != nil {
-		return nil, nil, err
-	}
-	return s, given, nil
-}
-
-// applyPatch sets the fields that a branch of the patch names, and returns their keys.
-func applyPatch(p *parse.Problems, patch parse.Object, prefix string, s *messages.Settings) (given []string) {
-	for _, name := range patch.Keys() {
-		key, value := prefix+name, patch[name]
-		f, branch := findSetting(key)
-		below, isTree := value.(parse.Object)
-		switch {
-		case strings.Contains(name, ".") && (f != nil || branch):
-			p.Add(key, "settings are nested; send %s", nested(key, value))
-		case strings.Contains(name, ".") || f == nil && !branch:
-			p.Add(key, "unknown setting%s", parse.Suggest(key, settingKeys()))
-		case branch && isTree:
-			given = append(given, applyPatch(p, below, key+".", s)...)
-		case branch:
-			p.Add(key, "must be an object, not %s", parse.Shown(value))
-		case value == nil:
-			p.Add(key, "cannot be taken away; give a value")
-		case f.Kind == settings.Whole:
-			f.Set(s, p.Whole(key, value, 0, math.MaxInt64))
-		case f.Kind == settings.Share:
-			before := len(p.List)
-			share := p.Share(key, value)
-			if f.Set(s, share); f.AboveZero && share == 0 && len(p.List) == before {
-				p.Add(key, "must be more than 0%s", insteadOfZero[key])
-			}
-		default:
-			f.Set(s, p.Flag(key, value))
-		}
-		if f != nil {
-			given = append(given, key)
-		}
-	}
-	return given
-}
-
-// nested shows how a patch names the setting of a key with dots.
-func nested(key string, value any) string {
-	for _, name := range slices.Backward(strings.Split(key, ".")) {
-		value = parse.Object{name: value}
-	}
-	text, err := json.Marshal(value)
-	if err != nil || len(text) > maxNestedShown {
-		return "an object for each part of the name"
-	}
-	return string(text)
-}
-
-// findSetting returns the setting of a key, or that the key is a branch above settings.
-func findSetting(key string) (f *settings.Setting, branch bool) {
-	for _, known := range settings.All() {
-		switch {
-		case known.Key == key:
-			return &known, false
-		case strings.HasPrefix(known.Key, key+"."):
-			branch = true
-		}
-	}
-	return nil, branch
-}
-
-// settingKeys lists the settings and the branches above them.
-func settingKeys() (keys []string) {
-	for _, f := range settings.All() {
-		for at, c := range f.Key {
-			if c == '.' && !slices.Contains(keys, f.Key[:at]) {
-				keys = append(keys, f.Key[:at])
-			}
-		}
-		keys = append(keys, f.Key)
-	}
-	return keys
-}
-
-// checkSettings checks settings that must fit each other. It skips settings that are already invalid.
-func checkSettings(p *parse.Problems, s *messages.Settings) {
-	wrong := func(prefix string) bool {
-		return slices.ContainsFunc(p.List, func(q parse.Problem) bool { return strings.HasPrefix(q.Key, prefix) })
-	}
-	if sum := s.WeightFree + s.WeightDisk + s.WeightLoad + s.WeightLatency; !wrong("placement") &&
-		math.Abs(sum-1) > 0.001 {
-		p.Add("placement.weights", "the weights sum to %.3f; they must sum to 1", sum)
-	}
-	if !wrong("disk") && (s.WarnUsedShare > s.FullUsedShare || s.FullUsedShare > s.ReadOnlyUsedShare) {
-		p.Add("disk", "warn_used_share %g, full_used_share %g and read_only_used_share %g must ascend", s.WarnUsedShare,
-			s.FullUsedShare, s.ReadOnlyUsedShare)
-	}
+	"rebalance.spread": "; to turn off automatic rebalancing, set " + keyAutomaticRebalance + " to false",
 }
 
 // ShowConfig answers GET /cluster/config.
@@ -184,64 +49,82 @@ func ShowConfig(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	s := status.GetCluster().GetSettings()
-	if s == nil {
+	current := status.GetCluster().GetSettings()
+	if current == nil {
 		return model.Errorf(model.CodeNotFound, "read the configuration",
 			"this cluster was created before settings existed; PUT all of them with If-Match: 0")
 	}
-	return answerConfig(c, s, status.License)
+	return answerConfig(c, current, status.License)
 }
 
-func answerConfig(c *request.Call, s *messages.Settings, info *messages.LicenseInfo) error {
-	c.HTTP.Response.Header.Set("ETag", `"`+strconv.FormatUint(s.GetVersion(), 10)+`"`)
-	doc := ConfigTree(s)
-	if idle := withoutEffect(s, info); len(idle) > 0 {
-		doc[keyWithoutEffect] = idle
-	}
-	return c.AnswerValue(doc)
-}
-
-// ChangeConfig answers PUT /cluster/config, a JSON merge patch with If-Match.
+// ChangeConfig answers PUT /cluster/config. The body is a JSON merge patch. If-Match is required: it has the version
+// that the client has read, or "*".
 func ChangeConfig(c *request.Call) error {
-	want, whichever, err := readConfigVersion(c.Headers.IfMatch)
+	wantVersion, anyVersion, err := readConfigVersion(c.Headers.IfMatch)
 	if err != nil {
 		return err
 	}
-	body, err := c.ReadTree()
+	patch, err := c.ReadTree()
 	if err != nil {
 		return err
 	}
+
 	ctx := c.Context()
 	status, err := clusterToChange(c, ctx)
 	if err != nil {
 		return err
 	}
-	old := status.GetCluster().GetSettings()
-	if !whichever && want != old.GetVersion() {
+	old := status.GetCluster().GetSettings() // nil, and at version 0, if the cluster has no settings yet
+	if !anyVersion && wantVersion != old.GetVersion() {
 		return model.Errorf(model.CodePreconditionFailed, "change the configuration",
-			"the configuration is at version %d, not %d; read it again and repeat the change", old.GetVersion(), want).
+			"the configuration is at version %d, not %d; read it again and repeat the change",
+			old.GetVersion(), wantVersion).
 			With("version", strconv.FormatUint(old.GetVersion(), 10))
 	}
-	s, given, err := decodePatch(body, old)
+	patched, givenKeys, err := decodePatch(patch, old)
 	if err != nil {
 		return err
 	}
-	// Require the version that the patch was applied to.
+
 	reply, err := request.Ask[*messages.ChangeClusterReply](ctx, c.Env.Gateway, &messages.ChangeSettings{
-		Settings: s, IfVersion: old.GetVersion(),
-		AutoRebalanceAsked: s.AutoRebalance && slices.Contains(given, keyAutomatic),
+		Settings: patched,
+		// Require the version that the patch was applied to, even with "If-Match: *". Otherwise the settings that the
+		// patch does not name would undo a concurrent change.
+		IfVersion: old.GetVersion(),
+		// Automatic rebalancing needs a licence. If it is merely still on after the licence has ended, that must not
+		// block changes of other settings. So the catalog needs to know whether this patch has asked for it.
+		AutoRebalanceAsked: patched.AutoRebalance && slices.Contains(givenKeys, keyAutomaticRebalance),
 	})
 	if err != nil {
 		return err
 	}
-	if now := reply.GetCluster().GetSettings(); now != nil {
-		s = now
+	// Prefer the settings as they are stored, because those have the new version.
+	if stored := reply.GetCluster().GetSettings(); stored != nil {
+		return answerConfig(c, stored, status.License)
 	}
-	return answerConfig(c, s, status.License)
+	return answerConfig(c, patched, status.License)
 }
 
-// clusterToChange returns the state on which to base a change. It refuses a state that may be stale, because the change
-// could undo newer ones.
+// readConfigVersion parses If-Match: a version, with or without quotes, or "*" for any version.
+func readConfigVersion(value []byte) (version uint64, anyVersion bool, err error) {
+	text := string(parse.TrimOWS(value))
+	if text == "*" {
+		return 0, true, nil
+	}
+	if unquoted, ok := strings.CutPrefix(text, `"`); ok {
+		text = strings.TrimSuffix(unquoted, `"`)
+	}
+	version, err = strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, false, parse.BadTag(
+			"send If-Match with the version that GET %s/cluster/config shows, or * for whichever it is",
+			request.BasePath)
+	}
+	return version, false, nil
+}
+
+// clusterToChange returns the state on which to base a change. A node without a master answers from its own catalog,
+// and marks that as unchecked. Such a state is refused, because a change that is based on it could undo newer ones.
 func clusterToChange(c *request.Call, ctx context.Context) (*messages.ClusterStatusReply, error) {
 	status, err := c.Env.Gateway.Cluster(ctx)
 	if err == nil && status.Unchecked {
@@ -251,20 +134,195 @@ func clusterToChange(c *request.Call, ctx context.Context) (*messages.ClusterSta
 	return status, err
 }
 
-// readConfigVersion reads If-Match: a version, quoted or not, or *.
-func readConfigVersion(value []byte) (version uint64, whichever bool, err error) {
-	text := string(parse.TrimOWS(value))
-	if text == "*" {
-		return 0, true, nil
+// answerConfig responds with the settings, and with their version as the ETag.
+func answerConfig(c *request.Call, s *messages.Settings, licence *messages.LicenseInfo) error {
+	c.HTTP.Response.Header.Set("ETag", `"`+strconv.FormatUint(s.GetVersion(), 10)+`"`)
+	doc := ConfigTree(s)
+	if unlicensed := withoutEffect(s, licence); len(unlicensed) > 0 {
+		doc[keyWithoutEffect] = unlicensed
 	}
-	if bare, ok := strings.CutPrefix(text, `"`); ok {
-		text = strings.TrimSuffix(bare, `"`)
+	return c.AnswerValue(doc)
+}
+
+// ConfigTree returns the settings and their version as nested JSON objects.
+func ConfigTree(s *messages.Settings) parse.Object {
+	doc := parse.Object{"version": s.GetVersion()}
+	for _, setting := range settings.All() {
+		names := strings.Split(setting.Key, ".")
+		last := len(names) - 1
+		branch := doc
+		for _, name := range names[:last] {
+			if branch[name] == nil {
+				branch[name] = parse.Object{}
+			}
+			branch = branch[name].(parse.Object)
+		}
+		branch[names[last]] = setting.Of(s)
 	}
-	version, err = strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		return 0, false, parse.BadTag(
-			"send If-Match with the version that GET %s/cluster/config shows, or * for whichever it is",
-			request.BasePath)
+	return doc
+}
+
+// withoutEffect lists the settings that are on but do nothing, because the licence lacks their feature. It lists none
+// if the licence is not known.
+func withoutEffect(s *messages.Settings, licence *messages.LicenseInfo) (out []api.IdleSetting) {
+	for _, setting := range settings.All() {
+		for _, feature := range licence.GetFeatures() {
+			// Of returns a value of any type. Only a boolean setting can equal true.
+			if setting.Feature == feature.Name && setting.Of(s) == true && !feature.Granted {
+				out = append(out, api.IdleSetting{
+					Key: setting.Key, Feature: setting.Feature, Level: feature.Level, Current: licence.Level,
+				})
+			}
+		}
 	}
-	return version, false, nil
+	return out
+}
+
+// decodePatch applies a JSON merge patch (RFC 7396) to a copy of old. It returns that copy and the keys of the settings
+// that the patch names. Unlike the RFC it rejects null, because no setting can be removed. If old is nil, the patch
+// must name all settings. The error lists all problems.
+func decodePatch(patch parse.Object, old *messages.Settings) (*messages.Settings, []string, error) {
+	patched := &messages.Settings{}
+	if old != nil {
+		patched = proto.CloneOf(old)
+	}
+	problems := &parse.Problems{}
+
+	// A client may edit the response to a GET and send it back, with the two fields that are no settings. The version
+	// is accepted only if it is the present one.
+	if value, given := patch["version"]; given {
+		version := problems.Whole("version", value, 0, math.MaxInt64)
+		isNumber := len(problems.List) == 0
+		if isNumber && version != old.GetVersion() {
+			problems.Add("version", "is %d; it is counted by the cluster and cannot be set", old.GetVersion())
+		}
+		delete(patch, "version")
+	}
+	delete(patch, keyWithoutEffect)
+
+	givenKeys := applyPatch(problems, patch, "", patched)
+	if old == nil {
+		for _, setting := range settings.All() {
+			if !slices.Contains(givenKeys, setting.Key) {
+				problems.Add(setting.Key, "must be given: this cluster has no settings yet")
+			}
+		}
+	}
+	checkSettings(problems, patched)
+	if err := problems.Err("change the configuration"); err != nil {
+		return nil, nil, err
+	}
+	return patched, givenKeys, nil
+}
+
+// applyPatch stores the values of one object of the patch in s, and returns the keys of their settings. prefix is the
+// key of that object with a final dot, or empty for the whole patch.
+func applyPatch(
+	problems *parse.Problems, patch parse.Object, prefix string, s *messages.Settings,
+) (givenKeys []string) {
+	for _, name := range patch.Keys() {
+		key := prefix + name
+		value := patch[name]
+		setting, isBranch := findSetting(key)
+		object, isObject := value.(parse.Object)
+		switch {
+		case setting == nil && !isBranch:
+			problems.Add(key, "unknown setting%s", parse.Suggest(key, settingKeys()))
+		case strings.Contains(name, "."):
+			// Documents and the command line write keys with dots, so clients are likely to try that here, too.
+			problems.Add(key, "settings are nested; send %s", nestedExample(key, value))
+		case isBranch && isObject:
+			givenKeys = append(givenKeys, applyPatch(problems, object, key+".", s)...)
+		case isBranch:
+			problems.Add(key, "must be an object, not %s", parse.Shown(value))
+		default:
+			applyValue(problems, setting, value, s)
+		}
+		// A setting with an invalid value counts as given, so that it is not also reported as missing.
+		if setting != nil {
+			givenKeys = append(givenKeys, key)
+		}
+	}
+	return givenKeys
+}
+
+// applyValue stores the JSON value of one setting in s. A value of the wrong type is a problem, and is stored as zero.
+func applyValue(problems *parse.Problems, setting *settings.Setting, value any, s *messages.Settings) {
+	key := setting.Key
+	switch {
+	case value == nil:
+		problems.Add(key, "cannot be taken away; give a value")
+	case setting.Kind == settings.Whole:
+		setting.Set(s, problems.Whole(key, value, 0, math.MaxInt64))
+	case setting.Kind == settings.Share: // a fraction from 0 to 1
+		problemsBefore := len(problems.List)
+		share := problems.Share(key, value)
+		setting.Set(s, share)
+		// An invalid value also yields 0, but has been reported already.
+		isValid := len(problems.List) == problemsBefore
+		if isValid && share == 0 && setting.AboveZero {
+			problems.Add(key, "must be more than 0%s", insteadOfZero[key])
+		}
+	default:
+		setting.Set(s, problems.Flag(key, value))
+	}
+}
+
+// nestedExample returns the JSON patch that sets a dotted key to value, or a description of it if that is too long.
+func nestedExample(key string, value any) string {
+	for _, name := range slices.Backward(strings.Split(key, ".")) {
+		value = parse.Object{name: value}
+	}
+	text, err := json.Marshal(value)
+	if err != nil || len(text) > maxExampleBytes {
+		return "an object for each part of the name"
+	}
+	return string(text)
+}
+
+// findSetting returns the setting of a key. If there is none, it returns nil, and reports whether the key is a branch.
+func findSetting(key string) (setting *settings.Setting, isBranch bool) {
+	for _, known := range settings.All() {
+		switch {
+		case known.Key == key:
+			return &known, false
+		case strings.HasPrefix(known.Key, key+"."):
+			isBranch = true
+		}
+	}
+	return nil, isBranch
+}
+
+// settingKeys returns the keys of all settings and branches, from which a misspelled key gets its suggestion.
+func settingKeys() (keys []string) {
+	for _, setting := range settings.All() {
+		for i, char := range setting.Key {
+			if char == '.' && !slices.Contains(keys, setting.Key[:i]) {
+				keys = append(keys, setting.Key[:i])
+			}
+		}
+		keys = append(keys, setting.Key)
+	}
+	return keys
+}
+
+// checkSettings checks the rules that involve several settings. It skips a rule if its branch already has a problem,
+// because an invalid value is stored as zero, and would cause a second, misleading one.
+func checkSettings(problems *parse.Problems, s *messages.Settings) {
+	hasProblem := func(branch string) bool {
+		inBranch := func(p parse.Problem) bool { return strings.HasPrefix(p.Key, branch) }
+		return slices.ContainsFunc(problems.List, inBranch)
+	}
+
+	sum := s.WeightFree + s.WeightDisk + s.WeightLoad + s.WeightLatency
+	if !hasProblem("placement") && math.Abs(sum-1) > weightTolerance {
+		problems.Add("placement.weights", "the weights sum to %.3f; they must sum to 1", sum)
+	}
+
+	// A disk that fills up first causes a warning, then counts as full, and finally becomes read-only.
+	outOfOrder := s.WarnUsedShare > s.FullUsedShare || s.FullUsedShare > s.ReadOnlyUsedShare
+	if !hasProblem("disk") && outOfOrder {
+		problems.Add("disk", "warn_used_share %g, full_used_share %g and read_only_used_share %g must ascend",
+			s.WarnUsedShare, s.FullUsedShare, s.ReadOnlyUsedShare)
+	}
 }
