@@ -2,7 +2,6 @@ package releases
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -13,50 +12,61 @@ import (
 	"tiercel/messages"
 )
 
-// List returns the releases of a directory, newest first.
+// List returns the releases of a directory, newest first. At most one of them is marked as current.
 func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, error) {
 	dir = model.AsDirectory(dir)
 	if err := model.CheckReleaseDirectory(dir); err != nil {
 		return nil, err
 	}
-	// One turn covers all pages. Otherwise any number of requests could each hold a part of the list.
+
+	// A node runs only a few large listings at a time, to bound their memory. One turn covers all pages. With a turn
+	// for each page, any number of requests could each hold a part of the list.
 	done, err := credit.AwaitListingTurn(ctx, s.Tenant, 0)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	var all []*messages.Release
-	var current *messages.Release
 	err = messages.AskPages(ctx, s.Store, s.Tenant, &messages.ReleasesQuery{Directory: dir},
 		func(page *messages.ReleasesPage) { all = append(all, page.GetReleases()...) })
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range slices.Backward(all) {
-		if r.Current && current == nil { // an earlier page may show an earlier one
+
+	// The pages are no snapshot. If another release was activated between two of them, both may show a current one.
+	// The later page was read later, so its mark wins.
+	var current *messages.Release
+	for _, r := range all {
+		if r.Current {
 			current = r
 		}
-		r.Directory, r.Current = dir, r == current
+	}
+	for _, r := range all {
+		r.Current = r == current
+		r.Directory = dir // the pages leave it out, to save space
 	}
 	release.Sort(all)
 	return all, nil
 }
 
-// Directories returns up to model.MaxListLimit directories below dir that have releases. dir may be "/". A directory
-// whose plain files were deleted is in no other listing.
+// Directories returns up to model.MaxListLimit directories below dir that have releases, without dir itself. dir may be
+// "/". This is the only way to find a directory that still has releases, but whose plain files were deleted.
 func (s Service) Directories(ctx context.Context, dir string) ([]string, error) {
 	dir = model.AsDirectory(dir)
 	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: dir})
-	return slices.DeleteFunc(slices.Clone(page.GetDirectories()), func(d string) bool { return d == dir }), err
+	// The reply is a message, and messages are never changed after they are sent.
+	dirs := slices.Clone(page.GetDirectories())
+	return slices.DeleteFunc(dirs, func(d string) bool { return d == dir }), err
 }
 
-// Current returns a page with the current release of each directory that has releases, begins with prefix and sorts
-// after a cursor. Each has only its directory, name, id, time and size; if none is current, only the directory.
+// Current returns one page of the directories that have releases and begin with prefix, from the cursor after on. Each
+// entry is the directory's current release, with only its directory, name, id, time and size. If no release is current,
+// the entry has only the directory.
 func (s Service) Current(ctx context.Context, prefix, after string) (*messages.ReleasesPage, error) {
 	return messages.Ask(ctx, s.Store, s.Tenant, &messages.CurrentReleasesQuery{Prefix: prefix, After: after})
 }
 
-// Get returns a release of exactly this directory.
+// Get returns the release that ref means in exactly this directory. Unlike Resolve, it ignores the directories above.
 func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, error) {
 	dir = model.AsDirectory(dir)
 	if err := model.CheckReleaseDirectory(dir); err != nil {
@@ -65,34 +75,46 @@ func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, e
 	return s.find(ctx, &messages.ReleaseQuery{Directory: dir, Ref: ref})
 }
 
-// WithKey returns the release with a key that Locate has returned.
+// WithKey returns the release with a directory and a key that Locate has returned.
 func (s Service) WithKey(ctx context.Context, dir, key string) (*messages.Release, error) {
 	return messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseQuery{Directory: dir, Key: key})
 }
 
-// Resolve returns the release that a ref means for a path, as release.ResolvePath decides. It returns conflict if the
-// ref is ambiguous, or if two directories claim it.
+// Resolve returns the release that ref means for a path. It may be a release of any directory that contains the path;
+// release.ResolvePath has the rules. Resolve returns conflict if the ref is ambiguous, or if two directories claim it.
 func (s Service) Resolve(ctx context.Context, path, ref string) (*messages.Release, error) {
 	return s.find(ctx, &messages.ReleaseQuery{Prefix: path, Ref: ref})
 }
 
-func (s Service) find(ctx context.Context, q *messages.ReleaseQuery) (*messages.Release, error) {
-	if err := model.CheckReleaseRef(q.Ref); err != nil {
+// find validates the ref of a query, and asks the catalog for its release.
+func (s Service) find(ctx context.Context, query *messages.ReleaseQuery) (*messages.Release, error) {
+	if err := model.CheckReleaseRef(query.Ref); err != nil {
 		return nil, err
 	}
-	return messages.Ask(ctx, s.Store, s.Tenant, q)
+	return messages.Ask(ctx, s.Store, s.Tenant, query)
 }
 
-// StoredPath returns the path under which the store reads or copies a file of a release. path is the user's path, and
-// begins with the release's directory.
+// StoredPath returns the stored path of a file of a release, under which the store reads or copies it. path is the
+// user's path, and begins with the release's directory.
 func StoredPath(r *messages.Release, path string) string { return release.FilePath(r, path) }
 
-// readAttempts limits how often Read starts again because its release was deleted.
+// Locate is the inverse of StoredPath. It returns the directory and the key of the release that a stored path belongs
+// to, and the user's path. For a path that belongs to no release, it returns two empty strings and that path.
+func Locate(stored string) (dir, key, path string) {
+	place, _ := release.Parse(stored)
+	return place.Directory, place.Key, release.UserPath(stored)
+}
+
+// readAttempts limits how often Read resolves its ref.
 const readAttempts = 8
 
-// Read resolves ref for a file, and calls read with the release and the file's StoredPath. read may return not_found
-// only if it has had no effect. If the release was deleted meanwhile, Read resolves ref again, so a not_found without
-// model.ReasonNoRelease means that the release has no such file.
+// Read resolves ref for a file, and calls read with the release and the file's StoredPath.
+//
+// Resolving and reading are two steps, and the release may be deleted between them. Read then resolves ref again, which
+// may now mean a newer release, and calls read again. So read may return not_found only if it has had no effect.
+//
+// In turn, Read never reports a file as missing because of that race: a not_found without model.ReasonNoRelease means
+// that the release exists and has no such file.
 func (s Service) Read(
 	ctx context.Context, path, ref string, read func(r *messages.Release, stored string) error,
 ) error {
@@ -101,41 +123,74 @@ func (s Service) Read(
 		if err != nil {
 			return err
 		}
+
+		// A stored path is longer than the user's. If it exceeds the limit, no file can have it, but the store would
+		// call it invalid instead of missing.
 		stored := StoredPath(r, path)
 		if len(stored) <= model.MaxStoredPathBytes {
-			if err = read(r, stored); model.CodeOf(err) != model.CodeNotFound {
+			err := read(r, stored)
+			if model.CodeOf(err) != model.CodeNotFound {
 				return err
 			}
 		}
-		page, err := s.ListStored(ctx, r, &messages.List{Prefix: path, Limit: 1})
-		switch {
-		case model.ReasonOf(err) == model.ReasonNoRelease:
-		case err != nil:
-			return err
-		case len(page.Files) == 0 || page.Files[0].Path != path:
-			return cmp.Or[error](CheckComplete(r),
-				model.Errorf(model.CodeNotFound, "read", "the release %s has no file %s", Label(r), path))
+
+		// Either the file or the whole release is missing. A listing tells which, because it checks both in one step.
+		listed, err := s.hasFile(ctx, r, path)
+		if model.ReasonOf(err) == model.ReasonNoRelease {
+			continue
 		}
+		if err != nil {
+			return err
+		}
+		if !listed {
+			return errNoFile(r, path)
+		}
+		// The release has the file by now, so the not_found of read must not reach the caller. Try again.
 	}
 	return model.Errorf(model.CodeUnavailable, "read", "releases of %s are deleted faster than they can be read; "+
 		"take a lease, and read by its id", path)
 }
 
-// CheckComplete returns a conflict for a partial release. It takes the place of a short listing, and of not_found for a
-// file, which clients cache. r may be nil.
+// hasFile reports whether a release has a file at a user's path. If the release is gone, it returns an error with
+// model.ReasonNoRelease.
+func (s Service) hasFile(ctx context.Context, r *messages.Release, path string) (bool, error) {
+	// One entry is enough, because path sorts before all longer paths that begin with it.
+	page, err := s.ListStored(ctx, r, &messages.List{Prefix: path, Limit: 1})
+	if err != nil {
+		return false, err
+	}
+	return len(page.Files) > 0 && page.Files[0].Path == path, nil
+}
+
+// errNoFile returns the error for a file that a release lacks.
+func errNoFile(r *messages.Release, path string) error {
+	if err := CheckComplete(r); err != nil {
+		return err
+	}
+	return model.Errorf(model.CodeNotFound, "read", "the release %s has no file %s", Label(r), path)
+}
+
+// CheckComplete returns conflict if a release is partial: it mirrors a commit of an upstream hub, and only some of its
+// files have been fetched. It returns nil for any other release, and if r is nil.
+//
+// Callers return this error in place of a listing that would lack files, and in place of not_found for a file that may
+// exist upstream, because clients cache a not_found.
 func CheckComplete(r *messages.Release) error {
 	if !r.Partial() {
 		return nil
 	}
+	fetched := r.Files - 1 // one file is the mirror's own list of the upstream's files
 	return model.Errorf(model.CodeConflict, "read", "%s of %s is partly mirrored (%d of %d files); "+
 		"fetch the others through /hub, for example with 'hf download'",
-		r.Name, r.Directory, r.Files-1, r.UpstreamFiles).
+		r.Name, r.Directory, fetched, r.UpstreamFiles).
 		With(model.DetailReason, model.ReasonPartlyMirrored)
 }
 
-// ListFiles returns one page of a release's files. It reads Prefix, Delimiter, After and Limit of req. All paths in the
-// request and in the page are those of users. An empty prefix, or one above the directory, means the directory. If the
-// release is gone, the error has model.ReasonNoRelease: a listing is never short.
+// ListFiles returns one page of a release's files. Of req it uses Prefix, Delimiter, After and Limit. All paths in the
+// request and in the page are users' paths. An empty prefix, or one above the directory, means the whole directory.
+//
+// A listing never silently lacks files. If the release is gone, also between two pages, the error has
+// model.ReasonNoRelease. A partial release is a conflict.
 func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
 	if err := CheckComplete(r); err != nil {
 		return nil, err
@@ -143,11 +198,12 @@ func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messag
 	return s.ListStored(ctx, r, req)
 }
 
-// ListStored is ListFiles, but also lists a partial release.
+// ListStored is like ListFiles, but of a partial release it lists the files that are stored so far.
 func (s Service) ListStored(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
 	return s.Store.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant,
-		Of: messages.List_RELEASE_FILES, ReleaseDirectory: r.Directory, Release: r.Id, ReleaseKey: r.Key,
+		Header: &messages.Header{CheckedOnly: true}, // without a master, fail instead of reading a stale catalog
+		Tenant: s.Tenant, Of: messages.List_RELEASE_FILES,
+		ReleaseDirectory: r.Directory, Release: r.Id, ReleaseKey: r.Key,
 		Prefix: req.Prefix, Delimiter: req.Delimiter, After: req.After, Limit: req.Limit,
 	})
 }
@@ -162,17 +218,21 @@ const (
 // Change is a file in which two releases differ.
 type Change struct {
 	Path      string // relative to the directory
-	Kind      string
-	SizeBytes uint64 // in the second release; of a removed file, in the first
+	Kind      string // Added, Removed or Changed
+	SizeBytes uint64 // in the second release; for a removed file, in the first
 }
 
-// Difference has the changes from one release to another, by path.
+// Difference has the changes from one release to another, sorted by path.
 type Difference struct {
 	From, To *messages.Release
 	Changes  []Change
 }
 
-// Diff compares two releases of a directory by the hashes of their files.
+// maxChanges bounds the memory of a Difference.
+const maxChanges = 100_000
+
+// Diff compares two releases of a directory. A file has changed if its SHA-256 has; its metadata does not count. Diff
+// returns too_large if there are more than maxChanges changes.
 func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, err error) {
 	if d.From, err = s.Get(ctx, dir, from); err != nil {
 		return Difference{}, err
@@ -180,28 +240,41 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 	if d.To, err = s.Get(ctx, dir, to); err != nil {
 		return Difference{}, err
 	}
+	// Only a few requests at a time may read all files of large releases.
 	done, err := s.TakeListingTurn(ctx, d.From.Files+d.To.Files)
 	if err != nil {
 		return Difference{}, err
 	}
 	defer done()
-	old, now := &cursor{release: d.From}, &cursor{release: d.To}
-	note := func(f *messages.ListedFile, kind string) {
-		d.Changes = append(d.Changes, Change{strings.TrimPrefix(f.Path, d.To.Directory), kind, f.Row.SizeBytes})
+
+	addChange := func(file *messages.ListedFile, kind string) {
+		relative := strings.TrimPrefix(file.Path, d.To.Directory)
+		d.Changes = append(d.Changes, Change{Path: relative, Kind: kind, SizeBytes: file.Row.SizeBytes})
 	}
+
+	// Both listings are sorted by path, so they can be merged with one page of each in memory.
+	before := &fileCursor{release: d.From}
+	after := &fileCursor{release: d.To}
 	for len(d.Changes) <= maxChanges {
-		switch err := cmp.Or(s.fill(ctx, old), s.fill(ctx, now)); {
-		case err != nil:
+		if err := s.fill(ctx, before); err != nil {
 			return Difference{}, err
-		case len(old.files)+len(now.files) == 0:
+		}
+		if err := s.fill(ctx, after); err != nil {
+			return Difference{}, err
+		}
+
+		switch {
+		case before.exhausted() && after.exhausted():
 			return d, nil
-		case len(now.files) == 0 || len(old.files) > 0 && old.files[0].Path < now.files[0].Path:
-			note(old.take(), Removed)
-		case len(old.files) == 0 || now.files[0].Path < old.files[0].Path:
-			note(now.take(), Added)
-		default:
-			if was, f := old.take().Row, now.take(); !bytes.Equal(was.SHA256(), f.Row.SHA256()) {
-				note(f, Changed)
+		case before.precedes(after):
+			addChange(before.take(), Removed)
+		case after.precedes(before):
+			addChange(after.take(), Added)
+		default: // both have the same path next
+			oldFile := before.take()
+			newFile := after.take()
+			if !bytes.Equal(oldFile.Row.SHA256(), newFile.Row.SHA256()) {
+				addChange(newFile, Changed)
 			}
 		}
 	}
@@ -209,38 +282,39 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 		"the releases differ in more than %d files; compare their listings instead", maxChanges)
 }
 
-// maxChanges bounds the memory of a Difference.
-const maxChanges = 100_000
-
-// cursor holds one page of a release's files at a time.
-type cursor struct {
-	release *messages.Release
-	files   []*messages.ListedFile
-	after   string
-	ended   bool
+// fileCursor walks over the files of a release in the order of their paths. Call fill before each of its methods.
+type fileCursor struct {
+	release  *messages.Release
+	files    []*messages.ListedFile // the rest of the present page
+	nextPage string                 // where the next page begins
+	lastPage bool                   // the present page is the last
 }
 
 // fill reads pages until a cursor has a file, or the release has no more.
-func (s Service) fill(ctx context.Context, c *cursor) error {
-	for len(c.files) == 0 && !c.ended {
-		page, err := s.ListFiles(ctx, c.release, &messages.List{After: c.after})
+func (s Service) fill(ctx context.Context, c *fileCursor) error {
+	for len(c.files) == 0 && !c.lastPage {
+		page, err := s.ListFiles(ctx, c.release, &messages.List{After: c.nextPage})
 		if err != nil {
 			return err
 		}
-		c.files, c.after, c.ended = page.Files, page.Next, page.Next == ""
+		c.files = page.Files
+		c.nextPage = page.Next
+		c.lastPage = page.Next == ""
 	}
 	return nil
 }
 
-func (c *cursor) take() *messages.ListedFile {
-	f := c.files[0]
-	c.files = c.files[1:]
-	return f
+// exhausted reports whether the release has no more files.
+func (c *fileCursor) exhausted() bool { return len(c.files) == 0 }
+
+// precedes reports whether c has a next file that sorts before all remaining files of other.
+func (c *fileCursor) precedes(other *fileCursor) bool {
+	return !c.exhausted() && (other.exhausted() || c.files[0].Path < other.files[0].Path)
 }
 
-// Locate returns the directory and the key of the release that has a stored path, and the path that users see. For any
-// other path, it returns empty strings and that path.
-func Locate(stored string) (dir, key, path string) {
-	place, _ := release.Parse(stored)
-	return place.Directory, place.Key, release.UserPath(stored)
+// take returns the next file, and moves past it.
+func (c *fileCursor) take() *messages.ListedFile {
+	file := c.files[0]
+	c.files = c.files[1:]
+	return file
 }
