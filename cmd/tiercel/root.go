@@ -12,6 +12,7 @@ import (
 	"tiercel/internal/version"
 )
 
+// rootHelp begins the output of 'tiercel --help'.
 const rootHelp = `Tiercel is a file and object store that serves S3 and the Hugging Face Hub protocol. Start a
 node with 'tiercel server'. Its dashboard is at http://127.0.0.1:8880.
 
@@ -39,6 +40,11 @@ is the last line of standard error, in the API's format:
 {"error":{"code":"not_found","message":"…"}}. Notes, for example about retries, come before
 it as text; --quiet omits them.`
 
+// rootCommand returns the tree of all commands.
+//
+// 'tiercel --help' lists the frequent commands in sections. To keep that list short, the rare ones are subcommands of a
+// few group commands, such as 'tiercel cluster drain'. The packages of commands know nothing of those groups: they
+// return their commands flat, and the table moved (groups.go) says which go where.
 func rootCommand() *cli.Command {
 	root := &cli.Command{
 		Use:     "tiercel",
@@ -50,26 +56,36 @@ func rootCommand() *cli.Command {
   tiercel ls -l /models/
   tiercel status --server http://127.0.0.1:8880`,
 	}
-	group := func(title string, commands []*cli.Command) {
-		if len(commands) == 0 {
-			return
-		}
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, cmd := range commands {
-			cmd.GroupID = title
-		}
-		root.AddCommand(commands...)
-	}
-	running, recovering := storageCommands()
-	group("Run", running)
-	group("Work with files", append(files.Commands(), storageGroup()))
-	group("Watch the cluster", append(monitor.Commands(), inspectGroup()))
-	group("Change the cluster", append(manage.Commands(), clusterGroup()))
-	group("Control access", append(auth.Commands(), securityGroup()))
-	group("Back up and recover", recovering)
+
+	// The commands that use a data directory exist only on Linux and macOS. On Windows, both lists are empty.
+	runCommands, backupCommands := storageCommands()
+
+	// The help shows the sections in this order. Each group command is empty so far.
+	addSection(root, "Run", runCommands)
+	addSection(root, "Work with files", append(files.Commands(), storageGroup()))
+	addSection(root, "Watch the cluster", append(monitor.Commands(), inspectGroup()))
+	addSection(root, "Change the cluster", append(manage.Commands(), clusterGroup()))
+	addSection(root, "Control access", append(auth.Commands(), securityGroup()))
+	addSection(root, "Back up and recover", backupCommands)
+	// Commands without a section are listed last.
 	root.AddCommand(append(tools.Commands(), toolsGroup())...)
-	for _, m := range moved {
-		cli.Move(root, m.former, m.to)
+
+	// This comes last, because a command and the group that it moves to must both exist. Its former name, such as
+	// 'tiercel drain', keeps working for scripts, but the help no longer shows it.
+	for _, move := range moved {
+		cli.Move(root, move.former, move.to)
 	}
 	return root
+}
+
+// addSection adds commands to root, and lists them under a title in its help. Cobra calls such a section a group.
+func addSection(root *cli.Command, title string, commands []*cli.Command) {
+	if len(commands) == 0 {
+		return // the help would show a title with nothing under it
+	}
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+	}
+	root.AddCommand(commands...)
 }

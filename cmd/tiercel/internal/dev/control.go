@@ -63,9 +63,9 @@ func (c *cluster) apply(ctx context.Context, action, name string) string {
 	case i < 0:
 		return fmt.Sprintf(failed+"there is no such node; the nodes are node-1 to %s", nodeName(len(c.nodes)-1))
 	case action == "kill":
-		halt(syscall.SIGKILL, c.nodes[i])
+		stopNodes(syscall.SIGKILL, c.nodes[i])
 	case action == "stop":
-		halt(syscall.SIGTERM, c.nodes[i])
+		stopNodes(syscall.SIGTERM, c.nodes[i])
 	case c.nodes[i].running():
 		return name + " is already running"
 	default:

@@ -22,7 +22,7 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 	said := func(s *secured) string {
 		var out bytes.Buffer
 		c := &cluster{
-			opt: Options{Dir: dir, Out: &out}, ports: []ports{{HTTP: 1, RPC: 2}}, secured: s, mu: new(sync.Mutex),
+			opt: Options{Dir: dir, Out: &out}, ports: []ports{{HTTP: 1, RPC: 2}}, secured: s, outMu: new(sync.Mutex),
 		}
 		c.explain()
 		return out.String()

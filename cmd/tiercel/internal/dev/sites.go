@@ -38,7 +38,7 @@ func RunSites(ctx context.Context, opt Options) (err error) {
 	var sites [2]*cluster
 	output := new(sync.Mutex)
 	for i := range sites {
-		sites[i] = &cluster{opt: opt, secured: shared, mu: output}
+		sites[i] = &cluster{opt: opt, secured: shared, outMu: output}
 		sites[i].opt.Dir = filepath.Join(opt.Dir, fmt.Sprintf("site-%d", i+1))
 		defer sites[i].stop()
 		if err := sites[i].up(ctx); err != nil || ctx.Err() != nil {

@@ -59,7 +59,7 @@ lines that set environment variables in a shell.`,
 			})
 		}
 		c.Notef("added %s to %s", k.Name, file)
-		c.Notef(fileNote, "key")
+		c.Notef(preferClusterNote, "key")
 		if remark := k.Warning(); remark != "" {
 			c.Notef("note: %s: %s", k.Name, remark)
 		}

@@ -19,18 +19,38 @@ import (
 	"tiercel/internal/trust/tokens"
 )
 
-// fileNote follows the creation of a "token" or "key".
-const fileNote = "the file is for bootstrap and emergencies; for people and jobs, use 'tiercel access %s create'"
+// This file has the commands of 'tiercel security token-file'. They work on local files, and need no running node. The
+// token file holds only the hash of each token, so the secret is printed once, by create, and is stored nowhere.
+//
+// The same file also holds S3 keys, whose commands (key.go) share several functions with these. Their parameter kind is
+// the word "token" or "key", for use in messages.
 
-// fileCommand completes a command that reads or edits the token file.
+// preferClusterNote follows the creation of an entry in the file. Its argument is the kind.
+const preferClusterNote = "the file is for bootstrap and emergencies; for people and jobs, " +
+	"use 'tiercel access %s create'"
+
+// maxTokenInputBytes limits what the command hash reads.
+const maxTokenInputBytes = 4096
+
+// fileCommand adds --file and --output to a command that reads or edits the token file, and sets run as its body.
+//
+// These commands can also be called as 'tiercel token' and 'tiercel key', which a newcomer is likely to try for the
+// cluster's credentials. Where a call looks like that mistake, the command points to 'tiercel access'.
 func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cli.Command {
 	file := cmd.Flags().String("file", "./tokens.yaml", "token `FILE`, as for 'tiercel server --auth-tokens'")
+
+	// One sign of the mistake is a listing of the default file where there is none. For create, that is normal.
 	cli.Local(cmd, func(c *cli.Call) error {
-		if _, err := os.Stat(*file); err != nil && cmd.Name() == "ls" && !c.Changed("file") {
+		_, statErr := os.Stat(*file)
+		listsDefaultFile := cmd.Name() == "ls" && !c.Changed("file")
+		if listsDefaultFile && statErr != nil {
 			c.Notef("%s", clusterHint(cmd))
 		}
 		return run(c, *file)
 	})
+
+	// The other is a wrong number of arguments, as in 'tiercel token create NAME'. cli.Local has set the check that is
+	// wrapped here.
 	checkArguments := cmd.Args
 	cmd.Args = func(cmd *cli.Command, args []string) error {
 		if err := checkArguments(cmd, args); err != nil {
@@ -41,7 +61,7 @@ func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cl
 	return cmd
 }
 
-// clusterHint names the command that a newcomer means with the former names of these commands, token and key.
+// clusterHint returns a sentence that names the counterpart of cmd for the cluster's credentials.
 func clusterHint(cmd *cli.Command) string {
 	kind := "token"
 	if cmd.Parent().Name() == "key" {
@@ -51,6 +71,7 @@ func clusterHint(cmd *cli.Command) string {
 		"'tiercel access %[1]s %s'", kind, cmd.Name())
 }
 
+// tokenCommand returns the group 'token-file'.
 func tokenCommand() *cli.Command {
 	return cli.Group(&cli.Command{
 		Use:   "token-file",
@@ -86,10 +107,8 @@ The format of the file, which allows no other fields:
 }
 
 func createTokenCommand() *cli.Command {
-	var (
-		e access.Entry
-		f entryFlags
-	)
+	var entry access.Entry // the flags fill it
+	var flags entryFlags
 	cmd := fileCommand(&cli.Command{
 		Use:   "create --name NAME (--role ROLE | --grant GRANT) (--tenant TENANT | --cluster)",
 		Short: "Create a token, add its hash to the file and show it once",
@@ -101,84 +120,103 @@ the token alone to standard output. It cannot be shown again.
   tiercel security token-file create --name ci --role read-only --tenant acme --expires 2027-01-31
   TIERCEL_TOKEN=$(tiercel security token-file create --name me --role read-write --tenant acme)`,
 	}, func(c *cli.Call, file string) error {
-		if err := f.complete(&e, "token"); err != nil {
+		if err := flags.complete(&entry, "token"); err != nil {
 			return err
 		}
-		secret, err := access.NewSecret(rand.Reader)
-		if err != nil {
-			return err
-		}
-		if e.Hash, err = access.HashOf(secret); err != nil {
-			return err
-		}
-		if problems := e.Check(); len(problems) > 0 {
-			return cli.Usage(errors.Join(problems...))
-		}
-		if err := tokens.Add(file, e); err != nil {
-			return err
-		}
-		if c.JSON {
-			return c.PrintJSON(map[string]any{
-				"name": e.Name, "role": e.Role, "tenant": e.Tenant, "cluster": e.Cluster, "file": file,
-				"token": secret, "remark": e.Warning(),
-			})
-		}
-		c.Notef("added %s to %s; keep the token, it is not shown again", e.Name, file)
-		c.Notef(fileNote, "token")
-		if remark := e.Warning(); remark != "" {
-			c.Notef("note: %s: %s", e.Name, remark)
-		}
-		return c.Printf("%s\n", secret)
+		return createToken(c, file, entry)
 	})
-	f.addTo(cmd, &e, "token")
+	flags.addTo(cmd, &entry, "token")
 	return cmd
 }
 
-// entryFlags are the flags that a new token and a new key share. In its methods, kind is "token" or "key".
+// createToken generates a secret for an entry, adds the entry to the file, and prints the secret.
+func createToken(c *cli.Call, file string, entry access.Entry) error {
+	secret, err := access.NewSecret(rand.Reader)
+	if err != nil {
+		return err
+	}
+	if entry.Hash, err = access.HashOf(secret); err != nil {
+		return err
+	}
+	// Any problem of the entry comes from the flags, so it counts as wrong usage.
+	if problems := entry.Check(); len(problems) > 0 {
+		return cli.Usage(errors.Join(problems...))
+	}
+	// Write the file before the secret is printed, so that nobody gets a token that was not stored.
+	if err := tokens.Add(file, entry); err != nil {
+		return err
+	}
+
+	remark := entry.Warning() // about rights that differ from what the role's name suggests, or ""
+	if c.JSON {
+		return c.PrintJSON(map[string]any{
+			"name": entry.Name, "role": entry.Role, "tenant": entry.Tenant, "cluster": entry.Cluster, "file": file,
+			"token": secret, "remark": remark,
+		})
+	}
+	// Standard output gets only the secret, so that a shell can assign it to a variable.
+	c.Notef("added %s to %s; keep the token, it is not shown again", entry.Name, file)
+	c.Notef(preferClusterNote, "token")
+	if remark != "" {
+		c.Notef("note: %s: %s", entry.Name, remark)
+	}
+	return c.Printf("%s\n", secret)
+}
+
+// entryFlags holds the flags of a new token or key that must be parsed before they can be stored in its entry.
 type entryFlags struct {
-	rights  rightsFlags
+	rights  rightsFlags // --role and --grant
 	expires string
 }
 
-func (f *entryFlags) addTo(cmd *cli.Command, e *access.Entry, kind string) {
+// addTo adds all flags of a new token or key to cmd. Those that need no parsing write directly into entry.
+func (f *entryFlags) addTo(cmd *cli.Command, entry *access.Entry, kind string) {
 	f.rights.addTo(cmd)
 	flags := cmd.Flags()
-	flags.StringVar(&e.Name, "name", "", "`NAME` of the "+kind+" in logs; unique in the file")
-	flags.StringVar(&e.PrincipalName, "principal", "",
+	flags.StringVar(&entry.Name, "name", "", "`NAME` of the "+kind+" in logs; unique in the file")
+	flags.StringVar(&entry.PrincipalName, "principal", "",
 		"`NAME` of its principal in bucket policies and the audit log (default: --name)")
-	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
-	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
+	flags.StringVar(&entry.Tenant, "tenant", "", "bound to this `TENANT`")
+	flags.BoolVar(&entry.Cluster, "cluster", false, "bound to the cluster")
 	flags.StringVar(&f.expires, "expires", "", expiresUsage+" (default: never)")
 }
 
-// complete sets the rights and expiry of an entry, and refuses one without a name or a scope.
-func (f *entryFlags) complete(e *access.Entry, kind string) (err error) {
-	e.Role = model.Role(f.rights.role)
-	if e.Grants, err = f.rights.parseGrants(); err != nil {
+// complete stores the rights and the expiry in entry, and checks that the required flags were given.
+func (f *entryFlags) complete(entry *access.Entry, kind string) (err error) {
+	entry.Role = model.Role(f.rights.role)
+	if entry.Grants, err = f.rights.parseGrants(); err != nil {
 		return err
 	}
-	switch e.Expires, err = parseExpiry(f.expires, time.Now()); {
-	case err != nil:
+	if entry.Expires, err = parseExpiry(f.expires, time.Now()); err != nil {
 		return cli.Usagef("--expires: %w", err)
-	case e.Name == "":
+	}
+	if entry.Name == "" {
 		return cli.Usagef("give the %s a --name, which goes into logs", kind)
-	case (e.Tenant != "") == e.Cluster:
+	}
+	// Exactly one of the two is required. There is no default, so a forgotten --tenant never gives a credential of the
+	// whole cluster.
+	hasTenant := entry.Tenant != ""
+	if hasTenant == entry.Cluster {
 		return cli.Usagef("give either --tenant TENANT, to bind the %s to one tenant, or --cluster", kind)
 	}
 	return nil
 }
 
-// parseExpiry parses an expiry. An empty text means never.
+// parseExpiry parses a day, a time in RFC 3339, or a duration from now such as 90d. It returns the time in UTC and in
+// whole seconds, and an error unless that is in the future. An empty text means never, and gives the zero time.
 func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	at, err := tokens.ParseTime(text)
-	if span, ok := cli.ParseSpan(text); ok {
-		at, err = now.Add(span), nil
-	}
-	if err != nil {
-		return at, fmt.Errorf("%w, nor a duration from now, such as 90d or 12h", err)
+	var at time.Time
+	if span, isSpan := cli.ParseSpan(text); isSpan {
+		at = now.Add(span)
+	} else {
+		var err error
+		if at, err = tokens.ParseTime(text); err != nil {
+			// The error of ParseTime names the two forms that it accepts. This adds the third.
+			return at, fmt.Errorf("%w, nor a duration from now, such as 90d or 12h", err)
+		}
 	}
 	if !at.After(now) {
 		return at, fmt.Errorf("%q is in the past", text)
@@ -186,28 +224,28 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 	return at.UTC().Truncate(time.Second), nil
 }
 
-// shownToken is a token as list shows it.
+// shownToken is an entry of the file as ls shows it. It has neither a secret nor a hash.
 type shownToken struct {
 	Name      string      `json:"name"`
 	Principal string      `json:"principal"`
 	Role      model.Role  `json:"role"`
 	Grants    []api.Grant `json:"grants"`
-	Tenant    string      `json:"tenant"`
+	Tenant    string      `json:"tenant"` // empty if it is bound to the cluster
 	Cluster   bool        `json:"cluster"`
-	Expires   *time.Time  `json:"expires"`
+	Expires   *time.Time  `json:"expires"` // nil: never
 	Expired   bool        `json:"expired"`
-	Remark    string      `json:"remark"`
+	Remark    string      `json:"remark"` // a warning about its rights, or empty
 }
 
-func showToken(e *access.Entry) shownToken {
-	t := shownToken{
-		Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, Expired: e.Expired(time.Now()),
-		Principal: e.Principal().Name, Grants: apiGrants(e.Grants), Remark: e.Warning(),
+func showToken(entry *access.Entry) shownToken {
+	shown := shownToken{
+		Name: entry.Name, Principal: entry.Principal().Name, Role: entry.Role, Grants: apiGrants(entry.Grants),
+		Tenant: entry.Tenant, Cluster: entry.Cluster, Expired: entry.Expired(time.Now()), Remark: entry.Warning(),
 	}
-	if !e.Expires.IsZero() {
-		t.Expires = &e.Expires
+	if !entry.Expires.IsZero() {
+		shown.Expires = &entry.Expires
 	}
-	return t
+	return shown
 }
 
 func listTokensCommand() *cli.Command {
@@ -223,28 +261,30 @@ secrets.`,
 		if err != nil {
 			return err
 		}
-		list := []shownToken{}
-		for _, e := range table.Entries() {
-			list = append(list, showToken(&e))
+		list := []shownToken{} // not nil, so that JSON has [] and not null for a file without tokens
+		for _, entry := range table.Entries() {
+			list = append(list, showToken(&entry))
 		}
 		return c.Show(map[string]any{"tokens": list}, nil, func() { printTokens(c, list) })
 	})
 }
 
+// printTokens prints a table of tokens, and then their warnings as notes.
 func printTokens(c *cli.Call, list []shownToken) {
-	for row, t := range cli.Table(c, "NAME\tROLE\tBOUND TO\tEXPIRES", list) {
+	for addRow, token := range cli.Table(c, "NAME\tROLE\tBOUND TO\tEXPIRES", list) {
 		expires := "never"
-		if t.Expires != nil {
-			expires = t.Expires.UTC().Format(time.RFC3339)
+		if token.Expires != nil {
+			expires = token.Expires.UTC().Format(time.RFC3339)
 		}
-		if t.Expired {
+		if token.Expired {
 			expires += ", expired"
 		}
-		row(t.Name, formatRights(string(t.Role), t.Grants), access.Binding(t.Tenant), expires)
+		addRow(token.Name, formatRights(string(token.Role), token.Grants), access.Binding(token.Tenant), expires)
 	}
-	for _, t := range list {
-		if t.Remark != "" {
-			c.Notef("note: %s: %s", t.Name, t.Remark)
+	// The table is written when its loop ends, so a note from within that loop would precede it.
+	for _, token := range list {
+		if token.Remark != "" {
+			c.Notef("note: %s: %s", token.Name, token.Remark)
 		}
 	}
 }
@@ -264,11 +304,16 @@ It does not revoke a token that the cluster stores: 'tiercel access token revoke
 		Example: "  tiercel security token-file revoke trainer\n" +
 			"  tiercel security token-file revoke trainer --file /etc/tiercel/tokens.yaml",
 	}, func(c *cli.Call, file string) error {
-		return showRevoked(c, "token", file, tokens.Remove(file, c.Arg()))
+		err := tokens.Remove(file, c.Arg())
+		return showRevoked(c, "token", file, err)
 	})
 }
 
-// showRevoked reports the removal of a "token" or "key" from a file, and what stays valid.
+// showRevoked reports that the entry named by the command's argument was removed from a file. If err, the result of the
+// removal, is not nil, it only returns that.
+//
+// The operator may be responding to a leak, and must not think that this command has finished the job. So the remark
+// names what stays valid: the entry in other copies of the file, and a credential of that name in the cluster.
 func showRevoked(c *cli.Call, kind, file string, err error) error {
 	remark := fmt.Sprintf("nodes that read %s refuse it within seconds; give the file to nodes that read another "+
 		"copy. '%s ls --file %[1]s' lists the rest. If the cluster stores a %[3]s of this name, it stays "+
@@ -279,6 +324,8 @@ func showRevoked(c *cli.Call, kind, file string, err error) error {
 	})
 }
 
+// reinstateCommand has no --file, because it does not change the token file. It changes the list of revoked credentials
+// that each node keeps in its own data directory.
 func reinstateCommand() *cli.Command {
 	var dir string
 	cmd := cli.Local(&cli.Command{
@@ -314,8 +361,9 @@ func hashTokenCommand() *cli.Command {
 prints its hash, for token files that another tool writes.`,
 		Example: "  printf %s \"$TIERCEL_TOKEN\" | tiercel security token-file hash",
 	}, func(c *cli.Call) error {
-		text, err := bufio.NewReader(io.LimitReader(c.Stdin, 4096)).ReadString('\n')
-		if err != nil && !errors.Is(err, io.EOF) {
+		// The token is no argument, because other local users can read a command line.
+		text, err := bufio.NewReader(io.LimitReader(c.Stdin, maxTokenInputBytes)).ReadString('\n')
+		if err != nil && !errors.Is(err, io.EOF) { // the line need not end with a line break
 			return err
 		}
 		hash, err := access.HashOf(strings.TrimSpace(text))
