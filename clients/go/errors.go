@@ -28,7 +28,7 @@ import (
 // One rule protects the data: a failure must be ambiguous unless the request certainly had no effect. A call that is
 // not idempotent is never repeated after an ambiguous failure.
 //
-// Messages name the fields of Options. Client.errorf lets a program replace those by the names of its own flags.
+// Messages name the fields of Options. Client.errorf lets a program replace those by the names of its flags.
 
 // maxErrorBytes limits how much of an error response is read.
 const maxErrorBytes = 64 << 10

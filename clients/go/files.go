@@ -138,9 +138,9 @@ func (c *Client) MoveDirectory(ctx context.Context, from, to string, overwrite b
 	})
 }
 
-// relocate asks the server to move or copy one file. verb names the operation in errors, and route is its API path.
+// relocate asks the server to move or copy one file. command names the operation in errors, and route is its API path.
 func (c *Client) relocate(
-	ctx context.Context, timeout time.Duration, verb, route, from, to string, overwrite bool,
+	ctx context.Context, timeout time.Duration, command, route, from, to string, overwrite bool,
 ) error {
 	// The source may have been stored through S3, which allows longer paths than this API does for a new file.
 	if err := model.CheckStoredPath(from); err != nil {
@@ -150,7 +150,7 @@ func (c *Client) relocate(
 		return err
 	}
 
-	k := &call{op: verb + " " + from, method: http.MethodPost, path: route}
+	k := &call{op: command + " " + from, method: http.MethodPost, path: route}
 	body := api.Relocation{From: from, To: to, Overwrite: overwrite, FromRelease: c.release}
 	if err := k.carryJSON(body); err != nil {
 		return err
@@ -208,8 +208,8 @@ func (c *Client) classifyReadError(ctx context.Context, k *call, err error) erro
 }
 
 // DropUnreadable permanently deletes one version of a file whose content is lost. It does so only if the version is in
-// tier 3, whose files can be rebuilt, is not locked, and a read of it fails now: because it is corrupt, or because it is
-// stranded, with all its copies on workers that are down.
+// tier 3, whose files can be rebuilt, is not locked, and a read of it fails now: because it is corrupt, or because it
+// is stranded, with all its copies on workers that are down.
 //
 // It returns why the version is kept, or "" if it was deleted. With dryRun it only checks, and "" means that the
 // version would be deleted.
@@ -248,9 +248,9 @@ func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64
 // dropVersion deletes one version of a file, current or old, so that no older version takes its place. etag is that of
 // the version.
 func (c *Client) dropVersion(ctx context.Context, path string, version uint64, etag string) error {
-	// If the version is the current one, first delete the file in the ordinary way. With versioning this leaves a delete
-	// marker, so that no older version becomes current. If-Match protects a newer version: the condition then fails,
-	// and only the old version is left to delete.
+	// If the version is the current one, first delete the file in the ordinary way. With versioning this leaves a
+	// delete marker, so that no older version becomes current. If-Match protects a newer version: the condition then
+	// fails, and only the old version is left to delete.
 	err := c.delete(ctx, &call{
 		op: "drop " + path, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {etag}},
 	})

@@ -104,7 +104,7 @@ func (r *request) isReplaceDirective(subject string) (bool, error) {
 // retry makes another attempt, with the version that the source has by now.
 func (c *objectCopy) retry() (*messages.FileRow, error) {
 	// The access decision was about the previous version, and a policy may depend on an object's tags. With source
-	// reset, authorize looks it up and decides again. The permit opens its content, and records the read for the audit.
+	// reset, authorize decides again. The new permit gives access to the content, and audits the read.
 	c.source = nil
 	if err := c.authorize(); err != nil {
 		return nil, err

@@ -40,8 +40,8 @@ const (
 	uploadIDBytes = 16 // an id has twice as many hex digits
 )
 
-// newUploadID returns 7 bytes of the time in microseconds and 9 random bytes, in hex. S3 lists the uploads of one key by
-// age, and with the time in front, that is the order of their ids.
+// newUploadID returns 7 bytes of the time in microseconds and 9 random bytes, in hex. S3 lists the uploads of one key
+// by age, and with the time in front, that is the order of their ids.
 func newUploadID() string {
 	var raw [uploadIDBytes]byte
 	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8)
@@ -189,7 +189,8 @@ func (r *request) createUpload() error {
 	// directory that was not created through S3 also serves as a bucket, but has no row that could be checked.
 	bucketHasRow := r.record != nil && r.record.row != nil
 	upload := r.upload(id)
-	_, err = upload.Begin(r.ctx, multipart.Target{File: multipart.Attributes(put), Key: r.key, NeedsBucket: bucketHasRow})
+	target := multipart.Target{File: multipart.Attributes(put), Key: r.key, NeedsBucket: bucketHasRow}
+	_, err = upload.Begin(r.ctx, target)
 	if model.ReasonOf(err) == model.ReasonNoBucket {
 		return errNoBucket(r.bucket)
 	}

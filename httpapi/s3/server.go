@@ -162,7 +162,8 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 
 // run takes a parsed request through its remaining steps, and returns the error of the first that fails.
 func (r *request) run() error {
-	// Access comes first, so that a caller without rights cannot make the node read and hold a body.
+	// Access comes first, so that a caller without rights cannot make the node read and hold a body. The
+	// exceptions are a form, whose body has its signature, and a policy with a condition on the tags in the body.
 	if err := r.checkAccess(); err != nil {
 		return err
 	}

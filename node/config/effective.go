@@ -64,7 +64,8 @@ func UnknownVariables(environ []string) error {
 		name, value, _ := strings.Cut(pair, "=")
 		bare, ours := strings.CutPrefix(name, EnvPrefix)
 		key := strings.ReplaceAll(strings.ToLower(bare), "_", "-")
-		known := clientVariables[key] && name == EnvName(key) || slices.Contains(settingNames(), key) || key == configFlag
+		forClient := clientVariables[key] && name == EnvName(key)
+		known := forClient || slices.Contains(settingNames(), key) || key == configFlag
 		if !ours || known || isServiceLink(name, value) {
 			continue
 		}

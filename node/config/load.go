@@ -22,7 +22,7 @@ import (
 // settings to their values as text. A setting takes its value from the first layer that has it, in the order flags,
 // environment, file, and otherwise from its default. An empty value counts as set.
 //
-// No step stops at a problem. Each returns what it could read, so that the operator sees all problems at once.
+// No step stops at a problem. Each returns what it could read, so that the operator sees all problems together.
 
 // EnvPrefix begins the name of every environment variable that Tiercel reads.
 const EnvPrefix = "TIERCEL_"
@@ -62,7 +62,8 @@ func (p Problems) Error() string {
 // A layer holds the settings of one source. It has no entry for a setting that the source does not mention.
 type layer struct {
 	values *koanf.Koanf
-	// source returns where a setting of this layer was written, for messages: its flag, its variable or the file's path.
+	// source returns where a setting of this layer was written, for messages: its flag, its variable or the file's
+	// path.
 	source func(name string) string
 }
 
@@ -95,7 +96,7 @@ func AddFlags(flags *pflag.FlagSet) {
 // Load returns the configuration that results from the parsed flags, from environ (as os.Environ returns it), and from
 // the file that --config or TIERCEL_CONFIG names. It also reads the data directory, but changes nothing there.
 //
-// The error is of the type Problems. Even then the valid settings are returned, so that the caller can go on to check
+// The error is of the type Problems. Even then the valid settings are returned, so that the caller can also check
 // the files that they name.
 func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	layers, problems := loadLayers(flags, environ)

@@ -44,7 +44,7 @@ type Server struct {
 	MasterHeartbeatInterval time.Duration // between two Raft heartbeats; it determines how fast a master is replaced
 	JournalInterval         time.Duration // between two writes of the commit journal, while this node is the master
 	StallTimeout            time.Duration // how long a client may pause within an upload or a download
-	ShutdownDelay           time.Duration // how long a stopping node keeps serving after it reports that it is not ready
+	ShutdownDelay           time.Duration // how long a stopping node keeps serving while it reports not ready
 
 	License  string // the path of a signed licence; empty: none
 	Failover bool   // allows several voters; it counts only when this node creates the cluster

@@ -9,7 +9,7 @@
 //   - the HTTP server, with one port for the REST API and the hub, and one for S3;
 //   - tasks: background functions that an actor supervises, and restarts if they return an error (tasks.go).
 //
-// A node *halts* when it cannot go on, for example because its disk has failed, or when it must restart with other
+// A node *halts* when it cannot continue, for example because its disk has failed, or when it must restart with other
 // settings. Unlike a stop, a halt closes nothing: the process exits, or replaces itself (restart.go).
 //
 // A node is *managed* if the cluster issues its TLS certificate (--secure). Otherwise its certificate, if it has one,

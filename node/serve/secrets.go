@@ -57,7 +57,7 @@ type secrets struct {
 // reloadFunc reads a secret again. It may return a description of what has changed, for the log and the audit log.
 type reloadFunc func() (changes string, err error)
 
-// openSecrets reads all secrets, and registers the tasks that reload them. It goes on after an invalid file, so that
+// openSecrets reads all secrets, and registers the tasks that reload them. It continues after an invalid file, so that
 // its error lists everything that the operator must repair.
 //
 // Each step calls watch.Files before it reads its files. In the other order, a change between the two would never be
@@ -97,7 +97,7 @@ func (s *serving) openCertificates() (err error) {
 	})
 
 	// With --tls-ca, the files decide which peers this node trusts. If their task keeps crashing, the node halts,
-	// because it would otherwise go on trusting an authority that the operator has removed.
+	// because it would otherwise keep trusting an authority that the operator has removed.
 	reloadTask := &s.secrets.reloads[len(s.secrets.reloads)-1]
 	reloadTask.Vital = files.CA != ""
 	return err

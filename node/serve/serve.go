@@ -117,7 +117,7 @@ type serving struct {
 	mayOpen      chan struct{} // the cluster has no credentials either; nil unless an open node must ask for that
 	printedReady chan struct{} // the ready line is printed
 
-	// The two ways in which a node ends by itself. Run receives from both.
+	// The two ways in which a node exits by itself. Run receives from both.
 	halted chan error // the process must end without a clean stop
 	failed chan error // the node stops cleanly, and Run returns the error
 }
@@ -460,7 +460,7 @@ func (s *serving) isReady() (ok bool, reason string) {
 }
 
 // close stops the parts that are open, from the top down, so that no part outlives one that it uses: the HTTP server,
-// the tasks, the actors, and the files. It goes on after an error, and returns all errors.
+// the tasks, the actors, and the files. It continues after an error, and returns all errors.
 func (s *serving) close() error {
 	var errs []error
 

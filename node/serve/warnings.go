@@ -59,7 +59,7 @@ func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 
 // reportedWarnings returns the warnings that the worker reports to the master. It does not block.
 func (s *serving) reportedWarnings() []*messages.Warning {
-	return slices.Concat(*s.lastFileWarnings.Load(), s.sealer.Warnings(), warning.PeerUnreachable.Each(s.node.OneWay()...),
-		s.issuers.Warnings(), s.mirror.Warnings(), s.replayer.Warnings(),
-		warning.FormatMismatch.Each(s.node.FormatMismatches()...))
+	return slices.Concat(*s.lastFileWarnings.Load(), s.sealer.Warnings(),
+		warning.PeerUnreachable.Each(s.node.OneWay()...), s.issuers.Warnings(), s.mirror.Warnings(),
+		s.replayer.Warnings(), warning.FormatMismatch.Each(s.node.FormatMismatches()...))
 }
