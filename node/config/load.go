@@ -62,8 +62,7 @@ func (p Problems) Error() string {
 // A layer holds the settings of one source. It has no entry for a setting that the source does not mention.
 type layer struct {
 	values *koanf.Koanf
-	// source returns where a setting of this layer was written, for messages: its flag, its variable or the file's
-	// path.
+	// source returns where a setting of this layer was written, for messages: its flag, its variable or the file.
 	source func(name string) string
 }
 

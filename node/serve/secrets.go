@@ -116,8 +116,8 @@ func (s *serving) openLinkSecrets() (err error) {
 	return err
 }
 
-// tokenFileStale reports whether the token file may have a revocation that this node has not read: the file has been
-// invalid or unreadable for tokenFileGrace, or its last reload has panicked. Its credentials then get 503.
+// tokenFileStale reports whether the token file may have a revocation that this node has not read: for tokenFileGrace
+// the file has been invalid or its disk has hung, or the last reload has panicked. Its credentials then get 503.
 func (s *serving) tokenFileStale() bool {
 	return s.secrets.tokenWatch != nil && s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileGrace)
 }

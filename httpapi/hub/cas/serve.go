@@ -254,8 +254,7 @@ func receive(c *request.Call, s *xet.Session, store func(ctx context.Context, si
 	// If the client has failed to send the body, that is the cause of storeErr, and the better error to report.
 	bodyErr := body.Failure()
 	// This must run whatever the result. Once any write of the Xet session has exceeded the quota, the session's
-	// content is deleted. A concurrent write that has succeeded would otherwise begin it again, and keep the quota
-	// full.
+	// content is deleted. A concurrent write that has succeeded would otherwise create it again, and fill the quota.
 	storeErr = s.EndIfOverQuota(c.Context(), storeErr)
 	return cmp.Or(bodyErr, storeErr)
 }
