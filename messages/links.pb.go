@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Each queue is sent over a dedicated lane, so that queues do not delay each other.
+// Each queue has a dedicated sender, so that queues do not delay each other.
 type LinkQueue int32
 
 const (

@@ -423,7 +423,7 @@ type SpaceReport struct {
 	Applied         uint64                 `protobuf:"varint,6,opt,name=applied,proto3" json:"applied,omitempty"`                                               // log index of the rows that it was made from
 	Unpinning       bool                   `protobuf:"varint,7,opt,name=unpinning,proto3" json:"unpinning,omitempty"`                                           // it would free space there if not for pins that may end within seconds
 	FreeableBytes   uint64                 `protobuf:"varint,8,opt,name=freeable_bytes,json=freeableBytes,proto3" json:"freeable_bytes,omitempty"`              // at most this much can be freed without an operator: by compaction, and by eviction
-	Squeezed        []string               `protobuf:"bytes,9,rep,name=squeezed,proto3" json:"squeezed,omitempty"`                                              // workers under the pressure Squeezed (cluster/compaction); not announced
+	Squeezed        []string               `protobuf:"bytes,9,rep,name=squeezed,proto3" json:"squeezed,omitempty"`                                              // workers under HighPressure (cluster/compaction); not announced
 	UnpurgedVolumes *uint64                `protobuf:"varint,10,opt,name=unpurged_volumes,json=unpurgedVolumes,proto3,oneof" json:"unpurged_volumes,omitempty"` // set while Settings.purge is
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -8,28 +8,28 @@ import (
 	"tiercel/cluster/model"
 )
 
-// The bulk commands of a tenant (pace.Classify) share a lane, which pauses after each for as long as the master says.
+// The bulk commands of a tenant (pace.Classify) share a queue, which pauses after each for as long as the master says.
 // They wait here, before they have a sequence. At the master they would hold back the low water of the session.
 
 // maxBulkWait is much shorter than the timeout of a request. Otherwise commands would be sent just before they time
 // out, and their outcomes would be unknown.
 const maxBulkWait = 10 * time.Second
 
-type pauseEnded struct{ lane string }
+type pauseEnded struct{ queueKey string }
 
-func bulkLane(tenant string) string { return lane(tenant, "\x00bulk") }
+func bulkQueue(tenant string) string { return pathQueue(tenant, "\x00bulk") }
 
-// joinBulkLane queues a bulk command once it is first at all its paths. If it were queued earlier, a slow write to one
+// joinBulkQueue queues a bulk command once it is first at all its paths. If it were queued earlier, a slow write to one
 // path would block all bulk commands of the tenant.
-func (g *Gateway) joinBulkLane(o *op) {
-	if o.bulkLane != "" && !slices.Contains(o.lanes, o.bulkLane) && g.firstInLanes(o) {
-		o.lanes = append(o.lanes, o.bulkLane)
-		queue := g.lanes[o.bulkLane]
-		g.lanes[o.bulkLane] = slices.Insert(queue, fairPosition(queue, o.principal), o)
+func (g *Gateway) joinBulkQueue(o *op) {
+	if o.bulkQueue != "" && !slices.Contains(o.queueKeys, o.bulkQueue) && g.firstInQueues(o) {
+		o.queueKeys = append(o.queueKeys, o.bulkQueue)
+		queue := g.queues[o.bulkQueue]
+		g.queues[o.bulkQueue] = slices.Insert(queue, fairPosition(queue, o.principal), o)
 	}
 }
 
-// fairPosition returns where a command joins a bulk lane, so that principals take turns: a principal's first command
+// fairPosition returns where a command joins a bulk queue, so that principals take turns: a principal's first command
 // precedes the second of any other, and so on. It overtakes neither the head nor a command of the same principal.
 func fairPosition(queue []*op, principal string) int {
 	own, afterOwn := 0, 0
@@ -48,24 +48,24 @@ func fairPosition(queue []*op, principal string) int {
 	return len(queue)
 }
 
-func (g *Gateway) pauseLane(ctx *runtime.Context, lane string, pause time.Duration) {
-	if lane != "" && pause > 0 {
-		g.paused[lane] = true
-		ctx.After(pause, pauseEnded{lane})
+func (g *Gateway) pauseQueue(ctx *runtime.Context, queueKey string, pause time.Duration) {
+	if queueKey != "" && pause > 0 {
+		g.paused[queueKey] = true
+		ctx.After(pause, pauseEnded{queueKey})
 	}
 }
 
-func (g *Gateway) onPauseEnded(ctx *runtime.Context, lane string) {
-	delete(g.paused, lane)
-	if waiting := g.lanes[lane]; len(waiting) > 0 && waiting[0].state == inLane {
-		g.enterLane(ctx, waiting[0])
+func (g *Gateway) onPauseEnded(ctx *runtime.Context, queueKey string) {
+	delete(g.paused, queueKey)
+	if waiting := g.queues[queueKey]; len(waiting) > 0 && waiting[0].state == inQueue {
+		g.enterQueues(ctx, waiting[0])
 	}
 }
 
 // missedTurn reports whether a bulk command has waited too long for the earlier ones of its tenant. A later step
 // of a release keeps waiting, because its rejection would leave the outcome of the request unknown.
 func (g *Gateway) missedTurn(o *op) bool {
-	return len(g.lanes[o.bulkLane]) > 0 && o.state == inLane && g.serving() && g.idle(o) > maxBulkWait &&
+	return len(g.queues[o.bulkQueue]) > 0 && o.state == inQueue && g.serving() && g.idle(o) > maxBulkWait &&
 		o.build(o).GetChangeRelease().GetContinues() == ""
 }
 

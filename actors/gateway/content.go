@@ -305,7 +305,7 @@ func (g *Gateway) requeueOrFail(ctx *runtime.Context, o *op, err error) (requeue
 }
 
 // onAppended records where the content is stored, and commits the writes whose turn it is. finish commits each of the
-// others when the write before it in its commit lanes has ended.
+// others when the write before it in its commit queues has ended.
 func (g *Gateway) onAppended(ctx *runtime.Context, reply *messages.AppendRecordsReply) {
 	// The primary may reply for one message in several parts. The first one shows that the whole message has arrived.
 	if transfer := g.transfers[reply.Header.GetRequest()]; transfer != nil {
@@ -337,7 +337,7 @@ func (g *Gateway) onAppended(ctx *runtime.Context, reply *messages.AppendRecords
 		o.refusal = nil           // an earlier refusal no longer explains a timeout
 		o.flow.progressAt = g.now // extends the deadlines of the writes that wait for room in the flow
 		o.leaveFlow()
-		g.setState(ctx, o, inLane)
+		g.setState(ctx, o, inQueue)
 		if g.mayCommit(o) {
 			ready = append(ready, o)
 		}
@@ -450,8 +450,8 @@ func (g *Gateway) onCommitted(ctx *runtime.Context, reply *messages.CommitReply)
 			continue
 		}
 		o.index = outcome.Index
-		// The pause after a bulk command must begin before finish commits the next one in that lane.
-		g.pauseLane(ctx, o.bulkLane, time.Duration(outcome.PauseUs)*time.Microsecond)
+		// The pause after a bulk command must begin before finish commits the next one in that queue.
+		g.pauseQueue(ctx, o.bulkQueue, time.Duration(outcome.PauseUs)*time.Microsecond)
 		g.finishOrRetry(ctx, o, outcome.Result)
 	}
 }

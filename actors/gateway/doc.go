@@ -7,8 +7,8 @@
 //   - The gateway session is a row of the catalog, under which the gateway numbers its commands with sequences. The
 //     catalog answers a repeated sequence with the first result, so a retry is never applied twice. The low-water mark
 //     tells it up to which sequence nothing will be sent again.
-//   - A commit lane is the queue of the writes to one path, of the steps of one upload, or of a tenant's bulk commands.
-//     A write is committed only when it is first in all its lanes. Its content may be appended before that.
+//   - A commit queue is the queue of the writes to one path, of the steps of one upload, or of a tenant's bulk
+//     commands. A write is committed only when it is first in all its queues. Its content may be appended before that.
 //   - A flow limits the content in flight, for each tier, and separately for large and small writes.
 //
 // # States
@@ -16,9 +16,9 @@
 // The gateway is serving when a master has announced that it is ready, and a gateway session is open. Otherwise writes
 // wait until their deadline. Reads are then soon answered from the local catalog, and marked as unchecked.
 //
-// Each write is an op. One without content, such as a delete, begins at inLane:
+// Each write is an op. One without content, such as a delete, begins at inQueue:
 //
-//	needVolume ──▶ beginning ──▶ appending ──▶ inLane ──▶ committing ──▶ answered
+//	needVolume ──▶ beginning ──▶ appending ──▶ inQueue ──▶ committing ──▶ answered
 //
 // An op returns to needVolume if it gets no volume, or if its volume fails or is sealed before the commit. A timer, the
 // sweep, repeats steps that got no reply, and fails the requests whose deadline has passed.

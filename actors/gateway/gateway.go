@@ -58,8 +58,8 @@ type Gateway struct {
 	nextID        uint64
 	ops           map[uint64]*op
 	queuedOpens   []*queuedOpen    // uploads that wait for a master
-	lanes         map[string][]*op // the commit lanes, by key; see doc.go
-	paused        map[string]bool  // bulk lanes
+	queues        map[string][]*op // the commit queues, by key; see doc.go
+	paused        map[string]bool  // bulk queues
 	held          int64            // body bytes in ops
 	beginQueue    []*op            // waiting for a volume
 	retryQueue    []*op            // were refused a volume; retried after a pause
@@ -94,7 +94,7 @@ func New(cfg Config) *Gateway {
 		cfg.Pins = &Pins{}
 	}
 	return &Gateway{
-		cfg: cfg, ops: make(map[uint64]*op), lanes: make(map[string][]*op), uploads: make(map[uint64]*upload),
+		cfg: cfg, ops: make(map[uint64]*op), queues: make(map[string][]*op), uploads: make(map[uint64]*upload),
 		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
 		forwards: make(map[uint64]*forward), paused: make(map[string]bool),
 		transfers: make(map[uint64]*transfer), abandoned: make(map[requester]bool),
@@ -171,7 +171,7 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 	case gatherDue:
 		g.onGatherDue(ctx)
 	case pauseEnded:
-		g.onPauseEnded(ctx, m.lane)
+		g.onPauseEnded(ctx, m.queueKey)
 	case sweepDue:
 		g.onSweep(ctx)
 	case messages.Headed:

@@ -49,9 +49,9 @@ func (g *Gateway) waitsFor(o *op) pace.Resource {
 		return pace.TierWindow
 	case o.state == committing:
 		return pace.Log
-	case o.state != inLane:
+	case o.state != inQueue:
 		return pace.Volume
-	case slices.Contains(o.lanes, o.bulkLane):
+	case slices.Contains(o.queueKeys, o.bulkQueue):
 		return pace.BulkTurn
 	}
 	return pace.PathOrder

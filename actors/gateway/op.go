@@ -15,7 +15,7 @@ import (
 
 // op is one write in progress:
 //
-//	admitted ─▶ needVolume ─▶ beginning ─▶ appending ─▶ inLane ─▶ committing ─▶ answered
+//	admitted ─▶ needVolume ─▶ beginning ─▶ appending ─▶ inQueue ─▶ committing ─▶ answered
 //	     └─────────────(no content: delete, move, finish)────▲
 //	                 ▲────────── volume sealed ───────────────────────┘
 //
@@ -24,15 +24,15 @@ import (
 type op struct {
 	principal string // becomes Command.Principal
 
-	id       uint64
-	from     *actor.PID
-	request  uint64
-	deadline time.Time
-	state    state
-	since    time.Time // when it entered the state
-	lanes    []string  // the keys of its commit lanes: its paths, and its upload
-	bulkLane string    // of a bulk command; joinBulkLane adds it to the lanes
-	access   bool      // it changes the access table
+	id        uint64
+	from      *actor.PID
+	request   uint64
+	deadline  time.Time
+	state     state
+	since     time.Time // when it entered the state
+	queueKeys []string  // the keys of its commit queues: its paths, and its upload
+	bulkQueue string    // of a bulk command; joinBulkQueue adds it to the queues
+	access    bool      // it changes the access table
 
 	file       *messages.FileAttributes
 	body       []byte
@@ -84,7 +84,7 @@ const (
 	needVolume state = iota // it waits for the next Begin, for room in its flow, or for a retry
 	beginning               // its Begin is in flight
 	appending               // its content is on the way to the granted volume
-	inLane                  // it waits for the earlier writes in its commit lanes
+	inQueue                 // it waits for the earlier writes in its commit queues
 	committing              // its command is in flight
 )
 
@@ -94,7 +94,7 @@ func (g *Gateway) admit(ctx *runtime.Context, h *messages.Header, o *op) bool {
 	if admitted && o.hasContent {
 		g.queueBegin(ctx, o)
 	} else if admitted {
-		g.enterLane(ctx, o)
+		g.enterQueues(ctx, o)
 	}
 	return admitted
 }
@@ -122,8 +122,8 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	if o.small {
 		g.grouping.Arrived()
 	}
-	for _, lane := range o.lanes {
-		g.lanes[lane] = append(g.lanes[lane], o)
+	for _, queueKey := range o.queueKeys {
+		g.queues[queueKey] = append(g.queues[queueKey], o)
 	}
 	return true
 }
@@ -145,10 +145,10 @@ func (g *Gateway) budget(h *messages.Header) time.Duration {
 	return g.cfg.DefaultBudget
 }
 
-// enterLane commits o if it is first in all its lanes. Otherwise o waits for the earlier writes to its paths.
-func (g *Gateway) enterLane(ctx *runtime.Context, o *op) {
-	g.setState(ctx, o, inLane)
-	g.joinBulkLane(o)
+// enterQueues commits o if it is first in all its queues. Otherwise o waits for the earlier writes to its paths.
+func (g *Gateway) enterQueues(ctx *runtime.Context, o *op) {
+	g.setState(ctx, o, inQueue)
+	g.joinBulkQueue(o)
 	if g.mayCommit(o) {
 		g.commit(ctx, []*op{o})
 	}
@@ -157,14 +157,14 @@ func (g *Gateway) enterLane(ctx *runtime.Context, o *op) {
 // inProgress reports whether o has not been answered yet. Queues may still point to an op that has.
 func (g *Gateway) inProgress(o *op) bool { return g.ops[o.id] == o }
 
-// mayCommit reports whether it is o's turn in all its commit lanes.
+// mayCommit reports whether it is o's turn in all its commit queues.
 func (g *Gateway) mayCommit(o *op) bool {
-	return g.firstInLanes(o) && !o.awaitsPart() && !g.paused[o.bulkLane]
+	return g.firstInQueues(o) && !o.awaitsPart() && !g.paused[o.bulkQueue]
 }
 
-func (g *Gateway) firstInLanes(o *op) bool {
-	for _, lane := range o.lanes {
-		if g.lanes[lane][0] != o {
+func (g *Gateway) firstInQueues(o *op) bool {
+	for _, queueKey := range o.queueKeys {
+		if g.queues[queueKey][0] != o {
 			return false
 		}
 	}
@@ -177,7 +177,7 @@ func (g *Gateway) setState(ctx *runtime.Context, o *op, s state) {
 	o.state, o.since = s, g.now
 }
 
-// finish replies to the requester, at most once, and commits the writes that are next in o's lanes.
+// finish replies to the requester, at most once, and commits the writes that are next in o's queues.
 func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 	if g.ops[o.id] != o {
 		return
@@ -195,21 +195,21 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 		g.sequences.done(o.sequence)
 	}
 	var next []*op
-	for _, lane := range o.lanes {
-		rest := g.lanes[lane]
+	for _, queueKey := range o.queueKeys {
+		rest := g.queues[queueKey]
 		i := slices.Index(rest, o)
 		rest = slices.Delete(rest, i, i+1)
 		if len(rest) == 0 {
-			delete(g.lanes, lane)
+			delete(g.queues, queueKey)
 			continue
 		}
-		g.lanes[lane] = rest
-		if rest[0].state == inLane && !slices.Contains(next, rest[0]) {
+		g.queues[queueKey] = rest
+		if rest[0].state == inQueue && !slices.Contains(next, rest[0]) {
 			next = append(next, rest[0])
 		}
 	}
 	for _, n := range next {
-		g.joinBulkLane(n)
+		g.joinBulkQueue(n)
 	}
 	o.reply(g, ctx, o, result, err)
 	next = slices.DeleteFunc(next, func(n *op) bool { return g.ops[n.id] != n || !g.mayCommit(n) })
@@ -315,9 +315,9 @@ func (g *Gateway) resendAll(ctx *runtime.Context) {
 		switch {
 		case o.state == beginning, o.state == appending && g.idle(o) >= appendTimeout.Get(ctx)/2:
 			g.queueBegin(ctx, o)
-		case o.state == committing, o.state == inLane && g.mayCommit(o):
+		case o.state == committing, o.state == inQueue && g.mayCommit(o):
 			again = append(again, o)
-		case o.bulkLane != "":
+		case o.bulkQueue != "":
 			o.since = g.now // the time without a master does not count for maxBulkWait
 		}
 	}

@@ -101,7 +101,7 @@ func (g *Gateway) onAbandon(ctx *runtime.Context, m *messages.Abandon) {
 	g.abandoned[requester{ctx.Sender().GetId(), m.Request}] = true
 }
 
-// isAbandoned reports whether o can be dropped. A write that was proposed stays, to keep the order of its lanes.
+// isAbandoned reports whether o can be dropped. A write that was proposed stays, to keep the order of its queues.
 func (g *Gateway) isAbandoned(o *op) bool {
 	return o.sequence == 0 && g.abandoned[requester{o.from.GetId(), o.request}]
 }
@@ -123,8 +123,8 @@ func (g *Gateway) extend(ctx *runtime.Context, o *op) {
 	if o.waitsIn != nil && o.waitsIn.progressAt.After(o.progressAt) && o.waitsIn.progressAt.After(o.since) {
 		g.progressed(ctx, o)
 	}
-	for _, lane := range o.lanes {
-		if o.state == inLane && g.lanes[lane][0].progressAt.After(o.progressAt) {
+	for _, queueKey := range o.queueKeys {
+		if o.state == inQueue && g.queues[queueKey][0].progressAt.After(o.progressAt) {
 			g.progressed(ctx, o)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // A large file is written as an upload (not to be confused with a multipart upload of S3, each of whose parts may be
-// one). Each request becomes an op in the commit lane of the upload:
+// one). Each request becomes an op in the commit queue of the upload:
 //
 //	OpenUpload      reserves quota at the master; nothing is logged
 //	UploadPart      appends one record, and stages its extent in the log. The first one creates the upload there
@@ -55,8 +55,8 @@ type upload struct {
 
 const maxReceiptExtents = 256
 
-// uploadLane returns the key of an upload's commit lane.
-func uploadLane(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
+// uploadQueue returns the key of an upload's commit queue.
+func uploadQueue(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
 
 // queuedOpen is an OpenUpload that waits for a master.
 type queuedOpen struct {
@@ -118,7 +118,7 @@ func (g *Gateway) openUpload(ctx *runtime.Context, from *actor.PID, h *messages.
 	g.uploads[u.id] = u
 
 	o := &op{
-		upload: u, opensUpload: true, lanes: []string{uploadLane(u)}, write: u.id, writeBytes: file.SizeBytes,
+		upload: u, opensUpload: true, queueKeys: []string{uploadQueue(u)}, write: u.id, writeBytes: file.SizeBytes,
 		file: u.stepAttributes(),
 	}
 	o.file.RulesVersion = file.RulesVersion
@@ -187,7 +187,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	contentBytes := o.contentBytes()
 	o.upload = u
 	o.file = u.stepAttributes()
-	o.lanes = []string{uploadLane(u)}
+	o.queueKeys = []string{uploadQueue(u)}
 	// All parts share one quota reservation, which grows with them if the size was not declared.
 	o.write = u.id
 	o.writeBytes = max(u.file.SizeBytes, u.acceptedBytes+contentBytes)
@@ -205,8 +205,8 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	if g.admit(ctx, m.Header, o) {
 		u.acceptedParts++
 		u.acceptedBytes += contentBytes
-		// Other lanes are in the order of arrival. This one must be in the order of the file.
-		slices.SortFunc(g.lanes[uploadLane(u)], func(a, b *op) int { return cmp.Compare(a.part, b.part) })
+		// Other queues are in the order of arrival. This one must be in the order of the file.
+		slices.SortFunc(g.queues[uploadQueue(u)], func(a, b *op) int { return cmp.Compare(a.part, b.part) })
 	}
 }
 
@@ -215,15 +215,15 @@ func (g *Gateway) checkPart(u *upload, part *op) error {
 	if len(part.body) == 0 || part.tooLarge() {
 		return model.Errorf(model.CodeInvalidArgument, "upload", "a part must have 1 to %d bytes", model.MaxExtentBytes)
 	}
-	// An op without content in the lane finishes the upload, or is still opening it.
+	// An op without content in the queue finishes the upload, or is still opening it.
 	conflicts := func(queued *op) bool { return !queued.hasContent || queued.part == part.part }
-	if part.part < u.stagedParts || slices.ContainsFunc(g.lanes[uploadLane(u)], conflicts) {
+	if part.part < u.stagedParts || slices.ContainsFunc(g.queues[uploadQueue(u)], conflicts) {
 		return model.Errorf(model.CodeInvalidArgument, "upload", "part %d came twice, or after the last one", part.part)
 	}
 	return nil
 }
 
-// awaitsPart reports whether o is a part that must not be staged yet, although it may be first in its lane, because an
+// awaitsPart reports whether o is a part that must not be staged yet, although it may be first in its queue, because an
 // earlier part is still missing. The parts of a failed upload do not wait, so that they fail promptly.
 func (o *op) awaitsPart() bool {
 	return o.upload != nil && o.hasContent && !o.upload.failed && o.part > o.upload.stagedParts
@@ -236,7 +236,7 @@ func (g *Gateway) refusalOf(o *op) error {
 	if o.refusal != nil || o.upload == nil {
 		return o.refusal
 	}
-	for _, part := range g.lanes[uploadLane(o.upload)] {
+	for _, part := range g.queues[uploadQueue(o.upload)] {
 		if part.refusal != nil {
 			return part.refusal
 		}
@@ -301,8 +301,8 @@ func (u *upload) addVolume(volume *messages.VolumeRow) {
 	}
 }
 
-// onFinishUpload commits the staged extents as a file. It waits in the upload's lane for all parts, and in the path's
-// lane for earlier writes. So an upload takes its place among the writes to its path only when it is finished.
+// onFinishUpload commits the staged extents as a file. It waits in the upload's queue for all parts, and in the path's
+// queue for earlier writes. So an upload takes its place among the writes to its path only when it is finished.
 func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload) {
 	o := &op{file: cloneAttributes(m.File), reply: replyPut}
 	u, err := g.activeUpload(m.Upload)
@@ -316,7 +316,7 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 	u.lastActive = ctx.Now()
 
 	o.upload = u
-	o.lanes = []string{uploadLane(u), lane(o.file.Tenant, o.file.Path)}
+	o.queueKeys = []string{uploadQueue(u), pathQueue(o.file.Tenant, o.file.Path)}
 	o.write = u.id
 	key := m.IdempotencyKey
 	o.build = func(o *op) *messages.Command {
@@ -384,8 +384,8 @@ func (g *Gateway) onDropUpload(ctx *runtime.Context, m *messages.DropUpload) {
 // abortParts fails the parts of a failed upload, so that their content is not sent in vain. A part whose command is in
 // flight waits for its outcome, which may have the upload's id in the catalog.
 func (g *Gateway) abortParts(ctx *runtime.Context, u *upload) {
-	// The last part ends first, because the end of an op gives the next one in its lane its turn.
-	for _, o := range slices.Backward(slices.Clone(g.lanes[uploadLane(u)])) {
+	// The last part ends first, because the end of an op gives the next one in its queue its turn.
+	for _, o := range slices.Backward(slices.Clone(g.queues[uploadQueue(u)])) {
 		if o.hasContent && o.state != committing {
 			g.fail(ctx, o, uploadFailed())
 		}
@@ -415,7 +415,7 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 		if u.failed {
 			g.abortParts(ctx, u)
 		}
-		if len(g.lanes[uploadLane(u)]) > 0 {
+		if len(g.queues[uploadQueue(u)]) > 0 {
 			continue // it waits for the cluster and not for its client, so it is not idle
 		}
 		if now.Sub(u.lastActive) >= g.cfg.UploadIdle {
@@ -443,7 +443,7 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 // gateway session frees them.
 func (g *Gateway) proposeAbort(ctx *runtime.Context, u *upload) {
 	g.admit(ctx, &messages.Header{}, &op{
-		lanes: []string{uploadLane(u)},
+		queueKeys: []string{uploadQueue(u)},
 		build: func(*op) *messages.Command {
 			return &messages.Command{Kind: &messages.Command_AbortUpload{
 				AbortUpload: &messages.AbortUpload{Upload: u.logID, Begun: u.unknownSequence},

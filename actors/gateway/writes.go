@@ -29,7 +29,7 @@ func newPut(m *messages.Put) (*op, error) {
 	o := &op{
 		file: cloneAttributes(m.GetFile()), body: m.GetBody(), encoding: m.GetEncoding(), hasContent: shares == nil,
 	}
-	o.lanes = []string{lane(o.file.GetTenant(), o.file.GetPath())}
+	o.queueKeys = []string{pathQueue(o.file.GetTenant(), o.file.GetPath())}
 	o.build = func(o *op) *messages.Command {
 		put := &messages.PutFile{File: o.file, Shares: shares}
 		if o.hasContent {
@@ -65,7 +65,7 @@ func checkFile(f *messages.FileAttributes, idempotencyKey string) error {
 	return checkName(f.Tenant, f.Path)
 }
 
-func lane(tenant, path string) string { return tenant + "\x00" + path }
+func pathQueue(tenant, path string) string { return tenant + "\x00" + path }
 
 func replyPut(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 	ctx.Send(o.from, g.outcomeOfPut(o, result, err))
@@ -135,10 +135,10 @@ type describedVolume struct {
 func mutation(cmd *messages.Command, tenant string, paths ...string) *op {
 	o := &op{reply: replyMutation, build: func(*op) *messages.Command { return cmd }}
 	for _, path := range slices.Compact(paths) {
-		o.lanes = append(o.lanes, lane(tenant, path))
+		o.queueKeys = append(o.queueKeys, pathQueue(tenant, path))
 	}
 	if _, bulk := pace.Classify(cmd); bulk {
-		o.bulkLane = bulkLane(tenant)
+		o.bulkQueue = bulkQueue(tenant)
 	}
 	return o
 }

@@ -164,7 +164,7 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 	if w.params.releases {
 		require.Equal(w.t, w.a.releaseState(), w.b.releaseState(), "the sites have different releases")
 	}
-	w.world.Run(time.Second) // a lane may still be sending what another one has sent
+	w.world.Run(time.Second) // a sender may still be sending what another one has sent
 	work := w.wan.work
 	w.world.Run(link.ReportEvery)
 	require.Equal(w.t, work, w.wan.work, "the link is not silent")

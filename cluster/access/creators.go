@@ -35,9 +35,9 @@ func Person(who *model.Principal) string {
 	return who.Tenant + "/" + who.Name + ":" + who.Credential
 }
 
-// Among reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders. A
-// principal can contain colons. So can a subject, which stands only for itself.
-func Among(people []string, person string) bool {
+// ContainsPerson reports whether a person is in a list. An ISSUER or a TENANT/PRINCIPAL stands for all of its holders.
+// A principal can contain colons. So can a subject, which stands only for itself.
+func ContainsPerson(people []string, person string) bool {
 	first, _, hasColon := strings.Cut(person, ":")
 	isGroup := !hasColon || strings.Contains(first, "/")
 	return slices.ContainsFunc(people, func(name string) bool {
@@ -94,7 +94,7 @@ func (t *Table) checkRevoked(tenant string, people []string, issuedUnixMs int64)
 	for _, owner := range [...]string{"", tenant} {
 		row := t.Row(messages.AccessKind_ACCESS_REVOCATIONS, owner, revocationsName)
 		for _, r := range row.GetRevocations().GetEntries() {
-			if issuedUnixMs < r.IssuedBeforeUnixMs && Among(people, r.Person) {
+			if issuedUnixMs < r.IssuedBeforeUnixMs && ContainsPerson(people, r.Person) {
 				return unauthenticated("an admin has revoked the credentials of %q", r.Person)
 			}
 		}
@@ -121,7 +121,7 @@ func (d *Delegator) EndSessions(tenant, person string, now time.Time) (*messages
 // fails unless the caller controls all of them, and keeps their own credential. aliases are the person's names.
 func (d *Delegator) Revoke(tenant string, aliases ...string) (changes []*messages.ChangeAccess, err error) {
 	named := func(people ...string) bool {
-		return slices.ContainsFunc(aliases, func(person string) bool { return Among(people, person) })
+		return slices.ContainsFunc(aliases, func(person string) bool { return ContainsPerson(people, person) })
 	}
 	if err := d.Covers(&model.Principal{Name: aliases[0], Tenant: tenant, Role: model.RoleAdmin}); err != nil {
 		return nil, err
@@ -241,7 +241,7 @@ func shortName(person string) string { return person[strings.IndexAny(person, ":
 // WidenedBy returns the explicit principals whose rights a person has set or added to. The tenant "" means all.
 func (d *Delegator) WidenedBy(tenant, person string) []*messages.AccessRow {
 	return slices.DeleteFunc(d.rowsOf(tenant, messages.AccessKind_ACCESS_PRINCIPAL), func(r *messages.AccessRow) bool {
-		return r.GetPrincipal().Implicit || !Among(r.CreatedBy, person)
+		return r.GetPrincipal().Implicit || !ContainsPerson(r.CreatedBy, person)
 	})
 }
 

@@ -26,8 +26,8 @@ const chosenSubject = "session:"
 // maxSessionCreators limits a chain of sessions, because each audit record lists it.
 const maxSessionCreators = 64
 
-// Session is the content of a session token. It holds no rights, only the origin from which they are looked up.
-type Session struct {
+// STSSession is the content of a session token. It holds no rights, only the origin from which they are looked up.
+type STSSession struct {
 	Access  string `json:"a"`
 	Secret  string `json:"s"`
 	Expires int64  `json:"e"` // Unix seconds
@@ -62,8 +62,8 @@ func CreatorsOfOrigin(createdBy []string) []string {
 type KeyLookup = func(access string, now time.Time) (secret string, who *model.Principal, err error)
 
 // SessionOfKey returns the longest session that a key can start.
-func SessionOfKey(access, secret string, who *model.Principal, now time.Time) Session {
-	return Session{
+func SessionOfKey(access, secret string, who *model.Principal, now time.Time) STSSession {
+	return STSSession{
 		PrincipalID: who.ID, CredentialID: who.CredentialID, ParentKey: access, ParentDigest: parentDigest(secret, who),
 		Expires: now.Add(MaxSession).Unix(), CreatedBy: lineage(who), Started: now.UnixMilli(), Subject: who.Subject,
 	}
@@ -71,8 +71,8 @@ func SessionOfKey(access, secret string, who *model.Principal, now time.Time) Se
 
 // SessionOfIssuer returns the longest session that a web identity can start. It may outlast a short identity token,
 // because SDKs refresh a session at each request during its last 15 minutes.
-func SessionOfIssuer(who *model.Principal, now time.Time) Session {
-	return Session{
+func SessionOfIssuer(who *model.Principal, now time.Time) STSSession {
+	return STSSession{
 		PrincipalID: who.ID, CredentialID: who.CredentialID, Subject: who.Subject,
 		Expires:   max(who.Expires.Unix(), now.Add(DefaultSession).Unix()),
 		CreatedBy: lineage(who), StableName: stableName(who),
@@ -88,13 +88,13 @@ func parentDigest(secret string, who *model.Principal) []byte {
 
 // Narrow returns a session without keys that has the origin and subject of s, and ends no later. name and policy may be
 // empty. It returns permission_denied if s has a policy.
-func (s Session) Narrow(name, policy string, until time.Time) (Session, error) {
+func (s STSSession) Narrow(name, policy string, until time.Time) (STSSession, error) {
 	if s.Policy != "" {
-		return Session{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
+		return STSSession{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
 			"a session with a policy cannot start another one; use the credentials that started it")
 	}
 	if len(s.CreatedBy) >= maxSessionCreators {
-		return Session{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
+		return STSSession{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
 			"these credentials were delegated too often to start a session; use those that created them")
 	}
 	if s.Subject == "" && name != "" {
@@ -109,7 +109,7 @@ func (s Session) Narrow(name, policy string, until time.Time) (Session, error) {
 
 // Principal returns the sender of the session's requests, with its current rights. It returns unauthenticated once the
 // key, the issuer or the principal is unusable, or the session is revoked. The caller checks s.Expires.
-func (s Session) Principal(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
+func (s STSSession) Principal(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
 	who, err := s.origin(t, keys, now)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (s Session) Principal(t *Table, keys KeyLookup, now time.Time) (*model.Prin
 }
 
 // origin returns a copy of the principal of the key or the issuer.
-func (s Session) origin(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
+func (s STSSession) origin(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
 	if s.ParentKey != "" {
 		secret, who, err := keys(s.ParentKey, now)
 		if err != nil {

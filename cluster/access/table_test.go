@@ -165,6 +165,6 @@ func TestSecret_OfAnOlderTokenFileKeepsItsHash(t *testing.T) {
 
 func TestAmong_FindsTheCredentialsOfAPrincipalWithAColon(t *testing.T) {
 	people := []string{access.Person(&model.Principal{Tenant: "acme", Name: "team:mallory", Credential: "laptop"})}
-	assert.True(t, access.Among(people, "acme/team:mallory"))
-	assert.False(t, access.Among(people, "acme/team:mall"))
+	assert.True(t, access.ContainsPerson(people, "acme/team:mallory"))
+	assert.False(t, access.ContainsPerson(people, "acme/team:mall"))
 }

@@ -54,7 +54,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 			break
 		}
 	}
-	if at, within, ok := catalog.Among(next); ok && (tenant == "" || at == tenant) {
+	if at, within, ok := catalog.TenantAt(next); ok && (tenant == "" || at == tenant) {
 		p.Next, p.Within = next, within
 	}
 	return p

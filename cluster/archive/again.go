@@ -17,22 +17,22 @@ type Gap struct {
 	RemovedAt uint64 // no file of the cluster was deleted or renamed after this index
 }
 
-// Again is the action that replays a change from the lost part.
-type Again uint8
+// ReplayAction is the action that replays a change from the lost part.
+type ReplayAction uint8
 
 // The actions for a file.
 const (
-	Leave   Again = iota // nothing to do
-	Create               // store it at its path, which is unused
-	Replace              // overwrite the current file, as the lost part did
-	Aside                // store it under LostFound: the path has changed since
-	Remove               // it was deleted or renamed in the lost part, and has not changed since
-	Name                 // report it: the lost part may have deleted or renamed it
+	Leave   ReplayAction = iota // nothing to do
+	Create                      // store it at its path, which is unused
+	Replace                     // overwrite the current file, as the lost part did
+	Aside                       // store it under LostFound: the path has changed since
+	Remove                      // it was deleted or renamed in the lost part, and has not changed since
+	Report                      // report it: the lost part may have deleted or renamed it
 )
 
 // Store decides how to restore kept, a file from the lost part. now is the current file at its path, or nil. If sure is
 // false, the file may never have been acknowledged, so it replaces nothing.
-func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
+func (g Gap) Store(kept, now *messages.FileRow, sure bool) ReplayAction {
 	switch untouched := now != nil && now.LogIndex() < g.Common; {
 	case kept.LogIndex() < min(g.Common, g.From) && !g.lostEarly(kept, now): // Common may be greater than From
 		return Leave // the cluster had this version, so any difference is a client's later change
@@ -57,12 +57,12 @@ func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
 }
 
 // Missing returns the action for a current file that did not exist at the end of the lost part.
-func (g Gap) Missing(now *messages.FileRow) Again {
+func (g Gap) Missing(now *messages.FileRow) ReplayAction {
 	switch {
 	case now.LogIndex() < g.Common:
 		return Remove
 	case now.LogIndex() < g.From:
-		return Name
+		return Report
 	}
 	return Leave
 }

@@ -23,7 +23,7 @@ func TestGap_OnlyWhatHasNotChangedSinceIsReplacedOrDeletedAgain(t *testing.T) {
 		kept, now *messages.FileRow
 		removedAt uint64
 		unsure    bool
-		want      archive.Again
+		want      archive.ReplayAction
 	}{
 		{"nothing is there and nothing was deleted", row(120, 1), nil, 99, false, archive.Create},
 		{"nothing is there, but something was deleted since", row(120, 1), nil, 100, false, archive.Aside},
@@ -45,7 +45,7 @@ func TestGap_OnlyWhatHasNotChangedSinceIsReplacedOrDeletedAgain(t *testing.T) {
 
 	gap := archive.Gap{From: 100, Common: 95}
 	assert.Equal(t, archive.Remove, gap.Missing(row(94, 1)))
-	assert.Equal(t, archive.Name, gap.Missing(row(95, 1)), "it may have been written after the logs parted")
+	assert.Equal(t, archive.Report, gap.Missing(row(95, 1)), "it may have been written after the logs parted")
 	assert.Equal(t, archive.Leave, gap.Missing(row(100, 1)), "it is a client's")
 }
 

@@ -51,9 +51,9 @@ func CursorAfter(f *messages.AffectedFile) string {
 	return key + "\x00\x00" + table.Hex(0, 8)
 }
 
-// Among returns the tenant whose files a position of ExtentsInVolumes is among. ok is false at the end and among the
+// TenantAt returns the tenant whose files a position of ExtentsInVolumes is among. ok is false at the end and among the
 // uploads. within reports whether the position is inside of a file's manifest.
-func Among(position string) (tenant string, within, ok bool) {
+func TenantAt(position string) (tenant string, within, ok bool) {
 	key, chunk := parseNamed(position)
 	rest, ok := strings.CutPrefix(key, table.PrefixFile)
 	tenant, _, _ = strings.Cut(rest, "\x00")

@@ -17,7 +17,7 @@ import (
 // sealedBytes is a rule that sums the live bytes of sealed volumes.
 type sealedBytes struct{ sum int64 }
 
-func (*sealedBytes) AtRest(row *messages.VolumeRow) bool {
+func (*sealedBytes) IsStable(row *messages.VolumeRow) bool {
 	return row.State == messages.VolumeState_SEALED
 }
 
@@ -40,7 +40,7 @@ func TestVolumeChanges_AViewThatHasCaughtUpEqualsTheCatalog(t *testing.T) {
 		s := &story{rng: rand.New(rand.NewPCG(seed, 7)), r: r, next: map[uint64]uint64{}}
 		log := []*messages.Command{bootstrap(), createVolume(1, "n-1"), openSession("n-1", 1)}
 		view, rule := inventory.NewView(), &sealedBytes{}
-		view.Judge(rule)
+		view.SetRule(rule)
 		for step := range 320 {
 			r.do(s.at(log, step))
 			if s.rng.IntN(40) == 0 {
@@ -56,13 +56,13 @@ func TestVolumeChanges_AViewThatHasCaughtUpEqualsTheCatalog(t *testing.T) {
 			require.Len(t, view.Rows(), len(all), "the view differs from the catalog")
 			for _, row := range all {
 				require.True(t, proto.Equal(row, view.Rows()[row.Id]), "the view differs from the catalog")
-				if want.AtRest(row) {
+				if want.IsStable(row) {
 					want.Count(row, 1)
 				}
 			}
 			require.Equal(t, want, rule)
 			require.True(t, sameRows(r.c.VolumesOn("n-1"), view.On("n-1")))
-			require.True(t, sameRows(slices.DeleteFunc(all, want.AtRest), view.Due()))
+			require.True(t, sameRows(slices.DeleteFunc(all, want.IsStable), view.Due()))
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestVolumeChanges_AReaderGetsOnlyWhatHasChanged(t *testing.T) {
 		r.do(createVolume(1, "n-1"))
 	}
 	view := inventory.NewView()
-	view.Judge(&sealedBytes{})
+	view.SetRule(&sealedBytes{})
 	page := func() []any {
 		rows, complete := readPage(r.c, view, 60)
 		return []any{rows, complete}

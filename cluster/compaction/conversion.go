@@ -103,8 +103,8 @@ func (b *backlog) count(row *messages.VolumeRow, sign int64) {
 // ConversionReport returns what is left to convert, and what that waits for.
 func (s *Space) ConversionReport() *messages.ConversionReport {
 	left := backlog{bytes: make(map[form]int64)}
-	if s.Rest != nil {
-		left = backlog{s.Rest.backlog.volumes, maps.Clone(s.Rest.backlog.bytes)}
+	if s.Stable != nil {
+		left = backlog{s.Stable.backlog.volumes, maps.Clone(s.Stable.backlog.bytes)}
 	}
 	r := &messages.ConversionReport{}
 	for _, row := range s.Rows {

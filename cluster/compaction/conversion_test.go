@@ -94,7 +94,7 @@ func TestRetirements_OfCodedVolumes(t *testing.T) {
 		var have *compaction.Target
 		if target, _ := s.TargetOf(row, fourTwo); len(s.Retirements(s.Movable())) > 0 {
 			have = &target
-			assert.False(t, compaction.NewRest(s).AtRest(row), c.name)
+			assert.False(t, compaction.NewStabilityRule(s).IsStable(row), c.name)
 		}
 		assert.Equal(t, c.want, have, c.name)
 	}
@@ -172,8 +172,8 @@ func TestConversions_NeedHostsAndRoom(t *testing.T) {
 		report := s.ConversionReport()
 		assert.Contains(t, fmt.Sprint(report.Blockers), c.blocker, c)
 
-		s.Rest = compaction.NewRest(s)
-		s.Rest.Count(s.Rows[0], 1)
+		s.Stable = compaction.NewStabilityRule(s)
+		s.Stable.Count(s.Rows[0], 1)
 		s.Rows[0] = spread(3, c.from, 1000, 0)
 		assert.Equal(t, report, s.ConversionReport(), "a postponed volume counts, too")
 		_, reserved = s.Conversions(func(uint64) bool { return false })

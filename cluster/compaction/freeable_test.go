@@ -16,8 +16,8 @@ func TestFreeable_CountsTheRecordsToMoveOnlyOnRoomyDisks(t *testing.T) {
 				State: state, CommittedEnd: 100 << 20, SealedEnd: 100 << 20, LiveBytes: 50 << 20, LiveRecords: records,
 				Members: []*messages.VolumeMember{{Disk: "a", Verified: true}},
 			}
-			assert.Equal(t, worthIt, s.freeable(row, Roomy), "%v with %d records", state, records)
-			assert.True(t, s.freeable(row, Short), "%v with %d records", state, records)
+			assert.Equal(t, worthIt, s.freeable(row, NoPressure), "%v with %d records", state, records)
+			assert.True(t, s.freeable(row, LowPressure), "%v with %d records", state, records)
 		}
 	}
 }

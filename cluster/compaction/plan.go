@@ -24,7 +24,7 @@ const (
 	MaxSalvage = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.
 	DefaultDeadShare = 0.3
-	// ShortDeadShare caps the dead share setting for volumes on a disk that is Squeezed.
+	// ShortDeadShare caps the dead share setting for volumes on a disk under HighPressure.
 	ShortDeadShare = 0.05
 )
 

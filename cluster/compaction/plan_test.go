@@ -150,9 +150,9 @@ func TestPlan_GivesUpABoundedNumberOfEmptyVolumes(t *testing.T) {
 	assert.Len(t, choices, compaction.MaxDead)
 }
 
-func roomy(*messages.VolumeRow) compaction.Pressure { return compaction.Roomy }
+func roomy(*messages.VolumeRow) compaction.Pressure { return compaction.NoPressure }
 
-func full(*messages.VolumeRow) compaction.Pressure { return compaction.Squeezed }
+func full(*messages.VolumeRow) compaction.Pressure { return compaction.HighPressure }
 
 func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 5), volume(2, sealed, 1000, 940), volume(3, sealed, 1000, 960)}
@@ -183,7 +183,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		rows := []*messages.VolumeRow{volume(1, open, 0, 5), row}
 		choices := compaction.Plan(rows, nil, roomy)
 		assert.Equal(t, c.whenRoomy, len(choices) == 1, c.what)
-		assert.Equal(t, !c.whenRoomy, compaction.NewRest(&compaction.Space{}).AtRest(row), c.what)
+		assert.Equal(t, !c.whenRoomy, compaction.NewStabilityRule(&compaction.Space{}).IsStable(row), c.what)
 		nearlyFull := &compaction.Space{
 			Settings: &messages.Settings{CompactDeadShare: 0.3, FullUsedShare: 0.9},
 			Disks: map[string]*messages.DiskView{
@@ -193,7 +193,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		choices = compaction.Plan(rows, nil, nearlyFull.Pressure)
 		assert.Equal(t, c.due, len(choices) == 1, "%s: it is compacted before files are evicted", c.what)
 		row.State = open
-		assert.Equal(t, c.whenRoomy, compaction.SealToReclaim(row, 1024*mib, 1<<40, nil, compaction.Roomy), c.what)
+		assert.Equal(t, c.whenRoomy, compaction.SealToReclaim(row, 1024*mib, 1<<40, nil, compaction.NoPressure), c.what)
 	}
 }
 
@@ -208,16 +208,16 @@ func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
 		pressure  compaction.Pressure
 		want      bool
 	}{
-		{"a third of it is dead", open, 30 * mib, 20 * mib, usual, compaction.Roomy, true},
-		{"a tenth of it is dead", open, 100 * mib, 90 * mib, usual, compaction.Roomy, false},
-		{"a tenth of it is dead, and nothing else helps", open, 100 * mib, 90 * mib, usual, compaction.Squeezed, true},
-		{"it is too little for a disk of this size", open, 3 * mib, 0, usual, compaction.Roomy, false},
-		{"it is little, but all dead, and nothing else helps", open, 3 * mib, 0, usual, compaction.Squeezed, true},
-		{"it would be sealed too often", open, 10 * mib, 0, usual, compaction.Short, false},
-		{"it has only its header", open, 64, 0, usual, compaction.Squeezed, false},
-		{"compaction is off", open, 100 * mib, 1, never, compaction.Squeezed, false},
-		{"compaction is off, and nothing must be moved", open, 100 * mib, 0, never, compaction.Squeezed, true},
-		{"it is sealed already", sealed, 100 * mib, 0, usual, compaction.Squeezed, false},
+		{"a third of it is dead", open, 30 * mib, 20 * mib, usual, compaction.NoPressure, true},
+		{"a tenth of it is dead", open, 100 * mib, 90 * mib, usual, compaction.NoPressure, false},
+		{"a tenth of it is dead, and nothing else helps", open, 100 * mib, 90 * mib, usual, compaction.HighPressure, true},
+		{"it is too little for a disk of this size", open, 3 * mib, 0, usual, compaction.NoPressure, false},
+		{"it is little, but all dead, and nothing else helps", open, 3 * mib, 0, usual, compaction.HighPressure, true},
+		{"it would be sealed too often", open, 10 * mib, 0, usual, compaction.LowPressure, false},
+		{"it has only its header", open, 64, 0, usual, compaction.HighPressure, false},
+		{"compaction is off", open, 100 * mib, 1, never, compaction.HighPressure, false},
+		{"compaction is off, and nothing must be moved", open, 100 * mib, 0, never, compaction.HighPressure, true},
+		{"it is sealed already", sealed, 100 * mib, 0, usual, compaction.HighPressure, false},
 	} {
 		got := compaction.SealToReclaim(volume(1, c.state, 0, c.live), uint64(c.end), disk, c.settings, c.pressure)
 		assert.Equal(t, c.want, got, c.what)
@@ -228,6 +228,6 @@ func TestMovable_LeavesContentOnAHostInMaintenanceUnlessSpaceIsNeeded(t *testing
 	rows := []*messages.VolumeRow{volume(1, sealed, 1000, 0), volume(2, sealed, 1000, 1)}
 	s := compaction.Space{Rows: rows, Maintenance: map[string]bool{"n-1": true}}
 	assert.Equal(t, rows[:1], s.Movable())
-	s.Squeezed = s.Maintenance
+	s.HighPressure = s.Maintenance
 	assert.Equal(t, rows, s.Movable())
 }

@@ -10,13 +10,14 @@ type Pressure uint8
 
 // The levels of Pressure.
 const (
-	// Roomy means that all tiers have room.
-	Roomy Pressure = iota
-	// Short means that the disk is about to reject tier 3. Dead space is freed without delay, and files are evicted.
-	Short
-	// Squeezed means that this does not free enough. Volumes with little dead content are compacted, too, although that
-	// writes up to twenty bytes for each one that it frees.
-	Squeezed
+	// NoPressure means that all tiers have room.
+	NoPressure Pressure = iota
+	// LowPressure means that the disk is about to reject tier 3. Dead space is freed without delay, and files are
+	// evicted.
+	LowPressure
+	// HighPressure means that this does not free enough. Volumes with little dead content are compacted, too, although
+	// that writes up to twenty bytes for each one that it frees.
+	HighPressure
 )
 
 // Each moved record costs a log command and an entry of the archive, whatever its size. So on roomy disks a volume
@@ -29,12 +30,12 @@ const (
 
 // worthCompacting reports whether a volume of length end has enough dead bytes. share is the setting; 0 means never.
 func (p Pressure) worthCompacting(row *messages.VolumeRow, end uint64, share float64) bool {
-	if p == Squeezed {
+	if p == HighPressure {
 		share = min(share, ShortDeadShare)
 	}
 	dead := int64(end) - row.LiveBytes
 	return share > 0 && float64(dead)/float64(max(end, 1)) >= share &&
-		(p > Roomy || dead >= (row.GetLiveRecords()-cheapRecords)*minGainBytes)
+		(p > NoPressure || dead >= (row.GetLiveRecords()-cheapRecords)*minGainBytes)
 }
 
 // An open volume is not sealed for fewer dead bytes than a thousandth of its disk, within these bounds.
@@ -50,8 +51,8 @@ func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages
 	if row.State != messages.VolumeState_OPEN || dead < minDeadBytes {
 		return false
 	}
-	if p == Short { // otherwise each new volume would be sealed immediately
+	if p == LowPressure { // otherwise each new volume would be sealed immediately
 		least = placement.RoomForVolume(disk) / 4
 	}
-	return p == Squeezed && row.LiveBytes == 0 || dead >= least && p.worthCompacting(row, end, DeadShareOf(settings))
+	return p == HighPressure && row.LiveBytes == 0 || dead >= least && p.worthCompacting(row, end, DeadShareOf(settings))
 }

@@ -15,7 +15,7 @@ func TestPurge_CompactsOlderVolumesWithAnyDeadRecord(t *testing.T) {
 	dirty.LiveRecords, newer.CreatedAt = 1e6, 11
 	s := &compaction.Space{Rows: []*messages.VolumeRow{dirty, clean, newer, volume(4, open, 0, 0)}}
 	s.Settings = &messages.Settings{Version: 10}
-	before := compaction.NewRest(s)
+	before := compaction.NewStabilityRule(s)
 	assert.Empty(t, compaction.Plan(s.Rows, s.Settings, s.Pressure))
 	assert.Nil(t, s.Report().UnpurgedVolumes)
 
@@ -24,8 +24,8 @@ func TestPurge_CompactsOlderVolumesWithAnyDeadRecord(t *testing.T) {
 	if choices := compaction.Plan(s.Rows, s.Settings, s.Pressure); assert.Len(t, choices, 1) {
 		assert.Equal(t, dirty.Id, choices[0].Volume)
 	}
-	s.Rest, s.Rows = compaction.NewRest(s), s.Rows[1:]
-	assert.False(t, s.Rest.AtRest(dirty))
-	s.Rest.Count(dirty, 1)
+	s.Stable, s.Rows = compaction.NewStabilityRule(s), s.Rows[1:]
+	assert.False(t, s.Stable.IsStable(dirty))
+	s.Stable.Count(dirty, 1)
 	assert.EqualValues(t, 2, s.Report().GetUnpurgedVolumes(), "the postponed volume and the open one")
 }

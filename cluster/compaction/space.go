@@ -12,15 +12,15 @@ import (
 
 // Space is what decides which dead space can be freed, and which must be.
 type Space struct {
-	Rows            []*messages.VolumeRow // all volumes, except those that Rest has counted
-	Rest            *Rest                 // may be nil; it must fit the fields below
+	Rows            []*messages.VolumeRow // all volumes, except those that Stable has counted
+	Stable          *StabilityRule        // may be nil; it must fit the fields below
 	Settings        *messages.Settings
 	Backups         []*messages.BackupPin
 	RunningMs       uint64 // the expiry clock
 	ExpiredSnapshot uint64 // as in the ClusterRow
 	Evictable       bool   // a lifecycle rule allows to evict some files
-	// Squeezed has the disks that stay short of space after ordinary compaction and eviction.
-	Squeezed map[string]bool
+	// HighPressure has the disks that stay short of space after ordinary compaction and eviction.
+	HighPressure map[string]bool
 	// Maintenance has the disks whose hosts are in maintenance.
 	Maintenance map[string]bool
 	// Offline has the disks that have not reported lately, are missing, or fail reads.
@@ -56,7 +56,7 @@ func (s *Space) shortfall(disk string, freeing int64) uint64 {
 // Short reports whether a disk is short of space, for clients or for a job.
 func (s *Space) Short(disk string) bool { return s.shortfall(disk, 0) > 0 || s.BlocksJob(disk) }
 
-// BlocksJob reports whether a job may be waiting for room on a disk. That disk is Squeezed, or the job
+// BlocksJob reports whether a job may be waiting for room on a disk. That disk is under HighPressure, or the job
 // could wait forever for the records that it has replaced itself. No file is evicted for a job.
 func (s *Space) BlocksJob(disk string) bool { return s.JobWaits && s.crowded(disk) }
 
@@ -84,13 +84,15 @@ func (s *Space) atRisk(row *messages.VolumeRow) bool {
 }
 
 // Urgent reports whether the compaction of a volume must not wait for its conversion.
-func (s *Space) Urgent(row *messages.VolumeRow) bool { return s.atRisk(row) || s.Pressure(row) > Roomy }
+func (s *Space) Urgent(row *messages.VolumeRow) bool {
+	return s.atRisk(row) || s.Pressure(row) > NoPressure
+}
 
 // awaitsMaintenance reports whether the content of a volume stays in place until a maintenance ends. To move it would
 // cause the traffic that maintenance avoids, and its new volume may have fewer copies. A lack of space comes first.
 func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
 	planned := func(m *messages.VolumeMember) bool { return s.Maintenance[m.Disk] }
-	return row.LiveBytes > 0 && slices.ContainsFunc(row.Members, planned) && s.Pressure(row) == Roomy
+	return row.LiveBytes > 0 && slices.ContainsFunc(row.Members, planned) && s.Pressure(row) == NoPressure
 }
 
 // awaitsRepair reports whether a volume must not be merged yet, because copies are being restored or it lacks one.
@@ -136,12 +138,12 @@ func deadBytes(row *messages.VolumeRow) uint64 {
 // Pressure returns the highest pressure on the disks of a volume.
 func (s *Space) Pressure(row *messages.VolumeRow) Pressure {
 	switch {
-	case onShortDisk(row, func(disk string) bool { return s.Squeezed[disk] }):
-		return Squeezed
+	case onShortDisk(row, func(disk string) bool { return s.HighPressure[disk] }):
+		return HighPressure
 	case onShortDisk(row, s.Short):
-		return Short
+		return LowPressure
 	}
-	return Roomy
+	return NoPressure
 }
 
 // freeable reports whether a volume will be compacted under this pressure, unless a pin holds it.
@@ -166,11 +168,11 @@ func willBeFreed(row *messages.VolumeRow, pressure Pressure, share float64) bool
 // bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
 func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
 	freeing, read := make(map[string]int64), s.read()
-	if s.Rest != nil {
-		maps.Copy(freeing, s.Rest.freeing)
+	if s.Stable != nil {
+		maps.Copy(freeing, s.Stable.freeing)
 	}
 	for _, row := range s.Rows {
-		if !s.freeable(row, Short) || Pinned(s.Backups, row) || s.lacksTarget(row) {
+		if !s.freeable(row, LowPressure) || Pinned(s.Backups, row) || s.lacksTarget(row) {
 			continue
 		}
 		for _, m := range row.Members {
@@ -219,18 +221,18 @@ func freeableBytes(row *messages.VolumeRow, evictable bool, lasting []*messages.
 // Report sums up the dead space, and the pins that hold some of it.
 func (s *Space) Report() *messages.SpaceReport {
 	r, read := &messages.SpaceReport{}, s.read()
-	r.Squeezed = slices.Sorted(maps.Keys(s.Squeezed))
+	r.Squeezed = slices.Sorted(maps.Keys(s.HighPressure))
 	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_REPLAY; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
 	}
-	lasting, rest := s.lasting(), s.Rest
-	if rest == nil {
-		rest = NewRest(s)
+	lasting, stable := s.lasting(), s.Stable
+	if stable == nil {
+		stable = NewStabilityRule(s)
 	}
-	r.DeadBytes, r.FreeableBytes, r.PinnedBytes = uint64(rest.dead), uint64(rest.freeable), uint64(rest.pinned)
-	r.ByKind[messages.PinKind_PIN_BACKUP-1].Bytes = uint64(rest.pinned)
-	if rest.purge != 0 {
-		r.UnpurgedVolumes = new(uint64(rest.unpurged))
+	r.DeadBytes, r.FreeableBytes, r.PinnedBytes = uint64(stable.dead), uint64(stable.freeable), uint64(stable.pinned)
+	r.ByKind[messages.PinKind_PIN_BACKUP-1].Bytes = uint64(stable.pinned)
+	if stable.purge != 0 {
+		r.UnpurgedVolumes = new(uint64(stable.unpurged))
 	}
 	dead, counted := make(map[uint64]uint64), make(map[[2]uint64]bool)
 	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
@@ -241,12 +243,12 @@ func (s *Space) Report() *messages.SpaceReport {
 		}
 	}
 	for _, row := range s.Rows {
-		if rest.purge.Awaits(row) {
+		if stable.purge.Awaits(row) {
 			*r.UnpurgedVolumes++
 		}
 		dead[row.Id] = deadInCopies(row)
 		r.FreeableBytes += freeableBytes(row, s.Evictable, lasting)
-		wanted := s.freeable(row, Squeezed) && onShortDisk(row, s.Short)
+		wanted := s.freeable(row, HighPressure) && onShortDisk(row, s.Short)
 		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
 			r.PinnedBytes += dead[row.Id]
 			r.Unpinning = r.Unpinning || wanted && !Pinned(lasting, row)
@@ -256,7 +258,7 @@ func (s *Space) Report() *messages.SpaceReport {
 	}
 	for i, b := range s.Backups {
 		pin := &messages.SpaceReport_Pin{Kind: messages.PinKind_PIN_BACKUP, Id: b.Id, UntilUnixMs: b.UntilUnixMs}
-		pin.Bytes = uint64(rest.byBackup[i])
+		pin.Bytes = uint64(stable.byBackup[i])
 		for _, row := range s.Rows {
 			if Holds(b, row) {
 				hold(pin, row.Id)

@@ -54,7 +54,7 @@ func (s *Space) changeScheme(row *messages.VolumeRow, scheme model.Scheme) (Targ
 	}
 	atRisk := s.atRisk(row)
 	if s.shrinks(row, length(row), uint64(row.LiveBytes), to) {
-		return Target{Scheme: scheme, Reserved: true}, atRisk || s.Pressure(row) > Roomy
+		return Target{Scheme: scheme, Reserved: true}, atRisk || s.Pressure(row) > NoPressure
 	}
 	// The move takes more space than it frees, so it must not use the room for compaction, and needs disks that are not
 	// crowded.

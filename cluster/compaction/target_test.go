@@ -38,10 +38,10 @@ func TestTargetOf_FallsBackOnlyToReplicasThatSurviveAsMuch(t *testing.T) {
 	}
 }
 
-func TestRest_EndsWhenALostHostIsDrained(t *testing.T) {
-	rest := compaction.NewRest(onHosts("xuuuuu", 3))
-	assert.True(t, rest.Fits(onHosts("xuuuuu", 3)))
-	assert.False(t, rest.Fits(onHosts("duuuuu", 3)), "volumes with per_host no longer wait for it")
+func TestStabilityRule_EndsWhenALostHostIsDrained(t *testing.T) {
+	stable := compaction.NewStabilityRule(onHosts("xuuuuu", 3))
+	assert.True(t, stable.Fits(onHosts("xuuuuu", 3)))
+	assert.False(t, stable.Fits(onHosts("duuuuu", 3)), "volumes with per_host no longer wait for it")
 }
 
 // damage marks the first members of a volume.
@@ -69,7 +69,7 @@ func TestKeeps_CountsTheMembersThatMayStillServe(t *testing.T) {
 
 func TestSalvage_DoesNotWaitForALostHostOrOtherVolumes(t *testing.T) {
 	row, other := damage(spread(2, model.Replicated, 5000, 5000), 2), spread(1, model.Replicated, 1000, 10)
-	assert.False(t, compaction.NewRest(onHosts("uuuu", 3)).AtRest(row), "its last intact copy may be lost later")
+	assert.False(t, compaction.NewStabilityRule(onHosts("uuuu", 3)).IsStable(row), "its last intact copy may be lost later")
 	s := onHosts("uuxu", 3, with(other, away), row)
 	assert.Contains(t, fmt.Sprint(s.Retirements(s.Movable())), "no intact copy")
 	assert.EqualValues(t, 2, s.Passes([]*messages.VolumeRow{other, with(row, away)}, nil)[0].Volumes[0])

@@ -54,9 +54,9 @@ func TestPostpone_VolumesThatCannotBeMovedDelayNoOthers(t *testing.T) {
 			add(small)
 
 			some, view := *all, inventory.NewView()
-			some.Rest = compaction.NewRest(all)
-			some.Rest.Learn(all, nodes)
-			view.Judge(some.Rest)
+			some.Stable = compaction.NewStabilityRule(all)
+			some.Stable.UpdateDisks(all, nodes)
+			view.SetRule(some.Stable)
 			view.Apply(&messages.ClusterStatusReply{Volumes: all.Rows})
 			for round, retired := 0, 0; retired < movable+2; round++ {
 				view.Resume(compaction.Resumed)

@@ -10,9 +10,9 @@ import (
 
 // Rule says which volumes need no attention, and keeps sums over them.
 type Rule interface {
-	// AtRest reports whether a volume needs no attention.
-	AtRest(row *messages.VolumeRow) bool
-	// Count adds a volume at rest to the sums (sign 1), or subtracts it (sign -1).
+	// IsStable reports whether a volume needs no attention.
+	IsStable(row *messages.VolumeRow) bool
+	// Count adds a stable volume to the sums (sign 1), or subtracts it (sign -1).
 	Count(row *messages.VolumeRow, sign int64)
 }
 
@@ -21,10 +21,10 @@ type View struct {
 	cursor *messages.VolumeCursor
 	rule   Rule
 	rows   map[uint64]*messages.VolumeRow
-	due    map[uint64]*messages.VolumeRow // the rows that are not at rest
+	due    map[uint64]*messages.VolumeRow // the rows that are not stable
 	byDisk ByDisk
 
-	postponed map[uint64]bool // volumes that need attention, but count as at rest
+	postponed map[uint64]bool // volumes that need attention, but count as stable
 	turns     []uint64        // the order in which Resume returns to them
 }
 
@@ -76,7 +76,7 @@ func (v *View) put(id uint64, row *messages.VolumeRow) {
 }
 
 func (v *View) classify(row *messages.VolumeRow) {
-	if v.rule.AtRest(row) {
+	if v.rule.IsStable(row) {
 		v.rule.Count(row, 1)
 	} else {
 		v.due[row.Id] = row
@@ -92,7 +92,7 @@ func (v *View) withdraw(row *messages.VolumeRow) {
 	delete(v.postponed, row.Id)
 }
 
-// Postpone counts due volumes as at rest until they change, are checked again, or Resume returns to them.
+// Postpone counts due volumes as stable until they change, are checked again, or Resume returns to them.
 func (v *View) Postpone(rows []*messages.VolumeRow) {
 	for _, row := range rows {
 		delete(v.due, row.Id)
@@ -116,8 +116,8 @@ func (v *View) Resume(n int) {
 	}
 }
 
-// Judge applies a new rule, whose sums are zero, to all volumes.
-func (v *View) Judge(rule Rule) {
+// SetRule applies a new rule, whose sums are zero, to all volumes.
+func (v *View) SetRule(rule Rule) {
 	v.rule = rule
 	clear(v.due)
 	clear(v.postponed)
@@ -156,7 +156,7 @@ func (v *View) On(disk string) []*messages.VolumeRow {
 	return rows
 }
 
-// AtRestOn is On without the volumes that need attention.
-func (v *View) AtRestOn(disk string) []*messages.VolumeRow {
+// StableOn is On without the volumes that need attention.
+func (v *View) StableOn(disk string) []*messages.VolumeRow {
 	return slices.DeleteFunc(v.On(disk), func(row *messages.VolumeRow) bool { return v.due[row.Id] != nil })
 }

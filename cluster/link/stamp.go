@@ -130,7 +130,7 @@ func ForLargeFiles(queue messages.LinkQueue) bool {
 }
 
 // KeepsQueue reports whether a write leaves a path in its queue. p is its pending row, or nil. A large file returns to
-// the fresh queue only at its first overwrite, or a busy file would always be gone before its lane reads the queue.
+// the fresh queue only at its first overwrite, or a busy file would always be gone before its sender reads the queue.
 func KeepsQueue(p *messages.LinkPending) bool {
 	return ForLargeFiles(p.GetQueue()) && p.FirstChange != p.Change
 }

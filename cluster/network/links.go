@@ -217,15 +217,15 @@ func (s *SlowLinks) Tested(r *messages.TestLinkReply, workers []Endpoint, now ti
 		s.backoff = 0
 	}
 	if traffic > 0 && c.results[0].Reached {
-		c.state.judge(&messages.SlowLink{
+		c.state.evaluate(&messages.SlowLink{
 			Host: c.host, Outbound: c.outbound, BytesPerSecond: rate, ReferenceBytesPerSecond: reference,
 		}, now)
 	}
 }
 
-// judge applies one comparison. A verdict ends only if the link itself has become faster, not if load slows the
+// evaluate applies one comparison. A verdict ends only if the link itself has become faster, not if load slows the
 // reference.
-func (l *linkState) judge(m *messages.SlowLink, now time.Time) {
+func (l *linkState) evaluate(m *messages.SlowLink, now time.Time) {
 	rate, reference := m.BytesPerSecond, m.ReferenceBytesPerSecond
 	switch {
 	case rate < slowRate && reference >= max(usableRate, slowFactor*rate):

@@ -64,8 +64,8 @@ type finding struct {
 	from, to *messages.WorkerRow
 }
 
-// Judge returns the status, which is nil without any problem, and the cuts. nodes is sorted, and rows belongs to it.
-func (m *Map) Judge(
+// Evaluate returns the status, which is nil without any problem, and the cuts. nodes is sorted, and rows belongs to it.
+func (m *Map) Evaluate(
 	master string, nodes []string, rows []*messages.WorkerRow, now time.Time,
 ) (*messages.NetworkStatus, Cuts) {
 	maps.DeleteFunc(m.reports, func(_ string, r report) bool { return now.Sub(r.at) >= freshFor })

@@ -78,7 +78,7 @@ func TestMap_JudgesPairsOfHosts(t *testing.T) {
 			for node, p := range c.reports {
 				m.Report(&messages.NetworkReport{Node: node, Problems: []*messages.PeerProblem{p}}, now)
 			}
-			s, _ := m.Judge("a1", nodes, rows, now)
+			s, _ := m.Evaluate("a1", nodes, rows, now)
 			if c.want == "" {
 				assert.Nil(t, s)
 				return

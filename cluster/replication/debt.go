@@ -7,7 +7,7 @@ import (
 
 // debt counts volumes and missing copies by tier.
 func (p *planner) debt() (tiers [3]TierDebt) {
-	for i, n := range p.in.AtRest {
+	for i, n := range p.in.StableByTier {
 		tiers[i].Sealed = n
 	}
 	for _, row := range p.in.Rows {

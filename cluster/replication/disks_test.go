@@ -130,7 +130,7 @@ func TestPlan_EvensOutTheDisksOfEachHostAndComesToRest(t *testing.T) {
 }
 
 // largeCluster returns 100 hosts with 24 disks, in three racks. Each volume has a copy in every rack. Those with a
-// copy on a disk whose id has the prefix are not at rest.
+// copy on a disk whose id has the prefix are not stable.
 func largeCluster(volumes int, prefix string, change func(*replication.Disk)) replication.Input {
 	random, resting := rand.New(rand.NewPCG(1, 2)), make(map[string][]*messages.VolumeRow)
 	given := input(nil)
@@ -157,7 +157,7 @@ func largeCluster(volumes int, prefix string, change func(*replication.Disk)) re
 			resting[m.Disk] = append(resting[m.Disk], row)
 		}
 	}
-	given.AtRestOn = func(disk string) []*messages.VolumeRow { return resting[disk] }
+	given.StableOn = func(disk string) []*messages.VolumeRow { return resting[disk] }
 	given.PerDisk, given.Total = replication.Limits(given.Disks)
 	return ranked(given)
 }

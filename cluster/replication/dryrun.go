@@ -61,7 +61,7 @@ func whileDraining(in Input, drains []JobKey) Input {
 		d := &in.Disks[i]
 		if at := slices.IndexFunc(drains, func(k JobKey) bool { return k.Covers(d.ID) }); at >= 0 {
 			d.Draining, d.DrainedAlone = true, drains[at].OneDisk
-			in.Rows = append(in.Rows, in.restingOn(d.ID)...)
+			in.Rows = append(in.Rows, in.stableOn(d.ID)...)
 		}
 	}
 	return in

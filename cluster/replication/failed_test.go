@@ -45,7 +45,7 @@ func TestPlan_RepairsWhatAFailedDiskHeld(t *testing.T) {
 		{name: "retries need no job", workers: dead, rows: rescue, jobs: job, change: tried, done: []uint64{90},
 			steps: []string{"settle 1 b"}},
 	})
-	assert.EqualValues(t, gib, planWithoutRest(input(dead, volume(1, "a b"))).Tiers[1].DebtBytes)
+	assert.EqualValues(t, gib, planWithoutStable(input(dead, volume(1, "a b"))).Tiers[1].DebtBytes)
 }
 
 func TestSoleHolder_IgnoresUnfinishedCopies(t *testing.T) {

@@ -51,7 +51,7 @@ func TestPlan_KeepsEachFragmentOnItsOwnHost(t *testing.T) {
 		i := input(workers, volume(1, members, coded))
 		i.Jobs = jobs
 		sound("b")(&i)
-		assert.Equal(t, want, fmt.Sprint(say(planWithoutRest(i).Steps)), members)
+		assert.Equal(t, want, fmt.Sprint(say(planWithoutStable(i).Steps)), members)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestPlan_ReportsWhatCodedVolumesLack(t *testing.T) {
 	i := input([]replication.Disk{worker("a"), worker("b"), worker("c"), worker("x", in(decommissioned))},
 		volume(1, "a b c x", coded), volume(2, "x y z a b", coded), volume(3, "a", coded))
 	i.Jobs = []*messages.JobRow{running(1, evacuation, "x")}
-	out := planWithoutRest(i)
+	out := planWithoutStable(i)
 	assert.Empty(t, out.Steps)
 	assert.Contains(t, fmt.Sprint(out.Jobs), "2+2 needs 4 separate hosts, and 3 can hold fragments")
 	assert.Equal(t, replication.TierDebt{Sealed: 3, Degraded: 3, DebtBytes: 7 * gib, Stranded: 1, Lost: 1},
@@ -143,6 +143,6 @@ func TestPlan_ADrainOverwritesNoFragmentOfAnUnreadableVolume(t *testing.T) {
 			i.Disks = i.Disks[3:]
 		}
 		i.Jobs = []*messages.JobRow{running(1, drain, "old")}
-		assert.Equal(t, c.want, fmt.Sprint(say(planWithoutRest(i).Steps)), name)
+		assert.Equal(t, c.want, fmt.Sprint(say(planWithoutStable(i).Steps)), name)
 	}
 }

@@ -95,7 +95,7 @@ func (w *world) input() replication.Input {
 // round plans and applies some of the steps, in any order; it returns whether there was
 // anything to do.
 func (w *world) round(all bool) bool {
-	w.planned = planWithoutRest(w.input())
+	w.planned = planWithoutStable(w.input())
 	out := w.planned
 	busy := len(out.Steps) > 0 || len(out.Done) > 0
 	for _, v := range out.Jobs {

@@ -297,7 +297,7 @@ func (p *planner) nextMove(s *moveSearch) (_ move, found bool) {
 func (p *planner) candidatesOn(s *moveSearch, disk string) []*messages.VolumeRow {
 	if !s.loaded[disk] {
 		s.loaded[disk] = true
-		s.candidates[disk] = append(s.candidates[disk], p.in.restingOn(disk)...)
+		s.candidates[disk] = append(s.candidates[disk], p.in.stableOn(disk)...)
 		slices.SortFunc(s.candidates[disk], func(a, b *messages.VolumeRow) int {
 			return cmp.Or(cmp.Compare(b.SealedEnd, a.SealedEnd), cmp.Compare(a.Id, b.Id))
 		})

@@ -48,7 +48,7 @@ func converge(t *testing.T, i replication.Input) (out replication.Output, copies
 	}
 	sound()(&i)
 	for round := range uint64(60) {
-		out = planWithoutRest(i)
+		out = planWithoutStable(i)
 		busy := len(out.Steps) > 0
 		for _, v := range out.Jobs {
 			if v.ID == 0 {
@@ -166,27 +166,27 @@ func TestSpread_WarnsIfSpaceIsMissingAndWaitsForTheBrake(t *testing.T) {
 func TestSpread_SkipsDeadVolumesAndRespectsACancelledJob(t *testing.T) {
 	i := inRacks(0, "a1 a2 a3", "b1")
 	i.Rows[0].LiveBytes, i.Rows[0].EmptiedAt = 0, 6
-	assert.Zero(t, planWithoutRest(i).Tiers[0].Narrow)
+	assert.Zero(t, planWithoutStable(i).Tiers[0].Narrow)
 	i.Pins = []*messages.BackupPin{{Id: 5}}
-	assert.Equal(t, []string{"ADAPT tier 1"}, sayJobs(planWithoutRest(i).Jobs), "a backup needs it")
+	assert.Equal(t, []string{"ADAPT tier 1"}, sayJobs(planWithoutStable(i).Jobs), "a backup needs it")
 	i.Jobs = jobsOf(&messages.JobRow{Id: 9, Kind: adapt, Tier: 1, State: messages.JobState_CANCELLED})
-	out := planWithoutRest(i)
+	out := planWithoutStable(i)
 	assert.Empty(t, out.Jobs)
 	assert.Contains(t, out.Tiers[0].NarrowReason, "cancelled")
 }
 
-func TestRest_ANewRackWakesTheVolumesOnOtherDisks(t *testing.T) {
-	rest, row := replication.NewRest(&messages.ClusterRow{ReplicationFactor: 2}), volume(1, "a1 a2")
+func TestStabilityRule_ANewRackWakesTheVolumesOnOtherDisks(t *testing.T) {
+	rest, row := replication.NewStabilityRule(&messages.ClusterRow{ReplicationFactor: 2}), volume(1, "a1 a2")
 	learn := func(nodes ...string) []string {
 		var rows []*messages.WorkerRow
 		for _, node := range nodes {
 			rows = append(rows, &messages.WorkerRow{State: healthy, Rack: node[:1]})
 		}
-		return rest.Learn(messages.DisksOf(nodes, rows))
+		return rest.UpdateDisks(messages.DisksOf(nodes, rows))
 	}
 	learn("a1", "a2")
-	assert.True(t, rest.AtRest(row))
+	assert.True(t, rest.IsStable(row))
 	assert.Equal(t, []string{"a3"}, learn("a1", "a2", "a3"), "a host in the same rack changes no goal")
 	assert.Contains(t, learn("a1", "a2", "a3", "b1"), "a1")
-	assert.False(t, rest.AtRest(row))
+	assert.False(t, rest.IsStable(row))
 }

@@ -60,11 +60,11 @@ type Copy struct {
 
 // Input is what a plan is made from.
 type Input struct {
-	// Rows has the volumes in all states. It may leave out those at Rest: AtRest then counts them by tier, and AtRestOn
-	// returns those with a copy on a disk.
-	Rows     []*messages.VolumeRow
-	AtRest   [3]int
-	AtRestOn func(disk string) []*messages.VolumeRow
+	// Rows has the volumes in all states. It may leave out stable ones: StableByTier then counts them by tier, and
+	// StableOn returns those with a copy on a disk.
+	Rows         []*messages.VolumeRow
+	StableByTier [3]int
+	StableOn     func(disk string) []*messages.VolumeRow
 
 	Disks             []Disk // all disks in the catalog
 	Pins              []*messages.BackupPin

@@ -230,7 +230,7 @@ func (p *planner) pickFrom(
 	}, disks, p.ranking)
 }
 
-// Each attempt to place a volume evaluates all disks. For each Lane, a plan may make minPicks attempts, and more until
+// Each attempt to place a volume evaluates all disks. For each Pool, a plan may make minPicks attempts, and more until
 // they add up to maxEvaluations.
 const (
 	minPicks       = 4
@@ -239,7 +239,7 @@ const (
 
 // mayPick counts an attempt to place a volume, and reports whether it is within those limits. They keep a round short
 // in a large cluster. Each new volume starts another round, which continues the work.
-func (p *planner) mayPick(lane Lane) bool {
-	p.picks[lane]++
-	return p.picks[lane] <= max(minPicks, maxEvaluations/len(p.in.Disks))
+func (p *planner) mayPick(pool Pool) bool {
+	p.picks[pool]++
+	return p.picks[pool] <= max(minPicks, maxEvaluations/len(p.in.Disks))
 }

@@ -2,13 +2,13 @@ package volumes
 
 import "time"
 
-// Lane groups the volumes of a class that take either its large writes or its other writes.
-type Lane struct {
+// Pool groups the volumes of a class that take either its large writes or its other writes.
+type Pool struct {
 	Class
 	Large bool
 }
 
-// Pressure says over which disks the writes of a lane are spread.
+// Pressure says over which disks the writes of a pool are spread.
 type Pressure uint8
 
 // The pressures, in ascending order.
@@ -19,7 +19,7 @@ const (
 	Backlogged                 // they queue: also disks of other types, if few hosts have the best type
 )
 
-// Demand is the recent load of a lane.
+// Demand is the recent load of a pool.
 type Demand struct {
 	Pressure Pressure
 	Volumes  int      // the most that it can keep busy
@@ -39,12 +39,12 @@ const (
 	backlogDelay   = 200 * time.Millisecond
 	backlogWindows = 3
 	backlogHold    = 30 * time.Second
-	// A lane can keep steadyVolumes volumes busy, and volumesPerWrite more for each write in flight.
+	// A pool can keep steadyVolumes volumes busy, and volumesPerWrite more for each write in flight.
 	steadyVolumes   = 12
 	volumesPerWrite = 4
 )
 
-// Meter derives the Demand of a lane from its writes. The zero value is ready.
+// Meter derives the Demand of a pool from its writes. The zero value is ready.
 type Meter struct {
 	begun    [steadyWrites]time.Time // the newest writes of clients, the oldest first
 	inFlight int

@@ -16,13 +16,13 @@
 // # Placement
 //
 // Each tier has ordinary volumes, and may have others for large writes, so that small writes do not wait behind those.
-// A Class says which writes a volume can take, and a Lane is either the large or the other volumes of a class. A Route
+// A Class says which writes a volume can take, and a Pool is either the large or the other volumes of a class. A Route
 // is the large writes of a class that enter the cluster through one node.
 //
 // A place is the rating of a set of disks: its copies, the losses that it survives, its slow disks, and its stable
 // scores. Those cover only free space and the type of disk, because a volume's own writes raise load and latency. When
 // a new volume would be at a clearly better place than an open one, it is created and takes over. A spread is the plan
-// for the further volumes that a Lane gets under load.
+// for the further volumes that a Pool gets under load.
 //
 // The package imports cluster/durability (what members survive), cluster/license, cluster/model, cluster/placement,
 // cluster/tier and messages. Read plan.go, then follow.go, choose.go, place.go, large.go, spread.go, coded.go and

@@ -22,7 +22,7 @@ import (
 //
 // A volume is created only where whyMove would let it stay. Otherwise plans would create and seal volumes without end.
 
-// maxVolumes limits the open volumes of a Lane, because each write looks at all of them. The coded volumes of a tier
+// maxVolumes limits the open volumes of a Pool, because each write looks at all of them. The coded volumes of a tier
 // count together; see atLimit.
 const maxVolumes = 256
 
@@ -101,7 +101,7 @@ func (p *planner) planExisting(class Class) *classPlan {
 		plan.hasWritable = plan.hasWritable || v.usable != nil
 	}
 
-	plan.spread = p.spreadOf(Lane{Class: class}, plan)
+	plan.spread = p.spreadOf(Pool{Class: class}, plan)
 	p.sealSpares(plan)
 	p.keepSpread(class, plan) // takes volumes from plan.move to plan.forLoad, before sealReplaced would seal them
 	p.sealReplaced(class, plan)
@@ -261,7 +261,7 @@ func (p *planner) createMissing(class Class, plan *classPlan) {
 		if hasPrimary[messages.NodeOf(primary)] || count >= maxOpen(p.in.Workers) {
 			continue
 		}
-		if p.mayPick(Lane{Class: class}) && p.create(class, primary, plan) {
+		if p.mayPick(Pool{Class: class}) && p.create(class, primary, plan) {
 			count++
 		}
 	}
@@ -305,7 +305,7 @@ func (p *planner) create(class Class, primary string, plan *classPlan) bool {
 	// of the best disk the same busy follower, and that disk would then get hardly any writes.
 	if plan.spread != nil && plan.spread.Pressure >= Concurrent && len(members) > 0 {
 		others := slices.Concat(plan.stay, plan.forLoad, plan.created)
-		inTurn := p.createInTurn(Lane{Class: class}, members[0], members[0], others, plan.best)
+		inTurn := p.createInTurn(Pool{Class: class}, members[0], members[0], others, plan.best)
 		if inTurn != nil {
 			plan.created = append(plan.created, &openVolume{replicas: inTurn})
 			p.countOpen(inTurn)

@@ -28,7 +28,7 @@ type cluster struct {
 	entries map[volumes.Class][]string
 	full    uint64 // the volume that is full
 	job     bool   // a job needs room
-	demand  map[volumes.Lane]volumes.Demand
+	demand  map[volumes.Pool]volumes.Demand
 	ends    map[uint64]uint64 // by volume
 }
 

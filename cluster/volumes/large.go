@@ -20,7 +20,7 @@ func (p *planner) routeLarge(t Class, plan *classPlan) {
 	for _, o := range p.large[t] {
 		byPrimary[o.replicas[0]] = append(byPrimary[o.replicas[0]], o)
 	}
-	s := p.spreadOf(Lane{t, true}, plan)
+	s := p.spreadOf(Pool{t, true}, plan)
 	for _, entry := range p.in.Entries[t] {
 		r, served := Route{t, entry}, false
 		if home, isHome := r.Home(); isHome {
@@ -175,7 +175,7 @@ func (p *planner) nearest(node string, plan *classPlan) []string {
 
 // createLarge plans a volume for large writes, which replaces the primary's volumes in old, or returns nil.
 func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *classPlan) *openVolume {
-	if plan == nil || len(old) == 0 && p.atLimit(t) || !p.mayPick(Lane{t, true}) {
+	if plan == nil || len(old) == 0 && p.atLimit(t) || !p.mayPick(Pool{t, true}) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(p.large[t]),
@@ -186,7 +186,7 @@ func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *
 			after, others = o.replicas[len(o.replicas)-1], outlasting(o, others)
 		}
 	}
-	members := p.createInTurn(Lane{t, true}, primary, after, others, plan.best)
+	members := p.createInTurn(Pool{t, true}, primary, after, others, plan.best)
 	if members == nil {
 		return nil
 	}
@@ -209,7 +209,7 @@ func outlasting(full *openVolume, others []*openVolume) []*openVolume {
 
 // createInTurn plans a volume with followers from inTurn, and returns its members. It returns nil if the volume would
 // not stay, or is premature.
-func (p *planner) createInTurn(l Lane, primary, after string, others []*openVolume, best place) []string {
+func (p *planner) createInTurn(l Pool, primary, after string, others []*openVolume, best place) []string {
 	t := l.Class
 	members, judged := p.pickFrom(p.inTurn(t, primary, after, others), t, primary, true)
 	if len(members) < p.minCopies(t) || p.whyMove(t, members, best) != "" || p.isPremature(t, members) {

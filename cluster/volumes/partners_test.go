@@ -16,10 +16,10 @@ func TestPlan_DisksChangeTheirPartnersAndStayEvenlyLoaded(t *testing.T) {
 	const fullBytes, generations = 100_000, 6
 	for _, tc := range []struct{ hosts, disks, entries, partners int }{{3, 8, 3, 10}, {3, 8, 1, 6}, {6, 3, 6, 10}} {
 		c, rng := newHosts(tc.hosts, tc.disks), rand.New(rand.NewPCG(1, 2))
-		lane := volumes.Lane{Class: volumes.Class{Tier: model.TierCritical}, Large: true}
+		pool := volumes.Pool{Class: volumes.Class{Tier: model.TierCritical}, Large: true}
 		c.load(volumes.Concurrent, tc.entries)
-		c.entries = map[volumes.Class][]string{lane.Class: c.entries[lane.Class]}
-		c.demand, c.ends = map[volumes.Lane]volumes.Demand{lane: c.demand[lane]}, make(map[uint64]uint64)
+		c.entries = map[volumes.Class][]string{pool.Class: c.entries[pool.Class]}
+		c.demand, c.ends = map[volumes.Pool]volumes.Demand{pool: c.demand[pool]}, make(map[uint64]uint64)
 		pairs, written, steps := make(map[[2]string]bool), 0, 0
 		for range generations * tc.entries * tc.disks {
 			c.converge(t)

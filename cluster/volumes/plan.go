@@ -121,9 +121,9 @@ type Input struct {
 	Entries map[Class][]string
 	// Owed has, for each widest class, what the newest move that had to wait for it must survive.
 	Owed map[Class]Owed
-	// Demand has the recent write load; a Lane without load may be absent.
-	Demand map[Lane]Demand
-	// DemandUnknown is true while the master is too new to tell that a Lane has no load.
+	// Demand has the recent write load; a Pool without load may be absent.
+	Demand map[Pool]Demand
+	// DemandUnknown is true while the master is too new to tell that a Pool has no load.
 	DemandUnknown bool
 	// Closing has, by volume, the causes of the planned seals that wait for writes in flight.
 	Closing map[uint64]string
@@ -177,7 +177,7 @@ type planner struct {
 	openCount map[string]int     // for each disk, the ordinary volumes that stay open on it or are planned
 	fullness  map[Class]fullness // how full the disks of each class may be
 	ranking   placement.Ranking  // in.Ranking, except while volumes for extra load are planned (spread.go)
-	picks     map[Lane]int       // the attempts to place a volume; see mayPick
+	picks     map[Pool]int       // the attempts to place a volume; see mayPick
 
 	// The results.
 	usable  []Usable
@@ -202,7 +202,7 @@ func newPlanner(in Input) *planner {
 		openCount: make(map[string]int),
 		fullness:  make(map[Class]fullness),
 		ranking:   in.Ranking,
-		picks:     make(map[Lane]int),
+		picks:     make(map[Pool]int),
 		short:     Short{},
 	}
 	for i := range in.Disks {

@@ -8,10 +8,10 @@ import (
 	"tiercel/messages"
 )
 
-// A lane under load gets further volumes, so that writes have somewhere to go while the best disks or their links are
+// A pool under load gets further volumes, so that writes have somewhere to go while the best disks or their links are
 // busy. They are planned by the usual rules, with a ranking in which more disks count as equal.
 
-// spread is the plan for the further volumes of a lane.
+// spread is the plan for the further volumes of a pool.
 type spread struct {
 	Demand
 	classPlan
@@ -21,8 +21,8 @@ type spread struct {
 // tieBreak scales a term of the score down, so that it only orders disks that count as equal.
 const tieBreak = 0.01
 
-// spreadOf returns nil if a lane needs no further volumes. plan is that of its best volumes, and may be nil.
-func (p *planner) spreadOf(l Lane, plan *classPlan) *spread {
+// spreadOf returns nil if a pool needs no further volumes. plan is that of its best volumes, and may be nil.
+func (p *planner) spreadOf(l Pool, plan *classPlan) *spread {
 	s := &spread{Demand: p.in.Demand[l], ranking: p.in.Ranking}
 	if plan == nil || s.Pressure == Light {
 		return nil
@@ -103,12 +103,12 @@ func (p *planner) fillSpread(t Class, plan *classPlan) {
 		count(o.replicas)
 	}
 	leaders = slices.DeleteFunc(leaders, func(disk string) bool { return primaries[disk] })
-	for len(leaders) > 0 && len(volumes) < min(s.Volumes, maxVolumes) && p.mayPick(Lane{Class: t}) {
+	for len(leaders) > 0 && len(volumes) < min(s.Volumes, maxVolumes) && p.mayPick(Pool{Class: t}) {
 		lead := slices.MinFunc(leaders, func(a, b string) int {
 			return cmp.Or(cmp.Compare(led[messages.NodeOf(a)], led[messages.NodeOf(b)]), cmp.Compare(held[a], held[b]))
 		})
 		leaders = slices.DeleteFunc(leaders, func(disk string) bool { return disk == lead })
-		if members := p.createInTurn(Lane{Class: t}, lead, lead, volumes, s.best); members != nil {
+		if members := p.createInTurn(Pool{Class: t}, lead, lead, volumes, s.best); members != nil {
 			volumes = append(volumes, &openVolume{replicas: members})
 			count(members)
 		}

@@ -25,17 +25,17 @@ func newHosts(hosts, disks int) *cluster {
 	return c
 }
 
-// load puts all replicated lanes under a pressure, with large writes through the first nodes.
+// load puts all replicated pools under a pressure, with large writes through the first nodes.
 func (c *cluster) load(pressure volumes.Pressure, entries int) {
 	d := volumes.Demand{Pressure: pressure, Volumes: 1000}
 	for i := range entries {
 		d.Entries = append(d.Entries, fmt.Sprintf("n%03d", i))
 	}
-	c.demand = make(map[volumes.Lane]volumes.Demand)
+	c.demand = make(map[volumes.Pool]volumes.Demand)
 	for _, tier := range model.Tiers {
 		class := volumes.Class{Tier: tier}
 		c.entries[class] = d.Entries
-		c.demand[volumes.Lane{Class: class}], c.demand[volumes.Lane{Class: class, Large: true}] = d, d
+		c.demand[volumes.Pool{Class: class}], c.demand[volumes.Pool{Class: class, Large: true}] = d, d
 	}
 }
 
@@ -170,7 +170,7 @@ func TestMeter_DerivesThePressureAndHoldsIt(t *testing.T) {
 	}
 }
 
-// BenchmarkPlan ranks and plans for 100 hosts with 24 disks each, with all replicated lanes under load.
+// BenchmarkPlan ranks and plans for 100 hosts with 24 disks each, with all replicated pools under load.
 func BenchmarkPlan(b *testing.B) {
 	c := newHosts(100, 24)
 	c.load(volumes.Concurrent, 100)

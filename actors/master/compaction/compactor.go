@@ -207,14 +207,14 @@ func (c *Compactor) updateSpace(status *messages.ClusterStatusReply) {
 
 // updateView applies the changed volume rows, and reports whether the view has caught up with the catalog.
 func (c *Compactor) updateView(status *messages.ClusterStatusReply) (caughtUp bool) {
-	// space.Rest is the rule by which the view decides whether a volume needs attention. The view applies it to each
+	// space.Stable is the rule by which the view decides whether a volume needs attention. The view applies it to each
 	// row that changes, but unchanged rows must be classified again when the rule's inputs change: all of them after a
 	// change of settings, backups or hosts, and those of a disk when it becomes or stops being short of space.
-	if !c.space.Rest.Fits(&c.space) {
-		c.space.Rest = rules.NewRest(&c.space)
-		c.view.Judge(c.space.Rest)
+	if !c.space.Stable.Fits(&c.space) {
+		c.space.Stable = rules.NewStabilityRule(&c.space)
+		c.view.SetRule(c.space.Stable)
 	}
-	changedDisks := c.space.Rest.Learn(&c.space, c.disks)
+	changedDisks := c.space.Stable.UpdateDisks(&c.space, c.disks)
 	c.view.Recheck(changedDisks)
 
 	return c.view.Apply(status)
@@ -286,12 +286,12 @@ func (c *Compactor) relieveFullDisks(ctx *runtime.Context, evictable bool) (evic
 		evicting = c.evict(ctx, needs)
 	}
 
-	// On a disk in space.Squeezed, even volumes with little dead content are compacted. That writes up to twenty bytes
-	// for each one that it frees, so it begins only when eviction cannot help.
-	c.space.Squeezed = make(map[string]bool)
+	// On a disk in space.HighPressure, even volumes with little dead content are compacted. That writes up to twenty
+	// bytes for each one that it frees, so it begins only when eviction cannot help.
+	c.space.HighPressure = make(map[string]bool)
 	if !evicting {
 		for _, need := range needs {
-			c.space.Squeezed[need.Disk] = true
+			c.space.HighPressure[need.Disk] = true
 		}
 	}
 
@@ -299,7 +299,7 @@ func (c *Compactor) relieveFullDisks(ctx *runtime.Context, evictable bool) (evic
 	// that it has replaced itself.
 	for _, disk := range c.disks {
 		if c.space.BlocksJob(disk) {
-			c.space.Squeezed[disk] = true
+			c.space.HighPressure[disk] = true
 		}
 	}
 	return evicting

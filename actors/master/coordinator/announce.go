@@ -109,7 +109,7 @@ func (c *Coordinator) onAnnounceDue(ctx *runtime.Context) {
 // messages, and which links are slow.
 func (c *Coordinator) updateNetworkStatus(ctx *runtime.Context) {
 	hadCuts := c.networkStatus.GetCut() > 0
-	c.networkStatus, c.Cuts = c.network.Judge(string(ctx.Runtime().Node()), c.Nodes, c.Rows, ctx.Now())
+	c.networkStatus, c.Cuts = c.network.Evaluate(string(ctx.Runtime().Node()), c.Nodes, c.Rows, ctx.Now())
 	c.networkStatus = network.WithSlowLinks(c.networkStatus, c.Scores, c.Nodes, c.Rows)
 
 	// Repair needs the cuts to check whether a host may go into maintenance. It keeps the last status that it got, so

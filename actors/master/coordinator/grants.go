@@ -70,7 +70,7 @@ func (c *Coordinator) grant(
 	}
 	c.volumes.Granted(ctx, &volumes.Write{
 		Volume: chosen.Volume, Replicas: v.replicas, Bytes: v.scheme.MemberBytes(item.Bytes),
-		Lane:     rules.Lane{Class: rules.Class{Tier: tier, Scheme: v.scheme}, Large: chosen.Large},
+		Pool:     rules.Pool{Class: rules.Class{Tier: tier, Scheme: v.scheme}, Large: chosen.Large},
 		Internal: session == 0 || item.Reserved || item.ForJob, Entry: item.LargeFrom,
 	})
 	c.chargeGrant(tier, chosen.Volume, item.Bytes)

@@ -166,7 +166,7 @@ func (c *Coordinator) chargeGrant(tier model.Tier, volume, body uint64) {
 
 // onSpace takes the compactor's report.
 func (c *Coordinator) onSpace(m *messages.SpaceReport) {
-	c.volumes.Squeezed, c.space = m.Squeezed, proto.CloneOf(m)
+	c.volumes.HighPressure, c.space = m.Squeezed, proto.CloneOf(m)
 	if c.space.Squeezed = nil; c.reclaiming() {
 		clear(c.fullSince)
 	}

@@ -55,7 +55,7 @@ func (r *Repair) proposeAdoption(
 			CopyGeneration: report.Generation, Fragment: report.Fragment,
 		},
 	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if took(ctx, "adopt a copy", o) {
+		if tookEffect(ctx, "adopt a copy", o) {
 			ctx.Log().Info("a copy that the catalog had forgotten is adopted", "volume", row.Id, "disk", disk)
 			r.report(ctx, &messages.StepReport{Succeeded: true})
 		}

@@ -42,15 +42,15 @@ func (e *editor) edit(
 	e.changing[volume] = ctx.Now()
 	e.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		delete(e.changing, volume)
-		if took(ctx, what, o) {
+		if tookEffect(ctx, what, o) {
 			then(ctx)
 			e.report(ctx, &messages.StepReport{Succeeded: true})
 		}
 	})
 }
 
-// took reports whether a command took effect. If another change came first, the next plan sees it.
-func took(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {
+// tookEffect reports whether a command took effect. If another change came first, the next plan sees it.
+func tookEffect(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {
 	if err := o.Result.Err(what); model.CodeOf(err) == model.CodeConflict {
 		ctx.Log().Info("a step of repair was overtaken by another change", "step", what, "reason", err.Error())
 		return false

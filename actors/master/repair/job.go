@@ -113,7 +113,7 @@ func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
 	}
 	j.reported = now
 	j.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: update}},
-		func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "report a job", o) })
+		func(ctx *runtime.Context, o *messages.CommitOutcome) { tookEffect(ctx, "report a job", o) })
 	if done {
 		j.ending = now
 		j.endJob(ctx, row, messages.JobState_DONE, "")
@@ -125,7 +125,7 @@ func (e *editor) endJob(ctx *runtime.Context, row *messages.JobRow, to messages.
 	e.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{
 		ChangeJobState: &messages.ChangeJobState{Id: row.Id, To: to, Cause: clipText(cause)},
 	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if took(ctx, "end a job", o) {
+		if tookEffect(ctx, "end a job", o) {
 			ctx.Log().Info("a job has ended", "job", row.Id, "kind", row.Kind.String(), "subject", row.Subject,
 				"state", to.String())
 		}

@@ -38,12 +38,12 @@ type Repair struct {
 	round uint64 // the number of the newest round, which its requests and their replies carry
 
 	// The copy of the catalog and of the disks' reports.
-	scores   *messages.ScoreDisksReply      // the newest; nil before the first
-	view     *inventory.View                // all volume rows, updated from the catalog's changes
-	rows     map[uint64]*messages.VolumeRow // the rows of view, by volume id
-	restRule *replication.Rest              // tells view which volumes need no attention, so that plans skip them
-	disks    []string                       // the ids of all disks, ascending
-	diskRows []*messages.WorkerRow          // for each of disks, its worker's row reduced to that disk
+	scores    *messages.ScoreDisksReply      // the newest; nil before the first
+	view      *inventory.View                // all volume rows, updated from the catalog's changes
+	rows      map[uint64]*messages.VolumeRow // the rows of view, by volume id
+	stability *replication.StabilityRule     // tells view which volumes need no attention, so that plans skip them
+	disks     []string                       // the ids of all disks, ascending
+	diskRows  []*messages.WorkerRow          // for each of disks, its worker's row reduced to that disk
 
 	// The newest plan, and what it was made from.
 	status      *messages.ClusterStatusReply // settings, workers and jobs; nil before the first plan
@@ -253,13 +253,13 @@ func (r *Repair) updateView(status *messages.ClusterStatusReply) (complete bool)
 	r.disks, r.diskRows = messages.DisksOf(status.WorkerNodes, status.Workers)
 	// A volume can come to need attention although its row is unchanged: when one of its disks changes, or when its
 	// tier wants other copies. The latter needs a new rule, and a pass over all volumes.
-	if r.restRule.Fits(status.Cluster) {
-		changedDisks := r.restRule.Learn(r.disks, r.diskRows)
+	if r.stability.Fits(status.Cluster) {
+		changedDisks := r.stability.UpdateDisks(r.disks, r.diskRows)
 		r.view.Recheck(changedDisks)
 	} else {
-		r.restRule = replication.NewRest(status.Cluster)
-		r.restRule.Learn(r.disks, r.diskRows)
-		r.view.Judge(r.restRule)
+		r.stability = replication.NewStabilityRule(status.Cluster)
+		r.stability.UpdateDisks(r.disks, r.diskRows)
+		r.view.SetRule(r.stability)
 	}
 	return r.view.Apply(status)
 }
@@ -325,8 +325,8 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	cluster := r.status.Cluster
 	in := replication.Input{
 		Rows:              r.plannedRows,
-		AtRest:            r.restRule.ByTier,
-		AtRestOn:          r.view.AtRestOn,
+		StableByTier:      r.stability.ByTier,
+		StableOn:          r.view.StableOn,
 		Disks:             r.disksForPlan(now),
 		Ranking:           placement.RankingOf(r.scores.GetRankings()),
 		Jobs:              r.jobsForPlan(now),

@@ -62,7 +62,7 @@ func (r *Repair) adoptRecovered(
 		return false
 	}
 	r.Propose(ctx, adoption(disk, report, report.End), func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if took(ctx, "adopt a volume", o) && !o.Result.Created {
+		if tookEffect(ctx, "adopt a volume", o) && !o.Result.Created {
 			r.drop(ctx, disk, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
 		}
 	})
@@ -93,7 +93,9 @@ func (r *Repair) giveUpTail(
 	switch {
 	case storage.FencedEnd(row) > 0 || row.LiveBytes > 0:
 		r.Propose(ctx, adoption(m.Disk, report, row.SealedEnd),
-			func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "give up incomplete records", o) })
+			func(ctx *runtime.Context, o *messages.CommitOutcome) {
+				tookEffect(ctx, "give up incomplete records", o)
+			})
 	case ctx.WallClock().Sub(time.UnixMilli(row.SealedUnixMs)) > awaitFragments:
 		r.drop(ctx, m.Disk, row.Id, m.ReplicaGen, true, "too few fragments of its volume were found after a recovery")
 	default:
@@ -110,7 +112,7 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, disk string, s *sweep) {
 		if row.MemberOn(disk).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
 			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 				Volume: row.Id, Copies: []*messages.MemberRef{{Disk: disk}},
-			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "report an absent copy", o) })
+			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { tookEffect(ctx, "report an absent copy", o) })
 		}
 	}
 }
@@ -237,7 +239,7 @@ func (r *Repair) storeFound(ctx *runtime.Context, put *messages.PutFile, done fu
 	cmd := &messages.Command{Kind: &messages.Command_PutFile{PutFile: put}}
 	r.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		switch {
-		case !took(ctx, "store a record under /lost+found", o):
+		case !tookEffect(ctx, "store a record under /lost+found", o):
 		case o.Result.Id != 0: // it replaces its original, to which more files refer than one entry can change
 			r.storeFound(ctx, put, done)
 		default:
@@ -250,7 +252,7 @@ func (r *Repair) markScanned(ctx *runtime.Context, s *scan, m *messages.ScanVolu
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_MarkScanned{MarkScanned: &messages.MarkScanned{
 		Volume: m.Volume, From: s.from, Below: s.below,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if took(ctx, "mark a range as scanned", o) {
+		if tookEffect(ctx, "mark a range as scanned", o) {
 			delete(r.scans, m.Volume)
 			r.startRound(ctx)
 		}

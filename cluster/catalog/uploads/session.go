@@ -13,10 +13,10 @@ import (
 	"tiercel/messages"
 )
 
-// Session makes retries of one gateway safe (docs/design.md "Retries"). It keeps the results above its low water, so a
-// repeated command is answered and not applied again. For a command at or below low water the answer is
+// GatewaySession makes retries of one gateway safe (docs/design.md "Retries"). It keeps the results above its low
+// water, so a repeated command is answered and not applied again. For a command at or below low water the answer is
 // outcome_unknown.
-type Session struct {
+type GatewaySession struct {
 	table.Marks
 	id          uint64
 	node        string
@@ -68,7 +68,7 @@ func (c *State) Admit(e core.Entry, apply func(core.Entry) *messages.CommandResu
 }
 
 // find returns the position of a sequence among the kept results.
-func (s *Session) find(sequence uint64) (at int, found bool) {
+func (s *GatewaySession) find(sequence uint64) (at int, found bool) {
 	if n := len(s.Kept); n == 0 || s.Kept[n-1].Sequence < sequence {
 		return n, false // the usual case: the newest yet
 	}
@@ -76,7 +76,7 @@ func (s *Session) find(sequence uint64) (at int, found bool) {
 }
 
 // keep stores a result.
-func (c *State) keep(s *Session, sequence uint64, res *messages.CommandResult) {
+func (c *State) keep(s *GatewaySession, sequence uint64, res *messages.CommandResult) {
 	at, _ := s.find(sequence)
 	s.Kept = slices.Insert(s.Kept, at, c.encodeKept(sequence, res))
 	c.Touch(s)
@@ -95,7 +95,7 @@ func (c *State) encodeKept(sequence uint64, res *messages.CommandResult) Kept {
 }
 
 // recorded returns a kept result as it was first answered.
-func (c *State) recorded(s *Session, at int) *messages.CommandResult {
+func (c *State) recorded(s *GatewaySession, at int) *messages.CommandResult {
 	row := &messages.SessionRow{}
 	if !c.Decode(s.Key(), string(s.Kept[at].encoded), row) || len(row.Results) != 1 {
 		return nil
@@ -104,7 +104,7 @@ func (c *State) recorded(s *Session, at int) *messages.CommandResult {
 }
 
 // forget raises low water and drops the results up to it.
-func (c *State) forget(s *Session, low uint64) {
+func (c *State) forget(s *GatewaySession, low uint64) {
 	if low <= s.Low {
 		return
 	}
@@ -144,7 +144,7 @@ func (c *State) OpenSession(e core.Entry, open *messages.OpenSession) *messages.
 			same--
 		}
 	}
-	s := &Session{id: e.Index, node: node, incarnation: incarnation}
+	s := &GatewaySession{id: e.Index, node: node, incarnation: incarnation}
 	c.Sessions[s.id] = s
 	c.Touch(s)
 	return &messages.CommandResult{Id: s.id}
@@ -163,7 +163,7 @@ func (c *State) sessionsOf(node string) []uint64 {
 }
 
 // endSession removes a session and its uploads.
-func (c *State) endSession(s *Session) {
+func (c *State) endSession(s *GatewaySession) {
 	if s.Uploads > 0 {
 		for _, u := range c.uploadsOf(s.id) {
 			c.dropUpload(u)
@@ -175,19 +175,19 @@ func (c *State) endSession(s *Session) {
 }
 
 // SessionOf returns the session of a row.
-func (c *State) SessionOf(id uint64, row *messages.SessionRow) *Session {
-	s := &Session{id: id, node: row.Node, incarnation: row.Incarnation, Low: row.LowWater}
+func (c *State) SessionOf(id uint64, row *messages.SessionRow) *GatewaySession {
+	s := &GatewaySession{id: id, node: row.Node, incarnation: row.Incarnation, Low: row.LowWater}
 	for _, r := range row.Results {
 		s.Kept = append(s.Kept, c.encodeKept(r.GetSequence(), r.GetResult()))
 	}
 	return s
 }
 
-func (s *Session) Key() string { return table.IDKey(table.PrefixSession, s.id) }
+func (s *GatewaySession) Key() string { return table.IDKey(table.PrefixSession, s.id) }
 
 // Encoded returns the row: the small fields, then the kept results. That is the encoding of a whole SessionRow, without
 // encoding each result again.
-func (s *Session) Encoded(c *table.State) string {
+func (s *GatewaySession) Encoded(c *table.State) string {
 	buf := c.EncodeBuf(&messages.SessionRow{Node: s.node, Incarnation: s.incarnation, LowWater: s.Low})
 	for _, k := range s.Kept {
 		buf = append(buf, k.encoded...)

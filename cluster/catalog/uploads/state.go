@@ -8,11 +8,11 @@ import (
 // State adds sessions and uploads to the files.
 type State struct {
 	versions.State
-	Sessions map[uint64]*Session
+	Sessions map[uint64]*GatewaySession
 	Uploads  map[uint64]*Upload
 }
 
 // New returns the state of an index, before any row is loaded.
 func New(ix kv.Index) State {
-	return State{State: versions.New(ix), Sessions: map[uint64]*Session{}, Uploads: map[uint64]*Upload{}}
+	return State{State: versions.New(ix), Sessions: map[uint64]*GatewaySession{}, Uploads: map[uint64]*Upload{}}
 }

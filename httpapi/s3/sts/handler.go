@@ -97,7 +97,7 @@ func (c *call) run() (*result, error) {
 }
 
 // bySignature sets c.Who, and returns the longest session that the signing key or session can start.
-func (c *call) bySignature() (longest access.Session, err error) {
+func (c *call) bySignature() (longest access.STSSession, err error) {
 	var who *model.Principal
 	err = signature.VerifySTS(c.wire, c.body, c.now, func(key, token string, now time.Time) (secret string, err error) {
 		if token == "" {
@@ -108,7 +108,7 @@ func (c *call) bySignature() (longest access.Session, err error) {
 		}
 		var parent *Opened
 		if parent, who, err = c.sessions.Resolve(key, token, now); err == nil {
-			longest = parent.Session
+			longest = parent.STSSession
 		}
 		return longest.Secret, err
 	})
@@ -119,7 +119,7 @@ func (c *call) bySignature() (longest access.Session, err error) {
 }
 
 // byWebIdentity is bySignature for an identity token.
-func (c *call) byWebIdentity() (none access.Session, _ error) {
+func (c *call) byWebIdentity() (none access.STSSession, _ error) {
 	const rejected = "InvalidIdentityToken"
 	jwt := strings.TrimSpace(c.params.Get("WebIdentityToken")) // SDKs send the line break at the end of the file
 	switch {
@@ -154,7 +154,7 @@ func (c *call) chooseRole(among ...model.Principal) (err error) {
 	return err
 }
 
-func (c *call) start(longest access.Session) (*result, error) {
+func (c *call) start(longest access.STSSession) (*result, error) {
 	s, err := c.narrow(longest)
 	if err != nil {
 		return nil, err

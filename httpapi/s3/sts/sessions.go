@@ -58,7 +58,7 @@ type Sessions struct {
 
 // Opened is a decrypted session token. It is never modified.
 type Opened struct {
-	access.Session
+	access.STSSession
 	Parsed *policy.Policy // nil without a policy
 }
 
@@ -66,7 +66,7 @@ type Opened struct {
 func (o *Opened) cost(token string) int { return 256 + 2*len(token) + 40*len(o.Policy) }
 
 // issue gives a session its keys, and returns its token and its principal. The session ends no later than its origin.
-func (s *Sessions) issue(ctx context.Context, of *access.Session, now time.Time) (string, *model.Principal, error) {
+func (s *Sessions) issue(ctx context.Context, of *access.STSSession, now time.Time) (string, *model.Principal, error) {
 	table, err := s.Rows.Table(now)
 	if err != nil {
 		return "", nil, err
@@ -145,8 +145,8 @@ func (s *Sessions) open(table uint64, token string) (*Opened, error) {
 		return nil, err
 	}
 	head, text, _ := bytes.Cut(plain, []byte("\n"))
-	o = &Opened{Session: access.Session{Policy: string(text)}}
-	if err = decode.Small.JSON(head, &o.Session); err == nil && o.Policy != "" {
+	o = &Opened{STSSession: access.STSSession{Policy: string(text)}}
+	if err = decode.Small.JSON(head, &o.STSSession); err == nil && o.Policy != "" {
 		o.Parsed, err = policy.ParseSession(o.Policy)
 	}
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 func TestCache_IsBoundedAndServesTheNewestSession(t *testing.T) {
 	s := &Sessions{} // without a sealer, so only the cache can open a token
-	largest := &Opened{Session: access.Session{Policy: strings.Repeat("a", access.MaxSessionPolicyBytes)}}
+	largest := &Opened{STSSession: access.STSSession{Policy: strings.Repeat("a", access.MaxSessionPolicyBytes)}}
 	for i := range 2000 {
 		s.remember(1, strconv.Itoa(i), largest)
 		got, err := s.open(1, strconv.Itoa(i))

@@ -7,6 +7,6 @@
 // It is blocking code above internal/data/edge, supervised by actors/master/link. It gets time and goroutines from an
 // Env, so the simulator runs it deterministically. No lock is held while it waits.
 //
-// Read first: session.go (one connection), lane.go (sending), lane_parts.go (large files), lane_release.go (releases),
-// walk.go (comparing), site.go (what a cluster does for the driver), operate.go (what operators ask for).
+// Read first: session.go (one connection), sender.go (sending), sender_parts.go (large files), sender_release.go
+// (releases), walk.go (comparing), site.go (what a cluster does for the driver), operate.go (what operators ask for).
 package links

@@ -118,7 +118,7 @@ func (s *session) repeat(ctx context.Context, e *end, call *messages.LinkCall) (
 }
 
 // offer returns the receiver's messages.LinkVerdict for each entry. It does not offer withheld ones.
-func (l *lane) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte, error) {
+func (l *sender) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte, error) {
 	offered := slices.DeleteFunc(slices.Clone(entries), (*messages.LinkEntry).GetWithheld)
 	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: offered}}}
 	verdicts, err := l.complete(ctx, l.to, offer)

@@ -88,7 +88,7 @@ func TestServe_WithholdsTheAttributesOfWhatItMayNotRead(t *testing.T) {
 	assert.NotContains(t, query(messages.LinkQuery_CONTENT).String(), "secret")
 
 	receiver := New(Config{Env: sequential{}, Cluster: &twoAtATime{}})
-	l := &lane{session: &session{}, to: &end{site: receiver.Serve, ref: refOf(served)}}
+	l := &sender{session: &session{}, to: &end{site: receiver.Serve, ref: refOf(served)}}
 	verdicts, err := l.offer(t.Context(), query(messages.LinkQuery_QUEUE).Entries)
 	require.NoError(t, err)
 	const withheld = byte(messages.LinkVerdict_LINK_WITHHELD)

@@ -19,7 +19,7 @@ const (
 	heartbeatEvery = 500 * time.Millisecond
 	// heartbeatTimeout ends a session whose other end is silent, with all its transfers, unless content still arrives.
 	heartbeatTimeout = 15 * time.Second
-	// pollEvery is how often an idle lane looks for work.
+	// pollEvery is how often an idle sender looks for work.
 	pollEvery = 100 * time.Millisecond
 )
 
@@ -52,7 +52,7 @@ func (s *session) run(ctx context.Context) error {
 		for i, from := range s.ends {
 			for queue := range len(messages.LinkQueue_name) {
 				tasks = append(tasks,
-					(&lane{session: s, from: from, to: s.ends[1-i], queue: messages.LinkQueue(queue)}).run)
+					(&sender{session: s, from: from, to: s.ends[1-i], queue: messages.LinkQueue(queue)}).run)
 			}
 		}
 	}

@@ -36,7 +36,7 @@ func TestLineIsFull_OnlyIfAHeartbeatTimesOutWhileContentArrives(t *testing.T) {
 }
 
 func TestHeldPause_IsShortAfterProgress(t *testing.T) {
-	l := &lane{}
+	l := &sender{}
 	l.sent.Store(true)
 	assert.Equal(t, minHeldPause, l.heldPause(18*time.Second))
 	assert.Equal(t, 3*time.Minute, l.heldPause(18*time.Second))

@@ -14,7 +14,7 @@ import (
 	"tiercel/messages"
 )
 
-// maxCopyQueue is the number of queued files at which a walk waits for the lane that copies them.
+// maxCopyQueue is the number of queued files at which a walk waits for the sender that copies them.
 const maxCopyQueue = 20_000
 
 // walks compares all paths of both clusters whenever that is due, and queues the differences. The first walk is the

@@ -414,7 +414,7 @@ func (r *redoRun) store(
 //   - Aside: the file goes under archive.LostFound.
 func (r *redoRun) chooseAction(
 	ctx context.Context, kept *messages.LostFile, current *messages.FileRow, committed bool,
-) (archive.Again, error) {
+) (archive.ReplayAction, error) {
 	action := r.gap.Store(kept.Row, current, committed)
 	if action == archive.Leave {
 		return action, nil

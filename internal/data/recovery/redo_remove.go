@@ -166,7 +166,7 @@ func (r *redoRun) removeOf(ctx context.Context, tenant string, away map[content]
 			}
 			gone := &messages.LostFile{Tenant: tenant, Path: f.Path, Row: f.Row}
 			switch r.gap.Missing(f.Row) {
-			case archive.Name:
+			case archive.Report:
 				r.addOpenCase(gone, "it is not certain that this version was deleted or renamed")
 			case archive.Remove:
 				if err := r.removeOne(ctx, gone, away[contentOf(tenant, f.Row)]); err != nil {

@@ -44,7 +44,7 @@ func goesBackTo(a *api.AuditRecord, person string) bool {
 	if a.Source == string(model.SourceIssuer) {
 		caller.Source = model.SourceIssuer
 	}
-	return access.Among(a.CreatedBy, person) || access.Among([]string{access.Person(&caller)}, person)
+	return access.ContainsPerson(a.CreatedBy, person) || access.ContainsPerson([]string{access.Person(&caller)}, person)
 }
 
 // basePath begins every route of the API, and is of no interest.

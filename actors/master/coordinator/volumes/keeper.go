@@ -38,10 +38,10 @@ type Host interface {
 // Keeper creates, opens, reopens and seals volumes.
 type Keeper struct {
 	*workers.View
-	// Squeezed has the disks that the compactor has found under that pressure (compaction.Squeezed).
-	Squeezed []string
-	Newest   *messages.VolumeRound // the newest round that has ended, or nil
-	Traffic  placement.Traffic
+	// HighPressure has the disks that the compactor has found under that pressure (compaction.HighPressure).
+	HighPressure []string
+	Newest       *messages.VolumeRound // the newest round that has ended, or nil
+	Traffic      placement.Traffic
 
 	cfg  Config
 	host Host
@@ -73,8 +73,8 @@ type Keeper struct {
 	idleSince map[uint64]time.Time       // since when a coded volume has had no route
 
 	flights   map[uint64]flight // by volume
-	meters    map[rules.Lane]*rules.Meter
-	lanes     []rules.Lane // of the meters
+	meters    map[rules.Pool]*rules.Meter
+	pools     []rules.Pool // of the meters
 	firstPlan time.Time
 }
 
@@ -86,7 +86,7 @@ func New(cfg Config, view *workers.View, host Host) *Keeper {
 		finished: make(map[uint64]ended), uses: make(map[uint64]use), closing: make(map[uint64]string),
 		routes: make(map[rules.Route]time.Time), doubts: make(map[string]string),
 		owed:    make(map[rules.Class]rules.Owed),
-		flights: make(map[uint64]flight), meters: make(map[rules.Lane]*rules.Meter),
+		flights: make(map[uint64]flight), meters: make(map[rules.Pool]*rules.Meter),
 	}
 }
 

@@ -12,7 +12,7 @@ var (
 	reclaimAfter = runtime.NewKnob("volumes.reclaimAfter", 20*time.Second, time.Second)
 	// codedIdle is how long a coded route lasts without a write, and then a coded volume without a route.
 	codedIdle = runtime.NewKnob("volumes.codedIdle", 5*time.Minute, 3*time.Second)
-	// demandHold is how long a lane keeps its further volumes after its load has ended.
+	// demandHold is how long a pool keeps its further volumes after its load has ended.
 	demandHold = runtime.NewKnob("volumes.demandHold", 5*time.Minute, 3*time.Second)
 	// useLease is how long a planned seal waits for a granted write that no gateway reports.
 	useLease = runtime.NewKnob("volumes.useLease", 3*time.Second, time.Second)

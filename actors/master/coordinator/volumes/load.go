@@ -14,7 +14,7 @@ import (
 // Write describes a grant.
 type Write struct {
 	Volume   uint64
-	Lane     rules.Lane // of the volume
+	Pool     rules.Pool // of the volume
 	Replicas []string
 	Entry    string // the node that has the content; "" for a small write
 	Bytes    uint64 // for each member
@@ -23,7 +23,7 @@ type Write struct {
 
 // flight is the load of the writes in flight to one volume.
 type flight struct {
-	lane     rules.Lane
+	pool     rules.Pool
 	replicas []string
 	writes   int
 	bytes    int64
@@ -33,13 +33,13 @@ type flight struct {
 // addLoad counts a granted write.
 func (k *Keeper) addLoad(ctx *runtime.Context, now time.Time, w *Write) {
 	f, local := k.flights[w.Volume], k.Traffic.Local(w.Entry, w.Replicas[0], int64(w.Bytes))
-	k.flights[w.Volume] = flight{w.Lane, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes), f.local + local}
+	k.flights[w.Volume] = flight{w.Pool, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes), f.local + local}
 	k.Traffic.Add(w.Replicas, int64(w.Bytes), local)
-	meter := k.meters[w.Lane]
+	meter := k.meters[w.Pool]
 	if meter == nil {
 		meter = &rules.Meter{}
-		k.meters[w.Lane] = meter
-		k.lanes = append(k.lanes, w.Lane)
+		k.meters[w.Pool] = meter
+		k.pools = append(k.pools, w.Pool)
 	}
 	meter.Add(1, now)
 	if !w.Internal && meter.Begin(now, demandHold.Get(ctx)) && len(k.Disks) > len(k.Nodes) {
@@ -55,13 +55,13 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 	}
 	bytes, local := f.bytes*int64(writes)/int64(f.writes), f.local*int64(writes)/int64(f.writes)
 	k.Traffic.Add(f.replicas, -bytes, -local)
-	if f.lane.Tier == model.TierImportant && !f.lane.Scheme.Coded() {
+	if f.pool.Tier == model.TierImportant && !f.pool.Scheme.Coded() {
 		for _, follower := range f.replicas[1:] {
 			k.Traffic.AddBacklog(follower, bytes)
 		}
 	}
-	k.meters[f.lane].Add(-writes, now)
-	k.flights[volume] = flight{f.lane, f.replicas, f.writes - writes, f.bytes - bytes, f.local - local}
+	k.meters[f.pool].Add(-writes, now)
+	k.flights[volume] = flight{f.pool, f.replicas, f.writes - writes, f.bytes - bytes, f.local - local}
 	if f.writes == writes {
 		delete(k.flights, volume)
 	}
@@ -71,7 +71,7 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 // demand as in rules.Input.
 func (k *Keeper) measureLoad(
 	ctx *runtime.Context, r *round, entries map[rules.Class][]string,
-) map[rules.Lane]rules.Demand {
+) map[rules.Pool]rules.Demand {
 	now, hold := ctx.Now(), demandHold.Get(ctx)
 	k.Traffic = placement.NewTraffic(k.Disks, k.DiskRows)
 	for _, volume := range slices.Sorted(maps.Keys(k.flights)) {
@@ -82,15 +82,15 @@ func (k *Keeper) measureLoad(
 		}
 	}
 	k.Traffic.AddLags(lagOf(r, uint32(model.TierImportant)))
-	demand := make(map[rules.Lane]rules.Demand)
-	for _, lane := range k.lanes {
-		d := k.meters[lane].Demand(now, hold)
-		for _, entry := range entries[lane.Class] {
-			if lane.Large && now.Sub(k.routes[rules.Route{Class: lane.Class, Entry: entry}]) < hold {
+	demand := make(map[rules.Pool]rules.Demand)
+	for _, pool := range k.pools {
+		d := k.meters[pool].Demand(now, hold)
+		for _, entry := range entries[pool.Class] {
+			if pool.Large && now.Sub(k.routes[rules.Route{Class: pool.Class, Entry: entry}]) < hold {
 				d.Entries = append(d.Entries, entry)
 			}
 		}
-		demand[lane] = d
+		demand[pool] = d
 	}
 	return demand
 }

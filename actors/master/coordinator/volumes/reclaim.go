@@ -16,7 +16,7 @@ import (
 func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 	dueSince, sealing := make(map[uint64]time.Time), make(map[uint32]bool)
 	for _, row := range r.rows {
-		end, disk, pressure := row.CommittedEnd, uint64(0), compaction.Roomy
+		end, disk, pressure := row.CommittedEnd, uint64(0), compaction.NoPressure
 		for _, m := range row.Members {
 			if before != nil && k.uses[row.Id].writes == 0 { // on a full link, a write is in flight for many rounds
 				end = max(end, before.reports[m.Disk][row.Id].GetEnd())
@@ -24,11 +24,11 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			if s := k.Space[m.Disk]; s != nil {
 				disk = max(disk, s.Report.TotalBytes)
 				if placement.Shortfall(s.Report, k.Cluster.GetSettings().GetFullUsedShare(), 0) > 0 {
-					pressure = max(pressure, compaction.Short)
+					pressure = max(pressure, compaction.LowPressure)
 				}
 			}
-			if slices.Contains(k.Squeezed, m.Disk) {
-				pressure = compaction.Squeezed
+			if slices.Contains(k.HighPressure, m.Disk) {
+				pressure = compaction.HighPressure
 			}
 		}
 		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) && !sealing[row.Tier] {
@@ -47,7 +47,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			dueSince[row.Id] = ctx.Now()
 		}
 		// One volume of a tier at a time, so that another one takes its writes.
-		if (pressure > compaction.Roomy || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter.Get(ctx)) &&
+		if (pressure > compaction.NoPressure || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter.Get(ctx)) &&
 			!sealing[row.Tier] {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "much of its content was deleted")

@@ -39,7 +39,7 @@ func (s *Source) newRead(from, to uint64) *erasure.Read {
 
 // dispatchCoded sends as many requests as a coded piece needs, each to the best holder that is left. It returns
 // false if the piece must wait for room in a window.
-func (l *lane) dispatchCoded(p *piece, now time.Time) bool {
+func (l *scheduler) dispatchCoded(p *piece, now time.Time) bool {
 	for i, h := range p.src.Holders {
 		if err := p.failed[h.Disk]; err != nil && !p.read.Asked(i) {
 			p.read.Deliver(i, erasure.Piece{}, err)
@@ -70,7 +70,7 @@ func (l *lane) dispatchCoded(p *piece, now time.Time) bool {
 	return true
 }
 
-func (l *lane) onFragment(a *attempt, r Reply, err error) {
+func (l *scheduler) onFragment(a *attempt, r Reply, err error) {
 	if p := a.piece; p.read.Wants(int(a.holder.Fragment)) {
 		p.memory = append(p.memory, r.Memory)
 	} else {

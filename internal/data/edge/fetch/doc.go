@@ -8,5 +8,5 @@
 // The package knows nothing of paths, access or the catalog: callers look the file up first. One mutex guards all
 // state, and is never held while waiting or copying. Time and goroutines come from an Env.
 //
-// Read first: reader.go, piece.go, lane.go.
+// Read first: reader.go, piece.go, scheduler.go.
 package fetch

@@ -46,7 +46,7 @@ type Fetcher struct {
 	mu           sync.Mutex
 	blocks       map[block][]*piece // in order, without overlap
 	cache        cache
-	small, large lane
+	small, large scheduler
 	convoys      map[record][]*Reader // the sequential readers of each file
 	ahead        int64                // bytes that readers have prefetched and not passed
 	readers      uint64               // id of the newest
@@ -61,7 +61,7 @@ func New(cfg Config, send Send) *Fetcher {
 	cfg.Env = env.OrLive(cfg.Env)
 	f := &Fetcher{cfg: cfg, send: send, blocks: map[block][]*piece{}, convoys: map[record][]*Reader{}}
 	f.cache = cache{limit: cfg.CacheBytes, evicted: f.evict, ghosts: map[ghost]int{}}
-	f.small, f.large = newLane(f, reads.SmallBytes), newLane(f, reads.BlockBytes)
+	f.small, f.large = newScheduler(f, reads.SmallBytes), newScheduler(f, reads.BlockBytes)
 	return f
 }
 
@@ -90,7 +90,7 @@ func (f *Fetcher) unlock() {
 			defer func() {
 				f.mu.Lock()
 				defer f.unlock()
-				a.piece.lane.onReply(a, reply, err)
+				a.piece.scheduler.onReply(a, reply, err)
 			}()
 			reply, err = f.send(a.ctx, a.holder.Disk, a.request())
 		})

@@ -43,7 +43,7 @@ func onRig(t *testing.T, test func(*testing.T, *rig)) {
 		assert.Zero(t, r.ahead)
 		assert.Empty(t, r.convoys)
 		assert.False(t, r.ticking)
-		for _, l := range []*lane{&r.small, &r.large} {
+		for _, l := range []*scheduler{&r.small, &r.large} {
 			assert.Zero(t, len(l.queue)+l.inFlight.Len())
 			for _, p := range l.peers {
 				assert.Zero(t, p.inFlight)

@@ -43,14 +43,14 @@ type piece struct {
 	scratch buffers // fragments that only the decoding needs
 
 	// While it is being fetched:
-	ctx      context.Context // carries the owner's trace, and never ends
-	src      *Source
-	lane     *lane
-	turn     int64      // its place in the lane's queue
-	attempts []*attempt // in flight, oldest first
-	after    *piece     // is fetched first, unless a read waits for this one
-	failed   Failures
-	queued   bool
+	ctx       context.Context // carries the owner's trace, and never ends
+	src       *Source
+	scheduler *scheduler
+	turn      int64      // its place in the scheduler's queue
+	attempts  []*attempt // in flight, oldest first
+	after     *piece     // is fetched first, unless a read waits for this one
+	failed    Failures
+	queued    bool
 
 	// For the cache:
 	served int64 // bytes that were read from it
@@ -98,12 +98,12 @@ func (p *piece) appendTo(dst []byte, from, to uint64) []byte {
 // otherwise hedges would measure the idle ones.
 func (p *piece) chained() bool {
 	return p.after != nil && p.after.body == nil && p.after.err == nil &&
-		slices.ContainsFunc(p.src.Holders, func(h Holder) bool { return p.lane.peer(h.Disk).estimate.Measured() })
+		slices.ContainsFunc(p.src.Holders, func(h Holder) bool { return p.scheduler.peer(h.Disk).estimate.Measured() })
 }
 
 func (p *piece) unchain() {
 	if p.after != nil {
-		p.after, p.lane.changed = nil, true
+		p.after, p.scheduler.changed = nil, true
 	}
 }
 
@@ -125,13 +125,13 @@ func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces
 		var p *piece
 		switch {
 		case src.Direct, found && src.Retry && known[i].body == nil && known[i].read != nil,
-			found && urgent && known[i].body == nil && known[i].lane == &f.large:
+			found && urgent && known[i].body == nil && known[i].scheduler == &f.large:
 			p = r.newPiece(ctx, src, b, from, min(to, end))
 		case found:
 			p = known[i]
 			f.cache.remove(p)
 			if p.body == nil && src.Retry && !p.src.Retry {
-				p.src, p.failed, p.lane.changed = src, nil, true
+				p.src, p.failed, p.scheduler.changed = src, nil, true
 			}
 		default:
 			if i < len(known) {
@@ -154,14 +154,14 @@ func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to ui
 		read: src.newRead(from, to),
 	}
 	if p.bytes() <= reads.SmallBytes {
-		p.lane = &r.fetcher.small
-		p.turn = p.lane.turn + p.cost()
+		p.scheduler = &r.fetcher.small
+		p.turn = p.scheduler.turn + p.cost()
 	} else {
-		p.lane = &r.fetcher.large
-		r.turn = max(r.turn, p.lane.turn) + p.cost()
+		p.scheduler = &r.fetcher.large
+		r.turn = max(r.turn, p.scheduler.turn) + p.cost()
 		p.turn = r.turn
 	}
-	p.lane.enqueue(p)
+	p.scheduler.enqueue(p)
 	return p
 }
 
@@ -187,9 +187,9 @@ func (f *Fetcher) evict(p *piece) {
 // finish wakes the readers of a piece and cancels its requests. Failures are not kept for later readers.
 func (f *Fetcher) finish(p *piece, body []byte, err error) {
 	for len(p.attempts) > 0 {
-		p.lane.end(p.attempts[0])
+		p.scheduler.end(p.attempts[0])
 	}
-	p.body, p.err, p.lane.changed = body, err, true
+	p.body, p.err, p.scheduler.changed = body, err, true
 	p.ctx, p.src, p.attempts, p.after, p.failed = nil, nil, nil, nil, nil
 	if err != nil {
 		f.unlist(p)

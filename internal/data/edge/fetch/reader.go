@@ -126,7 +126,7 @@ func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint
 		return false
 	}
 	for _, p := range r.claim(ctx, src, from, to, nil) {
-		if !r.parallel && len(r.ahead) > 0 && p.claims == 1 && p.body == nil && p.lane == &f.large {
+		if !r.parallel && len(r.ahead) > 0 && p.claims == 1 && p.body == nil && p.scheduler == &f.large {
 			p.after = r.ahead[len(r.ahead)-1].piece
 		}
 		r.ahead = append(r.ahead, prefetched{p, until})

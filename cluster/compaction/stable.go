@@ -8,10 +8,10 @@ import (
 	"tiercel/messages"
 )
 
-// Rest is the rule for the volumes that compaction need not look at: sealed, intact, too large to merge, and with
-// too little dead content even if their disks need space. It sums up what they, and the Surplus, add to a Report and to
-// the Needs.
-type Rest struct {
+// StabilityRule selects the stable volumes, which are those that compaction need not look at: sealed, intact, too large
+// to merge, and with too little dead content even if their disks need space. It sums up what they, and the Surplus, add
+// to a Report and to the Needs.
+type StabilityRule struct {
 	deadShare        float64
 	mergeBelow       uint64
 	purge            Purge
@@ -27,9 +27,9 @@ type Rest struct {
 	freeing                map[string]int64 // by disk, what ordinary compaction will free
 }
 
-// NewRest returns the rule for the settings and backups of s. It knows of no disk that is short of space yet.
-func NewRest(s *Space) *Rest {
-	return &Rest{
+// NewStabilityRule returns the rule for the settings and backups of s. It knows of no disk that is short of space yet.
+func NewStabilityRule(s *Space) *StabilityRule {
+	return &StabilityRule{
 		deadShare: DeadShareOf(s.Settings), mergeBelow: s.Settings.GetMergeBelowBytes(), evictable: s.Evictable,
 		backups: s.Backups, lasting: s.lasting(), short: make(map[string]bool), byBackup: make([]int64, len(s.Backups)),
 		freeing: make(map[string]int64), hosts: s.hosts, backlog: backlog{bytes: make(map[form]int64)},
@@ -38,7 +38,7 @@ func NewRest(s *Space) *Rest {
 }
 
 // Fits reports whether the settings, backups and hosts of s still give the same rule. A nil rule fits nothing.
-func (r *Rest) Fits(s *Space) bool {
+func (r *StabilityRule) Fits(s *Space) bool {
 	same := func(a, b *messages.BackupPin) bool {
 		return a.Id == b.Id && a.Snapshot == b.Snapshot && a.VolumesBelow == b.VolumesBelow
 	}
@@ -60,8 +60,8 @@ func samePlaces(a, b *durability.Topology) bool {
 	return a.Places(byDisk) == b.Places(byDisk)
 }
 
-// Learn takes the disks of s, and returns the disks whose volumes must be checked again.
-func (r *Rest) Learn(s *Space, disks []string) (changed []string) {
+// UpdateDisks takes the disks of s, and returns the disks whose volumes must be checked again.
+func (r *StabilityRule) UpdateDisks(s *Space, disks []string) (changed []string) {
 	for _, disk := range disks {
 		if short := s.Short(disk); short != r.short[disk] {
 			r.short[disk], changed = short, append(changed, disk)
@@ -71,12 +71,12 @@ func (r *Rest) Learn(s *Space, disks []string) (changed []string) {
 	return changed
 }
 
-// AtRest reports whether a volume needs no attention.
-func (r *Rest) AtRest(row *messages.VolumeRow) bool {
+// IsStable reports whether a volume needs no attention.
+func (r *StabilityRule) IsStable(row *messages.VolumeRow) bool {
 	unverified := func(m *messages.VolumeMember) bool { return !m.Whole() } // the volume may come to need salvage
-	pressure := Roomy
+	pressure := NoPressure
 	if onShortDisk(row, func(disk string) bool { return r.short[disk] }) {
-		pressure = Squeezed
+		pressure = HighPressure
 	}
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !small(row, r.mergeBelow) &&
 		!pressure.worthCompacting(row, length(row), r.deadShare) && !slices.ContainsFunc(row.Members, unverified) &&
@@ -119,8 +119,8 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	})
 }
 
-// Count adds a volume at rest to the sums, or subtracts it.
-func (r *Rest) Count(row *messages.VolumeRow, sign int64) {
+// Count adds a stable volume to the sums, or subtracts it.
+func (r *StabilityRule) Count(row *messages.VolumeRow, sign int64) {
 	dead := sign * int64(deadInCopies(row))
 	r.dead += dead
 	if r.purge.Awaits(row) {
@@ -130,7 +130,7 @@ func (r *Rest) Count(row *messages.VolumeRow, sign int64) {
 	r.freeable += sign * int64(freeableBytes(row, r.evictable, r.lasting))
 	if Pinned(r.backups, row) {
 		r.pinned += dead
-	} else if willBeFreed(row, Short, r.deadShare) {
+	} else if willBeFreed(row, LowPressure, r.deadShare) {
 		for _, m := range row.Members {
 			r.freeing[m.Disk] += sign * int64(deadBytes(row))
 		}

@@ -17,9 +17,9 @@ const noRoomForParts = "the tenant's limit on files in the receiving cluster has
 
 // sendInParts sends a large file from where an earlier try has stopped. It returns an error only if a cluster does not
 // answer.
-func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
+func (l *sender) sendInParts(ctx context.Context, t *transfer) error {
 	key := l.to.cluster + t.entry.Path
-	if _, busy := l.sending.LoadOrStore(key, true); busy { // another lane sends an older version; this one stays queued
+	if _, busy := l.sending.LoadOrStore(key, true); busy { // another sender sends an older version; this one stays queued
 		l.cfg.Env.Sleep(ctx, time.Second)
 		return nil
 	}
@@ -37,7 +37,7 @@ func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
 
 // open pins the version of a file that is current in the sending cluster, and makes it the one to send. Choosing and
 // pinning it in one call leaves no round trip in which it can be replaced.
-func (l *lane) open(ctx context.Context, t *transfer) error {
+func (l *sender) open(ctx context.Context, t *transfer) error {
 	// No content is read, but checkPieces rejects an empty part.
 	opened, err := l.from.fetch(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Open: true, Length: 1}})
 	if err := refusal(opened, err); err != nil {
@@ -60,7 +60,7 @@ func (t *transfer) missed(fetched *messages.LinkPiece) bool {
 	return t.misses.Add(1) < maxMisses
 }
 
-func (l *lane) sendParts(ctx context.Context, t *transfer) error {
+func (l *sender) sendParts(ctx context.Context, t *transfer) error {
 	atOnce := window
 	if t.entry.Pending.GetReason() == noRoomForParts {
 		atOnce = 1 // the receiver can join only parts that arrive in order

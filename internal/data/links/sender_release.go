@@ -17,7 +17,7 @@ const (
 
 // sendRelease sends the files of a release that the other cluster lacks, and then offers its record again. The first
 // file with a problem holds the release.
-func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
+func (l *sender) sendRelease(ctx context.Context, record *transfer) error {
 	query := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{record.entry.Path}}
 	for more := true; more; more = query.After != "" {
 		page, err := l.from.query(ctx, query)
@@ -44,7 +44,7 @@ func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
 }
 
 // sendReleaseFiles returns the outcome of each file. The files are in no queue, so nothing is acknowledged.
-func (l *lane) sendReleaseFiles(ctx context.Context, entries []*messages.LinkEntry) (all []*transfer, _ error) {
+func (l *sender) sendReleaseFiles(ctx context.Context, entries []*messages.LinkEntry) (all []*transfer, _ error) {
 	verdicts, err := l.offer(ctx, entries)
 	if err != nil {
 		return nil, err

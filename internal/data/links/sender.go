@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// window is how many pieces a lane has in flight.
+	// window is how many pieces a sender has in flight.
 	window = 8
 	// pagePieces is how many pieces of content a page of a queue has, unless its last file is larger.
 	pagePieces = 16
@@ -27,8 +27,8 @@ const (
 const noQuota = "the tenant's quota in the receiving cluster has no room for it; " +
 	"while a large file is replaced, both versions count against the quota"
 
-// lane sends one queue of one cluster to the other.
-type lane struct {
+// sender sends one queue of one cluster to the other.
+type sender struct {
 	*session
 	from, to *end
 	queue    messages.LinkQueue
@@ -37,14 +37,14 @@ type lane struct {
 
 // heldPause returns the pause after a try of the held files. If some of them have arrived, their obstacle is gone, and
 // the time that they took must not delay the others.
-func (l *lane) heldPause(took time.Duration) time.Duration {
+func (l *sender) heldPause(took time.Duration) time.Duration {
 	if l.sent.Swap(false) {
 		return minHeldPause
 	}
 	return min(max(10*took, minHeldPause), maxHeldPause)
 }
 
-func (l *lane) run(ctx context.Context) error {
+func (l *sender) run(ctx context.Context) error {
 	for pause := pollEvery; l.cfg.Env.Sleep(ctx, pause); {
 		pause = pollEvery
 		last := l.from.last.Load()
@@ -66,7 +66,7 @@ func (l *lane) run(ctx context.Context) error {
 }
 
 // pass sends the queue, oldest first, and reports whether it had anything.
-func (l *lane) pass(ctx context.Context) (found bool, err error) {
+func (l *sender) pass(ctx context.Context) (found bool, err error) {
 	for after := ""; ; {
 		page, err := l.from.query(ctx, &messages.LinkQuery{
 			Of: messages.LinkQuery_QUEUE, Queue: l.queue, After: after, MostBytes: pagePieces * l.pieceBytes(),
@@ -125,7 +125,7 @@ func (t *transfer) decided(verdict messages.LinkVerdict) bool {
 }
 
 // sendPage offers the entries of a page, sends the content that the other cluster lacks, and logs the outcomes.
-func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
+func (l *sender) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	verdicts, err := l.offer(ctx, page.Entries)
 	if err != nil {
 		return err
@@ -177,8 +177,8 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	})
 }
 
-// queueFor returns the queue whose lane sends content of this size.
-func (l *lane) queueFor(size uint64) messages.LinkQueue {
+// queueFor returns the queue whose sender sends content of this size.
+func (l *sender) queueFor(size uint64) messages.LinkQueue {
 	switch {
 	case l.queue != messages.LinkQueue_LINK_FRESH || size <= l.pieceBytes()/4:
 		return l.queue
@@ -188,7 +188,7 @@ func (l *lane) queueFor(size uint64) messages.LinkQueue {
 	return messages.LinkQueue_LINK_HUGE
 }
 
-func (l *lane) acknowledge(ctx context.Context, page *messages.LinkPage, acks []*messages.LinkAck) error {
+func (l *sender) acknowledge(ctx context.Context, page *messages.LinkPage, acks []*messages.LinkAck) error {
 	if slices.ContainsFunc(acks, (*messages.LinkAck).GetSent) {
 		l.sent.Store(true)
 	}
@@ -207,8 +207,8 @@ func (l *lane) acknowledge(ctx context.Context, page *messages.LinkPage, acks []
 }
 
 // each calls do for the numbers below n in order, atOnce at a time. Under a low bandwidth limit it makes few calls at a
-// time, so that other lanes do not wait long for their turn.
-func (l *lane) each(ctx context.Context, n, atOnce int, do func(ctx context.Context, i int) error) error {
+// time, so that other senders do not wait long for their turn.
+func (l *sender) each(ctx context.Context, n, atOnce int, do func(ctx context.Context, i int) error) error {
 	if limit := l.row.Terms.Settings.BytesPerSecond; limit != 0 {
 		atOnce = int(min(uint64(atOnce), max(1, limit/l.pieceBytes()/2)))
 	}
@@ -224,7 +224,7 @@ func (l *lane) each(ctx context.Context, n, atOnce int, do func(ctx context.Cont
 }
 
 // sendWhole sends files of at most one piece, many in each call.
-func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
+func (l *sender) sendWhole(ctx context.Context, files []*transfer) error {
 	var groups [][]*transfer
 	for from, to, size := 0, 0, uint64(0); to < len(files); {
 		size += files[to].entry.Row.GetSizeBytes()
@@ -247,7 +247,7 @@ func (l *lane) sendWhole(ctx context.Context, files []*transfer) error {
 
 // carry moves pieces from one cluster to the other within the bandwidth limit, and returns the outcome of each. It
 // repeats the fetch for as long as again, which may be nil, says so of the first piece.
-func (l *lane) carry(
+func (l *sender) carry(
 	ctx context.Context, wanted []*messages.LinkPiece, again func(*messages.LinkPiece) bool,
 ) ([]*messages.LinkPiece, error) {
 	paid := contentBytes(wanted)

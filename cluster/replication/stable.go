@@ -9,23 +9,24 @@ import (
 	"tiercel/messages"
 )
 
-// Rest is the rule for the volumes that a plan need not look at: sealed, with exactly the wanted copies, all of them
-// intact, on disks that stay, and spread as well as possible. Only a rebalance or a dry run moves such a volume.
-type Rest struct {
-	ByTier  [3]int // volumes at rest, by tier
+// StabilityRule selects the stable volumes, which are those that a plan need not look at: sealed, with exactly the
+// wanted copies, all of them intact, on disks that stay, and spread as well as possible. Only a rebalance or a dry run
+// moves such a volume.
+type StabilityRule struct {
+	ByTier  [3]int // stable volumes, by tier
 	cluster *messages.ClusterRow
 	places  map[string]durability.Location // of the disks that can hold copies
 	holders durability.Topology            // the same disks
 }
 
-// NewRest returns the rule for the tiers of a cluster. It knows no disks yet.
-func NewRest(cluster *messages.ClusterRow) *Rest {
-	return &Rest{cluster: cluster, places: make(map[string]durability.Location)}
+// NewStabilityRule returns the rule for the tiers of a cluster. It knows no disks yet.
+func NewStabilityRule(cluster *messages.ClusterRow) *StabilityRule {
+	return &StabilityRule{cluster: cluster, places: make(map[string]durability.Location)}
 }
 
 // Fits reports whether the tiers still want the same numbers of copies, in the same failure domains. A nil rule fits
 // nothing.
-func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
+func (r *StabilityRule) Fits(cluster *messages.ClusterRow) bool {
 	if r == nil || !durability.SameDomains(r.cluster, cluster) {
 		return false
 	}
@@ -35,9 +36,9 @@ func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
 	})
 }
 
-// Learn takes the result of messages.DisksOf, and returns the disks whose volumes must be checked again. Those are all
-// disks if volumes can now be spread differently.
-func (r *Rest) Learn(disks []string, rows []*messages.WorkerRow) (changed []string) {
+// UpdateDisks takes the result of messages.DisksOf, and returns the disks whose volumes must be checked again. Those
+// are all disks if volumes can now be spread differently.
+func (r *StabilityRule) UpdateDisks(disks []string, rows []*messages.WorkerRow) (changed []string) {
 	var holders durability.Topology
 	for i, disk := range disks {
 		var at durability.Location
@@ -59,8 +60,8 @@ func (r *Rest) Learn(disks []string, rows []*messages.WorkerRow) (changed []stri
 	return changed
 }
 
-// AtRest reports whether a volume needs neither a plan nor a scan.
-func (r *Rest) AtRest(row *messages.VolumeRow) bool {
+// IsStable reports whether a volume needs neither a plan nor a scan.
+func (r *StabilityRule) IsStable(row *messages.VolumeRow) bool {
 	if row.State != messages.VolumeState_SEALED || row.SealedEnd == 0 || len(row.Lost) > 0 || row.AwaitsScan() ||
 		len(row.Members) != tier.WantedOf(row, r.cluster.Tiers, int(r.cluster.ReplicationFactor)) {
 		return false
@@ -79,13 +80,15 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 	return !narrow && row.Distinct((*messages.VolumeMember).Whole) == len(members)
 }
 
-// Count adds a volume at rest to the count of its tier, or subtracts it.
-func (r *Rest) Count(row *messages.VolumeRow, sign int64) { r.ByTier[tierIndex(row)] += int(sign) }
+// Count adds a stable volume to the count of its tier, or subtracts it.
+func (r *StabilityRule) Count(row *messages.VolumeRow, sign int64) {
+	r.ByTier[tierIndex(row)] += int(sign)
+}
 
-// restingOn returns the volumes at rest with a copy on a disk.
-func (in *Input) restingOn(disk string) []*messages.VolumeRow {
-	if in.AtRestOn == nil {
+// stableOn returns the stable volumes with a copy on a disk.
+func (in *Input) stableOn(disk string) []*messages.VolumeRow {
+	if in.StableOn == nil {
 		return nil
 	}
-	return in.AtRestOn(disk)
+	return in.StableOn(disk)
 }

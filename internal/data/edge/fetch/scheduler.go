@@ -13,12 +13,12 @@ import (
 	"tiercel/messages"
 )
 
-// maxPeers limits how many holders a lane remembers.
+// maxPeers limits how many holders a scheduler remembers.
 const maxPeers = 16384
 
-// lane schedules either the small or the large requests. A piece gets its holder only when it is sent, so the choice
-// uses the newest measurements.
-type lane struct {
+// scheduler schedules either the small or the large requests. A piece gets its holder only when it is sent, so the
+// choice uses the newest measurements.
+type scheduler struct {
 	fetcher  *Fetcher
 	largest  int64            // bytes of a request
 	peers    map[string]*peer // by disk
@@ -40,7 +40,7 @@ type link struct {
 	silent   bool // a request timed out, and no disk has delivered since it was sent
 }
 
-// peer is what a lane has measured of a holder.
+// peer is what a scheduler has measured of a holder.
 type peer struct {
 	link     *link
 	estimate reads.Estimate
@@ -86,16 +86,16 @@ func (a *attempt) lose(now time.Time) *attempt {
 	return a
 }
 
-func newLane(f *Fetcher, largest int64) lane {
-	return lane{
+func newScheduler(f *Fetcher, largest int64) scheduler {
+	return scheduler{
 		fetcher: f, largest: largest, budget: reads.NewBudget(largest), peers: map[string]*peer{},
 		links: map[string]*link{}, blocked: map[uint64]bool{},
 	}
 }
 
-func (l *lane) now() time.Time { return l.fetcher.cfg.Env.Now() }
+func (l *scheduler) now() time.Time { return l.fetcher.cfg.Env.Now() }
 
-func (l *lane) peer(disk string) *peer {
+func (l *scheduler) peer(disk string) *peer {
 	p := l.peers[disk]
 	if p == nil {
 		if len(l.peers) >= maxPeers {
@@ -112,7 +112,7 @@ func (l *lane) peer(disk string) *peer {
 	return p
 }
 
-func (l *lane) enqueue(p *piece) {
+func (l *scheduler) enqueue(p *piece) {
 	if l.changed = true; p.queued {
 		return
 	}
@@ -121,7 +121,7 @@ func (l *lane) enqueue(p *piece) {
 }
 
 // view describes the holders of a piece for the rules. The result is valid until the next call.
-func (l *lane) view(p *piece, now time.Time) []reads.Holder {
+func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
 	// A probe may have to be hedged, so it needs the budget.
 	mayProbe := (len(p.attempts) == 0 || p.read != nil) && l.budget.Covers(p.requestCost())
 	l.views = l.views[:0]
@@ -150,7 +150,7 @@ func (l *lane) view(p *piece, now time.Time) []reads.Holder {
 }
 
 // dispatch sends the queued pieces whose holders have room, and fails those that have no holder left.
-func (l *lane) dispatch() {
+func (l *scheduler) dispatch() {
 	for l.changed && len(l.queue) > 0 {
 		now := l.now()
 		clear(l.blocked)
@@ -163,7 +163,7 @@ func (l *lane) dispatch() {
 }
 
 // dispatchPiece returns false if the piece must stay in the queue.
-func (l *lane) dispatchPiece(p *piece, now time.Time) bool {
+func (l *scheduler) dispatchPiece(p *piece, now time.Time) bool {
 	switch {
 	case p.err != nil: // cancelled
 		return true
@@ -186,7 +186,7 @@ func (l *lane) dispatchPiece(p *piece, now time.Time) bool {
 }
 
 // hedge sends late requests to a second holder.
-func (l *lane) hedge() {
+func (l *scheduler) hedge() {
 	now := l.now()
 	l.changed = true
 	for e := l.inFlight.Front(); e != nil; e = e.Next() {
@@ -212,7 +212,7 @@ func (l *lane) hedge() {
 	}
 }
 
-func (l *lane) start(p *piece, index int, view reads.Holder, now time.Time) {
+func (l *scheduler) start(p *piece, index int, view reads.Holder, now time.Time) {
 	h := p.src.Holders[index]
 	if p.read != nil {
 		p.read.Ask(index)
@@ -239,7 +239,7 @@ func (l *lane) start(p *piece, index int, view reads.Holder, now time.Time) {
 }
 
 // end cancels an attempt and frees its part of the window.
-func (l *lane) end(a *attempt) {
+func (l *scheduler) end(a *attempt) {
 	a.cancel()
 	l.inFlight.Remove(a.entry)
 	a.entry, l.changed = nil, true
@@ -251,7 +251,7 @@ func (l *lane) end(a *attempt) {
 	}
 }
 
-func (l *lane) onReply(a *attempt, r Reply, err error) {
+func (l *scheduler) onReply(a *attempt, r Reply, err error) {
 	switch {
 	case a.entry == nil: // it was cancelled
 	case err != nil:
@@ -261,7 +261,7 @@ func (l *lane) onReply(a *attempt, r Reply, err error) {
 	}
 }
 
-func (l *lane) onContent(a *attempt, r Reply) {
+func (l *scheduler) onContent(a *attempt, r Reply) {
 	p, peer, now := a.piece, a.peer, l.now()
 	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
 	peer.active, peer.failed, peer.stuck = now, false, false
@@ -281,7 +281,7 @@ func (l *lane) onContent(a *attempt, r Reply) {
 
 // onFailure queues the piece for its other holders. A timeout is charged to the budget, because the content may have
 // been in transit. The budget never prevents a failover, but there are no hedges until it has recovered.
-func (l *lane) onFailure(a *attempt, err error) {
+func (l *scheduler) onFailure(a *attempt, err error) {
 	p := a.piece
 	a.peer.failed = true
 	if model.CodeOf(err) == model.CodeDeadlineExceeded {

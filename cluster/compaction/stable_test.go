@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
+func TestStabilityRule_StableVolumesChangeNoDecisionAndNoReport(t *testing.T) {
 	decide := func(s *compaction.Space) string {
 		choices := compaction.Plan(s.Movable(), s.Settings, s.Pressure)
 		return fmt.Sprint(choices, s.Needs([]string{"a"}), s.Report())
@@ -29,21 +29,21 @@ func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
 		{usedMiB: 990, atRest: 1},
 	} {
 		s := spaceOf(c.usedMiB, 100, 80, 50, 0)
-		s.Evictable, s.Backups, s.Squeezed = c.evictable, c.backups, map[string]bool{"a": s.Short("a")}
+		s.Evictable, s.Backups, s.HighPressure = c.evictable, c.backups, map[string]bool{"a": s.Short("a")}
 		s.Rows = append(s.Rows, &messages.VolumeRow{Id: 9, Tier: 3, State: open})
 		want, all := decide(s), len(s.Rows)
-		s.Rest = compaction.NewRest(s)
-		s.Rest.Learn(s, []string{"a"})
+		s.Stable = compaction.NewStabilityRule(s)
+		s.Stable.UpdateDisks(s, []string{"a"})
 		for _, row := range s.Rows {
-			if s.Rest.AtRest(row) {
-				s.Rest.Count(row, 1)
+			if s.Stable.IsStable(row) {
+				s.Stable.Count(row, 1)
 			}
 		}
-		s.Rows = slices.DeleteFunc(s.Rows, s.Rest.AtRest)
+		s.Rows = slices.DeleteFunc(s.Rows, s.Stable.IsStable)
 		assert.Len(t, s.Rows, all-c.atRest)
 		assert.Equal(t, want, decide(s))
 		s.Evictable = !s.Evictable
-		assert.False(t, s.Rest.Fits(s))
+		assert.False(t, s.Stable.Fits(s))
 	}
 }
 

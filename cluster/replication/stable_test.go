@@ -8,9 +8,9 @@ import (
 	"tiercel/messages"
 )
 
-// planWithoutRest plans as the master does, without the volumes at rest. It panics if they would change the plan.
-func planWithoutRest(all replication.Input) replication.Output {
-	rest := replication.NewRest(&messages.ClusterRow{
+// planWithoutStable plans as the master does, without the stable volumes. It panics if they would change the plan.
+func planWithoutStable(all replication.Input) replication.Output {
+	stable := replication.NewStabilityRule(&messages.ClusterRow{
 		Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor),
 	})
 	var ids []string
@@ -23,22 +23,22 @@ func planWithoutRest(all replication.Input) replication.Output {
 		row := &messages.WorkerRow{State: w.State, Draining: w.Draining, Host: w.Host, Rack: w.Rack, Dc: w.DC}
 		ids, disks = append(ids, w.ID), append(disks, row.ForDisk(own))
 	}
-	rest.Learn(ids, disks)
+	stable.UpdateDisks(ids, disks)
 	due := all
-	due.Rows = slices.DeleteFunc(slices.Clone(all.Rows), rest.AtRest)
+	due.Rows = slices.DeleteFunc(slices.Clone(all.Rows), stable.IsStable)
 	for _, row := range all.Rows {
-		if rest.AtRest(row) {
-			rest.Count(row, 1)
+		if stable.IsStable(row) {
+			stable.Count(row, 1)
 		}
 	}
-	due.AtRest, due.AtRestOn = rest.ByTier, func(node string) []*messages.VolumeRow {
+	due.StableByTier, due.StableOn = stable.ByTier, func(node string) []*messages.VolumeRow {
 		return slices.DeleteFunc(slices.Clone(all.Rows), func(row *messages.VolumeRow) bool {
-			return row.MemberOn(node) == nil || !rest.AtRest(row)
+			return row.MemberOn(node) == nil || !stable.IsStable(row)
 		})
 	}
 	got := replication.Plan(ranked(due))
 	if want := replication.Plan(ranked(all)); fmt.Sprint(got) != fmt.Sprint(want) {
-		panic(fmt.Sprintf("the volumes at rest change the plan:\n%v\n%v", got, want))
+		panic(fmt.Sprintf("the stable volumes change the plan:\n%v\n%v", got, want))
 	}
 	return got
 }
