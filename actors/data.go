@@ -100,7 +100,8 @@ func (d *Data) found(cluster model.ClusterID) error {
 	}
 	err := d.Dir.UpdateNode(func(n *datadir.NodeFile) {
 		if n.ClusterID == "" {
-			n.ClusterID, n.Joined = cluster, false
+			n.ClusterID = cluster
+			n.Joined = false
 		}
 	})
 	if err != nil || d.Dir.Identity().ClusterID != cluster {
@@ -154,7 +155,8 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 	if err := w.Reset(snapshot.FirstIndex, firstTerm); err != nil {
 		return nil, nil, err
 	}
-	rec.First, rec.Last = w.First(), w.Last()
+	rec.First = w.First()
+	rec.Last = w.Last()
 	rec.State = wal.HardState{Term: firstTerm, Commit: snapshot.FirstIndex}
 	return w, rec, nil
 }

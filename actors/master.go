@@ -71,7 +71,8 @@ func (t *tree) spawnMover(
 }
 
 func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Producer {
-	id, opt := t.data.Dir.Identity(), t.opt
+	id := t.data.Dir.Identity()
+	opt := t.opt
 	cfg := coordinator.Config{
 		Generation: id.Generation, Term: term, Fork: id.Fork, Superseded: id.Superseded, Election: election,
 		Worker: &messages.WorkerRow{
@@ -92,7 +93,8 @@ func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Pro
 }
 
 func (t *tree) membership(term uint64) runtime.Producer {
-	id, opt := t.data.Dir.Identity(), t.opt
+	id := t.data.Dir.Identity()
+	opt := t.opt
 	cfg := membership.Config{
 		Generation: id.Generation, Term: term, RaftID: id.RaftID,
 		HeartbeatInterval: opt.HeartbeatInterval, BrakeShare: opt.BrakeShare, HandOverAfter: opt.HandOverAfter,

@@ -78,7 +78,10 @@ func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, mode Takeover
 		return nil, err
 	}
 	return t, dir.UpdateNode(func(n *datadir.NodeFile) {
-		n.Generation, n.Fork, n.TakenOverAt, n.Superseded = t.Generation, t.Fork, t.At, t.Superseded
+		n.Generation = t.Generation
+		n.Fork = t.Fork
+		n.TakenOverAt = t.At
+		n.Superseded = t.Superseded
 	})
 }
 
@@ -98,7 +101,9 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 	if err != nil {
 		return err
 	}
-	t.At, t.Committed, t.LastWritten = end.Last, end.Committed, end.LastWritten
+	t.At = end.Last
+	t.Committed = end.Committed
+	t.LastWritten = end.LastWritten
 	if err := t.checkAllowed(end.Conf, node); err != nil {
 		return err
 	}
@@ -127,7 +132,8 @@ func (t *Takeover) checkAllowed(conf *raftpb.ConfState, node datadir.NodeFile) e
 				"If none has a log, run `tiercel doctor`")
 	}
 	t.Voted = logconf.Voter(conf, self)
-	t.Superseded, t.OtherStandbys = logconf.Others(conf, self), logconf.OtherStandbys(conf, self)
+	t.Superseded = logconf.Others(conf, self)
+	t.OtherStandbys = logconf.OtherStandbys(conf, self)
 	if t.Voted && len(t.Superseded) == 0 {
 		return model.Errorf(model.CodeConflict, op,
 			"this node is the only voter of its cluster; start it, there is nothing to take over")

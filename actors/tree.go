@@ -193,7 +193,8 @@ func (t *tree) member() runtime.Actor {
 
 // logUsers returns the children that depend on the node's Raft id. Each start reads it, because LeaveLog changes it.
 func (t *tree) logUsers() []node.Child {
-	data, opt := t.data, t.opt
+	data := t.data
+	opt := t.opt
 	takeover := func() logconf.Takeover {
 		id := data.Dir.Identity()
 		return logconf.Takeover{At: id.TakenOverAt, Self: id.RaftID}
@@ -219,7 +220,8 @@ func (t *tree) logUsers() []node.Child {
 }
 
 func (t *tree) children() []node.Child {
-	data, opt := t.data, t.opt
+	data := t.data
+	opt := t.opt
 	id := data.Dir.Identity() // the fields used here never change
 	return []node.Child{
 		{Name: "worker", Producer: t.worker},

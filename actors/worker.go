@@ -43,29 +43,51 @@ func (t *tree) diskConfig() disk.Config {
 }
 
 func (t *tree) dataDir() runtime.Actor {
-	c, dir, opt := t.diskConfig(), t.data.Dir, t.opt
-	c.ID, c.Path, c.Attachment, c.MetadataOnly = string(t.rt.Node()), opt.DataDir, t.rt.Incarnation(), t.metadataOnly
-	c.Device, c.FS, c.Volumes = runtime.DataDevice(t.rt), t.rt.FS(), t.data.Volumes
-	c.DiskType, c.FileSystem, c.DiskBusy = opt.Worker.DiskType, opt.FileSystem, opt.DiskBusy
-	c.CapacityBytes, c.ReserveBytes, c.KeepBallast = opt.CapacityBytes, opt.ReserveBytes, dir.KeepBallast
-	c.RaiseEpoch, c.Notices, c.TokenFile = dir.RaiseEpoch, t.notices, opt.TokenFile
+	c := t.diskConfig()
+	dir := t.data.Dir
+	opt := t.opt
+	c.ID = string(t.rt.Node())
+	c.Path = opt.DataDir
+	c.Attachment = t.rt.Incarnation()
+	c.MetadataOnly = t.metadataOnly
+	c.Device = runtime.DataDevice(t.rt)
+	c.FS = t.rt.FS()
+	c.Volumes = t.data.Volumes
+	c.DiskType = opt.Worker.DiskType
+	c.FileSystem = opt.FileSystem
+	c.DiskBusy = opt.DiskBusy
+	c.CapacityBytes = opt.CapacityBytes
+	c.ReserveBytes = opt.ReserveBytes
+	c.KeepBallast = dir.KeepBallast
+	c.RaiseEpoch = dir.RaiseEpoch
+	c.Notices = t.notices
+	c.TokenFile = opt.TokenFile
 	c.Inherited = dir.Identity().Predecessor != ""
 	c.NodeEpoch = func() model.Epoch { return dir.Identity().HighestEpoch }
 	return disk.New(c)
 }
 
 func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
-	c, file := t.diskConfig(), o.Disk.Identity()
-	c.ID, c.Path, c.Attachment = file.DiskID, o.Path, o.Attachment
-	c.Inherited, c.LogMark = file.AdoptedFrom != "", t.data.Dir.LogMark
-	c.Device, c.FS, c.Volumes = o.Device, o.Disk.FS, o.Volumes
+	c := t.diskConfig()
+	file := o.Disk.Identity()
+	c.ID = file.DiskID
+	c.Path = o.Path
+	c.Attachment = o.Attachment
+	c.Inherited = file.AdoptedFrom != ""
+	c.LogMark = t.data.Dir.LogMark
+	c.Device = o.Device
+	c.FS = o.Disk.FS
+	c.Volumes = o.Volumes
 	c.DiskType = cmp.Or(o.DiskType, o.Hardware.DiskType, t.opt.Worker.DiskType)
-	c.FileSystem, c.DiskBusy = o.Hardware.FileSystem, o.Hardware.Busy
-	c.CapacityBytes, c.ReserveBytes = o.CapacityBytes, min(t.opt.ReserveBytes, contentReserveBytes)
+	c.FileSystem = o.Hardware.FileSystem
+	c.DiskBusy = o.Hardware.Busy
+	c.CapacityBytes = o.CapacityBytes
+	c.ReserveBytes = min(t.opt.ReserveBytes, contentReserveBytes)
 	if c.FileSystem != "" && c.FileSystem == t.opt.FileSystem && c.CapacityBytes == 0 {
 		c.ReserveBytes = t.opt.ReserveBytes // its content must leave room for the log
 	}
-	c.RaiseEpoch, c.RaiseNodeEpoch = o.Disk.RaiseEpoch, t.data.Dir.RaiseEpoch
+	c.RaiseEpoch = o.Disk.RaiseEpoch
+	c.RaiseNodeEpoch = t.data.Dir.RaiseEpoch
 	if c.Epoch.Less(file.HighestEpoch) {
 		c.Epoch = file.HighestEpoch
 	}

@@ -51,7 +51,8 @@ func backupCommand(ctx context.Context, w io.Writer, arguments []string) error {
 		}
 		if err := b.withServer(func(s *server) error {
 			return withBackupTarget(ctx, b.minio, s.dir, func(t *backupTarget) error {
-				b.source, b.target = s, t
+				b.source = s
+				b.target = t
 				return parts[name]()
 			})
 		}); err != nil {
@@ -156,7 +157,7 @@ func (b *backupBench) compact() error {
 			err = json.Unmarshal(a.body, &status)
 		}
 		left := status.Space.UnpurgedVolumes
-		return b.ctx.Err() != nil || err == nil && left != nil && *left == 0
+		return b.ctx.Err() != nil || (err == nil && left != nil && *left == 0)
 	}) {
 		return fmt.Errorf("the purge has not ended: %s", last)
 	}
@@ -188,7 +189,8 @@ func (b *backupBench) restore(row string, first, count int, result backupResult)
 		}
 		err := b.measure(row, "tiercel", result, ours)
 		if err == nil && b.restic != "" {
-			restored.dir, err = filepath.Join(b.set.dir, "restored"), b.measure(row, "restic", result, theirs)
+			restored.dir = filepath.Join(b.set.dir, "restored")
+			err = b.measure(row, "restic", result, theirs)
 		}
 		for n := first; n < first+count && err == nil; n++ {
 			err = restored.verify(n)
@@ -226,7 +228,8 @@ func (b *backupBench) measure(row, program string, result backupResult, cmd *exe
 		return err
 	}
 	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	b.target.up.bytes.Store(0)
 	b.target.down.bytes.Store(0)
 	began := time.Now()
@@ -235,7 +238,8 @@ func (b *backupBench) measure(row, program string, result backupResult, cmd *exe
 		return fmt.Errorf("%s: %w: %s", cmd, err, out.Bytes()[max(0, out.Len()-2000):])
 	}
 	c := backupCost{seconds: time.Since(began).Seconds()}
-	c.sent, c.received = b.target.up.bytes.Load(), b.target.down.bytes.Load()
+	c.sent = b.target.up.bytes.Load()
+	c.received = b.target.down.bytes.Load()
 	if c.objects, c.stored, err = b.target.usage(b.ctx, program); err == nil {
 		fmt.Fprintf(b.out, "| %s | %s | %.1f | %.1f | %d | %s |\n", row, program, c.seconds,
 			(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), peak>>20, result(c))

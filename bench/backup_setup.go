@@ -54,7 +54,8 @@ func withBackupTarget(ctx context.Context, program, dir string, fn func(*backupT
 		return err
 	}
 	cmd := minioCommand(ctx, program, dir, []string{"server", "--quiet", "--address", addr, dir + "/minio"})
-	cmd.Env, cmd.Stderr = append(cmd.Env, "MINIO_STORAGE_CLASS_STANDARD="), os.Stderr // one disk has no parity
+	cmd.Env = append(cmd.Env, "MINIO_STORAGE_CLASS_STANDARD=") // one disk has no parity
+	cmd.Stderr = os.Stderr
 	p, err := procs.Launch(cmd)
 	if err != nil {
 		return err
@@ -68,7 +69,8 @@ func withBackupTarget(ctx context.Context, program, dir string, fn func(*backupT
 		return fmt.Errorf("create a bucket in MinIO: %w", err)
 	}
 	t := &backupTarget{client: client, dir: dir, endpoint: "http://" + relay.Addr().String()}
-	t.up.limiter, t.down.limiter = rate.NewLimiter(rate.Inf, relayBurst), rate.NewLimiter(rate.Inf, relayBurst)
+	t.up.limiter = rate.NewLimiter(rate.Inf, relayBurst)
+	t.down.limiter = rate.NewLimiter(rate.Inf, relayBurst)
 	go func() {
 		for near, err := relay.Accept(); err == nil; near, err = relay.Accept() {
 			far, err := net.Dial("tcp", addr)
@@ -114,7 +116,9 @@ func (t *backupTarget) command(ctx context.Context, program string, arguments ..
 
 func (t *backupTarget) usage(ctx context.Context, dir string) (objects int, size int64, err error) {
 	for o := range t.client.ListObjects(ctx, backupBucket, minio.ListObjectsOptions{Prefix: dir, Recursive: true}) {
-		objects, size, err = objects+1, size+o.Size, cmp.Or(err, o.Err)
+		objects++
+		size += o.Size
+		err = cmp.Or(err, o.Err)
 	}
 	return objects, size, err
 }
@@ -130,7 +134,8 @@ func backupPath(n int) string { return fmt.Sprintf("/files/%05d/%03d", n/backupB
 
 // content never repeats. restic would deduplicate or compress that of loadgen.
 func (f backupFiles) content(n int, version byte) []byte {
-	seed, content := [32]byte{version}, make([]byte, f.size)
+	seed := [32]byte{version}
+	content := make([]byte, f.size)
 	copy(seed[1:], fmt.Sprint(n))
 	_, _ = rand.NewChaCha8(seed).Read(content) // never fails
 	return content
@@ -185,7 +190,9 @@ func (f backupFiles) putBatches() error {
 
 // verify compares both copies of a file with its version 0.
 func (f backupFiles) verify(n int) error {
-	c, path, want := newConn(f.addr, time.Hour), backupPath(n), f.content(n, 0)
+	c := newConn(f.addr, time.Hour)
+	path := backupPath(n)
+	want := f.content(n, 0)
 	defer c.close()
 	if a, err := c.do(request{method: "GET", path: filesRoute + path}); !bytes.Equal(a.body, want) {
 		return errors.Join(fmt.Errorf("the restored %s differs: status %d, %d bytes", path, a.status, a.length), err)

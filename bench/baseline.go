@@ -67,8 +67,10 @@ func (a *appender) commit() {
 	var spare []byte
 	for range a.wake {
 		a.mu.Lock()
-		batch, waiting := a.queued, a.waiting
-		a.queued, a.waiting = spare[:0], nil
+		batch := a.queued
+		waiting := a.waiting
+		a.queued = spare[:0]
+		a.waiting = nil
 		a.mu.Unlock()
 		if len(waiting) == 0 {
 			spare = batch

@@ -54,7 +54,8 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	flags.Func("new", "`program` to compare, or name=program; may be repeated", func(text string) error {
 		p := program{name: "new", path: text}
 		if name, path, named := strings.Cut(text, "="); named {
-			p.name, p.path = name, path
+			p.name = name
+			p.path = path
 		}
 		after = append(after, p)
 		return nil

@@ -181,7 +181,8 @@ func (c *conn) receive(q request) (a answer, closing bool, err error) {
 		a.length, err = io.Copy(q.sink, body)
 	} else {
 		c.in, err = readInto(c.in[:0], body)
-		a.body, a.length = c.in, int64(len(c.in))
+		a.body = c.in
+		a.length = int64(len(c.in))
 	}
 	if err == nil && h.chunked {
 		err = c.readFields(&head{}) // the trailer

@@ -68,7 +68,8 @@ func (c *contender) startNodes(dir string) error {
 		return err
 	}
 	for _, n := range cluster.Nodes {
-		c.addrs, c.processes = append(c.addrs, n.HTTP), append(c.processes, process{pid: n.PID()})
+		c.addrs = append(c.addrs, n.HTTP)
+		c.processes = append(c.processes, process{pid: n.PID()})
 	}
 	c.stop = cluster.Stop
 	return nil
@@ -99,8 +100,10 @@ func (c *contender) startWeed(dir string) error {
 	if err != nil {
 		return err
 	}
-	c.addrs, c.processes = []string{"127.0.0.1:" + strconv.Itoa(ports[0])}, []process{{pid: child.PID()}}
-	c.set.route, c.set.sync = "", "?fsync=true"
+	c.addrs = []string{"127.0.0.1:" + strconv.Itoa(ports[0])}
+	c.processes = []process{{pid: child.PID()}}
+	c.set.route = ""
+	c.set.sync = "?fsync=true"
 	c.stop = (&server{child: child}).kill
 	probe := loop{addr: c.addrs[0], connections: 1, count: 1, op: put(c.set), first: 1 << 60}
 	var last measurement
@@ -149,7 +152,8 @@ func (c *contender) turn(round int, length time.Duration) error {
 	}
 	time.Sleep(length / 10)
 	after, err := c.cpu()
-	m.ServerCPU, m.stored = after-before, nil
+	m.ServerCPU = after - before
+	m.stored = nil
 	c.rounds = append(c.rounds, m)
 	return err
 }
@@ -185,7 +189,8 @@ func (c *contender) startFloor(dir string) error {
 	if err := s.start(); err != nil {
 		return err
 	}
-	c.addrs, c.processes = []string{s.http}, []process{s.process}
+	c.addrs = []string{s.http}
+	c.processes = []process{s.process}
 	c.stop = s.kill
 	return nil
 }
@@ -252,6 +257,7 @@ func appendToAll(copies []*appender, record []byte) error {
 // startCluster starts a cluster that has only the security and the disks that a benchmark's flags give it.
 func startCluster(opt procs.Options) (*procs.Cluster, error) {
 	const reason = "results must be comparable with the recorded ones, and with other stores"
-	opt.Plain, opt.OneDisk = reason, reason
+	opt.Plain = reason
+	opt.OneDisk = reason
 	return procs.Start(opt)
 }

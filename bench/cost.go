@@ -89,7 +89,7 @@ func costCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	for key := range strings.SplitSeq(*parts, ",") {
 		for b.transport = range strings.SplitSeq(*transports, ",") {
 			i := slices.IndexFunc(costParts, func(p costPart) bool { return p.key == key })
-			if i < 0 || b.transport != "clear" && b.transport != "TLS" {
+			if i < 0 || (b.transport != "clear" && b.transport != "TLS") {
 				return fmt.Errorf("%w: there is no part %q with the transport %q", errUsage, key, b.transport)
 			}
 			if err := inDirectory(b.dataDir, func(dir string) error { return b.run(dir, costParts[i]) }); err != nil {
@@ -106,7 +106,9 @@ func (b *costBench) run(dir string, part costPart) error {
 		return err
 	}
 	defer network.Close()
-	b.dir, b.tls, b.network = dir, nil, network
+	b.dir = dir
+	b.tls = nil
+	b.network = network
 	if b.transport == "TLS" {
 		if err := b.issueCertificates(part.nodes); err != nil {
 			return err
@@ -152,7 +154,8 @@ type costTally struct {
 // row lets the stores take turns. Their processor time counts from the first turn until all are quiet. The device
 // cannot tell them apart, so what a store writes outside its turns counts as the kernel has charged it.
 func (b *costBench) row(part costPart, method string, content []byte, stores []*costStore) error {
-	before, tallies := make([]costTally, len(stores)), make([]costTally, len(stores))
+	before := make([]costTally, len(stores))
+	tallies := make([]costTally, len(stores))
 	for i, s := range stores {
 		before[i].cpu, before[i].charged = s.counters()
 	}
@@ -174,7 +177,8 @@ func (b *costBench) row(part costPart, method string, content []byte, stores []*
 	for i, s := range stores {
 		t := &tallies[i]
 		cpu, charged := s.counters()
-		t.cpu, t.charged = cpu-before[i].cpu, charged-before[i].charged
+		t.cpu = cpu - before[i].cpu
+		t.charged = charged - before[i].charged
 		t.device += t.charged - t.chargedInTurns
 	}
 	b.report(part, method, tallies)
@@ -185,15 +189,19 @@ func (b *costBench) row(part costPart, method string, content []byte, stores []*
 func (b *costBench) turn(
 	part costPart, method string, content []byte, s *costStore, all []*costStore, t *costTally,
 ) error {
-	want, first := crc32.Checksum(content, castagnoli), len(t.rates)*part.clients%part.nodes
+	want := crc32.Checksum(content, castagnoli)
+	first := len(t.rates) * part.clients % part.nodes
 	l := loop{
 		conns: s.conns[first:][:part.clients], first: t.requests, duration: b.duration / costRounds,
 		count: uint64(max(1, int(b.bytes)/costRounds/part.size)),
 	}
 	l.op = func(w *worker, n uint64) (int64, string) {
-		q, sum := request{method: method, path: fmt.Sprint(costBucket, "/", n), body: content}, crc32.New(castagnoli)
+		q := request{method: method, path: fmt.Sprint(costBucket, "/", n), body: content}
+		sum := crc32.New(castagnoli)
 		if method == "GET" {
-			q.path, q.body, q.sink = fmt.Sprint(costBucket, "/", n%s.files), nil, sum
+			q.path = fmt.Sprint(costBucket, "/", n%s.files)
+			q.body = nil
+			q.sink = sum
 		}
 		a, err := w.conn.do(q)
 		if code := failure(a, err, 200); code != "" || q.sink == nil || sum.Sum32() == want {
@@ -207,7 +215,8 @@ func (b *costBench) turn(
 			return err
 		}
 	}
-	chargedBefore, allBefore := chargedTo(s), chargedTo(all...)
+	chargedBefore := chargedTo(s)
+	allBefore := chargedTo(all...)
 	deviceBefore, beforeErr := deviceWrites(b.dir)
 	m, err := l.runWithoutFailures()
 	m.Seconds += b.awaitQuiet(time.Second/4, s).Seconds()
@@ -219,8 +228,10 @@ func (b *costBench) turn(
 		c.close() // a server may close it before its next turn
 	}
 	t.rates = append(t.rates, float64(m.Operations)/m.Seconds)
-	t.requests, t.seconds = t.requests+m.Operations, t.seconds+m.Seconds
-	t.device, t.chargedInTurns = t.device+max(0, device-deviceBefore-byOthers), t.chargedInTurns+charged
+	t.requests += m.Operations
+	t.seconds += m.Seconds
+	t.device += max(0, device-deviceBefore-byOthers)
+	t.chargedInTurns += charged
 	if method == "PUT" {
 		s.files = t.requests
 	}
@@ -252,9 +263,15 @@ func (b *costBench) report(part costPart, method string, tallies []costTally) {
 		ratios = append(ratios, quotient(tallies[0].rates, peer.rates))
 	}
 	size := float64(part.size)
-	rateUnit, rateScale, cpuUnit, cpuScale := " MB", size/1e6, " s/GiB", 1<<30/size
+	rateUnit := " MB"
+	rateScale := size / 1e6
+	cpuUnit := " s/GiB"
+	cpuScale := 1 << 30 / size
 	if part.size < 1<<20 {
-		rateUnit, rateScale, cpuUnit, cpuScale = "", 1, " ms", 1e3
+		rateUnit = ""
+		rateScale = 1
+		cpuUnit = " ms"
+		cpuScale = 1e3
 	}
 	fmt.Fprintf(b.out, "| %s %s | %s | %s | %s | %s | %s | %s |\n", method, part.name, b.transport,
 		each(0, rateUnit, func(t costTally, n float64) float64 { return n / t.seconds * rateScale }),
@@ -272,7 +289,8 @@ func (b *costBench) ranges(s *costStore) error {
 		return err
 	}
 	defer func() { _ = zeros.Close() }() // it was only read
-	sizes, rest := []int64{int64(b.huge), 128 << 20}, b.newConn(s.cluster.Nodes[0].HTTP)
+	sizes := []int64{int64(b.huge), 128 << 20}
+	rest := b.newConn(s.cluster.Nodes[0].HTTP)
 	defer rest.close()
 	for _, size := range sizes {
 		path := fmt.Sprint(filesRoute, costBucket, "/", size)
@@ -283,7 +301,8 @@ func (b *costBench) ranges(s *costStore) error {
 		}
 	}
 	var seconds, cpu [2][]float64
-	l, want := loop{conns: s.conns[3:], duration: b.duration / (2 * costRounds)}, make([]byte, 4096)
+	l := loop{conns: s.conns[3:], duration: b.duration / (2 * costRounds)}
+	want := make([]byte, 4096)
 	for turn := range 2 * costRounds {
 		i := turn % 2
 		l.op = func(w *worker, _ uint64) (int64, string) {
@@ -320,7 +339,8 @@ func (b *costBench) lookups(s *costStore) error {
 	if err = cmp.Or(err, masterErr); err != nil {
 		return err
 	}
-	answered, all := make([]float64, len(s.conns)), 0.0
+	answered := make([]float64, len(s.conns))
+	all := 0.0
 	for i := range answered {
 		c := b.newConn(s.cluster.Nodes[i].HTTP)
 		a, err := c.do(request{method: "GET", path: "/metrics"})

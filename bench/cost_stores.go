@@ -39,7 +39,8 @@ func (s *costStore) counters() (cpu time.Duration, charged int64) {
 	for _, pid := range s.pids { // requests fail if one has exited
 		used, _ := (&process{pid: pid}).cpu()
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
-		cpu, charged = cpu+used, charged+int64(numberAfter(text, "\nwrite_bytes:"))
+		cpu += used
+		charged += int64(numberAfter(text, "\nwrite_bytes:"))
 	}
 	return cpu, charged
 }
@@ -85,13 +86,15 @@ func (b *costBench) connect(s *costStore, port, secret string) {
 	for _, h := range b.network.Hosts {
 		c := b.newConn(net.JoinHostPort(h.IP, port))
 		c.signer = &s3Signer{secret: secret}
-		s.conns, s.kills = append(s.conns, c), append(s.kills, c.close)
+		s.conns = append(s.conns, c)
+		s.kills = append(s.kills, c.close)
 	}
 }
 
 func (b *costBench) newConn(addr string) *conn {
 	c := newConn(addr, time.Hour)
-	c.tls, c.dial = b.tls, b.network.Client.Dial
+	c.tls = b.tls
+	c.dial = b.network.Client.Dial
 	return c
 }
 
@@ -111,7 +114,8 @@ func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
 		return err
 	}
 	for _, n := range s.cluster.Nodes {
-		s.pids, s.kills = append(s.pids, n.PID()), append(s.kills, n.Kill)
+		s.pids = append(s.pids, n.PID())
+		s.kills = append(s.kills, n.Kill)
 	}
 	if part.rule != "" {
 		err = s.cluster.Do(s.cluster.Nodes[0], "PUT", "/encoding", http.Header{"Content-Type": {"application/json"}},
@@ -122,7 +126,8 @@ func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
 
 func (b *costBench) startMinIO(s *costStore, nodes int) error {
 	b.connect(s, minioPort, minioSecret)
-	args, scheme := []string{"server", "--certs-dir", b.cert("")}, "http"
+	args := []string{"server", "--certs-dir", b.cert("")}
+	scheme := "http"
 	if b.tls != nil {
 		scheme = "https"
 	}
@@ -149,7 +154,8 @@ func (s *costStore) launch(h *procs.Host, cmd *exec.Cmd) error {
 	return h.Do(func() error {
 		p, err := procs.Launch(cmd)
 		if err == nil {
-			s.pids, s.kills = append(s.pids, p.PID()), append(s.kills, p.Kill)
+			s.pids = append(s.pids, p.PID())
+			s.kills = append(s.kills, p.Kill)
 		}
 		return err
 	})

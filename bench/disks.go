@@ -127,7 +127,8 @@ func (b *disksBench) sleep(d time.Duration) {
 // idleCost returns the resident MB of each process, and its CPU in percent of a core.
 func (b *disksBench) idleCost(all []process) (megabytes, percent []float64, err error) {
 	b.sleep(b.warmUp)
-	began, before := time.Now(), make([]time.Duration, len(all))
+	began := time.Now()
+	before := make([]time.Duration, len(all))
 	for i, p := range all {
 		if before[i], err = p.cpu(); err != nil {
 			return nil, nil, err
@@ -216,7 +217,8 @@ func (b *disksBench) besideMinio(dir string) error {
 		return err
 	}
 	total := func(v []float64) float64 { return v[0] + v[1] + v[2] }
-	ours, theirs := total(megabytes), total(megabytes[hosts:])
+	ours := total(megabytes)
+	theirs := total(megabytes[hosts:])
 	b.report("memory, 3 x 3 disks", finding{
 		result: fmt.Sprintf("%.0f MB", ours), aim: fmt.Sprintf("MinIO's %.0f MB", theirs), met: ours <= theirs,
 	})

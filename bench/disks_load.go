@@ -62,7 +62,8 @@ func (b *disksBench) onLoopDevices(parent string, hosts, disks int, fn func(*dis
 func (r *disksRun) transfer(move func(via *procs.Node, file int) error) (float64, error) {
 	var next atomic.Int64
 	var running sync.WaitGroup
-	began, errs := time.Now(), make([]error, r.clients)
+	began := time.Now()
+	errs := make([]error, r.clients)
 	for i := range errs {
 		running.Go(func() {
 			for errs[i] == nil {
@@ -118,7 +119,8 @@ func (b *disksBench) scale(dir string) error {
 		}
 	}
 	for pass, name := range []string{"first writes", "writes", "reads"} {
-		one, eight := rates[pass][0], rates[pass][1]
+		one := rates[pass][0]
+		eight := rates[pass][1]
 		b.report(name+", 8 disks : 1", finding{
 			result: fmt.Sprintf("%.1f x", eight/one), aim: "6.5 x", met: eight/one >= 6.5,
 			detail: fmt.Sprintf("%.1f and %.1f MB/s, on disks of %.1f MB/s", eight, one, float64(b.rate)/1e6),
@@ -183,7 +185,8 @@ func (r *disksRun) loseDisk() (lost listedDisk, took time.Duration, err error) {
 	}
 	for i, d := range all {
 		_, bytes, usageErr := diskUsage(d.Path + "/volumes")
-		all[i].bytes, err = bytes, cmp.Or(err, usageErr)
+		all[i].bytes = bytes
+		err = cmp.Or(err, usageErr)
 	}
 	if err != nil {
 		return lost, 0, err
@@ -202,8 +205,8 @@ func (r *disksRun) loseDisk() (lost listedDisk, took time.Duration, err error) {
 					DebtBytes map[string]int64 `json:"debt_bytes"`
 				}
 			}
-			return r.ctx.Err() != nil || r.cluster.Get(r.cluster.Nodes[0], "/cluster/status", &s) == nil &&
-				s.Replication != nil && indebted == (s.Replication.DebtBytes["1"] > 0)
+			return r.ctx.Err() != nil || (r.cluster.Get(r.cluster.Nodes[0], "/cluster/status", &s) == nil &&
+				s.Replication != nil && indebted == (s.Replication.DebtBytes["1"] > 0))
 		})
 	}
 	noticed := await(true)

@@ -52,7 +52,8 @@ type form struct {
 }
 
 func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error {
-	b, size := &encodingBench{ctx: ctx, out: w}, byteSize(64<<20)
+	b := &encodingBench{ctx: ctx, out: w}
+	size := byteSize(64 << 20)
 	flags := b.flags("encoding")
 	flags.StringVar(&b.minio, "minio", "minio", "the `program` of MinIO")
 	weights := flags.String("weights", "", "`file` with at least --size bytes of trained bf16 weights")
@@ -67,7 +68,8 @@ func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error
 	if b.weights, err = os.ReadFile(*weights); len(b.weights) < int(size) {
 		return errors.Join(fmt.Errorf("%w: --weights must name a file of at least %s", errUsage, &size), err)
 	}
-	b.random, b.weights = loadgen.Random(int(size)), b.weights[:size]
+	b.random = loadgen.Random(int(size))
+	b.weights = b.weights[:size]
 	const coded = `"erasure":"4+2"`
 	const all = coded + `,"compress":true,"encrypt":true`
 	fmt.Fprintf(w, "%sfiles of %s, clients: %d; medians of %d rounds\n", machine(), &size, b.clients, b.rounds)
@@ -91,7 +93,8 @@ func encodingCommand(ctx context.Context, w io.Writer, arguments []string) error
 // table measures forms by turns on new clusters. The first form is the reference.
 func (b *encodingBench) table(forms []*form) error {
 	return inDirectory(b.dataDir, func(dir string) error {
-		b.dir, b.up = dir, encodingNodes
+		b.dir = dir
+		b.up = encodingNodes
 		var err error
 		if b.network, err = procs.NewNetwork(encodingNodes, procs.Path{}); err != nil {
 			return err
@@ -100,7 +103,8 @@ func (b *encodingBench) table(forms []*form) error {
 		defer b.keepHosts(0)
 		links := "unlimited links"
 		if err = b.start(); err == nil && b.megabits > 0 {
-			links, err = fmt.Sprintf("links of %d Mbit/s", b.megabits), b.network.Limit(b.megabits)
+			links = fmt.Sprintf("links of %d Mbit/s", b.megabits)
+			err = b.network.Limit(b.megabits)
 		}
 		for i := 0; i < len(forms) && err == nil; i++ {
 			forms[i].bucket = fmt.Sprint("/form", i)
@@ -109,7 +113,8 @@ func (b *encodingBench) table(forms []*form) error {
 		if err == nil {
 			err = b.byTurns(forms, b.writeAndRead)
 		}
-		if b.keepHosts(encodingNodes - 2); err == nil {
+		b.keepHosts(encodingNodes - 2)
+		if err == nil {
 			err = b.byTurns(forms, b.readDegraded)
 		}
 		if err == nil {
@@ -155,7 +160,8 @@ func minioCommand(ctx context.Context, program, dir string, args []string) *exec
 // keepHosts kills the servers on all but the first hosts.
 func (b *encodingBench) keepHosts(count int) {
 	for b.up = count; count < encodingNodes && b.cluster != nil; count++ {
-		if b.cluster.Nodes[count].Kill(); count < len(b.peers) {
+		b.cluster.Nodes[count].Kill()
+		if count < len(b.peers) {
 			b.peers[count].Kill()
 		}
 	}
@@ -192,7 +198,8 @@ func (b *encodingBench) send(f *form, host int, q request) error {
 	case minioPort:
 		c.signer = &s3Signer{secret: minioSecret}
 	default:
-		c.addr, q.path = b.cluster.Nodes[host%b.up].HTTP, "/api/v1/storage/files"+q.path
+		c.addr = b.cluster.Nodes[host%b.up].HTTP
+		q.path = "/api/v1/storage/files" + q.path
 	}
 	if err := b.network.Client.Do(c.connect); err != nil {
 		return err
@@ -223,15 +230,19 @@ func (b *encodingBench) byTurns(forms []*form, turn func(f *form, round int) err
 // transfer writes or reads the files of a round, each through the host that via returns for its number. It returns
 // MB/s, and the servers' CPU seconds for each GB.
 func (b *encodingBench) transfer(f *form, method string, round int, via func(int) int) (rate, cpu float64, _ error) {
-	errs, want := make([]error, b.clients), crc32.Checksum(f.content, castagnoli)
-	began, before := time.Now(), b.cpu(f)
+	errs := make([]error, b.clients)
+	want := crc32.Checksum(f.content, castagnoli)
+	began := time.Now()
+	before := b.cpu(f)
 	var running sync.WaitGroup
 	for i := range errs {
 		running.Go(func() {
-			number, sum := round*b.clients+i, crc32.New(castagnoli)
+			number := round*b.clients + i
+			sum := crc32.New(castagnoli)
 			q := request{method: method, path: fmt.Sprint("/", number), body: f.content}
 			if method == "GET" {
-				q.body, q.sink = nil, sum
+				q.body = nil
+				q.sink = sum
 			}
 			if errs[i] = b.send(f, via(number), q); errs[i] == nil && q.sink != nil && sum.Sum32() != want {
 				errs[i] = errors.New(codeWrongContent)
@@ -273,8 +284,10 @@ func (b *encodingBench) writeAndRead(f *form, round int) error {
 	disk, traffic, afterErr := b.usage()
 	get, getCPU, getErr := b.transfer(f, "GET", round, readHost)
 	bytes := float64(b.clients * len(f.content))
-	f.put, f.putCPU = append(f.put, put), append(f.putCPU, putCPU)
-	f.get, f.getCPU = append(f.get, get), append(f.getCPU, getCPU)
+	f.put = append(f.put, put)
+	f.putCPU = append(f.putCPU, putCPU)
+	f.get = append(f.get, get)
+	f.getCPU = append(f.getCPU, getCPU)
 	f.disk = append(f.disk, float64(disk-diskBefore)/bytes)
 	f.traffic = append(f.traffic, float64(traffic-trafficBefore)/bytes)
 	return cmp.Or(beforeErr, putErr, afterErr, getErr)

@@ -18,7 +18,8 @@ import (
 // directoryCommand times 'tiercel put' of a directory of small files: to a new path, and again unchanged.
 func directoryCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	var r rig
-	flags, size := r.flags("directory"), byteSize(4<<10)
+	flags := r.flags("directory")
+	size := byteSize(4 << 10)
 	files := flags.Int("files", 20_000, "in the directory")
 	rounds := flags.Int("rounds", 3, "each to a new path")
 	flags.Var(&size, "size", "of each file")
@@ -83,7 +84,8 @@ func getStream(s *fileSet, size int64, sink io.Writer) operation {
 
 func largeFileCommand(w io.Writer, arguments []string) error {
 	var r rig
-	flags, size := r.flags("largefile"), byteSize(5<<30)
+	flags := r.flags("largefile")
+	size := byteSize(5 << 30)
 	flags.Var(&size, "size", "of the file")
 	tier := flags.Int("tier", 1, "1, 2 or 3")
 	if err := parse(flags, arguments); err != nil {
@@ -95,14 +97,20 @@ func largeFileCommand(w io.Writer, arguments []string) error {
 
 // exchangeLargeFile stores one file, reads it back and compares checksums.
 func exchangeLargeFile(w io.Writer, addr string, server *process, size int64, tier int) error {
-	set, sent, received := newFileSet("/bench/large/", 0, tier, 1), crc32.New(castagnoli), crc32.New(castagnoli)
+	set := newFileSet("/bench/large/", 0, tier, 1)
+	sent := crc32.New(castagnoli)
+	received := crc32.New(castagnoli)
 	open := func() io.Reader { return io.TeeReader(newStream(), sent) }
 	var results []measurement
 	for _, l := range []loop{
 		{name: "put " + sizeName(size), sync: syncMode(tier), op: putStream(set, size, open)},
 		{name: "get " + sizeName(size), sync: "–", op: getStream(set, size, received)},
 	} {
-		l.addr, l.server, l.connections, l.count, l.timeout = addr, server, 1, 1, time.Hour
+		l.addr = addr
+		l.server = server
+		l.connections = 1
+		l.count = 1
+		l.timeout = time.Hour
 		m, err := l.runWithoutFailures()
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)

@@ -40,7 +40,8 @@ type stored struct {
 
 func growthCommand(w io.Writer, arguments []string) error {
 	var r rig
-	g, flags := &growth{out: w}, r.flags("growth")
+	g := &growth{out: w}
+	flags := r.flags("growth")
 	most := flags.Uint64("files", 10_000_000, "of the last step; each needs about 600 bytes of disk")
 	flags.BoolVar(&g.Random, "random", false, "random names instead of ascending ones")
 	deletions := flags.Uint64("delete", 0, "then delete that many of the first files, and time listings")
@@ -108,7 +109,8 @@ func (g *growth) grow(most uint64, withReference func(func(*server) error) error
 // the index, so that the catalog comes from the archive.
 func (g *growth) offline() error {
 	timed := func(arguments ...string) error {
-		cmd, begin := exec.Command(g.server.command[0], append(arguments, "--data-dir", g.server.data)...), time.Now()
+		cmd := exec.Command(g.server.command[0], append(arguments, "--data-dir", g.server.data)...)
+		begin := time.Now()
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w: %s", arguments[0], err, out)
 		}
@@ -184,7 +186,8 @@ func (g *growth) appendPath(b []byte, n uint64) []byte {
 
 // fill returns the loop that stores files up to a total.
 func (g *growth) fill(total uint64) loop {
-	first, batches := g.Files/growthBatch, (max(total, g.Files)-g.Files)/growthBatch
+	first := g.Files / growthBatch
+	batches := (max(total, g.Files) - g.Files) / growthBatch
 	g.Files += batches * growthBatch
 	return loop{connections: 4, first: first, count: batches, op: g.putBatch}
 }
@@ -203,14 +206,16 @@ var growthWork = []func(g *growth) loop{
 // inTurns runs rounds of work on the servers in turn, and waits until they are idle. For each it returns the processor
 // time of an operation in µs. peak is the memory of the first.
 func inTurns(rounds int, work func(*growth) loop, all ...*growth) (cpu []float64, peak int64, err error) {
-	before, operations := make([]used, len(all)), make([]uint64, len(all))
+	before := make([]used, len(all))
+	operations := make([]uint64, len(all))
 	for round := range rounds {
 		for i, g := range all {
 			l := work(g)
 			if l.addr = g.server.http; round == 0 {
 				before[i], err = loop{server: &g.server.process}.usage(true)
 			}
-			if operations[i] += l.count; err == nil && l.count > 0 {
+			operations[i] += l.count
+			if err == nil && l.count > 0 {
 				_, err = l.runWithoutFailures()
 			}
 			if err != nil {

@@ -112,8 +112,10 @@ func (b *hubBench) pushes(ctx context.Context, model string) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", w.name, err)
 			}
-			w.seconds, w.cpu = append(w.seconds, cost.seconds), append(w.cpu, cost.cpu)
-			w.ratio, w.peak = append(w.ratio, cost.cpu/ways[0].cpu[round]), append(w.peak, cost.peakMiB)
+			w.seconds = append(w.seconds, cost.seconds)
+			w.cpu = append(w.cpu, cost.cpu)
+			w.ratio = append(w.ratio, cost.cpu/ways[0].cpu[round])
+			w.peak = append(w.peak, cost.peakMiB)
 		}
 	}
 	fmt.Fprintf(b.out, "| %s, nodes: %d | s | servers' CPU, s | ratio | entry node's peak, MiB |\n"+
@@ -150,7 +152,9 @@ func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clie
 			return cost, err
 		}
 		defer opt.Network.Close()
-		if client, err = opt.Network.Client, opt.Network.Limit(b.megabits); err != nil {
+		client = opt.Network.Client
+		err = opt.Network.Limit(b.megabits)
+		if err != nil {
 			return cost, err
 		}
 	}
@@ -164,10 +168,12 @@ func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clie
 		if err := cluster.WaitCopies(ctx, min(b.nodes, fullCopies)); err != nil {
 			return err
 		}
-		url, entry := cluster.Nodes[0].Server(), process{cluster.Nodes[0].PID()}
+		url := cluster.Nodes[0].Server()
+		entry := process{cluster.Nodes[0].PID()}
 		for _, command := range commands {
 			entry.resetPeak()
-			began, cpu := time.Now(), cpuOf(cluster)
+			began := time.Now()
+			cpu := cpuOf(cluster)
 			err := client.Do(func() error {
 				return runClient(ctx, command, "TIERCEL_SERVER="+url, "HF_ENDPOINT="+url+"/hub",
 					"HF_HOME="+filepath.Join(dir, "hf"), "HF_HUB_DISABLE_PROGRESS_BARS=1",

@@ -154,13 +154,15 @@ func (b *linkBench) fileSet(directory string) *fileSet {
 
 // write runs a load on the source. A failed request is an error.
 func (b *linkBench) write(l loop) (measurement, error) {
-	l.addr, l.timeout = b.source.Nodes[0].HTTP, 10*time.Minute
+	l.addr = b.source.Nodes[0].HTTP
+	l.timeout = 10 * time.Minute
 	return l.runWithoutFailures()
 }
 
 // clients measures 16 clients that write as fast as they can.
 func (b *linkBench) clients(label string) error {
-	before, set := cpuOf(b.source), b.fileSet(strings.ReplaceAll(label, ", ", "-"))
+	before := cpuOf(b.source)
+	set := b.fileSet(strings.ReplaceAll(label, ", ", "-"))
 	m, err := b.write(loop{connections: 16, duration: b.duration, op: put(set)})
 	if err != nil {
 		return err
@@ -190,7 +192,8 @@ func (b *linkBench) lag() error {
 		at   time.Time
 	}
 	count := max(1, uint64(b.duration.Seconds()*float64(b.rate)))
-	receipts, watched := make(chan receipt, count), make(chan error)
+	receipts := make(chan receipt, count)
+	watched := make(chan error)
 	var lags loadgen.Histogram
 	go func() {
 		target := newConn(b.target.Nodes[0].HTTP, time.Minute)
@@ -204,7 +207,8 @@ func (b *linkBench) lag() error {
 		}
 		watched <- err
 	}()
-	set, began := b.fileSet("steady"), time.Now()
+	set := b.fileSet("steady")
+	began := time.Now()
 	store := put(set)
 	m, err := b.write(loop{connections: 16, count: count, op: func(w *worker, n uint64) (int64, string) {
 		time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / time.Duration(b.rate))))
@@ -231,7 +235,8 @@ func (b *linkBench) smallFiles() error {
 }
 
 func (b *linkBench) largeFile() error {
-	set, size := b.fileSet("large"), int64(b.large)
+	set := b.fileSet("large")
+	size := int64(b.large)
 	fill := loop{connections: 1, count: 1, op: putStream(set, size, newStream)}
 	return b.backlog("large file", fill, float64(size)/1e6, "MB")
 }
@@ -239,7 +244,8 @@ func (b *linkBench) largeFile() error {
 // backlog fills the queue of the paused link, and measures how fast it is sent. The first change in the queue deletes a
 // marker. The target applies that before any content is sent, which starts the clock.
 func (b *linkBench) backlog(label string, fill loop, amount float64, unit string) error {
-	marker, target := "/"+b.name+"/marker", newConn(b.target.Nodes[0].HTTP, time.Minute)
+	marker := "/" + b.name + "/marker"
+	target := newConn(b.target.Nodes[0].HTTP, time.Minute)
 	defer target.close()
 	for _, step := range []func() error{
 		func() error { return b.call("PUT", "/files"+marker, "") },
@@ -254,11 +260,14 @@ func (b *linkBench) backlog(label string, fill loop, amount float64, unit string
 			return err
 		}
 	}
-	began, sending, receiving := time.Now(), cpuOf(b.source), cpuOf(b.target)
+	began := time.Now()
+	sending := cpuOf(b.source)
+	receiving := cpuOf(b.target)
 	if err := b.await(b.source, "in_sync"); err != nil {
 		return err
 	}
-	sending, receiving = cpuOf(b.source)-sending, cpuOf(b.target)-receiving
+	sending = cpuOf(b.source) - sending
+	receiving = cpuOf(b.target) - receiving
 	fmt.Fprintf(b.out,
 		"  %-17s %.0f %s/s; CPU of the source %.2f s, of the target %.2f s: %.0f %[3]s/s per core\n", label,
 		amount/time.Since(began).Seconds(), unit, sending.Seconds(), receiving.Seconds(),

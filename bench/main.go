@@ -57,7 +57,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 	if len(arguments) == 0 {
 		return fmt.Errorf("%w: name a command", errUsage)
 	}
-	name, rest := arguments[0], arguments[1:]
+	name := arguments[0]
+	rest := arguments[1:]
 	switch name {
 	case "suite":
 		return suiteCommand(ctx, w, rest)

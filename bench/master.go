@@ -61,7 +61,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	if err := parse(flags, arguments, "interval", "killed"); err != nil {
 		return err
 	}
-	if o.Disks < 0 || o.Disks > 0 && *volumes+*repair+*restart > 0 {
+	if o.Disks < 0 || (o.Disks > 0 && *volumes+*repair+*restart > 0) {
 		return fmt.Errorf("%w: --disks cannot be negative, or go with --volumes, --repair or --restart", errUsage)
 	}
 	if profiles != "" {

@@ -81,7 +81,8 @@ func networkCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	for _, row := range networkRows {
 		keys = append(keys, row.key)
 	}
-	b, rates := &networkBench{out: w}, sizes{100, 1000}
+	b := &networkBench{out: w}
+	rates := sizes{100, 1000}
 	flags := b.flags("network")
 	selected := flags.String("rows", strings.Join(keys, ","), "the `rows` to measure")
 	flags.Var(&rates, "rates", "`rates` of the links in Mbit/s")
@@ -105,7 +106,9 @@ func networkCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	}
 	fmt.Fprint(w, machine(), networkLegend)
 	for _, rate := range rates {
-		b.megabits, b.baselines, b.peak = rate, make(map[procs.Path]tcpBaseline), 0
+		b.megabits = rate
+		b.baselines = make(map[procs.Path]tcpBaseline)
+		b.peak = 0
 		fmt.Fprintf(w, "\n%d Mbit/s\n"+networkColumns, rate,
 			"row", "nodes", "result", "aim", "", "errors", "copies", "elections", "503", "CPU", "steal", "")
 		for _, row := range rows {
@@ -249,14 +252,16 @@ func (r *networkRun) measure(clients int, client func(i int)) (transferred, erro
 		return transferred{}, err
 	}
 	r.moved.Store(0)
-	began, cpu := time.Now(), cpuOf(r.cluster)+ownCPU()
+	began := time.Now()
+	cpu := cpuOf(r.cluster) + ownCPU()
 	ticks := readCPUTicks()
 	var running sync.WaitGroup
 	for i := range clients {
 		running.Go(func() { client(i) })
 	}
 	running.Wait()
-	seconds, content := time.Since(began).Seconds(), float64(r.moved.Load())
+	seconds := time.Since(began).Seconds()
+	content := float64(r.moved.Load())
 	r.cpuShare = (cpuOf(r.cluster) + ownCPU() - cpu).Seconds() / seconds / float64(runtime.NumCPU())
 	r.stealShare = readCPUTicks().stolenSince(ticks)
 	after, err := r.network.Traffic()

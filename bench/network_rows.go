@@ -85,7 +85,8 @@ func sustained(factor float64) func(*networkRun) (finding, error) {
 		if err := r.findPeak(); err != nil {
 			return finding{}, err
 		}
-		patience, allowed := 3*r.duration, r.writeRate(len(r.cluster.Nodes))
+		patience := 3 * r.duration
+		allowed := r.writeRate(len(r.cluster.Nodes))
 		size := r.fileSize(allowed, 8, minLargeFile)
 		gap := time.Duration(float64(size) / (factor * allowed) * float64(time.Second))
 		uploads := int(3 * patience / gap)
@@ -201,7 +202,8 @@ func (r *networkRun) smallGets(writing int) (finding, error) {
 			100*t.goodput/r.writeRate(writing)),
 	}
 	if r.megabits < 1000 { // the aim is for 1 Gbit/s
-		f.aim, f.met = "completes", true
+		f.aim = "completes"
+		f.met = true
 	}
 	return f, cmp.Or(err, pingErr)
 }

@@ -160,7 +160,8 @@ func (b *releaseBench) loaders(s *server) ([]*loader, error) {
 	if err != nil {
 		return nil, err
 	}
-	curl, url := &loader{name: fmt.Sprintf("%d × curl", b.shards)}, "http://"+s.http
+	curl := &loader{name: fmt.Sprintf("%d × curl", b.shards)}
+	url := "http://" + s.http
 	for i := range b.shards {
 		curl.commands = append(curl.commands, []string{
 			"curl", "--silent", "--show-error", "--fail", "--create-dirs", "--output", localDir + "/" + shardName(i),
@@ -181,7 +182,8 @@ func (b *releaseBench) loaders(s *server) ([]*loader, error) {
 
 // loading publishes a model, and has each loader download it in each round.
 func (b *releaseBench) loading(ctx context.Context, s *server) error {
-	c, shardBytes := newConn(s.http, time.Hour), int64(b.size)/int64(b.shards)
+	c := newConn(s.http, time.Hour)
+	shardBytes := int64(b.size) / int64(b.shards)
 	defer c.close()
 	if err := stageShards(c, 0, b.shards, shardBytes); err != nil {
 		return err
@@ -224,10 +226,13 @@ func (l *loader) load(ctx context.Context, dir string) error {
 		return err
 	}
 	var running sync.WaitGroup
-	peaks, errs, began := make([]int64, len(l.commands)), make([]error, len(l.commands)), time.Now()
+	peaks := make([]int64, len(l.commands))
+	errs := make([]error, len(l.commands))
+	began := time.Now()
 	for i, command := range l.commands {
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-		cmd.Dir, cmd.Stderr = dir, os.Stderr
+		cmd.Dir = dir
+		cmd.Stderr = os.Stderr
 		running.Go(func() { peaks[i], errs[i] = runWatched(cmd) })
 	}
 	running.Wait()
@@ -266,7 +271,8 @@ func verifyShards(dir string, shards int, shardBytes int64) error {
 		if err != nil {
 			return err
 		}
-		got, want := crc32.New(castagnoli), crc32.New(castagnoli)
+		got := crc32.New(castagnoli)
+		want := crc32.New(castagnoli)
 		_, _ = io.Copy(want, loadgen.Content(uint64(i), shardBytes)) // never fails
 		_, err = io.Copy(got, f)
 		if err = errors.Join(err, f.Close()); err != nil {
@@ -307,7 +313,9 @@ func (b *releaseBench) delays(s *server) error {
 func renames(s *server) error {
 	const connections, length = 16, 15 * time.Second
 	var running sync.WaitGroup
-	dirs, errs, began := [2]string{stagingDir, "/models/renamed/"}, make([]error, connections), time.Now()
+	dirs := [2]string{stagingDir, "/models/renamed/"}
+	errs := make([]error, connections)
+	began := time.Now()
 	for i := range connections {
 		running.Go(func() {
 			c := newConn(s.http, time.Minute)
@@ -331,7 +339,8 @@ func renames(s *server) error {
 func (b *releaseBench) putsDuring(s *server, name string, work func() error) error {
 	c := newConn(s.http, time.Minute)
 	defer c.close()
-	done, began := make(chan error, 1), time.Now()
+	done := make(chan error, 1)
+	began := time.Now()
 	go func() { done <- work() }()
 	var puts loadgen.Histogram
 	count := 0.0

@@ -107,10 +107,12 @@ func (b *byteSize) String() string { return strings.ReplaceAll(sizeName(int64(*b
 
 // Set parses a number with an optional binary unit.
 func (b *byteSize) Set(text string) error {
-	number, unit := text, int64(1)
+	number := text
+	unit := int64(1)
 	for suffix, bytes := range map[string]int64{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "B": 1} {
 		if rest, ok := strings.CutSuffix(text, suffix); ok && bytes >= unit {
-			number, unit = rest, bytes
+			number = rest
+			unit = bytes
 		}
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
@@ -223,9 +225,11 @@ func (p compared) verdict() string {
 
 // comparisonTable writes comparisons as a markdown table.
 func comparisonTable(w io.Writer, all []comparison) error {
-	head, line := "| workload | conns | program |", "|---|--:|---|"
+	head := "| workload | conns | program |"
+	line := "|---|--:|---|"
 	for _, f := range figures {
-		head, line = head+" "+f.title+" |", line+"--:|"
+		head = head + " " + f.title + " |"
+		line += "--:|"
 	}
 	rows := []string{head + " errors | difference |", line + "---|---|"}
 	for _, c := range all {
@@ -298,7 +302,8 @@ func signRank(n int) int {
 }
 
 func median(values []float64) float64 {
-	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	sorted := slices.Sorted(slices.Values(values))
+	n := len(values)
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
@@ -310,7 +315,8 @@ func (r ratio) change() string {
 	percent := 100 * (r.Median - 1)
 	sign := "+"
 	if percent < 0 {
-		sign, percent = "−", -percent
+		sign = "−"
+		percent = -percent
 	}
 	if percent < 10 {
 		return fmt.Sprintf("%s%.1f %%", sign, percent)

@@ -61,7 +61,8 @@ func s3Command(ctx context.Context, w io.Writer, arguments []string) error {
 func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 	var rest, s3 []*conn
 	for i := range s3Connections {
-		rest, s3 = append(rest, newConn(r.server.http, time.Hour)), append(s3, newConn(address, time.Hour))
+		rest = append(rest, newConn(r.server.http, time.Hour))
+		s3 = append(s3, newConn(address, time.Hour))
 		s3[i].signer = &s3Signer{payload: r.payload}
 		defer rest[i].close()
 		defer s3[i].close()
@@ -69,7 +70,8 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 	if a, err := s3[0].do(request{method: "PUT", path: "/bench"}); err != nil || a.status != 200 {
 		return errors.Join(fmt.Errorf("create a bucket: %s", a.body), err)
 	}
-	files, objects := newFileSet("/bench/rest-large/", 4<<10, 0, 64), newFileSet("/bench/s3-large/", 4<<10, 0, 64)
+	files := newFileSet("/bench/rest-large/", 4<<10, 0, 64)
+	objects := newFileSet("/bench/s3-large/", 4<<10, 0, 64)
 	objects.route = ""
 	fmt.Fprintf(w, "%s%s; medians of %d rounds\n\n", machine(), syncMode(0), r.rounds)
 	fmt.Fprintln(w, "| workload | REST ops/s | S3 ops/s | time, S3 : REST "+
@@ -94,7 +96,8 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 // smallRows measures small PUTs and GETs. Conditional requests have If-None-Match over both interfaces.
 func (r *s3Run) smallRows(ctx context.Context, w io.Writer, variant string, rest, s3 []*conn) error {
 	name := strings.TrimPrefix(variant, ", ")
-	files, objects := newFileSet("/bench/rest"+name+"/", 4<<10, 0, 64), newFileSet("/bench/s3"+name+"/", 4<<10, 0, 64)
+	files := newFileSet("/bench/rest"+name+"/", 4<<10, 0, 64)
+	objects := newFileSet("/bench/s3"+name+"/", 4<<10, 0, 64)
 	objects.route = ""
 	small := func(conns []*conn, etag string, op operation) loop {
 		for _, c := range conns {
@@ -122,8 +125,11 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 	var rates, cpus [2][]float64
 	for round := range r.rounds {
 		for _, side := range []int{round % 2, 1 - round%2} {
-			l, title, profile := []loop{rest, s3}[side], name+[]string{" REST", " S3"}[side], ""
-			l.server, l.first = &r.server.process, uint64(round)<<32
+			l := []loop{rest, s3}[side]
+			title := name + []string{" REST", " S3"}[side]
+			profile := ""
+			l.server = &r.server.process
+			l.first = uint64(round) << 32
 			if r.profiles != "" && round == r.rounds-1 {
 				profile = filepath.Join(r.profiles, strings.ReplaceAll(title, " ", "-")+".pprof")
 			}
@@ -135,7 +141,8 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 				return stored, fmt.Errorf("%s: %d operations, errors %s", title, m.Operations, m.failureList())
 			}
 			rate, _ := m.throughput()
-			stored[side], rates[side] = append(stored[side], m.stored...), append(rates[side], rate)
+			stored[side] = append(stored[side], m.stored...)
+			rates[side] = append(rates[side], rate)
 			cpus[side] = append(cpus[side], float64(m.ServerCPU.Microseconds())/float64(m.Operations))
 		}
 	}
@@ -179,9 +186,10 @@ func appendAll(b []byte, texts ...string) []byte {
 
 // renew derives the key and the texts that depend on the time.
 func (s *s3Signer) renew(at time.Time) {
-	s.second, s.now = at.Unix(), at.UTC().Format("20060102T150405Z")
-	s.scope, s.mac = s.now[:8]+"/us-east-1/s3/aws4_request",
-		hmac.New(sha256.New, []byte("AWS4"+cmp.Or(s.secret, "tiercel")))
+	s.second = at.Unix()
+	s.now = at.UTC().Format("20060102T150405Z")
+	s.scope = s.now[:8] + "/us-east-1/s3/aws4_request"
+	s.mac = hmac.New(sha256.New, []byte("AWS4"+cmp.Or(s.secret, "tiercel")))
 	for step := range strings.SplitSeq(s.scope, "/") {
 		s.mac.Write([]byte(step))
 		s.mac = hmac.New(sha256.New, s.mac.Sum(nil))
@@ -232,7 +240,8 @@ const s3PartBytes = 8 << 20
 // putInParts stores file n as a multipart upload, with one part in flight on each of conns.
 func putInParts(s *fileSet, parts int, conns []*conn) operation {
 	part := loadgen.Random(s3PartBytes)
-	etag, complete := md5.Sum(part), []byte("<CompleteMultipartUpload>")
+	etag := md5.Sum(part)
+	complete := []byte("<CompleteMultipartUpload>")
 	for i := range parts {
 		complete = fmt.Appendf(complete, "<Part><PartNumber>%d</PartNumber><ETag>%x</ETag></Part>", i+1, etag)
 	}

@@ -85,8 +85,10 @@ const readyTimeout = 30 * time.Minute
 
 // start starts or restarts the server, and waits until it is ready.
 func (s *server) start() (err error) {
-	cmd, begin := exec.Command(s.command[0], s.command[1:]...), time.Now()
-	cmd.Dir, cmd.Stderr = s.workDir, os.Stderr
+	cmd := exec.Command(s.command[0], s.command[1:]...)
+	begin := time.Now()
+	cmd.Dir = s.workDir
+	cmd.Stderr = os.Stderr
 	if s.child, err = procs.Launch(cmd); err == nil {
 		s.http, err = s.child.WaitReady(readyTimeout)
 	}
@@ -94,7 +96,8 @@ func (s *server) start() (err error) {
 		s.child.Kill()
 		return fmt.Errorf("start %s: %w", s.command[0], err)
 	}
-	s.pid, s.started = s.child.PID(), time.Since(begin)
+	s.pid = s.child.PID()
+	s.started = time.Since(begin)
 	return nil
 }
 

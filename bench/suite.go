@@ -66,7 +66,8 @@ func (s *suite) baselines(dir string) error {
 		server: &echoServer.process,
 	}
 	bareGet := bare
-	bareGet.name, bareGet.op = "baseline: HTTP alone, GET of 4 KiB", fetch(set.path(0))
+	bareGet.name = "baseline: HTTP alone, GET of 4 KiB"
+	bareGet.op = fetch(set.path(0))
 	for _, measure := range []func() (measurement, error){
 		bare.run, bareGet.run,
 		func() (measurement, error) { return runAppender(dir, 4<<10, 64, s.warmUp, s.duration) },
@@ -95,7 +96,8 @@ func (s *suite) small(ctx context.Context) error {
 			return err
 		}
 		if c.tier == 1 && c.connections == 64 {
-			kept, keptSet = m, set
+			kept = m
+			keptSet = set
 		}
 	}
 	if len(kept.stored) == 0 {
@@ -106,7 +108,9 @@ func (s *suite) small(ctx context.Context) error {
 		{name: "mixed 3 get : 1 put, 4 KiB", sync: syncMode(1), op: mixed(keptSet, kept.stored, 16), first: 1 << 40},
 		{name: "list, pages of 100", sync: "–", op: list(keptSet, kept.stored)},
 	} {
-		l.connections, l.warmUp, l.duration = 64, s.warmUp, s.duration
+		l.connections = 64
+		l.warmUp = s.warmUp
+		l.duration = s.duration
 		if _, err := s.run(ctx, l); err != nil {
 			return err
 		}
@@ -143,7 +147,8 @@ func (s *suite) run(ctx context.Context, l loop) (measurement, error) {
 	if err := ctx.Err(); err != nil {
 		return measurement{}, err
 	}
-	l.addr, l.server = s.server.http, &s.server.process
+	l.addr = s.server.http
+	l.server = &s.server.process
 	profile := ""
 	if s.profiles != "" {
 		name := strings.NewReplacer(" ", "-", ",", "", ":", "to").Replace(l.name)

@@ -78,7 +78,8 @@ func (r *fairnessRun) run(w io.Writer) error {
 		machine(), r.uploads, r.idle, r.rounds)
 	fmt.Fprintln(w, "| workload | alone, ops/s | under load, ops/s | kept |\n|---|--:|--:|--:|")
 	for i, name := range fairnessWorkloads {
-		a, l := medianAt(alone, i), medianAt(loaded, i)
+		a := medianAt(alone, i)
+		l := medianAt(loaded, i)
 		fmt.Fprintf(w, "| %s | %.0f | %.0f | %.0f %% |\n", name, a, l, 100*l/a)
 	}
 	return nil
@@ -157,7 +158,8 @@ func (r *fairnessRun) abuse() (stop func() error, err error) {
 
 // awaitUploads waits until the server has exactly n requests in flight, besides the one for its metrics.
 func (r *fairnessRun) awaitUploads(n int) error {
-	c, want := newConn(r.server.http, time.Minute), fmt.Appendf(nil, "\ntiercel_http_requests_in_flight %d\n", n+1)
+	c := newConn(r.server.http, time.Minute)
+	want := fmt.Appendf(nil, "\ntiercel_http_requests_in_flight %d\n", n+1)
 	defer c.close()
 	if !procs.Until(time.Minute, func() bool {
 		a, err := c.do(request{method: "GET", path: "/metrics", header: r.watch})
@@ -195,7 +197,8 @@ func accessCommand(w io.Writer, arguments []string) error {
 			return err
 		}
 		fmt.Fprintln(w, "CPU of a GET of 4 KiB:", pair.describe(*principals))
-		all[0], all[1] = append(all[0], pair[0]...), append(all[1], pair[1]...)
+		all[0] = append(all[0], pair[0]...)
+		all[1] = append(all[1], pair[1]...)
 	}
 	if *pairs > 1 {
 		fmt.Fprintln(w, "all pairs:", all.describe(*principals))
@@ -229,10 +232,12 @@ func (t *accessRounds) measure(loops [2]loop, rounds int, duration time.Duration
 				if err != nil {
 					return err
 				}
-				cpu[i], operations[i] = cpu[i]+1e6*m.ServerCPU.Seconds(), operations[i]+float64(m.Operations)
+				cpu[i] += 1e6 * m.ServerCPU.Seconds()
+				operations[i] += float64(m.Operations)
 			}
 		}
-		t[0], t[1] = append(t[0], cpu[0]/operations[0]), append(t[1], cpu[1]/operations[1])
+		t[0] = append(t[0], cpu[0]/operations[0])
+		t[1] = append(t[1], cpu[1]/operations[1])
 	}
 	return nil
 }
@@ -259,12 +264,14 @@ func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
 			return err
 		}
 		return r.withServerIn(dir, func(s *server) error {
-			set, readers := newFileSet("/bench/small/", 4<<10, 0, 64), []string{admin}
+			set := newFileSet("/bench/small/", 4<<10, 0, 64)
+			readers := []string{admin}
 			l := loop{addr: s.http, connections: 64, server: &s.process, count: files, op: sentBy(put(set), admin)}
 			m, err := l.runWithoutFailures()
 			if err == nil && principals > 0 {
 				readers = make([]string, principals)
-				l.count, l.op = principals, sentBy(createTokens(readers), admin)
+				l.count = principals
+				l.op = sentBy(createTokens(readers), admin)
 				_, err = l.runWithoutFailures()
 			}
 			if err != nil {
@@ -274,7 +281,8 @@ func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
 			for i := range lines { // the client shares the cores, so it must do equal work for both servers
 				lines[i] = strings.Clone(readers[i%len(readers)])
 			}
-			l.count, l.op = warmUpReads, sentBy(get(set, m.stored, 16), lines...)
+			l.count = warmUpReads
+			l.op = sentBy(get(set, m.stored, 16), lines...)
 			if _, err := l.runWithoutFailures(); err != nil {
 				return err
 			}

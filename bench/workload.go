@@ -117,7 +117,8 @@ func get(s *fileSet, stored []uint64, verifyEvery uint64) operation {
 
 // mixed reads three times out of four and stores otherwise.
 func mixed(s *fileSet, stored []uint64, verifyEvery uint64) operation {
-	read, write := get(s, stored, verifyEvery), put(s)
+	read := get(s, stored, verifyEvery)
+	write := put(s)
 	return func(w *worker, n uint64) (int64, string) {
 		if w.random.Uint64N(4) > 0 {
 			return read(w, n)
@@ -270,7 +271,8 @@ type worker struct {
 // content is the worker's own copy of the set's block, to be stamped.
 func (w *worker) content(s *fileSet) []byte {
 	if w.filled != s {
-		w.buf, w.filled = append(w.buf[:0], s.block...), s
+		w.buf = append(w.buf[:0], s.block...)
+		w.filled = s
 	}
 	return w.buf
 }
@@ -325,9 +327,14 @@ func (l loop) run() (measurement, error) {
 	}
 	m.Seconds = engine.Run(context.Background(), l.duration, &m.Tally).Seconds()
 	after, err := l.usage(false)
-	m.ClientCPU, m.ServerCPU, m.ServerPeak = after.client-before.client, after.server-before.server, after.peak
+	m.ClientCPU = after.client - before.client
+	m.ServerCPU = after.server - before.server
+	m.ServerPeak = after.peak
 	all := &m.Latency
-	m.Operations, m.P50, m.P99, m.P999 = all.Count(), all.Quantile(0.5), all.Quantile(0.99), all.Quantile(0.999)
+	m.Operations = all.Count()
+	m.P50 = all.Quantile(0.5)
+	m.P99 = all.Quantile(0.99)
+	m.P999 = all.Quantile(0.999)
 	for _, w := range workers {
 		m.stored = append(m.stored, w.stored...)
 	}

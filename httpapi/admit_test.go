@@ -232,7 +232,8 @@ func signedProtocol(t *testing.T, cfg Config, check func(time.Time) error) (*wor
 		if err == nil {
 			_, err = io.Copy(io.Discard, r.Body())
 		}
-		if ended <- early.Err(); err != nil {
+		ended <- early.Err()
+		if err != nil {
 			otherProtocol(nil).Reject(&ctx.Response, "", err)
 		}
 	}))

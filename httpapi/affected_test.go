@@ -35,12 +35,13 @@ func (g *fakeGateway) Affected(
 	seen := uint32(0)
 	for i, f := range fakeAffected {
 		switch at := f.Tenant + f.Path; {
-		case at <= after || tenant != "" && tenant != f.Tenant:
+		case at <= after || (tenant != "" && tenant != f.Tenant):
 			continue
 		case state == 0 || state == f.State:
 			r.Files = append(r.Files, f)
 		}
-		if seen++; seen == limit && i+1 < len(fakeAffected) {
+		seen++
+		if seen == limit && i+1 < len(fakeAffected) {
 			r.Next = f.Tenant + f.Path
 			break
 		}

@@ -86,7 +86,7 @@ func TestAudit_EveryRouteThatChangesSomethingIsInItDoneAndRefused(t *testing.T) 
 		for _, who := range []string{"all-admin", "all-ro"} {
 			w.do(rt.Method, url, nil, "Authorization: Bearer "+who)
 			byRoute := allowed[key] == "A" && !strings.HasSuffix(key, "/backup-calls") // its handler audits the changes
-			if !byRoute && rt.Audit == "" || rt.Needs.Open {
+			if (!byRoute && rt.Audit == "") || rt.Needs.Open {
 				continue
 			}
 			managed++

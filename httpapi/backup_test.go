@@ -35,7 +35,7 @@ func (g *fakeGateway) PrepareBackup(context.Context) (*messages.PrepareBackupRep
 func (g *fakeGateway) ReadBackup(_ context.Context, index, offset uint64) (*messages.FetchSnapshotReply, error) {
 	const piece = 100_000
 	b := &g.backup
-	if index != 77 || b.gone != 0 && offset >= b.gone {
+	if index != 77 || (b.gone != 0 && offset >= b.gone) {
 		return nil, model.Errorf(model.CodeNotFound, "backup", "there is no snapshot %d", index)
 	}
 	end := min(offset+piece, uint64(len(b.content)))

@@ -71,7 +71,8 @@ func connectPolicy(signIn api.SignIn) string {
 
 // serveDashboard answers GET /, and GET /?licenses with the licences of the libraries in the page.
 func serveDashboard(c *request.Call) error {
-	p, h := dashboardPage(), &c.HTTP.Response.Header
+	p := dashboardPage()
+	h := &c.HTTP.Response.Header
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
 	if c.HTTP.QueryArgs().Has("licenses") {
 		h.SetContentType("text/plain; charset=utf-8")

@@ -93,7 +93,7 @@ func (g *wary) Query(ctx context.Context, q *messages.Query) (*messages.QueryRep
 
 func (g *wary) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
 	g.check("list", g.own(req.Tenant), model.CheckStoredPrefix(req.Prefix))
-	if req.Limit < 1 || req.Limit > model.MaxListLimit || req.Delimiter != "" && req.Delimiter != "/" {
+	if req.Limit < 1 || req.Limit > model.MaxListLimit || (req.Delimiter != "" && req.Delimiter != "/") {
 		g.check("list", fmt.Errorf("%v", req))
 	}
 	return g.fakeGateway.List(ctx, req)
@@ -112,7 +112,7 @@ func (g *wary) Copy(ctx context.Context, tenant, from, to string, overwrite bool
 func (g *wary) Retier(ctx context.Context, req *model.RetierRequest) (*model.RetierResult, error) {
 	g.check("retier", g.own(req.Tenant), model.CheckPrefix(req.Prefix))
 	if (req.Path == "") == (req.Prefix == "") || !req.Tier.Valid() ||
-		!strings.HasPrefix(req.After, req.Prefix) && req.After != "" {
+		(!strings.HasPrefix(req.After, req.Prefix) && req.After != "") {
 		g.check("retier", fmt.Errorf("%+v", req))
 	}
 	return g.fakeGateway.Retier(ctx, req)
@@ -124,7 +124,7 @@ func (g *wary) Ask(ctx context.Context, request messages.Headed) (messages.Answe
 		if !g.who.Cluster() || m.Tenant != "" {
 			g.check("quotas", model.CheckTenant(m.Tenant))
 		}
-		if !g.who.Cluster() && m.Tenant != g.who.Tenant || m.Limit < 1 || m.Limit > admin.MaxQuotasLimit {
+		if (!g.who.Cluster() && m.Tenant != g.who.Tenant) || m.Limit < 1 || m.Limit > admin.MaxQuotasLimit {
 			g.check("quotas", fmt.Errorf("%q, %d", m.Tenant, m.Limit))
 		}
 	case *messages.ChangeQuota:

@@ -200,7 +200,7 @@ type denial struct {
 func (d *denial) applies(file string, actions []string) bool {
 	return slices.ContainsFunc(actions, func(a string) bool {
 		onBucket := strings.Contains(a, "Bucket") || strings.HasSuffix(a, "Configuration")
-		return a != "copies" && (d.action == "*" || d.action == a) && (d.file == "" || d.file == file && !onBucket) &&
+		return a != "copies" && (d.action == "*" || d.action == a) && (d.file == "" || (d.file == file && !onBucket)) &&
 			(d.holds == nil || d.holds(a, slices.Contains(actions, "copies")))
 	})
 }
@@ -225,7 +225,7 @@ func referenceAllows(needs string, grants []model.Grant, deny *denial) bool {
 			}
 			some, all = some || ok, all && ok
 		}
-		if !some || !all && !strings.HasSuffix(words[0], "?") {
+		if !some || (!all && !strings.HasSuffix(words[0], "?")) {
 			return false
 		}
 	}

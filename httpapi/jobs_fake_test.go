@@ -102,7 +102,7 @@ func (g *fakeGateway) Jobs(_ context.Context, id uint64, kind messages.JobKind) 
 		return nil, err
 	}
 	r := &messages.ListJobsReply{Jobs: slices.DeleteFunc(fakeJobs(), func(j *messages.JobInfo) bool {
-		return id != 0 && j.Row.Id != id || kind != 0 && j.Row.Kind != kind
+		return (id != 0 && j.Row.Id != id) || (kind != 0 && j.Row.Kind != kind)
 	})}
 	if id != 0 && len(r.Jobs) == 0 {
 		return nil, model.Errorf(model.CodeNotFound, "list jobs", "there is no job %d", id)

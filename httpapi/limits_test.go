@@ -271,7 +271,8 @@ type pausing struct {
 
 func (p *pausing) Read(b []byte) (int, error) {
 	n, err := p.c.Read(b)
-	if p.read += n; p.read >= p.every {
+	p.read += n
+	if p.read >= p.every {
 		p.read = 0
 		<-time.After(p.pause)
 	}

@@ -150,7 +150,7 @@ func TestLinks_FilesArePagedAcrossAllStates(t *testing.T) {
 	} {
 		var page api.LinkFileList
 		got := ""
-		for ; got == "" || page.NextCursor != "" && len(got) < 50; got += " " {
+		for ; got == "" || (page.NextCursor != "" && len(got) < 50); got += " " {
 			r := w.do("GET", storageURL+"/cluster/links/dr/files?"+query+"&cursor="+page.NextCursor, nil)
 			require.NoError(t, json.Unmarshal(r.body, &page))
 			for _, f := range page.Files {

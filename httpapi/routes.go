@@ -269,7 +269,8 @@ func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 	pattern, query, _ := strings.Cut(prefix+d.path, "?")
 	if prefix == request.BasePath && query != "*" {
 		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
-		d.serve, d.expect = withParams(known, d.serve), withParams(known, d.expect)
+		d.serve = withParams(known, d.serve)
+		d.expect = withParams(known, d.expect)
 	}
 	kind, _ := auditKind(d.method, pattern, d.needs)
 	return &request.Route{

@@ -53,7 +53,8 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.env.InFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
 	s.malformed = s.env.Meters.Route("malformed", "any")
-	s.pacer.PeerBytes, s.pacer.Waits = s.env.Config.PeerBytes, s.env.Config.Waits
+	s.pacer.PeerBytes = s.env.Config.PeerBytes
+	s.pacer.Waits = s.env.Config.Waits
 	s.http = s.newServer(s.buildRouter(), s.expect, s.malformedRequest)
 	return s
 }
@@ -119,9 +120,11 @@ func (s *Server) serve(name string, own *connection.Listener, server *fasthttp.S
 		s.mu.Unlock()
 		return errors.Join(fmt.Errorf("serve %s: the server is already shut down", name), own.Close())
 	}
-	s.listeners, s.servers = append(s.listeners, own), append(s.servers, server)
+	s.listeners = append(s.listeners, own)
+	s.servers = append(s.servers, server)
 	s.mu.Unlock()
-	own.Pacer, own.Windows = &s.pacer, s.Windows
+	own.Pacer = &s.pacer
+	own.Windows = s.Windows
 	if err := server.Serve(own.Secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve %s on %s: %w", name, own.Addr(), err)
 	}
@@ -150,7 +153,8 @@ func (s *Server) Pace(ctx context.Context, e env.Env) error { return s.pacer.Run
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.stopped = true
-	listeners, servers := s.listeners, s.servers
+	listeners := s.listeners
+	servers := s.servers
 	s.mu.Unlock()
 	defer s.cancel()
 	var err error

@@ -113,7 +113,8 @@ func TestGet_StartsOverWhenTheFileIsReplacedBeforeItsFirstByte(t *testing.T) {
 		old := w.gw.files["default\x00/f"].row.Version
 		stats := 0
 		w.gw.onStat = func(string) error {
-			if stats++; stats == 2 {
+			stats++
+			if stats == 2 {
 				_, err := w.gw.store(&model.PutRequest{Tenant: "default", Path: "/f"}, []byte("new"))
 				return err
 			}

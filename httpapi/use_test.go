@@ -180,10 +180,10 @@ func (w *witness) try(t *testing.T, method, target, body string) (recorded map[s
 		stays, elsewhere := false, false
 		for _, f := range page.Files {
 			same := f.Row.Crc32C == row.Crc32C && f.Row.SizeBytes == row.SizeBytes
-			stays, elsewhere = stays || f.Path == path, elsewhere || same && f.Path != path
+			stays, elsewhere = stays || f.Path == path, elsewhere || (same && f.Path != path)
 		}
 		if w.read[path] || elsewhere || strings.Contains(response, watchedFiles[path]) {
-			recorded[path] = w.recorded[path] || !stays && w.recorded[path[:strings.LastIndexByte(path, '/')+1]]
+			recorded[path] = w.recorded[path] || (!stays && w.recorded[path[:strings.LastIndexByte(path, '/')+1]])
 		}
 	}
 	return recorded, response

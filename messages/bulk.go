@@ -46,7 +46,8 @@ func (e *Envelope) Classify(m proto.Message) {
 	e.Request = header.GetRequest()
 	switch m.(type) {
 	case *ReplicateRecords: // also for background jobs, because the records of clients follow in the same volume
-		e.Priority, e.Ordered = Priority_PRIORITY_CLIENT, true
+		e.Priority = Priority_PRIORITY_CLIENT
+		e.Ordered = true
 	case *AppendRecords, *ReadExtentReply, *ReadVolumeReply, *FetchSnapshotReply:
 		e.Priority = Priority_PRIORITY_CLIENT
 		if header.GetBackground() {
@@ -66,7 +67,8 @@ func MarshalShared(m proto.Message) ([][]byte, error) {
 
 func marshalShared(m protoreflect.Message, depth int) (parts [][]byte, err error) {
 	parts = [][]byte{nil} // the first is for all other fields
-	rest, fields := m, m.Descriptor().Fields()
+	rest := m
+	fields := m.Descriptor().Fields()
 	add := func(field protoreflect.FieldDescriptor, value ...[]byte) {
 		tag := protowire.AppendTag(nil, field.Number(), protowire.BytesType)
 		parts = append(append(parts, protowire.AppendVarint(tag, uint64(totalBytes(value)))), value...)

@@ -104,7 +104,8 @@ func (e *canonicalEncoder) message(pointer reflect.Value) {
 	if pointer.IsNil() {
 		return
 	}
-	layout, generated := layoutOf(pointer), pointer.Elem()
+	layout := layoutOf(pointer)
+	generated := pointer.Elem()
 	for i := range layout {
 		f := &layout[i]
 		switch v := generated.Field(f.index); {

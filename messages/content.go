@@ -29,9 +29,9 @@ func EqualContent(a, b *FileRow) bool {
 	return a.SizeBytes == 0 ||
 		equal(a.Digests.GetSha256(), b.Digests.GetSha256()) ||
 		equal(a.Digests.GetPartsSha256(), b.Digests.GetPartsSha256()) ||
-		a.LinkStamp.GetContent() != 0 && a.LinkStamp.Content == b.LinkStamp.GetContent() ||
-		len(a.Extents) > 0 &&
-			slices.EqualFunc(a.Extents, b.Extents, func(x, y *Extent) bool { return proto.Equal(x, y) })
+		(a.LinkStamp.GetContent() != 0 && a.LinkStamp.Content == b.LinkStamp.GetContent()) ||
+		(len(a.Extents) > 0 &&
+			slices.EqualFunc(a.Extents, b.Extents, func(x, y *Extent) bool { return proto.Equal(x, y) }))
 }
 
 // SHA256 returns the hash of a file's whole content if this cluster has computed or verified it, or else nil.
@@ -69,7 +69,9 @@ const (
 
 // NameOriginal makes the record's header name the record that it is a copy of, in place of a write.
 func (x *AppendItem) NameOriginal(e *Extent) {
-	x.Session, x.Sequence, x.Parts = copySession|e.GetVolume(), e.GetOffset(), e.GetHeaderCrc32C()
+	x.Session = copySession | e.GetVolume()
+	x.Sequence = e.GetOffset()
+	x.Parts = e.GetHeaderCrc32C()
 	if e.GetIndirect() {
 		x.Session |= indirectSession
 	}
@@ -133,9 +135,9 @@ const maxChecksumBytes = 128
 func (x *Digests) Valid() bool {
 	sized := func(hash []byte, size int) bool { return len(hash) == 0 || len(hash) == size }
 	text := func(s string) bool { return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }) }
-	return x == nil || sized(x.Md5, md5.Size) && sized(x.Sha256, sha256.Size) && sized(x.PartsSha256, sha256.Size) &&
+	return x == nil || (sized(x.Md5, md5.Size) && sized(x.Sha256, sha256.Size) && sized(x.PartsSha256, sha256.Size) &&
 		x.Parts <= model.MaxComposeParts && len(x.ChecksumAlgorithm)+len(x.Checksum)+len(x.Crc64) <= maxChecksumBytes &&
-		text(x.ChecksumAlgorithm) && text(x.Checksum) && text(x.Crc64)
+		text(x.ChecksumAlgorithm) && text(x.Checksum) && text(x.Crc64))
 }
 
 // Mirrored reports whether a mirror has published a release, which may be nil.

@@ -13,9 +13,17 @@ var deterministic = proto.MarshalOptions{Deterministic: true}
 
 // SetAttributes sets the fields that a row takes unchanged from its write.
 func (x *FileRow) SetAttributes(f *FileAttributes) {
-	x.SizeBytes, x.Crc32C, x.Tier, x.TierAsked = f.SizeBytes, f.Crc32C, f.Tier, f.TierAsked
-	x.ContentType, x.Meta, x.LinkStamp = f.ContentType, f.Meta, f.LinkStamp
-	x.Digests, x.Public, x.ReplayOf, x.Encryption = f.Digests, f.Public, f.ReplayOf, f.Encryption
+	x.SizeBytes = f.SizeBytes
+	x.Crc32C = f.Crc32C
+	x.Tier = f.Tier
+	x.TierAsked = f.TierAsked
+	x.ContentType = f.ContentType
+	x.Meta = f.Meta
+	x.LinkStamp = f.LinkStamp
+	x.Digests = f.Digests
+	x.Public = f.Public
+	x.ReplayOf = f.ReplayOf
+	x.Encryption = f.Encryption
 }
 
 // CopyFrom makes f a shallow copy of the known fields of from, which may be nil, and returns f.
@@ -118,7 +126,8 @@ func ReplyHeader(h *Header) *Header {
 // RefusedAnswer answers a lookup with an error. Each kind of item has a kind of answer with the same name.
 func RefusedAnswer(item *LookupItem, e *Error) *LookupAnswer {
 	answer := &LookupAnswer{}
-	in, out := item.ProtoReflect(), answer.ProtoReflect()
+	in := item.ProtoReflect()
+	out := answer.ProtoReflect()
 	if kind := in.WhichOneof(in.Descriptor().Oneofs().ByName("kind")); kind != nil {
 		request := in.Get(kind).Message().Interface().(Headed)
 		reply := out.Mutable(out.Descriptor().Fields().ByName(kind.Name())).Message()
@@ -175,7 +184,8 @@ func (x *VolumeRow) NextUnscanned() (from, below uint64, ok bool) {
 	if len(x.GetUnscanned()) == 0 {
 		return 0, 0, false
 	}
-	from, below = x.Unscanned[0].From, min(x.Unscanned[0].Below, x.SealedEnd)
+	from = x.Unscanned[0].From
+	below = min(x.Unscanned[0].Below, x.SealedEnd)
 	return from, below, from < below
 }
 
@@ -193,7 +203,7 @@ func (x *VolumeRow) Nodes() []string {
 func (x *VolumeRow) AwaitsScan() bool {
 	_, _, unscanned := x.NextUnscanned()
 	for _, m := range x.GetMembers() {
-		if m.Unreported || unscanned && (m.Verified || !m.Absent) {
+		if m.Unreported || (unscanned && (m.Verified || !m.Absent)) {
 			return true
 		}
 	}

@@ -80,7 +80,8 @@ type scan struct {
 // message walks over the fields of a message. recursion is the number of recursive messages that enclose it.
 func (s *scan) message(data []byte, of *shape, recursion int) error {
 	if of.recursive {
-		if recursion++; recursion > s.limits.Recursion {
+		recursion++
+		if recursion > s.limits.Recursion {
 			return fmt.Errorf("%s is nested more than %d deep", of.name, s.limits.Recursion)
 		}
 	}
@@ -100,7 +101,7 @@ func (s *scan) message(data []byte, of *shape, recursion int) error {
 			return errMalformed
 		}
 		data = data[n:]
-		if f := of.field(number); f != nil && (wire == f.wire || f.packable && wire == protowire.BytesType) {
+		if f := of.field(number); f != nil && (wire == f.wire || (f.packable && wire == protowire.BytesType)) {
 			if err := s.field(value, f, wire, recursion); err != nil {
 				return err
 			}
@@ -117,12 +118,14 @@ func (s *scan) field(value []byte, f *fieldShape, wire protowire.Type, recursion
 	if wire != f.wire {
 		items = packedItems(value, f.wire)
 	}
-	if s.memoryBytes += int64(items) * f.memoryBytes; s.memoryBytes > s.allowedBytes {
+	s.memoryBytes += int64(items) * f.memoryBytes
+	if s.memoryBytes > s.allowedBytes {
 		return fmt.Errorf("the message has too many items: at %s they take more than %d bytes of memory",
 			f.name, s.allowedBytes)
 	}
 	if f.memoryBytes > 0 && s.limits.Items > 0 {
-		if s.items += items; s.items > s.limits.Items {
+		s.items += items
+		if s.items > s.limits.Items {
 			return fmt.Errorf("the message has too many items: at %s there are more than %d", f.name, s.limits.Items)
 		}
 	}

@@ -16,7 +16,7 @@ func NodeOf(disk string) string {
 // unless MetadataOnly is set, even if Disks has no row for it.
 func (x *WorkerRow) ContentDisks(node string) []*DiskRow {
 	disks := x.GetDisks()
-	if x == nil || x.MetadataOnly || len(disks) > 0 && disks[0].Id == node {
+	if x == nil || x.MetadataOnly || (len(disks) > 0 && disks[0].Id == node) {
 		return disks
 	}
 	return append([]*DiskRow{{Id: node, DiskType: x.DiskType}}, disks...)
@@ -57,7 +57,8 @@ func (x *WorkerRow) ForDisk(d *DiskRow) *WorkerRow {
 func DisksOf(nodes []string, workers []*WorkerRow) (ids []string, rows []*WorkerRow) {
 	for i, node := range nodes {
 		for _, d := range workers[i].ContentDisks(node) {
-			ids, rows = append(ids, d.Id), append(rows, workers[i].ForDisk(d))
+			ids = append(ids, d.Id)
+			rows = append(rows, workers[i].ForDisk(d))
 		}
 	}
 	return ids, rows

@@ -32,8 +32,11 @@ func (x *Encoding) Model() model.Encoding {
 
 // Satisfies reports whether content with this encryption can serve a file that needs wanted. Both may be nil.
 func (x *Encryption) Satisfies(wanted *Encryption) bool {
-	return wanted == nil ||
-		x.GetMode() == wanted.Mode && x.GetKeyName() == wanted.KeyName && bytes.Equal(x.GetVerifier(), wanted.Verifier)
+	if wanted == nil {
+		return true
+	}
+	return x.GetMode() == wanted.Mode && x.GetKeyName() == wanted.KeyName &&
+		bytes.Equal(x.GetVerifier(), wanted.Verifier)
 }
 
 // Scheme returns how a volume, which may be nil, stores its records.
@@ -41,10 +44,12 @@ func (x *VolumeRow) Scheme() model.Scheme { return model.Scheme(x.GetErasure()) 
 
 // Distinct counts the members for which good is true. Members with the same fragment of a coded volume count once.
 func (x *VolumeRow) Distinct(good func(*VolumeMember) bool) int {
-	count, fragments := 0, uint64(0)
+	count := 0
+	fragments := uint64(0)
 	for _, m := range x.GetMembers() {
 		if good(m) {
-			count, fragments = count+1, fragments|1<<m.Fragment
+			count++
+			fragments = fragments | 1<<m.Fragment
 		}
 	}
 	if x.Scheme().Coded() {

@@ -46,7 +46,8 @@ func (c *BackupCall) carried() (pieces []*LinkPiece) {
 func EncodeLink(m LinkMessage) (chunks [][]byte, size int, err error) {
 	frames := [][]byte{nil}
 	for _, p := range m.carried() {
-		frames, p.Body = append(frames, p.Body), nil
+		frames = append(frames, p.Body)
+		p.Body = nil
 	}
 	frames[0], err = proto.Marshal(m)
 	for i, p := range m.carried() {

@@ -29,7 +29,8 @@ func (x *ObjectLock) Retention() (model.LockMode, time.Time) {
 func (x *ObjectLock) Request() (l model.Lock) {
 	if x != nil {
 		l.Mode, l.Until = x.Retention()
-		l.LegalHold, l.HoldByAdmin = x.LegalHold, x.HoldByAdmin
+		l.LegalHold = x.LegalHold
+		l.HoldByAdmin = x.HoldByAdmin
 	}
 	return l
 }

@@ -117,7 +117,8 @@ var queryKinds = sync.OnceValue(func() map[protoreflect.MessageDescriptor]queryK
 
 // NewQuery returns a query of a kind. Unlike with Ask, its reply may be unchecked while there is no master.
 func NewQuery[R any](tenant string, kind QueryFor[R]) *Query {
-	q, m := &Query{Header: &Header{}, Tenant: tenant}, kind.ProtoReflect()
+	q := &Query{Header: &Header{}, Tenant: tenant}
+	m := kind.ProtoReflect()
 	q.ProtoReflect().Set(queryKinds()[m.Descriptor()].field, protoreflect.ValueOfMessage(m))
 	return q
 }

@@ -25,7 +25,8 @@ func UnmarshalShared(data []byte, m proto.Message) error {
 
 // mergeShared handles the large fields itself. The fields between them, and all malformed input, go to the library.
 func mergeShared(data []byte, m protoreflect.Message, depth int) error {
-	merge, done := proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}, 0
+	merge := proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}
+	done := 0
 	for at, size := 0, 0; depth > 0 && len(data)-at >= sharedBytes; at += size {
 		number, wire, n := protowire.ConsumeField(data[at:])
 		if size = n; size < 0 {
@@ -52,7 +53,7 @@ func mergeShared(data []byte, m protoreflect.Message, depth int) error {
 }
 
 func sharable(f protoreflect.FieldDescriptor) bool {
-	return f.Kind() == protoreflect.BytesKind && !f.IsList() || f.Kind() == protoreflect.MessageKind && !f.IsMap()
+	return (f.Kind() == protoreflect.BytesKind && !f.IsList()) || (f.Kind() == protoreflect.MessageKind && !f.IsMap())
 }
 
 func share(m protoreflect.Message, field protoreflect.FieldDescriptor, value []byte, depth int) error {

@@ -23,7 +23,8 @@ func (b *backlog) take(most int) (batch []*messages.LogEntry, weight int) {
 	for ; n < len(b.entries) && weight < most; n++ {
 		weight += 1 + len(b.entries[n].Data)/entryBytes
 	}
-	batch, b.entries = b.entries[:n], b.entries[n:]
+	batch = b.entries[:n]
+	b.entries = b.entries[n:]
 	return batch, weight
 }
 
@@ -38,7 +39,8 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 	b.entries = append(b.entries, m.Entries...)
 	if batch, weight := b.take(turnEntries.Get(ctx) - b.turn); weight > 0 {
 		c.applyBatch(ctx, batch)
-		if b.turn += weight; b.turn >= turnEntries.Get(ctx) {
+		b.turn += weight
+		if b.turn >= turnEntries.Get(ctx) {
 			ctx.Send(ctx.Self(), &messages.ApplyEntries{})
 		}
 	}
@@ -59,7 +61,7 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 	c.cat.Begin()
 	for _, e := range entries {
 		next := c.cat.Applied() + 1
-		if e.Index < next || e.Index > next && c.syncing { // the log resends from the applied index that we reported
+		if e.Index < next || (e.Index > next && c.syncing) { // the log resends from the applied index that we reported
 			continue
 		}
 		if e.Index > next {

@@ -88,7 +88,8 @@ func (d *Direct) Published() uint64 {
 
 // Stat returns the reply that the gateway would give, or nil if the caller must send m to the gateway.
 func (d *Direct) Stat(m *messages.Stat) (reply *messages.StatReply) {
-	index, newest := d.readIndex.Load(), d.newest.Load()
+	index := d.readIndex.Load()
+	newest := d.newest.Load()
 	if index == 0 || model.CheckTenant(m.Tenant) != nil || model.CheckStoredPath(m.Path) != nil {
 		return nil
 	}

@@ -87,7 +87,9 @@ func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 
 // onFetchSnapshot reads a piece of a snapshot file for another catalog.
 func (c *Catalog) onFetchSnapshot(ctx *runtime.Context, m *messages.FetchSnapshot) {
-	to, fs, most := ctx.Sender(), ctx.Runtime().FS(), fetchPiece.Get(ctx)
+	to := ctx.Sender()
+	fs := ctx.Runtime().FS()
+	most := fetchPiece.Get(ctx)
 	c.pins.hold(m.Index, ctx.Now())
 	ctx.Offload(func() any {
 		r := &messages.FetchSnapshotReply{Header: messages.ReplyHeader(m.Header), Index: m.Index, Offset: m.Offset}
@@ -117,7 +119,8 @@ func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 		return
 	}
 	f.busy = true
-	fs, number := ctx.Runtime().FS(), f.number
+	fs := ctx.Runtime().FS()
+	number := f.number
 	ctx.Offload(c.cfg.Steps.Append(messages.CatalogPath, func() any {
 		err := snapshot.WritePiece(fs, m.Index, m.Offset, m.Data)
 		return &pieceWritten{number: number, bytes: len(m.Data), last: m.Last, err: err}
@@ -129,7 +132,8 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	if f == nil || m.number != f.number {
 		return
 	}
-	f.lastReplyAt, f.busy = ctx.Now(), false // the time of this node's disk does not count against the sender
+	f.lastReplyAt = ctx.Now() // the time of this node's disk does not count against the sender
+	f.busy = false
 	if m.err != nil {
 		c.installFailed(ctx, m.err)
 		return
@@ -140,7 +144,9 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 		return
 	}
 	f.busy = true
-	req, log, loader := f.req, ctx.Log(), c.loader
+	req := f.req
+	log := ctx.Log()
+	loader := c.loader
 	ctx.Offload(func() any {
 		l := loader.build(snapshot.NewPiecesReader, req.Index)
 		if l.err == nil && (l.meta.Term != req.Term) {
@@ -157,7 +163,8 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 // onInstalled adopts a verified snapshot, and then replaces the catalog's state with it. A snapshot that contradicts
 // the entries applied here is never adopted: recovery.GiveUpLog finds the replaced changes by the newest snapshot.
 func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
-	f, unused := c.fetch, m.state.ix
+	f := c.fetch
+	unused := m.state.ix
 	defer func() { discard(ctx, unused) }()
 	if f == nil || m.number != f.number {
 		return
@@ -178,7 +185,8 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	if fs, index := ctx.Runtime().FS(), f.req.Index; !m.adopted {
 		unused = nil
 		ctx.Offload(c.cfg.Steps.Append(messages.CatalogPath, func() any {
-			m.adopted, m.state.err = true, snapshot.Adopt(fs, index)
+			m.adopted = true
+			m.state.err = snapshot.Adopt(fs, index)
 			return m
 		}))
 		return

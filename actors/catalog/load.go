@@ -45,7 +45,8 @@ func (c *Catalog) load(ctx *runtime.Context, rebuild error) {
 	c.unload()
 	c.attempts++
 	c.loader = loader{cfg: c.cfg, rt: ctx.Runtime(), log: ctx.Log(), indexes: c.cfg.Indexes()}
-	l, attempt := c.loader, c.attempts
+	l := c.loader
+	attempt := c.attempts
 	ctx.Offload(func() any {
 		state := l.newest(rebuild)
 		state.attempt = attempt
@@ -60,7 +61,10 @@ func (c *Catalog) unload() {
 	if c.cat != nil && c.cfg.Loaded != nil {
 		c.cfg.Loaded(nil, nil)
 	}
-	c.cat, c.ix, c.fetch, c.backlog.entries = nil, nil, nil, nil
+	c.cat = nil
+	c.ix = nil
+	c.fetch = nil
+	c.backlog.entries = nil
 }
 
 func (c *Catalog) onRebuildIndex(ctx *runtime.Context, m *messages.RebuildIndex) {
@@ -117,7 +121,8 @@ func (l loader) newest(rebuild error) *loaded {
 // reopen continues with a stored index that belongs to this node's log and includes its newest snapshot. The log actor
 // checks that it has the applied entry.
 func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, error) {
-	saved, conf := &messages.IndexState{}, &raftpb.ConfState{}
+	saved := &messages.IndexState{}
+	conf := &raftpb.ConfState{}
 	if err := messages.DecodeStored(stored, saved); err != nil {
 		return nil, err
 	}
@@ -169,7 +174,10 @@ func (l loader) build(open func(vfs.FS, uint64, func([]kv.Pair) error) *snapshot
 		if l.rt.Now().Sub(began) >= progressEvery {
 			l.log.Info("checking the new index, which takes about as long as building it", "rows", ix.Len())
 		}
-		state.ix, state.cat, state.meta, state.term = ix, rules.NewAs(ix, l.cfg.Knows), r.Meta(), r.Meta().Term
+		state.ix = ix
+		state.cat = rules.NewAs(ix, l.cfg.Knows)
+		state.meta = r.Meta()
+		state.term = r.Meta().Term
 		if err := messages.DecodeStored(state.meta.Conf, state.conf); err != nil {
 			return model.Errorf(model.CodeCorrupt, "load catalog",
 				"the voters in snapshot %d cannot be read: %w", index, err)
@@ -196,7 +204,10 @@ func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 		c.snap.walk.Close() // its next step fails
 	}
 	discard(ctx, c.ix)
-	c.cat, c.ix, c.meta, c.term = l.cat, l.ix, l.meta, l.term
+	c.cat = l.cat
+	c.ix = l.ix
+	c.meta = l.meta
+	c.term = l.term
 	c.setConf(logconf.Start(l.conf, l.cat.Applied(), c.cfg.Takeover))
 	c.ix.Persist(c.indexState)
 	c.ix.Flush()

@@ -28,7 +28,8 @@ func (c *Catalog) registered(ctx *runtime.Context) {
 // publishLogMembers sends the log each node's Raft id, and gives the runtime each node's last registered address. The
 // runtime ignores an address if it knows a newer one.
 func (c *Catalog) publishLogMembers(ctx *runtime.Context) {
-	c.logMembersChanged, c.registrations = false, c.registrations[:0]
+	c.logMembersChanged = false
+	c.registrations = c.registrations[:0]
 	out := &messages.LogMembers{}
 	nodes, rows := c.cat.Workers()
 	for i, row := range rows {
@@ -48,7 +49,9 @@ func addLogMember(ctx *runtime.Context, out *messages.LogMembers, node string, r
 
 func (c *Catalog) sendLogMembers(ctx *runtime.Context, out *messages.LogMembers) {
 	cluster := c.cat.Cluster()
-	out.Generation, out.Fork, out.ClusterId = cluster.GetGeneration(), cluster.GetFork(), cluster.GetClusterId()
+	out.Generation = cluster.GetGeneration()
+	out.Fork = cluster.GetFork()
+	out.ClusterId = cluster.GetClusterId()
 	ctx.Send(ctx.Runtime().Local(messages.LogPath), out)
 }
 

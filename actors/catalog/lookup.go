@@ -168,7 +168,8 @@ func (c *Catalog) describeVolumes(m *messages.DescribeVolumes) *messages.Describ
 			reply.Volumes = append(reply.Volumes, row)
 		}
 	}
-	reply.Away, reply.Locations = files{c.cat}.away(reply.Volumes), files{c.cat}.locations(reply.Volumes)
+	reply.Away = files{c.cat}.away(reply.Volumes)
+	reply.Locations = files{c.cat}.locations(reply.Volumes)
 	return reply
 }
 

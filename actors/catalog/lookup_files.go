@@ -75,10 +75,12 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 			extents = c.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
 		}
 		reply.Volumes = c.volumesOf(extents)
-		reply.Away, reply.Locations = c.away(reply.Volumes), c.locations(reply.Volumes)
+		reply.Away = c.away(reply.Volumes)
+		reply.Locations = c.locations(reply.Volumes)
 	}
 	cluster := c.cat.Cluster()
-	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
+	reply.EpochGeneration = cluster.GetGeneration()
+	reply.EpochTerm = cluster.GetTerm()
 	if m.TierOf != "" {
 		reply.TierOf = uint32(tier.NewTable(cluster.GetTiers()).For(m.TierOf))
 	}
@@ -207,6 +209,7 @@ func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 		reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
 	}
 	reply.Volumes = c.volumesOf(reply.Extents)
-	reply.Away, reply.Locations = c.away(reply.Volumes), c.locations(reply.Volumes)
+	reply.Away = c.away(reply.Volumes)
+	reply.Locations = c.locations(reply.Volumes)
 	return reply
 }

@@ -17,8 +17,8 @@ type lookedUp struct {
 }
 
 func isListing(item *messages.LookupItem) bool {
-	return item.GetList() != nil && rules.ViewCanList(item.GetList()) ||
-		item.GetQuery() != nil && rules.ViewCanAnswer(item.GetQuery())
+	return (item.GetList() != nil && rules.ViewCanList(item.GetList())) ||
+		(item.GetQuery() != nil && rules.ViewCanAnswer(item.GetQuery()))
 }
 
 func readsView(item *messages.LookupItem) bool {

@@ -30,7 +30,8 @@ func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 	}
 	if m.All {
 		r.All = true
-		r.Limited, r.Staged = c.cat.Limited(), c.cat.StagedByLimited()
+		r.Limited = c.cat.Limited()
+		r.Staged = c.cat.StagedByLimited()
 	}
 	for _, id := range m.Sessions {
 		if !c.cat.HasSession(id) {
@@ -76,7 +77,8 @@ func (c *Catalog) surveyUsage(m *messages.SurveyUsage) *messages.SurveyUsageRepl
 		c.cat.BeginSurvey()
 	}
 	done, ok := c.cat.Survey(min(int(m.Rows), maxSurveyRows))
-	r.Done, r.Gone = done, !ok
+	r.Done = done
+	r.Gone = !ok
 	if done {
 		r.Tenants, r.Files, r.Differences = c.cat.SurveyResult()
 		r.Differences = r.Differences[:min(len(r.Differences), maxDifferences)]

@@ -76,7 +76,8 @@ func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 		// The log doubts the newest snapshot. A new file is verified only after its rename, so an intact one stays.
 		s.existing = snapshot.NewReader(ctx.Runtime().FS(), s.meta.Index, nil)
 	}
-	c.snap, s.flushed = s, c.ix.Flush()
+	c.snap = s
+	s.flushed = c.ix.Flush()
 	c.nextStep(ctx, s)
 }
 
@@ -94,7 +95,9 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 		c.finish(ctx, model.Errorf(model.CodeUnavailable, "snapshot", "a newer one was installed meanwhile"))
 		return
 	}
-	rt, began, bytes := ctx.Runtime(), ctx.Now(), c.cfg.ChunkBytes
+	rt := ctx.Runtime()
+	began := ctx.Now()
+	bytes := c.cfg.ChunkBytes
 	if !s.paced(began) {
 		bytes *= fullSpeedChunks
 	}
@@ -112,7 +115,8 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 func (s *snapshotting) advance(fs vfs.FS, bytes int) (err error) {
 	if s.existing != nil {
 		if s.verified, err = s.existing.Next(); err != nil {
-			s.existing, s.verified = nil, false
+			s.existing = nil
+			s.verified = false
 		}
 		return nil
 	}
@@ -129,7 +133,8 @@ func (s *snapshotting) advance(fs vfs.FS, bytes int) (err error) {
 	case s.check == nil:
 		s.walk.Close()
 		if err = s.flushed(); err == nil { // else a restart would find the index too old, and rebuild it
-			s.check, err = snapshot.NewReader(fs, s.meta.Index, nil), s.out.Finish()
+			s.check = snapshot.NewReader(fs, s.meta.Index, nil)
+			err = s.out.Finish()
 		}
 	default:
 		s.verified, err = s.check.Next()
@@ -138,7 +143,8 @@ func (s *snapshotting) advance(fs vfs.FS, bytes int) (err error) {
 }
 
 func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
-	s, now := m.snap, ctx.Now()
+	s := m.snap
+	now := ctx.Now()
 	switch {
 	case s != c.snap:
 		return
@@ -152,7 +158,8 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 	}
 	s.more = min((c.cat.Applied()-s.applied)/entriesPerChunk, maxStepChunks)
 	if applied := c.cat.Applied(); applied != s.applied {
-		s.applied, s.busyUntil = applied, now.Add(busyFor)
+		s.applied = applied
+		s.busyUntil = now.Add(busyFor)
 	}
 	// The time that m has waited in the mailbox counts as part of the pause.
 	if pause := min(pauseFactor*m.ended.Sub(m.began), maxPause) - now.Sub(m.ended); pause > 0 && s.paced(now) {
@@ -164,7 +171,8 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 
 // finish reports to the log and keeps the newest two snapshots.
 func (c *Catalog) finish(ctx *runtime.Context, err error) {
-	s, previous := c.snap, c.meta.Index
+	s := c.snap
+	previous := c.meta.Index
 	s.walk.Close()
 	c.snap = nil
 	reply := &messages.SnapshotTaken{
@@ -175,7 +183,8 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 	case err == nil && s.meta.Index == previous: // the newest two are the same as before
 	case err == nil:
 		c.meta = s.meta
-		fs, log := ctx.Runtime().FS(), ctx.Log()
+		fs := ctx.Runtime().FS()
+		log := ctx.Log()
 		previous = c.pins.below(previous, ctx.Now())
 		ctx.Offload(func() any {
 			if err := snapshot.RemoveBelow(fs, previous); err != nil {

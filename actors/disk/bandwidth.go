@@ -42,7 +42,8 @@ func (d *Disk) requestBandwidth(ctx *runtime.Context, s *settling) {
 }
 
 func (d *Disk) onBandwidthSilent(ctx *runtime.Context, s *settling) {
-	if s.unanswered++; s.unanswered < maxUnanswered {
+	s.unanswered++
+	if s.unanswered < maxUnanswered {
 		d.requestBandwidth(ctx, s)
 		return
 	}
@@ -78,7 +79,8 @@ func (d *Disk) takeTurn(ctx *runtime.Context, s *settling) {
 		d.fetchPiece(ctx, s)
 		return
 	}
-	s.awaits, s.requestID = awaitTurn, ctx.Rand()
+	s.awaits = awaitTurn
+	s.requestID = ctx.Rand()
 	ctx.After(wait, settleDue{s.req.Volume, s.requestID})
 }
 
@@ -120,7 +122,8 @@ func (d *Disk) onScrubGrantSilent(ctx *runtime.Context, m scrubGrant) {
 	case m.tries < maxUnanswered && !c.job.paused:
 		d.requestScrubGrant(ctx, c)
 	default:
-		c.grant, c.job.paused = scrubGrant{}, true
+		c.grant = scrubGrant{}
+		c.job.paused = true
 		d.onCheckStepped(ctx, &checkStepped{check: c})
 	}
 }

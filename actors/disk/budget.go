@@ -72,7 +72,8 @@ type nodeRate struct{ bucket atomic.Pointer[pace.Bucket] }
 
 func (r *nodeRate) take(now time.Time, rate, bytes uint64) time.Duration {
 	for {
-		old, next := r.bucket.Load(), new(pace.Bucket)
+		old := r.bucket.Load()
+		next := new(pace.Bucket)
 		if old != nil {
 			*next = *old
 		}

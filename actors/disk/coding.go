@@ -26,7 +26,8 @@ func (v *Volume) encode(ctx *runtime.Context, items []pendingAppend) {
 }
 
 func fragmentsOf(scheme model.Scheme, it *messages.AppendItem) ([]*messages.AppendItem, error) {
-	bodies, size := make([][]byte, scheme.Fragments()), int(scheme.MemberBytes(uint64(len(it.Body))))
+	bodies := make([][]byte, scheme.Fragments())
+	size := int(scheme.MemberBytes(uint64(len(it.Body))))
 	for i := range bodies {
 		bodies[i] = runtime.PooledPayload(size)[:size]
 	}

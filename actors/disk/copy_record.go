@@ -29,7 +29,8 @@ type recordDue struct{ number uint64 }
 
 // copyRecord starts to read a record from its source, which may be this disk. The source verifies the checksums.
 func (d *Disk) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.CopyRecord) {
-	bytes, used := m.Extent.GetBodyBytes(), uint64(d.cfg.Budget.used[usedRecordBytes].Load())
+	bytes := m.Extent.GetBodyBytes()
+	used := uint64(d.cfg.Budget.used[usedRecordBytes].Load())
 	if len(d.records) >= maxRecordCopies.Get(ctx) || bytes > maxRecordCopyBytes-min(used, maxRecordCopyBytes) {
 		d.refuse(ctx, order{from: to, m: m}, model.Errorf(model.CodeOverloaded, "copy record",
 			"%d records are being copied to this disk, and %d bytes to its node", len(d.records), used))
@@ -53,7 +54,8 @@ func (d *Disk) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.CopyR
 // gatherRecord reads a record of a coded volume. Each holder has its own timeout.
 func (d *Disk) gatherRecord(ctx *runtime.Context, number uint64) {
 	c := d.records[number]
-	m, bytes := c.req, c.req.Extent.GetBodyBytes()
+	m := c.req
+	bytes := c.req.Extent.GetBodyBytes()
 	read := erasure.NewRead(model.Scheme(m.Erasure), bytes, holdersOf(m.Holders), 0, bytes)
 	g := &gathering{read: read, extent: m.Extent, holders: m.Holders}
 	g.progress = func(ctx *runtime.Context) {
@@ -108,7 +110,8 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		item.NameOriginal(m.Extent)
 	}
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
-		item.Tenant, item.Path = r.Tenant, r.Path
+		item.Tenant = r.Tenant
+		item.Path = r.Path
 	}
 	c.read = true
 	c.timer.Start(ctx, recordStepTimeout.Get(ctx), recordDue{number})
@@ -141,6 +144,7 @@ func (d *Disk) endRecord(ctx *runtime.Context, number uint64, reply *messages.Co
 	c.timer.Stop()
 	delete(d.records, number)
 	d.recordBytes -= c.req.Extent.GetBodyBytes()
-	reply.Header, reply.Source = messages.ReplyHeader(c.req.Header), c.req.Source
+	reply.Header = messages.ReplyHeader(c.req.Header)
+	reply.Source = c.req.Source
 	ctx.Send(c.to, reply)
 }

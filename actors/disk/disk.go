@@ -273,7 +273,7 @@ func (d *Disk) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.Re
 	}
 	for _, s := range d.cfg.Volumes.Summary().States {
 		id := uint64(s.ID)
-		if len(m.Volumes) > 0 && !wanted[id] || len(m.Volumes) == 0 && id <= m.After {
+		if (len(m.Volumes) > 0 && !wanted[id]) || (len(m.Volumes) == 0 && id <= m.After) {
 			continue
 		}
 		if len(m.Volumes) == 0 && len(reply.Volumes) == reportPage.Get(ctx) {
@@ -292,7 +292,10 @@ func (d *Disk) report(s *volume.State) *messages.VolumeReport {
 		Erasure: uint32(s.Fragment.Scheme), Fragment: uint32(s.Fragment.Index),
 	}
 	if o := d.open[r.Volume]; o != nil && o.generation == s.Generation {
-		r.Writable, r.Stopped, r.Full, r.Suspect = o.writable && !s.Fenced, !o.writable, o.full, o.suspect
+		r.Writable = o.writable && !s.Fenced
+		r.Stopped = !o.writable
+		r.Full = o.full
+		r.Suspect = o.suspect
 		for _, disk := range o.followers {
 			l := d.lagOf(disk, stream{r.Volume, o.generation})
 			r.Followers = append(r.Followers, &messages.FollowerLag{
@@ -313,7 +316,8 @@ func (d *Disk) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fenc
 		d.refuse(ctx, order{to, m}, err)
 		return
 	}
-	volumes, number := d.cfg.Volumes, d.fences.begin(ctx.Now(), to, m.Header.GetRequest())
+	volumes := d.cfg.Volumes
+	number := d.fences.begin(ctx.Now(), to, m.Header.GetRequest())
 	d.watchDisk(ctx)
 	d.changeCopy(ctx, m.Volume, func() any { // the digest of a large volume may take long on a healthy disk
 		id := model.VolumeID(m.Volume)
@@ -343,7 +347,8 @@ func (d *Disk) onFenced(ctx *runtime.Context, m *volumeFenced) {
 
 func (d *Disk) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) {
 	if o := d.open[m.Volume]; o != nil && o.generation == m.Generation {
-		o.writable, o.suspect = false, m.Suspect
+		o.writable = false
+		o.suspect = m.Suspect
 		switch {
 		case o.shared.diskHangs.Load():
 			d.diskHangs(ctx)

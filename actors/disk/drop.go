@@ -37,7 +37,8 @@ func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCop
 	if named {
 		d.closeVolume(ctx, m.Volume)
 	}
-	volumes, fence := d.cfg.Volumes, named && !state.Fenced && !state.Broken
+	volumes := d.cfg.Volumes
+	fence := named && !state.Fenced && !state.Broken
 	// An inherited copy may be the only one of some records, unless the master has ruled that out. One of 0.1.0 never
 	// does.
 	setAside := m.SetAside || (d.cfg.Inherited && !m.Checked)

@@ -51,7 +51,8 @@ func (d *Disk) gather(ctx *runtime.Context, g *gathering) {
 	trusted := func(i int) bool { return d.answers(ctx, g.holders[i].Node) }
 	from, to := g.read.Range()
 	for next := g.read.Candidates(trusted); len(next) > 0; next = g.read.Candidates(trusted) {
-		i, number := next[max(0, slices.IndexFunc(next, trusted))], ctx.Rand()
+		i := next[max(0, slices.IndexFunc(next, trusted))]
+		number := ctx.Rand()
 		g.read.Ask(i)
 		d.fragments[number] = &fragmentRequest{of: g, holder: i}
 		d.fragments[number].timer.Start(ctx, pieceTimeout.Get(ctx), fragmentDue{number})

@@ -117,7 +117,8 @@ func (d *Disk) onDiskDue(ctx *runtime.Context) {
 		return
 	}
 	ctx.After(checkEvery.Get(ctx), diskDue{})
-	now, progress := ctx.Now(), d.cfg.Device.Progress()
+	now := ctx.Now()
+	progress := d.cfg.Device.Progress()
 	readHangs := d.probes.reading && progress.ReadStall(d.probes.readAt, now) > d.hangTimeout(ctx)
 	if readHangs {
 		d.health.failedReads = unreadableAgainAfter
@@ -131,7 +132,9 @@ func (d *Disk) onDiskDue(ctx *runtime.Context) {
 // reportProgress sends Progress for the reads and orders that wait for a working disk. The requesters' timeouts begin
 // when it stops, so it tolerates only a short stall.
 func (d *Disk) reportProgress(ctx *runtime.Context) {
-	now, disk, tolerated := ctx.Now(), d.cfg.Device.Progress(), d.cfg.AppendTimeout/3
+	now := ctx.Now()
+	disk := d.cfg.Device.Progress()
+	tolerated := d.cfg.AppendTimeout / 3
 	advances := func(began time.Time, stall func(began, now time.Time) time.Duration) bool {
 		return stall(began, now) < min(now.Sub(began), checkEvery.Get(ctx)+tolerated)
 	}

@@ -61,19 +61,21 @@ func (h *diskHealth) unreadable() bool {
 	if h.flaky {
 		limit = unreadableAgainAfter
 	}
-	return h.missing != "" || h.failing() != "" && h.failedReads >= limit
+	return h.missing != "" || (h.failing() != "" && h.failedReads >= limit)
 }
 
 // count records an error, and reports whether it makes the disk fail. Errors with the same key count once.
 func (h *diskHealth) count(now time.Time, kind errorKind, key uint64, cause string) bool {
-	h.lastError, h.inDoubt = now, true
+	h.lastError = now
+	h.inDoubt = true
 	if h.broken != "" {
 		return false
 	}
 	if h.errors[kind] == nil {
 		h.errors[kind] = make(map[uint64]time.Time)
 	}
-	recent, limit := h.errors[kind], errorLimits[kind]
+	recent := h.errors[kind]
+	limit := errorLimits[kind]
 	maps.DeleteFunc(recent, func(_ uint64, at time.Time) bool { return now.Sub(at) > failingWithin })
 	recent[key] = now
 	if len(recent) < limit.count {
@@ -108,7 +110,8 @@ func (d *Disk) noteError(ctx *runtime.Context, kind errorKind, key uint64, cause
 
 // noteProbe handles the end of a probe that has both read and written. err is nil if it passed.
 func (d *Disk) noteProbe(ctx *runtime.Context, err error) {
-	h, now := &d.health, ctx.Now()
+	h := &d.health
+	now := ctx.Now()
 	if err != nil {
 		d.noteError(ctx, probeErrors, d.probes.number, err.Error())
 		return

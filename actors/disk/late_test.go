@@ -22,7 +22,8 @@ type lateDevice struct {
 }
 
 func (d *lateDevice) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
-	if d.countdown--; d.countdown == 0 {
+	d.countdown--
+	if d.countdown == 0 {
 		d.release = func() { d.Device.Offload(work, done) }
 		return
 	}

@@ -31,18 +31,22 @@ func readDisk(busy func() (time.Duration, bool)) (c diskCounter) {
 // user writes, summed over all volumes. whole is the disk's busy time according to the operating system, or foreground
 // if that is unavailable. Background work yields to foreground only, because whole includes its own I/O.
 func (l *load) measure(now time.Time, disk diskCounter) {
-	before, span := l.disk, now.Sub(l.at)
+	before := l.disk
+	span := now.Sub(l.at)
 	foreground := time.Duration(l.volumesNs.Swap(0))
 	busy := foreground
-	l.disk, l.at = disk, now
+	l.disk = disk
+	l.at = now
 	if disk.known && before.known && disk.busy >= before.busy {
 		busy = disk.busy - before.busy
 	}
 	if span <= 0 {
-		l.whole, l.foreground = 0, 0
+		l.whole = 0
+		l.foreground = 0
 		return
 	}
-	l.whole, l.foreground = min(1, float64(busy)/float64(span)), min(1, float64(foreground)/float64(span))
+	l.whole = min(1, float64(busy)/float64(span))
+	l.foreground = min(1, float64(foreground)/float64(span))
 }
 
 // rate derives bytes per second from a counter.

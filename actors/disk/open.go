@@ -26,10 +26,14 @@ func (d *Disk) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.OpenV
 		return
 	}
 	if o := d.opening[m.Volume]; o != nil && o.req.Generation == m.Generation {
-		o.to, o.req = to, m // a retry; the reply follows when the volume is open
+		// A retry; the reply follows when the volume is open.
+		o.to = to
+		o.req = m
 		return
 	}
-	volumes, o, disk := d.cfg.Volumes, &opening{to, m}, d.cfg.ID
+	volumes := d.cfg.Volumes
+	o := &opening{to, m}
+	disk := d.cfg.ID
 	d.opening[m.Volume] = o
 	d.atDisk(ctx, volumes.Steps.Append(model.VolumeID(m.Volume), func() any {
 		writer, err := openWriter(volumes, m, disk)
@@ -45,7 +49,8 @@ func (d *Disk) openReply(ctx *runtime.Context, m *messages.OpenVolume, err error
 }
 
 func openWriter(volumes *volume.Store, m *messages.OpenVolume, disk string) (*volume.Writer, error) {
-	id, fragment := model.VolumeID(m.Volume), model.Fragment{Scheme: model.Scheme(m.Erasure)}
+	id := model.VolumeID(m.Volume)
+	fragment := model.Fragment{Scheme: model.Scheme(m.Erasure)}
 	if fragment.Scheme.Coded() {
 		if fragment.Index = slices.Index(m.Members, disk); len(m.Members) != fragment.Scheme.Fragments() {
 			return nil, model.Errorf(model.CodeInvalidArgument, "open volume",
@@ -107,12 +112,17 @@ func (d *Disk) onVolumeFilled(ctx *runtime.Context, m *messages.VolumeFilled) {
 
 func (d *Disk) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	d.closeVolume(ctx, m.req.Volume)
-	self, writer, req, disk := ctx.Self(), m.writer, m.req, d.cfg.ID
+	self := ctx.Self()
+	writer := m.writer
+	req := m.req
+	disk := d.cfg.ID
 	name := stream{req.Volume, req.Generation}.name()
 	v := &openVolume{
 		generation: req.Generation, writable: true, shared: &shared{busyNs: &d.load.volumesNs, syncs: &d.syncs},
 	}
-	lives, timeout, maxBytes := 0, d.cfg.AppendTimeout, d.maxVolumeBytes()
+	lives := 0
+	timeout := d.cfg.AppendTimeout
+	maxBytes := d.maxVolumeBytes()
 	members := req.Members
 	if len(members) == 0 {
 		members = []string{disk}
@@ -120,7 +130,10 @@ func (d *Disk) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	if members[0] == disk {
 		v.followers = members[1:]
 	}
-	rt, path, device, budget := ctx.Runtime(), self.Id, d.cfg.Device, d.cfg.Budget
+	rt := ctx.Runtime()
+	path := self.Id
+	device := d.cfg.Device
+	budget := d.cfg.Budget
 	v.pid = ctx.Spawn(name, func() runtime.Actor {
 		lives++
 		vol := &Volume{

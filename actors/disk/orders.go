@@ -45,7 +45,8 @@ func (d *Disk) onOrder(ctx *runtime.Context, o order) {
 	epoch := epochOf(o.m)
 	// Reports do not wait for the epoch: a new master must learn that the disk is too full or broken to store it.
 	if !epoch.Less(d.masterEpoch) {
-		d.master, d.masterEpoch = actor.NewPID(o.from.GetAddress(), d.cfg.CoordinatorPath), epoch
+		d.master = actor.NewPID(o.from.GetAddress(), d.cfg.CoordinatorPath)
+		d.masterEpoch = epoch
 	}
 	switch {
 	case epoch.Less(d.epoch):
@@ -67,11 +68,13 @@ func (d *Disk) raise(ctx *runtime.Context, epoch model.Epoch) {
 	if d.raising {
 		return
 	}
-	d.raising, d.lastRaise = true, &raiseAttempt{epoch: epoch}
+	d.raising = true
+	d.lastRaise = &raiseAttempt{epoch: epoch}
 	if d.health.failing() != "" && d.raiseOnNode(ctx) {
 		return
 	}
-	raise, attempt := d.cfg.RaiseEpoch, d.lastRaise
+	raise := d.cfg.RaiseEpoch
+	attempt := d.lastRaise
 	d.atDisk(ctx, func() any { return &raised{attempt, raise(epoch)} })
 }
 
@@ -81,14 +84,15 @@ func (d *Disk) raiseOnNode(ctx *runtime.Context) bool {
 	if !d.raising || d.lastRaise.onNode || d.isDataDir() {
 		return false
 	}
-	raise, attempt := d.cfg.RaiseNodeEpoch, &raiseAttempt{epoch: d.lastRaise.epoch, onNode: true}
+	raise := d.cfg.RaiseNodeEpoch
+	attempt := &raiseAttempt{epoch: d.lastRaise.epoch, onNode: true}
 	d.lastRaise = attempt
 	ctx.Offload(func() any { return &raised{attempt, raise(attempt.epoch)} })
 	return true
 }
 
 func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
-	if m.raiseAttempt != d.lastRaise || m.err != nil && d.raiseOnNode(ctx) {
+	if m.raiseAttempt != d.lastRaise || (m.err != nil && d.raiseOnNode(ctx)) {
 		return
 	}
 	d.raising = false
@@ -158,7 +162,8 @@ func (d *Disk) changeCopy(ctx *runtime.Context, volume uint64, work func() any) 
 
 // refuse replies to an order with an error.
 func (d *Disk) refuse(ctx *runtime.Context, o order, err error) {
-	disk, e := d.cfg.ID, messages.FromError(err)
+	disk := d.cfg.ID
+	e := messages.FromError(err)
 	switch m := o.m.(type) {
 	case *messages.ReportVolumes:
 		ctx.Send(o.from, &messages.ReportVolumesReply{Header: messages.ReplyHeader(m.Header), Disk: disk, Error: e})

@@ -38,7 +38,8 @@ func (d *Disk) reconcilePipelines(ctx *runtime.Context) {
 	}
 	for _, disk := range wanted {
 		if d.peers[disk] == nil {
-			p, cfg := &peer{}, d.cfg
+			p := &peer{}
+			cfg := d.cfg
 			p.lags.Store(&noLags)
 			p.pid = ctx.Spawn(pipelineName(disk), func() runtime.Actor {
 				p.lags.Store(&noLags)

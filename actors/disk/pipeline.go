@@ -112,7 +112,8 @@ func (p *pipeline) dequeue(t *transfer, mostBytes uint64) *transfer {
 	p.queue = slices.DeleteFunc(p.queue, func(next *transfer) bool {
 		merges := next.stream == t.stream && next.offset == t.end && next.end-t.offset <= mostBytes
 		if merges {
-			parts, t.end = append(parts, next.records.Parts...), next.end
+			parts = append(parts, next.records.Parts...)
+			t.end = next.end
 		}
 		return merges || next == t
 	})
@@ -176,7 +177,7 @@ func (p *pipeline) onProgress(ctx *runtime.Context, m *messages.Progress) {
 // onReply frees the window and forwards the reply. It also forwards replies to batches from before a restart.
 func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsReply) {
 	s := stream{m.Volume, m.Generation}
-	if m.Disk != p.peer || isGap(m) && p.resend(ctx, s, m.End) {
+	if m.Disk != p.peer || (isGap(m) && p.resend(ctx, s, m.End)) {
 		return
 	}
 	if m.Error != nil {
@@ -201,7 +202,8 @@ func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
 		lost.lostAt = ctx.Now()
 	}
 	if !lost.resent && ctx.Now().Sub(lost.lostAt) < resendTimeout.Get(ctx) {
-		lost.resent, p.progressAt[s.volume] = true, ctx.Now()
+		lost.resent = true
+		p.progressAt[s.volume] = ctx.Now()
 		for _, t := range p.flight[i:] {
 			if t.stream == s {
 				p.send(ctx, s, t.records)
@@ -214,11 +216,13 @@ func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
 // onCheck publishes the lag, and fails the streams that make no progress. Before that, a stream gets an empty
 // batch, to which the peer replies with a new acknowledgement or with a gap.
 func (p *pipeline) onCheck(ctx *runtime.Context) {
-	lags, streams := make(map[stream]lag), []stream(nil)
+	lags := make(map[stream]lag)
+	streams := []stream(nil)
 	for i, t := range slices.Concat(p.flight, p.queue) {
 		l, known := lags[t.stream]
 		if !known {
-			l.age, streams = ctx.Now().Sub(t.since), append(streams, t.stream)
+			l.age = ctx.Now().Sub(t.since)
+			streams = append(streams, t.stream)
 		}
 		if i < len(p.flight) {
 			l.sent = t.end

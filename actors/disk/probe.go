@@ -42,7 +42,7 @@ type writeProbed struct {
 // probeIfDue is called in each round. The log watches a data directory without volumes, so that is only timed.
 func (d *Disk) probeIfDue(ctx *runtime.Context) {
 	due := ctx.Now().Sub(d.probes.readAt) > min(probeEvery, d.cfg.HeartbeatInterval)-d.cfg.ReportEvery/2
-	if d.probes.timed || due && (!d.cfg.MetadataOnly || d.health.failing() != "") {
+	if d.probes.timed || (due && (!d.cfg.MetadataOnly || d.health.failing() != "")) {
 		d.probeRead(ctx)
 	}
 }
@@ -62,17 +62,20 @@ func (d *Disk) onProbeDue(ctx *runtime.Context) {
 // probeRead starts a probe. It waits for a pending test write until that hangs, because a read counts as progress.
 func (d *Disk) probeRead(ctx *runtime.Context) {
 	p := &d.probes
-	if p.reading || p.writing && d.health.hung == "" || d.health.missing != "" {
+	if p.reading || (p.writing && d.health.hung == "") || d.health.missing != "" {
 		return
 	}
-	p.number, p.reading, p.readAt = p.number+1, true, ctx.Now()
+	p.number++
+	p.reading = true
+	p.readAt = ctx.Now()
 	read := d.testRead()
 	ctx.OffloadTo(d.cfg.Device, func() any { return &readProbed{read()} })
 }
 
 // testRead returns a blocking function that fails if the disk cannot read.
 func (d *Disk) testRead() func() error {
-	volumes, first := d.cfg.Volumes, datadir.IdentityFile(d.isDataDir())
+	volumes := d.cfg.Volumes
+	first := datadir.IdentityFile(d.isDataDir())
 	return func() error { return probeFailure(volumes.ProbeRead(first)) }
 }
 
@@ -85,7 +88,8 @@ func probeFailure(err error) error {
 }
 
 func (d *Disk) onReadProbed(ctx *runtime.Context, m *readProbed) {
-	p, h := &d.probes, &d.health
+	p := &d.probes
+	h := &d.health
 	p.reading = false
 	if m.err == nil {
 		h.flaky = h.flaky || h.unreadable()
@@ -95,10 +99,11 @@ func (d *Disk) onReadProbed(ctx *runtime.Context, m *readProbed) {
 	}
 	d.reportHealth(ctx)
 	thorough := m.err != nil || h.inDoubt || h.failing() != "" || h.suspect(ctx.Now())
-	if synced := d.syncs.byVolume.Swap(false); p.writing || synced && !thorough && !p.timed {
+	if synced := d.syncs.byVolume.Swap(false); p.writing || (synced && !thorough && !p.timed) {
 		return
 	}
-	fsys, write := d.cfg.FS, datadir.ProbeSync
+	fsys := d.cfg.FS
+	write := datadir.ProbeSync
 	done := &writeProbed{began: ctx.Now(), timed: p.timed && !thorough, readErr: m.err}
 	if thorough {
 		write = datadir.ProbeDisk
@@ -106,7 +111,8 @@ func (d *Disk) onReadProbed(ctx *runtime.Context, m *readProbed) {
 	if done.timed {
 		done.bytes = d.cfg.Device.Progress().Bytes
 	}
-	p.writing, p.timed = true, false
+	p.writing = true
+	p.timed = false
 	d.inRound(ctx, func() any {
 		done.err = write(fsys)
 		return done
@@ -139,7 +145,8 @@ func (d *Disk) copyLogMark(ctx *runtime.Context) {
 	if d.cfg.LogMark == nil || d.logMark.writing || d.health.failing() != "" {
 		return
 	}
-	mark, fsys := d.cfg.LogMark(), d.cfg.FS
+	mark := d.cfg.LogMark()
+	fsys := d.cfg.FS
 	if mark.Index == d.logMark.index {
 		return
 	}

@@ -23,7 +23,8 @@ type readDone struct {
 
 // read runs work outside the mailbox and sends its result to the sender. It records the start time to detect hangs.
 func (d *Disk) read(ctx *runtime.Context, h *messages.Header, work func() proto.Message) {
-	number, to := d.reads.begin(ctx.Now(), ctx.Sender(), h.GetRequest()), ctx.Sender()
+	number := d.reads.begin(ctx.Now(), ctx.Sender(), h.GetRequest())
+	to := ctx.Sender()
 	d.watchDisk(ctx)
 	ctx.OffloadTo(d.cfg.Device, func() any { return &readDone{number: number, to: to, reply: work()} })
 }
@@ -60,7 +61,8 @@ func (d *Disk) readsHang(ctx *runtime.Context) error {
 
 // onReadExtent reads content for an edge on any node.
 func (d *Disk) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
-	volumes, disk := d.cfg.Volumes, d.cfg.ID
+	volumes := d.cfg.Volumes
+	disk := d.cfg.ID
 	if err := d.readsHang(ctx); err != nil {
 		ctx.Reply(&messages.ReadExtentReply{
 			Header: messages.ReplyHeader(m.Header), Disk: disk, Error: messages.FromError(err),
@@ -84,7 +86,8 @@ func (d *Disk) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 }
 
 func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, err error) {
-	e, id := m.Extent, model.VolumeID(m.Extent.GetVolume())
+	e := m.Extent
+	id := model.VolumeID(m.Extent.GetVolume())
 	at := volume.Placed{Offset: e.GetOffset(), RecordBytes: e.GetRecordBytes(), HeaderCRC: e.GetHeaderCrc32C()}
 	var buf []byte
 	if m.To-m.From <= model.MaxBodyBytes { // the transport or a local requester releases it
@@ -105,7 +108,8 @@ func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, 
 
 // onReadVolume reads raw bytes for a copy that is being settled elsewhere.
 func (d *Disk) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
-	volumes, readRaw := d.cfg.Volumes, d.cfg.Volumes.ReadRaw
+	volumes := d.cfg.Volumes
+	readRaw := d.cfg.Volumes.ReadRaw
 	if d.health.failing() != "" {
 		readRaw = volumes.Salvage
 	}

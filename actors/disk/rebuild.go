@@ -49,7 +49,8 @@ func (s *settling) within() (header, fragment uint64) {
 // planRebuild fits the next piece to s.pieceBytes of bandwidth, and lowers s.pieceBytes if it needs less. A piece has
 // at least one block, so it may need several grants. It returns false if it has to fetch the record's header first.
 func (d *Disk) planRebuild(ctx *runtime.Context, s *settling) bool {
-	r, k := &s.rebuild, uint64(fragmentOf(s.req).Scheme.Data())
+	r := &s.rebuild
+	k := uint64(fragmentOf(s.req).Scheme.Data())
 	if s.nextOffset() < r.record.Offset || s.nextOffset() >= r.record.Offset+r.record.RecordBytes {
 		d.requestHeader(ctx, s)
 		return false
@@ -67,9 +68,10 @@ func (d *Disk) planRebuild(ctx *runtime.Context, s *settling) bool {
 
 // requestHeader asks the next holder for the header of the record at which the copy continues.
 func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
-	r, disk := &s.rebuild, ""
+	r := &s.rebuild
+	disk := ""
 	for _, h := range s.req.Holders {
-		if !slices.Contains(r.asked, h.Node) && (disk == "" || !d.answers(ctx, disk) && d.answers(ctx, h.Node)) {
+		if !slices.Contains(r.asked, h.Node) && (disk == "" || (!d.answers(ctx, disk) && d.answers(ctx, h.Node))) {
 			disk = h.Node
 		}
 	}
@@ -82,7 +84,9 @@ func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
 	if s.nextOffset() == r.record.Offset+r.record.RecordBytes {
 		from = s.nextOffset()
 	}
-	s.awaits, s.requestID, r.asked = awaitHeader, ctx.Rand(), append(r.asked, disk)
+	s.awaits = awaitHeader
+	s.requestID = ctx.Rand()
+	r.asked = append(r.asked, disk)
 	ctx.Request(runtime.DiskActor(ctx.Runtime(), disk), &messages.ReadVolume{
 		Header: &messages.Header{Request: s.requestID, Background: true}, Volume: s.req.Volume,
 		Generation: s.req.Generation, Offset: s.nextOffset(), HeaderFrom: from,
@@ -105,14 +109,16 @@ func (d *Disk) onHeader(ctx *runtime.Context, s *settling, m *messages.ReadVolum
 func (d *Disk) fetchFragments(ctx *runtime.Context, s *settling) {
 	r := &s.rebuild
 	planned := r.owed > 0 // it is not if a source has just failed
-	if r.owed -= min(r.owed, s.pieceBytes); !planned || r.owed > 0 {
+	r.owed -= min(r.owed, s.pieceBytes)
+	if !planned || r.owed > 0 {
 		d.nextPiece(ctx, s)
 		return
 	}
 	have, from := s.within()
 	header := slices.Clone(r.header[have:])
 	read := erasure.NewRebuild(fragmentOf(s.req), r.record.BodyBytes, holdersOf(s.req.Holders), from, r.to)
-	s.awaits, r.gathering = awaitFragments, &gathering{
+	s.awaits = awaitFragments
+	r.gathering = &gathering{
 		read: read, holders: s.req.Holders, extent: extentOf(s.req.Volume, s.req.Generation, r.record, nil),
 		done: func(ctx *runtime.Context) {
 			ctx.OffloadTo(d.cfg.Device, func() any {

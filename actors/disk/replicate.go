@@ -175,7 +175,8 @@ func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecor
 		return
 	}
 	if f := v.followers[i]; m.Watermark > f.watermark {
-		f.watermark, f.activeAt = m.Watermark, ctx.Now()
+		f.watermark = m.Watermark
+		f.activeAt = ctx.Now()
 	}
 	v.replyToFinished(ctx)
 	v.flush(ctx)
@@ -198,7 +199,8 @@ func (v *Volume) holders(end uint64) (durable, inSync []string) {
 	}
 	for _, f := range v.followers {
 		if f.watermark >= end {
-			durable, inSync = append(durable, f.disk), append(inSync, f.disk)
+			durable = append(durable, f.disk)
+			inSync = append(inSync, f.disk)
 		}
 	}
 	return durable, inSync
@@ -246,7 +248,8 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 		v.acknowledge(ctx, ctx.Sender(), v.stoppedError())
 		return
 	}
-	v.next, v.upstream = m.End, ctx.Sender()
+	v.next = m.End
+	v.upstream = ctx.Sender()
 	v.replicas = append(v.replicas, replica{to: ctx.Sender(), batch: m, memory: ctx.Payload()})
 	v.write(ctx)
 }

@@ -68,14 +68,17 @@ const idleLoad = 0.05
 // planFileChecks returns how many copies the next measurement checks. It returns 0 for a brief measurement: an idle
 // disk gets a full one only as often as a probe.
 func (d *Disk) planFileChecks() int {
-	r, cfg, copies := &d.rounds, &d.cfg, d.cfg.Volumes.Summary()
+	r := &d.rounds
+	cfg := &d.cfg
+	copies := d.cfg.Volumes.Summary()
 	r.brief++
 	idle := copies == r.copies && d.load.whole < idleLoad
 	if idle && r.brief < int(min(probeEvery, cfg.HeartbeatInterval)/cfg.ReportEvery) {
 		return 0
 	}
 	checks := 1 + r.brief*len(copies.States)/int(2*cfg.HeartbeatInterval/cfg.ReportEvery)
-	r.copies, r.brief = copies, 0
+	r.copies = copies
+	r.brief = 0
 	return min(max(checks, leastFileChecks), mostFileChecks)
 }
 
@@ -95,16 +98,22 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 		d.rounds.again = d.rounds.again || extra
 		return
 	}
-	d.rounds.reading, d.rounds.again, d.copiedBytes = true, false, 0
-	cfg, dataDir, first := &d.cfg, d.isDataDir(), d.routine.at.IsZero()
-	checks, withQuarantine := d.planFileChecks(), d.quarantineDue(ctx.Now())
+	d.rounds.reading = true
+	d.rounds.again = false
+	d.copiedBytes = 0
+	cfg := &d.cfg
+	dataDir := d.isDataDir()
+	first := d.routine.at.IsZero()
+	checks := d.planFileChecks()
+	withQuarantine := d.quarantineDue(ctx.Now())
 	d.inRound(ctx, func() any {
 		r := &capacityRead{extra: extra, brief: checks == 0}
 		if !r.brief {
 			r.disk = readDisk(cfg.DiskBusy)
 		}
 		if ballast := (placement.Reserve{BaseBytes: cfg.ReserveBytes}).WantedBallast(); dataDir && ballast > 0 {
-			r.ballast, r.catalog = cfg.KeepBallast(int64(ballast)), datadir.MeasureCatalog(cfg.FS)
+			r.ballast = cfg.KeepBallast(int64(ballast))
+			r.catalog = datadir.MeasureCatalog(cfg.FS)
 		}
 		if first {
 			r.cursor = cfg.Volumes.LoadCursor()
@@ -120,7 +129,8 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 
 func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	regular := d.rounds.regular
-	d.rounds.reading, d.rounds.regular = false, false
+	d.rounds.reading = false
+	d.rounds.regular = false
 	switch {
 	case m.gone != nil && d.isDataDir():
 		ctx.Runtime().Halt(fmt.Errorf("%w; put the data directory back, then start this node again", m.gone))
@@ -130,7 +140,8 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	case m.err != nil:
 		d.noteError(ctx, probeErrors, ctx.Rand(), "its capacity cannot be read: "+m.err.Error())
 	default:
-		d.rounds.total, d.rounds.free = uint64(max(m.total, 0)), uint64(max(m.free, 0))
+		d.rounds.total = uint64(max(m.total, 0))
+		d.rounds.free = uint64(max(m.free, 0))
 	}
 	if d.routine.at.IsZero() {
 		d.routine = routine{ScrubCursor: m.cursor, at: ctx.Now(), loadedAt: ctx.Now()}
@@ -145,7 +156,8 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	d.reserve.update(d.cfg.ReserveBytes, m.catalog, m.ballast)
 	if regular {
 		sync, probe := d.syncs.report()
-		d.syncMicros, d.probes.timed = uint64(sync.Microseconds()), probe
+		d.syncMicros = uint64(sync.Microseconds())
+		d.probes.timed = probe
 		d.probeIfDue(ctx)
 	}
 	d.planRoutine(ctx)
@@ -170,7 +182,8 @@ func (d *Disk) restoreFiles(ctx *runtime.Context, missing []model.VolumeID) {
 		return
 	}
 	d.rounds.restoring = true
-	volumes, log := d.cfg.Volumes, ctx.Log()
+	volumes := d.cfg.Volumes
+	log := ctx.Log()
 	ctx.OffloadTo(d.cfg.Device, func() any {
 		for _, id := range missing {
 			restored, err := volumes.RestoreFiles(id)
@@ -207,8 +220,12 @@ func (d *Disk) reportCapacity(ctx *runtime.Context, urgent bool) {
 }
 
 func (d *Disk) capacityReport(ctx *runtime.Context) *messages.CapacityReport {
-	total, free, copies := d.rounds.total, d.rounds.free, d.cfg.Volumes.Summary()
-	wholeTotal, wholeFree, share := total, free, d.settings.GetReadOnlyUsedShare()
+	total := d.rounds.total
+	free := d.rounds.free
+	copies := d.cfg.Volumes.Summary()
+	wholeTotal := total
+	wholeFree := free
+	share := d.settings.GetReadOnlyUsedShare()
 	wholeWritable := writableBytes(total, free, d.reserve.OfFileSystem(), share)
 	writable := wholeWritable
 	if cap := d.cfg.CapacityBytes; cap != 0 && cap < total {
@@ -287,8 +304,8 @@ func (d *Disk) quarantineDue(now time.Time) bool {
 // isFilling reports whether the status warns about the space of this disk.
 func (d *Disk) isFilling(r *messages.CapacityReport) bool {
 	warn := d.settings.GetWarnUsedShare()
-	return r.Failing == "" && (!r.MetadataOnly && placement.ShortOfSpace(r) ||
-		warn > 0 && float64(r.FreeBytes) <= (1-warn)*float64(r.TotalBytes))
+	return r.Failing == "" && ((!r.MetadataOnly && placement.ShortOfSpace(r)) ||
+		(warn > 0 && float64(r.FreeBytes) <= (1-warn)*float64(r.TotalBytes)))
 }
 
 // quarantineWarnings returns a warning if the disk is filling up, and deleting its quarantine would add at least a

@@ -31,16 +31,22 @@ func (d *Disk) scrubTiming() pace.Scrub {
 	return pace.Scrub{Period: period, PassAge: d.routine.PassAge, OldestAge: d.routine.OldestAge}
 }
 
-func (r *routine) age(by time.Duration) { r.PassAge, r.OldestAge = r.PassAge+by, r.OldestAge+by }
+func (r *routine) age(by time.Duration) {
+	r.PassAge += by
+	r.OldestAge += by
+}
 
 // planRoutine is called in each round. It begins a pass when one is due, sets its rate, and saves the cursor.
 func (d *Disk) planRoutine(ctx *runtime.Context) {
-	r, now, copies := &d.routine, ctx.Now(), d.cfg.Volumes.Summary()
+	r := &d.routine
+	now := ctx.Now()
+	copies := d.cfg.Volumes.Summary()
 	if d.settings == nil {
 		return
 	}
 	if len(copies.States) == 0 {
-		r.ScrubCursor, r.at = volume.ScrubCursor{}, now
+		r.ScrubCursor = volume.ScrubCursor{}
+		r.at = now
 		return
 	}
 	r.age(now.Sub(r.at))
@@ -52,7 +58,9 @@ func (d *Disk) planRoutine(ctx *runtime.Context) {
 		r.ScrubCursor = volume.ScrubCursor{Last: copies.States[len(copies.States)-1].ID, OldestAge: r.OldestAge}
 		r.dirty = true
 	}
-	r.at, r.started, r.leastRate = now, true, 0
+	r.at = now
+	r.started = true
+	r.leastRate = 0
 	if r.Last != 0 && d.runsRoutine() {
 		var left uint64
 		for rest := copies.From(r.Volume); len(rest) > 0 && rest[0].ID <= r.Last; rest = rest[1:] {
@@ -64,13 +72,18 @@ func (d *Disk) planRoutine(ctx *runtime.Context) {
 }
 
 func (d *Disk) saveCursor(ctx *runtime.Context) {
-	r, now := &d.routine, ctx.Now()
+	r := &d.routine
+	now := ctx.Now()
 	pause := min(saveCursorEvery, now.Sub(r.loadedAt)/4)
 	if !r.dirty || r.saving || now.Sub(r.savedAt) < pause || d.health.failing() != "" {
 		return
 	}
-	r.dirty, r.saving, r.savedAt, r.SavedUnixMs = false, true, now, ctx.WallClock().UnixMilli()
-	volumes, cursor := d.cfg.Volumes, r.ScrubCursor
+	r.dirty = false
+	r.saving = true
+	r.savedAt = now
+	r.SavedUnixMs = ctx.WallClock().UnixMilli()
+	volumes := d.cfg.Volumes
+	cursor := r.ScrubCursor
 	ctx.OffloadTo(d.cfg.Device, func() any {
 		_ = volumes.SaveCursor(cursor) // with an older cursor, a restart only repeats some checks
 		return cursorSaved{}
@@ -89,13 +102,15 @@ func (r *routine) next(copies *volume.Summary) bool {
 		rest = rest[1:]
 	}
 	if r.Last != 0 && (len(rest) == 0 || rest[0].ID > r.Last) {
-		r.Last, r.dirty = 0, true
+		r.Last = 0
+		r.dirty = true
 		if !r.Skipped {
 			r.OldestAge = min(r.OldestAge, r.PassAge)
 		}
 	}
 	if len(rest) > 0 && rest[0].ID != r.Volume {
-		r.Volume, r.Offset = rest[0].ID, 0
+		r.Volume = rest[0].ID
+		r.Offset = 0
 	}
 	return len(rest) > 0
 }

@@ -17,7 +17,8 @@ var errPageFull = errors.New("the page is full")
 
 // onScanVolume replies with one page of the records in a range of a copy.
 func (d *Disk) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
-	volumes, records := d.cfg.Volumes, scanPageRecords.Get(ctx)
+	volumes := d.cfg.Volumes
+	records := scanPageRecords.Get(ctx)
 	if err := d.readsHang(ctx); err != nil {
 		ctx.Reply(&messages.ScanVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Error: messages.FromError(err),

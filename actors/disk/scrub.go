@@ -98,7 +98,7 @@ func scrubbed(s *volume.State) bool {
 func (d *Disk) onCheckCopy(ctx *runtime.Context, m *messages.CheckCopy) {
 	s := &d.scrub
 	if len(s.suspects) >= maxChecks || slices.Contains(s.suspects, m.Volume) ||
-		s.now != nil && s.now.by == bySuspicion && s.now.volume == m.Volume {
+		(s.now != nil && s.now.by == bySuspicion && s.now.volume == m.Volume) {
 		return
 	}
 	s.suspects = append(s.suspects, m.Volume)
@@ -133,7 +133,9 @@ func (d *Disk) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Scru
 		}
 	}
 	j := s.job
-	j.bytesPerSecond, j.paused, j.master = m.BytesPerSecond, m.Pause, to.GetAddress()
+	j.bytesPerSecond = m.BytesPerSecond
+	j.paused = m.Pause
+	j.master = to.GetAddress()
 	d.continueScrub(ctx)
 	running := s.now != nil && s.now.job == j
 	ctx.Send(to, &messages.ScrubCopiesReply{
@@ -152,11 +154,16 @@ func (d *Disk) continueScrub(ctx *runtime.Context) {
 	c := &check{}
 	switch {
 	case len(s.suspects) > 0:
-		c.volume, s.suspects = s.suspects[0], s.suspects[1:]
+		c.volume = s.suspects[0]
+		s.suspects = s.suspects[1:]
 	case s.job.runnable():
-		c.by, c.job, c.volume, s.job.left = byJob, s.job, s.job.left[0], s.job.left[1:]
+		c.by = byJob
+		c.job = s.job
+		c.volume = s.job.left[0]
+		s.job.left = s.job.left[1:]
 	case d.runsRoutine() && d.routine.next(d.cfg.Volumes.Summary()):
-		c.by, c.volume = bySelf, uint64(d.routine.Volume)
+		c.by = bySelf
+		c.volume = uint64(d.routine.Volume)
 	default:
 		return
 	}
@@ -166,7 +173,8 @@ func (d *Disk) continueScrub(ctx *runtime.Context) {
 
 // openCheck opens the copy that c checks.
 func (d *Disk) openCheck(ctx *runtime.Context, c *check) {
-	volumes, offset := d.cfg.Volumes, d.routine.Offset
+	volumes := d.cfg.Volumes
+	offset := d.routine.Offset
 	ctx.OffloadTo(d.cfg.Device, func() any {
 		copy, err := volumes.OpenCheck(model.VolumeID(c.volume))
 		if err == nil && c.by == bySelf {
@@ -204,7 +212,8 @@ func (d *Disk) scrubRate(c *check) uint64 {
 
 // charge counts bytes against the rate limit of c, and returns how long to wait before reading them.
 func (d *Disk) charge(ctx *runtime.Context, c *check, bytes uint64) time.Duration {
-	limiter, load := &d.scrub.turns, d.load.foreground
+	limiter := &d.scrub.turns
+	load := d.load.foreground
 	if c.by == byOrder {
 		limiter = &d.verifies
 	}
@@ -257,12 +266,15 @@ func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 	resting := c.by == byJob && c.job.paused && !m.done
 	if resting { // if the job resumes, it starts this copy again
 		c.job.done -= min(c.job.done, c.copy.ReadBytes())
-		c.job.left, c.abandoned = append([]uint64{c.volume}, c.job.left...), true
+		c.job.left = append([]uint64{c.volume}, c.job.left...)
+		c.abandoned = true
 	}
 	if c.by == bySelf && !m.done { // it yields to a job, and later resumes at the cursor
-		s, r := &d.scrub, &d.routine
+		s := &d.scrub
+		r := &d.routine
 		if r.follows(c) {
-			r.Offset, r.dirty = c.copy.ReadBytes(), true
+			r.Offset = c.copy.ReadBytes()
+			r.dirty = true
 		}
 		resting = !r.follows(c) || !d.runsRoutine() || s.job.runnable()
 		c.abandoned = resting
@@ -271,7 +283,10 @@ func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 		d.nextStep(ctx, c)
 		return
 	}
-	failed, readErr, failing, testRead := m.err, c.copy.ReadError(), d.health.failing() != "", d.testRead()
+	failed := m.err
+	readErr := c.copy.ReadError()
+	failing := d.health.failing() != ""
+	testRead := d.testRead()
 	if readErr != nil {
 		d.noteError(ctx, badBlocks, c.volume, readErr.Error())
 	}
@@ -289,7 +304,8 @@ func (d *Disk) onCheckStepped(ctx *runtime.Context, m *checkStepped) {
 }
 
 func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
-	c, s := m.check, &d.scrub
+	c := m.check
+	s := &d.scrub
 	if c.by == byOrder {
 		d.endVerify(ctx, m)
 	} else {
@@ -302,14 +318,20 @@ func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 	if vfs.IsDiskFailure(m.err) {
 		d.noteError(ctx, badBlocks, c.volume, m.err.Error())
 	}
-	r, skipped := &d.routine, m.err != nil && m.cause == ""
+	r := &d.routine
+	skipped := m.err != nil && m.cause == ""
 	if r.follows(c) {
-		r.Volume, r.Offset, r.Skipped, r.dirty = r.Volume+1, 0, r.Skipped || skipped, true
+		r.Volume++
+		r.Offset = 0
+		r.Skipped = r.Skipped || skipped
+		r.dirty = true
 	}
 	if j := c.job; c.by == byJob {
-		j.checked, j.skipped = j.checked+1, j.skipped || skipped
+		j.checked++
+		j.skipped = j.skipped || skipped
 		if len(j.left) == 0 && !j.skipped {
-			r.OldestAge, r.dirty = min(r.OldestAge, ctx.Now().Sub(j.began)), true
+			r.OldestAge = min(r.OldestAge, ctx.Now().Sub(j.began))
+			r.dirty = true
 		}
 	}
 	if m.err != nil {
@@ -337,7 +359,8 @@ func (d *Disk) announceDamage(ctx *runtime.Context, states []volume.State) {
 		if s.Damage == "" {
 			continue
 		}
-		if reported++; reported > maxAnnounced {
+		reported++
+		if reported > maxAnnounced {
 			return // the rest is in the reports of volumes
 		}
 		ctx.Send(d.master, &messages.CopyDamaged{

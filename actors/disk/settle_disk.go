@@ -139,7 +139,8 @@ type filling struct {
 // begin creates a new copy. If one exists already, the new copy is written next to it and replaces it only when
 // complete.
 func (f *filling) begin() error {
-	id, tier := model.VolumeID(f.req.Volume), model.Tier(f.req.Tier)
+	id := model.VolumeID(f.req.Volume)
+	tier := model.Tier(f.req.Tier)
 	if f.why == "" {
 		return f.volumes.Receive(tier, id, f.req.Generation, f.req.ReplicaGen, fragmentOf(f.req))
 	}

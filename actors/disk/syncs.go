@@ -56,7 +56,7 @@ func (s *syncs) report() (median time.Duration, probe bool) {
 	}
 	sorted := slices.Sorted(slices.Values(s.recent))
 	median = sorted[len(sorted)/2]
-	return median, s.idle >= idleReports || s.idle > 0 && sorted[len(sorted)-1] >= watchedSync
+	return median, s.idle >= idleReports || (s.idle > 0 && sorted[len(sorted)-1] >= watchedSync)
 }
 
 // pageTime returns the median time per page of the last reports, 0 until there are enough of them.

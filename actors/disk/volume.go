@@ -120,7 +120,8 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 	}
 	var held [resources]int64
 	if v.stopped == "" {
-		held[usedPendingBytes], held[usedLagBytes] = int64(v.pendingBytes), int64(v.lagBytes())
+		held[usedPendingBytes] = int64(v.pendingBytes)
+		held[usedLagBytes] = int64(v.lagBytes())
 	}
 	v.claim.update(v.budget, msg, held)
 }
@@ -138,7 +139,9 @@ func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 		ctx.Reply(reply)
 		return
 	}
-	from, request, queued := ctx.Sender(), m.Header.GetRequest(), len(v.pending)
+	from := ctx.Sender()
+	request := m.Header.GetRequest()
+	queued := len(v.pending)
 	for _, it := range m.Items {
 		v.pendingBytes += len(it.Body)
 		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it})
@@ -216,7 +219,8 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	if v.lagBytes() > 0 && v.budget.used[usedLagBytes].Load() > nodeLagBytes {
 		return
 	}
-	n, bytes := 0, 0
+	n := 0
+	bytes := 0
 	for n < len(v.pending) && (n == 0 || bytes+len(v.pending[n].item.Body) <= maxBatchBytes.Get(ctx)) {
 		bytes += len(v.pending[n].item.Body)
 		n++
@@ -234,7 +238,8 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	v.toDisk(ctx)
 	v.flight = append(v.flight, b)
 	v.replicate(ctx, b)
-	writer, sync := v.writer, v.tier.Synced() || b.syncAll
+	writer := v.writer
+	sync := v.tier.Synced() || b.syncAll
 	ctx.OffloadTo(v.device, func() any {
 		placed, err := writer.AppendBatch(records, sync)
 		fatal := err != nil && (vfs.IsDiskFailure(err) || writer.Poisoned() != nil)
@@ -246,7 +251,10 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.busy = false
 	v.meter(ctx, m.err == nil && v.tier.Synced())
 	b := m.batch
-	b.done, b.placed, b.end, b.err = true, m.placed, m.end, m.err
+	b.done = true
+	b.placed = m.placed
+	b.end = m.end
+	b.err = m.err
 	if m.err != nil && (len(v.followers) > 0 || m.fatal) {
 		// The followers may hold bytes that this disk lacks, so the copies can differ from here on.
 		v.stopForDisk(ctx, m.err)
@@ -268,7 +276,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 func (v *Volume) replyToFinished(ctx *runtime.Context) {
 	for len(v.flight) > 0 {
 		b := v.flight[0]
-		if !b.done || b.err == nil && (v.waitsForAll() || b.syncAll) && v.replicatedEnd() < b.end {
+		if !b.done || (b.err == nil && (v.waitsForAll() || b.syncAll) && v.replicatedEnd() < b.end) {
 			return
 		}
 		v.flight = v.flight[1:]
@@ -287,7 +295,9 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 		for ; i < len(b.items) && b.items[i].from.Equal(first.from) && b.items[i].request == first.request; i++ {
 			item := &messages.AppendedItem{Item: b.items[i].item.Item, Error: refusal}
 			if b.err == nil {
-				item.Durable, item.DurableOn, item.InSync = v.tier.Synced(), durable, inSync
+				item.Durable = v.tier.Synced()
+				item.DurableOn = durable
+				item.InSync = inSync
 				item.Extent = extentOf(v.id, v.generation, b.placed[i], b.items[i].item.Encoding)
 			}
 			reply.Items = append(reply.Items, item)
@@ -300,7 +310,8 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 // The gateways retry them on other volumes.
 func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
 	if v.stopped == "" {
-		v.stopped, v.suspect = why, suspect
+		v.stopped = why
+		v.suspect = suspect
 		v.shared.diskHangs.Store(v.diskOverdue(ctx)) // also if the primary has noticed the delay first
 		ctx.Send(v.disk, &messages.VolumeStopped{
 			Volume: v.id, Generation: v.generation, Watermark: v.writer.Watermark(), Cause: why,
@@ -308,7 +319,8 @@ func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
 		})
 	}
 	refused := &batch{items: v.pending, err: v.stoppedError()}
-	v.pending, v.pendingBytes = nil, 0
+	v.pending = nil
+	v.pendingBytes = 0
 	flight := v.flight
 	v.flight = nil
 	for _, b := range flight {
@@ -321,7 +333,9 @@ func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
 
 // toDisk records the start of a disk operation and schedules the timeout check.
 func (v *Volume) toDisk(ctx *runtime.Context) {
-	v.busy, v.busySince, v.diskBytes = true, ctx.Now(), v.device.Progress().Bytes
+	v.busy = true
+	v.busySince = ctx.Now()
+	v.diskBytes = v.device.Progress().Bytes
 	v.checkSoon(ctx)
 }
 

@@ -30,13 +30,15 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 		left: len(m.Items),
 	}
 	g.nextID++
-	number, bytes := g.nextID, uint64(0)
+	number := g.nextID
+	bytes := uint64(0)
 	for _, item := range m.Items {
 		bytes += uint64(len(item.GetBody()))
 	}
 	for i, item := range m.Items {
 		o, err := newPut(item)
-		o.batch, o.large = number, bytes > largeBytes.Get(ctx)
+		o.batch = number
+		o.large = bytes > largeBytes.Get(ctx)
 		o.reply = func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 			b.recordOutcome(ctx, i, g.outcomeOfPut(o, result, err))
 		}
@@ -55,7 +57,8 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 // recordOutcome records the outcome of item i, and replies once all items have one.
 func (b *putBatch) recordOutcome(ctx *runtime.Context, i int, outcome *messages.PutReply) {
 	b.items[i] = outcome
-	if b.left--; b.left == 0 {
+	b.left--
+	if b.left == 0 {
 		ctx.Send(b.from, &messages.PutBatchReply{Header: &messages.Header{Request: b.request}, Items: b.items})
 	}
 }

@@ -32,10 +32,12 @@ func (g *Gateway) joinBulkQueue(o *op) {
 // fairPosition returns where a command joins a bulk queue, so that principals take turns: a principal's first command
 // precedes the second of any other, and so on. It overtakes neither the head nor a command of the same principal.
 func fairPosition(queue []*op, principal string) int {
-	own, afterOwn := 0, 0
+	own := 0
+	afterOwn := 0
 	for i, o := range queue {
 		if o.principal == principal {
-			own, afterOwn = own+1, i+1
+			own++
+			afterOwn = i + 1
 		}
 	}
 	earlier := map[string]int{}

@@ -26,12 +26,14 @@ func (o *op) wholeFile() *messages.FileAttributes {
 
 // schemeFor returns the scheme of o's rule if its record is large enough and its tier allows that, or else Replicated.
 func (g *Gateway) schemeFor(o *op) model.Scheme {
-	file, cluster := o.wholeFile(), g.master.GetCluster()
+	file := o.wholeFile()
+	cluster := g.master.GetCluster()
 	scheme := model.Scheme(file.Erasure)
 	if !tier.AllowsScheme(cluster.GetTiers(), model.Tier(file.Tier), int(cluster.GetReplicationFactor()), scheme) {
 		return model.Replicated
 	}
-	body, fileBytes := uint64(len(o.body)), o.writeBytes
+	body := uint64(len(o.body))
+	fileBytes := o.writeBytes
 	if o.opensUpload {
 		body = o.writeBytes
 	}

@@ -34,7 +34,8 @@ func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
 	if o.flow != nil || !o.hasContent {
 		return true
 	}
-	f, tenant := g.flowOf(o), o.file.Tenant
+	f := g.flowOf(o)
+	tenant := o.file.Tenant
 	if len(f.turns) == 0 && f.admit(ctx, o) {
 		return true
 	}
@@ -44,7 +45,8 @@ func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
 	if f.waiting[tenant] == nil {
 		f.turns = append(f.turns, tenant)
 	}
-	f.waiting[tenant], o.waitsIn = append(f.waiting[tenant], o), f
+	f.waiting[tenant] = append(f.waiting[tenant], o)
+	o.waitsIn = f
 	return false
 }
 
@@ -54,7 +56,9 @@ func (f *flow) admit(ctx *runtime.Context, o *op) bool {
 		return false
 	}
 	f.bytes += len(o.body)
-	f.batch, o.flow, o.waitsIn = o.batch, f, nil
+	f.batch = o.batch
+	o.flow = f
+	o.waitsIn = nil
 	return true
 }
 
@@ -106,7 +110,8 @@ func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
 	for i := range g.flows {
 		for f := &g.flows[i]; len(f.turns) > 0; {
 			tenant := f.turns[0]
-			o, rest := f.waiting[tenant][0], f.waiting[tenant][1:]
+			o := f.waiting[tenant][0]
+			rest := f.waiting[tenant][1:]
 			if g.ops[o.id] == o {
 				if !f.admit(ctx, o) {
 					break

@@ -45,7 +45,8 @@ func (g *Gateway) onOperator(ctx *runtime.Context, m messages.Headed) {
 
 // onForward forwards a request to the master, or queues it until there is one.
 func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messages.OperatorRequest) {
-	now, budget := ctx.Now(), g.budget(m.GetHeader())
+	now := ctx.Now()
+	budget := g.budget(m.GetHeader())
 	f := &forward{
 		from: ctx.Sender(), request: m.GetHeader().GetRequest(), msg: proto.Clone(m).(messages.Headed), kind: kind,
 		deadline: now.Add(budget), sendBy: now.Add(min(budget, changeTimeout)),
@@ -107,7 +108,8 @@ func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 		return
 	}
 	if m.GetError().GetCode() == string(model.CodeNoMaster) && ctx.Now().Before(f.sendBy) {
-		f.sent, f.replaced = nil, time.Time{}
+		f.sent = nil
+		f.replaced = time.Time{}
 		return // the next sweep sends it
 	}
 	delete(g.forwards, m.GetHeader().GetRequest())
@@ -128,18 +130,19 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 		f := g.forwards[id]
 		lost := g.answerLost(ctx, f)
 		switch {
-		case f.sent != nil && (lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY ||
-			now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING):
+		case f.sent != nil && ((lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY) ||
+			(now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING)):
 			delete(g.forwards, id)
 			g.refuseForward(ctx, f, model.Errorf(model.CodeOutcomeUnknown, "ask the master",
 				"the master did not answer, and may have done it; check the result before you repeat it"))
 			continue
-		case now.After(f.deadline) || f.sent == nil && !g.master.GetReady() && now.After(f.sendBy):
+		case now.After(f.deadline) || (f.sent == nil && !g.master.GetReady() && now.After(f.sendBy)):
 			delete(g.forwards, id)
 			g.refuseForward(ctx, f, g.noMaster("ask the master"))
 			continue
 		case lost:
-			f.sent, f.replaced = nil, time.Time{}
+			f.sent = nil
+			f.replaced = time.Time{}
 		}
 		g.sendForward(ctx, id, f)
 	}
@@ -148,7 +151,7 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 // answerLost reports whether the master that received f was replaced at least blockingStepTimeout ago.
 func (g *Gateway) answerLost(ctx *runtime.Context, f *forward) bool {
 	if f.sent == nil || !g.master.GetReady() ||
-		g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration {
+		(g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration) {
 		return false
 	}
 	if f.replaced.IsZero() {

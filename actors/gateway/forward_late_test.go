@@ -57,7 +57,7 @@ func TestForward_AQuestionIsRefusedBeforeAnOrder(t *testing.T) {
 		for i, q := range all {
 			timeout := messages.OperatorRequestOf(q.msg).Patience
 			refused := timeout == messages.RequestPatience_BRIEF_IN_ALL ||
-				timeout == messages.RequestPatience_BRIEF && ready == nil
+				(timeout == messages.RequestPatience_BRIEF && ready == nil)
 			assert.Equal(t, refused, r.received[uint64(100+i)] != nil, "%s: %s", what, name(q.msg))
 		}
 		r.world.Run(budget)

@@ -260,10 +260,12 @@ func (g *Gateway) openSession(ctx *runtime.Context) {
 	}
 	if g.opening.IsZero() {
 		g.nextID++
-		g.openID, g.openWait = g.nextID, 0
+		g.openID = g.nextID
+		g.openWait = 0
 	}
 	// Each try opens a session, and the catalog keeps only a few, so the tries back off.
-	g.opening, g.openWait = ctx.Now(), max(blockingStepTimeout.Get(ctx), min(2*g.openWait, stepTimeout.Get(ctx)))
+	g.opening = ctx.Now()
+	g.openWait = max(blockingStepTimeout.Get(ctx), min(2*g.openWait, stepTimeout.Get(ctx)))
 	ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), &messages.Commit{Header: &messages.Header{},
 		Commands: []*messages.Command{{
 			Proposal: g.openID, ProposedUnixMs: ctx.WallClock().UnixMilli(),
@@ -281,7 +283,8 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 		if err != nil {
 			ctx.Log().Error("the session of this gateway was refused", "error", err)
 		}
-		g.opening, g.openWait = ctx.Now(), blockingStepTimeout.Get(ctx)
+		g.opening = ctx.Now()
+		g.openWait = blockingStepTimeout.Get(ctx)
 		return
 	}
 	g.session = o.Result.Id
@@ -296,7 +299,8 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 // sessionLost opens a new session because the catalog no longer knows the current one. All writes proposed under the
 // old session fail with outcome_unknown.
 func (g *Gateway) sessionLost(ctx *runtime.Context) {
-	g.session, g.opening = 0, time.Time{}
+	g.session = 0
+	g.opening = time.Time{}
 	for _, o := range g.opsByID() {
 		if o.sequence != 0 {
 			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit",

@@ -29,7 +29,8 @@ func TestPut_AVolumeThatAnswersAfterItWasGivenUpIsNotNamed(t *testing.T) {
 		Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc"),
 	})
 	for range 100 {
-		if r.world.Run(200 * time.Millisecond); len(r.appends) == 2 {
+		r.world.Run(200 * time.Millisecond)
+		if len(r.appends) == 2 {
 			break
 		}
 	}
@@ -141,7 +142,8 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 	r.world.Run(100 * time.Millisecond)
 	stat()
 	for range 100 {
-		if r.world.Run(200 * time.Millisecond); len(asked) == 2 {
+		r.world.Run(200 * time.Millisecond)
+		if len(asked) == 2 {
 			break
 		}
 	}

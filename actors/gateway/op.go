@@ -101,11 +101,14 @@ func (g *Gateway) admit(ctx *runtime.Context, h *messages.Header, o *op) bool {
 
 // enqueue is admit without the first step of the write.
 func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool {
-	o.from, o.request = ctx.Sender(), h.GetRequest()
+	o.from = ctx.Sender()
+	o.request = h.GetRequest()
 	if !g.hasRoom(o) {
-		code, why := model.CodeOverloaded, "too many writes are in flight"
+		code := model.CodeOverloaded
+		why := "too many writes are in flight"
 		if !g.serving() {
-			code, why = model.CodeNoMaster, "there is no master and the queue for writes is full"
+			code = model.CodeNoMaster
+			why = "there is no master and the queue for writes is full"
 		}
 		o.reply(g, ctx, o, nil, model.Errorf(code, "queue", "%s", why))
 		return false
@@ -113,7 +116,8 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	g.nextID++
 	o.id = g.nextID
 	if o.write == 0 {
-		o.write, o.writeBytes = o.id, o.contentBytes()
+		o.write = o.id
+		o.writeBytes = o.contentBytes()
 	}
 	o.budget = g.budget(h)
 	o.deadline = g.now.Add(o.budget)
@@ -174,7 +178,8 @@ func (g *Gateway) firstInQueues(o *op) bool {
 func (g *Gateway) setState(ctx *runtime.Context, o *op, s state) {
 	meterStep(ctx, o, s)
 	g.endTransfer(ctx, o)
-	o.state, o.since = s, g.now
+	o.state = s
+	o.since = g.now
 }
 
 // finish replies to the requester, at most once, and commits the writes that are next in o's queues.

@@ -29,7 +29,8 @@ type pin struct {
 // hold makes or renews a pin.
 func (p *Pins) hold(m *messages.ReaderPin, now time.Time) error {
 	if p.byID[m.Id] == nil && len(p.byID) >= maxPins {
-		if p.expire(now, false); len(p.byID) >= maxPins {
+		p.expire(now, false)
+		if len(p.byID) >= maxPins {
 			return model.Errorf(model.CodeOverloaded, "pin", "%d downloads are in progress; try again", maxPins)
 		}
 	}
@@ -44,7 +45,7 @@ func (p *Pins) hold(m *messages.ReaderPin, now time.Time) error {
 func (p *Pins) expire(now time.Time, short bool) {
 	maps.DeleteFunc(p.byID, func(_ uint64, held *pin) bool {
 		idle := now.Sub(held.renewed)
-		return idle.Milliseconds() > int64(held.LeaseMs) || short && idle > stalledAfter
+		return idle.Milliseconds() > int64(held.LeaseMs) || (short && idle > stalledAfter)
 	})
 }
 

@@ -55,7 +55,8 @@ func (g *Gateway) onPolled(ctx *runtime.Context, m *messages.PollLeaderReply) {
 			g.requestReadIndex(ctx, b)
 			return
 		}
-		p.leader, g.reads.voters = m, m.Voters
+		p.leader = m
+		g.reads.voters = m.Voters
 	}
 	switch {
 	case rules.Confirmed(p.leader, p.replies):

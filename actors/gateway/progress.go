@@ -36,7 +36,8 @@ func (g *Gateway) beginTransfer(primary *actor.PID, m *messages.AppendRecords) {
 	t := &transfer{request: g.nextID, primary: primary}
 	for _, item := range m.Items {
 		if o := g.ops[item.Item]; o != nil {
-			o.transfer, g.transfers[t.request] = t, t
+			o.transfer = t
+			g.transfers[t.request] = t
 			o.delayedAt = time.Time{}
 			t.waiting++
 		}
@@ -50,8 +51,10 @@ func (g *Gateway) endTransfer(ctx *runtime.Context, o *op) {
 	if o.transfer = nil; t == nil {
 		return
 	}
-	if t.waiting--; t.waiting == 0 {
-		if delete(g.transfers, t.request); !t.arrived {
+	t.waiting--
+	if t.waiting == 0 {
+		delete(g.transfers, t.request)
+		if !t.arrived {
 			ctx.Cancel(t.primary, t.request)
 			ctx.Request(t.primary, &messages.Abandon{Request: t.request})
 		}

@@ -40,7 +40,7 @@ func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o
 // reservationEndedBy returns the write whose quota reservation o's command ends, or 0. A put and the commit of an
 // upload end their reservation; a part does not.
 func (g *Gateway) reservationEndedBy(o *op) uint64 {
-	if o.upload == nil && o.reserved || o.upload != nil && !o.hasContent && o.upload.reserved {
+	if (o.upload == nil && o.reserved) || (o.upload != nil && !o.hasContent && o.upload.reserved) {
 		return o.write
 	}
 	return 0

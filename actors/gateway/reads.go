@@ -57,25 +57,33 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	var err error
 	switch m := msg.(type) {
 	case *messages.Stat:
-		h, r.item.Kind, err = m.Header, &messages.LookupItem_Stat{Stat: m}, checkName(m.Tenant, m.Path)
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_Stat{Stat: m}
+		err = checkName(m.Tenant, m.Path)
 	case *messages.ReadManifest:
-		h, r.item.Kind, err = m.Header, &messages.LookupItem_Manifest{Manifest: m}, checkName(m.Tenant, m.Path)
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_Manifest{Manifest: m}
+		err = checkName(m.Tenant, m.Path)
 	case *messages.List:
-		h, r.item.Kind = m.Header, &messages.LookupItem_List{List: m}
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_List{List: m}
 		err = model.CheckTenant(m.Tenant)
 		if err == nil {
 			err = model.CheckStoredPrefix(m.Prefix)
 		}
 	case *messages.Query:
-		h, r.item.Kind = m.Header, &messages.LookupItem_Query{Query: m}
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_Query{Query: m}
 		err = m.Check()
 		if err == nil {
 			err = g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster())
 		}
 	case *messages.ClusterStatus:
-		h, r.item.Kind = m.Header, &messages.LookupItem_Status{Status: m}
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_Status{Status: m}
 	case *messages.DescribeVolumes:
-		h, r.item.Kind = m.Header, &messages.LookupItem_DescribeVolumes{DescribeVolumes: m}
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_DescribeVolumes{DescribeVolumes: m}
 		if m.Pin != nil {
 			err = g.cfg.Pins.hold(m.Pin, g.now)
 			r.item.Kind = &messages.LookupItem_DescribeVolumes{
@@ -83,9 +91,12 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 			}
 		}
 	case *messages.ReadLink:
-		h, r.item.Kind, err = m.Header, &messages.LookupItem_Link{Link: m}, g.checkMaster(ctx, m.AsMaster)
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_Link{Link: m}
+		err = g.checkMaster(ctx, m.AsMaster)
 	case *messages.FindAffected:
-		h, r.item.Kind = m.Header, &messages.LookupItem_FindAffected{FindAffected: m}
+		h = m.Header
+		r.item.Kind = &messages.LookupItem_FindAffected{FindAffected: m}
 	}
 	r.request = h.GetRequest()
 	timeout := g.budget(h)
@@ -100,7 +111,10 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		g.answerRead(ctx, r, messages.RefusedAnswer(r.item, messages.FromError(err)))
 		return
 	}
-	r.checked, r.arrived, r.budget, r.deadline = h.GetCheckedOnly(), g.now, timeout, g.now.Add(timeout)
+	r.checked = h.GetCheckedOnly()
+	r.arrived = g.now
+	r.budget = timeout
+	r.deadline = g.now.Add(timeout)
 	if r.urgent() {
 		g.reads.waiting = append([]*read{r}, g.reads.waiting...)
 	} else {
@@ -133,7 +147,7 @@ func batchSize(ctx *runtime.Context, waiting []*read) int {
 	// it may be large, and goes alone
 	at := slices.IndexFunc(waiting, func(r *read) bool {
 		return r.item.GetLink() != nil || r.item.GetList().GetOf() == messages.List_RELEASE_FILES ||
-			r.item.GetQuery() != nil && !r.item.GetQuery().Traits().GetSmall()
+			(r.item.GetQuery() != nil && !r.item.GetQuery().Traits().GetSmall())
 	})
 	if at < 0 {
 		return len(waiting)
@@ -174,7 +188,7 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	if g.cfg.ShownDirectly != nil {
 		g.reads.shown = max(g.reads.shown, g.cfg.ShownDirectly())
 	}
-	if g.reads.shown == 0 && g.master == nil || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter.Get(ctx) {
+	if (g.reads.shown == 0 && g.master == nil) || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter.Get(ctx) {
 		return
 	}
 	var items, kept []*read
@@ -239,7 +253,8 @@ func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) 
 	}
 	if m.Error != nil {
 		// The leader is changing: the reads wait for the next sweep.
-		g.reads.batch, g.reads.waiting = nil, append(b.items, g.reads.waiting...)
+		g.reads.batch = nil
+		g.reads.waiting = append(b.items, g.reads.waiting...)
 		return
 	}
 	g.nextID++ // the answers to the poll may be older than this index
@@ -257,7 +272,7 @@ func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		return
 	}
 	// A duplicate of a poll can have been answered at another index.
-	if !ok || len(m.Answers) != len(b.items) || b.poll.withLookup && m.Applied != 0 && m.Applied < b.index {
+	if !ok || len(m.Answers) != len(b.items) || (b.poll.withLookup && m.Applied != 0 && m.Applied < b.index) {
 		return
 	}
 	if b.due != nil {
@@ -307,7 +322,8 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	var reply proto.Message
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
-		k.Stat.Silent, k.Stat.Faults = g.silentWorkers(nil), g.faults()
+		k.Stat.Silent = g.silentWorkers(nil)
+		k.Stat.Faults = g.faults()
 		reply = k.Stat
 	case *messages.LookupAnswer_Manifest:
 		reply = k.Manifest

@@ -20,11 +20,13 @@ type followerDue struct{ batch uint64 }
 
 // route chooses the catalog for a batch whose index is confirmed (docs/design.md "Reads"), and starts the next poll.
 func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) {
-	g.reads.batch, b.index = nil, index
+	g.reads.batch = nil
+	b.index = index
 	announced := g.master.GetCluster() != nil && g.master.Cluster.Term == term
 	switch {
 	case b.poll.withLookup:
-		g.reads.lookups[b.id], b.since = b, g.now
+		g.reads.lookups[b.id] = b
+		b.since = g.now
 		if b.poll.answers != nil {
 			g.onLookup(ctx, b.poll.answers)
 		}
@@ -41,7 +43,7 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) 
 
 // readsAtMaster reports whether the master's catalog must answer a batch, whatever its index.
 func (g *Gateway) readsAtMaster(ctx *runtime.Context, b *readBatch) bool {
-	return b.master == ctx.Runtime().Node() || !g.reads.probeAt.IsZero() && g.reads.remote == "" ||
+	return b.master == ctx.Runtime().Node() || (!g.reads.probeAt.IsZero() && g.reads.remote == "") ||
 		slices.ContainsFunc(b.items, needsMaster)
 }
 
@@ -54,7 +56,8 @@ func (g *Gateway) askMaster(ctx *runtime.Context, b *readBatch) {
 }
 
 func (g *Gateway) askFollower(ctx *runtime.Context, b *readBatch, node model.NodeID, timeout time.Duration) {
-	b.follower, b.due = node, ctx.After(timeout, followerDue{b.id})
+	b.follower = node
+	b.due = ctx.After(timeout, followerDue{b.id})
 	g.lookup(ctx, b, ctx.Runtime().Peer(node, messages.CatalogPath), catalog.MasterOf(g.master.Cluster))
 }
 
@@ -80,9 +83,11 @@ func (g *Gateway) probeCatalogs(ctx *runtime.Context, index uint64) {
 // onProbePassed sends the next lookups to the catalog of a node. The local one is preferred.
 func (g *Gateway) onProbePassed(ctx *runtime.Context, node model.NodeID) {
 	if node == ctx.Runtime().Node() {
-		g.reads.probeAt, g.reads.remote = time.Time{}, ""
+		g.reads.probeAt = time.Time{}
+		g.reads.remote = ""
 	} else if !g.reads.probeAt.IsZero() {
-		g.reads.remote, g.reads.probes = node, 0
+		g.reads.remote = node
+		g.reads.probes = 0
 	}
 }
 

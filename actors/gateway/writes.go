@@ -19,13 +19,15 @@ import (
 // onPut stores a body of at most one extent: one append, one commit.
 func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 	o, err := newPut(m)
-	o.reply, o.small = replyPut, o.hasContent && len(o.body) <= smallWriteBytes
+	o.reply = replyPut
+	o.small = o.hasContent && len(o.body) <= smallWriteBytes
 	g.admitChecked(ctx, m.Header, o, err)
 }
 
 // newPut creates the op for a Put and validates it. The caller sets op.reply.
 func newPut(m *messages.Put) (*op, error) {
-	key, shares := m.GetIdempotencyKey(), m.GetShares()
+	key := m.GetIdempotencyKey()
+	shares := m.GetShares()
 	o := &op{
 		file: cloneAttributes(m.GetFile()), body: m.GetBody(), encoding: m.GetEncoding(), hasContent: shares == nil,
 	}
@@ -74,7 +76,7 @@ func replyPut(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandR
 func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error) *messages.PutReply {
 	r := &messages.PutReply{
 		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result,
-		BodyHeld: o.appends > 1 || err != nil && o.appends > 0,
+		BodyHeld: o.appends > 1 || (err != nil && o.appends > 0),
 	}
 	if err == nil {
 		r.Row = &messages.FileRow{
@@ -82,15 +84,19 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 		}
 		r.Row.SetAttributes(o.file)
 		if o.extent != nil {
-			r.InSync, r.ErasureWanted = o.inSync, o.missedScheme()
+			r.InSync = o.inSync
+			r.ErasureWanted = o.missedScheme()
 			r.Row.Extents = []*messages.Extent{o.extent}
 			r.Volumes = []*messages.VolumeRow{g.volumeOf(o)}
 		} else if o.upload != nil {
-			r.Volumes, r.ErasureWanted = o.upload.volumes, o.upload.missedScheme
+			r.Volumes = o.upload.volumes
+			r.ErasureWanted = o.upload.missedScheme
 			r.Row.Extents = o.upload.extents
 		}
-		r.Earlier, r.Faults = result.Version != o.index+result.VersionOffset, g.faults()
-		r.EpochGeneration, r.EpochTerm = g.master.EpochGeneration, g.master.EpochTerm
+		r.Earlier = result.Version != o.index+result.VersionOffset
+		r.Faults = g.faults()
+		r.EpochGeneration = g.master.EpochGeneration
+		r.EpochTerm = g.master.EpochTerm
 		cluster := g.master.Cluster
 		r.ReplicationFactor = cluster.GetReplicationFactor()
 		r.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(r.Row.Tier), int(r.ReplicationFactor)))
@@ -255,7 +261,8 @@ func (g *Gateway) onEditLink(ctx *runtime.Context, m *messages.EditLink) {
 
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {
 	if err := cmp.Or(problems...); err != nil {
-		o.from, o.request = ctx.Sender(), h.GetRequest()
+		o.from = ctx.Sender()
+		o.request = h.GetRequest()
 		o.reply(g, ctx, o, nil, err)
 		return
 	}

@@ -69,7 +69,8 @@ func (h *History) onTick(ctx *runtime.Context) {
 
 // onMaster reports to the master. On the master's node it ends the step if that is due.
 func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
-	traffic, step := h.cfg.Traffic(), rules.Hour.Start(ctx.WallClock())
+	traffic := h.cfg.Traffic()
+	step := rules.Hour.Start(ctx.WallClock())
 	switch master := model.NodeID(m.Node); {
 	case m.Cluster == nil: // no master has announced itself
 	case master != ctx.Runtime().Node():
@@ -78,7 +79,9 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		h.traffic = rules.AddTraffic(h.traffic, traffic)
 		return
 	case h.began.IsZero():
-		h.step, h.began, h.traffic = step, ctx.Now().Add(-reportEvery), rules.AddTraffic(h.traffic, traffic)
+		h.step = step
+		h.began = ctx.Now().Add(-reportEvery)
+		h.traffic = rules.AddTraffic(h.traffic, traffic)
 		return
 	default:
 		h.ended = &messages.HistoryPoint{
@@ -88,7 +91,9 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		ctx.Request(ctx.Runtime().Local(messages.GatewayPath),
 			&messages.DescribeReplication{Header: &messages.Header{}})
 	}
-	h.step, h.began, h.traffic = step, ctx.Now(), nil
+	h.step = step
+	h.began = ctx.Now()
+	h.traffic = nil
 }
 
 func (h *History) onDebt(ctx *runtime.Context, m *messages.DescribeReplicationReply) {
@@ -108,7 +113,9 @@ func (h *History) onStatus(ctx *runtime.Context, s *messages.ClusterStatusReply)
 		return
 	}
 	p := rules.Measure(s, h.debt)
-	p.AtUnixMs, p.CoveredMs, p.Traffic = h.ended.AtUnixMs, h.ended.CoveredMs, h.ended.Traffic
+	p.AtUnixMs = h.ended.AtUnixMs
+	p.CoveredMs = h.ended.CoveredMs
+	p.Traffic = h.ended.Traffic
 	h.kept.Add(p)
 	h.ended = nil
 }

@@ -48,7 +48,8 @@ func (m *Member) checkAddress(ctx *runtime.Context) {
 	}
 	if caller := ctx.TakeMisdirected(); caller != "" && !m.cfg.RandomPort {
 		g := m.newGreeting(ctx)
-		g.Header.Request, g.Roster = addressRequest, 0
+		g.Header.Request = addressRequest
+		g.Roster = 0
 		ctx.Request(ctx.Runtime().PeerAt(caller, messages.MemberPath), g)
 	}
 }
@@ -60,7 +61,9 @@ func (m *Member) onCallerRoster(ctx *runtime.Context, r *messages.GreetReply) {
 	}
 	for _, p := range slices.Backward(r.Peers) { // newest first
 		if p.Address == ctx.Runtime().Address() {
-			m.addressCheck.caller, m.addressCheck.cluster, m.addressCheck.node = r.Address, r.ClusterId, p.Node
+			m.addressCheck.caller = r.Address
+			m.addressCheck.cluster = r.ClusterId
+			m.addressCheck.node = p.Node
 			ctx.Request(ctx.Runtime().PeerAt(r.Address, messages.GatewayPath), &messages.ListWorkers{
 				Header: &messages.Header{Request: addressRequest, BudgetMs: callerTimeout.Milliseconds()}, Node: p.Node,
 			})
@@ -85,7 +88,9 @@ func (m *Member) onExpectedWorker(ctx *runtime.Context, r *messages.ListWorkersR
 // onOwnStatus warns of the conflict, or stops a node that created its cluster by mistake. The stop is recorded in
 // node.yaml, so that the node does not serve for a moment after each restart.
 func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusReply) {
-	c, id, address := &m.addressCheck, m.cfg.Identity(), ctx.Runtime().Address()
+	c := &m.addressCheck
+	id := m.cfg.Identity()
+	address := ctx.Runtime().Address()
 	if c.node == "" || s.Error != nil || s.Cluster == nil {
 		return // the next misdirected request starts the check again
 	}
@@ -96,7 +101,8 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 	}
 	conflict := fmt.Sprintf("another cluster (%s, with a node at %s) expects its node %s at this address, %s",
 		c.cluster, c.caller, c.node, address)
-	c.node, c.confirmed = "", ctx.Now()
+	c.node = ""
+	c.confirmed = ctx.Now()
 	if !self.ByMistake() {
 		ctx.Log().Warn("this node's address is in use in another cluster", "reason", conflict)
 		m.cfg.Warn(warning.AddressConflict.Newf("%s: %s. The two clusters share no files. If this node runs on the "+

@@ -11,7 +11,8 @@ import (
 // onAskFounding tells 'tiercel cluster init' about this node, and bootstraps a cluster if this node was chosen to. The
 // choice includes the node's id, so a delayed request does not affect a new node at the same address.
 func (m *Member) onAskFounding(ctx *runtime.Context, a *messages.AskFounding) {
-	node, cluster := string(ctx.Runtime().Node()), string(m.cfg.Identity().ClusterID)
+	node := string(ctx.Runtime().Node())
+	cluster := string(m.cfg.Identity().ClusterID)
 	ctx.Reply(&messages.AskFoundingReply{
 		Header: messages.ReplyHeader(a.Header), Node: node, Address: ctx.Runtime().Address(), Dc: m.cfg.Worker.GetDc(),
 		ClusterId: cluster, Join: m.cfg.Join, License: m.cfg.License,
@@ -19,8 +20,10 @@ func (m *Member) onAskFounding(ctx *runtime.Context, a *messages.AskFounding) {
 	if a.Founder != node || cluster != "" || m.bootstrapping {
 		return
 	}
-	m.bootstrapping, m.phase = true, joining // only clusterSaved ends this phase
-	id, bootstrap := fmt.Sprintf("c-%016x", ctx.Rand()), m.cfg.Bootstrap
+	m.bootstrapping = true
+	m.phase = joining // only clusterSaved ends this phase
+	id := fmt.Sprintf("c-%016x", ctx.Rand())
+	bootstrap := m.cfg.Bootstrap
 	ctx.Log().Info("bootstrapping the cluster", "cluster", id)
 	ctx.Offload(func() any { return &clusterSaved{cluster: id, err: bootstrap(model.ClusterID(id))} })
 }

@@ -24,7 +24,8 @@ func (m *Member) adoptIfNewer(ctx *runtime.Context, generation uint64, fork stri
 		return true
 	}
 	m.adoptingGeneration = generation
-	holds, update := m.cfg.HoldsLog, m.cfg.UpdateNode
+	holds := m.cfg.HoldsLog
+	update := m.cfg.UpdateNode
 	ctx.Offload(func() any {
 		holder, err := holds()
 		if err == nil {
@@ -33,7 +34,8 @@ func (m *Member) adoptIfNewer(ctx *runtime.Context, generation uint64, fork stri
 				case holder:
 					n.Supersede(generation, fork)
 				case generation > n.Generation:
-					n.Generation, n.Fork = generation, fork
+					n.Generation = generation
+					n.Fork = fork
 				}
 			})
 		}

@@ -21,7 +21,8 @@ type linkTest struct {
 type linkTestDue struct{ request uint64 }
 
 func (m *Member) onTestLink(ctx *runtime.Context, order *messages.TestLink) {
-	request, peer := ctx.Rand(), ctx.Runtime().Peer(model.NodeID(order.To), messages.MemberPath)
+	request := ctx.Rand()
+	peer := ctx.Runtime().Peer(model.NodeID(order.To), messages.MemberPath)
 	m.linkTests[request] = &linkTest{ctx.Sender(), peer, ctx.Now(), &messages.TestLinkReply{Number: order.Number}}
 	ctx.RequestBulk(peer,
 		&messages.Padding{Header: &messages.Header{Request: request}, Bytes: make([]byte, network.TestBytes)})
@@ -44,7 +45,8 @@ func (m *Member) endLinkTest(ctx *runtime.Context, request uint64, arrived bool)
 	delete(m.linkTests, request)
 	if arrived {
 		took := max(ctx.Now().Sub(t.since), time.Microsecond)
-		t.reply.Reached, t.reply.BytesPerSecond = true, uint64(network.TestBytes/took.Seconds())
+		t.reply.Reached = true
+		t.reply.BytesPerSecond = uint64(network.TestBytes / took.Seconds())
 	} else {
 		ctx.Cancel(t.peer, request)
 	}

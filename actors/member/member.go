@@ -225,7 +225,8 @@ func (m *Member) recordPeer(ctx *runtime.Context, node, address string, incarnat
 		ctx.Runtime().SetPeer(model.NodeID(node), runtime.Place{Address: address, Incarnation: incarnation})
 	}
 	if incarnation > p.incarnation {
-		p.incarnation, p.boot = incarnation, 0
+		p.incarnation = incarnation
+		p.boot = 0
 		m.moved[node] = true
 	}
 	if raftID != 0 {

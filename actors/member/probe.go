@@ -28,9 +28,11 @@ func (m *Member) probeNumber(ctx *runtime.Context) uint64 {
 
 // probe reports the results of earlier rounds to the master, and starts the next round.
 func (m *Member) probe(ctx *runtime.Context) {
-	p, self := &m.probing, string(ctx.Runtime().Node())
+	p := &m.probing
+	self := string(ctx.Runtime().Node())
 	p.due = ctx.Now().Add(network.RoundEvery)
-	nodes, silent := slices.Sorted(maps.Keys(m.peers)), m.master.GetSilent()
+	nodes := slices.Sorted(maps.Keys(m.peers))
+	silent := m.master.GetSilent()
 	sent, waiting := m.transfers(ctx, nodes)
 
 	skip := silent // otherwise every node would report a dead worker
@@ -73,7 +75,8 @@ func (m *Member) transfers(ctx *runtime.Context, nodes []string) (sent []network
 func (m *Member) onProbeReply(ctx *runtime.Context, i *messages.IAmHere) {
 	roundTrip := time.Duration(m.probeNumber(ctx) - i.Header.GetRequest())
 	if p := m.peers[i.Node]; p != nil && roundTrip >= 0 && roundTrip <= ctx.Now().Sub(m.probing.since) {
-		p.latency, p.lastSeen = roundTrip, ctx.Now()
+		p.latency = roundTrip
+		p.lastSeen = ctx.Now()
 		m.probing.prober.Answered(i.Node, roundTrip)
 	}
 }

@@ -46,7 +46,8 @@ func (m *Member) applyRoster(ctx *runtime.Context, r *messages.MasterReady) {
 	m.recordPeers(ctx, r.Peers)
 	p.newest = max(p.newest, r.Roster)
 	if r.RosterAfter <= p.known && r.Roster > p.known {
-		p.known, p.emptyReplies = r.Roster, 0
+		p.known = r.Roster
+		p.emptyReplies = 0
 	}
 	m.catchUp(ctx)
 }
@@ -54,12 +55,13 @@ func (m *Member) applyRoster(ctx *runtime.Context, r *messages.MasterReady) {
 // catchUp requests missed changes of the roster, one request at a time.
 func (m *Member) catchUp(ctx *runtime.Context) {
 	p := &m.rosterSync
-	if p.known >= p.newest || p.requestID != 0 && ctx.Now().Sub(p.requestedAt) < m.cfg.MasterInterval {
+	if p.known >= p.newest || (p.requestID != 0 && ctx.Now().Sub(p.requestedAt) < m.cfg.MasterInterval) {
 		return
 	}
 	p.emptyReplies++
 	if m.master.GetNode() == string(ctx.Runtime().Node()) {
-		p.requestID, p.requestedAt = 0, ctx.Now()
+		p.requestID = 0
+		p.requestedAt = ctx.Now()
 		ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), m.masterQuery())
 		return
 	}
@@ -69,7 +71,8 @@ func (m *Member) catchUp(ctx *runtime.Context) {
 // requestRoster requests the changes after the last known one from a node.
 func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 	p := &m.rosterSync
-	p.requestID, p.requestedAt = ctx.Rand()|1, ctx.Now()
+	p.requestID = ctx.Rand() | 1
+	p.requestedAt = ctx.Now()
 	g := m.newGreeting(ctx)
 	g.Header.Request = p.requestID
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath), g)
@@ -78,7 +81,7 @@ func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 // pickPeer returns the node to request changes from: any peer, and sometimes the master.
 func (m *Member) pickPeer(ctx *runtime.Context) string {
 	master := m.master.GetNode()
-	if p := &m.rosterSync; p.emptyReplies > maxEmptyReplies || p.emptyReplies > 1 && ctx.Rand()%masterShare == 0 {
+	if p := &m.rosterSync; p.emptyReplies > maxEmptyReplies || (p.emptyReplies > 1 && ctx.Rand()%masterShare == 0) {
 		return master
 	}
 	known := m.rosterSync.roster.All()
@@ -104,7 +107,9 @@ func (m *Member) onRosterReply(ctx *runtime.Context, r *messages.GreetReply) {
 	if r.Roster <= p.known {
 		return // it has nothing new; another node is asked after the next announcement
 	}
-	p.requestID, p.known, p.emptyReplies = 0, r.Roster, 0
+	p.requestID = 0
+	p.known = r.Roster
+	p.emptyReplies = 0
 	if p.known < p.newest {
 		m.requestRoster(ctx, r.Node) // it may know more
 	}

@@ -18,9 +18,10 @@ type sentSettings struct {
 
 // passSettings sends the cluster's settings to the worker of this node.
 func (m *Member) passSettings(ctx *runtime.Context, row *messages.ClusterRow) {
-	now, version := ctx.Now(), row.GetSettings().GetVersion()
+	now := ctx.Now()
+	version := row.GetSettings().GetVersion()
 	if row == nil ||
-		version == m.settings.version && !m.settings.at.IsZero() && now.Sub(m.settings.at) < settingsAgain {
+		(version == m.settings.version && !m.settings.at.IsZero() && now.Sub(m.settings.at) < settingsAgain) {
 		return
 	}
 	m.settings = sentSettings{version: version, at: now}

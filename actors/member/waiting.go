@@ -59,12 +59,14 @@ const warnAfter = 5 * time.Second
 
 // warnWaiting announces what this node waits for, and logs it at growing intervals.
 func (m *Member) warnWaiting(ctx *runtime.Context, now time.Time) {
-	w, reason := &m.admission, m.waitsFor(ctx.Runtime().Address())
+	w := &m.admission
+	reason := m.waitsFor(ctx.Runtime().Address())
 	if m.cfg.Announced != nil {
 		m.cfg.Announced(false, reason)
 	}
 	if w.since.IsZero() {
-		w.since, w.warnAt = now, now.Add(warnAfter)
+		w.since = now
+		w.warnAt = now.Add(warnAfter)
 	}
 	if now.Before(w.warnAt) {
 		return

@@ -92,7 +92,8 @@ func (n *Node) onCall(ctx *runtime.Context, m *messages.CallNode) {
 	if n.cfg.StartCall == nil {
 		return
 	}
-	from, deliver := ctx.Sender(), ctx.Callback()
+	from := ctx.Sender()
+	deliver := ctx.Callback()
 	n.cfg.StartCall(m, func(response []byte, err error) {
 		deliver(callEnded{from, &messages.CallNodeReply{
 			Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Response: response,
@@ -121,10 +122,11 @@ func spawn(ctx *runtime.Context, children []Child) {
 func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged) {
 	n.wanted = 0
 	if m.Leading && m.OwnTermApplied {
-		n.wanted, n.election = m.Term, m.Election
+		n.wanted = m.Term
+		n.election = m.Election
 	}
 	ctx.Meters().MasterTerm.Store(n.wanted)
-	if m.Leader == "" || m.Leader == string(ctx.Runtime().Node()) && !m.Leading {
+	if m.Leader == "" || (m.Leader == string(ctx.Runtime().Node()) && !m.Leading) {
 		ctx.Send(ctx.Runtime().Local(messages.MemberPath), &messages.MasterReady{
 			EpochTerm: m.Term, Reason: "a master is being elected",
 		})
@@ -135,7 +137,8 @@ func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged)
 func (n *Node) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 	n.noteStopped(ctx, m.Who)
 	if n.master != nil && m.Who.Equal(n.master) {
-		n.master, n.ending = nil, false
+		n.master = nil
+		n.ending = false
 		n.reconcileMaster(ctx)
 	}
 }

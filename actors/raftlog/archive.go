@@ -31,7 +31,10 @@ func (l *Log) onReadLog(ctx *runtime.Context, m *messages.ReadLog) {
 		ctx.Reply(reply) // there are none yet
 		return
 	}
-	to, w, end, most := ctx.Sender(), l.wal, applied+1, int(min(m.Bytes, maxReadBytes))
+	to := ctx.Sender()
+	w := l.wal
+	end := applied + 1
+	most := int(min(m.Bytes, maxReadBytes))
 	ctx.Offload(func() any {
 		entries, err := w.Entries(m.From, end, most)
 		if errors.Is(err, wal.ErrCompacted) {

@@ -12,7 +12,8 @@ import (
 // awaitCommitted is called every tick. When the wait is over, the voters in contact elect the one with the newest log.
 // The missing changes are replayed when a node that has them returns (recovery.Redo).
 func (l *Log) awaitCommitted(ctx *runtime.Context) {
-	end, candidate := l.ownLog().End(), logconf.Voter(l.conf, l.cfg.RaftID) && !l.loneVoter.Waiting()
+	end := l.ownLog().End()
+	candidate := logconf.Voter(l.conf, l.cfg.RaftID) && !l.loneVoter.Waiting()
 	if !l.history.MustAwait(l.leader != raft.None, candidate, end) {
 		return
 	}

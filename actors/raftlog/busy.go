@@ -22,8 +22,10 @@ func (l *Log) keepContact(ctx *runtime.Context) {
 	if !l.diskBusy || l.ready == nil || l.ready.newTerm {
 		return
 	}
-	now, status := ctx.Now(), l.node.BasicStatus()
-	stall, quiet := ctx.Runtime().DiskProgress().WriteStall(l.ready.since, now), now.Sub(l.ready.contactAt)
+	now := ctx.Now()
+	status := l.node.BasicStatus()
+	stall := ctx.Runtime().DiskProgress().WriteStall(l.ready.since, now)
+	quiet := now.Sub(l.ready.contactAt)
 	if quiet < l.heartbeatInterval()/2 || stall >= quiet || status.GetTerm() != l.state.GetTerm() {
 		return
 	}

@@ -61,7 +61,8 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 	if !l.history.SnapshotContradicts(m, l.ownLog(), frame.Node) {
 		return false
 	}
-	leader, index := model.NodeID(frame.Node), m.GetSnapshot().GetMetadata().GetIndex()
+	leader := model.NodeID(frame.Node)
+	index := m.GetSnapshot().GetMetadata().GetIndex()
 	if frame.Spare {
 		ctx.Request(ctx.Runtime().Peer(leader, messages.CatalogPath),
 			messages.StatusLookup(index, &messages.ClusterStatus{}))
@@ -74,7 +75,8 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 
 // onLeaderStatus gives up the log with the answer to compareSnapshot. The request number is the snapshot's index.
 func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
-	snapshot, leader := m.Header.GetRequest(), l.history.ReleasedBy()
+	snapshot := m.Header.GetRequest()
+	leader := l.history.ReleasedBy()
 	if leader == "" || m.Applied < snapshot || len(m.Answers) != 1 {
 		return // the leader repeats its snapshot
 	}
@@ -92,6 +94,9 @@ func (l *Log) answerLeader(ctx *runtime.Context, m, reply *raftpb.Message) {
 		return // the leader repeats its message
 	}
 	kind := raftpb.MessageType_MsgAppResp
-	reply.Type, reply.From, reply.To, reply.Term = &kind, &l.cfg.RaftID, m.From, m.Term
+	reply.Type = &kind
+	reply.From = &l.cfg.RaftID
+	reply.To = m.From
+	reply.Term = m.Term
 	l.send(ctx, []*raftpb.Message{reply})
 }

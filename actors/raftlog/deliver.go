@@ -35,13 +35,14 @@ func (l *Log) updateWindow(ctx *runtime.Context) {
 		w.bytes -= w.batches[0].bytes
 		w.batches = w.batches[1:]
 	}
-	w.overrun = w.full(ctx) || w.overrun && l.delivered < l.committed
+	w.overrun = w.full(ctx) || (w.overrun && l.delivered < l.committed)
 }
 
 // deliver sends the catalog the entries that follow l.delivered, in bounded batches, until the window is full.
 func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
 	for len(entries) > 0 && !l.window.full(ctx) {
-		n, bytes := 0, 0
+		n := 0
+		bytes := 0
 		for ; n < len(entries) && bytes < deliverChunkBytes.Get(ctx); n++ {
 			bytes += len(entries[n].Data) + entryMemoryBytes
 		}
@@ -99,7 +100,9 @@ func (l *Log) deliverFromDisk(ctx *runtime.Context) {
 		return
 	}
 	most := deliverChunkBytes.Get(ctx)
-	w, from, to := l.wal, l.delivered+1, min(l.committed, l.delivered+chunkEntries.Get(ctx))+1
+	w := l.wal
+	from := l.delivered + 1
+	to := min(l.committed, l.delivered+chunkEntries.Get(ctx)) + 1
 	l.readingForCatalog = true
 	ctx.Offload(func() any {
 		entries, err := w.Entries(from, min(to, w.Last()+1), most)

@@ -30,6 +30,7 @@ func (q *encodedPuts) take(data []byte) *messages.Command {
 		return nil
 	}
 	command := puts[0].command
-	puts[0], *q = encodedPut{}, puts[1:]
+	puts[0] = encodedPut{}
+	*q = puts[1:]
 	return command
 }

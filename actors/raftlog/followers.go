@@ -28,7 +28,8 @@ type prefetched struct {
 
 // prefetch starts to read what Raft has missed in storage, one read at a time.
 func (l *Log) prefetch(ctx *runtime.Context) {
-	s, w := l.storage, l.wal
+	s := l.storage
+	w := l.wal
 	switch {
 	case l.node == nil || l.prefetching:
 	case s.missedTerms:
@@ -36,7 +37,8 @@ func (l *Log) prefetch(ctx *runtime.Context) {
 		ctx.Offload(func() any { return &prefetched{err: w.LoadTerms()} })
 	case len(s.missed) > 0:
 		l.prefetching = true
-		from, bytes := s.missed[0], l.cfg.MemoryBytes/pieceDivisor
+		from := s.missed[0]
+		bytes := l.cfg.MemoryBytes / pieceDivisor
 		to := min(s.firstInMemory(), from+chunkEntries.Get(ctx))
 		ctx.Offload(func() any {
 			entries, err := w.Entries(from, to, bytes)
@@ -51,7 +53,8 @@ func (l *Log) prefetch(ctx *runtime.Context) {
 
 func (l *Log) onPrefetched(ctx *runtime.Context, m *prefetched) {
 	s := l.storage
-	l.prefetching, s.missedTerms = false, false
+	l.prefetching = false
+	s.missedTerms = false
 	s.missed = slices.DeleteFunc(s.missed, func(index uint64) bool { return index == m.from })
 	switch {
 	case errors.Is(m.err, wal.ErrCompacted), errors.Is(m.err, wal.ErrUnavailable): // truncated or reset meanwhile
@@ -59,7 +62,8 @@ func (l *Log) onPrefetched(ctx *runtime.Context, m *prefetched) {
 		// This node has applied these entries, or finds out when it does. A new snapshot makes them unnecessary.
 		ctx.Log().Error("older entries of the log cannot be read; followers that need them get a snapshot",
 			"error", m.err)
-		s.unreadable, s.wanted = s.firstInMemory()-1, true
+		s.unreadable = s.firstInMemory() - 1
+		s.wanted = true
 	case len(m.piece) > 0:
 		if len(s.pieces) == maxPieces {
 			s.pieces = slices.Delete(s.pieces, 0, 1)

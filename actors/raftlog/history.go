@@ -108,7 +108,8 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 // learnFrom records what another member knows of the log. It returns false if this node must not act on the message's
 // content, because its own log has lost entries.
 func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
-	own, now := l.ownLog(), ctx.Now()
+	own := l.ownLog()
+	now := ctx.Now()
 	if l.history.Learn(m, own, l.conf) {
 		ctx.Log().Warn(
 			"the log of this node lacked entries that it once had; was its disk restored from an older state?",
@@ -155,7 +156,8 @@ func (l *Log) record(ctx *runtime.Context, node string, f restored.Finding) {
 
 // noteRestored records in node.yaml whether the disk counts as restored.
 func (l *Log) noteRestored(ctx *runtime.Context) {
-	update, why := l.cfg.UpdateNode, l.history.Restored()
+	update := l.cfg.UpdateNode
+	why := l.history.Restored()
 	ctx.Offload(l.cfg.Steps.Append(messages.LogPath, func() any {
 		return &restoredNoted{update(func(n *datadir.NodeFile) { n.RestoredDisk = why })}
 	}))
@@ -182,7 +184,10 @@ func (l *Log) giveUp(ctx *runtime.Context, node, why string, replacedFrom uint64
 		"the log of this node has lost entries or votes, as %s reports: %s. "+
 			"The node starts again under a new Raft id; its volumes stay in use: %w", node, why, runtime.ErrStartAgain)
 	ctx.Offload(func() any {
-		return &gaveUp{reason, update(func(n *datadir.NodeFile) { n.GaveUpLog, n.ReplacedFrom = why, replacedFrom })}
+		return &gaveUp{reason, update(func(n *datadir.NodeFile) {
+			n.GaveUpLog = why
+			n.ReplacedFrom = replacedFrom
+		})}
 	})
 }
 

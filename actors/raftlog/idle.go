@@ -21,7 +21,8 @@ type lastCommit struct {
 
 // scheduleTick sets the next timer. An idle log takes the ticks of half an interval together, to save wake-ups.
 func (l *Log) scheduleTick(ctx *runtime.Context) {
-	now, next := ctx.Now(), tick{}
+	now := ctx.Now()
+	next := tick{}
 	if l.lastCommit.index != l.committed {
 		l.lastCommit = lastCommit{l.committed, now}
 	}
@@ -44,5 +45,5 @@ func (l *Log) idle(now time.Time) bool {
 		return !slices.ContainsFunc(slices.Concat(l.conf.Voters, l.conf.VotersOutgoing, l.conf.Learners),
 			func(id uint64) bool { return id != l.cfg.RaftID && overdue(l.peers.lastSeen[id]) })
 	}
-	return !logconf.Contains(l.conf, l.cfg.RaftID) || l.leader != raft.None && !overdue(l.silence.leaderSeenAt)
+	return !logconf.Contains(l.conf, l.cfg.RaftID) || (l.leader != raft.None && !overdue(l.silence.leaderSeenAt))
 }

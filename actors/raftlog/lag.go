@@ -59,7 +59,8 @@ func (l *Log) reportStalls(ctx *runtime.Context) {
 		}
 	}
 	var stalled []uint64
-	faults, progress := map[uint64]voterFault{}, l.progress(ctx)
+	faults := map[uint64]voterFault{}
+	progress := l.progress(ctx)
 	for _, id := range l.conf.Voters {
 		p := progress[id]
 		if p == nil || durability.WorkingVoter(p) {

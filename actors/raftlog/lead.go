@@ -32,9 +32,13 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 			l.peers.lastSeen[id] = ctx.Now()
 		}
 	}
-	l.leader, l.term, l.leading = s.Lead, term, leading
-	l.ownTermIndex, l.ownTermApplied = 0, false
-	l.encodedPuts, l.storage.pieces = nil, nil
+	l.leader = s.Lead
+	l.term = term
+	l.leading = leading
+	l.ownTermIndex = 0
+	l.ownTermApplied = false
+	l.encodedPuts = nil
+	l.storage.pieces = nil
 	clear(l.peers.fetching)
 	if !leading {
 		l.silence.cutOff = false

@@ -25,7 +25,8 @@ const leaderlessAfter = 3 * time.Second
 // reportLeaderless is called every tick. If there has been no leader for a while, it logs why and tells the member
 // actor.
 func (l *Log) reportLeaderless(ctx *runtime.Context) {
-	s, now := &l.leaderless, ctx.Now()
+	s := &l.leaderless
+	now := ctx.Now()
 	if !l.hasNoLeader(now) {
 		*s = leaderless{}
 		return

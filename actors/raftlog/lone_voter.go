@@ -62,14 +62,18 @@ func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessage
 			"voter", req.Node, "entry", req.Last, "term", l.termAt(req.Last), "term_there", req.LastTerm)
 		return
 	}
-	kind, term := raftpb.MessageType_MsgApp, max(reply.Term, req.Term)
+	kind := raftpb.MessageType_MsgApp
+	term := max(reply.Term, req.Term)
 	m := &raftpb.Message{Type: &kind, From: &l.cfg.RaftID, To: &req.From, Term: &term}
 	entries, err := l.storage.Entries(req.Last+1, reply.Last+1, maxMessageBytes.Get(ctx))
 	if err == nil && len(entries) == 0 {
 		return // they will have been read when the voter asks again
 	}
 	if err == nil {
-		m.Index, m.LogTerm, m.Commit, m.Entries = &req.Last, &req.LastTerm, &l.committed, entries
+		m.Index = &req.Last
+		m.LogTerm = &req.LastTerm
+		m.Commit = &l.committed
+		m.Entries = entries
 	} else {
 		kind = raftpb.MessageType_MsgSnap
 		if m.Snapshot, err = l.storage.Snapshot(); err != nil {

@@ -24,7 +24,7 @@ func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 	l.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		out[id] = &messages.LogProgress{
 			RaftId: id, Match: p.Match, Learner: kind == raft.ProgressTypeLearner, RecentlyActive: l.inContact(ctx, id),
-			CaughtUp: p.Match+caughtUpEntries.Get(ctx) >= l.committed && p.State == tracker.StateReplicate ||
+			CaughtUp: (p.Match+caughtUpEntries.Get(ctx) >= l.committed && p.State == tracker.StateReplicate) ||
 				id == l.cfg.RaftID,
 			Behind: p.Match < due && id != l.cfg.RaftID,
 		}
@@ -79,15 +79,17 @@ func (l *Log) changePending() bool { return l.confChangeIndex > l.applied }
 // that have caught up, and the remaining ones in contact are a majority of the new set.
 func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*messages.LogProgress) error {
 	const op = "change voters"
-	if len(m.Voters) == 0 || len(m.Voters) < len(l.conf.Voters) && !m.AllowFewer {
+	if len(m.Voters) == 0 || (len(m.Voters) < len(l.conf.Voters) && !m.AllowFewer) {
 		return model.Errorf(model.CodeConflict, op,
 			"%d voters instead of %d: the set is never shrunk by itself", len(m.Voters), len(l.conf.Voters))
 	}
-	live, stay := 0, 0
+	live := 0
+	stay := 0
 	for _, id := range m.Voters {
 		switch p := progress[id]; {
 		case slices.Contains(l.conf.Voters, id):
-			if stay++; p.GetRecentlyActive() {
+			stay++
+			if p.GetRecentlyActive() {
 				live++
 			}
 		case p == nil || !p.CaughtUp || !p.RecentlyActive:
@@ -97,7 +99,7 @@ func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*me
 	}
 	// From one voter to several there is no majority without the new ones, so these count as live: they have just been
 	// checked.
-	if added := len(m.Voters) - stay; live+added <= len(m.Voters)/2 || stay > 1 && live <= stay/2 {
+	if added := len(m.Voters) - stay; live+added <= len(m.Voters)/2 || (stay > 1 && live <= stay/2) {
 		return model.Errorf(model.CodeConflict, op, "only %d of the %d voters that stay are live", live, stay)
 	}
 	return nil

@@ -20,7 +20,8 @@ func (l *Log) onPollLeader(ctx *runtime.Context, m *messages.PollLeader) {
 	}
 	// Raft's own state is ahead of l.term and l.leader while a Ready is being persisted.
 	status := l.node.BasicStatus()
-	reply.Term, reply.Leader = status.GetTerm(), status.Lead
+	reply.Term = status.GetTerm()
+	reply.Leader = status.Lead
 	if status.RaftState == raft.StateLeader && reply.Term == l.term && l.ownTermApplied && !l.silence.cutOff &&
 		len(l.conf.VotersOutgoing) == 0 {
 		reply.Index = l.revealedIndex()

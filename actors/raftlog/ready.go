@@ -101,14 +101,24 @@ func (l *Log) persist(ctx *runtime.Context) {
 	if l.ready == nil || l.diskBusy || l.diskPaused || l.node == nil {
 		return
 	}
-	w, entries, received := l.wal, l.ready.entries, l.ready.Snapshot.GetMetadata()
+	w := l.wal
+	entries := l.ready.entries
+	received := l.ready.Snapshot.GetMetadata()
 	state := &wal.HardState{Term: l.state.GetTerm(), Vote: l.state.GetVote(), Commit: l.state.GetCommit()}
-	identity, update := l.cfg.Identity, l.cfg.UpdateNode
-	mark, raftID, alone := l.cfg.MarkLog, l.cfg.RaftID, l.isSoleVoter()
-	fs, newest := ctx.Runtime().FS(), l.storage.newest.GetIndex()
-	l.diskBusy, l.ready.since, l.ready.contactAt = true, ctx.Now(), ctx.Now()
-	clock, meters := ctx.Runtime(), ctx.Meters()
-	newTerm, committed := l.ready.newTerm, l.committed
+	identity := l.cfg.Identity
+	update := l.cfg.UpdateNode
+	mark := l.cfg.MarkLog
+	raftID := l.cfg.RaftID
+	alone := l.isSoleVoter()
+	fs := ctx.Runtime().FS()
+	newest := l.storage.newest.GetIndex()
+	l.diskBusy = true
+	l.ready.since = ctx.Now()
+	l.ready.contactAt = ctx.Now()
+	clock := ctx.Runtime()
+	meters := ctx.Meters()
+	newTerm := l.ready.newTerm
+	committed := l.committed
 	ctx.Offload(func() any {
 		if newTerm && mayShorten(w, received, entries) {
 			// The term is durable before any entry is discarded. A log that has lost confirmed entries within one term
@@ -118,7 +128,7 @@ func (l *Log) persist(ctx *runtime.Context) {
 				return &persisted{err: err}
 			}
 		}
-		if received.GetIndex() > w.Last() || received.GetIndex() > 0 && !holds(w, received) {
+		if received.GetIndex() > w.Last() || (received.GetIndex() > 0 && !holds(w, received)) {
 			if err := w.Reset(received.GetIndex(), received.GetTerm()); err != nil {
 				return &persisted{err: err}
 			}
@@ -140,7 +150,8 @@ func (l *Log) persist(ctx *runtime.Context) {
 
 // mayShorten reports whether a snapshot or entries replace a part of the log, so that it may end earlier than before.
 func mayShorten(w *wal.Log, snapshot *raftpb.SnapshotMetadata, entries []wal.Entry) bool {
-	return snapshot.GetIndex() > 0 && snapshot.GetIndex() < w.Last() || len(entries) > 0 && entries[0].Index <= w.Last()
+	return (snapshot.GetIndex() > 0 && snapshot.GetIndex() < w.Last()) ||
+		(len(entries) > 0 && entries[0].Index <= w.Last())
 }
 
 // noteHeldLog records in node.yaml that this node has a log. If the disk is full, the next append tries again.
@@ -167,7 +178,8 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 			return
 		}
 		// Nothing of the batch is on disk. It is tried again until there is room.
-		l.diskFull, l.diskPaused = true, true
+		l.diskFull = true
+		l.diskPaused = true
 		ctx.After(fullDiskRetry, retryDisk{})
 		return
 	}

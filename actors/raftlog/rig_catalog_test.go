@@ -116,7 +116,7 @@ func (m *member) standing() *messages.CatalogLoaded {
 func (m *member) apply(ctx *runtime.Context, x *messages.ApplyEntries) {
 	t := m.rig.t
 	for _, e := range x.Entries {
-		if e.Index <= m.now.applied || m.behind && e.Index > m.now.applied+1 {
+		if e.Index <= m.now.applied || (m.behind && e.Index > m.now.applied+1) {
 			continue // of a life of the log that did not know where this catalog stands
 		}
 		require.Equal(t, m.now.applied+1, e.Index, "%s: an entry is missing", m.name)

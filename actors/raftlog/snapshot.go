@@ -26,14 +26,18 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 		l.snapshotHurried = true
 		ctx.Send(ctx.Runtime().Local(messages.CatalogPath), &messages.HurrySnapshot{})
 	}
-	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted {
+	if l.snapshotting || !l.attached || l.node == nil || (l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted) {
 		return
 	}
 	if l.applied <= l.storage.newest.GetIndex() && !l.snapshotSuspect {
 		return
 	}
-	l.snapshotting, l.snapshotHurried, l.storage.wanted, l.snapshotSuspect = true, false, false, false
-	l.bytesSinceSnap, l.snapshotAt = 0, ctx.Now()
+	l.snapshotting = true
+	l.snapshotHurried = false
+	l.storage.wanted = false
+	l.snapshotSuspect = false
+	l.bytesSinceSnap = 0
+	l.snapshotAt = ctx.Now()
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.TakeSnapshot{})
 }
 
@@ -42,7 +46,8 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 func (l *Log) replaceSnapshot(ctx *runtime.Context, why string, args ...any) {
 	if !l.snapshotSuspect && !l.snapshotting {
 		ctx.Log().Warn(why+"; another one is taken", args...)
-		l.storage.wanted, l.snapshotSuspect = true, true
+		l.storage.wanted = true
+		l.snapshotSuspect = true
 	}
 }
 
@@ -58,7 +63,7 @@ func (l *Log) onTrim(ctx *runtime.Context, m *messages.TrimMetadata) {
 	rested := ctx.Now().Sub(l.snapshotAt) >= trimPause*time.Duration(1+m.CatalogBytes/trimBytesPerPause)
 	// A snapshot that cannot fit would only take the last space from the log.
 	if !l.snapshotting && m.FreeBytes > m.CatalogBytes &&
-		(l.bytesSinceSnap >= l.snapshotEvery()/trimDivisor || rested && l.bytesSinceSnap > 0) {
+		(l.bytesSinceSnap >= l.snapshotEvery()/trimDivisor || (rested && l.bytesSinceSnap > 0)) {
 		l.storage.wanted = true
 		l.maybeSnapshot(ctx)
 	}
@@ -155,8 +160,10 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 		l.installFailed(ctx, err)
 		return
 	}
-	l.applied, l.delivered = max(l.applied, m.Index), max(l.delivered, m.Index)
-	l.snapshotIndex, l.incomingInstalled = m.Index, true
+	l.applied = max(l.applied, m.Index)
+	l.delivered = max(l.delivered, m.Index)
+	l.snapshotIndex = m.Index
+	l.incomingInstalled = true
 	l.advanceAll(ctx)
 }
 
@@ -167,7 +174,8 @@ func (l *Log) finishInstall() {
 		return
 	}
 	in := l.incomingSnapshot
-	l.incomingSnapshot, l.incomingInstalled = nil, false
+	l.incomingSnapshot = nil
+	l.incomingInstalled = false
 	// Raft refuses the message if the leader has changed meanwhile. Then the catalog is ahead of this log, by committed
 	// entries.
 	l.stepRaft(in)

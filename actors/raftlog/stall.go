@@ -29,7 +29,8 @@ func (l *Log) watchCatalog(ctx *runtime.Context) {
 		return
 	}
 	limit := resignIntervals * l.cfg.HeartbeatTicks
-	if l.stall.ticks++; l.stall.ticks == limit {
+	l.stall.ticks++
+	if l.stall.ticks == limit {
 		ctx.Log().Warn("the catalog has stopped applying the log", "applied", l.applied, "committed", l.committed)
 	}
 	if l.stall.ticks < limit || !l.leading || l.node.BasicStatus().LeadTransferee != raft.None {

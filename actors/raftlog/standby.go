@@ -39,7 +39,8 @@ func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 		}
 		l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			if id != l.cfg.RaftID && !l.replacement.Leaving(id) {
-				now.match, now.inContact = max(now.match, p.Match), now.inContact || l.inContact(ctx, id)
+				now.match = max(now.match, p.Match)
+				now.inContact = now.inContact || l.inContact(ctx, id)
 			}
 		})
 	}

@@ -85,7 +85,8 @@ func (s *storage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	rest := s.pieces[i][lo-s.pieces[i][0].GetIndex():]
 	n := 0
 	for bytes := uint64(0); n < len(rest) && lo+uint64(n) < hi; n++ {
-		if bytes += uint64(len(rest[n].Data)) + entryOverheadBytes; n > 0 && bytes > maxBytes {
+		bytes += uint64(len(rest[n].Data)) + entryOverheadBytes
+		if n > 0 && bytes > maxBytes {
 			break
 		}
 	}
@@ -118,7 +119,8 @@ func (s *storage) trim(limit int, applied uint64) {
 	entries, _ := s.MemoryStorage.Entries(s.firstInMemory(), last+1, ^uint64(0))
 	kept := 0
 	for _, e := range slices.Backward(entries) {
-		if kept += len(e.Data) + entryMemoryBytes; kept > limit/2 {
+		kept += len(e.Data) + entryMemoryBytes
+		if kept > limit/2 {
 			_ = s.Compact(min(e.GetIndex(), applied)) // fails only if the entries are already gone
 			return
 		}

@@ -24,7 +24,8 @@ func (s *succession) observe(m *raftpb.Message, term uint64, now time.Time) {
 	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat:
 		s.leaderSeenAt = now
 	case raftpb.MessageType_MsgTimeoutNow:
-		s.leaderSeenAt, s.offered = now, m.GetTerm()+1
+		s.leaderSeenAt = now
+		s.offered = m.GetTerm() + 1
 	}
 }
 

@@ -120,7 +120,7 @@ func (c *Context) Fail(reason any) { panic(&failed{reason: reason}) }
 // Watch asks for *actor.Terminated when pid stops, when it does not exist, or when its node is lost. A watch ends with
 // that message: watch again to get another. A parent gets the message for its children without watching.
 func (c *Context) Watch(pid *actor.PID) {
-	if pid == nil || c.shell.children[pid.Id] != nil && pid.Address == c.Self().Address {
+	if pid == nil || (c.shell.children[pid.Id] != nil && pid.Address == c.Self().Address) {
 		return
 	}
 	c.inner.Watch(pid)
@@ -130,7 +130,9 @@ func (c *Context) Watch(pid *actor.PID) {
 // the timer is stopped or the actor restarts first.
 func (c *Context) After(d time.Duration, msg any) Timer {
 	t := &timer{shell: c.shell, msg: msg}
-	host, self, due := c.shell.host, c.Self(), c.Now().Add(max(0, d))
+	host := c.shell.host
+	self := c.Self()
+	due := c.Now().Add(max(0, d))
 	t.cancel = host.StartTimer(d, func() {
 		now := host.Now()
 		host.Counters().starvation.observe(now.Sub(due), now)
@@ -146,7 +148,9 @@ func (c *Context) Offload(work func() any) { c.shell.host.Offload(work, c.Callba
 
 // Callback returns a function with which code outside of actors delivers a result to this actor, as Offload does.
 func (c *Context) Callback() func(result any, failure *WorkPanic) {
-	host, self, shell := c.shell.host, c.Self(), c.shell
+	host := c.shell.host
+	self := c.Self()
+	shell := c.shell
 	return func(result any, failure *WorkPanic) {
 		host.System().Root.Send(self, &offloaded{shell: shell, result: result, failure: failure})
 	}

@@ -46,15 +46,19 @@ func NewDirectory(self model.NodeID, system *actor.ActorSystem) *Directory {
 	strategy := byNode{} // one for all kinds, because every node can run each of them
 	config.MemberStrategyBuilder = func(*cluster.Cluster, string) cluster.MemberStrategy { return strategy }
 	c := cluster.New(system, config)
-	c.Remote, c.IdentityLookup = remote.NewRemote(system, config.RemoteConfig), &d.lookup
-	d.cluster, d.provider.cluster, d.lookup.cluster = c, c, c
+	c.Remote = remote.NewRemote(system, config.RemoteConfig)
+	c.IdentityLookup = &d.lookup
+	d.cluster = c
+	d.provider.cluster = c
+	d.lookup.cluster = c
 	return d
 }
 
 // Start starts the cluster as a member, before any actor runs. It passes the listening remote to started, and returns
 // a second later, because protoactor sleeps. It panics if it cannot listen.
 func (d *Directory) Start(config *remote.Config, started func(*remote.Remote)) {
-	c, idle := d.cluster, d.cluster.Remote
+	c := d.cluster
+	idle := d.cluster.Remote
 	d.provider.started = func() {
 		c.Gossip.Shutdown() // it would block silent members permanently
 		// The member list records departed members in the block list of c.Remote. A listening remote reads its block
@@ -138,7 +142,8 @@ func (p *provider) set(node model.NodeID, place Place) {
 		}
 		if at := strings.LastIndexByte(place.Address, ':'); at >= 0 {
 			if port, err := strconv.ParseUint(place.Address[at+1:], 10, 16); err == nil && port > 0 {
-				m.Host, m.Port = place.Address[:at], int32(port)
+				m.Host = place.Address[:at]
+				m.Port = int32(port)
 			}
 		}
 		p.changed.Store(true)

@@ -40,7 +40,8 @@ func NewMeters(reg prometheus.Registerer, masterTerm *atomic.Uint64) *Meters {
 		return in.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 	}
 	seconds := []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10}
-	items, bytes := prometheus.ExponentialBuckets(1, 4, 7), prometheus.ExponentialBuckets(4<<10, 4, 7)
+	items := prometheus.ExponentialBuckets(1, 4, 7)
+	bytes := prometheus.ExponentialBuckets(4<<10, 4, 7)
 	return &Meters{
 		MasterTerm:    masterTerm,
 		HasMaster:     gauge("tiercel_node_has_master", "1 while this node has a master that takes writes."),

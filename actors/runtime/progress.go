@@ -29,7 +29,8 @@ const (
 // for as long as it calls Progress, so it must detect by itself when the request is stuck.
 func (c *Context) Progress(to *actor.PID, requests ...uint64) {
 	m := &messages.Progress{Requests: requests}
-	if c.Send(to, m); to != nil && to.Address != c.Self().Address {
+	c.Send(to, m)
+	if to != nil && to.Address != c.Self().Address {
 		c.SendBulk(to, m) // on a congested link, either connection may pause for a retransmission
 	}
 }
@@ -60,7 +61,8 @@ func (r *Requesters) Add(from *actor.PID, request uint64) {
 			return
 		}
 	}
-	r.actors, r.requests = append(r.actors, from), append(r.requests, []uint64{request})
+	r.actors = append(r.actors, from)
+	r.requests = append(r.requests, []uint64{request})
 }
 
 // Progress calls Context.Progress for each requester.

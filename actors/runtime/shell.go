@@ -37,7 +37,8 @@ func props(host Host, p Producer, more ...actor.PropsOption) *actor.Props {
 
 // Receive implements protoactor's Actor.
 func (s *Shell) Receive(inner actor.Context) {
-	s.ctx.shell, s.ctx.inner = s, inner
+	s.ctx.shell = s
+	s.ctx.inner = inner
 	msg := inner.Message()
 	defer s.guard(msg)
 	if s.stopping && !deliveredWhileStopping(msg) {
@@ -66,7 +67,8 @@ func (s *Shell) Receive(inner actor.Context) {
 		s.onRestarting(m)
 	case *actor.Stopping, *actor.Stopped:
 		s.host.Tree().stopped(inner.Self())
-		s.ending, s.stopping = true, true
+		s.ending = true
+		s.stopping = true
 		s.deliver(m)
 	case *actor.Terminated:
 		s.onTerminated(m)

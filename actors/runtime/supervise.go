@@ -23,7 +23,10 @@ type SpawnOption func(*policy)
 // WithRestarts allows max restarts within a window of the runtime's clock; one
 // failure more escalates to the parent. With max 0 the first failure escalates.
 func WithRestarts(max int, within time.Duration) SpawnOption {
-	return func(p *policy) { p.max, p.within = max, within }
+	return func(p *policy) {
+		p.max = max
+		p.within = within
+	}
 }
 
 // StopWhenExhausted stops a child whose restarts are exhausted, instead of escalating. The parent receives ChildFailed

@@ -118,7 +118,8 @@ func (n *accessNode) act(tokens *[]*issuedToken) {
 	case 0:
 		if token := s.newToken(); logged(token.creation()) {
 			*tokens = append(*tokens, token)
-			if n.Sleep(n.ctx, s.duration(0, 4*time.Second)); n.Rand()%4 > 0 && logged(token.revocation()) {
+			n.Sleep(n.ctx, s.duration(0, 4*time.Second))
+			if n.Rand()%4 > 0 && logged(token.revocation()) {
 				token.revokedAt = s.world.Elapsed()
 			}
 		}

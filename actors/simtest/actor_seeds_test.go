@@ -40,7 +40,8 @@ func TestLinkActorSeeds(t *testing.T) {
 		w.wan.delay = w.a.duration(time.Millisecond, 80*time.Millisecond)
 		w.addLink()
 		for _, s := range w.sites() {
-			if s.keepWriting(); w.params.releases {
+			s.keepWriting()
+			if w.params.releases {
 				s.keepPublishing()
 			}
 		}

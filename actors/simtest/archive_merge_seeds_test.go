@@ -23,7 +23,8 @@ func (p *trickling) untilMerge() (run []archive.Item) {
 	}
 	for n := 0; ; n++ {
 		require.Less(p.t, n, 10*rareCheckpointAfter, "no merge is due")
-		if p.write(); p.story.world.RunUntil(due, 300*time.Millisecond) {
+		p.write()
+		if p.story.world.RunUntil(due, 300*time.Millisecond) {
 			return run
 		}
 	}

@@ -170,7 +170,7 @@ func (o *observer) checkRaftPromises(frame *messages.RaftMessages) {
 		kept := keepsConfirmation(log, m.GetTerm(), confirmed)
 		_ = log.Close() // it is in memory
 		if !kept || disk.State.Term < m.GetTerm() ||
-			vote != 0 && disk.State.Term == m.GetTerm() && disk.State.Vote != vote {
+			(vote != 0 && disk.State.Term == m.GetTerm() && disk.State.Vote != vote) {
 			o.story.violate("%s sends %v before its log is durable: %+v", o.name, &m, *disk)
 		}
 	}

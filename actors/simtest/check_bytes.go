@@ -38,7 +38,7 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	for _, e := range m.Row.Extents {
 		for i, member := range m.Volumes[0].Members {
 			d := s.diskOf(member.Disk)
-			if !d.serves() || d.tampered || i > 0 && !syncsAllMembers(m.Volumes[0]) {
+			if !d.serves() || d.tampered || (i > 0 && !syncsAllMembers(m.Volumes[0])) {
 				continue
 			}
 			state, here := d.copyOf(e.Volume)
@@ -78,7 +78,7 @@ func (s *story) catalogAt(index uint64) (newest *rules.Catalog) {
 func placeOf(c *rules.Catalog) at { return at{c.Cluster().GetGeneration(), c.Applied()} }
 
 func (a at) before(b at) bool {
-	return a.generation < b.generation || a.generation == b.generation && a.index < b.index
+	return a.generation < b.generation || (a.generation == b.generation && a.index < b.index)
 }
 
 // checkBytes reads a row's extents and compares them (invariants 1 and 6).
@@ -139,7 +139,8 @@ func (s *story) readExtent(volume *messages.VolumeRow, e *messages.Extent) ([]by
 		}
 		got, readErr := d.readBody(e)
 		if readErr == nil {
-			body, err = got, nil
+			body = got
+			err = nil
 			continue
 		}
 		if body == nil {
@@ -197,7 +198,8 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		return true
 	}
 	for i, m := range v.Members {
-		h, d := s.hostOf(m.Disk), s.diskOf(m.Disk)
+		h := s.hostOf(m.Disk)
+		d := s.diskOf(m.Disk)
 		switch {
 		case h == nil:
 		case h.gone && len(v.Members) == 1:

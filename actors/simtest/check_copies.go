@@ -45,7 +45,8 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 		clear(w.coded)
 	}
 	w.newest = place
-	now, coded := make(map[uint64][]string), make(map[uint64]*messages.VolumeRow)
+	now := make(map[uint64][]string)
+	coded := make(map[uint64]*messages.VolumeRow)
 	for _, row := range c.Volumes() {
 		w.seen[row.Id] = true
 		if row.State == messages.VolumeState_OPEN {
@@ -76,7 +77,8 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 			s.violate("the last whole copy of volume %d was given up: %v", row.Id, row.Members)
 		}
 	}
-	w.verified, w.coded = now, coded
+	w.verified = now
+	w.coded = coded
 }
 
 // watchBandwidth checks invariant 10: in any second, the copy traffic stays within the limit plus the allowed burst.
@@ -107,7 +109,9 @@ func (s *story) whole() (bool, string) {
 	if c == nil {
 		return false, "there is no master"
 	}
-	able, hostOf, ableDisks := make(map[string]bool), make(map[string]string), 0
+	able := make(map[string]bool)
+	hostOf := make(map[string]string)
+	ableDisks := 0
 	ids, disks := messages.DisksOf(c.Workers())
 	for i, w := range disks {
 		hostOf[ids[i]] = w.Host
@@ -125,7 +129,9 @@ func (s *story) whole() (bool, string) {
 			continue
 		}
 		byTier := tier.WantedOf(row, c.Cluster().Tiers, int(c.Cluster().ReplicationFactor))
-		good, kept, hosts := 0, 0, make(map[string]bool)
+		good := 0
+		kept := 0
+		hosts := make(map[string]bool)
 		for _, m := range row.Members {
 			w, _ := c.Worker(messages.NodeOf(m.Disk))
 			irreplaceable := len(able) < byTier && !able[hostOf[m.Disk]] && !row.Scheme().Coded()
@@ -136,7 +142,8 @@ func (s *story) whole() (bool, string) {
 				kept++
 			}
 		}
-		wanted, onDisks := min(len(able), byTier), row.SharesHosts || row.Archive || c.Cluster().SingleHost
+		wanted := min(len(able), byTier)
+		onDisks := row.SharesHosts || row.Archive || c.Cluster().SingleHost
 		if onDisks {
 			wanted = min(ableDisks, byTier)
 		} else if row.Scheme().Coded() {
@@ -144,7 +151,8 @@ func (s *story) whole() (bool, string) {
 			wanted = row.Scheme().Fragments()
 			copies := tier.Wanted(c.Cluster().Tiers, model.Tier(row.Tier), int(c.Cluster().ReplicationFactor))
 			if len(able) < wanted && len(able)-row.Scheme().Data() >= copies {
-				wanted, kept = len(able), wanted-len(able)
+				kept = wanted - len(able)
+				wanted = len(able)
 			}
 		}
 		switch {
@@ -171,7 +179,7 @@ func (s *story) badOpenMember(row *messages.VolumeRow) string {
 	}
 	for _, m := range row.Members {
 		d := s.diskOf(m.Disk)
-		if d != nil && (d.faulty || d.tampered && len(row.Members) > 1 && d.durableEnd(row.Id) < row.CommittedEnd) {
+		if d != nil && (d.faulty || (d.tampered && len(row.Members) > 1 && d.durableEnd(row.Id) < row.CommittedEnd)) {
 			return m.Disk
 		}
 	}
@@ -233,7 +241,8 @@ func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
 	members := make(map[string]int)
 	for _, m := range row.Members {
 		node := messages.NodeOf(m.Disk)
-		if members[node]++; members[node] > row.Scheme().PerHost() {
+		members[node]++
+		if members[node] > row.Scheme().PerHost() {
 			s.violate("the open volume %d has %d members on %s: %v", row.Id, members[node], node, row)
 		}
 	}
@@ -241,7 +250,9 @@ func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
 
 // checkCopies waits until every volume is whole and compares the copies byte by byte.
 func (s *story) checkCopies() {
-	reason, began, next := "", s.world.Elapsed(), time.Duration(0)
+	reason := ""
+	began := s.world.Elapsed()
+	next := time.Duration(0)
 	if !s.world.RunUntil(func() bool {
 		now := s.world.Elapsed()
 		if now < next {

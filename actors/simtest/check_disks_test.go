@@ -66,7 +66,7 @@ func (s *story) wrongDiskState() string {
 			case d.faulty && healthy:
 				return fmt.Sprintf("%s is broken: %v", d.id(), row)
 			case d.faulty, row == nil && !d.serves() && !h.hasFlagFor(d.path): // its addition was lost or interrupted
-			case !healthy || row.Path != d.path || !d.serves() && !worker.ForDisk(row).Draining:
+			case !healthy || row.Path != d.path || (!d.serves() && !worker.ForDisk(row).Draining):
 				return fmt.Sprintf("%q works at %s of %s: %v", d.id(), d.path, h.name, worker.GetDisks())
 			}
 		}

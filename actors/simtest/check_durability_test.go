@@ -221,7 +221,7 @@ func (w *rackWorld) checkAtRest() {
 // some, and else of a narrow spread.
 func (w *rackWorld) warnsOf(record shareSet) bool {
 	tier := w.order(&messages.DescribeReplication{}).(*messages.DescribeReplicationReply).Tiers[record.volume.Tier-1]
-	return tier.NarrowReason != "" || tier.Degraded > 0 && record.only(share.readable).pieces() < record.layout.shares
+	return tier.NarrowReason != "" || (tier.Degraded > 0 && record.only(share.readable).pieces() < record.layout.shares)
 }
 
 // unsaved describes a violation of invariant 25, or returns "".

@@ -30,7 +30,7 @@ func (o *observer) noteOrder(d *disk, x exchange, m messages.Headed) {
 	}
 	// A reply may belong to any order of its exchange, so keep the one that demands least.
 	order := receivedOrder{epoch, d.fence()}
-	if old, repeated := o.orders[x]; !repeated || !order.outdated() && (old.outdated() || epoch.Less(old.epoch)) {
+	if old, repeated := o.orders[x]; !repeated || (!order.outdated() && (old.outdated() || epoch.Less(old.epoch))) {
 		o.orders[x] = order
 	}
 }

@@ -42,7 +42,8 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 	for _, m := range row.Members {
 		piece, err := s.diskOf(m.Disk).readFragment(model.Fragment{Scheme: scheme, Index: int(m.Fragment)}, e)
 		if err == nil {
-			holders, pieces[m.Disk] = append(holders, erasure.Holder{Node: m.Disk, Fragment: int(m.Fragment)}), piece
+			holders = append(holders, erasure.Holder{Node: m.Disk, Fragment: int(m.Fragment)})
+			pieces[m.Disk] = piece
 			continue
 		}
 		failures = errors.Join(failures, fmt.Errorf("%s: %w", m.Disk, err))
@@ -55,7 +56,8 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 	if err != nil {
 		return nil, errors.Join(err, failures)
 	}
-	body, fragments := read.Append(nil, 0, e.BodyBytes), make([][]byte, scheme.Fragments())
+	body := read.Append(nil, 0, e.BodyBytes)
+	fragments := make([][]byte, scheme.Fragments())
 	for i := range fragments {
 		fragments[i] = make([]byte, scheme.MemberBytes(e.BodyBytes))
 	}
@@ -137,7 +139,9 @@ func allExtents(c *rules.Catalog) (all []*messages.NamedExtent) {
 	}
 	for after := ""; ; {
 		found, next := c.ExtentsInVolumes(volumes, after, 1<<16)
-		if all, after = append(all, found...), next; next == "" {
+		all = append(all, found...)
+		after = next
+		if next == "" {
 			return all
 		}
 	}
@@ -152,7 +156,9 @@ func (s *story) unconverted(c *rules.Catalog) string {
 	case c == nil:
 		return "no node has a catalog"
 	}
-	extents, wanted, unfinished := allExtents(c), map[recordAddress]model.Scheme{}, map[recordAddress]bool{}
+	extents := allExtents(c)
+	wanted := map[recordAddress]model.Scheme{}
+	unfinished := map[recordAddress]bool{}
 	for _, named := range extents {
 		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
 		page := c.Query(messages.NewQuery(named.Tenant, &messages.EncodingQuery{}))
@@ -162,11 +168,12 @@ func (s *story) unconverted(c *rules.Catalog) string {
 		// A small record must be coded if it is a piece of a large file, and may stay coded otherwise.
 		size := c.Version(named.Tenant, named.Path, named.Version).GetSizeBytes()
 		piece := named.Extent.BodyBytes > 0 && size >= erasureMinBytes && size > named.Extent.ContentBytes()
-		if other, shared := wanted[at]; shared && other != scheme || scheme.Parity() < leastParity ||
-			named.Extent.BodyBytes < erasureMinBytes && !piece && row.Scheme() != scheme {
+		if other, shared := wanted[at]; (shared && other != scheme) || scheme.Parity() < leastParity ||
+			(named.Extent.BodyBytes < erasureMinBytes && !piece && row.Scheme() != scheme) {
 			scheme = model.Replicated
 		}
-		wanted[at], unfinished[at] = scheme, unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)
+		wanted[at] = scheme
+		unfinished[at] = unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)
 	}
 	for _, named := range extents {
 		at := recordAddress{named.Extent.Volume, named.Extent.Offset}

@@ -73,7 +73,7 @@ func (h *leaseHolder) ChangeRelease(ctx context.Context, m *messages.ChangeRelea
 func (h *leaseHolder) hold(ref string) (r *messages.Release, until time.Duration, err error) {
 	began, service := h.now(), releases.Service{Store: h, Tenant: clientTenant, Env: h.n.coroutines}
 	r, err = h.leases.Get(h.n.ctx, service, hubRepo.Directory(), ref)
-	if at, failed := h.failed[r.GetId()]; err != nil || failed && began < at+unheldAfterError {
+	if at, failed := h.failed[r.GetId()]; err != nil || (failed && began < at+unheldAfterError) {
 		return r, 0, err
 	}
 	return r, began + heldAfterRequest, nil

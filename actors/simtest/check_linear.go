@@ -28,7 +28,7 @@ func checkLinear(history []operation) []string {
 	var bad []string
 	for g := range groups {
 		ops := slices.DeleteFunc(slices.Clone(history), func(o operation) bool {
-			return o.in.group != g || refusedForGood(o.out) || o.in.kind == opGet && o.out.unknown
+			return o.in.group != g || refusedForGood(o.out) || (o.in.kind == opGet && o.out.unknown)
 		})
 		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
 		if !newOrderSearch(ops).run() {
@@ -97,8 +97,8 @@ func step1(s pair, in input, out output) []pair {
 	r := s[in.path]
 	switch in.kind {
 	case opGet:
-		if out.present != r.present || out.present && out.value != r.value ||
-			out.present && r.version != 0 && out.version != r.version {
+		if out.present != r.present || (out.present && out.value != r.value) ||
+			(out.present && r.version != 0 && out.version != r.version) {
 			return nil
 		}
 		s[in.path].version = out.version
@@ -167,7 +167,7 @@ func stepMove(s pair, in input, out output) []pair {
 		}
 		return nil
 	}
-	if out.code != "" || !out.unknown && out.version <= max(from.version, s[in.to].version) {
+	if out.code != "" || (!out.unknown && out.version <= max(from.version, s[in.to].version)) {
 		return nil
 	}
 	s[in.path] = register{}

@@ -50,7 +50,8 @@ func newOrderSearch(history []operation) *orderSearch {
 
 // sentBefore reports whether a and b are of one burst, and a was sent first. Two bursts may use different gateways.
 func sentBefore(a, b operation) bool {
-	x, y := a.in.burst, b.in.burst
+	x := a.in.burst
+	y := b.in.burst
 	return x.client == y.client && x.number == y.number && x.place < y.place
 }
 

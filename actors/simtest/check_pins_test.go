@@ -77,7 +77,8 @@ func (w *spaceWorld) readPieces(ctx context.Context, n *siteNode, path string, p
 			return err
 		}
 	}
-	if w.a.count("download"); slices.ContainsFunc(found.Row.Extents, w.emptied) {
+	w.a.count("download")
+	if slices.ContainsFunc(found.Row.Extents, w.emptied) {
 		w.a.count("download from an emptied volume")
 	}
 	return nil
@@ -99,7 +100,7 @@ func (w *spaceWorld) emptied(e *messages.Extent) bool {
 		return false
 	}
 	row, there := c.Volume(e.Volume)
-	return there && (compaction.Emptied(row) || row.State == messages.VolumeState_SEALED && row.LiveBytes == 0)
+	return there && (compaction.Emptied(row) || (row.State == messages.VolumeState_SEALED && row.LiveBytes == 0))
 }
 
 // takenBackup is a backup for which the cluster has promised to keep space.
@@ -146,7 +147,8 @@ func (w *spaceWorld) backUp(n *siteNode) error {
 	b.catalog, b.until, b.evictedBefore = rules.New(index), began+w.backupKeep, evicted
 	b.extents = allExtents(b.catalog)
 	w.compare("a backup", b.catalog.Page(allVersions()), began)
-	if w.a.count("backup"); made.Pin != nil {
+	w.a.count("backup")
+	if made.Pin != nil {
 		w.backups = append(w.backups, b)
 	} else {
 		w.a.violate("a backup has no pin")
@@ -250,7 +252,7 @@ func (w *spaceWorld) restore(b *takenBackup) {
 			return true
 		}
 		d := w.model.dirOf(f.Path)
-		return w.mayBeEvicted(b, f.Row.Tier) || d.evict || d.expire != 0 || f.Row.Old() && d.keep != 0
+		return w.mayBeEvicted(b, f.Row.Tier) || d.evict || d.expire != 0 || (f.Row.Old() && d.keep != 0)
 	})
 	w.eventually(2*time.Minute, func() string {
 		if err := s.try(func(n *siteNode) error { return w.readAll(n, files) }); err != nil {

@@ -50,7 +50,9 @@ func (s *story) scheduleQuotas(horizon time.Duration) {
 	s.quotas = true
 	random := rand.New(rand.NewPCG(s.params.Seed, 0x71756f74))
 	for range 3 + random.IntN(5) {
-		at, limit, draw := time.Duration(random.Int64N(int64(horizon))), 500+random.Int64N(9000), random.IntN(8)
+		at := time.Duration(random.Int64N(int64(horizon)))
+		limit := 500 + random.Int64N(9000)
+		draw := random.IntN(8)
 		s.world.At(at, func() {
 			switch {
 			case s.faultsEnded:

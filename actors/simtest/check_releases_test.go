@@ -107,7 +107,7 @@ func (s *releaseSearch) try(i int, state dirState) bool {
 	defer func() { s.done[i] = 0 }()
 	for _, found := range o.before(state) {
 		next := found.clone()
-		possible := slices.Contains(o.spec(&next), o.result) || o.result == "" && next.String() != found.String()
+		possible := slices.Contains(o.spec(&next), o.result) || (o.result == "" && next.String() != found.String())
 		next.markDue(s.keepReleases)
 		if possible && s.extend(next) {
 			return true

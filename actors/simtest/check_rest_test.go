@@ -72,7 +72,7 @@ func (d countedDisk) Open(name string) (vfs.File, error) { return d.counted(d.FS
 
 func (d countedDisk) counted(open func(string) (vfs.File, error), name string) (vfs.File, error) {
 	f, err := open(name)
-	if err != nil || path.Ext(name) != ".vol" && path.Ext(name) != ".in" {
+	if err != nil || (path.Ext(name) != ".vol" && path.Ext(name) != ".in") {
 		return f, err
 	}
 	return countedFile{f, d.story}, nil

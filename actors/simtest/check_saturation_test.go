@@ -24,7 +24,8 @@ type loadObserver struct {
 
 // Receiving implements runtime.Tracer.
 func (o loadObserver) Receiving(self, from *actor.PID, msg any) {
-	if o.observer.Receiving(self, from, msg); !o.load.on {
+	o.observer.Receiving(self, from, msg)
+	if !o.load.on {
 		return
 	}
 	switch m := msg.(type) {

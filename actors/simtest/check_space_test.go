@@ -232,7 +232,8 @@ func (w *spaceWorld) fits(n *siteNode) bool {
 			bytes += w.disk.unsealedDead()
 		}
 		for _, m := range row.Members {
-			if needed[m.Disk] += bytes + copyOverhead; needed[m.Disk]+writingRoom > w.disk.usable() {
+			needed[m.Disk] += bytes + copyOverhead
+			if needed[m.Disk]+writingRoom > w.disk.usable() {
 				return false
 			}
 		}

@@ -32,7 +32,7 @@ func (o *observer) noteCritical(sender *actor.PID, m *messages.Commit) {
 	}
 	self, followed := o.data.Dir.Identity().RaftID, false
 	for id := range o.story.watch.confirmed {
-		followed = followed || id != self && logconf.Contains(o.conf(), id)
+		followed = followed || (id != self && logconf.Contains(o.conf(), id))
 	}
 	for _, cmd := range m.Commands {
 		// A repeated command is judged by the members at its first arrival.

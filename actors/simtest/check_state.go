@@ -74,7 +74,8 @@ func (s *story) checkHost(h *host) {
 	if h.catalog == nil || h.catalog.Applied() == 0 || h.data.Dir.Identity().RaftID == h.staleRaftID {
 		return
 	}
-	applied, hash := at{h.data.Dir.Identity().Generation, h.catalog.Applied()}, h.catalog.StateHash()
+	applied := at{h.data.Dir.Identity().Generation, h.catalog.Applied()}
+	hash := h.catalog.StateHash()
 	if known, ok := s.watch.hashes[applied]; ok && !bytes.Equal(known, hash) {
 		s.violate("two catalogs differ at index %d (%s is one of them)", applied.index, h.name)
 	} else if !ok {

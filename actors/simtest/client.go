@@ -66,7 +66,8 @@ func (c *client) Receive(ctx *runtime.Context, msg any) {
 	case nextDue:
 		c.next(ctx)
 	case againDue:
-		c.now, c.again = c.again, nil
+		c.now = c.again
+		c.again = nil
 		c.send(ctx)
 	case timeout:
 		if c.now != nil && m.request == c.request {
@@ -163,7 +164,8 @@ func (c *client) send(ctx *runtime.Context) {
 		c.sendBurst(ctx)
 		return
 	}
-	s, in := c.now, &c.now.op.in
+	s := c.now
+	in := &c.now.op.in
 	c.request++
 	h := &messages.Header{Request: c.request, BudgetMs: clientBudget.Milliseconds()}
 	path := pathOf(in.group, in.path)
@@ -334,7 +336,8 @@ func (c *client) finish(ctx *runtime.Context, out output) {
 		c.at = c.random.IntN(len(c.story.hosts)) // any gateway will do
 		c.story.count("keyed retry")
 		ctx.After(time.Duration(c.random.Int64N(int64(300*time.Millisecond))), againDue{})
-		c.now, c.again = nil, s
+		c.now = nil
+		c.again = s
 		return
 	}
 	if s.unsure && retriable(out.code) {
@@ -346,7 +349,8 @@ func (c *client) finish(ctx *runtime.Context, out output) {
 	case s.burst != nil:
 		c.finishBurst(s)
 	default:
-		s.op.out, s.op.ret = out, int64(c.story.world.Elapsed())
+		s.op.out = out
+		s.op.ret = int64(c.story.world.Elapsed())
 		if out.version != 0 {
 			c.seen[pathOf(s.op.in.group, s.op.in.path)] = out.version
 		}

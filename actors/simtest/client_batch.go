@@ -69,7 +69,8 @@ func (c *client) finishBatch(s *step, out output) {
 		if o.out == (output{}) {
 			o.out = out
 		}
-		o.call, o.ret = s.op.call, int64(c.story.world.Elapsed())
+		o.call = s.op.call
+		o.ret = int64(c.story.world.Elapsed())
 		if o.out.version != 0 {
 			c.seen[pathOf(o.in.group, o.in.path)] = o.out.version
 		}

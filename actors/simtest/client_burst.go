@@ -36,7 +36,8 @@ func (c *client) prepareBurst(s *step) {
 				Header: &messages.Header{}, Tenant: clientTenant, Path: path,
 			})
 		} else {
-			in.kind, in.value = opPut, fmt.Sprintf("c%d.%d/%d", c.number, c.left, place)
+			in.kind = opPut
+			in.value = fmt.Sprintf("c%d.%d/%d", c.number, c.left, place)
 			content := blob(in.value, c.blobBytes(in))
 			s.burst.requests = append(s.burst.requests, &messages.Put{
 				Header: &messages.Header{}, Body: content, File: c.newFile(in, content),
@@ -48,11 +49,14 @@ func (c *client) prepareBurst(s *step) {
 
 // sendBurst sends all writes of the burst without waiting for replies.
 func (c *client) sendBurst(ctx *runtime.Context) {
-	b, to := c.now.burst, ctx.Runtime().Peer(c.entry().name, gatewayPath)
-	b.first, b.left = c.request+1, len(b.sent)
+	b := c.now.burst
+	to := ctx.Runtime().Peer(c.entry().name, gatewayPath)
+	b.first = c.request + 1
+	b.left = len(b.sent)
 	for _, req := range b.requests {
 		c.request++
-		req.GetHeader().Request, req.GetHeader().BudgetMs = c.request, clientBudget.Milliseconds()
+		req.GetHeader().Request = c.request
+		req.GetHeader().BudgetMs = clientBudget.Milliseconds()
 		ctx.Request(to, req)
 	}
 	ctx.After(clientTimeout, timeout{request: c.request})
@@ -65,7 +69,8 @@ func (b *pipelined) waitsFor(request uint64) bool {
 // recordOutcome records the outcome of one write, and reports whether it was the last.
 func (b *pipelined) recordOutcome(request uint64, out output, now time.Duration) bool {
 	o := &b.sent[request-b.first]
-	o.out, o.ret = out, int64(now)
+	o.out = out
+	o.ret = int64(now)
 	b.left--
 	return b.left == 0
 }

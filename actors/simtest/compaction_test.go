@@ -77,7 +77,7 @@ func (p *probe) compacted() bool {
 	rows := p.volumes()
 	for _, v := range rows {
 		if v.State == messages.VolumeState_RETIRING ||
-			v.State == messages.VolumeState_SEALED && float64(v.LiveBytes) <= 0.7*float64(v.SealedEnd) {
+			(v.State == messages.VolumeState_SEALED && float64(v.LiveBytes) <= 0.7*float64(v.SealedEnd)) {
 			return false
 		}
 	}

@@ -108,7 +108,8 @@ func (d *disk) identity() *datadir.DiskFile {
 	text, _ := vfs.ReadFile(d.FS(), "disk.yaml", math.MaxInt32)
 	if !bytes.Equal(text, d.labelText) {
 		content, _ := datadir.ExamineDisk(d.FS())
-		d.label, d.labelText = content.Disk, text
+		d.label = content.Disk
+		d.labelText = text
 	}
 	return d.label
 }
@@ -179,7 +180,8 @@ func (d *disk) pullOut() {
 
 // putBack ends the disk's errors, and mounts it at its path.
 func (d *disk) putBack() {
-	d.faulty, d.recoveredAt = false, d.host.story.world.Elapsed()
+	d.faulty = false
+	d.recoveredAt = d.host.story.world.Elapsed()
 	d.Recover()
 	d.host.node.Mount(d.path, d.Disk)
 }
@@ -214,8 +216,8 @@ func (d *disk) noteOnlyCopies() {
 			safe := false
 			for i, m := range row.Members {
 				if other := s.diskOf(m.Disk); !other.gone() && other.host != d.host {
-					safe = safe || m.Verified && row.State != messages.VolumeState_OPEN ||
-						m.Job == 0 && !m.Absent && (i == 0 || syncsAllMembers(row))
+					safe = safe || (m.Verified && row.State != messages.VolumeState_OPEN) ||
+						(m.Job == 0 && !m.Absent && (i == 0 || syncsAllMembers(row)))
 				}
 			}
 			s.unprotected[row.Id] = s.unprotected[row.Id] || !safe

@@ -89,7 +89,8 @@ func stripedPath(group int) string { return dirOf(pathOf(group, 0)) + "striped" 
 
 // putStriped stores a record of two stripes. No client overwrites it, so it is repaired, moved and converted.
 func (s *story) putStriped(group int) {
-	file, random := stripedPath(group), s.world.Rand()
+	file := stripedPath(group)
+	random := s.world.Rand()
 	scheme := model.Scheme(s.erasureOf(file))
 	if !scheme.Coded() {
 		return
@@ -137,7 +138,7 @@ func (s *story) survivesWithout(victim *host) bool {
 			(row.LiveBytes > 0 || row.State == messages.VolumeState_OPEN)
 		return needed && row.Tolerates(func(m *messages.VolumeMember) bool {
 			return stays(s.hostOf(m.Disk)) && s.corruptedOn[row.Id] != m.Disk && !m.Damaged &&
-				(m.Verified || m.Job == 0 && !m.Absent)
+				(m.Verified || (m.Job == 0 && !m.Absent))
 		}) < 0
 	})
 }

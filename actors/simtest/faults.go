@@ -210,7 +210,8 @@ func (s *story) cutOff(h *host) {
 
 // cutOneWay cuts either the outgoing or the incoming direction between a node and some of its peers.
 func (s *story) cutOneWay() {
-	h, hears := s.masterOrAny(), s.world.Rand().IntN(2) == 0
+	h := s.masterOrAny()
+	hears := s.world.Rand().IntN(2) == 0
 	var pairs [][2]*host
 	for _, other := range s.currentHosts() {
 		switch {
@@ -265,7 +266,8 @@ func (s *story) skewClock() {
 
 // jumpClock sets a machine's date years, days or seconds ahead or back for a while.
 func (s *story) jumpClock() {
-	h, random := s.masterOrAny(), s.world.Rand()
+	h := s.masterOrAny()
+	random := s.world.Rand()
 	if random.IntN(2) == 0 {
 		h = s.anyHost()
 	}

@@ -86,7 +86,7 @@ func (s *story) flip() {
 		if row.State == messages.VolumeState_OPEN {
 			end = row.CommittedEnd
 		}
-		if end <= volume.DataStart || row.State == messages.VolumeState_OPEN && !syncsAllMembers(row) {
+		if end <= volume.DataStart || (row.State == messages.VolumeState_OPEN && !syncsAllMembers(row)) {
 			continue
 		}
 		spare := row.Tolerates(func(m *messages.VolumeMember) bool {
@@ -97,12 +97,13 @@ func (s *story) flip() {
 			if spare < 1 || !m.Verified || !d.serves() || s.corruptedOn[row.Id] != "" {
 				continue
 			}
-			name, at := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id), volume.DataStart+
+			name := fmt.Sprintf("volumes/t%d/%d.vol", row.Tier, row.Id)
+			at := volume.DataStart +
 				int64(s.world.Rand().IntN(int(end-volume.DataStart)))
 			choices = append(choices, func() {
 				if err := d.FS().Damage(name, at); err == nil {
 					s.corruptedOn[row.Id] = m.Disk // corrupt at most one copy of each volume
-					s.fragile = s.fragile || row.Scheme().Coded() && spare == 1
+					s.fragile = s.fragile || (row.Scheme().Coded() && spare == 1)
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {
 						s.count("byte of an open volume flipped")

@@ -93,7 +93,8 @@ func (h *host) wrapMount(device *sim.Disk, fs vfs.FS) vfs.FS {
 		if d.Disk != device {
 			continue
 		}
-		fs, d.openedAt = sharedDisk{fs, d.foreignBytes}, h.story.world.Elapsed()
+		fs = sharedDisk{fs, d.foreignBytes}
+		d.openedAt = h.story.world.Elapsed()
 		if h.observeDisk != nil {
 			fs = h.observeDisk(d, fs)
 		}
@@ -136,7 +137,8 @@ func (s *story) scheduleGrowth(horizon time.Duration) {
 
 // addDisk mounts an empty disk at a new path, and asks the running node to use it. The request may be lost.
 func (h *host) addDisk(m diskModel) *disk {
-	s, d := h.story, h.install(mountPath(len(h.disks)), m)
+	s := h.story
+	d := h.install(mountPath(len(h.disks)), m)
 	s.sendTo(h, messages.WorkerPath, &messages.AddDisk{Header: s.header(), Path: d.path, DiskType: m.diskType})
 	s.count("disk added")
 	return d

@@ -101,7 +101,10 @@ func (s *story) nextName() model.NodeID {
 
 // boot opens the data directory and starts the actor tree.
 func (h *host) boot(rt runtime.Runtime) error {
-	h.ready, h.catalog, h.data, h.since = false, nil, nil, h.story.world.Elapsed()
+	h.ready = false
+	h.catalog = nil
+	h.data = nil
+	h.since = h.story.world.Elapsed()
 	sim.WrapMounts(rt, h.wrapMount)
 	disk := rt.FS()
 	if observe := h.story.params.observe; observe != nil {
@@ -118,12 +121,16 @@ func (h *host) boot(rt runtime.Runtime) error {
 	if err != nil {
 		return err
 	}
-	h.data, h.fileID = data, data.Dir.Identity().NodeID
+	h.data = data
+	h.fileID = data.Dir.Identity().NodeID
 	if err := h.namePredecessor(); err != nil {
 		return err
 	}
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
-	h.runner, h.tasks, h.driveLink, h.mover = nil, nil, nil, nil
+	h.runner = nil
+	h.tasks = nil
+	h.driveLink = nil
+	h.mover = nil
 	if h.story.booted != nil {
 		if err := h.story.booted(h, rt); err != nil {
 			return err
@@ -143,7 +150,8 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.MaxVolumeBytes = 64 << 10
 	opt.ReserveBytes = 0
 	opt.HashEvery = 10
-	opt.ArchiveEvery, opt.CheckpointAfter = cmp.Or(h.story.params.ArchiveEvery, 250*time.Millisecond), 6
+	opt.ArchiveEvery = cmp.Or(h.story.params.ArchiveEvery, 250*time.Millisecond)
+	opt.CheckpointAfter = 6
 	if h.story.params.UsualCheckpoints {
 		opt.CheckpointAfter = 0
 	}
@@ -153,14 +161,24 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.History {
 		opt.Traffic = func() []*messages.RequestCounts { return []*messages.RequestCounts{{Durations: []uint64{1}}} }
 	}
-	opt.Runner, opt.Tasks, opt.DriveLink, opt.Mover = h.runner, h.tasks, h.driveLink, h.mover
+	opt.Runner = h.runner
+	opt.Tasks = h.tasks
+	opt.DriveLink = h.driveLink
+	opt.Mover = h.mover
 	if h.story.params.StoredIndex && h.number%2 == 1 {
 		opt.Indexes = h.index.boot()
 	}
-	opt.HeldKeys, opt.Disks = h.heldKeys, h.mounts
+	opt.HeldKeys = h.heldKeys
+	opt.Disks = h.mounts
 	opt.UploadIdle = 5 * time.Second
-	opt.Announced = func(ready bool, reason string) { h.ready, h.reason = ready, reason }
-	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) { h.catalog, h.conf = c, conf }
+	opt.Announced = func(ready bool, reason string) {
+		h.ready = ready
+		h.reason = reason
+	}
+	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) {
+		h.catalog = c
+		h.conf = conf
+	}
 	opt.License = signed.DevelopmentSet(h.story.level(), h.story.world.Now())
 	opt.Worker = &messages.WorkerRow{
 		DiskType: diskTypes[h.number%len(diskTypes)], Host: h.label(),
@@ -169,32 +187,24 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.Nodes >= 7 { // two nodes on each machine, in two datacenters
 		opt.Worker.Dc = fmt.Sprintf("dc-%d", (h.number+1)/2%2)
 	}
-	opt.Settings = settings.Defaults()
-	opt.Settings.ScrubBytesPerSecond = 32 << 10 // a copy every second or so
-	opt.Settings.MergeBelowBytes = 8 << 10
-	opt.Settings.RebalanceSpread = 0.02
-	if h.story.params.Still {
-		opt.Settings.AutoRebalance, opt.Settings.CompactDeadShare, opt.Settings.MergeBelowBytes = false, 0, 0
-	}
+	opt.Settings = h.story.initialSettings()
 	opt.Added = nextAdds
 	if h.older {
 		opt.Knows = priorVersion
 	}
 	opt.CapacityBytes = uint64(2+2*(h.number%3)) << 20 // disks of three sizes
 	if h.story.params.LargeCatalog {
-		opt.SnapshotEveryBytes, opt.CheckpointAfter = actors.DefaultOptions().SnapshotEveryBytes, rareCheckpointAfter
+		opt.SnapshotEveryBytes = actors.DefaultOptions().SnapshotEveryBytes
+		opt.CheckpointAfter = rareCheckpointAfter
 		opt.CapacityBytes *= 8
-	}
-	// the disks of a run are never that full by themselves
-	opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1
-	if h.story.limited {
-		opt.Settings.BackgroundBytesPerSecond = backgroundLimit
 	}
 	if h.story.params.Nodes > 1 {
 		h.story.manyNodes(h, &opt)
 	}
 	if h.story.params.Alike {
-		opt.Worker.DiskType, opt.Worker.Rack, opt.Worker.Dc = "ssd", "", ""
+		opt.Worker.DiskType = "ssd"
+		opt.Worker.Rack = ""
+		opt.Worker.Dc = ""
 	}
 	if h.tune != nil {
 		h.tune(&opt)
@@ -204,6 +214,26 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	}
 	h.story.varyOptions(&opt)
 	return opt
+}
+
+// initialSettings returns the settings with which the cluster is bootstrapped.
+func (s *story) initialSettings() *messages.Settings {
+	initial := settings.Defaults()
+	initial.ScrubBytesPerSecond = 32 << 10 // a copy every second or so
+	initial.MergeBelowBytes = 8 << 10
+	initial.RebalanceSpread = 0.02
+	if s.params.Still {
+		initial.AutoRebalance = false
+		initial.CompactDeadShare = 0
+		initial.MergeBelowBytes = 0
+	}
+	// The disks of a run are never that full by themselves.
+	initial.FullUsedShare = 1
+	initial.ReadOnlyUsedShare = 1
+	if s.limited {
+		initial.BackgroundBytesPerSecond = backgroundLimit
+	}
+	return initial
 }
 
 // level returns the licence level with which the cluster is bootstrapped.
@@ -338,7 +368,8 @@ func (s *story) formed(n int) bool {
 		return false
 	}
 	nodes, _ := m.catalog.Workers()
-	held, wanted := 0, s.wantedVoters(n)
+	held := 0
+	wanted := s.wantedVoters(n)
 	if s.params.NoFailover {
 		wanted = min(n, 2)
 	}

@@ -29,7 +29,8 @@ func newIndexStory(t *testing.T, seed uint64) *indexStory {
 		loaded := opt.CatalogLoaded
 		s.loads, opt.SnapshotEveryBytes = nil, 1<<30
 		opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) {
-			if loaded(c, conf); c != nil {
+			loaded(c, conf)
+			if c != nil {
 				s.loads = append(s.loads, c.Applied())
 			}
 		}

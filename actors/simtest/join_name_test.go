@@ -87,7 +87,7 @@ func TestStory_ANodeJoinsAfterItsOnlyContactAndTheMasterAreLost(t *testing.T) {
 			}
 			answered := false
 			s.world.Tap(func(_, to model.NodeID, message string, _ int) {
-				answered = answered || to == "newcomer" && strings.HasSuffix(message, "GreetReply")
+				answered = answered || (to == "newcomer" && strings.HasSuffix(message, "GreetReply"))
 			})
 			lone(s, "newcomer", contact.node.Address())
 			require.True(t, s.world.RunUntil(func() bool { return answered }, time.Second))

@@ -43,7 +43,9 @@ func (s *story) varyBandwidth(h *host) {
 // lowest salted hash that the host has sent so far, so rare kinds are chosen as often as frequent ones.
 func (s *story) delayOneKind(h *host, longest, span time.Duration) {
 	random := s.world.Rand()
-	salt, lowest, delay := random.Uint64()|1, uint64(math.MaxUint64), longest>>random.IntN(6)
+	salt := random.Uint64() | 1
+	lowest := uint64(math.MaxUint64)
+	delay := longest >> random.IntN(6)
 	h.node.DelayMessages(func(message string) time.Duration {
 		rank := xxhash.Sum64String(message) * salt
 		if lowest = min(lowest, rank); rank != lowest {
@@ -58,7 +60,8 @@ func (s *story) delayOneKind(h *host, longest, span time.Duration) {
 // thinkTime returns a client's pause before its next step. With knobs, clients work in waves that begin shortly before
 // each fault. Otherwise they would finish early, and most faults would hit an idle cluster.
 func (c *client) thinkTime() time.Duration {
-	s, longest := c.story, 80*time.Millisecond
+	s := c.story
+	longest := 80 * time.Millisecond
 	vary(s, "client.thinkTime", &longest, time.Millisecond)
 	pause := time.Duration(c.random.Int64N(int64(longest)))
 	if waves := len(s.faultTimes); s.params.Knobs != nil && waves > 0 && c.left > 0 {

@@ -124,7 +124,7 @@ func (s *site) contents(dir string) (edits []*edit, tiers []uint32) {
 			}
 			defer content.Close()
 			e := s.both.editOf(originalPath(f.Path), found.Row)
-			if body, err := io.ReadAll(content); err != nil || e != nil && !bytes.Equal(body, e.body) {
+			if body, err := io.ReadAll(content); err != nil || (e != nil && !bytes.Equal(body, e.body)) {
 				s.violate("%s in %s does not have the bytes of %v: %v", f.Path, s.name, e, err)
 			}
 			edits, tiers = append(edits, e), append(tiers, found.Row.Tier)

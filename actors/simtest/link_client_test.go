@@ -44,7 +44,7 @@ func (s *site) newEdit(path string, body []byte, replaced *edit) *edit {
 		knew: map[*edit]bool{},
 	}
 	for _, old := range w.edits {
-		if old == replaced || old.path == path && old.site == s && old.ackedAt != 0 {
+		if old == replaced || (old.path == path && old.site == s && old.ackedAt != 0) {
 			e.knew[old] = true
 			maps.Copy(e.knew, old.knew)
 		}

@@ -79,7 +79,8 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 		w.sites()[i].setClocks(-year)
 	}
 	for range random.IntN(15) {
-		if w.a.must((*siteNode).changeAny); p.twoWay {
+		w.a.must((*siteNode).changeAny)
+		if p.twoWay {
 			w.b.change(fmt.Sprint("shared/", random.IntN(10)), writing(smallBytes))
 		}
 	}

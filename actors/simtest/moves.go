@@ -52,7 +52,8 @@ func (s *story) move(hosts []*host, swap, powerLoss bool) {
 
 // moveSome moves all hosts, or a random subset.
 func (s *story) moveSome() {
-	hosts, random := slices.Clone(s.currentHosts()), s.world.Rand()
+	hosts := slices.Clone(s.currentHosts())
+	random := s.world.Rand()
 	random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	if random.IntN(2) == 0 {
 		hosts = hosts[:1+random.IntN(len(hosts))]
@@ -67,7 +68,7 @@ func (h *host) joins(other *host) bool {
 
 // knows reports whether the host's --join list or its saved addresses lead to the other host.
 func (h *host) knows(other *host) bool {
-	return h.joins(other) || h.data != nil && slices.Contains(h.data.Dir.Identity().Peers, other.node.Address())
+	return h.joins(other) || (h.data != nil && slices.Contains(h.data.Dir.Identity().Peers, other.node.Address()))
 }
 
 // linkedTo returns the hosts that a chain of known addresses, in either direction, links to the first one.
@@ -96,7 +97,7 @@ func (s *story) stranded() []*host {
 	var out []*host
 	for _, h := range hosts {
 		namesOnlyDestroyed := slices.ContainsFunc(s.hosts, h.joins) && !slices.ContainsFunc(hosts, h.joins)
-		unknownAddress := h.moved || h.data != nil && h.data.Dir.Identity().ClusterID == ""
+		unknownAddress := h.moved || (h.data != nil && h.data.Dir.Identity().ClusterID == "")
 		if h.node.Up() && unknownAddress && namesOnlyDestroyed && !slices.Contains(largest, h) {
 			out = append(out, h)
 		}

@@ -38,7 +38,7 @@ func (d *disaster) diskAt(path string) *disk {
 func (d *disaster) open(path string) (vfs.FS, error) {
 	if h := d.hostAt(path); h != nil {
 		for _, o := range d.sparedDisks(h) {
-			if path == diskPath(o) || o.path == "" && path == dirPath(h) {
+			if path == diskPath(o) || (o.path == "" && path == dirPath(h)) {
 				return o.FS(), nil
 			}
 		}

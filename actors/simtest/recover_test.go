@@ -280,7 +280,8 @@ func (p *probe) backup() recovery.Dir {
 		require.Nil(p.t, piece.Error)
 		_, err := f.WriteAt(piece.Data, int64(offset))
 		require.NoError(p.t, err)
-		if offset += uint64(len(piece.Data)); piece.Last {
+		offset += uint64(len(piece.Data))
+		if piece.Last {
 			require.Equal(p.t, offset, piece.TotalBytes)
 			require.NoError(p.t, f.Close())
 			return recovery.Dir{Name: "backup", FS: disk}

@@ -85,7 +85,8 @@ type fewChanges struct {
 }
 
 func (f *fewChanges) use() error {
-	if f.left--; f.left < 0 {
+	f.left--
+	if f.left < 0 {
 		return model.Errorf(model.CodeUnavailable, "change", "the node crashes here")
 	}
 	return nil

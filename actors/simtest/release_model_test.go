@@ -87,7 +87,7 @@ const resultOK = "ok"
 
 func (s *dirState) find(ref string) *modelRelease {
 	for i, r := range s.releases {
-		if r.name == ref || ref == model.LatestRelease && r.name == s.current {
+		if r.name == ref || (ref == model.LatestRelease && r.name == s.current) {
 			return &s.releases[i]
 		}
 	}
@@ -250,6 +250,6 @@ func (s *dirState) moveOut() []string {
 func (s *dirState) markDue(keepReleases int) {
 	for i := keepReleases; keepReleases > 0 && i < len(s.releases); i++ {
 		r := &s.releases[i]
-		r.due = r.due || !r.keep && r.name != s.current
+		r.due = r.due || (!r.keep && r.name != s.current)
 	}
 }

@@ -129,7 +129,8 @@ func (d *download) list() (files []*messages.ListedFile, _ error) {
 		}); err != nil {
 			return nil, err
 		}
-		if files, after = append(files, page.Files...), page.Next; after == "" {
+		files, after = append(files, page.Files...), page.Next
+		if after == "" {
 			return files, nil
 		}
 	}

@@ -65,7 +65,8 @@ func (s *story) restoreMastersLog() {
 	if !h.node.Up() || s.standby() == nil {
 		return
 	}
-	old, tries := h.copyDisk(), 2000
+	old := h.copyDisk()
+	tries := 2000
 	var look func()
 	look = func() {
 		tries--

@@ -135,7 +135,8 @@ func TestStory_CompactionOverSlowLinksCopiesARecordOnce(t *testing.T) {
 	}
 	for shared := 0; shared < 3; {
 		c.write(0, model.TierCritical, size)
-		if c.await(); volumeOf(c.files[len(c.files)-1]) == volumeOf(c.files[0]) {
+		c.await()
+		if volumeOf(c.files[len(c.files)-1]) == volumeOf(c.files[0]) {
 			shared++
 		}
 	}

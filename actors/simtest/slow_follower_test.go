@@ -29,7 +29,8 @@ func newSlowVoterProbe(t *testing.T, seed uint64, loads map[*host][]uint64) *pro
 				opt.MaxVolumeBytes, opt.CapacityBytes, opt.HashEvery = 1<<20, 64<<20, 100
 				loaded := opt.CatalogLoaded
 				opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) {
-					if loaded(c, conf); c != nil {
+					loaded(c, conf)
+					if c != nil {
 						loads[h] = append(loads[h], c.Applied())
 					}
 				}

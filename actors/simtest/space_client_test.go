@@ -44,7 +44,8 @@ func (w *spaceWorld) recordOutcome(r *fileRequest, began time.Duration, result *
 	refused := true
 	switch code := model.CodeOf(err); {
 	case err == nil:
-		if w.a.count(r.name); w.now() < r.lockedUntil {
+		w.a.count(r.name)
+		if w.now() < r.lockedUntil {
 			w.a.violate("a locked version is gone: the %s of %s has succeeded", r.name, r.files[0].path)
 		}
 		if r.adds {

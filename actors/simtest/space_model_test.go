@@ -198,7 +198,7 @@ func orForever(d time.Duration) time.Duration {
 func (f *modelFile) difference(want lineage, rows []*messages.FileRow, now time.Duration) string {
 	d := f.dir
 	for _, v := range want {
-		if len(rows) == 0 || payloadKey(rows[0]) != v.crc || d.versioned && v.id != 0 && v.id != rows[0].VersionID() {
+		if len(rows) == 0 || payloadKey(rows[0]) != v.crc || (d.versioned && v.id != 0 && v.id != rows[0].VersionID()) {
 			if now < d.keptUntil(&v) {
 				return fmt.Sprintf("version %d of %v is gone, and no rule allows that yet", v.id, v.born)
 			}

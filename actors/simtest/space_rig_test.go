@@ -91,7 +91,7 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 		spaceParams: p, model: newReference(p.dirs),
 	}
 	w.encoding, w.shrink = p.mix, cmp.Or(p.shrinkBy, drawShrink(p.seed, p.knobs))
-	if p.shrinkBy == 0 && (p.mix.on || p.disk != largeDisk && p.nodes > 1) {
+	if p.shrinkBy == 0 && (p.mix.on || (p.disk != largeDisk && p.nodes > 1)) {
 		w.shrink = min(w.shrink, 5) // records keep several blocks, and disks fill soon
 	}
 	for i, s := range w.sites() {

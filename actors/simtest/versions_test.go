@@ -107,7 +107,8 @@ func TestStory_AMultipartUploadEndsOnceAndLeavesNothingBehind(t *testing.T) {
 		require.True(t, p.story.world.RunUntil(func() bool { return len(p.got) == len(requests) }, time.Minute))
 		value := checkRace(t, requests, p.got)
 		assert.Equal(t, value, p.value(path), "round %d", round)
-		if won[value]++; !master.node.Up() {
+		won[value]++
+		if !master.node.Up() {
 			master.turnOn()
 			require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute))
 			p.wholeAgain("after a failover")

@@ -86,7 +86,9 @@ func (r *Runner) Stop() {
 // start begins a run, which reports a failure to the calling actor. It returns false if the previous run has not ended,
 // or after Stop.
 func (r *Runner) start(owner *runtime.Context, t Task) bool {
-	path, log, notify := owner.Self().Id, owner.Log(), owner.Callback()
+	path := owner.Self().Id
+	log := owner.Log()
+	notify := owner.Callback()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.runs[path] != nil || r.ctx.Err() != nil {

@@ -81,14 +81,16 @@ func (s *State) row(id string) *messages.DiskRow {
 
 func (s *State) isRemoved(id string) bool {
 	d := s.disk(id)
-	return d != nil && d.Removed || s.row(id).GetState() == messages.DiskState_DISK_REMOVED
+	return (d != nil && d.Removed) || s.row(id).GetState() == messages.DiskState_DISK_REMOVED
 }
 
 // noteAbsent records that no disk other than present is at a path. A disk that comes back may have been repaired.
 func (w *Worker) noteAbsent(path, present string) {
 	for _, d := range w.disks {
 		if d.Path == path && d.ID != present && !d.absent {
-			d.absent, d.restUntil, w.reportDue = true, time.Time{}, true
+			d.absent = true
+			d.restUntil = time.Time{}
+			w.reportDue = true
 		}
 	}
 }
@@ -96,8 +98,8 @@ func (w *Worker) noteAbsent(path, present string) {
 // mustWait reports whether a disk that was found through h must stay closed for now.
 func (w *Worker) mustWait(ctx *runtime.Context, d *disk, h *handle) bool {
 	return d.child != nil || slices.ContainsFunc(w.closing, func(old *handle) bool { return old.id == d.ID }) ||
-		d.unused && !d.absent && w.row(d.ID).GetDraining() ||
-		ctx.Now().Before(d.restUntil) && h.mountID == d.restOn
+		(d.unused && !d.absent && w.row(d.ID).GetDraining()) ||
+		(ctx.Now().Before(d.restUntil) && h.mountID == d.restOn)
 }
 
 // attach records the disk that was opened at a mount.
@@ -126,7 +128,8 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	if !d.report.GetUnreadable() {
 		d.readableAt = ctx.Now()
 	}
-	failing, draining := d.report.GetFailing(), w.row(d.ID).GetDraining()
+	failing := d.report.GetFailing()
+	draining := w.row(d.ID).GetDraining()
 	d.unused = d.unused && (failing != "" || draining)
 	switch {
 	case d.Removed:
@@ -145,7 +148,9 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 
 // startChild waits until node.yaml has the mount. Otherwise the next start could format a bare mount point.
 func (w *Worker) startChild(ctx *runtime.Context, d *disk) {
-	m, h, produce := d.at, d.at.handle, w.cfg.Disk
+	m := d.at
+	h := d.at.handle
+	produce := w.cfg.Disk
 	if !slices.Contains(w.cfg.Dir.Identity().Mounts, m.Mount) {
 		return
 	}
@@ -177,8 +182,10 @@ func (w *Worker) release(ctx *runtime.Context, d *disk, cause string) {
 	}
 	w.endAttempt(ctx, d.at, nil)
 	d.report = proto.CloneOf(cmp.Or(d.report, &messages.CapacityReport{Disk: d.ID, Path: d.Path}))
-	d.report.AcceptsWrites, d.report.WritableBytes = false, 0
-	d.at, w.reportDue = nil, true
+	d.report.AcceptsWrites = false
+	d.report.WritableBytes = 0
+	d.at = nil
+	w.reportDue = true
 }
 
 // fail releases a disk, reports it as unreadable, and lets it rest.
@@ -187,9 +194,11 @@ func (w *Worker) fail(ctx *runtime.Context, d *disk, cause string) {
 	if ctx.Now().Sub(d.restUntil) > relapseWithin {
 		d.relapses = 0
 	}
-	d.restUntil, d.restOn = ctx.Now().Add(firstRest<<d.relapses), d.at.handle.mountID
+	d.restUntil = ctx.Now().Add(firstRest << d.relapses)
+	d.restOn = d.at.handle.mountID
 	w.release(ctx, d, cause)
-	d.report.Failing, d.report.Unreadable = cause, true
+	d.report.Failing = cause
+	d.report.Unreadable = true
 }
 
 func (w *Worker) onChildFailed(ctx *runtime.Context, m *runtime.ChildFailed) {

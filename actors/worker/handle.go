@@ -26,7 +26,8 @@ type job[T any] struct {
 type jobEnded struct{}
 
 func startJob[T any](ctx *runtime.Context, device runtime.Device, work func() (T, error)) *job[T] {
-	j, deliver := &job[T]{}, ctx.Callback()
+	j := &job[T]{}
+	deliver := ctx.Callback()
 	device.Offload(func() any {
 		j.result, j.err = work()
 		return nil

@@ -71,9 +71,11 @@ func (w *Worker) advanceMount(ctx *runtime.Context, m *mount) {
 	case m.examining != nil || m.opening != nil:
 		w.watch(ctx, m)
 	case m.handle == nil && m.listed() && !ctx.Now().Before(m.nextAt) && len(w.closing) < maxClosing:
-		path, inspect := m.Path, w.cfg.Inspect
+		path := m.Path
+		inspect := w.cfg.Inspect
 		h := &handle{Device: ctx.Runtime().Device(path), mountID: w.mountID(path)}
-		m.handle, m.began = h, ctx.Now()
+		m.handle = h
+		m.began = ctx.Now()
 		m.examining = startJob(ctx, h, func() (disks.Found, error) { return h.examine(path, inspect) })
 	}
 }
@@ -94,7 +96,10 @@ func (w *Worker) watch(ctx *runtime.Context, m *mount) {
 // endAttempt closes the directory, and schedules the next attempt. problem is nil if a disk only has to wait.
 func (w *Worker) endAttempt(ctx *runtime.Context, m *mount, problem error) {
 	w.discard(ctx, m.handle)
-	m.handle, m.examining, m.opening, m.nextAt = nil, nil, nil, ctx.Now().Add(examineEvery)
+	m.handle = nil
+	m.examining = nil
+	m.opening = nil
+	m.nextAt = ctx.Now().Add(examineEvery)
 	w.setProblem(ctx, m, problem)
 }
 
@@ -103,7 +108,9 @@ func (w *Worker) setProblem(ctx *runtime.Context, m *mount, problem error) {
 		ctx.Log().Error("a directory cannot be used as a disk", "path", m.Path, "disk", w.lastDiskAt(m.Path).ID,
 			"reason", text(problem))
 	}
-	m.problem, m.examined, m.tried = problem, true, true
+	m.problem = problem
+	m.examined = true
+	m.tried = true
 	if problem != nil {
 		m.answerAddition(ctx, "", problem)
 	}
@@ -118,7 +125,9 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		w.endAttempt(ctx, m, Explain(m.Path, err))
 		return
 	}
-	node, h, d := w.cfg.Dir.Identity(), m.handle, w.disk(found.Label.Disk)
+	node := w.cfg.Dir.Identity()
+	h := m.handle
+	d := w.disk(found.Label.Disk)
 	last := w.lastDiskAt(m.Path)
 	known := disks.Known{
 		Cluster: node.ClusterID, Node: node.NodeID, Place: disks.Place{MountPoint: m.MountPoint, Subdir: m.Subdir},
@@ -130,14 +139,17 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		if listed && !home.examined {
 			return // the original of a clone must win
 		}
-		known.Path, known.Incarnation = d.Path, d.Incarnation
+		known.Path = d.Path
+		known.Incarnation = d.Incarnation
 		known.StillThere = listed && !d.absent && d.report != nil
 		if d.at != nil && d.minIncarnation == 0 && found.Label.Incarnation == d.Incarnation {
-			d.minIncarnation, d.savedAt = d.Incarnation+1, time.Time{}
+			d.minIncarnation = d.Incarnation + 1
+			d.savedAt = time.Time{}
 		}
 	}
 	if other := w.holder(found.Label.Disk, m); other != nil {
-		known.Path, known.StillThere = other.Path, true
+		known.Path = other.Path
+		known.StillThere = true
 	}
 	if !w.checkAdoption(ctx, m, found.Label, &known) {
 		return
@@ -147,7 +159,7 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		err = model.Errorf(model.CodeConflict, op, "%s is not used, because the node knows %d disks; remove the "+
 			"missing ones", m.Path, maxKnown)
 	}
-	if err != nil || d != nil && w.mustWait(ctx, d, h) {
+	if err != nil || (d != nil && w.mustWait(ctx, d, h)) {
 		w.endAttempt(ctx, m, err)
 		return
 	}
@@ -155,8 +167,10 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 	if action != disks.Attach {
 		h.id = fmt.Sprintf("%s.%08x", ctx.Runtime().Node(), uint32(ctx.Rand()))
 	}
-	dir, mustWrite := w.cfg.Dir, d != nil && d.unused
-	m.examining, m.began = nil, ctx.Now()
+	dir := w.cfg.Dir
+	mustWrite := d != nil && d.unused
+	m.examining = nil
+	m.began = ctx.Now()
 	m.opening = startJob(ctx, h, func() (disks.Found, error) {
 		return found, h.open(dir, action, found.Label.Disk, mustWrite)
 	})
@@ -177,8 +191,13 @@ func (w *Worker) onOpened(ctx *runtime.Context, m *mount, found disks.Found, err
 		w.endAttempt(ctx, m, Explain(m.Path, err))
 		return
 	}
-	m.opening, m.abandoned, m.problem, m.tried = nil, 0, nil, true
-	m.MountPoint, m.Subdir, m.recorded = found.Place.MountPoint, found.Place.Subdir, true
+	m.opening = nil
+	m.abandoned = 0
+	m.problem = nil
+	m.tried = true
+	m.MountPoint = found.Place.MountPoint
+	m.Subdir = found.Place.Subdir
+	m.recorded = true
 	m.adoption = adoption{}
 	if former := found.Label.Disk; former != "" && former != m.handle.id {
 		ctx.Log().Warn("adopted a disk with its copies", "disk", m.handle.id, "path", m.Path, "was", former)

@@ -25,22 +25,26 @@ func (w *Worker) onMasterReady(ctx *runtime.Context, m *messages.MasterReady) {
 // follow directs the reports to a master, unless a newer one is known.
 func (w *Worker) follow(address string, epoch model.Epoch) {
 	if address != "" && !epoch.Less(w.masterEpoch) {
-		w.master, w.masterEpoch = address, epoch
+		w.master = address
+		w.masterEpoch = epoch
 	}
 }
 
 // onDiskReport stores a report. Those of the data directory set the pace of the worker's own.
 func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
-	from, d := w.dataDir, w.disk(m.Capacity.GetDisk())
+	from := w.dataDir
+	d := w.disk(m.Capacity.GetDisk())
 	epoch := model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}
 	switch {
 	case from == nil:
 		return
 	case m.Capacity.GetDisk() == string(ctx.Runtime().Node()):
-		w.dataDirReport, w.reportDue = m.Capacity, true
+		w.dataDirReport = m.Capacity
+		w.reportDue = true
 	case d != nil && d.at != nil && d.child != nil && d.attachment == m.Capacity.Attachment:
 		w.reportDue = w.reportDue || m.Urgent || d.report == nil
-		from, d.report = d.child, m.Capacity
+		from = d.child
+		d.report = m.Capacity
 		if w.diskEpoch.Less(epoch) {
 			w.diskEpoch = epoch
 		}

@@ -63,9 +63,13 @@ func (c *cluster) addReal(number int, random *rand.Rand, interval time.Duration)
 			return err
 		}
 		opt := actors.DefaultOptions()
-		opt.HeartbeatInterval, opt.HandOverAfter = interval, 0
+		opt.HeartbeatInterval = interval
+		opt.HandOverAfter = 0
 		opt.License = signed.DevelopmentSet(license.Enterprise, c.world.Now())
-		opt.CatalogLoaded = func(cat *rules.Catalog, conf func() *raftpb.ConfState) { r.catalog, r.conf = cat, conf }
+		opt.CatalogLoaded = func(cat *rules.Catalog, conf func() *raftpb.ConfState) {
+			r.catalog = cat
+			r.conf = conf
+		}
 		// Stubs cannot follow a real primary, so they must add no failure domain to a volume of the voters.
 		opt.Worker = &messages.WorkerRow{
 			DiskType: "nvme", Host: fmt.Sprintf("host-m-%d", number), Rack: fmt.Sprintf("rack-m-%d", number),

@@ -53,7 +53,9 @@ func (d *disk) orders(sender *actor.PID, e *messages.Envelope) {
 	case fenceVolumeName:
 		m := decode(e, &messages.FenceVolume{})
 		if c := d.copies[m.Volume]; c != nil {
-			c.Writable, c.Fenced, c.Sealed = false, true, true
+			c.Writable = false
+			c.Fenced = true
+			c.Sealed = true
 		}
 		d.send(messages.DiskPath(d.id), sender, &messages.FenceVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: d.id,
@@ -83,7 +85,7 @@ func (d *disk) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply
 		Header: messages.ReplyHeader(req.Header), Disk: d.id, Incarnation: 1, Capacity: d.capacity(),
 	}
 	for id, c := range d.copies { // sorted below
-		if len(req.Volumes) == 0 && id > req.After || slices.Contains(req.Volumes, id) {
+		if (len(req.Volumes) == 0 && id > req.After) || slices.Contains(req.Volumes, id) {
 			r.Volumes = append(r.Volumes, c)
 		}
 	}
@@ -96,7 +98,8 @@ func (d *disk) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply
 		}
 	}
 	slices.SortFunc(r.Volumes, func(a, b *messages.VolumeReport) int { return cmp.Compare(a.Volume, b.Volume) })
-	r.Volumes, r.More = r.Volumes[:min(len(r.Volumes), reportPage)], len(r.Volumes) > reportPage
+	r.More = len(r.Volumes) > reportPage
+	r.Volumes = r.Volumes[:min(len(r.Volumes), reportPage)]
 	return r
 }
 

@@ -47,11 +47,15 @@ func newMeter() *meter {
 }
 
 // begin resets the meter and sets its mode.
-func (m *meter) begin(what mode) { m.mode, m.longest, m.all = what, 0, make(map[turnKey]*turns) }
+func (m *meter) begin(what mode) {
+	m.mode = what
+	m.longest = 0
+	m.all = make(map[turnKey]*turns)
+}
 
 // around is the world's hook.
 func (m *meter) around(node model.NodeID, actor, message string, turn func()) {
-	if m.mode == nothing || m.node != "" && node != m.node {
+	if m.mode == nothing || (m.node != "" && node != m.node) {
 		turn()
 		return
 	}
@@ -76,7 +80,8 @@ func (m *meter) around(node model.NodeID, actor, message string, turn func()) {
 	took := threadTime() - before
 	t := m.of(actor, message)
 	t.Count++
-	m.longest, t.Longest = max(m.longest, took), max(t.Longest, took)
+	m.longest = max(m.longest, took)
+	t.Longest = max(t.Longest, took)
 	t.Processor += max(0, took-m.overhead)
 }
 

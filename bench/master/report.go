@@ -59,7 +59,8 @@ func (s span) String() string { return fmt.Sprintf("%.2f (%.2f–%.2f)", s.Mean,
 
 // Write prints the results of several cluster sizes side by side, and whether the cost per worker grew.
 func Write(out io.Writer, all []Result) error {
-	head, rule := "| workers |", "|---|"
+	head := "| workers |"
+	rule := "|---|"
 	for _, r := range all {
 		head += fmt.Sprintf(" %d |", r.Workers)
 		rule += "--:|"

@@ -170,7 +170,8 @@ func (c *cluster) serve(r *Result, o Options) error {
 	c.meter.begin(processor)
 	c.world.Run(o.Interval + 2*time.Second) // everybody has begun to beat, and the volumes are open
 	r.Round = c.meter.longestRound()
-	peers, asked := make(map[model.NodeID]bool), 0
+	peers := make(map[model.NodeID]bool)
+	asked := 0
 	c.world.Tap(func(from, to model.NodeID, message string, _ int) {
 		if from == c.meter.node && to != from {
 			peers[to] = true
@@ -183,7 +184,8 @@ func (c *cluster) serve(r *Result, o Options) error {
 	c.meter.begin(processor)
 	c.world.Run(intervalsMeasured * o.Interval)
 	done()
-	r.Connections, r.Asked = len(peers), int(float64(asked)/(intervalsMeasured*o.Interval).Seconds())
+	r.Connections = len(peers)
+	r.Asked = int(float64(asked) / (intervalsMeasured * o.Interval).Seconds())
 	r.Heartbeat = *c.meter.of(messages.MembershipPath, heartbeatName)
 	if r.Heartbeat.Count < o.Workers*intervalsMeasured*9/10 {
 		return fmt.Errorf("only %d heartbeats of %d workers arrived in %d intervals", r.Heartbeat.Count, o.Workers,
@@ -225,10 +227,12 @@ func (c *cluster) kill(r *Result, o Options) error {
 			}
 			after := float64(time.UnixMilli(t.AtUnixMs).Sub(last)) / float64(o.Interval)
 			d := &r.Detected[step]
-			if seen[step]++; seen[step] == 1 {
+			seen[step]++
+			if seen[step] == 1 {
 				d.Least = after
 			}
-			d.Least, d.Most = min(d.Least, after), max(d.Most, after)
+			d.Least = min(d.Least, after)
+			d.Most = max(d.Most, after)
 			d.Mean += (after - d.Mean) / float64(seen[step])
 		}
 	}

@@ -78,7 +78,8 @@ func sealedVolume(deadShare float64, nodes ...string) *messages.VolumeRow {
 
 // preload gives the running voters and the stubs full, sealed volumes of tier 1, each on three random stubs.
 func (c *cluster) preload(volumes int, deadShare float64) error {
-	all, holders := c.swarm.workers, make([][3]*worker, volumes)
+	all := c.swarm.workers
+	holders := make([][3]*worker, volumes)
 	for i := range holders {
 		for n := 0; n < len(holders[i]); {
 			if w := all[c.world.Rand().IntN(len(all))]; !slices.Contains(holders[i][:n], w) {
@@ -133,7 +134,8 @@ func RunVolumes(o Options, volumes int) (VolumesResult, error) {
 }
 
 func (c *cluster) failOver(r *VolumesResult, deadShare float64) error {
-	old, from := c.swarm.master, c.world.Elapsed()
+	old := c.swarm.master
+	from := c.world.Elapsed()
 	c.real[0].node.Crash(false)
 	c.meter.node = ""
 	c.meter.begin(processor)
@@ -143,9 +145,11 @@ func (c *cluster) failOver(r *VolumesResult, deadShare float64) error {
 	if !c.world.RunUntil(func() bool { return c.swarm.master != old }, time.Minute) {
 		return errors.New("no new master was ready within a virtual minute")
 	}
-	r.Failover, r.FailoverCPU = c.world.Elapsed()-from, c.meter.totalTime()
+	r.Failover = c.world.Elapsed() - from
+	r.FailoverCPU = c.meter.totalTime()
 	c.world.Run(5 * time.Second)
-	r.Takeover, r.LongestTurn = c.meter.totalTime(), c.meter.longest
+	r.Takeover = c.meter.totalTime()
+	r.LongestTurn = c.meter.longest
 	return nil
 }
 
@@ -167,7 +171,8 @@ func (a *caller) Receive(ctx *runtime.Context, msg any) {
 // status asks what GET /cluster/status asks, and checks that the answers cover all volumes.
 func (c *cluster) status(r *VolumesResult) error {
 	i := slices.IndexFunc(c.real, func(n *realNode) bool { return n.node.Up() && n.node.ID() != c.swarm.master })
-	host, a := c.real[i].node.Runtime().(runtime.Host), &caller{}
+	host := c.real[i].node.Runtime().(runtime.Host)
+	a := &caller{}
 	pid, err := c.real[i].node.Runtime().SpawnRoot("caller", func() runtime.Actor { return a })
 	if err != nil {
 		return fmt.Errorf("spawn the caller: %w", err)

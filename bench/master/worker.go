@@ -152,7 +152,8 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		if w.accepted || !reply.Accepted {
 			return
 		}
-		w.accepted, w.cluster = true, reply.ClusterId
+		w.accepted = true
+		w.cluster = reply.ClusterId
 		w.swarm.accepted++
 		// Real workers do not send their heartbeats in step.
 		phase := time.Duration(w.swarm.world.Rand().Int64N(int64(w.swarm.interval)))

@@ -109,8 +109,10 @@ func reboot(c *procs.Cluster, n *procs.Node, silent bool) error {
 
 // slowestWrite writes small and large files of each tier through each node, during a step and for one phase after it.
 func slowestWrite(c *procs.Cluster, nodes []*procs.Node, step func() error) (time.Duration, error) {
-	prefixes, bodies := []string{"models", "sessions", "cache"}, []string{"small", strings.Repeat("x", 300<<10)}
-	slowest, errs := make([]time.Duration, len(nodes)*len(prefixes)), make([]error, len(nodes)*len(prefixes))
+	prefixes := []string{"models", "sessions", "cache"}
+	bodies := []string{"small", strings.Repeat("x", 300<<10)}
+	slowest := make([]time.Duration, len(nodes)*len(prefixes))
+	errs := make([]error, len(nodes)*len(prefixes))
 	var done atomic.Bool
 	var writers sync.WaitGroup
 	for w := range slowest {

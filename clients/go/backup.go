@@ -48,7 +48,8 @@ func (c *Client) Backup(ctx context.Context, sink Sink, progress func(int64)) (B
 			}
 			progress(-made.Bytes)
 		}
-		began, made = true, Backup{}
+		began = true
+		made = Backup{}
 		return false, c.backupOnce(ctx, &made, sink, progress)
 	})
 	return made, err

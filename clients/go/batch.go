@@ -27,7 +27,8 @@ type BatchFile struct {
 // Writer it sends an idempotency key, so a repeat stores no file twice. After an error any of the files may be stored.
 // The paths must differ.
 func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tier) (refused []FileError, err error) {
-	b, seen := &batch{}, map[string]bool{}
+	b := &batch{}
+	seen := map[string]bool{}
 	for _, f := range files {
 		if seen[f.Path] {
 			return nil, model.Errorf(model.CodeInvalidArgument, "write "+f.Path,
@@ -105,7 +106,8 @@ func appendField[T string | []byte](dst []byte, field byte, value T) []byte {
 
 // add appends a file. It copies the content.
 func (b *batch) add(f BatchFile) {
-	path, content := f.Path, f.Content
+	path := f.Path
+	content := f.Content
 	front := appendField(make([]byte, 0, 256), recordPath, path)
 	if f.ContentType != "" {
 		front = appendField(front, recordType, f.ContentType)

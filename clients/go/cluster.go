@@ -297,7 +297,8 @@ func (c *Client) WithdrawAuthorities(ctx context.Context, force bool) (api.Autho
 }
 
 func (c *Client) changeAuthorities(ctx context.Context, o order, force bool) (api.AuthorityChange, error) {
-	o.path, o.longer = "/cluster/authorities", time.Minute
+	o.path = "/cluster/authorities"
+	o.longer = time.Minute
 	if force {
 		o.query = url.Values{"force": {"true"}}
 	}

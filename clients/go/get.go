@@ -130,8 +130,11 @@ func (d *download) attempt(ctx context.Context, timeout time.Duration) error {
 			return model.Errorf(model.CodeConflict, d.op, "the file was replaced while it was read: %w", err)
 		}
 		d.progress(-d.at.Bytes)
-		d.at, d.info, d.inherited = Resume{}, Info{}, false
-		d.ranges, d.route = nil, &route{small: true}
+		d.at = Resume{}
+		d.info = Info{}
+		d.inherited = false
+		d.ranges = nil
+		d.route = &route{small: true}
 	}
 }
 
@@ -198,7 +201,8 @@ func (d *download) open(ctx context.Context, k *call) (*http.Response, error) {
 	k.watch.pause()
 	d.c.discover(ctx, discoverBytes)
 	k.watch.moved()
-	d.ranges, *d.route = found.Ranges, route{holders: pieceAt(found.Ranges, d.at.Bytes, math.MaxInt64).holders}
+	d.ranges = found.Ranges
+	*d.route = route{holders: pieceAt(found.Ranges, d.at.Bytes, math.MaxInt64).holders}
 	k.query.Del("locate")
 	return d.c.send(ctx, k)
 }
@@ -245,14 +249,16 @@ func (d *download) begin(resp *http.Response) error {
 			return model.Errorf(model.CodeInternal, d.op, "asked from byte %d on, the server answered Content-Range %q",
 				d.at.Bytes, resp.Header.Get("Content-Range"))
 		}
-		info.SizeBytes, info.ChecksumCRC32C = total, d.info.ChecksumCRC32C
+		info.SizeBytes = total
+		info.ChecksumCRC32C = d.info.ChecksumCRC32C
 	} else if resp.StatusCode != http.StatusOK {
 		return model.Errorf(model.CodeInternal, d.op, "asked for the whole file, the server answered %q", resp.Status)
 	}
 	if err := d.expectHash(&info); err != nil {
 		return err
 	}
-	d.info, d.at.ETag = info, info.ETag
+	d.info = info
+	d.at.ETag = info.ETag
 	return nil
 }
 

@@ -40,7 +40,8 @@ func pieceAt(ranges []api.Location, from, size int64) *piece {
 	p := &piece{from: from, to: min(size, from+pieceBytes)}
 	end := func(i int) int64 { return ranges[i].OffsetBytes + ranges[i].LengthBytes }
 	if i := sort.Search(len(ranges), func(i int) bool { return end(i) > from }); i < len(ranges) {
-		p.holders, p.to = ranges[i].NodeIDs, min(p.to, max(end(i), from+spreadBytes))
+		p.holders = ranges[i].NodeIDs
+		p.to = min(p.to, max(end(i), from+spreadBytes))
 	}
 	return p
 }
@@ -50,12 +51,14 @@ func pieceAt(ranges []api.Location, from, size int64) *piece {
 // whole is an open response with the same bytes. It is left almost unread, and keeps the version readable: if the file
 // is replaced or deleted, copyPieces advances whole to the first missing byte and returns nil.
 func (d *download) copyPieces(ctx context.Context, w *watch, whole io.Reader) error {
-	at, touched := d.at.Bytes, time.Now()
+	at := d.at.Bytes
+	touched := time.Now()
 	advance := func(to int64) error {
 		w.moved()
 		defer w.pause()
 		n, err := io.CopyN(io.Discard, &watched{Reader: whole, watch: w}, to-at)
-		at, touched = at+n, time.Now()
+		at += n
+		touched = time.Now()
 		return err
 	}
 	w.pause()
@@ -73,7 +76,8 @@ func (d *download) copyPieces(ctx context.Context, w *watch, whole io.Reader) er
 		}(d.at.Bytes)
 	})
 	if errors.Is(err, errChanged) {
-		if reading <- struct{}{}; advance(d.at.Bytes) == nil {
+		reading <- struct{}{}
+		if advance(d.at.Bytes) == nil {
 			return nil
 		}
 	}
@@ -90,18 +94,21 @@ func (d *download) readPieces(ctx context.Context, written func()) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var queue []*piece
-	next, size := d.at.Bytes, d.info.SizeBytes
-	for len(queue) > 0 || next < size && err == nil {
+	next := d.at.Bytes
+	size := d.info.SizeBytes
+	for len(queue) > 0 || (next < size && err == nil) {
 		for next < size && err == nil && len(queue) <= 2*d.c.peers.width() {
 			p := pieceAt(d.ranges, next, size)
 			if len(queue) > 0 {
 				if !d.c.readAhead.take() {
 					break
 				}
-				p.buffer, p.done = pieceBuffers.Get().(*bytes.Buffer), make(chan error, 1)
+				p.buffer = pieceBuffers.Get().(*bytes.Buffer)
+				p.done = make(chan error, 1)
 				go func() { p.done <- d.fetch(ctx, p, p.buffer) }()
 			}
-			queue, next = append(queue, p), p.to
+			queue = append(queue, p)
+			next = p.to
 		}
 		if err = d.deliver(ctx, queue[0], err); err != nil {
 			cancel()
@@ -135,9 +142,11 @@ func (d *download) deliver(ctx context.Context, p *piece, failed error) error {
 // fetch writes one piece to dst. After a failure it asks for the missing bytes only.
 func (d *download) fetch(ctx context.Context, p *piece, dst io.Writer) error {
 	d.c.discover(ctx, p.to-p.from)
-	at, r := p.from, &route{holders: p.holders}
+	at := p.from
+	r := &route{holders: p.holders}
 	return d.c.repeat(ctx, d.op, true, func(timeout time.Duration) (bool, error) {
-		k, span := d.call(r), fmt.Sprintf("%d-%d", at, p.to-1)
+		k := d.call(r)
+		span := fmt.Sprintf("%d-%d", at, p.to-1)
 		k.header.Set("Range", "bytes="+span)
 		k.header.Set("If-Match", d.info.ETag)
 		ctx, w := d.c.watchTransfer(ctx, k, timeout)

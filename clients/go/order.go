@@ -152,7 +152,8 @@ func Pages[T any](fetch func(cursor string) (items []T, next string, err error))
 					return
 				}
 			}
-			cursor, more = next, next != ""
+			cursor = next
+			more = next != ""
 		}
 	}
 }

@@ -88,7 +88,8 @@ func (c *Client) discover(ctx context.Context, bytes int64) {
 
 // refresh lists the nodes, and probes them. If the list is unavailable, it probes the nodes that it knows.
 func (c *Client) refresh() {
-	ps, began := c.peers, time.Now()
+	ps := c.peers
+	began := time.Now()
 	defer ps.endWait()
 	ctx, cancel := context.WithTimeout(c.background, firstStallTimeout)
 	defer cancel()
@@ -107,7 +108,8 @@ func (c *Client) refresh() {
 			up := isReady(c.background, p.http, p.url)
 			ps.mu.Lock()
 			defer ps.mu.Unlock()
-			p.up, p.seen = up, p.seen || up
+			p.up = up
+			p.seen = p.seen || up
 			c.servers.setLearned(slices.DeleteFunc(slices.Clone(ps.all), func(p *peer) bool { return !p.seen }))
 		})
 	}
@@ -125,7 +127,8 @@ func (ps *peers) update(source *url.URL, list api.NodeList) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if ps.entry == "" {
-		ps.entry, ps.dc = list.NodeID, list.DC
+		ps.entry = list.NodeID
+		ps.dc = list.DC
 	}
 	var all []*peer
 	for _, n := range list.Nodes[:min(len(list.Nodes), api.MaxNodes)] {
@@ -165,11 +168,13 @@ func (ps *peers) newPeer(n api.Node, u *url.URL) *peer {
 			_ = conn.Close()
 			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
-		here, there := conn.LocalAddr().(*net.TCPAddr).IP, conn.RemoteAddr().(*net.TCPAddr).IP
+		here := conn.LocalAddr().(*net.TCPAddr).IP
+		there := conn.RemoteAddr().(*net.TCPAddr).IP
 		p.local.Store(there.IsLoopback() || there.Equal(here))
 		return conn, nil
 	}
-	transport.DialContext, transport.DialTLSContext = dial, dial
+	transport.DialContext = dial
+	transport.DialTLSContext = dial
 	return p
 }
 

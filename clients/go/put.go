@@ -127,9 +127,11 @@ func finalIfSpent(err error, src Source) error {
 	if src.Spent == nil || !errors.As(err, &f) || !f.retryable || !src.Spent() {
 		return err
 	}
-	g, e := *f, *f.err
+	g := *f
+	e := *f.err
 	e.Message += "; " + ErrReadOnce.Error()
-	g.err, g.retryable = &e, false
+	g.err = &e
+	g.retryable = false
 	return &g
 }
 
@@ -239,7 +241,7 @@ func (s *sending) Read(p []byte) (int, error) {
 		s.watch.moved()
 		s.report(int64(n))
 	}
-	if s.count == s.size || s.size < 0 && err == io.EOF {
+	if s.count == s.size || (s.size < 0 && err == io.EOF) {
 		// Before the last byte is handed out, so that an answer always finds it.
 		s.complete.Store(1<<32 | uint64(s.crc))
 	}

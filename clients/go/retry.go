@@ -30,10 +30,12 @@ type attempt func(timeout time.Duration) (progress bool, err error)
 func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try attempt) error {
 	var failingSince, staleSince time.Time
 	var last *failure // of an attempt that was answered
-	pause, elsewhere, resends := c.backOff, 0, 0
-	needed, stalls := max(c.firstStall, time.Duration(c.learnedStall.Load())), 0
+	pause := c.backOff
+	var elsewhere, resends, stalls int
+	needed := max(c.firstStall, time.Duration(c.learnedStall.Load()))
 	for number := 1; ; number++ {
-		began, timeout := time.Now(), min(c.timeout, max(needed, c.stallTimeout(number)))
+		began := time.Now()
+		timeout := min(c.timeout, max(needed, c.stallTimeout(number)))
 		progress, err := try(timeout)
 		if err == nil {
 			c.learnedStall.Store(int64(min(needed, 2*time.Since(began))))
@@ -67,14 +69,18 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		}
 		switch {
 		case progress: // some time before now
-			failingSince, pause, elsewhere, stalls = now, c.backOff, 0, 0
+			failingSince = now
+			pause = c.backOff
+			elsewhere = 0
+			stalls = 0
 		case failingSince.IsZero() && f.err.Code == model.CodeDeadlineExceeded:
 			failingSince = now.Add(-min(timeout, now.Sub(began)))
 		case failingSince.IsZero(): // a long upload may have advanced until now
 			failingSince = now
 		}
 		if f.stalled { // the whole cluster may be slow, and each repeat adds to its load
-			needed, stalls = min(c.timeout, 2*needed), stalls+1
+			needed = min(c.timeout, 2*needed)
+			stalls++
 		}
 		immediate := !f.busy && stalls < maxStalls && (!f.largeBody || resends <= maxHastyResends)
 		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && immediate {
@@ -92,7 +98,7 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		}
 		pause = min(2*pause, maxBackOff)
 		next := now.Add(wait)
-		if next.Sub(failingSince) > c.timeout || last.stale && next.Sub(staleSince) > c.staleTimeout {
+		if next.Sub(failingSince) > c.timeout || (last.stale && next.Sub(staleSince) > c.staleTimeout) {
 			return gaveUp(op, last, number)
 		}
 		c.onRetry(last, wait)
@@ -119,7 +125,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 func (c *Client) notRepeated(op string, f *failure) error {
 	g := *f
 	e := *f.err
-	e.Op, e.Code = op, model.CodeOutcomeUnknown
+	e.Op = op
+	e.Code = model.CodeOutcomeUnknown
 	e.Message += c.words.Replace("; it may or may not have been done, so it was not repeated: look with List")
 	g.err = &e
 	return &g
@@ -140,7 +147,8 @@ func gaveUp(op string, f *failure, attempts int) error {
 	}
 	g := *f
 	g.err = model.Errorf(f.err.Code, op, "gave up after %d attempts; the last: %s", attempts, f.err.Message)
-	g.err.Details, g.err.Err = f.err.Details, f.err.Err
+	g.err.Details = f.err.Details
+	g.err.Err = f.err.Err
 	return &g
 }
 
@@ -170,7 +178,8 @@ func (k *call) needsCheck() bool {
 func (c *Client) checkStale(k *call, allowed bool) error {
 	problem := k.server.String() + " has no master, so its data may be out of date"
 	if allowed {
-		now, last := time.Now(), c.warnedStale.Load()
+		now := time.Now()
+		last := c.warnedStale.Load()
 		if (last == nil || now.Sub(*last) >= staleWarningEvery) && c.warnedStale.CompareAndSwap(last, &now) {
 			c.onStale(problem)
 		}

@@ -95,7 +95,8 @@ func TestFirstContact_WaitsForAServerThatDiedBeforeItsAnswer(t *testing.T) {
 	defer cancel()
 	retries := 0
 	count := func(error, time.Duration) {
-		if retries++; retries == 2 {
+		retries++
+		if retries == 2 {
 			cancel()
 		}
 	}

@@ -72,7 +72,7 @@ func (ps *peers) width() int {
 func (ps *peers) wantLocations() bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	return !ps.off && (ps.entry == "" || len(ps.all) > 1 && time.Since(ps.refreshed) >= refreshEvery) ||
+	return (!ps.off && (ps.entry == "" || (len(ps.all) > 1 && time.Since(ps.refreshed) >= refreshEvery))) ||
 		ps.usable() != nil
 }
 
@@ -109,13 +109,15 @@ func (ps *peers) pick(r *route) (best *peer) {
 			cost = -1
 		}
 		if best == nil || cost < least {
-			best, least = p, cost
+			best = p
+			least = cost
 		}
 	}
 	if best != nil {
 		best.busy++
 	}
-	r.last, r.faster = best, nil
+	r.last = best
+	r.faster = nil
 	return best
 }
 
@@ -130,7 +132,7 @@ func (ps *peers) release(p *peer) {
 func (ps *peers) avoid(f *failure) bool {
 	code := f.err.Code
 	refused := code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInternal
-	if f.busy || !f.retryable && !f.failover && !refused {
+	if f.busy || (!f.retryable && !f.failover && !refused) {
 		return false
 	}
 	ps.mu.Lock()
@@ -168,8 +170,9 @@ type peerBody struct {
 func (b *peerBody) Read(p []byte) (int, error) {
 	began := time.Now()
 	n, err := b.ReadCloser.Read(p)
-	b.read, b.waited = b.read+int64(n), b.waited+time.Since(began)
-	measurable := b.waited >= slowAfter || b.read == b.size && b.size >= discoverBytes
+	b.read += int64(n)
+	b.waited += time.Since(began)
+	measurable := b.waited >= slowAfter || (b.read == b.size && b.size >= discoverBytes)
 	if len(b.route.holders) > 0 && measurable && b.tooSlow() && err == nil {
 		err = errSlow
 	}
@@ -188,13 +191,15 @@ func (b *peerBody) tooSlow() bool {
 	best := slowFactor * rate
 	for _, p := range b.peers.candidates(b.route) {
 		if share := p.rate / float64(p.busy+1); share > best {
-			best, b.route.faster = share, p
+			best = share
+			b.route.faster = p
 		}
 	}
 	if b.route.faster == nil {
 		return false
 	}
-	b.route.moves, b.peer.slowUntil = b.route.moves+1, time.Now().Add(slowFor)
+	b.route.moves++
+	b.peer.slowUntil = time.Now().Add(slowFor)
 	return true
 }
 

@@ -143,7 +143,8 @@ type breaking struct {
 }
 
 func (b *breaking) Write(p []byte) (int, error) {
-	if b.sent += len(p); b.sent > 1<<20 {
+	b.sent += len(p)
+	if b.sent > 1<<20 {
 		panic(http.ErrAbortHandler)
 	}
 	return b.ResponseWriter.Write(p)

@@ -81,7 +81,8 @@ func (c *Client) bearer(ctx context.Context, op string) (string, error) {
 	}
 	e := model.Errorf(model.CodeUnauthenticated, op, "cannot get a token: %w", err)
 	if coded, ok := errors.AsType[*model.Error](err); ok {
-		e.Code, e.Message = coded.Code, coded.Message
+		e.Code = coded.Code
+		e.Message = coded.Message
 	}
 	return "", &failure{err: e, retryable: e.Code == model.CodeUnavailable}
 }
@@ -91,7 +92,9 @@ func (c *Client) bearer(ctx context.Context, op string) (string, error) {
 func (c *Client) retryIfReplaced(ctx context.Context, sent string, f *failure) *failure {
 	if f.err.Code == model.CodeUnauthenticated {
 		if token, _ := c.bearer(ctx, ""); token != sent { // the next attempt reports an error of the source
-			f.retryable, f.ambiguous, f.server = true, true, nil
+			f.retryable = true
+			f.ambiguous = true
+			f.server = nil
 		}
 	}
 	return f

@@ -55,7 +55,8 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 	}
 	meta := map[string]string{MetaModified: FormatModified(before.ModTime())}
 	maps.Copy(meta, o.Meta)
-	o.Meta, o.Hash = meta, true
+	o.Meta = meta
+	o.Hash = true
 	u, err := c.resumeFile(ctx, path, f.Name(), o)
 	if err != nil {
 		return api.Receipt{}, err
@@ -127,7 +128,8 @@ func (c *Client) resumeFile(ctx context.Context, path, name string, o PutOptions
 func cutParts(f io.ReaderAt, size int64) (parts []Source) {
 	for next := int64(0); next < size || parts == nil; {
 		length := min(size-next, partBytes*int64(1+len(parts)/partsOfASize))
-		parts, next = append(parts, section(f, next, length)), next+length
+		parts = append(parts, section(f, next, length))
+		next += length
 	}
 	return parts
 }
@@ -151,7 +153,8 @@ func (u *Upload) store(ctx context.Context, parts []Source, check func() error) 
 			return receipt, err
 		}
 		u.o.Progress(-parts[lost-1].Size)
-		resent[lost], err = true, u.PutPart(ctx, lost, parts[lost-1])
+		resent[lost] = true
+		err = u.PutPart(ctx, lost, parts[lost-1])
 	}
 }
 
@@ -160,10 +163,11 @@ func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	u.c.discover(ctx, parts[0].Size)
-	done, running := make(chan struct{}), 0
-	for next := 0; running > 0 || next < len(parts) && ctx.Err() == nil; {
+	done := make(chan struct{})
+	running := 0
+	for next := 0; running > 0 || (next < len(parts) && ctx.Err() == nil); {
 		more := next < len(parts) && ctx.Err() == nil
-		if !more || running >= partsAtOnce && (running >= u.c.peers.width() || !u.c.extraParts.take()) {
+		if !more || (running >= partsAtOnce && (running >= u.c.peers.width() || !u.c.extraParts.take())) {
 			<-done
 			running--
 			if running >= partsAtOnce {
@@ -171,8 +175,10 @@ func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 			}
 			continue
 		}
-		number, src := next+1, parts[next]
-		next, running = next+1, running+1
+		number := next + 1
+		src := parts[next]
+		next++
+		running++
 		go func() {
 			if u.holds(ctx, number, src) {
 				u.o.Progress(src.Size)

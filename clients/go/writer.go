@@ -86,7 +86,8 @@ func (e *WriteError) Unwrap() error { return e.Failed[0].Err }
 
 // Writer returns a writer that works until it is closed or ctx ends.
 func (c *Client) Writer(ctx context.Context, o WriterOptions) *Writer {
-	o.Connections, o.MaxInFlight = positive(o.Connections, 3), positive(o.MaxInFlight, 64<<20)
+	o.Connections = positive(o.Connections, 3)
+	o.MaxInFlight = positive(o.MaxInFlight, 64<<20)
 	o.BatchFiles = min(positive(o.BatchFiles, 1024), maxBatchFiles)
 	w := &Writer{
 		c: c, ctx: ctx, o: o, slots: make(chan struct{}, o.Connections), batch: &batch{},
@@ -111,7 +112,8 @@ func (w *Writer) Add(path string, content []byte) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.batch.add(BatchFile{Path: path, Content: content}); len(w.batch.files) == 1 {
+	w.batch.add(BatchFile{Path: path, Content: content})
+	if len(w.batch.files) == 1 {
 		first := w.batch
 		time.AfterFunc(linger, func() {
 			w.mu.Lock()
@@ -315,8 +317,9 @@ func (c *Client) classifyOutcome(
 	}
 	for i, f := range b.files {
 		switch item := outcomes[i]; {
-		case item == nil || item.Error == nil && item.Receipt == nil:
-			rest, last = append(rest, i), model.Errorf(model.CodeInternal, k.op,
+		case item == nil || (item.Error == nil && item.Receipt == nil):
+			rest = append(rest, i)
+			last = model.Errorf(model.CodeInternal, k.op,
 				"the server reported no outcome for %s", f.path)
 		case item.Error != nil:
 			err := &model.Error{
@@ -324,12 +327,14 @@ func (c *Client) classifyOutcome(
 				Details: item.Error.Details,
 			}
 			if temporary(err.Code) {
-				rest, last = append(rest, i), err
+				rest = append(rest, i)
+				last = err
 			} else {
 				refused = append(refused, FileError{Path: f.path, Err: err})
 			}
 		case item.Receipt.ChecksumCRC32C != f.checksum:
-			rest, last = append(rest, i), model.Errorf(model.CodeCorrupt, k.op,
+			rest = append(rest, i)
+			last = model.Errorf(model.CodeCorrupt, k.op,
 				"%s was damaged on the way: its checksum is %q, it should be %q",
 				f.path, item.Receipt.ChecksumCRC32C, f.checksum)
 		}

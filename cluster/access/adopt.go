@@ -85,7 +85,8 @@ func (d *Delegator) CheckRepeat(a Adoption, row *messages.AccessRow, secret []by
 	if err := d.Covers(holder); err != nil {
 		return err
 	}
-	wanted, ends := cmp.Or(a.Rights, holder), expiryOf(row)
+	wanted := cmp.Or(a.Rights, holder)
+	ends := expiryOf(row)
 	switch {
 	case holder.Name != a.Principal:
 		return differs("with another principal")

@@ -40,7 +40,7 @@ func (t *Table) WatchedBy(tenant string, operator bool, path string, tree bool) 
 	destination := model.Destination(path) // of a staged file
 	for _, rule := range t.AuditRule(tenant, operator).GetAuditRule().GetWatched() {
 		g := model.Grant{Prefix: rule.Prefix}
-		if g.Covers(path) || g.Covers(destination) || tree && strings.HasPrefix(g.Prefix, destination) {
+		if g.Covers(path) || g.Covers(destination) || (tree && strings.HasPrefix(g.Prefix, destination)) {
 			actions |= model.Actions(rule.Actions)
 		}
 	}

@@ -60,7 +60,7 @@ func (r *Request) aclAllows() bool {
 		return acls.Bucket
 	case s3Get:
 		public, missing := acls.Object()
-		return public || missing && acls.Bucket // a listing would show that, too
+		return public || (missing && acls.Bucket) // a listing would show that, too
 	}
 	return false
 }
@@ -81,9 +81,12 @@ func (r *Request) sessionAllows() bool {
 		}
 	}
 	// The caller wrote this policy, so its conditions must reveal nothing about an object that the caller cannot read.
-	guarded, probes := *r, false
+	guarded := *r
+	probes := false
 	if r.Fact != nil {
-		plain, readsVersion, readsTags := *r, false, false // a copy keeps r off the heap
+		plain := *r // a copy keeps r off the heap
+		readsVersion := false
+		readsTags := false
 		guarded.Fact = func(key string) (string, bool) {
 			switch {
 			case probes:
@@ -107,12 +110,13 @@ func (r *Request) sessionAllows() bool {
 // principalReads reports whether the grants and the bucket policy allow a reading action on the object of a request.
 func (r *Request) principalReads(action, versionAction string) bool {
 	read := *r
-	read.Actions, read.S3 = model.ActionRead, &S3Request{Action: action, Resource: r.S3.Resource}
+	read.Actions = model.ActionRead
+	read.S3 = &S3Request{Action: action, Resource: r.S3.Resource}
 	if r.S3.VersionAction != "" {
 		read.S3.VersionAction = versionAction
 	}
 	effect, _, _ := read.bucketEffect()
-	return effect == policy.Allow || effect != policy.Deny && read.missing() == 0
+	return effect == policy.Allow || (effect != policy.Deny && read.missing() == 0)
 }
 
 // allowedIndirectly reports whether a policy allows all that an S3 request leads to.
@@ -149,14 +153,16 @@ func (r *Request) deniedIndirectly(p *policy.Policy) string {
 
 // s3BucketEffect applies the policy of its bucket to an S3 request.
 func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
-	p, purpose, name := r.Policy, r.S3.Purpose, ""
+	p := r.Policy
+	purpose := r.S3.Purpose
+	name := ""
 	if r.Who != nil {
 		name = r.Who.Name
 	}
 	switch {
 	case (purpose == ReadsPolicy || purpose == ChangesPolicy) && Holds(r.Who, model.ActionAdmin):
 		return "", ""
-	case purpose == ChangesPolicy && (p.Restricts(name) || r.PolicyByAdmin && p.HasDeny()):
+	case purpose == ChangesPolicy && (p.Restricts(name) || (r.PolicyByAdmin && p.HasDeny())):
 		return policy.Deny, r.S3.Action
 	case purpose == ChangesPolicy:
 		return "", ""
@@ -228,7 +234,9 @@ func (r *Request) keyIn(bucket, path string) string {
 
 // deniedIn returns an equivalent action that a bucket's policy may deny on a key, or on the keys that begin with it.
 func (r *Request) deniedIn(bucket, key string, tree bool) string {
-	p, like, fact := r.Policies[bucket], r.Like, r.Fact
+	p := r.Policies[bucket]
+	like := r.Like
+	fact := r.Fact
 	if p == nil {
 		return ""
 	}

@@ -93,6 +93,7 @@ func packStrings(p *model.Principal, room []byte) {
 	}
 	text := unsafe.String(unsafe.SliceData(room), len(room)) //nolint:gosec // nothing writes to room again
 	for _, field := range fields {
-		*field, text = text[:len(*field)], text[len(*field):]
+		*field = text[:len(*field)]
+		text = text[len(*field):]
 	}
 }

@@ -14,7 +14,8 @@ type Changes struct{ Added, Revoked, Changed []string }
 
 // ChangesBetween compares two tables. Names keep their table's order. If older is nil, all tokens count as added.
 func ChangesBetween(older, newer *Table) (c Changes) {
-	before, now := map[string]*Entry{}, map[string]bool{}
+	before := map[string]*Entry{}
+	now := map[string]bool{}
 	var was []Entry
 	if older != nil {
 		was = older.all()
@@ -51,9 +52,11 @@ func (c Changes) String() string {
 		what  string
 		names []string
 	}{{"added", c.Added}, {"revoked", c.Revoked}, {"changed", c.Changed}} {
-		names, more := sort.names, ""
+		names := sort.names
+		more := ""
 		if len(names) > maxListedChanges {
-			names, more = names[:maxListedChanges], fmt.Sprintf(" and %d more", len(names)-maxListedChanges)
+			more = fmt.Sprintf(" and %d more", len(names)-maxListedChanges)
+			names = names[:maxListedChanges]
 		}
 		if len(names) > 0 {
 			parts = append(parts, sort.what+" "+strings.Join(names, ", ")+more)

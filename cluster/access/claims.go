@@ -120,10 +120,15 @@ func (v *VerifiedJWT) Principals(t *Table, now time.Time) (all []model.Principal
 			continue
 		}
 		p := *t.Principal(m.Tenant, m.Principal)
-		p.Source, p.Credential, p.CredentialID = model.SourceIssuer, v.Issuer.Name, v.Issuer.Id
-		p.Subject, p.Expires, p.SignIn = v.Subject, v.Expires, v.SignIn
+		p.Source = model.SourceIssuer
+		p.Credential = v.Issuer.Name
+		p.CredentialID = v.Issuer.Id
+		p.Subject = v.Subject
+		p.Expires = v.Expires
+		p.SignIn = v.SignIn
 		p.SignIn.MappingID = mappingID(v.Issuer, m)
-		p.CreatedBy, p.IssuedUnixMs = Union(v.Issuer.CreatedBy, m.CreatedBy), v.Issued.UnixMilli()
+		p.CreatedBy = Union(v.Issuer.CreatedBy, m.CreatedBy)
+		p.IssuedUnixMs = v.Issued.UnixMilli()
 		if err = t.checkRevoked(p.Tenant, revocableNames(&p), p.IssuedUnixMs); err == nil {
 			all = append(all, p)
 		}

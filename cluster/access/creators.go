@@ -42,7 +42,7 @@ func ContainsPerson(people []string, person string) bool {
 	isGroup := !hasColon || strings.Contains(first, "/")
 	return slices.ContainsFunc(people, func(name string) bool {
 		rest, found := strings.CutPrefix(name, person)
-		return found && (rest == "" || isGroup && rest[0] == ':')
+		return found && (rest == "" || (isGroup && rest[0] == ':'))
 	})
 }
 
@@ -152,7 +152,8 @@ func (d *Delegator) Revoke(tenant string, aliases ...string) (changes []*message
 		change.Delete = append(change.Delete, row)
 	}
 	for _, row := range d.rowsOf(tenant, messages.AccessKind_ACCESS_ISSUER) {
-		change, narrowed := d.Change(), proto.CloneOf(row)
+		change := d.Change()
+		narrowed := proto.CloneOf(row)
 		issuer := narrowed.GetIssuer()
 		issuer.Mappings = slices.DeleteFunc(issuer.Mappings, func(m *messages.ClaimMapping) bool {
 			return named(row.CreatedBy...) || named(m.CreatedBy...)

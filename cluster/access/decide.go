@@ -118,7 +118,7 @@ func Decide(r *Request) Decision {
 	case r.missing() == 0 || r.resumesStaging():
 		return Decision{Allowed: true}
 	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
-		r.PolicyByAdmin && r.missing() == model.ActionAdmin):
+		(r.PolicyByAdmin && r.missing() == model.ActionAdmin)):
 		return Decision{Allowed: true, cause: byBucketPolicy}
 	case r.aclAllows():
 		return Decision{Allowed: true, cause: byACL}
@@ -127,7 +127,7 @@ func Decide(r *Request) Decision {
 }
 
 func (r *Request) reachesTenant() bool {
-	if r.Who == nil || r.Who.Cluster() && r.Actions == model.ActionLink {
+	if r.Who == nil || (r.Who.Cluster() && r.Actions == model.ActionLink) {
 		return true
 	}
 	_, err := r.Who.TenantFor(r.Tenant)

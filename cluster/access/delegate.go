@@ -59,9 +59,11 @@ func currentCaller(t *Table, who *model.Principal, now time.Time) (*Delegator, e
 			return nil, err
 		}
 		if p := row.GetPrincipal(); p != nil {
-			d.who.Role, d.who.Grants = model.Role(p.Role), GrantsOf(p.Grants)
+			d.who.Role = model.Role(p.Role)
+			d.who.Grants = GrantsOf(p.Grants)
 		}
-		d.own, d.who.Expires = append(d.own, row), earlierExpiry(d.who.Expires, expiryOf(row))
+		d.own = append(d.own, row)
+		d.who.Expires = earlierExpiry(d.who.Expires, expiryOf(row))
 	}
 	return d, nil
 }
@@ -126,7 +128,8 @@ func (d *Delegator) Change() *messages.ChangeAccess {
 func (d *Delegator) Create(
 	credential *messages.AccessRow, rights *model.Principal, expires time.Time,
 ) (*messages.ChangeAccess, error) {
-	tenant, name := credential.Tenant, OwnerName(credential)
+	tenant := credential.Tenant
+	name := OwnerName(credential)
 	expires, err := d.Expiry(expires)
 	if err := d.Reaches(tenant); err != nil {
 		return nil, err
@@ -195,7 +198,8 @@ func (d *Delegator) SetPrincipal(p *model.Principal) (*messages.ChangeAccess, er
 	if err := d.Covers(p); err != nil {
 		return nil, err
 	}
-	row, old := d.newPrincipal(p, false), d.table.Principal(p.Tenant, p.Name)
+	row := d.newPrincipal(p, false)
+	old := d.table.Principal(p.Tenant, p.Name)
 	if old != nil {
 		if err := d.Covers(old); err != nil {
 			return nil, err

@@ -60,7 +60,7 @@ func (p party) exceeds(other party) bool {
 }
 
 func (p party) controls(other party) bool {
-	own := other.Tenant != "" && other.Tenant == p.Tenant || p.Cluster() && other.Tenant == "default"
+	own := (other.Tenant != "" && other.Tenant == p.Tenant) || (p.Cluster() && other.Tenant == "default")
 	return (own || p.Granted("/")&model.ActionManage != 0) && !other.exceeds(p)
 }
 

@@ -34,7 +34,8 @@ func (f *Follower) Apply(page *messages.AccessPage) *Table {
 		*f = Follower{Unseal: f.Unseal}
 		return nil
 	case f.shared && (len(page.Rows)+len(page.Deleted) > 0 || selfService != f.table.selfService):
-		f.table, f.shared = f.table.clone(), false
+		f.table = f.table.clone()
+		f.shared = false
 	}
 	if !f.shared {
 		f.table.selfService = selfService
@@ -75,7 +76,8 @@ func (t *Table) clone() *Table {
 
 // put adds a row, and removes those that conflict with it. If one of them still exists, a later page has it.
 func (t *Table) put(row *messages.AccessRow, digest uint64) {
-	it, key := rowItem(row, digest), RowKey(row)
+	it := rowItem(row, digest)
+	key := RowKey(row)
 	t.remove(t.rows.Get(key))
 	if row.Id != 0 {
 		t.remove(t.ids.Get(row.Id))
@@ -90,7 +92,8 @@ func (t *Table) put(row *messages.AccessRow, digest uint64) {
 		t.keys.Set(k.Key.GetAccessKey(), it)
 	}
 	t.rows.Set(key, it)
-	if t.digest += digest; row.Suspended {
+	t.digest += digest
+	if row.Suspended {
 		t.suspended++
 	}
 }
@@ -104,7 +107,8 @@ func (t *Table) remove(it *item, found bool) {
 	t.ids.Delete(row.Id)
 	t.tokens.Delete(string(row.GetToken().GetSha256()))
 	t.keys.Delete(row.GetKey().GetAccessKey())
-	if t.digest -= it.digest; row.Suspended {
+	t.digest -= it.digest
+	if row.Suspended {
 		t.suspended--
 	}
 }

@@ -96,7 +96,8 @@ func Readable(who *model.Principal, prefix string) (parts []string) {
 	last := ""
 	for _, part := range slices.Compact(all) {
 		if !strings.HasSuffix(last, "/") || !strings.HasPrefix(part, last) {
-			parts, last = append(parts, part), part
+			parts = append(parts, part)
+			last = part
 		}
 	}
 	return parts
@@ -124,7 +125,7 @@ func (r *Request) missing() model.Actions {
 				continue
 			}
 			// Most requests need only this grant, and no second pass over the others.
-			if lacks&^(g.Actions&model.FileActions) == 0 && g.Prefix != "" || lacks&^r.Who.Granted(g.Prefix) == 0 {
+			if (lacks&^(g.Actions&model.FileActions) == 0 && g.Prefix != "") || lacks&^r.Who.Granted(g.Prefix) == 0 {
 				return 0
 			}
 		}

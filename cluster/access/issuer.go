@@ -54,7 +54,8 @@ func checkIssuer(issuer *messages.IssuerRow) error {
 // rights in the cluster, so no mapping gives more than they have. A change that withdraws any trust gives the row a new
 // id, which ends the sessions of the old one.
 func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*messages.ChangeAccess, error) {
-	change, issuer := d.Change(), proto.CloneOf(issuer)
+	change := d.Change()
+	issuer = proto.CloneOf(issuer)
 	row := &messages.AccessRow{Name: name, Kind: &messages.AccessRow_Issuer{Issuer: issuer}}
 	if err := d.control(change, row); err != nil {
 		return nil, err
@@ -90,9 +91,11 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		row.ExpiresUnixMs = old.ExpiresUnixMs
 	}
 	if !old.Suspended && d.trustsAllOf(issuer, old.GetIssuer()) {
-		row.Id, row.Version = old.Id, old.Version
+		row.Id = old.Id
+		row.Version = old.Version
 	} else {
-		change.Require, change.Delete = append(change.Require, old), append(change.Delete, old)
+		change.Require = append(change.Require, old)
+		change.Delete = append(change.Delete, old)
 	}
 	return change, nil
 }
@@ -148,7 +151,8 @@ func (d *Delegator) bindMappings(change *messages.ChangeAccess, mappings []*mess
 			row.GetPrincipal().Implicit = false
 			change.Put = append(change.Put, row)
 		}
-		m.PrincipalId, bound[row.Id] = row.Id, true
+		m.PrincipalId = row.Id
+		bound[row.Id] = true
 	}
 	return nil
 }
@@ -169,8 +173,8 @@ func verifiesAllOf(a, b *messages.IssuerRow) bool {
 // hasAllKeys reports whether the JWKS a has each key of b, in the same spelling.
 func hasAllKeys(a, b string) bool {
 	var ofA, ofB struct{ Keys []json.RawMessage }
-	return a == b || decode.Small.JSON([]byte(a), &ofA) == nil && decode.Small.JSON([]byte(b), &ofB) == nil &&
-		containsAll(ofA.Keys, ofB.Keys, func(x, y json.RawMessage) bool { return bytes.Equal(x, y) })
+	return a == b || (decode.Small.JSON([]byte(a), &ofA) == nil && decode.Small.JSON([]byte(b), &ofB) == nil &&
+		containsAll(ofA.Keys, ofB.Keys, func(x, y json.RawMessage) bool { return bytes.Equal(x, y) }))
 }
 
 func containsAll[T any](a, b []T, equal func(ofA, ofB T) bool) bool {

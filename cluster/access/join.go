@@ -118,14 +118,16 @@ func (d *Delegator) CreateJoinToken(
 	if err != nil && lifetime == 0 {
 		expires, err = d.Expiry(time.Time{})
 	}
-	row, change := t.Row(name, expires), d.Change()
+	row := t.Row(name, expires)
+	change := d.Change()
 	if err := cmp.Or(d.Covers(&model.Principal{Name: name, Role: model.RoleAdmin}), err); err != nil {
 		return nil, err
 	}
 	if len(d.table.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN)) >= maxJoinTokens {
 		return nil, model.Errorf(model.CodeConflict, opDelegate, "there are %d join tokens; revoke some", maxJoinTokens)
 	}
-	row.CreatedBy, change.Put = d.creators(), append(change.Put, row)
+	row.CreatedBy = d.creators()
+	change.Put = append(change.Put, row)
 	return change, nil
 }
 

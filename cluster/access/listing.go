@@ -14,17 +14,22 @@ type Lister func(*messages.List) (*messages.ListReply, error)
 // ListWithin returns a page of files or versions as if nothing existed outside of parts, which come from Readable. It
 // calls list at most once for each part. req has a limit, and the delimiter "/" or none. The last page may be empty.
 func ListWithin(list Lister, req *messages.List, parts []string) (*messages.ListReply, error) {
-	out, last := &messages.ListReply{}, req.After
+	out := &messages.ListReply{}
+	last := req.After
 	for _, part := range parts {
-		sub, group := proto.CloneOf(req), ""
-		sub.Prefix, sub.Delimiter, sub.OnePath = part, "", !strings.HasSuffix(part, "/")
+		sub := proto.CloneOf(req)
+		group := ""
+		sub.Prefix = part
+		sub.Delimiter = ""
+		sub.OnePath = !strings.HasSuffix(part, "/")
 		if i := strings.IndexByte(part[len(req.Prefix):], '/'); i >= 0 && req.Delimiter != "" {
 			group = part[:len(req.Prefix)+i+1]
 		}
-		if group != "" && group <= last || part < last && (sub.OnePath || !strings.HasPrefix(last, part)) {
+		if (group != "" && group <= last) || (part < last && (sub.OnePath || !strings.HasPrefix(last, part))) {
 			continue
 		}
-		if sub.Limit -= uint32(len(out.Files) + len(out.Prefixes)); sub.Limit == 0 {
+		sub.Limit -= uint32(len(out.Files) + len(out.Prefixes))
+		if sub.Limit == 0 {
 			out.Next = last
 			break
 		}
@@ -39,12 +44,15 @@ func ListWithin(list Lister, req *messages.List, parts []string) (*messages.List
 		switch n := len(page.Files); {
 		case n == 0:
 		case group != "":
-			out.Prefixes, last = append(out.Prefixes, group), group
+			out.Prefixes = append(out.Prefixes, group)
+			last = group
 		default:
-			out.Files, last = append(out.Files, page.Files...), page.Files[n-1].Path
+			out.Files = append(out.Files, page.Files...)
+			last = page.Files[n-1].Path
 		}
 		if group == "" && page.Next != "" {
-			out.Next, out.NextVersion = page.Next, page.NextVersion
+			out.Next = page.Next
+			out.NextVersion = page.NextVersion
 			break
 		}
 	}
@@ -56,7 +64,8 @@ func listPart(list Lister, req *messages.List) (*messages.ListReply, error) {
 	if !req.OnePath || req.Of != messages.List_FILES {
 		return list(req)
 	}
-	req.OnePath, req.Limit = false, 1
+	req.OnePath = false
+	req.Limit = 1
 	page, err := list(req)
 	one := &messages.ListReply{Unchecked: page.GetUnchecked()}
 	if files := page.GetFiles(); len(files) > 0 && files[0].Path == req.Prefix {

@@ -137,7 +137,9 @@ func (t *Table) callerOf(
 			return nil, err
 		}
 		c = newCaller(who)
-		c.hash, c.credential, c.owner = hash, it, owner
+		c.hash = hash
+		c.credential = it
+		c.owner = owner
 		if who.Personal == nil { // a personal credential depends on further rows, so each table checks it again
 			it.caller.Store(c)
 		}
@@ -149,7 +151,9 @@ func (t *Table) callerOf(
 // holderOf returns the principal that a credential authenticates, given the row of its owner.
 func (t *Table) holderOf(credential, owner *messages.AccessRow, now time.Time) (model.Principal, error) {
 	who := principalOf(owner)
-	who.Credential, who.CredentialID, who.CreatedBy = credential.Name, credential.Id, credential.CreatedBy
+	who.Credential = credential.Name
+	who.CredentialID = credential.Id
+	who.CreatedBy = credential.CreatedBy
 	who.Expires = earlierExpiry(who.Expires, expiryOf(credential))
 	if credential.Personal == nil {
 		return who, nil

@@ -88,7 +88,9 @@ func (t *Table) CheckPersonal(row *messages.AccessRow, now time.Time) (ends time
 func Narrowed(who *model.Principal, personal *messages.Personal) model.Principal {
 	limit := &model.Principal{Tenant: who.Tenant, Grants: GrantsOf(personal.GetLimit())}
 	narrow := *who
-	narrow.Role, narrow.Grants, narrow.Subject = "", nil, personal.GetOrigin().GetSubject()
+	narrow.Role = ""
+	narrow.Grants = nil
+	narrow.Subject = personal.GetOrigin().GetSubject()
 	narrow.Personal = &model.Personal{Issuer: personal.GetOrigin().GetIssuer(), Limit: limit.Grants}
 	// Rights change only at the prefix of a grant. Sorted, each prefix follows those that cover it.
 	all := append(Rights(who), limit.Grants...)
@@ -181,8 +183,11 @@ func (s *SelfService) Create(
 		return nil, err
 	}
 	row := proto.CloneOf(credential)
-	row.Tenant, row.Name = s.d.who.Tenant, personalPrefix(stableName(s.d.who))+credential.Name
-	row.Personal, row.CreatedBy, row.ExpiresUnixMs = personal, lineage(s.d.who), s.now.Add(lasts).UnixMilli()
+	row.Tenant = s.d.who.Tenant
+	row.Name = personalPrefix(stableName(s.d.who)) + credential.Name
+	row.Personal = personal
+	row.CreatedBy = lineage(s.d.who)
+	row.ExpiresUnixMs = s.now.Add(lasts).UnixMilli()
 	const addedByCatalog = 64 // an id, a version and two times
 	if proto.Size(row)+addedByCatalog > maxCredentialBytes {
 		return nil, model.Errorf(model.CodeInvalidArgument, opSelfService,
@@ -215,7 +220,8 @@ func (s *SelfService) personal(limit *model.Principal) (*messages.Personal, erro
 }
 
 func (s *SelfService) checkRoom(credential *messages.AccessRow) error {
-	rows, name := s.Rows(KindOf(credential)), credential.Name
+	rows := s.Rows(KindOf(credential))
+	name := credential.Name
 	switch {
 	case len(name) > maxPersonalNameBytes || strings.Contains(name, ":"):
 		return model.Errorf(model.CodeInvalidArgument, opSelfService,

@@ -111,7 +111,8 @@ func CheckRow(row *messages.AccessRow) error {
 // BadField returns the first invalid field of a row, or "". It is a rule of the catalog, and so part of the format.
 func BadField(row *messages.AccessRow) string {
 	ofCluster := row.GetJoinToken() != nil || row.GetAuthority() != nil || row.GetSealingKey() != nil
-	role, owned := model.Role(row.GetPrincipal().GetRole()), OwnerKey(row) != ""
+	role := model.Role(row.GetPrincipal().GetRole())
+	owned := OwnerKey(row) != ""
 	switch size := proto.Size(row); {
 	case row.GetKind() == nil:
 		return "kind"
@@ -168,7 +169,8 @@ func Suspendable(kind messages.AccessKind) bool {
 func Effective(row *messages.AccessRow, suspendedBelow uint64) *messages.AccessRow {
 	if row.GetVersion() < suspendedBelow && Suspendable(KindOf(row)) {
 		row = proto.CloneOf(row)
-		row.Suspended, row.Version = true, suspendedBelow
+		row.Suspended = true
+		row.Version = suspendedBelow
 	}
 	return row
 }

@@ -103,7 +103,10 @@ func (s STSSession) Narrow(name, policy string, until time.Time) (STSSession, er
 	if s.Access != "" {
 		s.CreatedBy = append(slices.Clip(s.CreatedBy), s.Access)
 	}
-	s.Access, s.Secret, s.Policy, s.Expires = "", "", policy, min(s.Expires, until.Unix())
+	s.Access = ""
+	s.Secret = ""
+	s.Policy = policy
+	s.Expires = min(s.Expires, until.Unix())
 	return s, nil
 }
 
@@ -118,7 +121,10 @@ func (s STSSession) Principal(t *Table, keys KeyLookup, now time.Time) (*model.P
 	if err := t.checkRevoked(who.Tenant, names, s.Started); err != nil {
 		return nil, err
 	}
-	who.Source, who.Subject, who.SessionPolicy, who.CreatedBy = model.SourceSession, s.Subject, s.Policy, s.CreatedBy
+	who.Source = model.SourceSession
+	who.Subject = s.Subject
+	who.SessionPolicy = s.Policy
+	who.CreatedBy = s.CreatedBy
 	who.Expires = earlierExpiry(who.Expires, time.Unix(s.Expires, 0))
 	return who, nil
 }
@@ -136,7 +142,8 @@ func (s STSSession) origin(t *Table, keys KeyLookup, now time.Time) (*model.Prin
 		}
 		return new(*who), nil
 	}
-	issuer, owner := t.ByID(s.CredentialID), t.ByID(s.PrincipalID)
+	issuer := t.ByID(s.CredentialID)
+	owner := t.ByID(s.PrincipalID)
 	if issuer.GetIssuer() == nil || owner.GetPrincipal() == nil {
 		return nil, unauthenticated("the issuer or the principal of the session was deleted or replaced")
 	}
@@ -147,13 +154,15 @@ func (s STSSession) origin(t *Table, keys KeyLookup, now time.Time) (*model.Prin
 		return nil, err
 	}
 	who := *t.Principal(owner.Tenant, owner.Name)
-	who.Credential, who.CredentialID, who.Expires = issuer.Name, issuer.Id, earlierExpiry(who.Expires, expiryOf(issuer))
+	who.Credential = issuer.Name
+	who.CredentialID = issuer.Id
+	who.Expires = earlierExpiry(who.Expires, expiryOf(issuer))
 	return &who, nil
 }
 
 // earlierExpiry treats the zero time as never.
 func earlierExpiry(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a

@@ -52,12 +52,15 @@ func NewShareLink(t *Table, who *model.Principal, bearer string, wanted time.Dur
 		err = deniedSelfService("the local token is valid only on this machine, so it cannot share a file; use a " +
 			"token of 'tiercel access token create'")
 	case model.SourceIssuer, model.SourceSession:
-		link.PrincipalID, link.CreatedBy, link.SignedIn = who.ID, who.CreatedBy, who.IssuedUnixMs
+		link.PrincipalID = who.ID
+		link.CreatedBy = who.CreatedBy
+		link.SignedIn = who.IssuedUnixMs
 		if link.Origin, err = t.originOf(who); err == nil {
 			ends, err = t.checkOrigin(link.Origin, who, now)
 		}
 	}
-	link.Created, link.Expires = now.UnixMilli(), earlierExpiry(ends, now.Add(lasts)).UnixMilli()
+	link.Created = now.UnixMilli()
+	link.Expires = earlierExpiry(ends, now.Add(lasts)).UnixMilli()
 	return link, err
 }
 
@@ -86,8 +89,11 @@ func (l *ShareLink) signedInCreator(t *Table, now time.Time) (*model.Principal, 
 		return nil, Usable(nil, now)
 	}
 	who := *t.Principal(row.Tenant, row.Name)
-	who.Source, who.Credential, who.Subject = model.SourceIssuer, l.Origin.GetIssuer(), l.Origin.GetSubject()
-	who.CreatedBy, who.SignIn.Sub = l.CreatedBy, l.Origin.GetSub()
+	who.Source = model.SourceIssuer
+	who.Credential = l.Origin.GetIssuer()
+	who.Subject = l.Origin.GetSubject()
+	who.CreatedBy = l.CreatedBy
+	who.SignIn.Sub = l.Origin.GetSub()
 	_, err := t.checkOrigin(l.Origin, &who, now)
 	// The time of the sign-in counts: a node that is cut off can create a link long after the revocation.
 	if err != nil {

@@ -141,7 +141,8 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 		if t.HasKey(k.Access) {
 			problems = append(problems, fmt.Errorf("%s: another key has the same access_key", where))
 		}
-		names[k.Name], t.listed[i] = true, k
+		names[k.Name] = true
+		t.listed[i] = k
 		it := fileItem(k.Principal())
 		it.secret.Store(&k.Secret)
 		t.keys.Set(k.Access, it)

@@ -39,14 +39,16 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	for _, n := range found {
 		state := pieceState(volumes[n.Extent.Volume], n.Extent)
 		if state == messages.ContentState_CONTENT_STATE_UNSPECIFIED || n.Upload != 0 ||
-			n.Tenant == model.SystemTenant || tenant != "" && n.Tenant != tenant {
+			n.Tenant == model.SystemTenant || (tenant != "" && n.Tenant != tenant) {
 			continue
 		}
 		piece := &messages.AffectedFile{
 			Tenant: n.Tenant, Path: n.Path, Version: n.Version, State: state, Volumes: []uint64{n.Extent.Volume},
 		}
 		row := c.Version(n.Tenant, n.Path, n.Version)
-		piece.SizeBytes, piece.Old, piece.Tier = row.GetSizeBytes(), row.Old(), row.GetTier()
+		piece.SizeBytes = row.GetSizeBytes()
+		piece.Old = row.Old()
+		piece.Tier = row.GetTier()
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
 			p.Files = p.Files[:len(p.Files)-1]
 			last := p.Files[len(p.Files)-1]
@@ -55,7 +57,8 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 		}
 	}
 	if at, within, ok := catalog.TenantAt(next); ok && (tenant == "" || at == tenant) {
-		p.Next, p.Within = next, within
+		p.Next = next
+		p.Within = within
 	}
 	return p
 }
@@ -72,7 +75,8 @@ func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages
 	if f.Old && f.Version != last.Version {
 		return append(files, f)
 	}
-	last.Version, last.SizeBytes = f.Version, max(last.SizeBytes, f.SizeBytes)
+	last.Version = f.Version
+	last.SizeBytes = max(last.SizeBytes, f.SizeBytes)
 	last.State = max(last.State, f.State)
 	for _, id := range f.Volumes {
 		if at, there := slices.BinarySearch(last.Volumes, id); !there {

@@ -46,13 +46,13 @@ func LostPart(meta map[string]string) uint64 {
 
 // Identical reports whether two files of one path, which may be nil, are known to have the same content.
 func Identical(a, b *messages.FileRow) bool {
-	return !messages.Differ(a, b) && a.WriteID() == b.WriteID() || messages.EqualContent(a, b)
+	return (!messages.Differ(a, b) && a.WriteID() == b.WriteID()) || messages.EqualContent(a, b)
 }
 
 // Extends reports whether a copy from before a recovery has more than the row of its volume describes. A copy of an
 // older generation never has: the volume was reopened because its end was not acknowledged.
 func Extends(row *messages.VolumeRow, generation, end uint64) bool {
-	return generation > row.Generation || generation == row.Generation && end > row.SealedEnd
+	return generation > row.Generation || (generation == row.Generation && end > row.SealedEnd)
 }
 
 // LostEncryption returns how a file that consists of a found record is encrypted. The name of its key and the verifier

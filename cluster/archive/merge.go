@@ -16,7 +16,9 @@ const (
 func merge(journal []Item, floor uint64) (run []Item) {
 	var bytes, largest uint64
 	for i := len(journal) - 1; i >= 0 && journal[i].From > floor; i-- {
-		if bytes, largest = bytes+journal[i].Bytes, max(largest, journal[i].Bytes); bytes > mergeBytes {
+		bytes += journal[i].Bytes
+		largest = max(largest, journal[i].Bytes)
+		if bytes > mergeBytes {
 			break
 		}
 		if len(journal)-i >= mergeSegments && bytes >= mergeGrowth*largest {

@@ -39,7 +39,8 @@ func (i Item) Path() string {
 
 // Parse is the inverse of Path. ok is false for any other path.
 func Parse(path string) (item Item, ok bool) {
-	c, j := Item{Kind: Checkpoint}, Item{Kind: Journal}
+	c := Item{Kind: Checkpoint}
+	j := Item{Kind: Journal}
 	if _, err := fmt.Sscanf(path, checkpointPath, &c.Generation, &c.Index, &c.Part, &c.Of); err == nil {
 		return c, c.Part < c.Of && c.Of <= maxParts && c.Path() == path
 	}

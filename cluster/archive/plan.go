@@ -64,7 +64,8 @@ func compareCheckpoints(a, b Item) int {
 
 // whole returns the checkpoint that a part belongs to.
 func (i Item) whole() Item {
-	i.Part, i.Bytes = 0, 0
+	i.Part = 0
+	i.Bytes = 0
 	return i
 }
 
@@ -72,7 +73,8 @@ func (i Item) whole() Item {
 func complete(items []Item) (points []Item) {
 	parts := make(map[Item]uint32)
 	for _, i := range items {
-		if parts[i.whole()]++; i.Kind == Checkpoint && parts[i.whole()] == i.Of {
+		parts[i.whole()]++
+		if i.Kind == Checkpoint && parts[i.whole()] == i.Of {
 			points = append(points, i.whole())
 		}
 	}
@@ -115,7 +117,8 @@ func Follow(items []Item, generation, from uint64) (segments []Item, to uint64) 
 			break
 		}
 		if s.To > to {
-			segments, to = append(segments, s), s.To
+			segments = append(segments, s)
+			to = s.To
 		}
 	}
 	return segments, to

@@ -57,7 +57,8 @@ func Decide(own string, addresses []string, replies []*messages.AskFoundingReply
 
 // existing returns the one cluster that the nodes belong to, or "" if all wait.
 func existing(own string, replies []*messages.AskFoundingReply) (string, error) {
-	cluster, holder := own, "this node"
+	cluster := own
+	holder := "this node"
 	for _, r := range replies {
 		if r.GetClusterId() != "" {
 			if cluster != "" && r.ClusterId != cluster {
@@ -67,7 +68,8 @@ func existing(own string, replies []*messages.AskFoundingReply) (string, error) 
 						"Stop the node whose files you do not need and move its data directory away, or correct --join",
 					holder, cluster, r.Address, r.ClusterId)
 			}
-			cluster, holder = r.ClusterId, "the node at "+r.Address
+			cluster = r.ClusterId
+			holder = "the node at " + r.Address
 		}
 	}
 	return cluster, nil

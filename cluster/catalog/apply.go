@@ -98,14 +98,17 @@ func (c *Catalog) checkIndex(index uint64) error {
 	if row := c.state.ClusterRow; c.state.Halted == nil && row != nil {
 		c.state.Halted = model.CheckRules(row.ClusterVersion, index)
 	}
-	c.state.Applying, c.state.UnreadableManifests = index, nil
+	c.state.Applying = index
+	c.state.UnreadableManifests = nil
 	c.state.BeginWork()
 	return c.state.Halted
 }
 
 // finishEntry completes an entry.
 func (c *Catalog) finishEntry(index uint64) error {
-	c.state.AppliedIndex, c.state.NewestCharge, c.state.Principal = index, 0, ""
+	c.state.AppliedIndex = index
+	c.state.NewestCharge = 0
+	c.state.Principal = ""
 	c.state.Sweep()
 	return c.state.Halted
 }
@@ -190,7 +193,7 @@ func (c *Catalog) derive(key, before, after string) {
 // noteClock records the master's time for all tenants with versioning, so that spans also cover idle periods,
 // and for all links.
 func (c *Catalog) noteClock(e core.Entry) {
-	if e.Cmd.GetExpire() == nil && e.Cmd.GetMasterStarted() == nil || e.Cmd.ProposedUnixMs == 0 {
+	if (e.Cmd.GetExpire() == nil && e.Cmd.GetMasterStarted() == nil) || e.Cmd.ProposedUnixMs == 0 {
 		return
 	}
 	for _, tenant := range slices.Sorted(maps.Keys(c.state.Versioning)) {

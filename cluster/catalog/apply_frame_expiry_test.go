@@ -101,7 +101,7 @@ func (f *frame) expireStagings() {
 			idle = cmp.Or(rule.GetAbortUploadsAfterSeconds(), idle)
 		}
 		if row.State == messages.StagingRow_ENDED ||
-			row.State == messages.StagingRow_OPEN && idle != 0 && row.ActiveMs+1000*idle <= f.runningMs() {
+			(row.State == messages.StagingRow_OPEN && idle != 0 && row.ActiveMs+1000*idle <= f.runningMs()) {
 			f.tree(tenant).endStaging(area)
 		}
 	}

@@ -161,7 +161,7 @@ func fieldsOutside(changed, allowed []string) []string {
 			rest := field
 			for want := range strings.SplitSeq(pattern, ".") {
 				part, next, _ := strings.Cut(rest, ".")
-				if rest == "" || want != "*" && want != part {
+				if rest == "" || (want != "*" && want != part) {
 					return false
 				}
 				rest = next

@@ -64,8 +64,8 @@ func (t tree) history(path string) []*messages.FileRow {
 
 func (t tree) version(path string, id uint64) *messages.FileRow {
 	for _, row := range t.history(path) {
-		if id == row.VersionID() || id == row.Version || id == 0 && !row.Old() ||
-			id == model.NullVersion && !row.Versioned {
+		if id == row.VersionID() || id == row.Version || (id == 0 && !row.Old()) ||
+			(id == model.NullVersion && !row.Versioned) {
 			return row
 		}
 	}
@@ -242,8 +242,8 @@ func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) 
 	f.mayBelow("m/"+hex16(f.index), "+")
 	old := t.current(file.Path)
 	same := file.Conditions.GetSameContent() ||
-		link.SameVersion(old, file.LinkStamp, file.ModifiedUnixMs) && old.Lock == nil &&
-			(old.Digests.GetSha256() == nil || string(old.Digests.Sha256) == string(file.Digests.GetSha256()))
+		(link.SameVersion(old, file.LinkStamp, file.ModifiedUnixMs) && old.Lock == nil &&
+			(old.Digests.GetSha256() == nil || string(old.Digests.Sha256) == string(file.Digests.GetSha256())))
 	t.writeRow(file, content, same && old != nil && old.SizeBytes == file.SizeBytes && old.Crc32C == file.Crc32C)
 	if l, ok := t.linkOver(file.Path); ok && file.LinkStamp != nil {
 		l.receive(file.Path)
@@ -323,7 +323,7 @@ func (t tree) rememberKey(key string) bool {
 	most := int(t.cluster().IdempotencyKeysPerTenant)
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		row := rows[name]
-		if held >= 2*most || owner(row.Key) == owner(key) && owned[owner(key)] >= most {
+		if held >= 2*most || (owner(row.Key) == owner(key) && owned[owner(key)] >= most) {
 			t.may(queue+name, "-")
 		}
 		held -= len(row.Writes)

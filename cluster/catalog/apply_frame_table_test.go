@@ -49,7 +49,7 @@ var frames = map[string]func(*frame){
 	}),
 	"abort_upload": frameFor(func(f *frame, m *messages.AbortUpload) {
 		for id, u := range rowsBefore[*messages.UploadRow](f, "u/") {
-			named := id == hex16(m.Upload) || m.Upload == 0 && u.Begun == m.Begun
+			named := id == hex16(m.Upload) || (m.Upload == 0 && u.Begun == m.Begun)
 			f.mayIf(named && u.Session == f.cmd.Session, "u/"+id, "-")
 		}
 	}),

@@ -174,7 +174,7 @@ func (v *fuzzedVoter) propose(index uint64, cmd *messages.Command) (err error) {
 func (v *fuzzedVoter) checkOutput(cmd *messages.Command, res *messages.CommandResult) error {
 	_, staysOnMaster := catalog.Proposer(cmd)
 	data, err := proto.Marshal(res)
-	if err != nil || res == nil || len(data) > maxResultBytes && !staysOnMaster {
+	if err != nil || res == nil || (len(data) > maxResultBytes && !staysOnMaster) {
 		return fmt.Errorf("the result of %d bytes cannot be sent: %v: %.300v", len(data), err, res)
 	}
 	if err := messages.FromOutside.Decode(data, &messages.CommandResult{}); err != nil {

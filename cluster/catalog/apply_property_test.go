@@ -55,7 +55,8 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 			again, err := batched.Apply(r.index, cmd)
 			require.NoError(t, err)
 			require.True(t, proto.Equal(res, again), "%v, %v", res, again)
-			if batch--; batch == 0 {
+			batch--
+			if batch == 0 {
 				batched.End()
 				require.Equal(t, r.c.StateHash(), batched.StateHash())
 				require.Equal(t, r.ix.rows, follower.rows)

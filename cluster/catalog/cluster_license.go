@@ -77,7 +77,8 @@ func (c *Catalog) noteLicenseTime(e core.Entry, note *messages.NoteLicenseTime) 
 // checkLicensedTier refuses settings of a tier that the licence does not allow. Settings that the row already has may
 // stay, unless the command asks for them by name.
 func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResult {
-	t, old := set.Tier, &messages.TierRow{}
+	t := set.Tier
+	old := &messages.TierRow{}
 	for _, row := range c.state.ClusterRow.Tiers {
 		if row.Tier == t.Tier {
 			old = row
@@ -99,7 +100,8 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 // withinKeptCopies reports whether a tier's new row needs no more copies than the tier keeps after an expiry. An
 // operator who cannot replace a lost host must be able to lower copies and min_copies.
 func (c *Catalog) withinKeptCopies(next *messages.TierRow) bool {
-	cluster, t := c.state.ClusterRow, model.Tier(next.Tier)
+	cluster := c.state.ClusterRow
+	t := model.Tier(next.Tier)
 	return c.state.Grant().Kept().DenyCopies(t) == nil &&
 		int(max(next.Copies, next.MinCopies)) <= tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor))
 }

@@ -85,7 +85,7 @@ func (c *Catalog) setTier(e core.Entry, set *messages.SetTier) *messages.Command
 		return refusal.BadField("tier")
 	case t.Copies > core.MaxReplicas:
 		return refusal.BadField("copies")
-	case t.MinCopies > core.MaxReplicas || t.Copies != 0 && t.MinCopies > t.Copies:
+	case t.MinCopies > core.MaxReplicas || (t.Copies != 0 && t.MinCopies > t.Copies):
 		return refusal.BadField("min_copies")
 	case !slices.Contains([]string{"", "any", "nvme", "ssd", "hdd"}, t.DiskPreference):
 		return refusal.BadField("disk_preference")

@@ -20,7 +20,8 @@ type (
 
 // newRules returns the dispatch table. A new command needs a row here.
 func (c *Catalog) newRules() rules {
-	s, all := &c.state, rules{}
+	s := &c.state
+	all := rules{}
 	all.add(anyNode,
 		on((*command).GetOpenSession, s.OpenSession),
 		on((*command).GetPutFile, s.PutFileOrPart),

@@ -52,7 +52,7 @@ var arrivals = map[string]func(*frame) []string{
 	"restore/INSTALL": func(f *frame) (all []string) {
 		m := f.cmd.GetRestore()
 		notes := tree{f, messages.RestoreTenant}.partKey(partOf(m.Name, ""), "retention-")
-		if m.Whole && !m.Overwrite || len(rowsBefore[*messages.FileRow](f, notes)) > 0 { // it has set a default
+		if (m.Whole && !m.Overwrite) || len(rowsBefore[*messages.FileRow](f, notes)) > 0 { // it has set a default
 			all = append(all, noUnlocked)
 		}
 		if slices.ContainsFunc(m.Entries, func(in *messages.BackupEntry) bool { return in.GetRelease() != nil }) {
@@ -73,7 +73,7 @@ func (f *frame) exemptionsOfWrite() (all []string) {
 	if f.cmd.GetPutFile() != nil && f.cmd.GetPutFile().FoundFor != nil {
 		all = append(all, noPlaintext, noExcess)
 	}
-	if file.ReplayOf != 0 || file.LinkStamp != nil && f.cmd.GetComposeFile() != nil {
+	if file.ReplayOf != 0 || (file.LinkStamp != nil && f.cmd.GetComposeFile() != nil) {
 		all = append(all, noPlaintext)
 	}
 	if file.LinkStamp != nil {
@@ -127,7 +127,7 @@ func (f *frame) arrivedFiles() (arrived []string, broken map[string]string) {
 		key, _, _ := strings.Cut(name[len("f/"):], "\x01")
 		tenant, path := namespace.SplitFileKey(key)
 		stored := before == nil || before.Version != after.Version
-		exposed := after.Public && (!before.GetPublic() || before.Old() && !after.Old())
+		exposed := after.Public && (!before.GetPublic() || (before.Old() && !after.Old()))
 		if !stored && !exposed {
 			continue
 		}
@@ -169,7 +169,7 @@ func (t tree) forbidsACL(path string) bool {
 	var block struct{ BlockPublicAcls bool }
 	row := rowBefore[*messages.BucketRow](t.frame, t.key("B/", segments[1]))
 	return row.GetOwnership() == "BucketOwnerEnforced" ||
-		xml.Unmarshal([]byte(row.GetPublicAccessBlock()), &block) == nil && block.BlockPublicAcls
+		(xml.Unmarshal([]byte(row.GetPublicAccessBlock()), &block) == nil && block.BlockPublicAcls)
 }
 
 // dropsACL reports whether a file that comes back to a path must lose a public ACL.
@@ -193,12 +193,14 @@ func (t tree) lacksRetention(path string, row *messages.FileRow) bool {
 func (t tree) isReserved(path string) bool {
 	if area := model.StagingOf(path); area != "" {
 		row := rowBefore[*messages.StagingRow](t.frame, t.key("S/", area))
-		if row == nil && t.changes[t.key("S/", area)] == nil || row != nil && row.State != messages.StagingRow_OPEN {
+		if (row == nil && t.changes[t.key("S/", area)] == nil) ||
+			(row != nil && row.State != messages.StagingRow_OPEN) {
 			return true
 		}
 	}
-	recovers := writtenFile(t.cmd).GetReplayOf() != 0 || t.cmd.GetPutFile() != nil && t.cmd.GetPutFile().FoundFor != nil
-	return t.tenant == messages.RestoreTenant && !recovers || model.InRecordsDir(path) && !model.InReleasesDir(path)
+	recovers := writtenFile(t.cmd).GetReplayOf() != 0 ||
+		(t.cmd.GetPutFile() != nil && t.cmd.GetPutFile().FoundFor != nil)
+	return (t.tenant == messages.RestoreTenant && !recovers) || (model.InRecordsDir(path) && !model.InReleasesDir(path))
 }
 
 func (t tree) inLinkTarget(path string) bool {
@@ -225,6 +227,6 @@ func (t tree) exceedsLimit() bool {
 			}
 		}
 	}
-	return after.Limited && after.UsedBytes > max(after.LimitBytes, before.UsedBytes) ||
-		after.FileLimit != nil && files > max(after.FileLimit.Files, before.Files)
+	return (after.Limited && after.UsedBytes > max(after.LimitBytes, before.UsedBytes)) ||
+		(after.FileLimit != nil && files > max(after.FileLimit.Files, before.Files))
 }

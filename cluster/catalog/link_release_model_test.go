@@ -116,7 +116,8 @@ func (w *twoSites) event() {
 	case n == 24:
 		w.apply(r, untag(dir, "t"))
 	case n < 6:
-		if w.size++; w.apply(r, r.put(path, w.size)).Code == "" {
+		w.size++
+		if w.apply(r, r.put(path, w.size)).Code == "" {
 			delete(w.owed, old)
 			w.owed[w.size] = true
 		}

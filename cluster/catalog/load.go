@@ -60,21 +60,29 @@ func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
 	word := func(i int) uint64 { return binary.BigEndian.Uint64(summary[8*i:]) }
 	c.state.Hash = table.Multiset{Hi: word(0), Lo: word(1)}
 	for i := range c.state.ByTier {
-		c.state.ByTier[i].Files, c.state.ByTier[i].Bytes = int64(word(2+4*i)), int64(word(3+4*i))
-		c.state.SystemUse[i].Files, c.state.SystemUse[i].Bytes = int64(word(4+4*i)), int64(word(5+4*i))
+		c.state.ByTier[i].Files = int64(word(2 + 4*i))
+		c.state.ByTier[i].Bytes = int64(word(3 + 4*i))
+		c.state.SystemUse[i].Files = int64(word(4 + 4*i))
+		c.state.SystemUse[i].Bytes = int64(word(5 + 4*i))
 	}
 	kv.AscendOutside(ix, LargeTables, c.load)
 	c.loaded()
-	c.state.LastRemoval, c.state.DamagedAt = word(summaryBytes/8-2), word(summaryBytes/8-1)
+	c.state.LastRemoval = word(summaryBytes/8 - 2)
+	c.state.DamagedAt = word(summaryBytes/8 - 1)
 	return c
 }
 
 func empty(ix kv.Index, knows uint32) *Catalog {
 	c := &Catalog{state: expiry.New(ix)}
 	s := &c.state
-	c.Queries, c.rules, s.Knows = s, c.newRules(), knows
+	c.Queries = s
+	c.rules = c.newRules()
+	s.Knows = knows
 	// These are all the calls from a layer to a higher one.
-	s.OnChange, s.OnWorkerGone, s.Planner, s.ApplyLocal = c.derive, s.DropUploadsOf, s, c.dispatch
+	s.OnChange = c.derive
+	s.OnWorkerGone = s.DropUploadsOf
+	s.Planner = s
+	s.ApplyLocal = c.dispatch
 	s.Linker = s
 	return c
 }
@@ -84,7 +92,8 @@ func (c *Catalog) loaded() *Catalog {
 	for _, u := range c.state.Uploads {
 		c.state.DeriveUpload(u)
 	}
-	c.state.LastRemoval, c.state.Feed.Floor = c.state.AppliedIndex, c.state.AppliedIndex
+	c.state.LastRemoval = c.state.AppliedIndex
+	c.state.Feed.Floor = c.state.AppliedIndex
 	return c
 }
 

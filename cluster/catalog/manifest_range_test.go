@@ -28,7 +28,8 @@ func TestManifestRange_ReadsFewRowsWhateverTheSizesOfTheExtents(t *testing.T) {
 		end := uint64(0)
 		for _, e := range r.c.Manifest(row.Manifest, 0, count) {
 			start := end
-			if end += e.BodyBytes; start == end {
+			end += e.BodyBytes
+			if start == end {
 				continue
 			}
 			for _, span := range [][2]uint64{{start, end}, {end - 1, min(end+1, row.SizeBytes)}} {

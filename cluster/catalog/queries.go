@@ -19,7 +19,8 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 
 // Query answers every kind of Query. messages/queries.proto describes them.
 func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
-	s, r := &c.state, &messages.QueryReply{}
+	s := &c.state
+	r := &messages.QueryReply{}
 	s.BeginWork()
 	var err error
 	switch k := q.Kind.(type) {

@@ -37,7 +37,8 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	}
 	c.state.CancelStaleActivations()
 	row := c.state.NextCluster()
-	row.Generation, row.Fork = rec.Generation, rec.Fork
+	row.Generation = rec.Generation
+	row.Fork = rec.Fork
 	setAside(row, c.GapBefore(rec.Generation))
 	c.state.KeepRestored(e, row)
 	row.Brake = nil // it was engaged because of workers of the old generation
@@ -49,7 +50,9 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	nodes, rows := c.state.Workers()
 	for i, node := range nodes {
 		next := proto.CloneOf(rows[i])
-		next.RaftId, next.Address, next.ChangedAt = 0, "", e.Index
+		next.RaftId = 0
+		next.Address = ""
+		next.ChangedAt = e.Index
 		c.state.SetWorker(node, next)
 	}
 	// The bootstrap node replaces an earlier worker, so the licence is not checked.
@@ -93,13 +96,15 @@ func (c *Catalog) awaitScan(e core.Entry) {
 		row := c.state.VolumeByID[id].Row
 		open := row.State == messages.VolumeState_OPEN
 		recent := row.State == messages.VolumeState_SEALED && row.SealedUnixMs >= newest-storage.LateCommitMs
-		if row.Recovered || !open && !recent {
+		if row.Recovered || (!open && !recent) {
 			continue
 		}
-		row.Unscanned, row.Gaps = row.Gaps, nil
+		row.Unscanned = row.Gaps
+		row.Gaps = nil
 		storage.AddUnscanned(row, row.CommittedEnd, row.SealedEnd)
 		if open {
-			row.State, row.SealedEnd = messages.VolumeState_SEALED, row.CommittedEnd
+			row.State = messages.VolumeState_SEALED
+			row.SealedEnd = row.CommittedEnd
 			row.SealedUnixMs = e.Cmd.ProposedUnixMs
 		}
 		if open || len(row.Unscanned) > 0 {
@@ -122,7 +127,8 @@ func (c *Catalog) awaitScan(e core.Entry) {
 // takeOver applies a RaiseGeneration. As after a recovery, the catalog may lack the newest entries, so the volumes are
 // scanned: this node may have been down while the others wrote files, or moved them to new volumes.
 func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messages.CommandResult {
-	before, gap := c.state.ClusterRow.Generation, c.GapBefore(raise.GetGeneration())
+	before := c.state.ClusterRow.Generation
+	gap := c.GapBefore(raise.GetGeneration())
 	res := c.state.RaiseGeneration(e, raise)
 	if c.state.ClusterRow.Generation == before {
 		return res

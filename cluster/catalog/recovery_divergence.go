@@ -18,7 +18,8 @@ func CommonBelow(replaced *messages.ClusterRow, committed uint64, now *messages.
 		return 0
 	}
 	same := func(a, b *messages.TermStart) bool { return a.Term == b.Term && a.Index == b.Index }
-	a, b := replaced.GetTermStarts(), now.GetTermStarts()
+	a := replaced.GetTermStarts()
+	b := now.GetTermStarts()
 	for len(a) > 0 && len(b) > 0 && !same(a[0], b[0]) { // one of the rows may have older terms than the other
 		if a[0].Index < b[0].Index {
 			a = a[1:]

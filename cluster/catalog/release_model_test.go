@@ -77,7 +77,8 @@ func (m *releaseModel) fileCommand() *messages.Command {
 		return pickOne(m, evict(1000), versioning("/m/", enabled),
 			versioning("/m/", messages.VersioningState_VERSIONING_SUSPENDED))
 	}
-	if m.size++; strings.HasPrefix(path, "/tmp/") {
+	m.size++
+	if strings.HasPrefix(path, "/tmp/") {
 		return m.putInto(3, path, m.size)
 	}
 	return m.put(path, pickOne(m, []uint64{m.size}, []uint64{m.size - 5, 1, 1, 1, 1, 1})...)

@@ -55,7 +55,8 @@ func (r convertRig) marked() (all []*messages.NamedExtent) {
 	}
 	for after := ""; ; {
 		page, next := r.c.MarkedRecords(r.volumes, after, 3)
-		if all, after = append(all, page...), next; next == "" {
+		all, after = append(all, page...), next
+		if next == "" {
 			return all
 		}
 	}
@@ -80,7 +81,7 @@ func (r convertRig) misplaced() map[storage.Record]uint32 {
 		for _, e := range r.c.Extents(row) {
 			asked := encoding.For(rules, path).GetErasure()
 			tooSmall := row.SizeBytes < r.c.Cluster().Settings.ErasureMinBytes && asked != r.volume(e.Volume).Erasure
-			if other, shared := want[storage.RecordAt(e)]; tooSmall || shared && other != asked {
+			if other, shared := want[storage.RecordAt(e)]; tooSmall || (shared && other != asked) {
 				asked = 0
 			}
 			want[storage.RecordAt(e)] = asked
@@ -135,7 +136,8 @@ func TestReview_MarksExactlyTheRecordsThatDifferFromTheirRules(t *testing.T) {
 		r.mustDo(setScheme(llm, 2, 2))
 		area := r.staging(llm)
 		for step := range 80 {
-			if r.randomStep(random, area); random.IntN(2) == 0 {
+			r.randomStep(random, area)
+			if random.IntN(2) == 0 {
 				continue
 			}
 			have := map[storage.Record]uint32{}

@@ -35,7 +35,8 @@ func setPin(set *messages.SetPin) *messages.Command {
 func (r *rig) liveRecords(volumes ...uint64) (all []*messages.NamedExtent) {
 	for after := ""; ; {
 		found, next := r.c.LiveRecords(volumes, after, 3)
-		if all, after = append(all, found...), next; next == "" {
+		all, after = append(all, found...), next
+		if next == "" {
 			return all
 		}
 	}

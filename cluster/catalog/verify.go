@@ -136,7 +136,8 @@ func wrongExtent(v *storage.Volume, e *messages.Extent) string {
 	if v == nil {
 		return fmt.Sprintf("volume %d, which is not there", e.Volume)
 	}
-	row, end := v.Row, e.Offset+e.RecordBytes
+	row := v.Row
+	end := e.Offset + e.RecordBytes
 	switch {
 	case e.Generation == 0 || e.Generation > row.Generation:
 		return fmt.Sprintf("generation %d of volume %d, which is at %d", e.Generation, e.Volume, row.Generation)
@@ -242,7 +243,8 @@ func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 
 // caches checks that the cached data is what New would derive from the rows.
 func (a *audit) caches() {
-	c, fresh := a.c, NewAs(a.c.state.Index, a.c.state.Knows)
+	c := a.c
+	fresh := NewAs(a.c.state.Index, a.c.state.Knows)
 	if again := Reopen(c.state.Index, c.state.Knows, c.Summary()); again.state.Hash != fresh.state.Hash ||
 		again.state.ByTier != fresh.state.ByTier || again.state.SystemUse != fresh.state.SystemUse ||
 		again.state.AppliedIndex != fresh.state.AppliedIndex || again.state.Garbage != fresh.state.Garbage ||

@@ -17,16 +17,19 @@ import (
 // releaseFile checks that a file of a release has an owner.
 func (a *audit) releaseFile(key, tenant, path string) {
 	place, _ := release.Parse(path)
-	c, dir, id := &a.c.state, place.Directory, place.Key
-	if place.Kind != release.KindFile || !c.Exists(releases.KeyRowAt(tenant, dir, id)) &&
+	c := &a.c.state
+	dir := place.Directory
+	id := place.Key
+	if place.Kind != release.KindFile || (!c.Exists(releases.KeyRowAt(tenant, dir, id)) &&
 		!c.Dropping(tenant, dir, id) && !c.ArrivesOverLink(tenant, dir, id) &&
-		c.Activation(tenant, dir).GetRelease().GetKey() != id {
+		c.Activation(tenant, dir).GetRelease().GetKey() != id) {
 		a.problem("file %q belongs to no release", key)
 	}
 }
 
 func (a *audit) releaseRow(key, name, value string) {
-	c, row := &a.c.state, &messages.ReleaseRow{}
+	c := &a.c.state
+	row := &messages.ReleaseRow{}
 	a.chargedRow(key, value, row)
 	tenant, address, _ := strings.Cut(name, "\x00")
 	place, _ := release.Parse(address)
@@ -92,7 +95,9 @@ func (a *audit) deletionsRow(key, value string) {
 
 // releaseKeyRow checks that a release has a name or a lease, and exactly the files of its digest.
 func (a *audit) releaseKeyRow(key, value string) {
-	c, row, found := &a.c.state, &messages.ReleaseKeyRow{}, &messages.Release{}
+	c := &a.c.state
+	row := &messages.ReleaseKeyRow{}
+	found := &messages.Release{}
 	a.chargedRow(key, value, row)
 	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
 	tenant, dir, id := releases.SplitKey(key)
@@ -101,7 +106,7 @@ func (a *audit) releaseKeyRow(key, value string) {
 		release.AddFile(found, &messages.ListedFile{Path: name[len(stored):], Row: row})
 		return true
 	})
-	if r := c.ReleaseWithKey(tenant, dir, id); r == nil || r.Key != id || r.Deleted && len(row.Leases) == 0 {
+	if r := c.ReleaseWithKey(tenant, dir, id); r == nil || r.Key != id || (r.Deleted && len(row.Leases) == 0) {
 		a.problem("release %q has neither a name nor a lease", key)
 	} else if !release.Intact(r, found) || c.Dropping(tenant, dir, id) {
 		a.problem("release %q has %d files with %s instead of %d with %s", key, found.Files, found.Digest, r.Files,
@@ -112,7 +117,8 @@ func (a *audit) releaseKeyRow(key, value string) {
 }
 
 func (a *audit) releaseDirRow(key, value string) {
-	c, row := &a.c.state, &messages.ReleaseDirectoryRow{}
+	c := &a.c.state
+	row := &messages.ReleaseDirectoryRow{}
 	a.chargedRow(key, value, row)
 	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
 	tenant, dir, _ := releases.SplitKey(key)

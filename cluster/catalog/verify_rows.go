@@ -19,7 +19,8 @@ import (
 
 // row checks one row and adds it to the sums.
 func (a *audit) row(key, value string) {
-	if a.hash.Add(key, value); key == table.KeyApplied || key == table.KeyCluster || key == table.KeyExpiry {
+	a.hash.Add(key, value)
+	if key == table.KeyApplied || key == table.KeyCluster || key == table.KeyExpiry {
 		return
 	}
 	if !table.Known(key) {
@@ -32,7 +33,8 @@ func (a *audit) row(key, value string) {
 
 // tableRow makes the checks that depend on the table of a row.
 func (a *audit) tableRow(key, value string) {
-	prefix, rest := key[:2], key[2:]
+	prefix := key[:2]
+	rest := key[2:]
 	switch prefix {
 	case table.PrefixFile:
 		a.fileRow(key, rest, value)
@@ -130,8 +132,10 @@ func (a *audit) decode(key, value string, row proto.Message) bool {
 func (a *audit) chargedRow(key, value string, row proto.Message) {
 	a.decode(key, value, row)
 	tenant, _, _ := strings.Cut(key[2:], "\x00")
-	t, charge := namespace.Sum(a.usage, tenant), namespace.ChargeOfRow(row)
-	t.Files, t.UsedBytes = t.Files+charge.Files, t.UsedBytes+charge.Bytes
+	t := namespace.Sum(a.usage, tenant)
+	charge := namespace.ChargeOfRow(row)
+	t.Files += charge.Files
+	t.UsedBytes += charge.Bytes
 }
 
 // owners counts the rows that refer to a manifest of that size.
@@ -154,7 +158,8 @@ func (a *audit) chunks(id uint64) {
 		if !garbage && row.Start != size {
 			a.problem("row %s of manifest %d starts at byte %d, but follows %d bytes", rest, id, row.Start, size)
 		}
-		extents, size = extents+uint64(len(row.Extents)), size+messages.ContentBytesOf(row.Extents)
+		extents += uint64(len(row.Extents))
+		size += messages.ContentBytesOf(row.Extents)
 		next++
 		return true
 	})
@@ -237,7 +242,8 @@ func (a *audit) planned(key, want string) {
 // scheduleRow checks that the file row and the deadline rows of a schedule row exist.
 func (a *audit) scheduleRow(owner, keys string) {
 	for ; len(keys) >= expiry.DeadlineBytes; keys = keys[expiry.DeadlineBytes:] {
-		if a.tally.add(pairDeadline, keys[:expiry.DeadlineBytes]+owner, 1); !a.c.state.Exists(owner) {
+		a.tally.add(pairDeadline, keys[:expiry.DeadlineBytes]+owner, 1)
+		if !a.c.state.Exists(owner) {
 			a.problem("the deadline %q of %q has no file", keys[:expiry.DeadlineBytes], owner)
 		}
 	}
@@ -301,7 +307,8 @@ func (a *audit) idempotencyRow(key, rest, value string) {
 
 // eventRow checks that an event is one of the newest, and that there is no gap before it.
 func (a *audit) eventRow(key, value string) {
-	row, newest := &messages.EventRow{}, a.c.state.LastEvent.GetId()
+	row := &messages.EventRow{}
+	newest := a.c.state.LastEvent.GetId()
 	if !a.decode(key, value, row) {
 		return
 	}

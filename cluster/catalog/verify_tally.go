@@ -50,7 +50,8 @@ func (t *tally) add(kind *pairing, subject string, n int64) {
 }
 
 func addOrDelete[K comparable, V int64 | uint64](m map[K]V, key K, n V) {
-	if n += m[key]; n == 0 {
+	n += m[key]
+	if n == 0 {
 		delete(m, key)
 	} else {
 		m[key] = n

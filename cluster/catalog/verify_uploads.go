@@ -15,7 +15,8 @@ import (
 
 // multipartRow checks the sums, the deadline and the assembly of an upload.
 func (a *audit) multipartRow(key, name, value string) {
-	row, sum := &messages.MultipartRow{}, &messages.MultipartRow{}
+	row := &messages.MultipartRow{}
+	sum := &messages.MultipartRow{}
 	a.chargedRow(key, value, row)
 	parts := namespace.PartsOf(name, row.File.GetVersion())
 	table.Parts.Scan(&a.c.state, parts, "", func(_ string, part *messages.FileRow) bool {
@@ -83,7 +84,8 @@ func (a *audit) xetEntryRow(key, name, value string) {
 }
 
 func (a *audit) xetTotalsRow(key, tenant, value string) {
-	row, found := &messages.XetTotalsRow{}, len(a.c.state.KeysBelow(table.XetEntries.Prefix+tenant+"\x00"))
+	row := &messages.XetTotalsRow{}
+	found := len(a.c.state.KeysBelow(table.XetEntries.Prefix + tenant + "\x00"))
 	if a.decode(key, value, row) && row.Entries != uint64(found) {
 		a.problem("tenant %q has %d Xet entries, but counts %d", tenant, found, row.Entries)
 	}

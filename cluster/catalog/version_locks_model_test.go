@@ -99,7 +99,7 @@ func (s *lockSite) noteChange(cmd *messages.Command) {
 		if p.path != change.Path {
 			continue
 		}
-		if *s.now >= p.until || change.BypassGovernance && p.mode == model.Governance {
+		if *s.now >= p.until || (change.BypassGovernance && p.mode == model.Governance) {
 			p.mode, p.until = 0, 0
 		}
 		if p.until = max(p.until, change.Lock.GetUntilUnixMs()); p.mode == 0 {
@@ -171,7 +171,7 @@ func (s *lockSite) receive(from *lockSite, queue messages.LinkQueue, forge bool)
 	page, acks := from.queued(queue, *s.now), &messages.LinkAcks{}
 	for _, in := range page.Entries {
 		sent := proto.CloneOf(in)
-		if sent.Row != nil && forge || s.apply(offer(sent)).Verdicts[0] != byte(messages.LinkVerdict_LINK_DONE) {
+		if (sent.Row != nil && forge) || s.apply(offer(sent)).Verdicts[0] != byte(messages.LinkVerdict_LINK_DONE) {
 			s.apply(s.incoming(sent))
 		}
 		acks.Acks = append(acks.Acks, &messages.LinkAck{Path: in.Path, Change: in.Pending.Change, Sent: true})

@@ -64,7 +64,7 @@ func (m *versionModel) step() (keepsHistory bool) {
 		do(moveFile(path, other, true))
 		m.push(other, stack[0].size)
 		m.push(path, -1)
-	case kind <= 7 && (there || m.state != off && path != "/plain"):
+	case kind <= 7 && (there || (m.state != off && path != "/plain")):
 		do(deleteFile(path, &messages.Conditions{MarkMissing: true}))
 		m.push(path, -1)
 	default:

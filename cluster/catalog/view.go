@@ -47,7 +47,8 @@ func (v *View) Read(fn func(*ViewReader)) error {
 		viewReaders.Put(r)
 	}()
 	r.view = v
-	r.FileLookups, r.state.Rows = &r.state, v.rows
+	r.FileLookups = &r.state
+	r.state.Rows = v.rows
 	if err := kv.Try(func() { fn(r) }); err != nil {
 		return err
 	}
@@ -131,7 +132,9 @@ func (r *ViewReader) Query(q *messages.Query) *messages.QueryReply {
 // emptyCaches returns a catalog with the rows of the view. The caller loads the cached rows on which its read depends.
 func (r *ViewReader) emptyCaches() *Catalog {
 	c := &Catalog{state: expiry.New(nil)}
-	c.state.Rows, c.state.ClusterRow, c.state.AppliedIndex = r.view.rows, r.view.cluster, r.view.applied
+	c.state.Rows = r.view.rows
+	c.state.ClusterRow = r.view.cluster
+	c.state.AppliedIndex = r.view.applied
 	return c
 }
 

@@ -127,7 +127,8 @@ func (w *namedWalk) under(prefix, from string) (owner namedOwner, manifest uint6
 		w.room--
 		owner, manifest = w.row(prefix, rest, value)
 		if manifest != 0 {
-			owner.key, next = key, key+"\x00"
+			owner.key = key
+			next = key + "\x00"
 		}
 		return manifest == 0 && w.c.state.Halted == nil
 	})

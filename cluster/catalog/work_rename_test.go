@@ -76,7 +76,7 @@ func TestRename_StaysWithinItsForecast(t *testing.T) {
 		},
 	}
 	for set := range 1 << len(features) {
-		if set >= 1<<9 && (set>>8&1 == 1 || set&15 != 0 && set&15 != 15) {
+		if set >= 1<<9 && (set>>8&1 == 1 || (set&15 != 0 && set&15 != 15)) {
 			continue // the last feature replaces the one before it, and is slow: it gets two shapes of files
 		}
 		r := newRenameRig(t)

@@ -48,7 +48,7 @@ func (s *Space) Converts(row *messages.VolumeRow, t Target) bool {
 
 // conversionObstacle says why nothing is converted to a form now, or returns "". It does not look at free space.
 func (s *Space) conversionObstacle(to form) string {
-	if why := s.hosts.obstacle(to); why != "" || !s.Repairing && !s.hosts.cluster.GetBrake().GetEngaged() {
+	if why := s.hosts.obstacle(to); why != "" || (!s.Repairing && !s.hosts.cluster.GetBrake().GetEngaged()) {
 		return why
 	}
 	return "missing copies are restored first"

@@ -31,18 +31,24 @@ type hosts struct {
 
 // SetDisks takes the row of the cluster, and the results of messages.DisksOf. Disks and Settings must be current.
 func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*messages.WorkerRow) {
-	s.Maintenance, s.Awaited, s.Offline = make(map[string]bool), make(map[string]bool), make(map[string]bool)
+	s.Maintenance = make(map[string]bool)
+	s.Awaited = make(map[string]bool)
+	s.Offline = make(map[string]bool)
 	s.anyOffline = false
 	h := hosts{
 		cluster: cluster, leaving: make(map[string]bool), down: make(map[string]bool),
 		working: make(map[string]durability.Location), staying: durability.Staying(disks, rows),
 	}
-	s.Failed, s.broken = make(map[string]bool), make(map[string]bool)
+	s.Failed = make(map[string]bool)
+	s.broken = make(map[string]bool)
 	for i, disk := range disks {
-		row, report, state := rows[i], s.Disks[disk].GetReport(), rows[i].Disk(disk).GetState()
+		row := rows[i]
+		report := s.Disks[disk].GetReport()
+		state := rows[i].Disk(disk).GetState()
 		present := s.Disks[disk].GetReached() && !report.GetMissing() && state < messages.DiskState_DISK_MISSING
 		s.broken[disk] = state != messages.DiskState_DISK_HEALTHY || report.GetFailing() != ""
-		s.Offline[disk], s.Failed[disk] = !present || report.GetUnreadable(), present && s.broken[disk]
+		s.Offline[disk] = !present || report.GetUnreadable()
+		s.Failed[disk] = present && s.broken[disk]
 		s.anyOffline = s.anyOffline || s.Offline[disk]
 		gone := row.State >= messages.WorkerState_DECOMMISSIONED
 		s.Awaited[disk] = !gone && state == messages.DiskState_DISK_HEALTHY
@@ -50,7 +56,8 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 			s.Maintenance[disk] = true
 		}
 		at := durability.LocationOf(disk, row)
-		h.leaving[disk], h.down[disk] = gone || row.Draining, !durability.Works(disk, row)
+		h.leaving[disk] = gone || row.Draining
+		h.down[disk] = !durability.Works(disk, row)
 		if !h.leaving[disk] && !h.down[disk] {
 			h.working[disk] = at
 		}
@@ -161,5 +168,5 @@ func (h *hosts) unfit(row *messages.VolumeRow) string {
 
 // hasRecords reports whether a member of a coded volume has received all committed records.
 func hasRecords(m *messages.VolumeMember) bool {
-	return m.Verified || m.Damaged || m.Job == 0 && !m.Absent
+	return m.Verified || m.Damaged || (m.Job == 0 && !m.Absent)
 }

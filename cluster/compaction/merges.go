@@ -35,7 +35,8 @@ func mergeable(row *messages.VolumeRow, below uint64) bool {
 // mergesDue returns a function that reports whether a sealed volume should be merged. The merge of a deep level
 // continues while one of its targets is open, so that it leaves few volumes.
 func mergesDue(rows []*messages.VolumeRow, below uint64) func(*messages.VolumeRow) bool {
-	count, begun := make(map[level]int), make(map[level]bool)
+	count := make(map[level]int)
+	begun := make(map[level]bool)
 	for _, row := range rows {
 		switch {
 		case row.Merges < freeMerges:

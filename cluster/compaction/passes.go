@@ -25,7 +25,7 @@ func (s *Space) sources(row *messages.VolumeRow) (disks []string) {
 			return !s.Offline[m.Disk] || s.Failed[m.Disk]
 		}
 		return !s.Offline[m.Disk] &&
-			(m.Whole() || row.State == messages.VolumeState_OPEN || row.Scheme().Coded() && hasRecords(m))
+			(m.Whole() || row.State == messages.VolumeState_OPEN || (row.Scheme().Coded() && hasRecords(m)))
 	}
 	if row.Tolerates(source) < 0 {
 		return nil
@@ -66,7 +66,8 @@ func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass
 	for _, row := range due {
 		live += uint64(row.LiveBytes)
 	}
-	most, tight := MaxPasses-len(running), live > s.TargetRoom()/2
+	most := MaxPasses - len(running)
+	tight := live > s.TargetRoom()/2
 	if tight {
 		most = 1 - len(running)
 	}

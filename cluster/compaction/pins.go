@@ -13,7 +13,7 @@ import (
 // volume since. Otherwise a cache would keep its space from tier 1 for as long as backups overlap.
 func Holds(pin *messages.BackupPin, row *messages.VolumeRow) bool {
 	referred := (pin.Snapshot == 0 || row.CreatedAt <= pin.Snapshot) && (row.LiveBytes > 0 || row.EmptiedAt > pin.Id)
-	return (referred || row.Id < pin.VolumesBelow && !gone(pin, row)) && row.EvictedAt < pin.Id
+	return (referred || (row.Id < pin.VolumesBelow && !gone(pin, row))) && row.EvictedAt < pin.Id
 }
 
 // gone reports whether a volume of a restored backup has no intact member. If it was empty, the old cluster was free to
@@ -75,10 +75,12 @@ func Honored(pins []*messages.ReaderPin, req *messages.ListPins) (honored []*mes
 		if allowance, limited := req.AllowanceBytes[pin.Tenant]; limited && download && spent[pin.Tenant] >= allowance {
 			continue
 		}
-		named, bytes := &messages.ReaderPin{Kind: pin.Kind, Tenant: pin.Tenant, Path: pin.Path}, uint64(0)
+		named := &messages.ReaderPin{Kind: pin.Kind, Tenant: pin.Tenant, Path: pin.Path}
+		bytes := uint64(0)
 		for _, id := range pin.Volumes {
 			if size, ok := unheld[id]; ok {
-				named.Volumes, bytes = append(named.Volumes, id), bytes+size
+				named.Volumes = append(named.Volumes, id)
+				bytes += size
 				delete(unheld, id)
 			}
 		}

@@ -99,7 +99,7 @@ func (p *planner) fits(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		l := p.loads[slot{m.Disk, formOf(row)}]
 		return p.retiring >= MaxRetiringInCluster || l.volumes >= MaxRetiring ||
-			l.volumes > 0 && l.bytes+row.LiveBytes > MaxRetiringBytes
+			(l.volumes > 0 && l.bytes+row.LiveBytes > MaxRetiringBytes)
 	})
 }
 
@@ -195,7 +195,8 @@ func small(row *messages.VolumeRow, below uint64) bool {
 
 // merge takes small volumes of a tier and a scheme together, at least two, the smallest first.
 func (p *planner) merge(rows []*messages.VolumeRow) {
-	byForm, due := make(map[form][]*messages.VolumeRow), mergesDue(rows, p.mergeBelow)
+	byForm := make(map[form][]*messages.VolumeRow)
+	due := mergesDue(rows, p.mergeBelow)
 	for _, row := range rows {
 		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && due(row) &&
 			!Damaged(row) && p.canEmpty(row) && !p.chosen(row.Id) {

@@ -210,7 +210,7 @@ func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
 	}{
 		{"a third of it is dead", open, 30 * mib, 20 * mib, usual, compaction.NoPressure, true},
 		{"a tenth of it is dead", open, 100 * mib, 90 * mib, usual, compaction.NoPressure, false},
-		{"a tenth of it is dead, and nothing else helps", open, 100 * mib, 90 * mib, usual, compaction.HighPressure, true},
+		{"a tenth is dead, and nothing else helps", open, 100 * mib, 90 * mib, usual, compaction.HighPressure, true},
 		{"it is too little for a disk of this size", open, 3 * mib, 0, usual, compaction.NoPressure, false},
 		{"it is little, but all dead, and nothing else helps", open, 3 * mib, 0, usual, compaction.HighPressure, true},
 		{"it would be sealed too often", open, 10 * mib, 0, usual, compaction.LowPressure, false},

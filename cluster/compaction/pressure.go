@@ -47,12 +47,14 @@ const (
 // SealToReclaim reports whether an open volume of length end is worth compacting, for which it must be sealed. disk is
 // the size of its largest disk, and p the highest pressure on its disks.
 func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages.Settings, p Pressure) bool {
-	dead, least := end-min(end, uint64(row.LiveBytes)), min(disk/1000, maxDeadBytes)
+	dead := end - min(end, uint64(row.LiveBytes))
+	least := min(disk/1000, maxDeadBytes)
 	if row.State != messages.VolumeState_OPEN || dead < minDeadBytes {
 		return false
 	}
 	if p == LowPressure { // otherwise each new volume would be sealed immediately
 		least = placement.RoomForVolume(disk) / 4
 	}
-	return p == HighPressure && row.LiveBytes == 0 || dead >= least && p.worthCompacting(row, end, DeadShareOf(settings))
+	return (p == HighPressure && row.LiveBytes == 0) ||
+		(dead >= least && p.worthCompacting(row, end, DeadShareOf(settings)))
 }

@@ -29,7 +29,7 @@ func TestNeedsSalvage_WhenOnlyAShortReplicaRemains(t *testing.T) {
 		assert.False(t, compaction.NewStabilityRule(s).IsStable(row), member)
 		s, row = withFollower(messages.WorkerState_HEALTHY, member)
 		assert.False(t, s.NeedsSalvage(row), member)
-		assert.Equal(t, want && member.Fenced || member.Job != 0, s.NeedsSalvage(damage(row, 1)), member)
+		assert.Equal(t, (want && member.Fenced) || member.Job != 0, s.NeedsSalvage(damage(row, 1)), member)
 	}
 }
 

@@ -73,8 +73,8 @@ func (s *Space) Movable() []*messages.VolumeRow {
 		if Emptied(row) {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
-		return s.stranded(row) || row.State == messages.VolumeState_SEALED && !s.atRisk(row) &&
-			(Pinned(s.Backups, row) && !s.overdue(row) || s.awaitsMaintenance(row) || s.awaitsRepair(row))
+		return s.stranded(row) || (row.State == messages.VolumeState_SEALED && !s.atRisk(row) &&
+			((Pinned(s.Backups, row) && !s.overdue(row)) || s.awaitsMaintenance(row) || s.awaitsRepair(row)))
 	})
 }
 
@@ -99,7 +99,7 @@ func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
 // Repair sends one copy where a merge sends all, and both would move the same bytes concurrently.
 func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
 	missing := func(m *messages.VolumeMember) bool {
-		return s.Awaited[m.Disk] && (!m.Verified && !m.Damaged || !s.Disks[m.Disk].GetReached())
+		return s.Awaited[m.Disk] && ((!m.Verified && !m.Damaged) || !s.Disks[m.Disk].GetReached())
 	}
 	return (s.Repairing || slices.ContainsFunc(row.Members, missing)) && !s.freeable(row, s.Pressure(row))
 }
@@ -160,14 +160,15 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 
 // willBeFreed is freeable for a volume that is not open.
 func willBeFreed(row *messages.VolumeRow, pressure Pressure, share float64) bool {
-	return row.LiveBytes == 0 || len(row.Lost) == 0 && !Damaged(row) &&
-		(row.State == messages.VolumeState_RETIRING || pressure.worthCompacting(row, length(row), share))
+	return row.LiveBytes == 0 || (len(row.Lost) == 0 && !Damaged(row) &&
+		(row.State == messages.VolumeState_RETIRING || pressure.worthCompacting(row, length(row), share)))
 }
 
 // Needs returns the disks that stay short of space after ordinary compaction, in the given order, and how many
 // bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
 func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
-	freeing, read := make(map[string]int64), s.read()
+	freeing := make(map[string]int64)
+	read := s.read()
 	if s.Stable != nil {
 		maps.Copy(freeing, s.Stable.freeing)
 	}
@@ -178,8 +179,8 @@ func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
 		for _, m := range row.Members {
 			// A download will end. It is no reason to evict more files, unless tier 1 is about to be rejected.
 			d := s.Disks[m.Disk].GetReport()
-			if !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
-				model.TierCritical) >= int64(placement.RoomForVolume(d.TotalBytes)) {
+			if !read[row.Id] || (d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
+				model.TierCritical) >= int64(placement.RoomForVolume(d.TotalBytes))) {
 				freeing[m.Disk] += int64(deadBytes(row))
 			}
 		}
@@ -220,21 +221,26 @@ func freeableBytes(row *messages.VolumeRow, evictable bool, lasting []*messages.
 
 // Report sums up the dead space, and the pins that hold some of it.
 func (s *Space) Report() *messages.SpaceReport {
-	r, read := &messages.SpaceReport{}, s.read()
+	r := &messages.SpaceReport{}
+	read := s.read()
 	r.Squeezed = slices.Sorted(maps.Keys(s.HighPressure))
 	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_REPLAY; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
 	}
-	lasting, stable := s.lasting(), s.Stable
+	lasting := s.lasting()
+	stable := s.Stable
 	if stable == nil {
 		stable = NewStabilityRule(s)
 	}
-	r.DeadBytes, r.FreeableBytes, r.PinnedBytes = uint64(stable.dead), uint64(stable.freeable), uint64(stable.pinned)
+	r.DeadBytes = uint64(stable.dead)
+	r.FreeableBytes = uint64(stable.freeable)
+	r.PinnedBytes = uint64(stable.pinned)
 	r.ByKind[messages.PinKind_PIN_BACKUP-1].Bytes = uint64(stable.pinned)
 	if stable.purge != 0 {
 		r.UnpurgedVolumes = new(uint64(stable.unpurged))
 	}
-	dead, counted := make(map[uint64]uint64), make(map[[2]uint64]bool)
+	dead := make(map[uint64]uint64)
+	counted := make(map[[2]uint64]bool)
 	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
 		pin.Bytes += dead[volume]
 		if key := [2]uint64{uint64(pin.Kind), volume}; !counted[key] && pin.Kind > 0 && int(pin.Kind) <= len(r.ByKind) {
@@ -249,11 +255,12 @@ func (s *Space) Report() *messages.SpaceReport {
 		dead[row.Id] = deadInCopies(row)
 		r.FreeableBytes += freeableBytes(row, s.Evictable, lasting)
 		wanted := s.freeable(row, HighPressure) && onShortDisk(row, s.Short)
-		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
+		r.DeadBytes += dead[row.Id]
+		if read[row.Id] || Pinned(s.Backups, row) {
 			r.PinnedBytes += dead[row.Id]
-			r.Unpinning = r.Unpinning || wanted && !Pinned(lasting, row)
+			r.Unpinning = r.Unpinning || (wanted && !Pinned(lasting, row))
 		} else {
-			r.Reclaiming = r.Reclaiming || wanted && !s.stranded(row) && s.freeable(row, s.Pressure(row))
+			r.Reclaiming = r.Reclaiming || (wanted && !s.stranded(row) && s.freeable(row, s.Pressure(row)))
 		}
 	}
 	for i, b := range s.Backups {

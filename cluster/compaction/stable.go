@@ -64,7 +64,8 @@ func samePlaces(a, b *durability.Topology) bool {
 func (r *StabilityRule) UpdateDisks(s *Space, disks []string) (changed []string) {
 	for _, disk := range disks {
 		if short := s.Short(disk); short != r.short[disk] {
-			r.short[disk], changed = short, append(changed, disk)
+			r.short[disk] = short
+			changed = append(changed, disk)
 		}
 	}
 	r.hosts = s.hosts
@@ -101,11 +102,13 @@ type group struct {
 // Surplus returns the intact, sealed volumes that can be postponed. It leaves out the Candidates: the volumes of each
 // group that have the most dead content, and can be compacted now or soon. movable has the rows that Plan gets.
 func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
-	lasting, below := s.lasting(), s.Settings.GetMergeBelowBytes()
+	lasting := s.lasting()
+	below := s.Settings.GetMergeBelowBytes()
 	soon := slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
 		return !Pinned(s.Backups, row) || Pinned(lasting, row)
 	})
-	kept, stays := make(map[group]int), make(map[uint64]bool)
+	kept := make(map[group]int)
+	stays := make(map[uint64]bool)
 	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
 		g := group{levelOf(row), s.Pressure(row), mergeable(row, below), Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&

@@ -69,7 +69,8 @@ func TestKeeps_CountsTheMembersThatMayStillServe(t *testing.T) {
 
 func TestSalvage_DoesNotWaitForALostHostOrOtherVolumes(t *testing.T) {
 	row, other := damage(spread(2, model.Replicated, 5000, 5000), 2), spread(1, model.Replicated, 1000, 10)
-	assert.False(t, compaction.NewStabilityRule(onHosts("uuuu", 3)).IsStable(row), "its last intact copy may be lost later")
+	assert.False(t, compaction.NewStabilityRule(onHosts("uuuu", 3)).IsStable(row),
+		"its last intact copy may be lost later")
 	s := onHosts("uuxu", 3, with(other, away), row)
 	assert.Contains(t, fmt.Sprint(s.Retirements(s.Movable())), "no intact copy")
 	assert.EqualValues(t, 2, s.Passes([]*messages.VolumeRow{other, with(row, away)}, nil)[0].Volumes[0])

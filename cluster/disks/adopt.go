@@ -20,7 +20,8 @@ func MayNeedAdoption(l Label, k Known, requested bool) bool {
 
 // CheckAdoption returns conflict unless a disk may be adopted. owner is the row of its node, or nil.
 func CheckAdoption(cluster *messages.ClusterRow, owner *messages.WorkerRow, disk string, requested bool) error {
-	node, row := messages.NodeOf(disk), owner.Disk(disk)
+	node := messages.NodeOf(disk)
+	row := owner.Disk(disk)
 	removed := row == nil || row.State == messages.DiskState_DISK_REMOVED
 	switch {
 	case owner == nil:

@@ -25,9 +25,9 @@ type Place struct {
 
 // lostMount reports whether a directory that was at before is now on the parent file system.
 func (p Place) lostMount(before Place) bool {
-	return p.MountPoint != before.MountPoint && contains(p.MountPoint, before.MountPoint) ||
-		before.Subdir != "" && len(p.Subdir) > len(before.Subdir) &&
-			strings.HasSuffix(p.Subdir, strings.TrimSuffix(before.Subdir, "/"))
+	return (p.MountPoint != before.MountPoint && contains(p.MountPoint, before.MountPoint)) ||
+		(before.Subdir != "" && len(p.Subdir) > len(before.Subdir) &&
+			strings.HasSuffix(p.Subdir, strings.TrimSuffix(before.Subdir, "/")))
 }
 
 // Found is the state of a directory.
@@ -69,7 +69,8 @@ func Decide(f Found, k Known) (Action, error) {
 	refuse := func(format string, args ...any) (Action, error) {
 		return Refuse, model.Errorf(model.CodeConflict, op, "%s "+format, append([]any{f.Path}, args...)...)
 	}
-	l, moved := f.Label, k.Path != "" && k.Path != f.Path
+	l := f.Label
+	moved := k.Path != "" && k.Path != f.Path
 	switch {
 	case l.Disk == "" && f.Place.lostMount(k.Place):
 		return refuse("is not mounted: it is now a directory of the parent file system. " +
@@ -88,7 +89,7 @@ func Decide(f Found, k Known) (Action, error) {
 	case k.Removed:
 		return refuse("has disk %s, which was removed from the cluster. To use it again with its copies, add it with "+
 			"'tiercel disks add'; or erase it", l.Disk)
-	case f.Place.lostMount(k.Place) && (k.Taken && k.Path == "" || l.Incarnation < k.Incarnation):
+	case f.Place.lostMount(k.Place) && ((k.Taken && k.Path == "") || l.Incarnation < k.Incarnation):
 		return refuse("is not mounted, and the directory below the mount has old content of disk %s. Mount its disk. "+
 			"To use that content, move it to another directory and add that as a disk", l.Disk)
 	case moved && k.StillThere:

@@ -177,7 +177,8 @@ func (f Findings) rejoinSteps(dirs []Directory, master string) (steps []Step) {
 
 // diskSteps returns how unused disks return to a cluster that has a master.
 func (f Findings) diskSteps() (steps []Step) {
-	flags, nodes := map[string]string{}, []string{}
+	flags := map[string]string{}
+	nodes := []string{}
 	var removed []Step // they come last, because their node may have to start first
 	for _, d := range f.usableDisks() {
 		if own, member := f.Cluster.Members[d.Node]; member && !slices.Contains(own, d.ID) {

@@ -47,7 +47,8 @@ func (f Findings) stepsWithoutMaster() (steps []Step) {
 		steps = append(steps, Step{Text: fmt.Sprintf("The node of %s was removed from the cluster, so its vote does "+
 			"not count, and it cannot take over. Keep the directory until the cluster has a master.", d.Path)})
 	}
-	logs, others := f.logs(), len(f.stopped()) > len(startable) || f.hasOrphans()
+	logs := f.logs()
+	others := len(f.stopped()) > len(startable) || f.hasOrphans()
 	if len(logs) > 0 && summarize(logs).Majority {
 		if others {
 			steps = append(steps, Step{Text: "When the cluster has a master, run this command again for the rest."})

@@ -20,12 +20,14 @@ func IsSingleHost(settings *messages.Settings, workers map[string]*messages.Work
 	if !settings.GetAcrossDisks() {
 		return false
 	}
-	staying, disks := 0, 0
+	staying := 0
+	disks := 0
 	for node, w := range workers { // counts: the order does not matter
 		if w.State == messages.WorkerState_LEFT || w.Draining {
 			continue
 		}
-		if staying++; staying > 1 {
+		staying++
+		if staying > 1 {
 			return false
 		}
 		for _, d := range w.ContentDisks(node) {

@@ -85,9 +85,11 @@ func (t *Topology) Add(at Location) {
 	t.onHost[at.Host]++
 	switch n := t.onHost[at.Host]; {
 	case n <= model.MaxParityFragments:
-		t.disks, t.goals = append(t.disks, at), nil
+		t.disks = append(t.disks, at)
+		t.goals = nil
 	case n <= unlimitedPerHost:
-		t.more, t.goals = append(t.more, at), nil
+		t.more = append(t.more, at)
+		t.goals = nil
 	}
 }
 
@@ -165,7 +167,9 @@ func (t *Topology) goalsOf(s Shape) []Goal {
 	if goals := t.goals[s]; goals != nil {
 		return goals
 	}
-	spare, perDC, perRack := s.Members-s.Need, []int{0}, []int{1}
+	spare := s.Members - s.Need
+	perDC := []int{0}
+	perRack := []int{1}
 	if s.Need > 1 && slices.ContainsFunc(t.disks, func(at Location) bool { return at.DC != t.disks[0].DC }) {
 		for n := spare; n > 0; n-- {
 			perDC = append(perDC, n)
@@ -208,10 +212,12 @@ func (t *Topology) place(g Goal) (members []Location) {
 
 // LeastCrowded returns the index of the first best location for a further member, or -1 if all are Forbidden.
 func (g Goal) LeastCrowded(among, others []Location) int {
-	best, least := -1, Forbidden
+	best := -1
+	least := Forbidden
 	for i, at := range among {
 		if c := g.Crowding(at, others); c < least {
-			best, least = i, c
+			best = i
+			least = c
 		}
 	}
 	return best

@@ -51,7 +51,9 @@ func Listed(locations []*messages.NodeLocation, down Down) Locator {
 		at := Location{Host: node, Disk: disk}
 		for _, l := range locations {
 			if l.Node == node {
-				at.DC, at.Rack, at.Host = l.Dc, l.Rack, cmp.Or(l.Host, node)
+				at.DC = l.Dc
+				at.Rack = l.Rack
+				at.Host = cmp.Or(l.Host, node)
 			}
 		}
 		return at, !slices.Contains(down.Disks, disk) && !slices.Contains(down.Nodes, node)
@@ -99,7 +101,8 @@ func OfMembers(
 		at Location
 	}
 	var duplicates []duplicate
-	members, fragments := make([]Location, 0, 8), make([]uint32, 0, 8)
+	members := make([]Location, 0, 8)
+	fragments := make([]uint32, 0, 8)
 	for _, m := range row.Members {
 		at, counts := locate(m.Disk)
 		if !counts || !holds(row, m) {
@@ -108,7 +111,8 @@ func OfMembers(
 		if i := slices.Index(fragments, m.Fragment); i >= 0 && row.Scheme().Coded() {
 			duplicates = append(duplicates, duplicate{i, at})
 		} else {
-			members, fragments = append(members, at), append(fragments, m.Fragment)
+			members = append(members, at)
+			fragments = append(fragments, m.Fragment)
 		}
 	}
 	best := Of(row.Scheme().Data(), members)
@@ -116,7 +120,8 @@ func OfMembers(
 		other := slices.Clone(members)
 		other[d.of] = d.at
 		if s := Of(row.Scheme().Data(), other); s.Keeps(best) {
-			best, members = s, other
+			best = s
+			members = other
 		}
 	}
 	return best
@@ -136,7 +141,8 @@ func OfLog(sets [][]uint64, nodes []string, rows []*messages.WorkerRow, down []s
 	all := Unavailable
 	for n, set := range sets {
 		var voters []Location
-		need, separate := Quorum(len(set)).Need, 0
+		need := Quorum(len(set)).Need
+		separate := 0
 		for i, w := range rows {
 			if slices.Contains(set, w.RaftId) && w.State < messages.WorkerState_UNREACHABLE &&
 				!slices.Contains(down, nodes[i]) {

@@ -58,7 +58,8 @@ func Of(need int, members []Location) (s Survival) {
 	var buffer [16]int
 	for l := range levels {
 		// The worst case is to lose the domains with the most members.
-		sizes, spare := domainSizes(l, members, buffer[:0]), len(members)-need
+		sizes := domainSizes(l, members, buffer[:0])
+		spare := len(members) - need
 		slices.Sort(sizes)
 		for i := len(sizes) - 1; sizes[i] <= spare; i-- {
 			spare -= sizes[i]

@@ -22,13 +22,14 @@ func Guard(rules []*messages.EncodingRule, path string) *messages.EncodingRule {
 
 // meets reports whether a rule encrypts as a guard requires. Both may be nil.
 func meets(rule, guard *messages.EncodingRule) bool {
-	return guard == nil || rule.GetEncrypt() && (guard.KeyName == "" || guard.KeyName == rule.KeyName)
+	return guard == nil || (rule.GetEncrypt() && (guard.KeyName == "" || guard.KeyName == rule.KeyName))
 }
 
 // CheckMove returns permission_denied if a rename needs an admin, because it brings content under a guard that was not
 // written under an equal one. from and to are files, or directories with their last slash.
 func CheckMove(rules []*messages.EncodingRule, from, to string) error {
-	from, to = model.Destination(from), model.Destination(to)
+	from = model.Destination(from)
+	to = model.Destination(to)
 	rests := []string{""} // the places at which the rule of either side changes
 	for _, rule := range rules {
 		for _, dir := range []string{from, to} {

@@ -68,11 +68,13 @@ func longest(rules []*messages.EncodingRule, path string) *messages.EncodingRule
 			return nil
 		}
 		// A prefix of the path sorts before it, so it is also a prefix of the preceding rule.
-		before, common := rules[at-1].Prefix, 0
+		before := rules[at-1].Prefix
+		common := 0
 		for common < len(before) && before[common] == path[common] {
 			common++
 		}
-		rules, path = rules[:at], path[:common]
+		rules = rules[:at]
+		path = path[:common]
 	}
 }
 
@@ -92,7 +94,8 @@ func At(rules []*messages.EncodingRule, prefix string) *messages.EncodingRule {
 
 // Check returns invalid_argument if a command is malformed.
 func Check(set *messages.SetEncoding) error {
-	r, problem := set.GetRule(), ""
+	r := set.GetRule()
+	problem := ""
 	switch prefix := r.GetPrefix(); {
 	case prefix == "" || model.CheckPrefix(prefix) != nil || model.InRecordsDir(prefix):
 		problem = `the prefix must be the beginning of a path, such as "/models/", outside of ` + model.RecordsDir
@@ -100,7 +103,7 @@ func Check(set *messages.SetEncoding) error {
 		problem = "staged files follow the rule of their final path; set the rule there"
 	case r.Erasure != 0 && !model.Scheme(r.Erasure).Valid():
 		problem = "the erasure scheme is not valid"
-	case r.KeyName != "" && !r.Encrypt || len(r.KeyName) > maxKeyNameBytes:
+	case (r.KeyName != "" && !r.Encrypt) || len(r.KeyName) > maxKeyNameBytes:
 		problem = fmt.Sprintf("a key name needs encrypt, and has at most %d bytes", maxKeyNameBytes)
 	default:
 		return model.CheckTenant(set.Tenant)
@@ -111,15 +114,16 @@ func Check(set *messages.SetEncoding) error {
 // CheckWriter returns permission_denied if a command needs an admin, because it removes or overrides the encryption of
 // a rule, or its named key. S3 may change a rule that it has created, unless that is an admin's.
 func CheckWriter(rules []*messages.EncodingRule, set *messages.SetEncoding) error {
-	old, encrypts := At(rules, set.Rule.Prefix), set.Rule.Encrypt && !set.Remove
+	old := At(rules, set.Rule.Prefix)
+	encrypts := set.Rule.Encrypt && !set.Remove
 	if set.OnlyEncryption && old.GetInherits() && !old.ByAdmin {
-		rules, old = slices.DeleteFunc(slices.Clone(rules), func(r *messages.EncodingRule) bool { return r == old }),
-			nil
+		rules = slices.DeleteFunc(slices.Clone(rules), func(r *messages.EncodingRule) bool { return r == old })
+		old = nil
 	}
-	if encrypts || !set.Remove && !set.OnlyEncryption {
+	if encrypts || (!set.Remove && !set.OnlyEncryption) {
 		old = longest(rules, set.Rule.Prefix)
 	}
-	if !old.GetEncrypt() || encrypts && (old.KeyName == "" || old.KeyName == set.Rule.KeyName) {
+	if !old.GetEncrypt() || (encrypts && (old.KeyName == "" || old.KeyName == set.Rule.KeyName)) {
 		return nil
 	}
 	return model.Errorf(model.CodePermissionDenied, "set encoding rule",
@@ -140,12 +144,14 @@ func After(old []*messages.EncodingRule, set *messages.SetEncoding) *messages.En
 	for i := at; i < len(rules) && strings.HasPrefix(rules[i].Prefix, set.Rule.Prefix); i++ {
 		if guard := Guard(rules, rules[i].Prefix); !meets(rules[i], guard) { // it may be older than the guard
 			rules[i] = proto.CloneOf(rules[i])
-			rules[i].Encrypt, rules[i].KeyName = true, guard.KeyName
+			rules[i].Encrypt = true
+			rules[i].KeyName = guard.KeyName
 		}
 		if rules[i].Inherits {
 			above := longest(rules[:i], rules[i].Prefix)
 			rules[i] = proto.CloneOf(rules[i])
-			rules[i].Erasure, rules[i].Compress = above.GetErasure(), above.GetCompress()
+			rules[i].Erasure = above.GetErasure()
+			rules[i].Compress = above.GetCompress()
 		}
 	}
 	return &messages.EncodingRules{Rules: rules, Version: version(rules)}
@@ -153,9 +159,10 @@ func After(old []*messages.EncodingRule, set *messages.SetEncoding) *messages.En
 
 // replacement returns the rule that takes the place of old, or nil. above is the next shorter rule. Both may be nil.
 func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *messages.EncodingRule {
-	layout, encryption := set.Rule, set.Rule
+	layout := set.Rule
+	encryption := set.Rule
 	inherits := set.OnlyEncryption && (old == nil || old.Inherits)
-	if set.Remove || inherits && !set.Rule.Encrypt {
+	if set.Remove || (inherits && !set.Rule.Encrypt) {
 		return nil
 	}
 	if set.OnlyEncryption {
@@ -167,7 +174,7 @@ func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *
 	return &messages.EncodingRule{
 		Prefix: set.Rule.Prefix, Erasure: layout.GetErasure(), Compress: layout.GetCompress(),
 		Encrypt: encryption.GetEncrypt(), KeyName: encryption.GetKeyName(), Inherits: inherits,
-		ByAdmin: set.ByAdmin || old.GetByAdmin() && old.Encrypt == encryption.GetEncrypt(),
+		ByAdmin: set.ByAdmin || (old.GetByAdmin() && old.Encrypt == encryption.GetEncrypt()),
 	}
 }
 
@@ -221,5 +228,5 @@ const UnknownSize = math.MaxUint64
 // LargeEnough reports whether a record gets the scheme of its rule. All sizes are in bytes. A small record gets it only
 // as a piece of a large file, which would otherwise be no more durable than the replicas of its tail.
 func LargeEnough(s *messages.Settings, body, content, file uint64) bool {
-	return body > 0 && (body >= s.GetErasureMinBytes() || file > content && file >= s.GetErasureMinBytes())
+	return body > 0 && (body >= s.GetErasureMinBytes() || (file > content && file >= s.GetErasureMinBytes()))
 }

@@ -100,10 +100,12 @@ func Describe(e *messages.EventRow) Description {
 		}
 	case messages.EventRow_WORKER_CHANGED:
 		state := workerStates[e.WorkerState]
-		d.Severity, d.Text = state.severity, d.Text+" "+state.text
+		d.Severity = state.severity
+		d.Text = d.Text + " " + state.text
 	case messages.EventRow_DISK_CHANGED:
 		state := diskStates[messages.DiskState(e.Number)]
-		d.Severity, d.Text = state.severity, d.Text+" "+state.text
+		d.Severity = state.severity
+		d.Text = d.Text + " " + state.text
 	case messages.EventRow_JOB_STARTED, messages.EventRow_JOB_CHANGED:
 		what := strings.ToLower(e.JobKind.String())
 		if e.Worker != "" {
@@ -128,7 +130,8 @@ func (d *Description) addElection(e *messages.EventRow) {
 	}
 	silence := "the old master stopped answering"
 	if e.Subject == e.Worker {
-		d.Text, silence = d.Text+" again", "it had lost contact with most voters"
+		d.Text += " again"
+		silence = "it had lost contact with most voters"
 	} else {
 		d.Text += " after " + e.Subject
 	}
@@ -138,7 +141,8 @@ func (d *Description) addElection(e *messages.EventRow) {
 	case messages.Election_HANDED_OVER:
 		d.Cause = "the old master handed over"
 	case messages.Election_SILENCE:
-		d.Severity, d.Cause = warning.Warning, silence
+		d.Severity = warning.Warning
+		d.Cause = silence
 	}
 }
 

@@ -41,6 +41,6 @@ func Repeats(last, next *messages.EventRow) bool {
 	}
 	apart := next.AtUnixMs - last.GetAtUnixMs()
 	// A script could alternate between both kinds of rules. The audit log has each change of encoding rules.
-	alike := last.GetKind() == next.Kind || rules && last.GetKind() == messages.EventRow_LIFECYCLE_CHANGED
+	alike := last.GetKind() == next.Kind || (rules && last.GetKind() == messages.EventRow_LIFECYCLE_CHANGED)
 	return alike && last.Worker == next.Worker && apart >= 0 && apart < repeatWithinMs
 }

@@ -65,7 +65,7 @@ func (w *DiskWatch) Changes(in DiskInput) *messages.ChangeDisks {
 			continue
 		}
 		unwanted := old.State == messages.DiskState_DISK_REPLACED ||
-			old.State == messages.DiskState_DISK_MISSING && ReportOf(in.Report, old.Id) == nil
+			(old.State == messages.DiskState_DISK_MISSING && ReportOf(in.Report, old.Id) == nil)
 		switch {
 		case next.State != old.State || next.Unreadable != old.Unreadable,
 			len(in.Row.Disks) > 0 && (next.Path != old.Path || next.DiskType != old.DiskType):
@@ -117,13 +117,15 @@ func (in *DiskInput) observed(old *messages.DiskRow) *messages.DiskRow {
 	case old.State == messages.DiskState_DISK_REMOVED:
 		return nil
 	case old.Id == in.Node && in.Row.MetadataOnly:
-		next.State, next.Cause = messages.DiskState_DISK_REPLACED, EmptyDataDir
+		next.State = messages.DiskState_DISK_REPLACED
+		next.Cause = EmptyDataDir
 	case r == nil && (in.Report.Opening || old.Id == in.Node):
 		return nil
 	case r != nil && !r.Missing:
 		return rowOf(old, r)
 	case old.State == messages.DiskState_DISK_REPLACED || slices.ContainsFunc(in.Report.Disks, atItsPath):
-		next.State, next.Cause = messages.DiskState_DISK_REPLACED, "another disk is at its path"
+		next.State = messages.DiskState_DISK_REPLACED
+		next.Cause = "another disk is at its path"
 	default:
 		next.State = messages.DiskState_DISK_MISSING
 		next.Cause = cmp.Or(clip(r.GetFailing()), "its worker was started without it")
@@ -181,7 +183,9 @@ func (in *DiskInput) oldestRemoved() (ids []string) {
 func rowOf(old *messages.DiskRow, r *messages.CapacityReport) *messages.DiskRow {
 	d := &messages.DiskRow{Id: old.Id, Path: cmp.Or(clip(r.Path), old.Path), DiskType: cmp.Or(r.DiskType, old.DiskType)}
 	if r.Failing != "" {
-		d.State, d.Cause, d.Unreadable = messages.DiskState_DISK_FAILED, clip(r.Failing), r.Unreadable
+		d.State = messages.DiskState_DISK_FAILED
+		d.Cause = clip(r.Failing)
+		d.Unreadable = r.Unreadable
 	}
 	return d
 }
@@ -191,10 +195,13 @@ func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxTextBy
 // Unmounted reports whether most disks of a worker are missing, and at least two. That suggests a fault of its mounts
 // or its controller, so the storm brake counts the worker as missing. since is when the last one was logged.
 func Unmounted(row *messages.WorkerRow) (since time.Time, unmounted bool) {
-	missing, attached, newest := 0, 0, int64(0)
+	missing := 0
+	attached := 0
+	newest := int64(0)
 	for _, d := range row.Disks {
 		if d.State == messages.DiskState_DISK_MISSING {
-			missing, newest = missing+1, max(newest, d.ChangedUnixMs)
+			missing++
+			newest = max(newest, d.ChangedUnixMs)
 		} else if d.State < messages.DiskState_DISK_MISSING {
 			attached++
 		}

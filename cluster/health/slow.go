@@ -78,7 +78,7 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 		judged[d.Node] = state
 		peers, known := times.ofPeers(d)
 		perPage, _ := pageTimes.ofPeers(d)
-		if d.Sync == 0 || !known || !state.slow && d.PerPage < slowFactor*perPage {
+		if d.Sync == 0 || !known || (!state.slow && d.PerPage < slowFactor*perPage) {
 			state.changing = time.Time{}
 			continue
 		}
@@ -142,7 +142,8 @@ func (d *diskState) update(sync, peers time.Duration, confirmed bool, now time.T
 	if now.Sub(d.changing) < after {
 		return
 	}
-	d.slow, d.changing = !d.slow, time.Time{}
+	d.slow = !d.slow
+	d.changing = time.Time{}
 	switch {
 	case !d.slow:
 		d.trusted = now
@@ -178,7 +179,8 @@ func syncTimesOf(disks []DiskSpeed, of func(DiskSpeed) time.Duration) syncTimes 
 	t := syncTimes{of: of, byType: make(map[string][]time.Duration)}
 	for _, d := range disks {
 		if d.Sync != 0 {
-			t.all, t.byType[d.DiskType] = append(t.all, of(d)), append(t.byType[d.DiskType], of(d))
+			t.all = append(t.all, of(d))
+			t.byType[d.DiskType] = append(t.byType[d.DiskType], of(d))
 		}
 	}
 	slices.Sort(t.all)

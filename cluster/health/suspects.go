@@ -29,18 +29,20 @@ func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Du
 	}
 	w := s.workers[node]
 	switch {
-	case w == nil || w.reason == "" && now.Sub(w.since) >= resetAfter:
+	case w == nil || (w.reason == "" && now.Sub(w.since) >= resetAfter):
 		w = &suspicion{wait: suspectFor}
 	case w.reason == "":
 		w.wait = min(2*w.wait, suspectForMost)
 	default:
-		w.since, w.reason = now, reason
+		w.since = now
+		w.reason = reason
 		return 0
 	}
 	if s.workers == nil {
 		s.workers = make(map[string]*suspicion)
 	}
-	w.since, w.reason = now, reason
+	w.since = now
+	w.reason = reason
 	s.workers[node] = w
 	return w.wait
 }
@@ -48,7 +50,8 @@ func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Du
 // MarkAlive records a sign of life from a worker, and ends its suspicion if the wait is over.
 func (s *Suspects) MarkAlive(node string, now time.Time) {
 	if w := s.workers[node]; w != nil && w.reason != "" && now.Sub(w.since) >= w.wait {
-		w.since, w.reason = now, ""
+		w.since = now
+		w.reason = ""
 	}
 }
 

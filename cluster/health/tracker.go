@@ -94,7 +94,8 @@ func (t *Tracker) Excuse(node string, now time.Time) {
 func (t *Tracker) Readmit(nodes []string, now time.Time) {
 	for _, node := range nodes {
 		if w := t.workers[node]; w != nil && w.state != messages.WorkerState_HEALTHY {
-			w.lastHeartbeat, w.neededUntil = now, now.Add(t.interval)
+			w.lastHeartbeat = now
+			w.neededUntil = now.Add(t.interval)
 		}
 	}
 }
@@ -110,7 +111,8 @@ func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	} else {
 		w.row = 1
 	}
-	w.lastHeartbeat, w.last = now, now
+	w.lastHeartbeat = now
+	w.last = now
 }
 
 // Missed is how many whole intervals a worker has missed.
@@ -168,7 +170,8 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	t.ticked = now
 	var out []Transition
 	for node, w := range t.workers {
-		missed, excused := t.Missed(node, now), now.Before(w.excusedUntil)
+		missed := t.Missed(node, now)
+		excused := now.Before(w.excusedUntil)
 		if cause := w.whyRecovered(now); cause != "" && missed == 0 {
 			out = append(out, Transition{Node: node, From: w.state, To: messages.WorkerState_HEALTHY, Cause: cause})
 			continue

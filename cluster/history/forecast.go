@@ -27,7 +27,8 @@ func FullAt(day Series, diskType string, freeBytes int64, now time.Time) (time.T
 	var used, seconds [3]float64
 	for i := range used {
 		third := day[i*len(day)/3 : (i+1)*len(day)/3]
-		used[i], seconds[i] = medianUse(third, diskType), float64(third[len(third)/2].AtUnixMs)/1000
+		used[i] = medianUse(third, diskType)
+		seconds[i] = float64(third[len(third)/2].AtUnixMs) / 1000
 	}
 	perSecond := min((used[1]-used[0])/(seconds[1]-seconds[0]), (used[2]-used[1])/(seconds[2]-seconds[1]))
 	if left := float64(freeBytes) / perSecond; perSecond > 0 && left <= horizon.Seconds() {

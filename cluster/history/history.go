@@ -75,7 +75,8 @@ func (h *History) Add(p *messages.HistoryPoint) {
 		sum.CoveredMs += last.CoveredMs
 		sum.Traffic = AddTraffic(sum.Traffic, last.Traffic)
 		if last.Workers-last.HealthyWorkers > sum.Workers-sum.HealthyWorkers {
-			sum.Workers, sum.HealthyWorkers = last.Workers, last.HealthyWorkers
+			sum.Workers = last.Workers
+			sum.HealthyWorkers = last.HealthyWorkers
 		}
 		for i := range min(len(sum.DebtBytes), len(last.DebtBytes)) {
 			sum.DebtBytes[i] = max(sum.DebtBytes[i], last.DebtBytes[i])
@@ -88,7 +89,8 @@ func (h *History) Add(p *messages.HistoryPoint) {
 func (h *History) Report(traffic []*messages.RequestCounts) *messages.ReportTraffic {
 	r := &messages.ReportTraffic{Traffic: traffic}
 	if len(h.hour) > 0 {
-		r.OldestUnixMs, r.NewestUnixMs = h.hour[0].AtUnixMs, newest(h.hour).AtUnixMs
+		r.OldestUnixMs = h.hour[0].AtUnixMs
+		r.NewestUnixMs = newest(h.hour).AtUnixMs
 	}
 	return r
 }
@@ -107,12 +109,14 @@ func (h *History) Answer(r *messages.ReportTraffic) *messages.HistoryPoints {
 
 // Follow takes over the master's newest points.
 func (h *History) Follow(p *messages.HistoryPoints) {
-	h.hour, h.day = Hour.join(h.hour, p.Hour), Day.join(h.day, p.Day)
+	h.hour = Hour.join(h.hour, p.Hour)
+	h.day = Day.join(h.day, p.Day)
 }
 
 // Backfill takes over the points of another node that are older than all of this one.
 func (h *History) Backfill(p *messages.HistoryPoints) {
-	h.hour, h.day = Hour.join(p.GetHour(), h.hour), Day.join(p.GetDay(), h.day)
+	h.hour = Hour.join(p.GetHour(), h.hour)
+	h.day = Day.join(p.GetDay(), h.day)
 }
 
 // Measure returns a point with the sizes, workers and debt of a cluster, without time and traffic.

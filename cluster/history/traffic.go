@@ -45,7 +45,9 @@ func AddTraffic(sum, more []*messages.RequestCounts) []*messages.RequestCounts {
 			sum = append(sum, &messages.RequestCounts{})
 		}
 		s := sum[kind]
-		s.Errors, s.Bytes, s.LongestMicros = s.Errors+m.Errors, s.Bytes+m.Bytes, max(s.LongestMicros, m.LongestMicros)
+		s.Errors += m.Errors
+		s.Bytes += m.Bytes
+		s.LongestMicros = max(s.LongestMicros, m.LongestMicros)
 		for bucket, n := range m.Durations[:min(len(m.Durations), Buckets)] {
 			if bucket == len(s.Durations) {
 				s.Durations = append(s.Durations, 0)
@@ -66,7 +68,8 @@ func Requests(c *messages.RequestCounts) (sum uint64) {
 
 // Quantile estimates the duration that a share of the requests did not exceed. The true value is in the same bucket.
 func Quantile(c *messages.RequestCounts, share float64) time.Duration {
-	longest, rank := time.Duration(c.LongestMicros)*time.Microsecond, share*float64(Requests(c))
+	longest := time.Duration(c.LongestMicros) * time.Microsecond
+	rank := share * float64(Requests(c))
 	for bucket, n := range c.Durations {
 		if rank < float64(n) {
 			width := lowest(bucket+1) - lowest(bucket)

@@ -47,7 +47,8 @@ type contentTotals struct {
 
 func (t *contentTotals) add(s contentShare, sign int64) {
 	if t.byForm == nil {
-		t.byForm, t.byKey = map[form]sizes{}, map[uint64]int64{}
+		t.byForm = map[form]sizes{}
+		t.byKey = map[uint64]int64{}
 	}
 	sum := t.byForm[s.form]
 	store(t.byForm, s.form, sizes{sum.content + sign*s.content, sum.disk + sign*s.disk})

@@ -87,11 +87,13 @@ func unlogged(s *messages.ClusterStatusReply, f *messages.Faults) durability.Sur
 	}
 	var down []durability.Location
 	for i, node := range s.WorkerNodes {
-		taken, silent := 0, slices.Contains(f.Nodes, node)
+		taken := 0
+		silent := slices.Contains(f.Nodes, node)
 		for _, d := range s.Workers[i].ContentDisks(node) {
 			if (silent || slices.Contains(f.Disks, d.Id)) && taken < perHost && s.VolumeTotals.ByDisk[d.Id] > 0 &&
 				durability.Works(d.Id, s.Workers[i]) {
-				down, taken = append(down, durability.LocationOf(d.Id, s.Workers[i])), taken+1
+				down = append(down, durability.LocationOf(d.Id, s.Workers[i]))
+				taken++
 			}
 		}
 	}

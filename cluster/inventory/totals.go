@@ -73,7 +73,8 @@ func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
 		holds := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return verified(m) }
 		s.class.verified = uint32(1 + durability.OfMembers(row, anywhere, holds)[durability.Counted(row)])
 	}
-	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
+	stands := replication.AvailabilityOf(row, state)
+	damaged := compaction.Damaged(row)
 	s.unreadable = damaged || stands.Lost || stands.Stranded
 	switch {
 	case row.LiveBytes <= 0:
@@ -110,7 +111,8 @@ func (t *Totals) Add(s Share, sign int64) {
 		t.sharing += sign
 	}
 	if t.classes == nil {
-		t.classes, t.risks = make(map[class]classSum), make(map[risk]int64)
+		t.classes = make(map[class]classSum)
+		t.risks = make(map[risk]int64)
 	}
 	store(t.risks, s.risk, t.risks[s.risk]+sign)
 	sum := t.classes[s.class]

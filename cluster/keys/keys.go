@@ -67,7 +67,8 @@ type Account struct {
 
 // AccountOf returns the account of a cluster.
 func AccountOf(status *messages.ClusterStatusReply) Account {
-	cluster, bytes := status.GetCluster(), make(map[model.KeyID]int64)
+	cluster := status.GetCluster()
+	bytes := make(map[model.KeyID]int64)
 	var uses []Use
 	for _, k := range status.GetVolumeTotals().GetByKey() {
 		id := model.KeyID(k.Key)
@@ -89,7 +90,8 @@ func AccountOf(status *messages.ClusterStatusReply) Account {
 			}
 			for _, pin := range cluster.Pins {
 				if pin.Id < v.RetiredAt {
-					u.State, u.Backups = StateInBackups, append(u.Backups, pin)
+					u.State = StateInBackups
+					u.Backups = append(u.Backups, pin)
 				}
 			}
 		}
@@ -110,7 +112,8 @@ type Target struct {
 // TargetOf returns how a rewrite encodes a record under a rule, which may be nil, and whether that may change the
 // record. An encrypted record keeps the name of its key. A rewrite never decrypts or decompresses.
 func TargetOf(versions []*messages.KeyVersion, rule *messages.EncodingRule, e *messages.Extent) (t Target, due bool) {
-	id, compressed := e.Encoding.Model().Key, e.BodyBytes < e.ContentBytes()
+	id := e.Encoding.Model().Key
+	compressed := e.BodyBytes < e.ContentBytes()
 	switch {
 	case id == model.CustomerKeyID || e.ContentBytes() == 0:
 		return t, false

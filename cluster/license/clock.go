@@ -36,9 +36,12 @@ func Install(
 		return old, false, true
 	}
 	next = proto.CloneOf(facts)
-	next.InstalledAt, next.InstalledUnixMs, next.Expired = index, set.AtUnixMs, false
+	next.InstalledAt = index
+	next.InstalledUnixMs = set.AtUnixMs
+	next.Expired = false
 	next.PeakWorkers = 0
-	next.SeenUnixMs, next.NewestIssuedUnixMs = seen, max(old.GetNewestIssuedUnixMs(), facts.IssuedUnixMs)
+	next.SeenUnixMs = seen
+	next.NewestIssuedUnixMs = max(old.GetNewestIssuedUnixMs(), facts.IssuedUnixMs)
 	return next, true, false
 }
 
@@ -53,22 +56,24 @@ const (
 
 // isJump reports whether time has advanced more than it can between two notes of a running cluster.
 func isJump(old *messages.LicenseRow, nowMs int64) bool {
-	return nowMs-old.SeenUnixMs > jumpBeyondMs || !old.Expired && nowMs-old.ExpiresUnixMs > jumpSlackMs
+	return nowMs-old.SeenUnixMs > jumpBeyondMs || (!old.Expired && nowMs-old.ExpiresUnixMs > jumpSlackMs)
 }
 
 // Note returns the row after the time was logged, or nil if nothing changes. Time only goes forward, but a recent leap
 // can be undone, including an expiry that it caused. So a briefly wrong clock cannot expire a licence permanently.
 func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
-	if old == nil || nowMs == old.SeenUnixMs || nowMs < old.SeenUnixMs && !undoesJump(old, nowMs) {
+	if old == nil || nowMs == old.SeenUnixMs || (nowMs < old.SeenUnixMs && !undoesJump(old, nowMs)) {
 		return nil
 	}
 	next := proto.CloneOf(old)
 	next.SeenUnixMs = nowMs
 	switch {
 	case nowMs < old.SeenUnixMs:
-		next.Expired, next.LeaptToUnixMs = nowMs >= old.ExpiresUnixMs, nowMs
+		next.Expired = nowMs >= old.ExpiresUnixMs
+		next.LeaptToUnixMs = nowMs
 		if nowMs-old.LeaptFromUnixMs <= jumpBeyondMs {
-			next.LeaptFromUnixMs, next.LeaptToUnixMs = 0, 0
+			next.LeaptFromUnixMs = 0
+			next.LeaptToUnixMs = 0
 		}
 		return next
 	case isJump(old, nowMs):
@@ -76,7 +81,8 @@ func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 			next.LeaptFromUnixMs = old.SeenUnixMs
 		}
 	case nowMs-old.LeaptToUnixMs >= jumpTrustMs:
-		next.LeaptFromUnixMs, next.LeaptToUnixMs = 0, 0
+		next.LeaptFromUnixMs = 0
+		next.LeaptToUnixMs = 0
 	}
 	next.Expired = old.Expired || nowMs >= old.ExpiresUnixMs
 	return next
@@ -106,5 +112,5 @@ func NoteDue(row *messages.LicenseRow, now time.Time) bool {
 	if row.Expired && row.LeaptFromUnixMs == 0 {
 		return false // the expiry is final
 	}
-	return !row.Expired && ms >= row.ExpiresUnixMs || ms-row.SeenUnixMs >= NoteEvery.Milliseconds()
+	return (!row.Expired && ms >= row.ExpiresUnixMs) || ms-row.SeenUnixMs >= NoteEvery.Milliseconds()
 }

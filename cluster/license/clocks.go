@@ -43,9 +43,11 @@ func WrongClocks(clocks []Clock) (warnings []string) {
 	}
 	common := CommonTime(clocks)
 	for _, k := range clocks {
-		off, side := k.Time.Sub(common), "ahead of"
+		off := k.Time.Sub(common)
+		side := "ahead of"
 		if off < 0 {
-			off, side = -off, "behind"
+			off = -off
+			side = "behind"
 		}
 		if off = off.Round(time.Minute); off >= wrongBy {
 			warnings = append(warnings,

@@ -77,7 +77,8 @@ func CountWorkers(rows []*messages.WorkerRow) (n int) {
 func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (out []*messages.Warning) {
 	if row != nil {
 		ends := time.UnixMilli(row.ExpiresUnixMs).UTC()
-		left, behind := ends.Sub(now), time.UnixMilli(row.SeenUnixMs).Sub(now)
+		left := ends.Sub(now)
+		behind := time.UnixMilli(row.SeenUnixMs).Sub(now)
 		if behind >= wrongBy {
 			out = append(out, warning.ClockWrong.Newf(
 				"the clock of this node is %s behind the time that the licence %s counts by: either this clock is "+

@@ -21,7 +21,8 @@ func (g Grant) DenyDC(dc string, others []string) *Denial {
 	if d == nil || dc == "" || !slices.ContainsFunc(others, elsewhere) {
 		return nil
 	}
-	d.facts[factDC], d.facts[factOtherDC] = dc, named(others)
+	d.facts[factDC] = dc
+	d.facts[factOtherDC] = named(others)
 	return d
 }
 
@@ -59,7 +60,8 @@ func (g Grant) labelWarnings(nodes []string, rows []*messages.WorkerRow) (out []
 			switch {
 			case w.State == messages.WorkerState_LEFT:
 			case w.DcAsked == label:
-				waiting, stay = append(waiting, nodes[i]), append(stay, w.Dc)
+				waiting = append(waiting, nodes[i])
+				stay = append(stay, w.Dc)
 			case cmp.Or(w.DcAsked, w.Dc) != "" && cmp.Or(w.DcAsked, w.Dc) != label:
 				others = append(others, nodes[i])
 			}

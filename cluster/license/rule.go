@@ -136,7 +136,8 @@ func (g Grant) DenyWorker(present int) *Denial {
 	if most == 0 || uint64(present) < most {
 		return nil
 	}
-	f, needs := DataWorkers, lowestWith(DataWorkers, func(c cell) bool { return c.workers == 0 || c.workers > most })
+	f := DataWorkers
+	needs := lowestWith(DataWorkers, func(c cell) bool { return c.workers == 0 || c.workers > most })
 	if !g.Has(Clustering) {
 		f = Clustering
 	}
@@ -144,7 +145,8 @@ func (g Grant) DenyWorker(present int) *Denial {
 		needs = g.level // only the licence's own limit is in the way
 	}
 	d := g.denial(f, needs)
-	d.facts[factLimit], d.facts[factPresent] = strconv.FormatUint(most, 10), strconv.Itoa(present)
+	d.facts[factLimit] = strconv.FormatUint(most, 10)
+	d.facts[factPresent] = strconv.Itoa(present)
 	return d
 }
 
@@ -188,7 +190,8 @@ func Sentence(facts map[string]string) string {
 		why = "the licence " + id
 	}
 	current := fmt.Sprintf("the licence level %s of this cluster (%s)", facts["current_level"], why)
-	title, has := Feature(facts["feature"]).Title(), facts["level"]
+	title := Feature(facts["feature"]).Title()
+	has := facts["level"]
 	switch {
 	case facts[factLimit] != "" && facts[factExpired] != "":
 		return fmt.Sprintf("%s, so the cluster cannot grow beyond %s, and it has %s. To replace a worker that is "+

@@ -39,16 +39,19 @@ func (r Rules) For(path string) (a Actions) {
 		a.AbortSeconds = cmp.Or(rule.AbortUploadsAfterSeconds, a.AbortSeconds)
 		a.RemoveMarkers = a.RemoveMarkers || rule.RemoveDeleteMarkers
 		if rule.KeepVersionsSeconds != nil {
-			a.KeepSeconds, a.KeepNewest = *rule.KeepVersionsSeconds, rule.KeepNewestVersions
+			a.KeepSeconds = *rule.KeepVersionsSeconds
+			a.KeepNewest = rule.KeepNewestVersions
 		}
 		// These files came from other paths, and may be the only copies.
 		if strings.HasPrefix(path, model.LostFoundDir) && !strings.HasPrefix(rule.Prefix, model.LostFoundDir) {
 			continue
 		}
-		a.ExpireSeconds, a.Evict = cmp.Or(rule.ExpireAfterSeconds, a.ExpireSeconds), a.Evict || rule.Evict
+		a.ExpireSeconds = cmp.Or(rule.ExpireAfterSeconds, a.ExpireSeconds)
+		a.Evict = a.Evict || rule.Evict
 		a.KeepReleases = cmp.Or(rule.KeepReleases, a.KeepReleases)
 		if rule.MoveToTier != 0 {
-			a.Tier, a.MoveSeconds = rule.MoveToTier, rule.MoveAfterSeconds
+			a.Tier = rule.MoveToTier
+			a.MoveSeconds = rule.MoveAfterSeconds
 		}
 	}
 	return a
@@ -83,7 +86,8 @@ func (r Rules) Plan(f File) (p Plan) {
 	}
 	p.RemoveAt = unlessNever(a.ExpireSeconds)
 	if a.Tier != 0 && a.Tier != f.Row.Tier && !f.Row.NeedsCustomerKey() { // a move reads the content
-		p.MoveAt, p.Tier = at(a.MoveSeconds), a.Tier
+		p.MoveAt = at(a.MoveSeconds)
+		p.Tier = a.Tier
 	}
 	if p.Tier > f.Row.Tier { // it would lose copies
 		p.MoveAt = lock.RemoveAt(f.Row.Lock, p.MoveAt)

@@ -47,13 +47,14 @@ func (r Rules) Causing(kind messages.AuditEffect_Kind, path string) *messages.Li
 // After returns the rules as they are after a valid change, and how many of the present ones it removes.
 func (r Rules) After(set *messages.SetLifecycle) (next Rules, removed int) {
 	next = slices.DeleteFunc(slices.Clone(r), func(rule *messages.LifecycleRule) bool { return replaces(set, rule) })
-	removed, next = len(r)-len(next), append(next, set.Rules...)
+	removed = len(r) - len(next)
+	next = append(next, set.Rules...)
 	slices.SortFunc(next, func(a, b *messages.LifecycleRule) int { return strings.Compare(a.Prefix, b.Prefix) })
 	return next, removed
 }
 
 func replaces(set *messages.SetLifecycle, rule *messages.LifecycleRule) bool {
-	return rule.GetPrefix() == set.Prefix || set.Below && strings.HasPrefix(rule.GetPrefix(), set.Prefix)
+	return rule.GetPrefix() == set.Prefix || (set.Below && strings.HasPrefix(rule.GetPrefix(), set.Prefix))
 }
 
 // Acts reports whether a rule sets any action.
@@ -77,7 +78,7 @@ func BadField(set *messages.SetLifecycle) (field, mustBe string) {
 			return "prefix", "different for each rule"
 		case !Acts(r) && len(r.Source) == 0:
 			return "rule", "one with at least one action"
-		case r.MoveToTier > uint32(model.TierRebuildable) || r.MoveToTier == 0 && r.MoveAfterSeconds != 0:
+		case r.MoveToTier > uint32(model.TierRebuildable) || (r.MoveToTier == 0 && r.MoveAfterSeconds != 0):
 			return "move_to_tier", "1, 2 or 3"
 		case max(r.ExpireAfterSeconds, r.MoveAfterSeconds, r.GetKeepVersionsSeconds(), r.AbortUploadsAfterSeconds) >
 			model.MaxKeepSeconds:

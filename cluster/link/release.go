@@ -13,7 +13,8 @@ func Activation(
 	row *messages.LinkRow, replaced []*messages.LinkStamp, origin uint64, unixMs int64,
 ) *messages.LinkStamp {
 	stamp := Next(row, slices.MaxFunc(replaced, Compare), origin, unixMs)
-	stamp.Published, stamp.Seen = true, slices.Clone(stamp.Seen)
+	stamp.Published = true
+	stamp.Seen = slices.Clone(stamp.Seen)
 	for _, old := range replaced {
 		i := slices.IndexFunc(stamp.Seen, func(s *messages.LinkStamp_Seen) bool { return s.Origin == old.GetOrigin() })
 		switch {
@@ -56,7 +57,7 @@ const maxStampBytes = 1024
 // ValidActivation reports whether a valid stamp is small, and has a valid activation or none.
 func ValidActivation(s *messages.LinkStamp) bool {
 	return proto.Size(s) <= maxStampBytes &&
-		(s.Activation == nil || s.Activation.Activation == nil && ValidStamp(s.Activation, s.Link))
+		(s.Activation == nil || (s.Activation.Activation == nil && ValidStamp(s.Activation, s.Link)))
 }
 
 // Plain returns a copy of a stamp for a change that is sent on its own.
@@ -70,8 +71,8 @@ func Plain(s *messages.LinkStamp) *messages.LinkStamp {
 // An activation has one stamp for many paths, and paths arrive in any order. So Knew is proof only while all changes
 // come from one cluster.
 func MayHaveMissed(row *messages.LinkRow, activation, local *messages.LinkStamp) bool {
-	concurrent := row.Scope.TwoWay || row.Terms.Role.Promoted && local.GetEpoch() != activation.Epoch
-	return !Knew(activation, local) || concurrent && activation.Origin != local.Origin
+	concurrent := row.Scope.TwoWay || (row.Terms.Role.Promoted && local.GetEpoch() != activation.Epoch)
+	return !Knew(activation, local) || (concurrent && activation.Origin != local.Origin)
 }
 
 // ReleaseFileStamp returns the stamp of a file of a release. The file never changes, so only its content counts.

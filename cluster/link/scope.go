@@ -115,7 +115,8 @@ func ConflictsDir(name string) string { return lostAndFound + "conflicts/" + nam
 
 // ConflictPath returns where a version of a file is kept. A path that gets too long is cut, and ends with its hash.
 func ConflictPath(name, path string, version uint64) string {
-	kept, suffix := ConflictsDir(name)+path[1:], fmt.Sprint("~", version)
+	kept := ConflictsDir(name) + path[1:]
+	suffix := fmt.Sprint("~", version)
 	if len(kept)+len(suffix) > model.MaxPathBytes {
 		suffix = fmt.Sprintf("~%016x%s", xxhash.Sum64String(path), suffix)
 		kept = strings.ToValidUTF8(kept[:model.MaxPathBytes-len(suffix)], "")

@@ -58,7 +58,8 @@ func Next(row *messages.LinkRow, replaced *messages.LinkStamp, origin uint64, un
 // 1 would order two concurrent changes by chance. So it returns the next time that equals the wall clock's
 // milliseconds modulo cycle: the later change gets the greater time, and every version of Compare agrees.
 func timeAfter(replaced *messages.LinkStamp, unixMs int64) uint64 {
-	now, last := Micros(unixMs), replaced.GetTimeUs()
+	now := Micros(unixMs)
+	last := replaced.GetTimeUs()
 	if step := (now/1000 - last) % cycle; InFuture(replaced, unixMs) && step < cycle-maxSkewMs {
 		return last + max(step, 1)
 	}
@@ -95,7 +96,7 @@ func ValidStamp(s *messages.LinkStamp, link uint64) bool {
 func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 	order := Compare(incoming, local.Stamp)
 	neverArrived := !local.Present() && !local.Evicted && local.Stamp.GetPublished() && !incoming.GetPublished()
-	return order > 0 || order == 0 && (local.Lost || neverArrived)
+	return order > 0 || (order == 0 && (local.Lost || neverArrived))
 }
 
 // Conflicts reports whether a change replaces a local file that it did not know of, and that has other content. The
@@ -178,7 +179,8 @@ func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 			Encryption: messages.StoredEncryption(row.Encryption.Request()),
 		}
 		if row.NeedsCustomerKey() && row.SizeBytes > 0 { // the content never follows, and checksums confirm a guess
-			out.Row.Crc32C, out.Row.Digests = 0, nil
+			out.Row.Crc32C = 0
+			out.Row.Digests = nil
 		}
 	}
 	return out

@@ -56,7 +56,8 @@ func Queued(site *messages.LinkSite, queue messages.LinkQueue) *messages.LinkBac
 // ReceivedUntil returns the time before which all changes of the peer had arrived at a report, or 0. If the peer's
 // clock was far ahead of this cluster's, either may be wrong, so it returns the time by the clock that is behind.
 func ReceivedUntil(report *messages.LinkReport) int64 {
-	until, now := report.Peer.GetSentUntilUnixMs(), report.Peer.GetNowUnixMs()
+	until := report.Peer.GetSentUntilUnixMs()
+	now := report.Peer.GetNowUnixMs()
 	if SteppedBack(now, report.AtUnixMs) {
 		return max(0, until-(now-report.AtUnixMs))
 	}
@@ -66,7 +67,8 @@ func ReceivedUntil(report *messages.LinkReport) int64 {
 // Status describes a link from a cluster's own end and from the report in its row. Each duration is measured on one
 // clock, so the clocks of the clusters need not agree.
 func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus {
-	peer, walk := row.Report.Peer, row.Report.Walk
+	peer := row.Report.Peer
+	walk := row.Report.Walk
 	s := &messages.LinkStatus{
 		Link: row, Role: RolePeer, Error: row.Report.Error, Backlog: Backlog(own, peer),
 		Conflicts: own.Conflicts + peer.GetConflicts(),
@@ -78,7 +80,8 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 		s.Error = "there has been no contact with the other cluster for " +
 			(time.Duration(max(age, -age)/1000) * time.Second).String()
 	}
-	outgoing, incoming := own.NowUnixMs-own.SentUntilUnixMs, peer.GetNowUnixMs()-peer.GetSentUntilUnixMs()
+	outgoing := own.NowUnixMs - own.SentUntilUnixMs
+	incoming := peer.GetNowUnixMs() - peer.GetSentUntilUnixMs()
 	if s.Error != "" { // it may have taken writes since
 		incoming += age
 	}
@@ -86,16 +89,18 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 	s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, ReceivedUntil(row.Report))
 	// The direction from a target counts only while that may have changes from the time when it was the source.
 	role := row.Terms.Role
-	settled := !role.Promoted || walk.GetEpoch() == role.Epoch && walk.GetEndedUnixMs() != 0
+	settled := !role.Promoted || (walk.GetEpoch() == role.Epoch && walk.GetEndedUnixMs() != 0)
 	switch {
 	case row.Scope.TwoWay:
 	case role.Source == own.Cluster:
 		if s.Role = RoleSource; settled && Backlog(peer).Files == 0 {
-			s.CompleteUntilUnixMs, lag = own.SentUntilUnixMs, outgoing
+			s.CompleteUntilUnixMs = own.SentUntilUnixMs
+			lag = outgoing
 		}
 	default:
 		if s.Role = RoleTarget; Backlog(own).Files == 0 {
-			s.CompleteUntilUnixMs, lag = ReceivedUntil(row.Report), incoming
+			s.CompleteUntilUnixMs = ReceivedUntil(row.Report)
+			lag = incoming
 		}
 	}
 	for _, site := range []*messages.LinkSite{own, peer} {
@@ -103,7 +108,7 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 			s.CompleteUntilUnixMs = min(s.CompleteUntilUnixMs, site.ReceivedUntilUnixMs)
 		}
 	}
-	if !sameGenerations(walk, own, peer) || walk.First && walk.EndedUnixMs == 0 {
+	if !sameGenerations(walk, own, peer) || (walk.First && walk.EndedUnixMs == 0) {
 		s.CompleteUntilUnixMs = 0
 	}
 	s.CopyTotalBytes = max(walk.GetTotalBytes(), walk.GetCheckedBytes())
@@ -111,13 +116,15 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 	if s.CompleteUntilUnixMs == 0 {
 		lag = copyProgress(s, own)
 	}
-	s.LagMs, s.State = uint64(max(lag, 0)), stateOf(s)
+	s.LagMs = uint64(max(lag, 0))
+	s.State = stateOf(s)
 	return s
 }
 
 // copyProgress sets the figures of a copy in progress and returns its elapsed time in milliseconds.
 func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64) {
-	peer, walk := s.Link.Report.Peer, s.Link.Report.Walk
+	peer := s.Link.Report.Peer
+	walk := s.Link.Report.Walk
 	now := own.NowUnixMs // of the driver, which has dated the walk
 	if s.Link.Dial == nil {
 		now += peer.GetNowUnixMs() - s.Link.Report.AtUnixMs

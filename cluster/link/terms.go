@@ -26,7 +26,8 @@ func Merge(a, b *messages.LinkTerms) *messages.LinkTerms {
 
 // mergeSettings takes the newer value of each setting, so that a change of one never undoes a change of another.
 func mergeSettings(x, y *messages.LinkSettings) *messages.LinkSettings {
-	pause, limit := x, x
+	pause := x
+	limit := x
 	if cmp.Or(cmp.Compare(x.PauseRevision, y.PauseRevision), compareFlags(x.Paused, y.Paused)) < 0 {
 		pause = y
 	}
@@ -43,7 +44,8 @@ func mergeSettings(x, y *messages.LinkSettings) *messages.LinkSettings {
 // Edited returns the settings after an edit. Each setting that the edit assigns gets a new revision, even if it keeps
 // its value: the other cluster may have changed it.
 func Edited(old *messages.LinkSettings, edit func(*messages.LinkSettings)) *messages.LinkSettings {
-	next, other := proto.CloneOf(old), &messages.LinkSettings{Paused: !old.Paused, BytesPerSecond: ^old.BytesPerSecond}
+	next := proto.CloneOf(old)
+	other := &messages.LinkSettings{Paused: !old.Paused, BytesPerSecond: ^old.BytesPerSecond}
 	edit(next)
 	edit(other) // only the assigned settings are equal afterwards
 	if next.Paused == other.Paused {
@@ -76,7 +78,7 @@ func ValidTerms(t *messages.LinkTerms, one, other string) bool {
 // Writable reports whether the clients of the cluster that has this row may change the link's files.
 func Writable(row *messages.LinkRow) bool {
 	role := row.Terms.Role
-	return row.Scope.TwoWay || role.Source != row.Peer && !role.Switching
+	return row.Scope.TwoWay || (role.Source != row.Peer && !role.Switching)
 }
 
 // HandOver returns the role that ends a switch, or nil if it cannot end yet. source is one read of the cluster that is
@@ -97,8 +99,8 @@ func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *mes
 	first := !sameGenerations(last, own, peer)
 	newRole := last.GetEpoch() != terms.Role.Epoch && !terms.Role.Switching
 	damaged := own.DamagedAt > then(last, own).GetDamagedAt() || peer.GetDamagedAt() > then(last, peer).GetDamagedAt()
-	if !first && (last.EndedUnixMs == 0 || sameMasters(last, own, peer) && !newRole && !damaged &&
-		last.Compares == terms.Settings.Compares) {
+	if !first && (last.EndedUnixMs == 0 || (sameMasters(last, own, peer) && !newRole && !damaged &&
+		last.Compares == terms.Settings.Compares)) {
 		return nil
 	}
 	walk := &messages.LinkWalk{
@@ -123,7 +125,8 @@ func Verifies(walk *messages.LinkWalk, cluster string, origin uint64) bool {
 }
 
 func sameGenerations(walk *messages.LinkWalk, a, b *messages.LinkSite) bool {
-	x, y := then(walk, a), then(walk, b)
+	x := then(walk, a)
+	y := then(walk, b)
 	return x != nil && y != nil && x.Generation == a.GetGeneration() && y.Generation == b.GetGeneration()
 }
 

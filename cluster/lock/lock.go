@@ -65,7 +65,8 @@ func Forbids(l, next *messages.ObjectLock, now Now, bypass bool) string {
 func Retain(l, next *messages.ObjectLock, now Now) *messages.ObjectLock {
 	out := &messages.ObjectLock{LegalHold: holdOf(l), HoldByAdmin: l.GetHoldByAdmin()}
 	if next.GetMode() != 0 {
-		out.Mode, out.UntilUnixMs = next.Mode, next.UntilUnixMs
+		out.Mode = next.Mode
+		out.UntilUnixMs = next.UntilUnixMs
 		out.EndsMs = now.RunningMs + max(next.PeriodMs, now.left(next.UntilUnixMs))
 		if next.UntilUnixMs >= l.GetUntilUnixMs() {
 			out.EndsMs = max(out.EndsMs, l.GetEndsMs())
@@ -80,7 +81,7 @@ func Hold(l, next *messages.ObjectLock) *messages.ObjectLock {
 		Mode: l.GetMode(), UntilUnixMs: l.GetUntilUnixMs(), EndsMs: l.GetEndsMs(),
 		LegalHold: cmp.Or(holdOf(next), holdOf(l)),
 	}
-	out.HoldByAdmin = out.GetLegalHold() && (l.GetHoldByAdmin() || next.GetLegalHold() && next.HoldByAdmin)
+	out.HoldByAdmin = out.GetLegalHold() && (l.GetHoldByAdmin() || (next.GetLegalHold() && next.HoldByAdmin))
 	return orNil(out)
 }
 
@@ -105,7 +106,8 @@ func New(rule *messages.LockRule, requested *messages.ObjectLock, now Now) *mess
 		return nil
 	}
 	retention := requested
-	if rule.Mode != 0 && (requested.GetMode() == 0 || requested.PeriodMs == 0 && now.left(requested.UntilUnixMs) == 0) {
+	if rule.Mode != 0 &&
+		(requested.GetMode() == 0 || (requested.PeriodMs == 0 && now.left(requested.UntilUnixMs) == 0)) {
 		period := rule.Seconds * 1000
 		until := min(max(0, now.UnixMs), model.MaxRetainUntilUnixMs-int64(period)) + int64(period)
 		retention = &messages.ObjectLock{
@@ -136,7 +138,7 @@ func Merge(l, incoming *messages.ObjectLock, now Now) *messages.ObjectLock {
 	}
 	later := cmp.Compare(incoming.GetUntilUnixMs(), l.GetUntilUnixMs())
 	stricter := cmp.Compare(incoming.GetMode(), l.GetMode())
-	if later > 0 && (stricter >= 0 || !Retained(l, now)) || later == 0 && stricter > 0 {
+	if (later > 0 && (stricter >= 0 || !Retained(l, now))) || (later == 0 && stricter > 0) {
 		l = Retain(l, incoming, now)
 	}
 	return l

@@ -30,7 +30,7 @@ func Start(conf *raftpb.ConfState, snapshot uint64, t Takeover) *raftpb.ConfStat
 func Fold(
 	conf *raftpb.ConfState, index uint64, kind raftpb.EntryType, data []byte, t Takeover,
 ) (*raftpb.ConfState, error) {
-	if kind == raftpb.EntryType_EntryNormal || t.At != 0 && index <= t.At {
+	if kind == raftpb.EntryType_EntryNormal || (t.At != 0 && index <= t.At) {
 		return conf, nil
 	}
 	change, err := Decode(kind, data)
@@ -70,7 +70,8 @@ func apply(conf *raftpb.ConfState, index uint64, c *raftpb.ConfChangeV2) (*raftp
 	if err != nil {
 		return nil, err
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	changer.Tracker.Config = cfg
+	changer.Tracker.Progress = progress
 	if c.LeaveJoint() {
 		cfg, progress, err = changer.LeaveJoint()
 	} else if autoLeave, joint := c.EnterJoint(); joint {
@@ -81,7 +82,8 @@ func apply(conf *raftpb.ConfState, index uint64, c *raftpb.ConfChangeV2) (*raftp
 	if err != nil {
 		return nil, err
 	}
-	changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+	changer.Tracker.Config = cfg
+	changer.Tracker.Progress = progress
 	return changer.Tracker.ConfState(), nil
 }
 

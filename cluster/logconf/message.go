@@ -55,7 +55,8 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 
 // refuseEntries requires consecutive indexes, and terms that neither fall nor exceed the message's term.
 func refuseEntries(m *raftpb.Message) string {
-	index, term := m.GetIndex(), m.GetLogTerm()
+	index := m.GetIndex()
+	term := m.GetLogTerm()
 	for _, e := range m.GetEntries() {
 		index++
 		if e.GetIndex() != index {
@@ -82,7 +83,8 @@ func refuseSnapshot(meta *raftpb.SnapshotMetadata) string {
 	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: meta.GetIndex()}
 	cfg, progress, err := confchange.Restore(changer, conf)
 	if err == nil {
-		changer.Tracker.Config, changer.Tracker.Progress = cfg, progress
+		changer.Tracker.Config = cfg
+		changer.Tracker.Progress = progress
 		err = conf.Equivalent(changer.Tracker.ConfState())
 	}
 	if err != nil {

@@ -7,7 +7,7 @@ type Position struct{ Term, Index uint64 }
 
 // Before reports whether a log that ends at p lacks an entry that is committed at q.
 func (p Position) Before(q Position) bool {
-	return p.Term < q.Term || p.Term == q.Term && p.Index < q.Index
+	return p.Term < q.Term || (p.Term == q.Term && p.Index < q.Index)
 }
 
 // Own is the log of this member, as far as it is durable.
@@ -55,7 +55,7 @@ func Forgotten(own Own, w PeerView) string {
 func Contradicts(own Own, prev Position, terms []uint64) uint64 {
 	for at, i := prev, 0; at.Index <= own.Committed.Index; i++ {
 		term := own.TermAt(at.Index)
-		if at.Index > 0 && term != 0 && term != at.Term || term == 0 && at.Term > own.Committed.Term {
+		if (at.Index > 0 && term != 0 && term != at.Term) || (term == 0 && at.Term > own.Committed.Term) {
 			return at.Index // compacted entries are no newer than the committed term
 		}
 		if i == len(terms) {

@@ -15,7 +15,7 @@ func HasStandby(conf *raftpb.ConfState) bool {
 	if len(conf.Voters) != 1 && len(conf.VotersOutgoing) != 1 {
 		return false
 	}
-	return len(conf.Learners) > 0 || Joint(conf) && !slices.Equal(conf.Voters, conf.VotersOutgoing)
+	return len(conf.Learners) > 0 || (Joint(conf) && !slices.Equal(conf.Voters, conf.VotersOutgoing))
 }
 
 // Others returns the members except self, in ascending order.
@@ -50,12 +50,14 @@ type Replacement struct {
 // last index that a member is known to have. The error is a conflict until a standby that stays has every acknowledged
 // write; the caller then repeats the change. conf must not be joint.
 func (r *Replacement) Prepare(now time.Time, conf *raftpb.ConfState, wanted []uint64, match func(uint64) uint64) error {
-	next, reached := Replacement{index: match(conf.Voters[0]), until: now.Add(ReplacementTimeout)}, uint64(0)
+	next := Replacement{index: match(conf.Voters[0]), until: now.Add(ReplacementTimeout)}
+	reached := uint64(0)
 	for _, id := range conf.Learners {
 		if slices.Contains(wanted, id) {
 			reached = max(reached, match(id))
 		} else {
-			next.leaving, next.index = append(next.leaving, id), max(next.index, match(id))
+			next.leaving = append(next.leaving, id)
+			next.index = max(next.index, match(id))
 		}
 	}
 	switch {

@@ -30,7 +30,7 @@ func Summarize(ends []End) Summary {
 	s := Summary{}
 	for i, e := range ends {
 		best := ends[s.Furthest]
-		if e.Term > best.Term || e.Term == best.Term && e.Last > best.Last {
+		if e.Term > best.Term || (e.Term == best.Term && e.Last > best.Last) {
 			s.Furthest = i
 		}
 	}

@@ -56,7 +56,8 @@ func (a *assessment) volumes() (rows []*messages.VolumeRow) {
 			}
 			for _, row := range a.VolumesOn(d.Id) {
 				if !seen[row] {
-					seen[row], rows = true, append(rows, row)
+					seen[row] = true
+					rows = append(rows, row)
 				}
 			}
 		}
@@ -129,7 +130,8 @@ func (a *assessment) checkLog() {
 			learns = learns || here
 			continue
 		}
-		voters, votes = voters+1, votes || here
+		voters++
+		votes = votes || here
 	}
 	switch standby := voters == 1 && learns; {
 	case votes && voters == 1:
@@ -150,7 +152,8 @@ func (a *assessment) checkLog() {
 // checkWrites checks that each tier keeps enough hosts for its writes. Full disks that reject a tier even with the
 // host are no reason to keep it running: the maintenance may be meant to add space.
 func (a *assessment) checkWrites() {
-	now, anyRoom := whatif.Without(a.Input, whatif.Loss{}), *a.Scenario
+	now := whatif.Without(a.Input, whatif.Loss{})
+	anyRoom := *a.Scenario
 	anyRoom.Disks = nil
 	if anyRoom.WritableHosts(model.TierCritical) == 0 {
 		addf(&a.out.Blockers, "no other host can take writes")
@@ -176,7 +179,9 @@ func (a *assessment) checkWrites() {
 func (a *assessment) checkVolumes() {
 	var open int
 	var behind, bare, short int64
-	only, last := make(map[model.Tier]int64), make(map[model.Tier]int64) // live bytes
+	// Both maps count live bytes.
+	only := make(map[model.Tier]int64)
+	last := make(map[model.Tier]int64)
 	for _, row := range a.volumes() {
 		if row.State == messages.VolumeState_OPEN {
 			open++

@@ -30,7 +30,7 @@ func ParseRepo(text string) (Repo, bool) {
 func (r Repo) Valid() bool {
 	org, _, _ := strings.Cut(r.Name, "/")
 	return repoName.MatchString(r.Name) &&
-		(r.Kind == "datasets" || r.Kind == "models" && org != "api" && org != "datasets")
+		(r.Kind == "datasets" || (r.Kind == "models" && org != "api" && org != "datasets"))
 }
 
 // String returns the form that ParseRepo reads.

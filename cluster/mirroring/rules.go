@@ -20,7 +20,7 @@ const (
 // IsLocal reports whether a repository has ever had a release that the mirror did not create, or has other content that
 // a mirrored release would replace. Such a name is not resolved upstream. dirs describes its directory.
 func IsLocal(repo Repo, dirs *messages.ReleaseDirectories, hasFiles bool) bool {
-	return dirs.Origin == messages.Origin_ORIGIN_LOCAL || dirs.Origin == messages.Origin_ORIGIN_NONE && hasFiles ||
+	return dirs.Origin == messages.Origin_ORIGIN_LOCAL || (dirs.Origin == messages.Origin_ORIGIN_NONE && hasFiles) ||
 		slices.ContainsFunc(dirs.Directories, func(dir string) bool { return dir != repo.Directory() })
 }
 

@@ -108,7 +108,7 @@ type Fragment struct {
 
 // Valid reports whether f is a full copy or a fragment of a valid scheme.
 func (f Fragment) Valid() bool {
-	return f == Fragment{} || f.Scheme.Valid() && f.Index >= 0 && f.Index < f.Scheme.Fragments()
+	return f == Fragment{} || (f.Scheme.Valid() && f.Index >= 0 && f.Index < f.Scheme.Fragments())
 }
 
 // Encoding describes a body that is compressed or encrypted. The zero value means that the body is the content.

@@ -82,11 +82,14 @@ func (r Role) Actions(cluster bool) Actions {
 	var own, shared Actions
 	switch r {
 	case RoleReadOnly:
-		own, shared = ActionRead, ActionMetrics|ActionMonitor
+		own = ActionRead
+		shared = ActionMetrics | ActionMonitor
 	case RoleReadWrite:
-		own, shared = FileActions, ActionMetrics|ActionMonitor
+		own = FileActions
+		shared = ActionMetrics | ActionMonitor
 	case RoleAdmin:
-		own, shared = FileActions|ActionAdmin, AllActions
+		own = FileActions | ActionAdmin
+		shared = AllActions
 	case RoleLink:
 		own = ActionLink
 	case RoleMetrics:

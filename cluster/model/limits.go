@@ -149,8 +149,8 @@ func CheckTenant(tenant string) error {
 	ok := len(tenant) >= 1 && len(tenant) <= MaxTenantBytes
 	for i := 0; ok && i < len(tenant); i++ {
 		c := tenant[i]
-		alnum := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
-		ok = alnum || i > 0 && (c == '_' || c == '-')
+		alnum := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')
+		ok = alnum || (i > 0 && (c == '_' || c == '-'))
 	}
 	if !ok {
 		return Errorf(CodeInvalidArgument, "check tenant",

@@ -60,7 +60,7 @@ func (m *Meta) Encode() (map[string]string, error) {
 	}
 	var bad string // the least, so that the error does not depend on the order of the map
 	for name, value := range stored {
-		if _, user := m.User[name]; (user && !isMetaName(name) || !isHeaderText(value)) && (bad == "" || name < bad) {
+		if _, user := m.User[name]; ((user && !isMetaName(name)) || !isHeaderText(value)) && (bad == "" || name < bad) {
 			bad = name + " "
 		}
 	}

@@ -51,7 +51,7 @@ func (t Tier) Name() string {
 // ParseTier reads a tier as people write it: its number or its name.
 func ParseTier(text string) (Tier, bool) {
 	for _, t := range Tiers {
-		if text == t.Name() || len(text) == 1 && text[0] == '0'+byte(t) {
+		if text == t.Name() || (len(text) == 1 && text[0] == '0'+byte(t)) {
 			return t, true
 		}
 	}

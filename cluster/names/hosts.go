@@ -23,7 +23,8 @@ type Hosts []Host
 // that share a hostname get a suffix from their id, such as localhost@3f2a. nodes has the node id of each row.
 func HostsOf(nodes []string, rows []*messages.WorkerRow) (hosts Hosts) {
 	var words [][]string // the possible names of each host, the most readable first
-	index, claims := map[string]int{}, map[string]int{}
+	index := map[string]int{}
+	claims := map[string]int{}
 	for i, row := range rows {
 		if row.State == messages.WorkerState_LEFT {
 			continue
@@ -38,7 +39,8 @@ func HostsOf(nodes []string, rows []*messages.WorkerRow) (hosts Hosts) {
 				claims[word]++
 			}
 			index[id] = len(hosts)
-			hosts, words = append(hosts, Host{ID: id, Name: id}), append(words, own)
+			hosts = append(hosts, Host{ID: id, Name: id})
+			words = append(words, own)
 		}
 		h := &hosts[index[id]]
 		h.Nodes = append(h.Nodes, nodes[i])

@@ -95,7 +95,9 @@ func (s *SlowLinks) Report(r *messages.NetworkReport, now time.Time) {
 func (s *SlowLinks) Adopt(verdicts []*messages.SlowLink, now time.Time) {
 	for _, v := range verdicts {
 		state := s.state(link{v.Host, v.Outbound})
-		state.verdict, state.slowAt, state.due = v, now, now.Add(retestAfter)
+		state.verdict = v
+		state.slowAt = now
+		state.due = now.Add(retestAfter)
 	}
 }
 
@@ -111,7 +113,7 @@ func (s *SlowLinks) Verdict(host string) *messages.SlowLink {
 
 // Next returns the tests to start now, if any. workers are those that have just reported, in a stable order.
 func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink {
-	if s.running != nil && now.Sub(s.running.since) < 2*TestLimit || now.Before(s.due) {
+	if (s.running != nil && now.Sub(s.running.since) < 2*TestLimit) || now.Before(s.due) {
 		return nil
 	}
 	s.running = nil
@@ -125,7 +127,8 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 		var others []string
 		for _, w := range workers {
 			if w.DC == target.DC && !seen[w.Host] && s.Verdict(w.Host) == nil {
-				seen[w.Host], others = true, append(others, w.Node)
+				seen[w.Host] = true
+				others = append(others, w.Node)
 			}
 		}
 		state := s.state(l)
@@ -138,11 +141,13 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 		}
 		s.number++
 		s.running = &comparison{link: l, state: state, since: now}
-		partner, reference := others[int(s.number)%len(others)], others[int(s.number+1)%len(others)]
+		partner := others[int(s.number)%len(others)]
+		reference := others[int(s.number+1)%len(others)]
 		for i, node := range []string{target.Node, reference} {
 			t := &messages.TestLink{Number: 2*s.number + uint64(i), From: partner, To: node}
 			if l.outbound {
-				t.From, t.To = node, partner
+				t.From = node
+				t.To = partner
 			}
 			s.running.tests[i] = t
 		}
@@ -154,7 +159,9 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 // candidates returns the links that are due for a comparison, the most urgent first: those that were slow, and those at
 // which transfers wait although they carry little.
 func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
-	hostOf, waiting, traffic := make(map[string]string), make(map[link]int), trafficOf(workers)
+	hostOf := make(map[string]string)
+	waiting := make(map[link]int)
+	traffic := trafficOf(workers)
 	for _, w := range workers {
 		hostOf[w.Node] = w.Host
 	}
@@ -167,7 +174,7 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 		}
 	}
 	maps.DeleteFunc(s.doubts, func(l link, since time.Time) bool {
-		return traffic[l] >= slowRate || waiting[l] == 0 && now.Sub(since) >= doubtFor
+		return traffic[l] >= slowRate || (waiting[l] == 0 && now.Sub(since) >= doubtFor)
 	})
 	for _, w := range workers {
 		for _, l := range []link{{w.Host, false}, {w.Host, true}} {
@@ -183,7 +190,8 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 		}
 	}
 	slices.SortStableFunc(due, func(a, b link) int {
-		x, y := s.state(a), s.state(b)
+		x := s.state(a)
+		y := s.state(b)
 		return cmp.Or(cmp.Compare(y.slow, x.slow), x.due.Compare(y.due), cmp.Compare(waiting[b], waiting[a]),
 			cmp.Compare(traffic[a], traffic[b]))
 	})
@@ -193,8 +201,10 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 func trafficOf(workers []Endpoint) map[link]uint64 {
 	traffic := make(map[link]uint64)
 	for _, w := range workers {
-		in, out := link{w.Host, false}, link{w.Host, true}
-		traffic[in], traffic[out] = max(traffic[in], w.In), max(traffic[out], w.Out)
+		in := link{w.Host, false}
+		out := link{w.Host, true}
+		traffic[in] = max(traffic[in], w.In)
+		traffic[out] = max(traffic[out], w.Out)
 	}
 	return traffic
 }
@@ -209,10 +219,12 @@ func (s *SlowLinks) Tested(r *messages.TestLinkReply, workers []Endpoint, now ti
 		return
 	}
 	s.running = nil
-	traffic, reference := trafficOf(workers)[c.link], c.results[1].BytesPerSecond
+	traffic := trafficOf(workers)[c.link]
+	reference := c.results[1].BytesPerSecond
 	rate := max(c.results[0].BytesPerSecond, traffic) // on a busy link, a test gets only a share
 	if max(c.results[0].BytesPerSecond, reference) < usableRate {
-		s.due, s.backoff = now.Add(s.backoff), min(4*s.backoff+RoundEvery, maxBackoff)
+		s.due = now.Add(s.backoff)
+		s.backoff = min(4*s.backoff+RoundEvery, maxBackoff)
 	} else {
 		s.backoff = 0
 	}
@@ -226,19 +238,28 @@ func (s *SlowLinks) Tested(r *messages.TestLinkReply, workers []Endpoint, now ti
 // evaluate applies one comparison. A verdict ends only if the link itself has become faster, not if load slows the
 // reference.
 func (l *linkState) evaluate(m *messages.SlowLink, now time.Time) {
-	rate, reference := m.BytesPerSecond, m.ReferenceBytesPerSecond
+	rate := m.BytesPerSecond
+	reference := m.ReferenceBytesPerSecond
 	switch {
 	case rate < slowRate && reference >= max(usableRate, slowFactor*rate):
-		if l.slow, l.fast, l.slowAt = l.slow+1, 0, now; l.verdict == nil && l.slow < slowAfter {
+		l.slow++
+		l.fast = 0
+		l.slowAt = now
+		if l.verdict == nil && l.slow < slowAfter {
 			l.due = now
 			return
 		}
-		l.verdict, l.slow = m, 0
+		l.verdict = m
+		l.slow = 0
 	case l.verdict == nil:
 		l.slow = 0
 	case rate >= max(usableRate, 2*l.verdict.BytesPerSecond):
-		if l.fast, l.due = l.fast+1, now.Add(recoveryPause); l.fast >= l.needed {
-			l.verdict, l.fast, l.needed = nil, 0, min(2*l.needed, fastAfterMost)
+		l.fast++
+		l.due = now.Add(recoveryPause)
+		if l.fast >= l.needed {
+			l.verdict = nil
+			l.fast = 0
+			l.needed = min(2*l.needed, fastAfterMost)
 		}
 	}
 }

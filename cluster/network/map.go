@@ -85,7 +85,8 @@ func (m *Map) Evaluate(
 			}
 			findings = append(findings, f)
 			if p.Kind == messages.PeerProblem_CUT && !cuts.Between(node, p.Peer) {
-				cuts[node], cuts[p.Peer] = append(cuts[node], p.Peer), append(cuts[p.Peer], node)
+				cuts[node] = append(cuts[node], p.Peer)
+				cuts[p.Peer] = append(cuts[p.Peer], node)
 			}
 		}
 	}
@@ -115,7 +116,8 @@ func withoutEffects(findings []finding, cuts Cuts) []finding {
 	full := make(map[string]bool)
 	for _, f := range findings {
 		if f.Kind == messages.PeerProblem_SATURATED {
-			full[f.from.Host], full[f.to.Host] = true, true
+			full[f.from.Host] = true
+			full[f.to.Host] = true
 		}
 	}
 	return slices.DeleteFunc(findings, func(f finding) bool {

@@ -42,7 +42,7 @@ func (s *probed) cut() bool  { return s.lost > confirmAfter }
 func (s *probed) slow() bool { return s.late >= confirmAfter }
 
 // inDoubt reports whether a problem has appeared and is not confirmed yet.
-func (s *probed) inDoubt() bool { return !s.cut() && (s.lost > 0 || s.late > 0 && !s.slow()) }
+func (s *probed) inDoubt() bool { return !s.cut() && (s.lost > 0 || (s.late > 0 && !s.slow())) }
 
 // Round returns the peers to probe now. peers is sorted, and the turn starts after self, so that nodes probe different
 // peers. Those in hints are probed out of turn.
@@ -78,7 +78,8 @@ func (p *Prober) Round(self string, peers, hints []string) []string {
 		if s.lost > 0 {
 			s.answered = 0
 		}
-		s.round, s.lost = p.round, s.lost+1
+		s.round = p.round
+		s.lost++
 	}
 	return chosen
 }
@@ -90,12 +91,14 @@ func (p *Prober) Answered(node string, roundTrip time.Duration) {
 		return
 	}
 	if s.lost > 0 { // after a pause many replies arrive together; they count once
-		s.late, s.answered = s.late+1, s.answered+1
+		s.late++
+		s.answered++
 	}
 	if roundTrip < slowNearby {
 		s.late = 0
 	}
-	s.lost, s.roundTrip = 0, roundTrip
+	s.lost = 0
+	s.roundTrip = roundTrip
 }
 
 // Problems returns the cut peers, then the slow ones, except those in skip. Recent cuts come first, so that nodes

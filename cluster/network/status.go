@@ -49,7 +49,8 @@ func WithSlowLinks(
 			continue
 		}
 		host, _ := names.HostsOf(nodes, rows).Find(l.Host) // it has this worker
-		s, l = cmp.Or(s, &messages.NetworkStatus{}), proto.CloneOf(l)
+		s = cmp.Or(s, &messages.NetworkStatus{})
+		l = proto.CloneOf(l)
 		l.Name = &messages.HostPair_End{Host: host.Name, Workers: host.Nodes[:min(len(host.Nodes), maxNamedWorkers)]}
 		s.SlowLinks = append(s.SlowLinks, l)
 	}
@@ -65,7 +66,8 @@ func pairsOf(
 		if f.Kind != kind {
 			continue
 		}
-		hosts, nodes := [2]string{hostOf[f.node], hostOf[f.Peer]}, [2]string{f.node, f.Peer}
+		hosts := [2]string{hostOf[f.node], hostOf[f.Peer]}
+		nodes := [2]string{f.node, f.Peer}
 		descending := cmp.Or(cmp.Compare(hosts[0], hosts[1]), cmp.Compare(f.node, f.Peer)) > 0
 		if descending && kind != messages.PeerProblem_SATURATED {
 			slices.Reverse(hosts[:])
@@ -76,7 +78,8 @@ func pairsOf(
 			p = &messages.HostPair{
 				Kind: kind, From: &messages.HostPair_End{Host: hosts[0]}, To: &messages.HostPair_End{Host: hosts[1]},
 			}
-			byHosts[hosts], pairs = p, append(pairs, p)
+			byHosts[hosts] = p
+			pairs = append(pairs, p)
 		}
 		p.RoundTripMicros = max(p.RoundTripMicros, f.RoundTripMicros)
 		p.BytesPerSecond += f.BytesPerSecond
@@ -91,14 +94,16 @@ func pairsOf(
 
 // commonHost returns the host that is in more pairs than any other, or "".
 func commonHost(pairs []*messages.HostPair) (host string) {
-	count, most := make(map[string]int), 0
+	count := make(map[string]int)
+	most := 0
 	for _, p := range pairs {
 		count[p.From.Host]++
 		count[p.To.Host]++
 	}
 	for _, h := range slices.Sorted(maps.Keys(count)) {
 		if count[h] > most {
-			host, most = h, count[h]
+			host = h
+			most = count[h]
 		} else if count[h] == most {
 			host = ""
 		}

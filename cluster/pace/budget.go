@@ -26,10 +26,12 @@ func (b *Budget) Take(
 	now time.Time, rates Rates, job, bytes uint64, received map[string]uint64,
 ) (wait time.Duration, ok bool) {
 	if b.jobs == nil {
-		b.jobs, b.nodes = make(map[uint64]Bucket), make(map[string]Bucket)
+		b.jobs = make(map[uint64]Bucket)
+		b.nodes = make(map[string]Bucket)
 	}
 	b.cluster.SetRate(now, rates.Cluster)
-	cluster, own := b.cluster, b.jobs[job]
+	cluster := b.cluster
+	own := b.jobs[job]
 	own.SetRate(now, rates.Job)
 	if bytes > 0 {
 		wait = max(cluster.Take(now, bytes), own.Take(now, bytes))
@@ -45,7 +47,8 @@ func (b *Budget) Take(
 	if wait > MaxWait {
 		return wait, false
 	}
-	b.cluster, b.jobs[job] = cluster, own
+	b.cluster = cluster
+	b.jobs[job] = own
 	maps.Copy(b.nodes, nodes)
 	return wait, true
 }

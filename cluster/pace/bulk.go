@@ -90,7 +90,8 @@ func (b *Bulk) Applied(now time.Time, tenant string, bulk bool, rows uint64) tim
 	add := func(paidAt time.Time, cost, limit time.Duration) time.Time {
 		return now.Add(min(max(paidAt.Sub(now), 0)+cost, limit))
 	}
-	d, short := b.paidAt[tenant], min(rows, shortRows)
+	d := b.paidAt[tenant]
+	short := min(rows, shortRows)
 	cost := time.Duration(short) * shortRowPause
 	d.short = add(d.short, cost, maxBulkPause)
 	d.all = add(d.all, cost+time.Duration(rows-short)*longRowPause, maxBulkPause+longBurst)

@@ -58,9 +58,11 @@ func (d Downloads) Next(e Egress) Downloads {
 	case d.Limit == 0:
 		d.usable = drain * total
 	case full:
-		d.usable, d.calm = d.usable+(min(drain*total, 1.25*d.usable)-d.usable)/3, 0
+		d.usable += (min(drain*total, 1.25*d.usable) - d.usable) / 3
+		d.calm = 0
 	default:
-		if d.calm++; total > 0.95*d.usable {
+		d.calm++
+		if total > 0.95*d.usable {
 			d.usable *= probe
 		}
 	}
@@ -75,6 +77,7 @@ func (d Downloads) Next(e Egress) Downloads {
 	}
 	d.shares *= min(1.25, math.Pow(budget/max(1, e.DownloadRate), gain))
 	d.shares = max(1, min(d.shares, float64(e.Downloads)))
-	d.Limit, d.wasFull = max(minRate, d.shares*budget/float64(e.Downloads)), full
+	d.Limit = max(minRate, d.shares*budget/float64(e.Downloads))
+	d.wasFull = full
 	return d
 }

@@ -33,7 +33,10 @@ func (g *Grouping) Ended(took time.Duration) {
 }
 
 // Age begins a new period. After two periods, writers that have gone are no longer waited for.
-func (g *Grouping) Age() { g.peak, g.earlier = g.writers, g.peak }
+func (g *Grouping) Age() {
+	g.earlier = g.peak
+	g.peak = g.writers
+}
 
 // Delay returns how long after its first write a group of this size may wait for more: 0 if it is full or has all
 // writers that were seen lately, else half the time of a write.

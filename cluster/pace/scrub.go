@@ -32,7 +32,7 @@ func (s Scrub) LeastRate(left, total uint64) uint64 {
 
 // NextPassDue reports whether a finished pass should be followed by the next one now.
 func (s Scrub) NextPassDue() bool {
-	return s.PassAge >= scrubAgain || s.Period > 0 && s.PassAge >= s.Period/4
+	return s.PassAge >= scrubAgain || (s.Period > 0 && s.PassAge >= s.Period/4)
 }
 
 // Downtime returns the time to add to the ages after a restart, given the wall clock when they were saved and now. A

@@ -43,7 +43,8 @@ type Windows struct {
 func (w Windows) Next(rates []float64, client float64) Windows {
 	var total, squares float64
 	for _, rate := range rates {
-		total, squares = total+rate, squares+rate*rate
+		total += rate
+		squares += rate * rate
 	}
 	switch w.samples++; {
 	case w.samples > remeasureSamples:
@@ -62,14 +63,19 @@ func (w Windows) Next(rates []float64, client float64) Windows {
 	switch full := fullShare * w.peak; {
 	case total <= full && client > loneShare*total:
 		// Its acknowledgements may wait behind the node's own bursts, and no other connection fills such gaps.
-		w.narrowed, w.narrowedAt, w.resumeAt = 0, 0, w.samples+gapSamples
+		w.narrowed = 0
+		w.narrowedAt = 0
+		w.resumeAt = w.samples + gapSamples
 	case max(w.rate, total) <= full:
 		if onTrial {
 			w.pause = min(2*w.pause+1, maxPauseSamples)
 		}
-		w.narrowed, w.narrowedAt, w.resumeAt = max(w.narrowed-1, 0), 0, max(w.resumeAt, w.samples+w.pause)
+		w.narrowed = max(w.narrowed-1, 0)
+		w.narrowedAt = 0
+		w.resumeAt = max(w.resumeAt, w.samples+w.pause)
 	case w.narrowed < lifted && total > full && w.samples >= w.resumeAt:
-		w.narrowed, w.narrowedAt = w.narrowed+1, w.samples
+		w.narrowed++
+		w.narrowedAt = w.samples
 	case w.narrowed == lifted && !onTrial:
 		w.pause = 0
 	}

@@ -11,7 +11,7 @@ func (d *Disk) IsCutFrom(disk string) bool { return slices.Contains(d.CutFrom, m
 
 // cutPenalty is 0 for a primary that every node reaches, and for a follower that the primary reaches, and else 1.
 func cutPenalty(d *Disk, members []string) int {
-	if len(d.CutFrom) == 0 || len(members) > 0 && !d.IsCutFrom(members[0]) {
+	if len(d.CutFrom) == 0 || (len(members) > 0 && !d.IsCutFrom(members[0])) {
 		return 0
 	}
 	return 1

@@ -32,7 +32,8 @@ func (d *Disk) Distance(others []*Disk) (sum int) {
 // share of each rack and type, and of each host. Workers are taken in the order in which they joined, so a new one
 // changes the group of no other. A replacement disk inherits the group of its path.
 func AssignGroups(n int, disk func(i int) *Disk) {
-	disks, present := make([]*Disk, n), 0
+	disks := make([]*Disk, n)
+	present := 0
 	for i := range disks {
 		disks[i] = disk(i)
 		if disks[i].State != messages.WorkerState_LEFT {
@@ -65,9 +66,13 @@ func split(disks []*Disk, g Group, times int) {
 		return
 	}
 	var halves [2][]*Disk
-	byKind, byHost := make(map[[3]string]int), make(map[string]int) // by how many disks the first half leads
+	// Both maps say by how many disks the first half leads.
+	byKind := make(map[[3]string]int)
+	byHost := make(map[string]int)
 	for _, d := range disks {
-		kind, host, half := [3]string{d.DC, d.Rack, d.DiskType}, d.Machine(), 0
+		kind := [3]string{d.DC, d.Rack, d.DiskType}
+		host := d.Machine()
+		half := 0
 		if cmp.Or(byKind[kind], byHost[host], len(halves[0])-len(halves[1])) > 0 {
 			half = 1
 		}

@@ -27,7 +27,8 @@ func (h *Homes) Of(f File) string {
 // Set records that a part of a file went to a disk.
 func (h *Homes) Set(f File, disk string) {
 	if h.recent == nil || len(h.recent) >= maxHomes {
-		h.older, h.recent = h.recent, make(map[File]string)
+		h.older = h.recent
+		h.recent = make(map[File]string)
 	}
 	h.recent[f] = disk
 }

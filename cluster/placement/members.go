@@ -60,19 +60,24 @@ func choose(req Request, members []string, judged []Evaluation, byID map[string]
 	var best []*Evaluation
 	for len(members) < req.Copies {
 		others := lookUp(byID, req.Existing, members)
-		placed, leastCut, leastCrowding := Locations(others), math.MaxInt, 0
+		placed := Locations(others)
+		leastCut := math.MaxInt
+		leastCrowding := 0
 		best = best[:0]
 		for i := range judged {
 			j := &judged[i]
-			if j.Refusal != "" || len(members) == 0 && req.First != "" && j.ID != req.First {
+			if j.Refusal != "" || (len(members) == 0 && req.First != "" && j.ID != req.First) {
 				continue
 			}
 			d := byID[j.ID]
-			cut, crowding := cutPenalty(d, members), req.Goal.Crowding(d.Location(), placed)
+			cut := cutPenalty(d, members)
+			crowding := req.Goal.Crowding(d.Location(), placed)
 			switch order := cmp.Or(cmp.Compare(cut, leastCut), cmp.Compare(crowding, leastCrowding)); {
 			case crowding == durability.Forbidden:
 			case order < 0:
-				best, leastCut, leastCrowding = append(best[:0], j), cut, crowding
+				best = append(best[:0], j)
+				leastCut = cut
+				leastCrowding = crowding
 			case order == 0:
 				best = append(best, j)
 			}
@@ -91,12 +96,15 @@ const similarType = 0.15
 // amongEquals chooses one of the disks that spread a volume equally well, which are ordered by score. It prefers the
 // group of the other members, then the best score, or a similar score with fewer open volumes.
 func amongEquals(equals []*Evaluation, others []*Disk, byID map[string]*Disk) string {
-	best, next := equals[0], equals[0]
+	best := equals[0]
+	next := equals[0]
 	nearest := byID[best.ID].Distance(others)
 	for _, j := range equals[1:] {
 		switch distance := byID[j.ID].Distance(others); {
 		case distance < nearest && j.Terms.Disk >= equals[0].Terms.Disk-similarType:
-			best, next, nearest = j, j, distance
+			best = j
+			next = j
+			nearest = distance
 		case distance == nearest && j.Open < next.Open && best.Score-j.Score <= SimilarScore:
 			next = j
 		}

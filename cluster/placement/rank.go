@@ -88,7 +88,8 @@ func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskS
 		Disk: d.ID, DiskType: diskMatch(t, preference, d.DiskType), Load: unknown, Latency: unknown,
 	}
 	if d.Total > 0 {
-		s.Free, s.CostPerByte = min(1, float64(d.Free)/float64(d.Total)), by.Free/float64(d.Total)
+		s.Free = min(1, float64(d.Free)/float64(d.Total))
+		s.CostPerByte = by.Free / float64(d.Total)
 	}
 	sum := func() float64 { return by.Free*s.Free + by.Disk*s.DiskType + by.Load*s.Load + by.Latency*s.Latency }
 	s.StableScore = sum()
@@ -105,7 +106,8 @@ func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskS
 // Rank scores the disks for each tier and orders them, the best first. Only the placement actor calls it.
 func Rank(disks []Disk, tiers []*messages.TierRow, by Weights) (rankings []*messages.TierRanking) {
 	for _, t := range model.Tiers {
-		scores, preference := make([]*messages.DiskScore, len(disks)), tier.Preference(tiers, t)
+		scores := make([]*messages.DiskScore, len(disks))
+		preference := tier.Preference(tiers, t)
 		for i := range disks {
 			scores[i] = score(t, preference, &disks[i], by)
 		}

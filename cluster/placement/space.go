@@ -35,7 +35,9 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 		Joined: row.RegisteredAt, Path: row.Disk(disk).GetPath(), KeepsCoding: v.GetSlowKeepsCoding(),
 	}
 	if l := v.GetSlowLink(); l != nil {
-		d.Slow, d.SlowLink, d.KeepsCoding = l.Reason(), true, false
+		d.Slow = l.Reason()
+		d.SlowLink = true
+		d.KeepsCoding = false
 	}
 	if !grant.Has(license.DiskPlacement) {
 		d.DiskType = ""
@@ -44,7 +46,10 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 	if r == nil {
 		return d
 	}
-	d.Known, d.Free, d.Total, d.Failing = true, r.FreeBytes, r.TotalBytes, r.Failing
+	d.Known = true
+	d.Free = r.FreeBytes
+	d.Total = r.TotalBytes
+	d.Failing = r.Failing
 	if r.AcceptsWrites {
 		d.Writable = r.WritableBytes - min(r.WritableBytes, v.GrantedBytes)
 	}
@@ -53,7 +58,8 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 	d.CompactionRoom = CompactionRoom(r)
 	for _, t := range model.Tiers {
 		room := Room(r, cluster.GetSettings().GetFullUsedShare(), t)
-		d.Crowded[t], d.Tight[t] = room < int64(RoomForVolume(r.TotalBytes)), room < int64(Plenty(r.TotalBytes))
+		d.Crowded[t] = room < int64(RoomForVolume(r.TotalBytes))
+		d.Tight[t] = room < int64(Plenty(r.TotalBytes))
 	}
 	d.CrowdedForJobs = JobRoom(r, cluster.GetSettings().GetFullUsedShare()) < int64(RoomForVolume(r.TotalBytes))
 	if r.IoLoadKnown {

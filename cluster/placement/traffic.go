@@ -48,13 +48,15 @@ func NewTraffic(disks []string, rows []*messages.WorkerRow) Traffic {
 		hosts: make(map[string]string, len(disks)), hostDisks: make(map[string]int), hostBytes: make(map[string]int64),
 	}
 	for i, disk := range disks {
-		t.hosts[disk], t.hosts[messages.NodeOf(disk)] = rows[i].Host, rows[i].Host
+		t.hosts[disk] = rows[i].Host
+		t.hosts[messages.NodeOf(disk)] = rows[i].Host
 		if rows[i].State == messages.WorkerState_HEALTHY && !rows[i].Draining {
 			t.disks.count++
 			t.hostDisks[rows[i].Host]++
 		}
 	}
-	t.inbound.count, t.outbound.count = len(t.hostDisks), len(t.hostDisks)
+	t.inbound.count = len(t.hostDisks)
+	t.outbound.count = len(t.hostDisks)
 	return t
 }
 
@@ -114,7 +116,8 @@ const maxBacklogShare = 1.5
 // diskExcess is like account.excess. If the host is behind, its link may be the cause, and an idle disk behind an
 // equally full link is no better. A link delays all disks of a host alike, so their average is then the share.
 func (t *Traffic) diskExcess(disk string, own, all int64) float64 {
-	host, bytes := t.hosts[disk], t.disks.bytes[disk]
+	host := t.hosts[disk]
+	bytes := t.disks.bytes[disk]
 	if !t.behind[host] || bytes == 0 {
 		return t.disks.excess(disk, own, all)
 	}
@@ -126,7 +129,8 @@ func (t *Traffic) diskExcess(disk string, own, all int64) float64 {
 // Excess sums up how busy the disks and links of a volume would be with a further write of so many bytes to each
 // member. It is 0 if none of them would be busy. entry is as in Local.
 func (t *Traffic) Excess(entry string, members []string, bytes int64) float64 {
-	all, local := bytes*int64(len(members)), t.Local(entry, members[0], bytes)
+	all := bytes * int64(len(members))
+	local := t.Local(entry, members[0], bytes)
 	sum := t.outbound.excess(t.hosts[members[0]], all-bytes, all-bytes) * float64(len(members)-1)
 	for i, disk := range members {
 		sum += t.diskExcess(disk, bytes, all)
@@ -139,9 +143,12 @@ func (t *Traffic) Excess(entry string, members []string, bytes int64) float64 {
 
 // WhyBusy explains that a disk or its link is busy, or returns "".
 func (t *Traffic) WhyBusy(disk string) string {
-	what, excess, host := "it", t.diskExcess(disk, 0, 0), t.hosts[disk]
+	what := "it"
+	excess := t.diskExcess(disk, 0, 0)
+	host := t.hosts[disk]
 	if link := max(t.inbound.excess(host, 0, 0), t.outbound.excess(host, 0, 0)); link > excess {
-		what, excess = "the link of its host", link
+		what = "the link of its host"
+		excess = link
 	}
 	if excess == 0 {
 		return ""

@@ -35,7 +35,8 @@ const freeSystemBytes = 256
 // ChargeMeta returns the bytes that stored metadata counts against the quota: the names and values of user metadata,
 // headers and tags, and of the other system attributes beyond freeSystemBytes.
 func ChargeMeta(meta map[string]string) int64 {
-	user, system := 0, 0
+	user := 0
+	system := 0
 	for name, value := range meta { // sums: the order does not matter
 		if strings.HasPrefix(name, model.MetaHidden) && name != model.MetaTags {
 			system += len(name) + len(value)

@@ -38,7 +38,8 @@ func (h *History) Note(s Sample, every time.Duration) {
 	for i := 0; i < maxSamples; i += 2 {
 		kept = append(kept, h.samples[i])
 	}
-	h.samples, h.every = kept, 2*h.every
+	h.samples = kept
+	h.every = 2 * h.every
 }
 
 // FullAt predicts when usage reaches the limit, by a least-squares line through the samples. ok is false when there are
@@ -51,8 +52,12 @@ func (h *History) FullAt(limit, used int64, now time.Time) (at time.Time, ok boo
 	first := h.samples[0]
 	var sumX, sumY, sumXX, sumXY float64
 	for _, s := range h.samples {
-		x, y := s.At.Sub(first.At).Seconds(), float64(s.UsedBytes-first.UsedBytes)
-		sumX, sumY, sumXX, sumXY = sumX+x, sumY+y, sumXX+x*x, sumXY+x*y
+		x := s.At.Sub(first.At).Seconds()
+		y := float64(s.UsedBytes - first.UsedBytes)
+		sumX += x
+		sumY += y
+		sumXX += x * x
+		sumXY += x * y
 	}
 	spread := n*sumXX - sumX*sumX
 	if spread <= 0 {

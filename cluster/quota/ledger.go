@@ -147,7 +147,8 @@ func (l *Ledger) UploadEnded(upload uint64) {
 }
 
 func add(sums map[string]int64, tenant string, bytes int64) {
-	if sums[tenant] += bytes; sums[tenant] == 0 {
+	sums[tenant] += bytes
+	if sums[tenant] == 0 {
 		delete(sums, tenant)
 	}
 }

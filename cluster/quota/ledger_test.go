@@ -143,7 +143,8 @@ func TestLedger_NeverPromisesMoreThanTheLimit(t *testing.T) {
 			case 0, 1:
 				more := int64(r.IntN(200))
 				_, err := l.Reserve(account(limit, used), ask(write, more), t0)
-				if delete(under, write); err == nil {
+				delete(under, write)
+				if err == nil {
 					under[write] = more
 				} else {
 					refused++

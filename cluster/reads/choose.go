@@ -173,7 +173,8 @@ func Hedge(r Request, others []Holder, budget Budget) int {
 	if r.Age < 2*r.Expected+MinHedgeDelay || !budget.Covers(r.Cost) {
 		return -1
 	}
-	best, lowest := -1, r.Age
+	best := -1
+	lowest := r.Age
 	for i, h := range others {
 		delay := 3 * h.Expected(r.Cost)
 		if !h.Measured() {
@@ -183,7 +184,8 @@ func Hedge(r Request, others []Holder, budget Budget) int {
 			delay += h.Distance.detour()
 		}
 		if h.Standing == Good && delay < lowest && h.hasRoom(0) {
-			best, lowest = i, delay
+			best = i
+			lowest = delay
 		}
 	}
 	return best

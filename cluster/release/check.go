@@ -162,7 +162,7 @@ func checkReplaces(m *messages.ChangeRelease) error {
 
 func checkMirrored(m *messages.ChangeRelease) error {
 	if m.ByMirror != (m.UpstreamFiles > 0) || m.ByMirror != (m.Author == model.MirrorAuthor) ||
-		m.ByMirror && (!model.IsReleaseID(m.Name) || m.From == "") {
+		(m.ByMirror && (!model.IsReleaseID(m.Name) || m.From == "")) {
 		return invalid("only the mirror publishes as %s, and only staged files of a commit", model.MirrorAuthor)
 	}
 	return nil
@@ -188,7 +188,7 @@ func ValidRecord(r *messages.Release) bool {
 
 func validRefs(refs []string, limit int) bool {
 	for i, ref := range refs {
-		if i == limit || model.CheckReleaseTag(ref) != nil || i > 0 && ref <= refs[i-1] {
+		if i == limit || model.CheckReleaseTag(ref) != nil || (i > 0 && ref <= refs[i-1]) {
 			return false
 		}
 	}
@@ -239,10 +239,18 @@ func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRele
 		ByMirror: m.ByMirror, AllowListed: m.AllowListed, ByAdmin: m.ByAdmin,
 	}
 	if m.Action == messages.ChangeRelease_PUBLISH {
-		next.From, next.ExpectFiles, next.Keep, next.Replaces = m.From, m.ExpectFiles, m.Keep, m.Replaces
-		next.Message, next.Author, next.Inactive, next.Commit = m.Message, m.Author, m.Inactive, m.Commit
-		next.Branch, next.ExpectDigest = m.Branch, m.ExpectDigest
-		next.UpstreamFiles, next.Restored = m.UpstreamFiles, m.Restored
+		next.From = m.From
+		next.ExpectFiles = m.ExpectFiles
+		next.Keep = m.Keep
+		next.Replaces = m.Replaces
+		next.Message = m.Message
+		next.Author = m.Author
+		next.Inactive = m.Inactive
+		next.Commit = m.Commit
+		next.Branch = m.Branch
+		next.ExpectDigest = m.ExpectDigest
+		next.UpstreamFiles = m.UpstreamFiles
+		next.Restored = m.Restored
 	}
 	return next
 }

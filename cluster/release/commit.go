@@ -26,7 +26,7 @@ func checkCommit(m *messages.ChangeRelease) error {
 	switch {
 	case !m.Commit && len(m.Delete) == 0:
 		return nil
-	case !m.Commit || m.Inactive && m.Branch == "" || !slices.IsSorted(m.Delete):
+	case !m.Commit || (m.Inactive && m.Branch == "") || !slices.IsSorted(m.Delete):
 		return invalid("only a commit has deletions, which must be sorted, and only one on a branch is inactive")
 	case model.StagingOf(m.From) != m.From || model.Destination(m.From) != m.Directory:
 		return invalid("a commit takes its files from a staging area of the same directory")

@@ -27,7 +27,8 @@ func Refs(r *messages.Release) []string { return slices.Concat(r.GetTags(), r.Ge
 
 // AddFile adds a file to the totals and the digest of a release. Paths are relative, and must come in byte order.
 func AddFile(r *messages.Release, f *messages.ListedFile) {
-	r.Files, r.SizeBytes = r.Files+1, r.SizeBytes+f.Row.SizeBytes
+	r.Files++
+	r.SizeBytes += f.Row.SizeBytes
 	r.Digest = model.AddToDigest(r.Digest, f.Path, f.Row.SizeBytes, f.Row.SHA256())
 }
 
@@ -67,8 +68,9 @@ func History(head *messages.Release, all []*messages.Release) []*messages.Releas
 		order, stored := oldest[head.Parent]
 		deleted := head.Parent != "" && (!stored || order >= head.Order)
 		inLine := r.PushedTo == "" || r.PushedTo == head.PushedTo
-		if r.Order < head.Order && (r.Id == head.Parent || deleted && inLine) {
-			history, head = append(history, r), r
+		if r.Order < head.Order && (r.Id == head.Parent || (deleted && inLine)) {
+			history = append(history, r)
+			head = r
 		}
 	}
 	return history

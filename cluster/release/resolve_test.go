@@ -48,7 +48,7 @@ func (c fakeCatalog) Origin(dir string) messages.Origin {
 
 func (c fakeCatalog) Exact(dir, ref string) *messages.Release {
 	return c.find(dir, func(r *messages.Release) bool {
-		return ref == r.Name || ref == r.Id || ref == model.LatestRelease && r.Current
+		return ref == r.Name || ref == r.Id || (ref == model.LatestRelease && r.Current)
 	})
 }
 

@@ -36,9 +36,9 @@ func (v Revision) Ref() string {
 func (v Revision) Admits(r *messages.Release) bool {
 	switch kind := KindOf(r, v.Ref()); {
 	case v.IsTag():
-		return kind == ByTag && !r.Mirrored() || kind == ByName
+		return (kind == ByTag && !r.Mirrored()) || kind == ByName
 	case strings.HasPrefix(string(v), headsPrefix):
-		return kind == ByLatest || kind == ByBranch || kind == ByTag && model.IsReleaseID(r.Name)
+		return kind == ByLatest || kind == ByBranch || (kind == ByTag && model.IsReleaseID(r.Name))
 	}
 	return true
 }

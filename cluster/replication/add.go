@@ -150,7 +150,8 @@ func (p *planner) choose(
 	if blocked = p.noHostFor(v); blocked != "" {
 		return "", "", blocked
 	}
-	yields, lacks := p.yieldsSpace(v, job), among == nil && len(holders) < v.wanted
+	yields := p.yieldsSpace(v, job)
+	lacks := among == nil && len(holders) < v.wanted
 	goal, _ := p.goal(v)
 	holders = v.withOthers(holders)
 	if among == nil {
@@ -183,7 +184,7 @@ func (p *planner) choose(
 	})
 	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
-	if len(next) == 0 || p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "" ||
+	if len(next) == 0 || (p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "") ||
 		others[0].Terms.Disk < judged[0].Terms.Disk ||
 		!p.spreadsAsWell(goal, best[0], next[0], p.known(holders), false) {
 		return "", "", ""

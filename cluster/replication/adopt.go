@@ -17,8 +17,8 @@ func Adoptable(
 	r *messages.VolumeReport, lost bool,
 ) bool {
 	if row == nil || row.State == messages.VolumeState_OPEN || r.ReplicaGen == 0 ||
-		r.ReplicaGen >= cluster.GetAdoptBelow() && !lost || r.Erasure != row.Erasure ||
-		r.Damage != "" && !row.Scheme().Coded() {
+		(r.ReplicaGen >= cluster.GetAdoptBelow() && !lost) || r.Erasure != row.Erasure ||
+		(r.Damage != "" && !row.Scheme().Coded()) {
 		return false
 	}
 	for _, m := range row.Members {

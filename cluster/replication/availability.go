@@ -21,7 +21,7 @@ func AvailabilityOf(row *messages.VolumeRow, state func(disk string) messages.Wo
 		fenced := row.Scheme().Coded() && m.Fenced && m.FencedEnd >= row.CommittedEnd && !m.Damaged
 		return (open || fenced || m.Whole()) && present(state(m.Disk))
 	}
-	content := isPlannedVolume(row, nil) || open && row.CommittedEnd > 0
+	content := isPlannedVolume(row, nil) || (open && row.CommittedEnd > 0)
 	if !content || row.Tolerates(readable) >= 0 {
 		return s
 	}

@@ -29,7 +29,8 @@ func (p *planner) hasFreshlyVerifiedCopy(v *volume, m *messages.VolumeMember) bo
 // check plans to read one of the remaining copies, in turn over the volumes. Checks come after all other steps, because
 // a surplus copy does no harm meanwhile.
 func (p *planner) check(d uncheckedRemoval) {
-	v, stay := d.volume, d.volume.sources(d.leaves.Disk)
+	v := d.volume
+	stay := d.volume.sources(d.leaves.Disk)
 	why := ""
 	for i := range stay {
 		disk := stay[(i+int(v.row.Id%uint64(len(stay))))%len(stay)]

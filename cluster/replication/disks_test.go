@@ -171,7 +171,7 @@ func TestPlan_SpreadsARepairOverALargeClusterAndKeepsItsRacks(t *testing.T) {
 		received[s.Disk]++
 	}
 	for _, d := range given.Disks {
-		assert.True(t, received[d.ID] == 0 || received[d.ID] <= given.PerDisk && d.Rack == "0", d.ID)
+		assert.True(t, received[d.ID] == 0 || (received[d.ID] <= given.PerDisk && d.Rack == "0"), d.ID)
 	}
 }
 

@@ -78,7 +78,8 @@ func usedShare(free float64, total uint64) float64 {
 // spreadsAsWell reports whether a member on the disk to is spread as well as one on from. Without anyGroup, it
 // must also be as close to the others' group.
 func (p *planner) spreadsAsWell(goal durability.Goal, from, to string, others []*placement.Disk, anyGroup bool) bool {
-	a, b := p.disks[from], p.disks[to]
+	a := p.disks[from]
+	b := p.disks[to]
 	return (anyGroup || b.Distance(others) <= a.Distance(others)) &&
 		goal.Gain(a.Location(), b.Location(), placement.Locations(others)) >= 0
 }

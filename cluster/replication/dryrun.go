@@ -12,8 +12,13 @@ import (
 // DryRun returns what jobs of one kind would move if they began now: all moves, not only those that can start
 // immediately. jobs are one or more drains on one host, or a rebalance.
 func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []string) {
-	in.PerDisk, in.Total, in.Settling, in.Failed, in.dryRun = 0, 0, nil, nil, true
-	kind, tried := jobs[0].Kind, func(key JobKey) bool { return slices.Contains(jobs, key) }
+	in.PerDisk = 0
+	in.Total = 0
+	in.Settling = nil
+	in.Failed = nil
+	in.dryRun = true
+	kind := jobs[0].Kind
+	tried := func(key JobKey) bool { return slices.Contains(jobs, key) }
 	for _, key := range jobs {
 		in.Jobs = withTrialJob(in.Jobs, key)
 	}
@@ -56,11 +61,13 @@ func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []st
 
 // whileDraining returns the input as it would be during some drains.
 func whileDraining(in Input, drains []JobKey) Input {
-	in.Rows, in.Disks = slices.Clone(in.Rows), slices.Clone(in.Disks)
+	in.Rows = slices.Clone(in.Rows)
+	in.Disks = slices.Clone(in.Disks)
 	for i := range in.Disks {
 		d := &in.Disks[i]
 		if at := slices.IndexFunc(drains, func(k JobKey) bool { return k.Covers(d.ID) }); at >= 0 {
-			d.Draining, d.DrainedAlone = true, drains[at].OneDisk
+			d.Draining = true
+			d.DrainedAlone = drains[at].OneDisk
 			in.Rows = append(in.Rows, in.stableOn(d.ID)...)
 		}
 	}
@@ -108,7 +115,7 @@ func movesElsewhere(in *Input, row *messages.VolumeRow) bool {
 // withTrialJob returns the jobs with a running one of this key.
 func withTrialJob(jobs []*messages.JobRow, key JobKey) []*messages.JobRow {
 	out := slices.DeleteFunc(slices.Clone(jobs), func(j *messages.JobRow) bool {
-		return j.Active() && j.Kind == messages.JobKind_REBALANCE || KeyOf(j) == key && j.Active()
+		return (j.Active() && j.Kind == messages.JobKind_REBALANCE) || (KeyOf(j) == key && j.Active())
 	})
 	id := uint64(1)
 	for _, j := range jobs {

@@ -25,7 +25,7 @@ func (v *volume) needsRescue() bool {
 // stalled reports whether an attempt to make a copy has failed, and no working disk is known to have the content. The
 // copy may never be completed, so no job waits for it, and it reserves no space.
 func (p *planner) stalled(v *volume, m *messages.VolumeMember) bool {
-	return p.in.Tried[Copy{v.row.Id, m.Disk}] && (v.needsRescue() || !Filled(m) && !v.hasSource())
+	return p.in.Tried[Copy{v.row.Id, m.Disk}] && (v.needsRescue() || (!Filled(m) && !v.hasSource()))
 }
 
 // retryStalled settles stalled copies on the disks that receive nothing else.
@@ -70,7 +70,7 @@ func (p *planner) removeFailed(v *volume) bool {
 // as good. That state ends within health.DiskGrace, or five heartbeats.
 func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
 	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool {
-		return p.disks[disk].Failing != "" || !p.disks[disk].Reached && slices.Contains(v.good, m)
+		return p.disks[disk].Failing != "" || (!p.disks[disk].Reached && slices.Contains(v.good, m))
 	})
 }
 

@@ -85,7 +85,8 @@ func (p *planner) noHostFor(v *volume) string {
 	if !v.coded() || p.holders.Fits(v.shape()) || p.holders.Takes(v.shape(), p.locations(v.withOthers(nil))) {
 		return ""
 	}
-	scheme, next := v.row.Scheme(), "compaction moves the content to replicas"
+	scheme := v.row.Scheme()
+	next := "compaction moves the content to replicas"
 	switch {
 	case v.domain == durability.Disk && p.staying.Fits(v.shape()):
 		next = "replace the failed disk, or add one"

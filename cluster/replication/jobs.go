@@ -32,7 +32,7 @@ func KeyOf(j *messages.JobRow) JobKey {
 
 // Covers reports whether the subject of a job is this disk or its worker.
 func (k JobKey) Covers(disk string) bool {
-	return k.Subject == disk || !k.OneDisk && k.Subject == messages.NodeOf(disk)
+	return k.Subject == disk || (!k.OneDisk && k.Subject == messages.NodeOf(disk))
 }
 
 // workerJob returns the key of a job for all disks of a disk's worker.
@@ -99,7 +99,8 @@ func (p *planner) noteWork(key JobKey, cause string, volume, bytes uint64) *work
 	if w == nil {
 		w = &work{JobView: JobView{Key: key, Cause: cause}, counted: make(map[uint64]uint64)}
 		if j := p.jobs.active[key]; j != nil {
-			w.ID, w.Cause = j.Id, cmp.Or(j.Cause, cause)
+			w.ID = j.Id
+			w.Cause = cmp.Or(j.Cause, cause)
 		}
 		p.jobs.found[key] = w
 	}
@@ -137,7 +138,7 @@ func (p *planner) heldByBrake(key JobKey) bool {
 	mass := key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION
 	d := p.disks[key.Subject]
 	certain := d != nil &&
-		(d.DiskFailed && present(d.State) || d.Missing && d.State >= messages.WorkerState_DECOMMISSIONED)
+		((d.DiskFailed && present(d.State)) || (d.Missing && d.State >= messages.WorkerState_DECOMMISSIONED))
 	return mass && !certain && p.brakeHolds(key)
 }
 

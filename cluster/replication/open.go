@@ -53,9 +53,11 @@ func (p *planner) openOnDraining() {
 				why = "" // the drain seals them by itself, and the dry run lists them as moves
 			}
 			if able := p.holders.Count(p.domain()); able < o.least {
-				needed, added := "workers on separate hosts", "worker"
+				needed := "workers on separate hosts"
+				added := "worker"
 				if p.in.SingleHost {
-					needed, added = "disks", "disk"
+					needed = "disks"
+					added = "disk"
 				}
 				why = fmt.Sprintf("%d open volumes of the %s tier must stay open here: "+
 					"its writes need %d %s, but only %d can take them; add a %s, or lower min_copies of tier %d",

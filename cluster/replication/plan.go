@@ -85,7 +85,8 @@ func newPlanner(in Input) *planner {
 	p.jobs = newJobs(in.Jobs)
 	for i := range in.Disks {
 		d := &in.Disks[i]
-		p.disks[d.ID], p.free[d.ID] = d, float64(d.Free)
+		p.disks[d.ID] = d
+		p.free[d.ID] = float64(d.Free)
 		p.ids = append(p.ids, d.ID)
 		for _, subject := range [...]string{d.ID, messages.NodeOf(d.ID)} {
 			p.changedAt[subject] = max(p.changedAt[subject], d.ChangedAt)
@@ -140,8 +141,8 @@ func (p *planner) takeSlot(disk string) {
 // countUnfinished accounts for the copies that jobs have added and that are not complete yet.
 func (p *planner) countUnfinished(v *volume) {
 	for _, m := range v.pending {
-		waits := p.stalled(v, m) || !v.hasSource() && !v.needsRescue()
-		if m.Job == 0 || waits && !p.in.Settling[Copy{v.row.Id, m.Disk}] {
+		waits := p.stalled(v, m) || (!v.hasSource() && !v.needsRescue())
+		if m.Job == 0 || (waits && !p.in.Settling[Copy{v.row.Id, m.Disk}]) {
 			continue
 		}
 		p.free[m.Disk] -= v.footprint()

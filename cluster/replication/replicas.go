@@ -58,7 +58,8 @@ const weakerReplicas = "replicas would survive less than the remaining fragments
 // space that this takes.
 func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) {
 	var content, before, after, room int64
-	freed, starts := make(map[string]int64), true
+	freed := make(map[string]int64)
+	starts := true
 	for _, row := range p.in.Rows {
 		from := slices.IndexFunc(drains, func(k JobKey) bool { return k.holds(row) })
 		if from < 0 || !row.Scheme().Coded() || row.LiveBytes <= 0 ||
@@ -70,8 +71,10 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 				len(p.spare), p.domain(), row.Scheme().Label(), weakerReplicas)}
 			continue
 		}
-		bytes, length := row.LiveBytes*int64(row.Scheme().Data()), int64(max(row.SealedEnd, row.CommittedEnd))
-		content, after = content+bytes, after+bytes*int64(p.replicasOf(row))
+		bytes := row.LiveBytes * int64(row.Scheme().Data())
+		length := int64(max(row.SealedEnd, row.CommittedEnd))
+		content += bytes
+		after += bytes * int64(p.replicasOf(row))
 		starts = starts && p.roomForReplicas(row)
 		for _, m := range row.Members {
 			before += length

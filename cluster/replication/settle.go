@@ -23,20 +23,24 @@ func (p *planner) settleAll(v *volume) {
 }
 
 func (p *planner) settle(v *volume, m *messages.VolumeMember) {
-	if m.Disk == v.removed || m.Unreported && !v.holdsTail(m) {
+	if m.Disk == v.removed || (m.Unreported && !v.holdsTail(m)) {
 		return
 	}
-	damaged, sources := m.Damaged, v.sources(m.Disk)
+	damaged := m.Damaged
+	sources := v.sources(m.Disk)
 	awaited := v.row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 // sources may come back
-	at, rescue := Copy{v.row.Id, m.Disk}, v.needsRescue()
-	if !v.hasSource() && !rescue && (damaged && awaited && !v.mayHeal() || !Filled(m) && len(v.row.Digest) > 0) {
+	at := Copy{v.row.Id, m.Disk}
+	rescue := v.needsRescue()
+	if !v.hasSource() && !rescue && ((damaged && awaited && !v.mayHeal()) || (!Filled(m) && len(v.row.Digest) > 0)) {
 		// Without a source, only a copy that may be whole already can be settled: that of a disk that was offline, or
 		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
 		return
 	}
-	key, why := p.jobOf(m), "its copy is not known to be whole"
+	key := p.jobOf(m)
+	why := "its copy is not known to be whole"
 	if damaged {
-		key, why = diskJob(messages.JobKind_REPAIR, m.Disk), "its copy is damaged"
+		key = diskJob(messages.JobKind_REPAIR, m.Disk)
+		why = "its copy is damaged"
 		if m.DamagedAt > p.jobs.cancelled[key] {
 			delete(p.jobs.cancelled, key) // the damage was found after the job was cancelled
 		}

@@ -43,7 +43,8 @@ func (p *planner) targetsFor(v *volume) *targets {
 	if t := p.targets[v.tier]; t != nil && t.uses < sortEvery {
 		return t
 	}
-	t, hosts := &targets{disks: make([]target, 0, len(p.in.Disks))}, make(map[string]int)
+	t := &targets{disks: make([]target, 0, len(p.in.Disks))}
+	hosts := make(map[string]int)
 	for i := range p.in.Disks {
 		d := &p.in.Disks[i]
 		if !inService(d) || d.Low || d.Failing != "" {
@@ -53,7 +54,8 @@ func (p *planner) targetsFor(v *volume) *targets {
 			hosts[d.Machine()] = t.hosts
 			t.hosts++
 		}
-		s, free := p.in.Ranking[v.tier][d.ID], p.free[d.ID]
+		s := p.in.Ranking[v.tier][d.ID]
+		free := p.free[d.ID]
 		t.disks = append(t.disks, target{
 			Disk: d, host: hosts[d.Machine()], lastResort: d.Watermark != "" || d.Maintenance || d.Slow != "",
 			score:    s.GetScore() - (float64(d.Free)-free)*s.GetCostPerByte(),
@@ -77,14 +79,17 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 	if len(p.ids) <= pickAmong {
 		return p.ids
 	}
-	t, bytes, others := p.targetsFor(v), int64(v.row.SealedEnd), p.known(holders)
+	t := p.targetsFor(v)
+	bytes := int64(v.row.SealedEnd)
+	others := p.known(holders)
 	goal, _ := p.goal(v)
 	type class struct{ crowding, distance, busy, idle int }
 	var classes []class
-	placed, byHost := placement.Locations(others), slices.Repeat([]int{-1}, t.hosts)
+	placed := placement.Locations(others)
+	byHost := slices.Repeat([]int{-1}, t.hosts)
 	for i := range t.disks {
 		d := &t.disks[i]
-		if d.writable < bytes || yields && d.forJobs < bytes || slices.Contains(others, &d.Disk.Disk) {
+		if d.writable < bytes || (yields && d.forJobs < bytes) || slices.Contains(others, &d.Disk.Disk) {
 			continue
 		}
 		if byHost[d.host] < 0 {
@@ -100,14 +105,16 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 		at := slices.IndexFunc(classes,
 			func(c class) bool { return c.crowding == own.crowding && c.distance == own.distance })
 		if at < 0 {
-			at, classes = len(classes), append(classes, own)
+			at = len(classes)
+			classes = append(classes, own)
 		}
 		taken := &classes[at].busy
 		if p.hasFreeSlot(d.ID) {
 			taken = &classes[at].idle
 		}
 		if *taken < perClass {
-			*taken, ids = *taken+1, append(ids, d.ID)
+			*taken++
+			ids = append(ids, d.ID)
 		}
 	}
 	t.uses += one(len(ids) > 0)

@@ -20,7 +20,7 @@ func (p *planner) respread(tiers *[3]TierDebt) {
 	for _, v := range p.volumes {
 		goal, narrow := p.goal(v)
 		if !narrow || v.fragment != 0 || !v.isComplete() || !p.holders.Fits(v.shape()) ||
-			v.row.LiveBytes <= 0 && !compaction.Pinned(p.in.Pins, v.row) {
+			(v.row.LiveBytes <= 0 && !compaction.Pinned(p.in.Pins, v.row)) {
 			continue
 		}
 		t := tierIndex(v.row)
@@ -62,7 +62,8 @@ func (p *planner) narrowOpen(tiers *[3]TierDebt) {
 		if len(avoided) == 0 || row.State != messages.VolumeState_OPEN || row.LiveBytes <= 0 {
 			continue
 		}
-		v, members := p.fragmentsOf(row)[0], p.locations(disksOf(row.Members))
+		v := p.fragmentsOf(row)[0]
+		members := p.locations(disksOf(row.Members))
 		v.survives = durability.Of(v.shape().Need, members)
 		goal, narrow := p.goal(v)
 		if _, replaced := preferred.Above(v.shape(), v.survives); !narrow || replaced || len(members) < goal.Members {

@@ -47,7 +47,8 @@ func (r *StabilityRule) UpdateDisks(disks []string, rows []*messages.WorkerRow) 
 			holders.Add(at)
 		}
 		if at != r.places[disk] {
-			r.places[disk], changed = at, append(changed, disk)
+			r.places[disk] = at
+			changed = append(changed, disk)
 		}
 	}
 	if len(changed) == 0 {

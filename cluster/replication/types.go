@@ -34,7 +34,8 @@ type Disk struct {
 
 // DiskOf describes a disk by a row of messages.DisksOf, the state of its worker, and its view, which may be nil.
 func DiskOf(row *messages.WorkerRow, worker messages.WorkerState, v *messages.DiskView, c *messages.ClusterRow) Disk {
-	own, fullShare := row.Disks[0], c.GetSettings().GetFullUsedShare()
+	own := row.Disks[0]
+	fullShare := c.GetSettings().GetFullUsedShare()
 	d := Disk{
 		Disk: placement.DiskOf(own.Id, row, v, c), ChangedAt: own.ChangedAt, DrainedAlone: own.Draining,
 		DiskFailed: own.State == messages.DiskState_DISK_FAILED, Spare: placement.Spare(v.GetReport(), fullShare),

@@ -71,7 +71,7 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 			v.excused = append(v.excused, m)
 		case d.DiskFailed:
 			v.failed = append(v.failed, m)
-			v.rescuable = v.rescuable || Filled(m) && !m.Damaged && !m.Absent && !m.Unreported
+			v.rescuable = v.rescuable || (Filled(m) && !m.Damaged && !m.Absent && !m.Unreported)
 		case d.Draining:
 			v.leaving = append(v.leaving, m)
 		case m.Verified && !m.Damaged:

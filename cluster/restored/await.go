@@ -63,7 +63,8 @@ func (h *History) Await(g Group, end logconf.Position, tick time.Duration, now t
 	if !newest.Before(h.floor) || !logconf.Quorum(g.Conf, g.InContact) {
 		return nil // either a voter with the entry can be elected, or no voter can
 	}
-	a, limit := &h.awaited, max(AwaitAtLeast, loneVoterIntervals*h.interval)
+	a := &h.awaited
+	limit := max(AwaitAtLeast, loneVoterIntervals*h.interval)
 	if a.on == "" {
 		a.on = h.nodesWithEntry(g)
 		a.reason = fmt.Sprintf("there is no master: the newest changes, up to entry %d of the log, "+
@@ -72,7 +73,8 @@ func (h *History) Await(g Group, end logconf.Position, tick time.Duration, now t
 			"node comes back",
 			h.floor.Index, a.on, now.Add(limit).UTC().Format(time.RFC3339))
 	}
-	if a.waited += tick; !a.over && a.waited < limit {
+	a.waited += tick
+	if !a.over && a.waited < limit {
 		return nil
 	}
 	h.hadLeader = false // a restored voter may have voted in terms that it has forgotten, so the next must be a new one
@@ -80,7 +82,10 @@ func (h *History) Await(g Group, end logconf.Position, tick time.Duration, now t
 }
 
 // Abandon stops requiring the awaited entries of candidates.
-func (h *History) Abandon(a *Abandoned) { h.floor, h.awaited = a.Newest, awaited{over: true} }
+func (h *History) Abandon(a *Abandoned) {
+	h.floor = a.Newest
+	h.awaited = awaited{over: true}
+}
 
 // nodesWithEntry lists the voters that last reported a log with the awaited entry. If there are none, it lists all
 // offline voters.

@@ -29,7 +29,8 @@ func (h *History) CompareEntries(m *raftpb.Message, own logconf.Own, spare bool)
 	case at == 0:
 		return Verdict{Action: Reply, Reply: &raftpb.Message{Index: &last}} // confirm only what the leader has shown
 	case at == prev.Index:
-		hint, term := prev.Index, own.TermAt(prev.Index)
+		hint := prev.Index
+		term := own.TermAt(prev.Index)
 		for term > prev.Term && hint > 1 {
 			hint--
 			term = own.TermAt(hint)
@@ -58,7 +59,8 @@ func (h *History) SnapshotContradicts(m *raftpb.Message, own logconf.Own, leader
 	if m.GetTerm() < own.Term || logconf.Contradicts(own, end, nil) == 0 {
 		return false
 	}
-	h.replaced, h.replacedBy = true, leader
+	h.replaced = true
+	h.replacedBy = leader
 	return true
 }
 
@@ -78,4 +80,7 @@ func (h *History) Replaced() bool {
 
 // CommitAdvanced records that this log has committed another entry. It therefore agrees with a leader, and need not be
 // given up because an earlier leader contradicted it.
-func (h *History) CommitAdvanced() { h.replaced, h.replacedBy = false, "" }
+func (h *History) CommitAdvanced() {
+	h.replaced = false
+	h.replacedBy = ""
+}

@@ -20,7 +20,10 @@ func (h *History) Supports(end logconf.Position, now time.Time) bool {
 }
 
 // SawLeader records that a term has a leader.
-func (h *History) SawLeader(term uint64) { h.hadLeader, h.leaderTerm = true, term }
+func (h *History) SawLeader(term uint64) {
+	h.hadLeader = true
+	h.leaderTerm = term
+}
 
 // HadLeader reports whether the newest known leader is of this term, perhaps by a vote that this node has forgotten.
 func (h *History) HadLeader(term uint64) bool { return term == h.leaderTerm }

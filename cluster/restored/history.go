@@ -54,7 +54,10 @@ func New(self uint64, interval time.Duration) *History {
 
 // Start records the log that the node starts with, and the result of Restored that an earlier process has persisted.
 func (h *History) Start(own logconf.Own, restored string, now time.Time) {
-	h.lastAtStart, h.committedAtStart, h.restored, h.lossSince = own.Last, own.Committed.Index, restored, now
+	h.lastAtStart = own.Last
+	h.committedAtStart = own.Committed.Index
+	h.restored = restored
+	h.lossSince = now
 }
 
 // Restored returns why the disk counts as restored, or "". The caller persists each change: at the next start the log
@@ -69,11 +72,15 @@ func (h *History) Heard(member uint64) bool {
 
 // Describe adds what this node knows of the log to a message for m.To. follows is true if another node leads.
 func (h *History) Describe(m *messages.RaftMessages, own logconf.Own, follows bool) {
-	m.Term, m.Last, m.LastTerm, m.Remembered = own.Term, own.Last, own.End().Term, h.reported[m.To]
+	m.Term = own.Term
+	m.Last = own.Last
+	m.LastTerm = own.End().Term
+	m.Remembered = h.reported[m.To]
 	m.Leaving = h.replaced || h.loss != "" || h.restored != ""
 	// A follower reports nothing to a member before it has heard what that member remembers (see Learn).
 	if own.Committed.Term != 0 && (h.Heard(m.To) || !follows) {
-		m.Committed, m.CommittedTerm = own.Committed.Index, own.Committed.Term
+		m.Committed = own.Committed.Index
+		m.CommittedTerm = own.Committed.Term
 		h.reportedTo[m.To] = own.Committed.Index
 	}
 }
@@ -88,7 +95,8 @@ func (h *History) Learn(m *messages.RaftMessages, own logconf.Own, conf *raftpb.
 	if h.floor.Before(committed) {
 		h.floor = committed
 	}
-	h.ends[m.From], h.reported[m.From] = endOf(m), max(h.reported[m.From], m.Committed)
+	h.ends[m.From] = endOf(m)
+	h.reported[m.From] = max(h.reported[m.From], m.Committed)
 	h.noteLeaving(m, own.Committed.Index)
 	if h.Heard(m.From) {
 		return false
@@ -118,16 +126,20 @@ func (h *History) Check(m *messages.RaftMessages, own logconf.Own, now time.Time
 	why := logconf.Forgotten(own, logconf.PeerView{Term: m.Term, Confirmed: m.Confirmed, Remembered: m.Remembered})
 	if why == "" {
 		if h.loss != "" && own.Last >= h.lostUpTo {
-			h.loss, f.Complete = "", true
+			h.loss = ""
+			f.Complete = true
 		}
 		return f
 	}
 	if h.loss == "" {
-		h.lossSince, f.Lost = now, why
+		h.lossSince = now
+		f.Lost = why
 	}
 	if h.restored == "" {
-		h.restored, f.Restored = why, true
+		h.restored = why
+		f.Restored = true
 	}
-	h.loss, h.lostUpTo = why, max(h.lostUpTo, m.Confirmed, m.Remembered)
+	h.loss = why
+	h.lostUpTo = max(h.lostUpTo, m.Confirmed, m.Remembered)
 	return f
 }

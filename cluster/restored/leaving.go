@@ -93,7 +93,7 @@ func (h *History) noteLeaving(m *messages.RaftMessages, committed uint64) {
 // one member at a time is released: two could leave no quorum.
 func (h *History) Release(member uint64, conf *raftpb.ConfState, progress map[uint64]*messages.LogProgress) bool {
 	leaver := h.leaving[member]
-	if leaver == nil || h.released != member && logconf.Voter(conf, h.released) {
+	if leaver == nil || (h.released != member && logconf.Voter(conf, h.released)) {
 		return false
 	}
 	spare := logconf.Quorum(conf, func(id uint64) bool {
@@ -101,7 +101,7 @@ func (h *History) Release(member uint64, conf *raftpb.ConfState, progress map[ui
 		// common prefix, it will never accept another entry.
 		committed, seen := leaver.seen[id]
 		return id != member && (id == h.self ||
-			seen && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= max(leaver.committed, committed))
+			(seen && progress[id].GetRecentlyActive() && progress[id].GetMatch() >= max(leaver.committed, committed)))
 	})
 	if spare {
 		h.released = member

@@ -41,11 +41,13 @@ func (a *LoneVoter) Waiting() bool { return a.on }
 // Learn records whether the log of a learner is longer than this node's.
 func (a *LoneVoter) Learn(m *messages.RaftMessages, own logconf.Own, now time.Time) {
 	switch {
-	case !a.on || !m.Alone && m.Last != 0:
+	case !a.on || (!m.Alone && m.Last != 0):
 	case own.End().Before(endOf(m)):
-		a.until, a.behind = now.Add(a.timeout), m.Node
+		a.until = now.Add(a.timeout)
+		a.behind = m.Node
 	default:
-		a.done, a.behind = append(a.done, m.From), ""
+		a.done = append(a.done, m.From)
+		a.behind = ""
 	}
 }
 
@@ -76,7 +78,8 @@ func (a *LoneVoter) CheckEnd(last uint64) error {
 // Missing is the learner's side. It reports whether the voter that sent req lacks entries of this log, and whether the
 // two logs contradict each other, so that they cannot be sent.
 func Missing(req *messages.RaftMessages, own logconf.Own) (lacks, contradicts bool) {
-	lacks, term := endOf(req).Before(own.End()), own.TermAt(req.Last)
+	lacks = endOf(req).Before(own.End())
+	term := own.TermAt(req.Last)
 	return lacks, lacks && term != 0 && term != req.LastTerm
 }
 

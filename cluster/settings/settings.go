@@ -48,11 +48,14 @@ func declared() (out []Setting) {
 		s := Setting{Key: d.Key, About: d.About, AboveZero: d.AboveZero, Feature: d.Feature, field: field}
 		switch field.Kind() {
 		case protoreflect.Uint64Kind:
-			s.Kind, s.Default = Whole, initially[uint64](d)
+			s.Kind = Whole
+			s.Default = initially[uint64](d)
 		case protoreflect.DoubleKind:
-			s.Kind, s.Default = Share, initially[float64](d)
+			s.Kind = Share
+			s.Default = initially[float64](d)
 		case protoreflect.BoolKind:
-			s.Kind, s.Default = Flag, initially[bool](d)
+			s.Kind = Flag
+			s.Default = initially[bool](d)
 		default:
 			panic(fmt.Sprintf("setting %s is declared with an unsupported type", d.Key))
 		}

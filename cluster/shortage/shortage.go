@@ -74,7 +74,8 @@ func BlockedRepair(s *messages.ClusterStatusReply) *messages.Warning {
 }
 
 func lacksMembers(cluster *messages.ClusterRow, c *messages.VolumeTotals_Class) bool {
-	t, scheme := model.Tier(c.Tier), model.Scheme(c.Erasure)
+	t := model.Tier(c.Tier)
+	scheme := model.Scheme(c.Erasure)
 	wanted := tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))
 	if scheme.Coded() {
 		wanted = scheme.Fragments()

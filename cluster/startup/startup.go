@@ -34,7 +34,8 @@ func Behind(in Input) Lag {
 	if own.GetIncarnation() < in.Incarnation || own.GetState() != messages.WorkerState_HEALTHY {
 		return Lag{Reason: "the master does not count this node as healthy yet"}
 	}
-	votes, learns := slices.Contains(in.Voters, own.RaftId), slices.Contains(in.Learners, own.RaftId)
+	votes := slices.Contains(in.Voters, own.RaftId)
+	learns := slices.Contains(in.Learners, own.RaftId)
 	var copies uint64
 	for _, volume := range in.Status.Volumes {
 		if catchesUp(in.Node, volume, rows) {
@@ -45,7 +46,7 @@ func Behind(in Input) Lag {
 		return Lag{fmt.Sprintf("the log of this node is %d entries behind", in.LogBehind), in.LogBehind + copies}
 	}
 	standby := len(in.Voters) == 1 && len(in.Learners) == 1
-	if learns && !standby || votes && in.Joint {
+	if (learns && !standby) || (votes && in.Joint) {
 		return Lag{Reason: "this node is becoming a voter"}
 	}
 	for _, node := range in.Status.WorkerNodes {
@@ -65,7 +66,9 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 	if volume.State != messages.VolumeState_SEALED || volume.LiveBytes <= 0 {
 		return false
 	}
-	complete := func(m *messages.VolumeMember) bool { return m.Verified || m.Fenced && m.FencedEnd >= volume.SealedEnd }
+	complete := func(m *messages.VolumeMember) bool {
+		return m.Verified || (m.Fenced && m.FencedEnd >= volume.SealedEnd)
+	}
 	works := func(disk string) bool {
 		w := rows[messages.NodeOf(disk)]
 		return w.GetState() == messages.WorkerState_HEALTHY &&
@@ -92,7 +95,7 @@ type Progress struct {
 
 // Stalled records a lag, and reports whether it has not fallen for StallTimeout.
 func (p *Progress) Stalled(lag Lag, now time.Time) bool {
-	if p.at.IsZero() || lag.Left != 0 && lag.Left < p.left {
+	if p.at.IsZero() || (lag.Left != 0 && lag.Left < p.left) {
 		p.at = now
 	}
 	if lag.Left != 0 {

@@ -77,7 +77,9 @@ func (m *Meter) Add(writes int, now time.Time) {
 		m.windowStart = now
 	}
 	m.writeTime += time.Duration(m.inFlight) * now.Sub(m.changed)
-	m.inFlight, m.finished, m.changed = m.inFlight+writes, m.finished+max(0, -writes), now
+	m.inFlight += writes
+	m.finished += max(0, -writes)
+	m.changed = now
 }
 
 // Demand returns the highest demand within hold, so that pauses between bursts seal no volumes. Call it every second.
@@ -89,7 +91,8 @@ func (m *Meter) Demand(now time.Time, hold time.Duration) Demand {
 	d := Demand{Pressure: Concurrent}
 	switch {
 	case now.Sub(m.seen[Concurrent]) >= hold:
-		d.Pressure, m.peak = Steady, 0
+		d.Pressure = Steady
+		m.peak = 0
 		if now.Sub(m.seen[Steady]) >= hold {
 			return Demand{}
 		}
@@ -109,10 +112,13 @@ func (m *Meter) endWindow(now time.Time) {
 		m.slowWindows++
 	}
 	if concurrent {
-		m.seen[Concurrent], m.peak = now, max(m.peak, average)
+		m.seen[Concurrent] = now
+		m.peak = max(m.peak, average)
 		if m.slowWindows >= backlogWindows || now.Sub(m.seen[Backlogged]) < backlogHold {
 			m.seen[Backlogged] = now
 		}
 	}
-	m.windowStart, m.writeTime, m.finished = now, 0, 0
+	m.windowStart = now
+	m.writeTime = 0
+	m.finished = 0
 }

@@ -22,7 +22,8 @@ func (p *planner) routeLarge(t Class, plan *classPlan) {
 	}
 	s := p.spreadOf(Pool{t, true}, plan)
 	for _, entry := range p.in.Entries[t] {
-		r, served := Route{t, entry}, false
+		r := Route{t, entry}
+		served := false
 		if home, isHome := r.Home(); isHome {
 			served = plan != nil && slices.Contains(plan.bestPrimaries, home) &&
 				p.routeTo(r, []string{home}, byPrimary, plan)
@@ -32,7 +33,7 @@ func (p *planner) routeLarge(t Class, plan *classPlan) {
 		}
 		if !served && t.OnDemand() { // any volume of the class is better than an ordinary one
 			served = p.routeTo(r, slices.Sorted(maps.Keys(byPrimary)), byPrimary, plan) ||
-				plan != nil && p.routeTo(r, plan.bestPrimaries[:1], byPrimary, plan)
+				(plan != nil && p.routeTo(r, plan.bestPrimaries[:1], byPrimary, plan))
 		}
 		if !served {
 			p.serveFromOrdinary(r)
@@ -124,7 +125,8 @@ func (p *planner) serveFromOrdinary(r Route) {
 func (p *planner) primariesFor(entry string, plan *classPlan, byPrimary map[string][]*openVolume) []string {
 	near := p.nearest(entry, plan)
 	primaries := onePerNode(near)
-	primaries, near = primaries[:min(len(primaries), maxPrimaries)], preferOpen(near, byPrimary)
+	primaries = primaries[:min(len(primaries), maxPrimaries)]
+	near = preferOpen(near, byPrimary)
 	for i, first := range primaries {
 		sameNode := func(disk string) bool { return messages.NodeOf(disk) == messages.NodeOf(first) }
 		primaries[i] = near[slices.IndexFunc(near, sameNode)]
@@ -175,7 +177,7 @@ func (p *planner) nearest(node string, plan *classPlan) []string {
 
 // createLarge plans a volume for large writes, which replaces the primary's volumes in old, or returns nil.
 func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *classPlan) *openVolume {
-	if plan == nil || len(old) == 0 && p.atLimit(t) || !p.mayPick(Pool{t, true}) {
+	if plan == nil || (len(old) == 0 && p.atLimit(t)) || !p.mayPick(Pool{t, true}) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(p.large[t]),
@@ -183,7 +185,8 @@ func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *
 	after := primary
 	for _, o := range old {
 		if o.full {
-			after, others = o.replicas[len(o.replicas)-1], outlasting(o, others)
+			after = o.replicas[len(o.replicas)-1]
+			others = outlasting(o, others)
 		}
 	}
 	members := p.createInTurn(Pool{t, true}, primary, after, others, plan.best)
@@ -216,7 +219,8 @@ func (p *planner) createInTurn(l Pool, primary, after string, others []*openVolu
 		return nil
 	}
 	for i, disk := range members { // the decision shows neither the turn nor the score of a spread
-		judged[i].Open, judged[i].Score = p.openCount[disk], p.in.Ranking[t.Tier][disk].GetStableScore()
+		judged[i].Open = p.openCount[disk]
+		judged[i].Score = p.in.Ranking[t.Tier][disk].GetStableScore()
 	}
 	if t.Scheme.Coded() {
 		members = p.rotateFollowers(members)
@@ -233,7 +237,9 @@ func (p *planner) createInTurn(l Pool, primary, after string, others []*openVolu
 // follow most. The rest is round-robin from the disk after the given one. Equal disks and links thus receive equal
 // traffic, in whatever order the volumes are created, and also if only one node writes.
 func (p *planner) inTurn(t Class, primary, after string, others []*openVolume) []placement.Disk {
-	follows, followsNode, byNode := make(map[string]int), make(map[string]int), make(map[string]int)
+	follows := make(map[string]int)
+	followsNode := make(map[string]int)
+	byNode := make(map[string]int)
 	for _, o := range others {
 		for _, disk := range o.replicas[1:] {
 			follows[disk]++
@@ -243,7 +249,9 @@ func (p *planner) inTurn(t Class, primary, after string, others []*openVolume) [
 			}
 		}
 	}
-	n, share, base := len(p.in.Disks), max(1, p.wantedCopies(t)-1), len(others)+1
+	n := len(p.in.Disks)
+	share := max(1, p.wantedCopies(t)-1)
+	base := len(others) + 1
 	first := 1 + slices.IndexFunc(p.in.Disks, func(d Disk) bool { return d.ID == after })
 	disks := make([]placement.Disk, n)
 	for i := range disks {

@@ -29,7 +29,8 @@ func TestPlan_DisksChangeTheirPartnersAndStayEvenlyLoaded(t *testing.T) {
 					busiest := slices.MaxFunc(u.Replicas, func(a, b string) int { return held[a] - held[b] })
 					bytes := rng.IntN(601) / held[busiest]
 					written += bytes * len(u.Replicas)
-					if c.ends[u.Volume] += uint64(bytes); c.ends[u.Volume] >= fullBytes {
+					c.ends[u.Volume] += uint64(bytes)
+					if c.ends[u.Volume] >= fullBytes {
 						c.full = u.Volume
 					}
 				}

@@ -92,7 +92,8 @@ func scoresHigher(old, best []float64) bool {
 	if len(old) != len(best) {
 		return false // one of them has not reported
 	}
-	clearly, sum := false, 0.0
+	clearly := false
+	sum := 0.0
 	for i := range old {
 		clearly = clearly || best[i]-old[i] >= clearlyHigher
 		sum += best[i] - old[i]
@@ -129,7 +130,8 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 			at.scores = append(at.scores, p.stableScore(t, d))
 		}
 	}
-	at.copies, at.survives = len(placed), durability.Of(goal.Need, placed)
+	at.copies = len(placed)
+	at.survives = durability.Of(goal.Need, placed)
 	at.owes = !at.survives.Keeps(p.in.Owed[t].Survives)
 	slices.SortFunc(at.scores, func(a, b float64) int { return cmp.Compare(b, a) })
 	return at

@@ -45,7 +45,8 @@ func SealCommand(a *Action, fenced []*messages.FenceVolumeReply) *messages.SealV
 		return cmp.Compare(b.Watermark, a.Watermark)
 	})
 	last := longestFirst[a.Scheme.Data()-1]
-	seal.SurvivorEnd, seal.Digest = last.Watermark, last.Digest
+	seal.SurvivorEnd = last.Watermark
+	seal.Digest = last.Digest
 	for _, f := range fenced {
 		if f.Watermark == seal.SurvivorEnd && bytes.Equal(f.Digest, seal.Digest) {
 			seal.Intact = append(seal.Intact, f.Disk)

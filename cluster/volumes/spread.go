@@ -27,7 +27,8 @@ func (p *planner) spreadOf(l Pool, plan *classPlan) *spread {
 	if plan == nil || s.Pressure == Light {
 		return nil
 	}
-	s.best, s.bestPrimaries = plan.best, plan.bestPrimaries
+	s.best = plan.best
+	s.bestPrimaries = plan.bestPrimaries
 	if s.Pressure >= Concurrent {
 		p.relax(l.Class, s, func(d *Disk, score *messages.DiskScore) float64 {
 			return score.StableScore - (1-tieBreak)*score.CostPerByte*float64(min(d.Free, d.Total))
@@ -55,10 +56,12 @@ func (p *planner) relax(t Class, s *spread, relaxed func(*Disk, *messages.DiskSc
 	members, judged := p.pickStable(t, "")
 	at := p.placeOf(t, members)
 	if !at.asSafeAs(s.best) { // another first member can lead to a worse place
-		s.best.scores, s.bestPrimaries = nil, nil
+		s.best.scores = nil
+		s.bestPrimaries = nil
 		return
 	}
-	s.best.scores, s.bestPrimaries = at.scores, p.primariesLike(t, members[0], judged)
+	s.best.scores = at.scores
+	s.bestPrimaries = p.primariesLike(t, members[0], judged)
 }
 
 // rankBy makes the planner use the ranking of a spread until restore is called.
@@ -74,12 +77,14 @@ func (p *planner) keepSpread(t Class, plan *classPlan) {
 		return
 	}
 	defer p.rankBy(s)()
-	common, leads := commonDisks(plan.stay), make(map[string]bool)
+	common := commonDisks(plan.stay)
+	leads := make(map[string]bool)
 	plan.move = slices.DeleteFunc(plan.move, func(o *openVolume) bool {
 		if leads[o.replicas[0]] || p.whyMove(t, o.replicas, s.best) != "" {
 			return false
 		}
-		leads[o.replicas[0]], plan.forLoad = true, append(plan.forLoad, o)
+		leads[o.replicas[0]] = true
+		plan.forLoad = append(plan.forLoad, o)
 		plan.hasReserve = plan.hasReserve || !overlap(o.replicas, common)
 		return true
 	})
@@ -90,8 +95,11 @@ func (p *planner) keepSpread(t Class, plan *classPlan) {
 func (p *planner) fillSpread(t Class, plan *classPlan) {
 	s := plan.spread
 	defer p.rankBy(s)()
-	leaders, led, held := slices.Clone(s.bestPrimaries), make(map[string]int), make(map[string]int)
-	volumes, primaries := slices.Concat(plan.stay, plan.forLoad), make(map[string]bool)
+	leaders := slices.Clone(s.bestPrimaries)
+	led := make(map[string]int)
+	held := make(map[string]int)
+	volumes := slices.Concat(plan.stay, plan.forLoad)
+	primaries := make(map[string]bool)
 	count := func(members []string) {
 		primaries[members[0]] = true
 		led[messages.NodeOf(members[0])]++
@@ -173,7 +181,8 @@ func onePerNode(disks []string) (first []string) {
 	seen := make(map[string]bool)
 	for _, disk := range disks {
 		if node := messages.NodeOf(disk); !seen[node] {
-			seen[node], first = true, append(first, disk)
+			seen[node] = true
+			first = append(first, disk)
 		}
 	}
 	return first

@@ -33,7 +33,9 @@ func (p *planner) planWidest(t Class) *classPlan {
 		members, _ = p.pickStable(t, "")
 		wider := p.placeOf(t, members)
 		if len(members) >= p.minCopies(t) && wider.widerThan(at) {
-			at, least, plan = wider, r, &classPlan{best: wider, bestPrimaries: members[:1]}
+			at = wider
+			least = r
+			plan = &classPlan{best: wider, bestPrimaries: members[:1]}
 		}
 	}
 	p.fullness[t] = least

@@ -14,7 +14,8 @@ func onHardDisks() Input {
 	in := Input{Failover: true, Workers: workers(4), Voters: []uint64{1, 2, 3}, Self: 1, Progress: caughtUp(2, 3)}
 	for i, place := range []string{"a", "b", "c", "c"} {
 		w := &in.Workers[i]
-		if w.Host, w.Rack = place, place; i < 3 {
+		w.Host, w.Rack = place, place
+		if i < 3 {
 			w.DiskType = "hdd"
 		}
 	}

@@ -43,14 +43,16 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 	in.Workers = slices.DeleteFunc(slices.Clone(in.Workers), func(c election.Candidate) bool {
 		return c.Maintenance || c.Leaving || c.State != messages.WorkerState_HEALTHY
 	})
-	shape, voters := durability.Quorum(len(in.Voters)), locations(byID, in.Voters)
+	shape := durability.Quorum(len(in.Voters))
+	voters := locations(byID, in.Voters)
 	goal, narrow := topologyOf(voters, in.Workers).Above(shape, durability.Of(shape.Need, voters))
 	find := func(wanted func(old, next election.Candidate) bool, leastGain int) bool {
 		for _, c := range fit(in, byID) {
 			for _, id := range except(in.Voters, in.Self) {
 				others := locations(byID, except(in.Voters, id))
 				if wanted(byID[id], c) && goal.Gain(locationOf(byID[id]), locationOf(c), others) >= leastGain {
-					from, to = id, c.RaftID
+					from = id
+					to = c.RaftID
 					return true
 				}
 			}
@@ -82,5 +84,5 @@ func except(ids []uint64, id uint64) []uint64 {
 // catalog lowers both, and the move would start over and over.
 func hasGoodSSD(c election.Candidate, learner bool) bool {
 	return (c.DiskType == "ssd" || c.DiskType == "nvme") &&
-		(learner || !c.SlowDisk && election.FreeClass(c.Free, c.Total) > 0)
+		(learner || (!c.SlowDisk && election.FreeClass(c.Free, c.Total) > 0))
 }

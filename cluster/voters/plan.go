@@ -61,7 +61,7 @@ func Plan(in Input) *Change {
 	var stay, left []uint64
 	for _, id := range in.Voters {
 		// An unknown id belonged to a node that lost its log and came back with a new id.
-		if w, known := byID[id]; known && gone(w.State) || !known && id != in.Self {
+		if w, known := byID[id]; (known && gone(w.State)) || (!known && id != in.Self) {
 			left = append(left, id)
 		} else {
 			stay = append(stay, id)
@@ -81,7 +81,7 @@ func Plan(in Input) *Change {
 	wiped := slices.ContainsFunc(left, func(id uint64) bool { return byID[id].Node == "" })
 	if size == 1 && len(candidates) == 0 {
 		candidates = crowded // a second disk still protects the log
-	} else if lack := len(left) - len(candidates); lack > 0 && (len(shared) > 0 || wiped && len(hosts) < size) {
+	} else if lack := len(left) - len(candidates); lack > 0 && (len(shared) > 0 || (wiped && len(hosts) < size)) {
 		// These voters share hosts already. A replacement on such a host is better than none.
 		candidates = append(candidates, crowded[:min(lack, len(crowded))]...)
 	}
@@ -134,7 +134,8 @@ func byHost(
 		if taken[hostOf(c)] {
 			crowded = append(crowded, c)
 		} else {
-			best, taken[hostOf(c)] = append(best, c), true
+			best = append(best, c)
+			taken[hostOf(c)] = true
 		}
 	}
 	return best, crowded, doubled
@@ -146,7 +147,9 @@ func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	for _, w := range in.Workers {
 		if w.RaftID != 0 && w.State == messages.WorkerState_HEALTHY && !slices.Contains(in.Voters, w.RaftID) &&
 			byID[w.RaftID].Node == w.Node {
-			w.Voter, w.Licensed = true, true // rank it as if it were a voter
+			// Rank it as if it were a voter.
+			w.Voter = true
+			w.Licensed = true
 			out = append(out, w)
 		}
 	}

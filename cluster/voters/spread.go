@@ -35,7 +35,8 @@ func topologyOf(voters []durability.Location, candidates []election.Candidate) *
 func spread(
 	stay []durability.Location, candidates []election.Candidate, size int,
 ) (ordered []election.Candidate, survives durability.Survival) {
-	goal, rest := topologyOf(stay, candidates).Best(durability.Quorum(size)), slices.Clone(candidates)
+	goal := topologyOf(stay, candidates).Best(durability.Quorum(size))
+	rest := slices.Clone(candidates)
 	for len(stay) < size && len(rest) > 0 {
 		var among []durability.Location
 		for _, c := range rest {
@@ -44,7 +45,8 @@ func spread(
 			}
 		}
 		i := max(0, goal.LeastCrowded(among, stay))
-		stay, ordered = append(slices.Clip(stay), among[i]), append(ordered, rest[i])
+		stay = append(slices.Clip(stay), among[i])
+		ordered = append(ordered, rest[i])
 		rest = slices.Delete(rest, i, i+1)
 	}
 	return append(ordered, rest...), durability.Of(goal.Need, stay)

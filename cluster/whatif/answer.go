@@ -27,12 +27,14 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 	var unreadable [len(model.Tiers)][]uint64
 	var repairs [len(model.Tiers)]repair
 	for i := range model.Tiers {
-		r.Tiers, repairs[i] = append(r.Tiers, &messages.LossEffect{}), newRepair()
+		r.Tiers = append(r.Tiers, &messages.LossEffect{})
+		repairs[i] = newRepair()
 	}
 	var remain []*disk
 	for row, disks := range s.locateAll(volumes) { // sums, and lists that are sorted below
 		remain = remain[:0]
-		i, have := row.Tier-1, row.Distinct(func(m *messages.VolumeMember) bool {
+		i := row.Tier - 1
+		have := row.Distinct(func(m *messages.VolumeMember) bool {
 			d := disks[slices.Index(row.Members, m)]
 			if d == nil || !s.Holds(row, m) {
 				return false
@@ -59,7 +61,8 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 		if why != "" && !slices.Contains(r.Reasons, why) {
 			r.Reasons = append(r.Reasons, why)
 		}
-		r.Tiers[i].Writable, r.Total.Writable = why == "", r.Total.Writable && why == ""
+		r.Tiers[i].Writable = why == ""
+		r.Total.Writable = r.Total.Writable && why == ""
 		r.Total.UnreadableBytes += r.Tiers[i].UnreadableBytes
 		s.forecast(repairs[i], r.Tiers[i])
 		all.merge(repairs[i])
@@ -84,7 +87,9 @@ func (s *Scenario) locateAll(volumes map[uint64]*messages.VolumeRow) iter.Seq2[*
 		for rows := range slices.Chunk(all, 128) {
 			rows = slices.DeleteFunc(rows,
 				func(row *messages.VolumeRow) bool { return row.LiveBytes <= 0 || !model.Tier(row.Tier).Valid() })
-			members, ids, text = members[:0], ids[:0], text[:0]
+			members = members[:0]
+			ids = ids[:0]
+			text = text[:0]
 			for _, row := range rows {
 				members = append(members, row.Members...)
 			}
@@ -98,7 +103,8 @@ func (s *Scenario) locateAll(volumes map[uint64]*messages.VolumeRow) iter.Seq2[*
 			for _, row := range rows {
 				disks = disks[:0]
 				for _, m := range row.Members {
-					disks, rest = append(disks, s.disks[string(rest[:len(m.Disk)])]), rest[len(m.Disk):]
+					disks = append(disks, s.disks[string(rest[:len(m.Disk)])])
+					rest = rest[len(m.Disk):]
 				}
 				if !yield(row, disks) {
 					return
@@ -172,12 +178,14 @@ func (s *Scenario) forecast(r repair, e *messages.LossEffect) string {
 	}
 	var room, receivers uint64
 	for _, bytes := range takes { // sums: the order does not matter
-		room, receivers = room+bytes, receivers+min(bytes, 1)
+		room += bytes
+		receivers += min(bytes, 1)
 	}
 	settings := s.Cluster.GetSettings()
 	each := min(assumedBytesPerSecond, cmp.Or(settings.GetNodeBackgroundBytesPerSecond(), math.MaxUint64))
 	rate := min(each*max(receivers, 1), cmp.Or(settings.GetBackgroundBytesPerSecond(), math.MaxUint64))
-	e.RepairBytes, e.RepairSeconds = r.bytes, float64(r.bytes)/float64(rate)
+	e.RepairBytes = r.bytes
+	e.RepairSeconds = float64(r.bytes) / float64(rate)
 	for shape := range r.shapes { // any of them: the order does not matter
 		if !targets.Fits(shape) {
 			return "too few hosts or disks would remain to restore all copies"

@@ -38,7 +38,8 @@ func (f *Files) Add(page []*messages.HeldFile) {
 		samePath := func(o *messages.HeldFile) bool { return o.Tenant == file.Tenant && o.Path == file.Path }
 		for _, i := range [...]uint32{0, file.Tier} {
 			sum := &f.sums[i]
-			sum.files, sum.bytes = sum.files+1, sum.bytes+file.SizeBytes
+			sum.files++
+			sum.bytes += file.SizeBytes
 			if len(sum.samples) < maxSamples && !slices.ContainsFunc(sum.samples, samePath) {
 				sum.samples = append(sum.samples, file)
 			}
@@ -56,7 +57,9 @@ func (f *Files) Complete(r *messages.WhatIfReply, more bool) *messages.WhatIfRep
 			e.UnreadableBytes = 0
 		}
 		sum := f.sums[i]
-		e.UnreadableFiles, e.UnreadableBytes, e.Samples = sum.files, max(sum.bytes, e.UnreadableBytes), sum.samples
+		e.UnreadableFiles = sum.files
+		e.UnreadableBytes = max(sum.bytes, e.UnreadableBytes)
+		e.Samples = sum.samples
 	}
 	return r
 }

@@ -21,7 +21,8 @@ func Parse(lose, nodes []string, rows []*messages.WorkerRow) (loss Loss, err err
 	if len(lose) > MaxNames {
 		return loss, invalid("name at most %d parts of the cluster", MaxNames)
 	}
-	hosts, table := names.HostsOf(nodes, rows).ByNode(), names.Of(nodes, rows)
+	hosts := names.HostsOf(nodes, rows).ByNode()
+	table := names.Of(nodes, rows)
 	for _, text := range lose {
 		kind, name, _ := strings.Cut(text, ":")
 		if !slices.Contains([]string{"dc", "rack", "host", "disk"}, kind) || name == "" {
@@ -39,11 +40,13 @@ func Parse(lose, nodes []string, rows []*messages.WorkerRow) (loss Loss, err err
 				"disk": {node, table.Name(node), table.Name(node) + ":" + w.Disk(node).GetPath()},
 			}
 			if slices.Contains(words[kind], name) {
-				loss.Nodes, dcs[w.Dc] = append(loss.Nodes, node), true
+				loss.Nodes = append(loss.Nodes, node)
+				dcs[w.Dc] = true
 			}
 			for _, d := range w.Disks {
 				if kind == "disk" && (d.Id == name || table.Name(node)+":"+d.Path == name) {
-					loss.Disks, dcs[w.Dc] = append(loss.Disks, d.Id), true
+					loss.Disks = append(loss.Disks, d.Id)
+					dcs[w.Dc] = true
 				}
 			}
 		}

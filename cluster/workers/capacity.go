@@ -73,7 +73,8 @@ func (v *View) roomOf(part capacity.Part, r *messages.CapacityReport, t model.Ti
 func (v *View) parts() (disks []string, parts []capacity.Part) {
 	var sizes []capacity.Disk
 	for i, disk := range v.Disks {
-		s, row := v.Space[disk], v.DiskRows[i]
+		s := v.Space[disk]
+		row := v.DiskRows[i]
 		if s == nil || row.State >= messages.WorkerState_DECOMMISSIONED {
 			continue
 		}
@@ -84,7 +85,8 @@ func (v *View) parts() (disks []string, parts []capacity.Part) {
 		if row.State == messages.WorkerState_UNREACHABLE || row.Draining {
 			w.Free = 0
 		}
-		disks, sizes = append(disks, disk), append(sizes, w)
+		disks = append(disks, disk)
+		sizes = append(sizes, w)
 	}
 	return disks, capacity.Parts(sizes)
 }

@@ -26,7 +26,7 @@ func (v *View) Free() (bytes uint64, known bool) {
 		if v.Space[disk] == nil && v.DiskRows[i].State < messages.WorkerState_DECOMMISSIONED {
 			return 0, false
 		}
-		known = known || v.Space[disk] != nil && !v.Failing(disk)
+		known = known || (v.Space[disk] != nil && !v.Failing(disk))
 	}
 	_, parts := v.parts()
 	for _, p := range parts {
@@ -48,7 +48,8 @@ func (v *View) AllFull() (full bool) {
 
 // FullUpTo names the limits that the full disks have reached.
 func (v *View) FullUpTo() string {
-	share, bounds := v.Cluster.GetSettings().GetReadOnlyUsedShare(), []string(nil)
+	share := v.Cluster.GetSettings().GetReadOnlyUsedShare()
+	bounds := []string(nil)
 	for _, s := range v.reported() {
 		if !s.Report.AcceptsWrites && s.Report.Failing == "" {
 			if to := placement.FullUpTo(s.Report.TotalBytes, s.Report.FreeBytes, share); !slices.Contains(bounds, to) {
@@ -102,7 +103,8 @@ func (v *View) placeOf(disk string) string {
 
 // JobFits reports whether the disks together have room for a job to store a file in a tier.
 func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
-	each, members := int64(scheme.MemberBytes(bytes)), scheme.Fragments()
+	each := int64(scheme.MemberBytes(bytes))
+	members := scheme.Fragments()
 	if !scheme.Coded() {
 		members = tier.Wanted(v.Cluster.GetTiers(), t, int(v.Cluster.GetReplicationFactor()))
 	}
@@ -112,9 +114,11 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 		members = license.Copies(v.Cluster, t, members)
 	}
 	var room int64
-	byPlace, most := make(map[string]int64), each*int64(perPlace)
+	byPlace := make(map[string]int64)
+	most := each * int64(perPlace)
 	for disk, s := range v.reported() {
-		place, free := v.placeOf(disk), placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())
+		place := v.placeOf(disk)
+		free := placement.JobRoom(s.Report, v.Cluster.GetSettings().GetFullUsedShare())
 		more := min(most-byPlace[place], max(0, free))
 		byPlace[place] += more
 		room += more
@@ -128,7 +132,8 @@ func (v *View) MetadataRoom(logMembers []uint64, now time.Time) int64 {
 	var log, archive []int64
 	unlimited := &messages.MetadataRoom{LogBytes: math.MaxInt64, ArchiveBytes: math.MaxInt64}
 	for i, node := range v.Nodes {
-		room, s := unlimited, v.Space[node]
+		room := unlimited
+		s := v.Space[node]
 		if s.Present(now) {
 			room = cmp.Or(s.Report.MetadataRoom, unlimited)
 		} else if s != nil || v.Rows[i].State != messages.WorkerState_HEALTHY { // else its first report is due

@@ -8,12 +8,14 @@ import (
 // TokenFileWarnings returns a warning if the workers have reported different token files, or only some authenticate.
 func (v *View) TokenFileWarnings() []*messages.Warning {
 	var nodes []string
-	counts, usual := map[uint64]int{}, uint64(0)
+	counts := map[uint64]int{}
+	usual := uint64(0)
 	for i, node := range v.Nodes {
 		if s := v.Space[node]; s != nil && v.Rows[i].State < messages.WorkerState_DECOMMISSIONED {
 			nodes = append(nodes, node)
 			digest := s.Report.TokenFile
-			if counts[digest]++; digest != 0 && (usual == 0 || counts[digest] > counts[usual]) {
+			counts[digest]++
+			if digest != 0 && (usual == 0 || counts[digest] > counts[usual]) {
 				usual = digest
 			}
 		}

@@ -30,7 +30,9 @@ func NewView() *View { return &View{Space: make(map[string]*placement.Space)} }
 
 // SetWorkers replaces the workers and their disks.
 func (v *View) SetWorkers(nodes []string, rows []*messages.WorkerRow) {
-	v.Nodes, v.Rows, v.staying = nodes, rows, nil
+	v.Nodes = nodes
+	v.Rows = rows
+	v.staying = nil
 	v.Disks, v.DiskRows = messages.DisksOf(nodes, rows)
 }
 

@@ -90,7 +90,8 @@ func (c *releaseShell) resumes(token string) {
 		if !strings.HasSuffix(r.URL.Path, "/complete") {
 			return true
 		}
-		if completed++; completed == 2 {
+		completed++
+		if completed == 2 {
 			interrupt()
 		}
 		return completed != 2

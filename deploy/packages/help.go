@@ -142,7 +142,8 @@ func escape(line string) string { return `\&` + roff.Replace(line) }
 // output runs the program without the builder's environment, which must not get into the manual.
 func (r release) output(args ...string) (string, error) {
 	cmd := exec.Command(r.native, args...)
-	cmd.Env, cmd.Stderr = []string{}, os.Stderr
+	cmd.Env = []string{}
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", cmd, err)

@@ -108,11 +108,14 @@ func readProgram(path string) (p program, err error) {
 	}
 	content := bytes.NewReader(p.content)
 	if f, err := elf.NewFile(content); err == nil {
-		p.system, p.arch = "linux", map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[f.Machine]
+		p.system = "linux"
+		p.arch = map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[f.Machine]
 	} else if f, err := macho.NewFile(content); err == nil {
-		p.system, p.arch = "darwin", map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu]
+		p.system = "darwin"
+		p.arch = map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu]
 	} else if f, err := pe.NewFile(content); err == nil && f.Machine == pe.IMAGE_FILE_MACHINE_AMD64 {
-		p.system, p.arch = "windows", "amd64"
+		p.system = "windows"
+		p.arch = "amd64"
 	}
 	if p.arch == "" {
 		return p, fmt.Errorf("%s is not a program for Linux or macOS on amd64 or arm64, or for Windows on amd64", path)

@@ -60,8 +60,11 @@ func (c *counter) flush(ctx *runtime.Context) {
 	if c.busy || len(c.waiting) == 0 {
 		return
 	}
-	batch, file, sum := c.waiting, c.file, c.sum
-	c.waiting, c.busy = nil, true
+	batch := c.waiting
+	file := c.file
+	sum := c.sum
+	c.waiting = nil
+	c.busy = true
 	ctx.Offload(func() any { // never block in Receive
 		_, err := file.WriteAt(binary.LittleEndian.AppendUint64(nil, sum), 0)
 		return &persisted{batch: batch, err: errors.Join(err, file.Sync())}

@@ -72,7 +72,7 @@ const namedFiles = 3
 // adds the paths of the first files.
 func learnAffected(c *request.Call, a *api.ClusterStatus, withNames bool) {
 	isLoss := func(w api.Warning) bool { return w.Code == warning.ContentLost.Code }
-	needsFiles := func(w api.Warning) bool { return isLoss(w) || withNames && strings.HasPrefix(w.Code, "content_") }
+	needsFiles := func(w api.Warning) bool { return isLoss(w) || (withNames && strings.HasPrefix(w.Code, "content_")) }
 	if !slices.ContainsFunc(a.Warnings, needsFiles) {
 		return
 	}

@@ -85,7 +85,8 @@ const headerPending = "X-Backup-Pending"
 // prepareBackup waits for the snapshot as long as it makes progress. For a client that polls, it returns after each
 // step of progress, with Pending set. The first reply is no such step: it only names the pin.
 func prepareBackup(c *request.Call) (made *messages.PrepareBackupReply, err error) {
-	pending, polls := uint64(0), string(c.HTTP.Request.Header.Peek(headerPending))
+	pending := uint64(0)
+	polls := string(c.HTTP.Request.Header.Peek(headerPending))
 	if polls != "" {
 		if pending, err = strconv.ParseUint(polls, 10, 64); err != nil {
 			return nil, parse.BadHeader("%s must be 0, or the number from the last answer", headerPending)
@@ -94,7 +95,7 @@ func prepareBackup(c *request.Call) (made *messages.PrepareBackupReply, err erro
 	for {
 		made, err = request.Operate[*messages.PrepareBackupReply](c,
 			&messages.PrepareBackup{Pending: pending})
-		if err != nil || made.Pending == 0 || polls != "" && pending != 0 {
+		if err != nil || made.Pending == 0 || (polls != "" && pending != 0) {
 			return made, err
 		}
 		pending = made.Pending
@@ -119,7 +120,8 @@ func (st *backupStream) Read(p []byte) (int, error) {
 			st.s.Config.Logger.Error("response cut", "request_id", st.id, "error", err.Error())
 			return 0, err
 		}
-		st.rest, st.at = piece.Data, st.at+uint64(len(piece.Data))
+		st.rest = piece.Data
+		st.at += uint64(len(piece.Data))
 	}
 	n := copy(p, st.rest)
 	st.rest = st.rest[n:]
@@ -136,8 +138,9 @@ func (st *backupStream) Close() error {
 		st.s.Meters.CutResponses.Inc()
 		releaseUnused(st.s, st.pin)
 		if st.action != nil {
-			st.action.Outcome, st.action.Detail = string(model.CodeUnavailable),
-				fmt.Sprintf("the answer was cut after %d of %d bytes", st.at-uint64(len(st.rest)), st.total)
+			st.action.Outcome = string(model.CodeUnavailable)
+			sent := st.at - uint64(len(st.rest))
+			st.action.Detail = fmt.Sprintf("the answer was cut after %d of %d bytes", sent, st.total)
 		}
 	}
 	if st.action != nil {

@@ -94,7 +94,8 @@ func ShowReplication(c *request.Call) error {
 
 // followersOf sums the lag of each worker's disks.
 func followersOf(lags []*messages.FollowerLag) []api.Follower {
-	followers, index := []api.Follower{}, map[string]int{}
+	followers := []api.Follower{}
+	index := map[string]int{}
 	for _, lag := range lags {
 		node := messages.NodeOf(lag.Disk)
 		if _, listed := index[node]; !listed {
@@ -102,7 +103,8 @@ func followersOf(lags []*messages.FollowerLag) []api.Follower {
 			followers = append(followers, api.Follower{WorkerID: node})
 		}
 		f := &followers[index[node]]
-		f.LagBytes, f.LagMs = f.LagBytes+int64(lag.LagBytes), max(f.LagMs, lag.LagMs)
+		f.LagBytes += int64(lag.LagBytes)
+		f.LagMs = max(f.LagMs, lag.LagMs)
 	}
 	return followers
 }

@@ -34,7 +34,9 @@ func DisksOf(w *messages.WorkerInfo) []api.Disk {
 		}
 		if report != nil && !report.Missing {
 			sizes := newWorkerReport(report)
-			a.TotalBytes, a.UsedBytes, a.FreeBytes = sizes.TotalBytes, sizes.UsedBytes, sizes.FreeBytes
+			a.TotalBytes = sizes.TotalBytes
+			a.UsedBytes = sizes.UsedBytes
+			a.FreeBytes = sizes.FreeBytes
 			a.OldestCheckSeconds = new(int64(report.OldestCheckSeconds))
 			if report.IoLoadKnown {
 				a.IOLoad = &report.IoLoad
@@ -67,7 +69,8 @@ func diskState(worker *messages.WorkerRow, d *messages.DiskInfo) string {
 
 // CountDisks counts the disks of all workers by state.
 func CountDisks(r *messages.ClusterStatusReply) *api.StatusDisks {
-	a, slow := new(api.StatusDisks), map[string]bool{}
+	a := new(api.StatusDisks)
+	slow := map[string]bool{}
 	for _, sum := range r.Capacity {
 		a.OldestCheckSeconds = max(a.OldestCheckSeconds, int64(sum.OldestCheckSeconds))
 		for _, text := range sum.SlowDisks {

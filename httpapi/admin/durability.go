@@ -53,7 +53,8 @@ func warnOfCrowdedVoters(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 		return
 	}
 	hosts := durability.Staying(r.WorkerNodes, r.Workers)
-	three, five := hosts.Best(durability.Quorum(3)).Survives, hosts.Best(durability.Quorum(5)).Survives
+	three := hosts.Best(durability.Quorum(3)).Survives
+	five := hosts.Best(durability.Quorum(5)).Survives
 	for _, l := range []durability.Level{durability.Rack, durability.Datacenter} {
 		if three[l] > max(five[l], durability.FromMessage(r.LogSurvives)[l]) {
 			render.AddWarnings(a, warning.NarrowSpread.Newf("the log does not survive the loss of the largest %s, "+

@@ -25,7 +25,8 @@ type explainRequest struct {
 
 func readExplain(c *request.Call) (r explainRequest, err error) {
 	r.tenant = c.Tenant()
-	r.path, r.from = c.Params["path"], c.Params["from"]
+	r.path = c.Params["path"]
+	r.from = c.Params["from"]
 	tier, known := model.ParseTier(c.Params["tier"])
 	switch r.tier = tier; {
 	case known:
@@ -72,7 +73,8 @@ func ExplainPlacement(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	tier, reason := req.tier, "asked for"
+	tier := req.tier
+	reason := "asked for"
 	if tier == model.TierUnset {
 		tier, reason = c.Env.Gateway.TierOf(status.GetCluster().GetTiers(), req.path)
 	}
@@ -89,7 +91,10 @@ func ExplainPlacement(c *request.Call) error {
 		return err
 	}
 	out := newExplanation(reply)
-	out.Path, out.Tier, out.TierReason, out.SizeBytes = req.path, int(tier), reason, int64(req.size)
+	out.Path = req.path
+	out.Tier = int(tier)
+	out.TierReason = reason
+	out.SizeBytes = int64(req.size)
 	if rule != nil {
 		out.Rule = new(files.RuleOf(rule))
 	}
@@ -131,7 +136,8 @@ func markDown(a *api.Explanation) {
 // hideSums removes what needs the action monitor: how full and how busy workers and volumes are. That is the
 // sum over all tenants, from which the work of another one could be derived.
 func hideSums(a *api.Explanation) {
-	a.Workers, a.OpenVolumes = []api.ScoredWorker{}, []api.PlacedVolume{}
+	a.Workers = []api.ScoredWorker{}
+	a.OpenVolumes = []api.PlacedVolume{}
 	if a.Current != nil {
 		for i := range a.Current.Volumes {
 			a.Current.Volumes[i].EndBytes = nil
@@ -203,7 +209,8 @@ func whereIs(
 	if err != nil {
 		return nil, err
 	}
-	row, receipt := stat.Row, files.CurrentReceipt(c, ctx, req.path, stat)
+	row := stat.Row
+	receipt := files.CurrentReceipt(c, ctx, req.path, stat)
 	a := &api.CurrentPlace{
 		Version: row.Version, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), VolumeIDs: []uint64{},
 		Members: []string{}, Volumes: []api.PlacedVolume{}, Encoding: receipt.Encoding(),

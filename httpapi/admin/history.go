@@ -26,9 +26,11 @@ func ShowHistory(c *request.Call) error {
 	}
 	ready, _ := c.Env.Gateway.Ready() // without a master, the local copy gets no new points
 	c.SetConsistencyHeader(!ready)
-	span, points := history.Day, kept.GetDay()
+	span := history.Day
+	points := kept.GetDay()
 	if name == "hour" {
-		span, points = history.Hour, kept.GetHour()
+		span = history.Hour
+		points = kept.GetHour()
 	}
 	a := api.History{StepSeconds: int(span.Step.Seconds()), Points: []api.HistoryPoint{}}
 	for _, p := range span.Recent(points) {
@@ -65,9 +67,13 @@ func ratesOf(p *messages.HistoryPoint, kind history.RequestKind) (a api.RequestR
 		return new(float64(history.Quantile(counts, share).Microseconds()) / 1000)
 	}
 	requests := history.Requests(counts)
-	a.PerSecond, a.ErrorsPerSecond, a.BytesPerSecond = rate(requests), rate(counts.Errors), rate(counts.Bytes)
+	a.PerSecond = rate(requests)
+	a.ErrorsPerSecond = rate(counts.Errors)
+	a.BytesPerSecond = rate(counts.Bytes)
 	if requests > 0 {
-		a.P50Ms, a.P99Ms, a.MaxMs = ms(0.5), ms(0.99), ms(1)
+		a.P50Ms = ms(0.5)
+		a.P99Ms = ms(0.99)
+		a.MaxMs = ms(1)
 	}
 	return a
 }

@@ -50,9 +50,11 @@ func newJob(j *messages.JobInfo) api.Job {
 
 // percent returns a job's progress by bytes, or by items if it has no bytes. Only a finished job has 100.
 func percent(row *messages.JobRow) float64 {
-	done, total := row.GetDoneBytes(), row.GetTotalBytes()
+	done := row.GetDoneBytes()
+	total := row.GetTotalBytes()
 	if total == 0 {
-		done, total = row.GetDoneItems(), row.GetTotalItems()
+		done = row.GetDoneItems()
+		total = row.GetTotalItems()
 	}
 	switch {
 	case row.GetState() == messages.JobState_DONE:

@@ -26,12 +26,17 @@ func newLicense(info *messages.LicenseInfo) *api.License {
 		a.MaxWorkers = new(int64(info.MaxWorkers))
 	}
 	if l := info.License; l != nil {
-		a.ID, a.Customer, a.LicensedLevel, a.Key, a.Development = &l.Id, &l.Customer, &l.Level, &l.Key, l.Development
+		a.ID = &l.Id
+		a.Customer = &l.Customer
+		a.LicensedLevel = &l.Level
+		a.Key = &l.Key
+		a.Development = l.Development
 		if l.Cluster != "" {
 			a.Cluster = &l.Cluster
 		}
-		a.IssuedAt, a.ExpiresAt, a.InstalledAt =
-			timeOf(l.IssuedUnixMs), timeOf(l.ExpiresUnixMs), timeOf(l.InstalledUnixMs)
+		a.IssuedAt = timeOf(l.IssuedUnixMs)
+		a.ExpiresAt = timeOf(l.ExpiresUnixMs)
+		a.InstalledAt = timeOf(l.InstalledUnixMs)
 	}
 	return a
 }

@@ -22,12 +22,14 @@ func Ready(c *request.Call) error {
 	ok, reason := c.Env.Gateway.Ready()
 	switch node := c.Env.Config.Node; {
 	case c.Env.Stopping.Load():
-		ok, reason = false, "the node is stopping"
+		ok = false
+		reason = "the node is stopping"
 	case !ok && node != nil && !c.HTTP.QueryArgs().GetBool("writes"):
 		ok = node.ReadsAlone()
 	}
 	if check := c.Env.Config.TokensReady; ok && check != nil && check() != nil {
-		ok, reason = false, "the node cannot check the credentials of the cluster"
+		ok = false
+		reason = "the node cannot check the credentials of the cluster"
 	}
 	return answerProbe(c, "ready", ok, reason)
 }

@@ -18,7 +18,8 @@ func ListNodes(c *request.Call) error {
 	}
 	list := api.NodeList{NodeID: c.Env.Config.NodeID, Nodes: []api.Node{}}
 	for _, i := range rand.Perm(len(reply.Workers)) {
-		id, row := reply.WorkerNodes[i], reply.Workers[i]
+		id := reply.WorkerNodes[i]
+		row := reply.Workers[i]
 		if id == list.NodeID {
 			list.DC = row.Dc
 		}

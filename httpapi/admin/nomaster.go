@@ -85,11 +85,12 @@ func workers(c *request.Call, id string) (*messages.ListWorkersReply, error) {
 	last := &messages.ListWorkersReply{Unchecked: true}
 	hosts := names.HostsOf(status.WorkerNodes, status.Workers).ByNode()
 	for i, node := range status.WorkerNodes {
-		if i >= len(status.Workers) || id != "" && node != id {
+		if i >= len(status.Workers) || (id != "" && node != id) {
 			continue
 		}
 		info := &messages.WorkerInfo{Node: node, Row: status.Workers[i], Role: roleUnknown, CandidateRank: -1}
-		info.HostName, info.Maintenance = hosts[node], status.Cluster.MaintenanceOf(info.Row.HostID(node))
+		info.HostName = hosts[node]
+		info.Maintenance = status.Cluster.MaintenanceOf(info.Row.HostID(node))
 		if counts := status.VolumeTotals.GetByWorker(); i < len(counts) {
 			info.VolumeCount = counts[i]
 		}

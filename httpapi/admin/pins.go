@@ -40,7 +40,8 @@ func SpaceOf(report *messages.SpaceReport, withPaths bool) *api.StatusSpace {
 			WorkerID: p.Node,
 		}
 		if withPaths {
-			pin.Tenant, pin.Path = p.Tenant, p.Path
+			pin.Tenant = p.Tenant
+			pin.Path = p.Path
 		}
 		s.Pins = append(s.Pins, pin)
 	}

@@ -24,7 +24,8 @@ func newQuota(q *messages.QuotaInfo) api.Quota {
 		a.LimitBytes = &q.LimitBytes
 	}
 	if limit := q.GetFileLimit(); limit != nil {
-		a.LimitFiles, a.OverQuota = &limit.Files, a.OverQuota || q.Files > limit.Files
+		a.LimitFiles = &limit.Files
+		a.OverQuota = a.OverQuota || q.Files > limit.Files
 	}
 	return a
 }

@@ -31,7 +31,8 @@ func decodeTier(given parse.Object, cluster *messages.ClusterRow, tier model.Tie
 	if old := tierRow(cluster, tier); old != nil {
 		row = proto.CloneOf(old)
 	}
-	p, set := &parse.Problems{}, &messages.SetTier{Tier: row}
+	p := &parse.Problems{}
+	set := &messages.SetTier{Tier: row}
 	for _, key := range given.Keys() {
 		switch value := given[key]; key {
 		case "copies":
@@ -83,7 +84,8 @@ func checkTierRow(p *parse.Problems, row *messages.TierRow, cluster *messages.Cl
 			}
 		}
 	}
-	if total += len(row.Prefixes) + len(row.Suffixes); total > maxTierPatterns {
+	total += len(row.Prefixes) + len(row.Suffixes)
+	if total > maxTierPatterns {
 		p.Add("prefixes",
 			"the tiers would have %d prefixes and suffixes together; at most %d are allowed", total, maxTierPatterns)
 	}

@@ -24,11 +24,13 @@ func newTier(status *messages.ClusterStatusReply, tier model.Tier) api.TierInfo 
 	}
 	for _, u := range status.GetTiers() {
 		if u.Tier == uint32(tier) {
-			a.Files, a.LogicalBytes = &u.Files, &u.LogicalBytes
+			a.Files = &u.Files
+			a.LogicalBytes = &u.LogicalBytes
 		}
 	}
 	usual := tierTraits[tier]
-	a.Replication, a.Consistency = usual.replication, usual.consistency
+	a.Replication = usual.replication
+	a.Consistency = usual.consistency
 	if a.DiskPreference = cmp.Or(a.DiskPreference, usual.disk); copies < 2 {
 		a.Replication = "none"
 	}
@@ -91,7 +93,9 @@ func readTiers(c *request.Call) (tiers []api.TierInfo, err error) {
 	for _, t := range model.Tiers {
 		a := newTier(status, t)
 		if !access.Holds(c.Who, model.ActionMonitor) {
-			a.Files, a.LogicalBytes = nil, nil // sums over all tenants
+			// These are sums over all tenants.
+			a.Files = nil
+			a.LogicalBytes = nil
 		}
 		tiers = append(tiers, a)
 	}

@@ -46,7 +46,8 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 		}
 	}
 	if w.Role != roleUnknown {
-		a.LagBytes, a.LagMs = new(int64(w.LagBytes)), &w.LagMs
+		a.LagBytes = new(int64(w.LagBytes))
+		a.LagMs = &w.LagMs
 	}
 	if w.LatencyMs > 0 {
 		a.LatencyMs = &w.LatencyMs
@@ -64,7 +65,9 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 		}
 		for i, m := range v.Members {
 			if messages.NodeOf(m.Disk) == w.Node {
-				out.DiskID, out.Primary, out.Verified = m.Disk, i == 0, m.Verified
+				out.DiskID = m.Disk
+				out.Primary = i == 0
+				out.Verified = m.Verified
 				a.VolumeList = append(a.VolumeList, out)
 			}
 		}

@@ -51,7 +51,8 @@ func (c *client) Close() error {
 func stall(g *Gate, most int, claim func(int) Claim) (stalled []*client) {
 	for i := range most {
 		c := new(client)
-		if c.Open(c, time.Time{}); c.Admit(g, claim(i), nil) != nil {
+		c.Open(c, time.Time{})
+		if c.Admit(g, claim(i), nil) != nil {
 			break
 		}
 		c.BeginWait(Direction(i%2), time.Unix(int64(1+i), 0))

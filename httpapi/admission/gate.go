@@ -126,11 +126,15 @@ func (g *Gate) victimFor(class Class, own shares) (victim *Session) {
 	for s, other := range g.holders[class] {
 		since := s.waitingSince()
 		if mine, theirs := g.sizes(own, other); theirs > 2*mine { // the factor keeps two shares from taking turns
-			if best, this := g.sizes(largest, other); victim == nil || this > best || this == best && since < longest {
-				victim, largest, longest = s, other, since
+			best, this := g.sizes(largest, other)
+			if victim == nil || this > best || (this == best && since < longest) {
+				victim = s
+				largest = other
+				longest = since
 			}
 		}
-		if seen++; seen == victimSample {
+		seen++
+		if seen == victimSample {
 			break
 		}
 	}

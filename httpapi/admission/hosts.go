@@ -26,7 +26,7 @@ func (h Hosts) Trusts(host string) bool {
 
 func (h Hosts) lists(name string) bool {
 	for _, entry := range h {
-		if suffix, wild := strings.CutPrefix(entry, "*"); entry == name || wild && strings.HasSuffix(name, suffix) {
+		if suffix, wild := strings.CutPrefix(entry, "*"); entry == name || (wild && strings.HasSuffix(name, suffix)) {
 			return true
 		}
 	}

@@ -40,7 +40,8 @@ type Session struct {
 func (s *Session) Open(conn io.Closer, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.conn, s.since = conn, now
+	s.conn = conn
+	s.since = now
 }
 
 // Direction is the direction in which a request waits for its client.
@@ -81,7 +82,9 @@ func (s *Session) Admit(g *Gate, c Claim, check Check) error {
 			return err
 		}
 	}
-	s.gate, s.claim, s.check = g, c, check
+	s.gate = g
+	s.claim = c
+	s.check = check
 	s.authenticated = s.authenticated || c.Class != Anonymous
 	return nil
 }
@@ -104,7 +107,9 @@ func (s *Session) Finish(now time.Time) {
 	if s.claim.Class != Anonymous {
 		s.since = now
 	}
-	s.gate, s.claim, s.check = nil, Claim{}, nil
+	s.gate = nil
+	s.claim = Claim{}
+	s.check = nil
 }
 
 // Context returns a child of base that ends at a revocation or with Close. base must be the same in each call.
@@ -157,7 +162,8 @@ func (s *Session) Recheck(now time.Time) Verdict {
 		Message: "the credentials of this request were revoked or have expired while it was in flight",
 	}
 	if model.CodeOf(err) == model.CodeUnavailable { // another node may still accept them
-		ended.Code, ended.Message = model.CodeUnavailable, "this node can no longer check the request's credentials"
+		ended.Code = model.CodeUnavailable
+		ended.Message = "this node can no longer check the request's credentials"
 	}
 	s.revoked.Store(ended)
 	if s.cancel != nil {

@@ -20,8 +20,13 @@ const Done = api.AuditDone
 func By(a Action, who *model.Principal, at time.Time) Action {
 	a.At = at.UTC()
 	if who != nil {
-		a.Principal, a.Role, a.Tenant, a.Operator = who.Name, string(who.Role), who.Tenant, IsOperator(who)
-		a.Name, a.Source, a.Identity = cmp.Or(who.Credential, who.Name), string(who.Source), who.Subject
+		a.Principal = who.Name
+		a.Role = string(who.Role)
+		a.Tenant = who.Tenant
+		a.Operator = IsOperator(who)
+		a.Name = cmp.Or(who.Credential, who.Name)
+		a.Source = string(who.Source)
+		a.Identity = who.Subject
 		a.CreatedBy = who.CreatedBy
 	}
 	return a

@@ -66,7 +66,8 @@ func Post(c *request.Call) error {
 		return err
 	}
 	ctx := c.Within(files.PutTime(c, req.size))
-	b, part := c.OpenBody(req.size), credit.For(req.size)
+	b := c.OpenBody(req.size)
+	part := credit.For(req.size)
 	a := &batchAnswer{id: append([]byte(nil), c.RequestID...), spool: newSpool(c, part), onlyFailures: req.onlyFailures}
 	in := &batchBody{body: b, batch: req, answer: a, memory: c.Share(part)}
 	in.authorize = func(path string) error { return c.Authorize(access.Write, access.File, path) }
@@ -111,7 +112,7 @@ func readBatch(c *request.Call) (req batchRequest, err error) {
 		return req, err
 	}
 	if req.format, _, err = mime.ParseMediaType(string(c.Headers.ContentType)); err != nil ||
-		req.format != TypeTar && req.format != TypeNDJSON && req.format != TypeRecords {
+		(req.format != TypeTar && req.format != TypeNDJSON && req.format != TypeRecords) {
 		return req, parse.BadHeader("the Content-Type %q is not a batch format; send %s, %s or %s",
 			parse.Clip(string(c.Headers.ContentType)), TypeTar, TypeNDJSON, TypeRecords)
 	}
@@ -230,7 +231,8 @@ func (b *batchBody) explain(err error) error {
 	}
 	e.Details = map[string]string{}
 	maps.Copy(e.Details, render.ClientError(err).Details)
-	e.Details["index"], e.Details["byte"] = strconv.Itoa(a.items), strconv.FormatInt(b.at(), 10)
+	e.Details["index"] = strconv.Itoa(a.items)
+	e.Details["byte"] = strconv.FormatInt(b.at(), 10)
 	e.Details["stored"] = strconv.Itoa(a.stored)
 	e.Err = err
 	return &e

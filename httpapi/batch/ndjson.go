@@ -57,12 +57,14 @@ func (d *ndjsonDecoder) readLine() (tooLong bool, err error) {
 
 func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
 	f := parse.FieldsOf(parse.DecodeObject(line, "path", "data_base64", "tier"))
-	path, tier := f.Text("path"), model.TierUnset
+	path := f.Text("path")
+	tier := model.TierUnset
 	if f.Has("tier") {
 		tier = f.Tier("tier")
 	}
 	data := f.Text("data_base64")
-	if f.Require(f.Has("data_base64"), `the field "data_base64" is missing; an empty file has ""`); f.Err != nil {
+	f.Require(f.Has("data_base64"), `the field "data_base64" is missing; an empty file has ""`)
+	if f.Err != nil {
 		return &model.BatchItem{Path: parse.Clip(path), Err: f.Err}
 	}
 	// data is a copy, so the content can overwrite the line.

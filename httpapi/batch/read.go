@@ -54,7 +54,8 @@ func Read(c *request.Call) error {
 	}
 	st := &tarStream{s: c.Env, tenant: c.Tenant(), paths: paths, held: held, route: c.Route, start: c.Start,
 		id: string(c.RequestID)}
-	st.base, st.sharedBase = c.BaseContext(), c.WithSpan(c.Env.Base)
+	st.base = c.BaseContext()
+	st.sharedBase = c.WithSpan(c.Env.Base)
 	st.ranges = ranges
 	if err == nil {
 		st.decided, err = decideAll(c, paths)
@@ -71,7 +72,8 @@ func Read(c *request.Call) error {
 	for _, f := range st.ahead {
 		c.SetConsistencyHeader(f.unchecked())
 	}
-	st.tar, st.buf = tar.NewWriter(&st.out), request.CrowdedPieces.Get().(*[]byte)
+	st.tar = tar.NewWriter(&st.out)
+	st.buf = request.CrowdedPieces.Get().(*[]byte)
 	h := &c.HTTP.Response.Header
 	h.SetContentType(TypeTar)
 	h.Set("Cache-Control", "no-store")
@@ -202,7 +204,7 @@ type foundRow struct {
 // unchecked reports whether the result, found or not, lacks a quorum's confirmation.
 func (f *foundRow) unchecked() bool {
 	return f.stat.GetUnchecked() ||
-		f.err != nil && render.ClientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked
+		(f.err != nil && render.ClientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked)
 }
 
 // lookAhead looks up the next batch of paths.
@@ -216,12 +218,15 @@ func (st *tarStream) lookAhead() error {
 	defer cancel()
 	env.Each(st.s.Config.Env, n, n, func(i int) {
 		f := &st.ahead[i]
-		f.path, f.permit, f.err = st.paths[i], st.decided[i].permit, cmp.Or(st.decided[i].err, st.lost)
+		f.path = st.paths[i]
+		f.permit = st.decided[i].permit
+		f.err = cmp.Or(st.decided[i].err, st.lost)
 		if f.err == nil {
 			f.stat, f.err = files.Stat(ctx, st.s.Gateway, st.tenant, f.path, false)
 		}
 	})
-	st.paths, st.decided = st.paths[n:], st.decided[n:]
+	st.paths = st.paths[n:]
+	st.decided = st.decided[n:]
 	for _, f := range st.ahead {
 		if model.CodeOf(f.err) != model.CodeNoMaster || f.unchecked() {
 			return nil
@@ -330,7 +335,8 @@ func (st *tarStream) entry(f foundRow) error {
 		if err != nil {
 			return err
 		}
-		src.Stream, st.src = st.base, &src
+		src.Stream = st.base
+		st.src = &src
 		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
 			first, f.err = st.read(st.src, st.at, st.end)
 		}
@@ -357,11 +363,13 @@ func (st *tarStream) entry(f foundRow) error {
 		st.src.Close(st.base)
 		st.src = nil
 		e := render.ClientError(f.err)
-		h.PAXRecords[PaxError], h.PAXRecords[paxMessage] = string(e.Code), strings.ReplaceAll(e.Message, "\x00", "")
+		h.PAXRecords[PaxError] = string(e.Code)
+		h.PAXRecords[paxMessage] = strings.ReplaceAll(e.Message, "\x00", "")
 		return st.tar.WriteHeader(h)
 	}
 	row := st.src.Row
-	h.Size, h.ModTime = st.end-st.at, files.LastModified(row)
+	h.Size = st.end - st.at
+	h.ModTime = files.LastModified(row)
 	if err := st.tar.WriteHeader(h); err != nil {
 		return err
 	}

@@ -89,7 +89,8 @@ func (d *recordsDecoder) decode(message []byte) *model.BatchItem {
 	}
 	it := d.batch.item(r.Path, model.Tier(r.Tier), int64(len(r.Data)), bytes.NewReader(r.Data))
 	if it.Err == nil {
-		it.ContentType, it.SHA256 = r.ContentType, r.Sha256
+		it.ContentType = r.ContentType
+		it.SHA256 = r.Sha256
 		it.Meta, it.Err = recordMeta(&r)
 	}
 	return it

@@ -141,7 +141,10 @@ func (s *spool) close() {
 	if s.file != nil {
 		_ = s.file.Close() // the file is unlinked, so this frees it
 	}
-	s.start.data, s.file, s.encoder, s.decoder = nil, nil, nil, nil
+	s.start.data = nil
+	s.file = nil
+	s.encoder = nil
+	s.decoder = nil
 	s.memory.Close()
 	s.disk.Close()
 }

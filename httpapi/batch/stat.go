@@ -91,7 +91,8 @@ func statAll(c *request.Call, paths []string, stored func(string) string) ([]api
 
 // statReleased is statAll in the release of the first path.
 func statReleased(c *request.Call, paths []string, ref string) ([]api.FileDetails, error) {
-	ctx, service := c.Context(), files.Releases(c)
+	ctx := c.Context()
+	service := files.Releases(c)
 	r, err := service.Resolve(ctx, paths[0], ref)
 	if err != nil {
 		return nil, err
@@ -143,7 +144,7 @@ func inDoubt(stat *messages.StatReply) bool {
 		sound := false
 		for _, m := range v.Members {
 			whole := m.Verified || v.State == messages.VolumeState_OPEN
-			sound = sound || whole && !m.Damaged && !slices.Contains(stat.Away, m.Disk)
+			sound = sound || (whole && !m.Damaged && !slices.Contains(stat.Away, m.Disk))
 		}
 		if !sound || len(v.Lost) > 0 {
 			return true

@@ -50,7 +50,9 @@ func (d *tarDecoder) next() (*model.BatchItem, error) {
 			if path, size, ok := d.plain(); ok {
 				return d.file(path, model.TierUnset, size), nil
 			}
-			d.left, d.padding, d.tar = 0, 0, tar.NewReader(d.headers)
+			d.left = 0
+			d.padding = 0
+			d.tar = tar.NewReader(d.headers)
 		}
 		h, err := d.tar.Next()
 		switch {
@@ -134,7 +136,9 @@ func octal(field []byte) (n int64, ok bool) {
 
 // file is the item of a regular file, whose content comes next.
 func (d *tarDecoder) file(path string, tier model.Tier, size int64) *model.BatchItem {
-	d.tar, d.left, d.padding = nil, size, -size&(TarBlock-1)
+	d.tar = nil
+	d.left = size
+	d.padding = -size & (TarBlock - 1)
 	path = plainPath(path)
 	if size > model.MaxContentBytes {
 		return &model.BatchItem{Path: parse.Clip(path), Err: request.ErrContentTooLarge(size)}
@@ -248,7 +252,8 @@ func (c tarContent) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := c.d.in.Read(p[:min(int64(len(p)), c.d.left)])
-	if c.d.left -= int64(n); errors.Is(err, io.EOF) && c.d.left > 0 {
+	c.d.left -= int64(n)
+	if errors.Is(err, io.EOF) && c.d.left > 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err

@@ -86,7 +86,9 @@ func (slowError) Temporary() bool { return false }
 
 // BeginBody takes the read deadline over for the body of a request, which has size bytes (-1 if unknown).
 func (c *Conn) BeginBody(size int64) {
-	c.pacing, c.in, c.Taken = true, transfer{}, 0
+	c.pacing = true
+	c.in = transfer{}
+	c.Taken = 0
 	c.uploading.Store(size > credit.SmallBytes) // it may wait before its first read
 }
 
@@ -113,7 +115,8 @@ func (c *Conn) EndBody() {
 
 // BeginResponse starts the measure of what is written.
 func (c *Conn) BeginResponse() {
-	c.out.waited, c.out.bytes = 0, 0
+	c.out.waited = 0
+	c.out.bytes = 0
 	c.downloading.Store(false)
 }
 
@@ -149,7 +152,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 		c.in.add(n, time.Since(start))
 		switch {
 		case n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.owner.waitsFor(c, time.Since(silent)):
-			c.in.deadline, wait = time.Time{}, min(wait, shortageCheck)
+			c.in.deadline = time.Time{}
+			wait = min(wait, shortageCheck)
 			continue
 		case err != nil:
 		case framing:
@@ -174,7 +178,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	defer c.Session.EndWait(admission.Writing)
 	wait := c.owner.limits.CrowdedStallTimeout
 	for {
-		start, discarded := time.Now(), c.discarded.Load()
+		start := time.Now()
+		discarded := c.discarded.Load()
 		if c.out.deadline.Sub(start) < wait {
 			c.out.held = queued(c.Conn)
 		}
@@ -193,7 +198,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 		// The client has made progress if any bytes were written, the send queue has shrunk, or it is still sending its
 		// request.
 		if n > 0 || queued(c.Conn) < c.out.held || c.discarded.Load() > discarded {
-			silent, wait = time.Now(), c.owner.limits.CrowdedStallTimeout
+			silent = time.Now()
+			wait = c.owner.limits.CrowdedStallTimeout
 		} else if !c.owner.waitsFor(c, time.Since(silent)) {
 			return written, err
 		} else {

@@ -92,7 +92,8 @@ func passes(err error) bool {
 
 // Admit registers c. It returns nil if there is no room for it.
 func (l *Listener) Admit(c net.Conn) *Conn {
-	wrapped, now := &Conn{Conn: c, owner: l}, time.Now()
+	wrapped := &Conn{Conn: c, owner: l}
+	now := time.Now()
 	if l.isBalancer(c.RemoteAddr()) {
 		wrapped.balancer = &balancerConn{Conn: c, identified: wrapped.identified}
 	} else {
@@ -133,14 +134,17 @@ const evictionSample = 64
 // evict closes the least useful connection in a random sample of among. It returns false if all are busy.
 func (l *Listener) evict(among connSet, now time.Time) bool {
 	var victim *Conn
-	worst, seen := admission.Standing{Busy: true}, 0
+	worst := admission.Standing{Busy: true}
+	seen := 0
 	for c := range among {
 		standing := c.Session.Standing(now)
 		if standing.Before(worst) {
-			victim, worst = c, standing
+			victim = c
+			worst = standing
 		}
 		if !standing.Busy {
-			if seen++; seen == evictionSample {
+			seen++
+			if seen == evictionSample {
 				break
 			}
 		}
@@ -208,7 +212,8 @@ func (l *Listener) remove(c *Conn) {
 }
 
 func (l *Listener) removeUnknown(c *Conn) {
-	if delete(l.unknown[c.source], c); len(l.unknown[c.source]) == 0 {
+	delete(l.unknown[c.source], c)
+	if len(l.unknown[c.source]) == 0 {
 		delete(l.unknown, c.source)
 	}
 }

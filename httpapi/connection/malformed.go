@@ -12,7 +12,8 @@ import (
 
 // Unreadable returns the answer to a request that could not be read, or nil if it has closed the connection instead.
 func Unreadable(ctx *fasthttp.RequestCtx, err error) *model.Error {
-	e, own := protocolError(err), Of(ctx.Conn())
+	e := protocolError(err)
+	own := Of(ctx.Conn())
 	switch {
 	case own == nil:
 	case e.Code != model.CodeDeadlineExceeded:

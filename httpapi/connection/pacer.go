@@ -74,10 +74,12 @@ func (p *Pacer) Run(ctx context.Context, e env.Env) error {
 func (p *Pacer) adjust(ctx context.Context, e env.Env) {
 	var rule pace.Downloads
 	var lastLag time.Duration
-	last, lastSent := e.Now(), p.PeerBytes()
+	last := e.Now()
+	lastSent := p.PeerBytes()
 	for p.sampled.next(ctx, e, pace.SampleEvery) {
 		downloads := p.sampled.active
-		now, sent := e.Now(), p.PeerBytes()
+		now := e.Now()
+		sent := p.PeerBytes()
 		egress := pace.Egress{PeerRate: float64(sent-lastSent) / now.Sub(last).Seconds()}
 		var bytes float64
 		var lag time.Duration // mean delay until a socket is read, which is long on a busy CPU
@@ -91,7 +93,10 @@ func (p *Pacer) adjust(ctx context.Context, e env.Env) {
 		if rule.Limit > 0 {
 			p.Waits.Add(pace.OutboundLink, len(downloads), now.Sub(last))
 		}
-		rule, last, lastLag, lastSent = rule.Next(egress), now, lag, sent
+		rule = rule.Next(egress)
+		last = now
+		lastLag = lag
+		lastSent = sent
 		p.limit.Store(int64(rule.Limit))
 		for _, d := range p.sampled.active {
 			d.setLimit(int64(rule.Limit))
@@ -105,7 +110,7 @@ func (d *download) sample(egress *pace.Egress) (bytes float64, active bool) {
 	s := sendStateOf(d.conn.Conn)
 	bytes = float64(s.delivered-d.delivered) * float64(s.segmentBytes)
 	d.delivered = s.delivered
-	if !d.conn.downloading.Load() || bytes == 0 && !s.pending {
+	if !d.conn.downloading.Load() || (bytes == 0 && !s.pending) {
 		d.release()
 		return bytes, false
 	}

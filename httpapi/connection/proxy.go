@@ -65,7 +65,9 @@ func readProxyHeader(r io.Reader) (client *net.TCPAddr, unread []byte, _ error) 
 		return nil, fixed, nil
 	}
 	// The rest has two addresses and two ports, each with the client's first, and then optional fields.
-	command, family, rest := fixed[12], fixed[13], make([]byte, binary.BigEndian.Uint16(fixed[14:]))
+	command := fixed[12]
+	family := fixed[13]
+	rest := make([]byte, binary.BigEndian.Uint16(fixed[14:]))
 	if _, err := io.ReadFull(r, rest); err != nil || command == proxyLocal { // such as a health check
 		return nil, nil, err
 	}

@@ -32,7 +32,8 @@ func (s *sampled[T]) add(conn T) {
 func (s *sampled[T]) adopt() (idle <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.active, s.added = append(s.active, s.added...), nil
+	s.active = append(s.active, s.added...)
+	s.added = nil
 	if len(s.active) == 0 {
 		s.wake = make(chan struct{})
 	}

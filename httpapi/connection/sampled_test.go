@@ -20,7 +20,8 @@ func TestSampled_WakesForAConnectionAndLiftsItsLimitAfterAPanic(t *testing.T) {
 		var s sampled[*limited]
 		sample := func(ctx context.Context, e env.Env) {
 			for s.next(ctx, e, time.Second) {
-				if s.active[0].samples++; s.active[0].samples == 3 {
+				s.active[0].samples++
+				if s.active[0].samples == 3 {
 					panic("bug")
 				}
 			}

@@ -27,7 +27,8 @@ func queued(c net.Conn) int {
 func sendStateOf(c net.Conn) (s sendState) {
 	withSocket(c, func(fd int) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			s.delivered, s.segmentBytes = info.Delivered, int(info.Snd_mss)
+			s.delivered = info.Delivered
+			s.segmentBytes = int(info.Snd_mss)
 			s.pending = info.Unacked > 0 || info.Notsent_bytes > 0
 		}
 		// Package unix has no call for this array of uint32. Ucred has three, and the third is SK_MEMINFO_WMEM_ALLOC.
@@ -53,7 +54,8 @@ func limitRate(c net.Conn, bytesPerSecond int64) {
 func receiveStateOf(c net.Conn) (s receiveState) {
 	withSocket(c, func(fd int) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			s.bytes, s.segmentBytes = info.Bytes_received, int(info.Advmss)
+			s.bytes = info.Bytes_received
+			s.segmentBytes = int(info.Advmss)
 			s.roundTrip = time.Duration(info.Min_rtt) * time.Microsecond
 			s.queue = max(0, time.Duration(info.Rcv_rtt)*time.Microsecond-s.roundTrip)
 		}

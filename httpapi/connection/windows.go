@@ -73,7 +73,9 @@ func (w *Windows) received(c net.Conn, f *inflow, bytes int) {
 	if w == nil || f.read.Add(int64(bytes)) < inflowBytes || f.tracked.Swap(true) || onSameHost(c) {
 		return
 	}
-	f.conn, f.state, f.idle = c, receiveStateOf(c), 0
+	f.conn = c
+	f.state = receiveStateOf(c)
+	f.idle = 0
 	f.host, _, _ = net.SplitHostPort(c.RemoteAddr().String()) // it is a TCP address
 	w.sampled.add(f)
 }
@@ -92,21 +94,26 @@ func (w *Windows) adjust(ctx context.Context, e env.Env) {
 				w.Waits.Add(pace.InboundLink, 1, now.Sub(last))
 			}
 		}
-		w.sampled.active, last = adjustWindows(&rule, w.sampled.active, now.Sub(last)), now
+		w.sampled.active = adjustWindows(&rule, w.sampled.active, now.Sub(last))
+		last = now
 	}
 }
 
 // adjustWindows takes one sample and sets the windows. It returns the connections that are still active.
 func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) []*inflow {
-	rates, client := make([]float64, len(flows)), 0.0
+	rates := make([]float64, len(flows))
+	client := 0.0
 	roundTrips := make(map[string]time.Duration) // by host: a connection that opened on a full link measures too much
 	sharedQueue := time.Hour                     // the shortest of any active connection
 	for i, f := range flows {
 		s := cmp.Or(receiveStateOf(f.conn), f.state)
-		if f.idle++; s.bytes-f.state.bytes >= trickleBytes {
-			f.idle, sharedQueue = 0, min(sharedQueue, s.queue)
+		f.idle++
+		if s.bytes-f.state.bytes >= trickleBytes {
+			f.idle = 0
+			sharedQueue = min(sharedQueue, s.queue)
 		}
-		rates[i], f.state = float64(s.bytes-f.state.bytes)/elapsed.Seconds(), s
+		rates[i] = float64(s.bytes-f.state.bytes) / elapsed.Seconds()
+		f.state = s
 		if !f.peer {
 			client = max(client, rates[i])
 		}

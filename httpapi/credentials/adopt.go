@@ -38,7 +38,8 @@ func adopts(f *parse.Fields) bool { return f.Has("access_key") || f.Has("secret_
 
 // adopt answers POST /keys with an existing key pair: 201, or 200 if the cluster has that very key already.
 func adopt(c *request.Call, f *parse.Fields, a access.Adoption) error {
-	a.Access, a.Secret = f.Text("access_key"), f.Text("secret_key")
+	a.Access = f.Text("access_key")
+	a.Secret = f.Text("secret_key")
 	f.Require(f.Has("access_key") && f.Has("secret_key"), `give both "access_key" and "secret_key", or neither`)
 	if f.Err != nil {
 		return f.Err
@@ -58,9 +59,11 @@ func adopt(c *request.Call, f *parse.Fields, a access.Adoption) error {
 	if err != nil {
 		return err
 	}
-	status, outcome := fasthttp.StatusOK, "had already adopted"
+	status := fasthttp.StatusOK
+	outcome := "had already adopted"
 	if !shown.Unchanged {
-		status, outcome = fasthttp.StatusCreated, "adopted"
+		status = fasthttp.StatusCreated
+		outcome = "adopted"
 		shown.CreatedAt = render.OptionalTimestamp(time.Now().UnixMilli())
 	}
 	c.AuditDetail = fmt.Sprintf("%s the access key %s as the key %s for the principal %s of %s", outcome, a.Access,
@@ -77,7 +80,8 @@ func (v *view) planAdoption(c *request.Call, a access.Adoption) (*messages.Acces
 		return nil, nil, model.Errorf(model.CodeConflict, op,
 			"this access key is in this node's token file, or is its root key; remove it there first")
 	}
-	store, purpose := c.Env.Config.Access, access.KeyPurpose(a.Access)
+	store := c.Env.Config.Access
+	purpose := access.KeyPurpose(a.Access)
 	if row := v.table.KeyRow(a.Access); row != nil {
 		secret, err := store.Open(purpose, row.GetKey().SealedSecret)
 		if err != nil {

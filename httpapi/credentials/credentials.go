@@ -35,7 +35,8 @@ func (k Kind) String() string {
 // Create answers POST /tokens and POST /keys.
 func (k Kind) Create(c *request.Call) error {
 	f := k.readCreation(c, "name", "principal", "expires_in_seconds")
-	s, name := bodyScope(c, f), f.Text("name")
+	s := bodyScope(c, f)
+	name := f.Text("name")
 	holder := cmp.Or(f.Text("principal"), name)
 	f.Check(checkName(name))
 	f.Check(checkName(holder))
@@ -68,7 +69,8 @@ func (k Kind) Create(c *request.Call) error {
 			return nil, err
 		}
 		made = showRow(change.Put[len(change.Put)-1], cmp.Or(v.table.Principal(s.tenant, holder), rights))
-		made.Token, made.SecretKey = secret.Token, secret.SecretKey
+		made.Token = secret.Token
+		made.SecretKey = secret.SecretKey
 		return change, nil
 	})
 	if err != nil {
@@ -136,7 +138,8 @@ func (v *view) showCredential(i item) api.Credential {
 		row.ExpiresUnixMs = i.entry.Expires.UnixMilli()
 	}
 	shown := showRow(row, v.principalOf(i))
-	shown.Source, shown.AccessKey = string(model.SourceFile), i.entry.Access
+	shown.Source = string(model.SourceFile)
+	shown.AccessKey = i.entry.Access
 	return shown
 }
 

@@ -37,11 +37,12 @@ func openManaged(c *request.Call) (*view, error) {
 // CreateJoinToken answers POST /cluster/join-tokens.
 func CreateJoinToken(c *request.Call) error {
 	f := c.ReadObject("name", "expires_in_seconds", "rejoin")
-	name, rejoin := cmp.Or(f.Text("name"), "join-"+strings.ToLower(rand.Text()[:8])), f.Flag("rejoin")
+	name := cmp.Or(f.Text("name"), "join-"+strings.ToLower(rand.Text()[:8]))
+	rejoin := f.Flag("rejoin")
 	f.Check(checkName(name))
 	const maxSeconds = int64(access.MaxJoinTokenLifetime / time.Second)
 	seconds := int64(f.Count("expires_in_seconds"))
-	f.Require(!f.Has("expires_in_seconds") || seconds > 0 && seconds <= maxSeconds,
+	f.Require(!f.Has("expires_in_seconds") || (seconds > 0 && seconds <= maxSeconds),
 		`"expires_in_seconds" must be from 1 to %d (30 days)`, maxSeconds)
 	if f.Err != nil {
 		return f.Err
@@ -66,7 +67,8 @@ func CreateJoinToken(c *request.Call) error {
 		return err
 	}
 	made := showJoinToken(change.Put[0])
-	made.Token, made.Command = token.Text(), c.Env.Config.Authority.Command(token.Text())
+	made.Token = token.Text()
+	made.Command = c.Env.Config.Authority.Command(token.Text())
 	c.AuditDetail = "created the join token " + name
 	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
 	return c.AnswerValueAs(fasthttp.StatusCreated, made)

@@ -52,7 +52,8 @@ func ListPersonal(c *request.Call) error {
 		list.MaxLifetimeSeconds = int64(longest / time.Second)
 	}
 	if code := model.CodeOf(err); code == model.CodePermissionDenied || code == model.CodeConflict {
-		list.Refusal, err = render.ClientError(err).Message, nil
+		list.Refusal = render.ClientError(err).Message
+		err = nil
 	}
 	if err != nil {
 		return err
@@ -90,8 +91,11 @@ func s3Endpoint(s3 *net.TCPAddr, local net.Addr, host string, secure bool) strin
 // CreatePersonal answers POST /personal/tokens and POST /personal/keys.
 func (k Kind) CreatePersonal(c *request.Call) error {
 	f := readFields(c, "name", "role", "grants", "expires_in_seconds")
-	name, lasts, limit := f.Text("name"), request.Lifetime(f), readRights(f, c.Who.Tenant, c.Who.Name)
-	if f.Check(checkName(name)); f.Err != nil {
+	name := f.Text("name")
+	lasts := request.Lifetime(f)
+	limit := readRights(f, c.Who.Tenant, c.Who.Name)
+	f.Check(checkName(name))
+	if f.Err != nil {
 		return f.Err
 	}
 	_, self, err := openSelfService(c)
@@ -115,7 +119,9 @@ func (k Kind) CreatePersonal(c *request.Call) error {
 		return err
 	}
 	c.AuditDetail = fmt.Sprintf("created the %s %s", k, change.Put[0].Name)
-	if made.Token, made.SecretKey = secret.Token, secret.SecretKey; k == Keys {
+	made.Token = secret.Token
+	made.SecretKey = secret.SecretKey
+	if k == Keys {
 		c.AuditDetail += ", with the access key " + made.AccessKey
 	}
 	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
@@ -175,11 +181,13 @@ func showOwn(t *access.Table, row *messages.AccessRow) api.Credential {
 
 // showPersonal describes a personal credential with the rights and the expiry that it has now.
 func showPersonal(t *access.Table, row *messages.AccessRow) api.Credential {
-	name, now := access.OwnerName(row), time.Now()
+	name := access.OwnerName(row)
+	now := time.Now()
 	owner := cmp.Or(t.Principal(row.Tenant, name), &model.Principal{Name: name, Tenant: row.Tenant})
 	shown := showRow(row, new(access.Narrowed(owner, row.Personal)))
 	ends, err := t.CheckPersonal(row, now)
-	shown.Personal, shown.ExpiresAt = true, render.OptionalTimestamp(ends.UnixMilli())
+	shown.Personal = true
+	shown.ExpiresAt = render.OptionalTimestamp(ends.UnixMilli())
 	switch {
 	case !now.Before(ends):
 		shown.State = "expired"

@@ -27,7 +27,8 @@ func ListPrincipals(c *request.Call) error {
 // SetPrincipal answers PUT /principals/{name}.
 func SetPrincipal(c *request.Call) error {
 	f := readBody(c)
-	s, name := bodyScope(c, f), pathName(c)
+	s := bodyScope(c, f)
+	name := pathName(c)
 	f.Check(checkName(name))
 	p := readRights(f, s.tenant, name)
 	f.Require(p != nil, `give "grants" or a "role"`)

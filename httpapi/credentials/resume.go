@@ -12,7 +12,9 @@ import (
 // Resume answers POST /access/resume. A request that has failed part way can be repeated.
 func Resume(c *request.Call) error {
 	f := c.ReadObject("all", "kind", "name", "tenant", "cluster")
-	s, kind, name := bodyScope(c, f), f.Text("kind"), f.Text("name")
+	s := bodyScope(c, f)
+	kind := f.Text("kind")
+	name := f.Text("name")
 	kinds := []Kind{Tokens, Keys, Kind(messages.AccessKind_ACCESS_ISSUER), Kind(messages.AccessKind_ACCESS_JOIN_TOKEN)}
 	f.Require(f.Flag("all") != (name != ""), `give either "all", or "kind" and "name"`)
 	if kind != "" || name != "" {

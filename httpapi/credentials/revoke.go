@@ -31,7 +31,8 @@ type revocation struct {
 func Revoke(c *request.Call) error {
 	f := c.ReadObject("person", "tenant", "dry_run")
 	r := &revocation{c: c, scope: bodyScope(c, f), done: api.Revoked{Revoked: []string{}, Review: []string{}}}
-	person, dryRun := f.Text("person"), f.Flag("dry_run")
+	person := f.Text("person")
+	dryRun := f.Flag("dry_run")
 	f.Require(person != "" && len(person) <= maxPersonBytes, `give a "person", as "created_by" shows it`)
 	if f.Err != nil {
 		return f.Err

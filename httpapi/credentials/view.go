@@ -189,7 +189,8 @@ func page[T any](c *request.Call, k Kind, show func(*view, item) T) (shown []T, 
 		if len(shown) == int(limit) || size > maxPageBytes {
 			return shown, parse.EncodeCursor(s.tenant, k.String(), "", after), nil
 		}
-		shown, after = append(shown, show(v, i)), i.position()
+		shown = append(shown, show(v, i))
+		after = i.position()
 		for _, g := range v.principalOf(i).Grants {
 			size += len(g.Prefix) + grantBytes
 		}

@@ -17,7 +17,8 @@ import (
 func CreateBucket(c *request.Call) error {
 	f := c.ReadObject("name")
 	name := requiredText(f, "name")
-	if f.Check(buckets.CheckName(name)); f.Err != nil {
+	f.Check(buckets.CheckName(name))
+	if f.Err != nil {
 		return f.Err
 	}
 	if err := c.Authorize(access.CreateBucket, access.Tree, "/"+name+"/"); err != nil {

@@ -42,7 +42,8 @@ func ReadWriteConditions(h *parse.Headers, mayCreate bool) (WriteConditions, err
 	case noneMatch.Any && match.Given:
 		return w, parse.BadTag("If-Match and If-None-Match: * cannot both hold")
 	}
-	w.mustNotExist, w.mustExist = noneMatch.Any, match.Any
+	w.mustNotExist = noneMatch.Any
+	w.mustExist = match.Any
 	for _, t := range match.Tags {
 		if t.Ours && !t.Weak {
 			w.versions = append(w.versions, t.Version)
@@ -87,12 +88,12 @@ func (w *WriteConditions) precheck(ctx context.Context, gw backend.Gateway, req 
 		return nil
 	}
 	stat, err := Stat(ctx, gw, req.Tenant, req.Path, false)
-	if err != nil && model.CodeOf(err) != model.CodeNotFound || stat.GetUnchecked() {
+	if (err != nil && model.CodeOf(err) != model.CodeNotFound) || stat.GetUnchecked() {
 		return nil
 	}
 	now := stat.GetRow().GetVersion() // 0: there is no file
-	if !(w.mustNotExist && now != 0 || w.mustExist && now == 0 ||
-		len(w.versions) > 0 && !stat.GetRow().MatchesAny(w.versions)) {
+	if !((w.mustNotExist && now != 0) || (w.mustExist && now == 0) ||
+		(len(w.versions) > 0 && !stat.GetRow().MatchesAny(w.versions))) {
 		return nil
 	}
 	return model.Errorf(model.CodePreconditionFailed, "read conditions",
@@ -130,7 +131,8 @@ func parseReadConditions(h *parse.Headers) (c readConditions, err error) {
 	if c.noneMatch, err = parse.ReadTagList("If-None-Match", h.IfNoneMatch); err != nil {
 		c.noneMatch = parse.TagList{Given: true}
 	}
-	c.modified, c.unmodified = parseDate(h.IfModifiedSince), parseDate(h.IfUnmodifiedSince)
+	c.modified = parseDate(h.IfModifiedSince)
+	c.unmodified = parseDate(h.IfUnmodifiedSince)
 	if c.ifRangeDate = parseDate(h.IfRange); h.IfRange != nil && c.ifRangeDate.IsZero() {
 		c.ifRange.Given = true
 		if tag, rest, ok := parse.CutTag(h.IfRange); ok && len(rest) == 0 {

@@ -28,7 +28,8 @@ func Download(c *request.Call) error {
 // Share answers POST /share-links.
 func Share(c *request.Call) error {
 	f := c.ReadObject("path", "expires_in_seconds")
-	file, lasts := f.Text("path"), request.Lifetime(f)
+	file := f.Text("path")
+	lasts := request.Lifetime(f)
 	if f.Err != nil {
 		return f.Err
 	}

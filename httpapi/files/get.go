@@ -77,7 +77,8 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 	if err != nil {
 		return err
 	}
-	ctx, tenant := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout), c.Tenant()
+	ctx := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout)
+	tenant := c.Tenant()
 	if read.receipt {
 		return getReceipt(c, ctx, read, path)
 	}

@@ -130,7 +130,7 @@ func readRulePrefix(c *request.Call, f *parse.Fields) (prefix string, dryRun boo
 func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule {
 	age := func(key string, least uint64) uint64 {
 		n, ok := f.Object.Count(key)
-		f.Require(!f.Has(key) || ok && n >= least && n <= model.MaxKeepSeconds,
+		f.Require(!f.Has(key) || (ok && n >= least && n <= model.MaxKeepSeconds),
 			"the field %q must be a whole number of seconds from %d to %d, or absent",
 			key, least, uint64(model.MaxKeepSeconds))
 		return n
@@ -152,7 +152,7 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 		r.KeepNewestVersions = uint32(n)
 	}
 	keep := f.Count("keep_releases")
-	f.Require(!f.Has("keep_releases") || keep >= 1 && keep <= model.MaxKeptReleases,
+	f.Require(!f.Has("keep_releases") || (keep >= 1 && keep <= model.MaxKeptReleases),
 		`the field "keep_releases" must be a number from 1 to %d, or absent`, model.MaxKeptReleases)
 	r.KeepReleases = uint32(keep)
 	if f.Has("move_to_tier") {

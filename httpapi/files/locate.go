@@ -78,7 +78,8 @@ func locate(found *messages.ReadManifestReply, span parse.Span) (ranges []api.Lo
 	for _, e := range found.Extents {
 		from := max(end, span.From)
 		end += int64(e.ContentBytes())
-		length, nodes := min(end, span.To)-from, holders[e.Volume]
+		length := min(end, span.To) - from
+		nodes := holders[e.Volume]
 		switch last := len(ranges) - 1; {
 		case length <= 0:
 		case last >= 0 && slices.Equal(ranges[last].NodeIDs, nodes):

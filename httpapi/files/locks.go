@@ -60,7 +60,8 @@ func decodeLock(f *parse.Fields, now time.Time) (lock model.Lock) {
 	until, err := time.Parse(time.RFC3339, text)
 	f.Require(err == nil && until.After(now),
 		`the field "retain_until" must be a time in the future, such as 2040-12-24T18:00:00Z`)
-	lock.Until, lock.Period = until, until.Sub(now)
+	lock.Until = until
+	lock.Period = until.Sub(now)
 	return lock
 }
 
@@ -74,12 +75,13 @@ func lockMode(f *parse.Fields, key string) model.LockMode {
 
 // decodeLockRule reads the api.DirectoryLock of a versioning change. It returns nil if there is none.
 func decodeLockRule(f *parse.Fields) *messages.LockRule {
-	enabled, mode := f.Flag("object_lock"), lockMode(f, "default_retention_mode")
+	enabled := f.Flag("object_lock")
+	mode := lockMode(f, "default_retention_mode")
 	seconds := f.Count("default_retention_seconds")
 	f.Require(enabled || !f.Has("object_lock"),
 		`object lock cannot be disabled; "object_lock": true alone removes the default retention`)
-	f.Require(mode == model.NoRetention && seconds == 0 ||
-		enabled && mode != model.NoRetention && seconds > 0 && seconds <= model.MaxKeepSeconds,
+	f.Require((mode == model.NoRetention && seconds == 0) ||
+		(enabled && mode != model.NoRetention && seconds > 0 && seconds <= model.MaxKeepSeconds),
 		`a default retention needs "object_lock": true, "default_retention_mode", and `+
 			`"default_retention_seconds" of at most 100 years`)
 	if !enabled {
@@ -99,7 +101,8 @@ func directoryLockOf(rule *messages.LockRule) api.DirectoryLock {
 func lockOf(row *messages.FileRow) api.Lock {
 	out := api.Lock{LegalHold: row.Lock.GetLegalHold()}
 	if mode, until := row.Lock.Retention(); mode != model.NoRetention {
-		out.RetentionMode, out.RetainUntil = mode.String(), render.OptionalTimestamp(until.UnixMilli())
+		out.RetentionMode = mode.String()
+		out.RetainUntil = render.OptionalTimestamp(until.UnixMilli())
 	}
 	return out
 }

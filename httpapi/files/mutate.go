@@ -53,7 +53,8 @@ type relocation struct {
 
 // readRelocation reads and authorizes a move or a copy. source is what it does with its source.
 func readRelocation(c *request.Call, f *parse.Fields, source *access.Operation) (r relocation, err error) {
-	r.from, r.to = f.Path("from", model.CheckStoredPath), f.Path("to", model.CheckPath)
+	r.from = f.Path("from", model.CheckStoredPath)
+	r.to = f.Path("to", model.CheckPath)
 	f.Check(parse.CheckWritable(r.from, r.to))
 	if r.overwrite = f.Flag("overwrite"); f.Err != nil {
 		return r, f.Err
@@ -91,7 +92,9 @@ func Move(c *request.Call) error {
 }
 
 func moveDirectory(c *request.Call, f *parse.Fields) error {
-	from, to, overwrite := f.Text("from"), f.Text("to"), f.Flag("overwrite")
+	from := f.Text("from")
+	to := f.Text("to")
+	overwrite := f.Flag("overwrite")
 	f.Require(strings.HasSuffix(to, "/"), `"from" ends in "/" and is a directory, so "to" must end in "/" too`)
 	if f.Err != nil {
 		return f.Err
@@ -176,7 +179,8 @@ func readRetier(c *request.Call) (*model.RetierRequest, error) {
 		req.Path = f.Path("path", model.CheckStoredPath)
 		return req, f.Err
 	}
-	req.Prefix, req.After = f.Text("prefix"), f.Text("after")
+	req.Prefix = f.Text("prefix")
+	req.After = f.Text("after")
 	f.Require(req.After == "" || strings.HasPrefix(req.After, req.Prefix),
 		`the field "after" does not begin with "prefix"; it is the "next" of the answer before`)
 	f.Require(req.Prefix != "", `the field "prefix" is empty; write "/" for all files`)

@@ -27,10 +27,14 @@ func Put(c *request.Call) error {
 			return err
 		}
 	}
-	req.MustNotExist, req.MustExist = cond.mustNotExist, cond.mustExist
-	req.Versions, req.IfMatch = cond.versions, len(cond.versions) > 0
+	req.MustNotExist = cond.mustNotExist
+	req.MustExist = cond.mustExist
+	req.Versions = cond.versions
+	req.IfMatch = len(cond.versions) > 0
 	b := c.OpenBody(req.Size)
-	req.Body, req.Principal, req.IdempotencyKey = b, c.Principal(), c.HeldKey(req.IdempotencyKey)
+	req.Body = b
+	req.Principal = c.Principal()
+	req.IdempotencyKey = c.HeldKey(req.IdempotencyKey)
 	reply, err := c.Env.Gateway.Put(ctx, req)
 	b.Close()
 	if err = messages.PutError(reply, err); err != nil {

@@ -77,10 +77,12 @@ type replica struct {
 //
 // A copy on a disk or a worker that is known to be down does not count.
 func (r *Receipt) replicas() (copies []replica, durable uint32) {
-	volumes, locate := r.volumes, durability.Listed(r.locations, durability.Down{Nodes: r.silent, Disks: r.away})
+	volumes := r.volumes
+	locate := durability.Listed(r.locations, durability.Down{Nodes: r.silent, Disks: r.away})
 	for _, v := range volumes {
 		tier := model.Tier(v.Tier)
-		open, coded := v.State == messages.VolumeState_OPEN, v.Scheme().Coded()
+		open := v.State == messages.VolumeState_OPEN
+		coded := v.Scheme().Coded()
 		inSync := func(v *messages.VolumeRow, m *messages.VolumeMember) bool {
 			switch _, up := locate(m.Disk); {
 			case !up:
@@ -92,7 +94,8 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 			}
 			return m.Verified
 		}
-		synced, durableHere := !open || tier.Synced(), uint32(0)
+		synced := !open || tier.Synced()
+		durableHere := uint32(0)
 		for _, m := range v.Members {
 			current := inSync(v, m)
 			copies = addReplica(copies, replica{m.Disk, synced && current, current, coded})
@@ -114,7 +117,8 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 func addReplica(copies []replica, more replica) []replica {
 	for i := range copies {
 		if r := &copies[i]; r.disk == more.disk {
-			r.durable, r.inSync = r.durable && more.durable, r.inSync && more.inSync
+			r.durable = r.durable && more.durable
+			r.inSync = r.inSync && more.inSync
 			r.fragments = r.fragments || more.fragments
 			return copies
 		}
@@ -124,7 +128,8 @@ func addReplica(copies []replica, more replica) []replica {
 
 // Append appends the receipt in the form of docs/api.md "Files".
 func (r *Receipt) Append(dst []byte) []byte {
-	tier, asked := r.row.Tier, cmp.Or(r.row.TierAsked, r.row.Tier)
+	tier := r.row.Tier
+	asked := cmp.Or(r.row.TierAsked, r.row.Tier)
 	copies, durable := r.replicas()
 	dst = append(dst, `{"path":`...)
 	dst = render.AppendJSONString(dst, r.path)

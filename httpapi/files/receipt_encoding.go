@@ -68,7 +68,8 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 	}
 	for _, v := range r.volumes {
 		if a.Erasure == "" {
-			a.Erasure, a.PerHost = v.Scheme().String(), PerHost(v.Erasure)
+			a.Erasure = v.Scheme().String()
+			a.PerHost = PerHost(v.Erasure)
 		}
 	}
 	volumes := r.volumesByID()

@@ -33,13 +33,14 @@ func allowCaching(c *request.Call, r *messages.Release, ref string) {
 // resolveAddress answers GET /releases?address=true with the release at whose address a path is, or with none.
 func resolveAddress(c *request.Call, name string) error {
 	path := model.AsDirectory(name)
-	out, service := api.ReleaseList{Releases: []api.Release{}}, Releases(c)
+	out := api.ReleaseList{Releases: []api.Release{}}
+	service := Releases(c)
 	readsPlain := c.May(access.Inspect, access.Somewhere, path)
 	a, err := service.AddressOf(c.Context(), path)
 	if err != nil {
 		return err
 	}
-	if a == nil || !readsPlain && !c.May(access.Inspect, access.Somewhere, a.Directory) {
+	if a == nil || (!readsPlain && !c.May(access.Inspect, access.Somewhere, a.Directory)) {
 		return c.AnswerValue(out)
 	}
 	if a.Unusable() && a.Prefix() == name+"/" && c.May(access.Inspect, access.Somewhere, name) {
@@ -93,7 +94,8 @@ func listReleased(c *request.Call, ref string) error {
 	if err != nil {
 		return err
 	}
-	scope, dir := "release "+ref+" "+req.Delimiter, req.Prefix
+	scope := "release " + ref + " " + req.Delimiter
+	dir := req.Prefix
 	if dir == "" {
 		return parse.BadQuery("a release is listed with its directory as the prefix, such as prefix=/models/llm/")
 	}
@@ -114,7 +116,8 @@ func listReleased(c *request.Call, ref string) error {
 	if err := c.Authorize(access.List, access.Tree, dir); err != nil {
 		return err
 	}
-	ctx, service := c.Context(), Releases(c)
+	ctx := c.Context()
+	service := Releases(c)
 	r, err := service.Resolve(ctx, dir, pinned)
 	if err != nil {
 		return err

@@ -20,7 +20,10 @@ func AuthorizeTag(c *request.Call, dir string, removes bool) error {
 // TagRelease answers POST /releases/tags with the release.
 func TagRelease(c *request.Call) error {
 	f := c.ReadObject("directory", "name", "tag", "move", "if_current")
-	dir, ref, tag, move := requiredText(f, "directory"), requiredText(f, "name"), requiredText(f, "tag"), f.Flag("move")
+	dir := requiredText(f, "directory")
+	ref := requiredText(f, "name")
+	tag := requiredText(f, "tag")
+	move := f.Flag("move")
 	from := ifCurrent(f)
 	f.Require(from == nil || move, `the field "if_current" needs "move"`)
 	if f.Err != nil {
@@ -51,7 +54,9 @@ func UntagRelease(c *request.Call) error {
 // SetBranch answers POST /releases/branches with the new head.
 func SetBranch(c *request.Call) error {
 	f := c.ReadObject("directory", "name", "branch", "if_current")
-	dir, ref, branch := requiredText(f, "directory"), requiredText(f, "name"), requiredText(f, "branch")
+	dir := requiredText(f, "directory")
+	ref := requiredText(f, "name")
+	branch := requiredText(f, "branch")
 	from := f.Text("if_current")
 	if f.Err != nil {
 		return f.Err

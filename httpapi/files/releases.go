@@ -48,7 +48,11 @@ func answerRelease(c *request.Call, status int, r *messages.Release, err error) 
 	shown := describeRelease(r)
 	if !c.May(access.Inspect, access.Tree, shown.Directory) {
 		shown.Digest = "" // it would confirm a guess of the content
-		shown.Message, shown.Author, shown.Parent, shown.Tags, shown.Branches = "", "", "", nil, nil
+		shown.Message = ""
+		shown.Author = ""
+		shown.Parent = ""
+		shown.Tags = nil
+		shown.Branches = nil
 	}
 	return c.AnswerValueAs(status, shown)
 }
@@ -155,7 +159,9 @@ func authorizePublish(c *request.Call, dir, from, digest string) error {
 // Activate answers POST /releases/activate with the release.
 func Activate(c *request.Call) error {
 	f := c.ReadObject("directory", "name", "if_current")
-	dir, name, condition := requiredText(f, "directory"), requiredText(f, "name"), ifCurrent(f)
+	dir := requiredText(f, "directory")
+	name := requiredText(f, "name")
+	condition := ifCurrent(f)
 	if f.Err != nil {
 		return f.Err
 	}
@@ -169,8 +175,11 @@ func Activate(c *request.Call) error {
 // KeepRelease answers POST /releases/keep with the release.
 func KeepRelease(c *request.Call) error {
 	f := c.ReadObject("directory", "name", "keep")
-	dir, name, keep := requiredText(f, "directory"), requiredText(f, "name"), f.Flag("keep")
-	if f.Require(f.Has("keep"), `the field "keep" is required: true or false`); f.Err != nil {
+	dir := requiredText(f, "directory")
+	name := requiredText(f, "name")
+	keep := f.Flag("keep")
+	f.Require(f.Has("keep"), `the field "keep" is required: true or false`)
+	if f.Err != nil {
 		return f.Err
 	}
 	if err := c.Authorize(access.Publish, access.Tree, model.AsDirectory(dir)); err != nil {
@@ -190,7 +199,8 @@ func ListReleases(c *request.Call) error {
 	if err := requireParams(c, "directory"); err != nil {
 		return err
 	}
-	dir, out := c.Params["directory"], api.ReleaseList{Releases: []api.Release{}}
+	dir := c.Params["directory"]
+	out := api.ReleaseList{Releases: []api.Release{}}
 	if address, err := parse.HasFlag(c.Query, "address"); err != nil {
 		return err
 	} else if address {
@@ -260,8 +270,12 @@ func Stage(c *request.Call) error {
 	}
 	f := parse.FieldsOf(parse.DecodeJSON(text,
 		parse.FieldsWithList("writers", "directory", "name", "branch", "if_current", "key")))
-	writers, key := access.StagingWriters(c.Who, f.Texts("writers")), f.Text("key")
-	dir, name, branch, condition := requiredText(f, "directory"), "", optionalText(f, "branch"), ifCurrent(f)
+	writers := access.StagingWriters(c.Who, f.Texts("writers"))
+	key := f.Text("key")
+	dir := requiredText(f, "directory")
+	name := ""
+	branch := optionalText(f, "branch")
+	condition := ifCurrent(f)
 	if f.Has("name") || branch != "" || condition != nil {
 		name = requiredText(f, "name")
 	}
@@ -313,7 +327,9 @@ func Discard(c *request.Call) error {
 // Lease answers POST /releases/leases with a new or renewed lease.
 func Lease(c *request.Call) error {
 	f := c.ReadObject("directory", "name", "lease", "seconds")
-	dir, ref, renew := requiredText(f, "directory"), requiredText(f, "name"), f.Text("lease")
+	dir := requiredText(f, "directory")
+	ref := requiredText(f, "name")
+	renew := f.Text("lease")
 	seconds := uint32(min(f.Count("seconds"), math.MaxUint32))
 	if f.Err != nil {
 		return f.Err
@@ -324,7 +340,8 @@ func Lease(c *request.Call) error {
 	if err := c.AdmitLease(); err != nil {
 		return err
 	}
-	ctx, service := c.Context(), Releases(c)
+	ctx := c.Context()
+	service := Releases(c)
 	found, err := service.Resolve(ctx, model.AsDirectory(dir), ref) // dir may be a path in the release
 	if err != nil {
 		return err
@@ -341,8 +358,15 @@ func Lease(c *request.Call) error {
 func describeToReader(c *request.Call, release *messages.Release) api.Release {
 	r := describeRelease(release)
 	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
-		r.Files, r.UpstreamFiles, r.SizeBytes, r.Digest = 0, 0, 0, ""
-		r.Message, r.Author, r.Parent, r.Tags, r.Branches = "", "", "", nil, nil
+		r.Files = 0
+		r.UpstreamFiles = 0
+		r.SizeBytes = 0
+		r.Digest = ""
+		r.Message = ""
+		r.Author = ""
+		r.Parent = ""
+		r.Tags = nil
+		r.Branches = nil
 	}
 	return r
 }

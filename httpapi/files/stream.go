@@ -47,13 +47,16 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 	st := &stream{s: c.Env, src: *src, route: c.Route, start: c.Start, id: string(c.RequestID)}
 	st.base = c.BaseContext()
 	resp := &c.HTTP.Response
-	status, contentType, contentRange := fasthttp.StatusOK, "", ""
+	status := fasthttp.StatusOK
+	contentType := ""
+	contentRange := ""
 	size := int64(src.Row.SizeBytes)
 	switch len(spans) {
 	case 0:
 		st.segments = []segment{{Span: parse.Span{From: 0, To: size}}}
 	case 1:
-		status, contentRange = fasthttp.StatusPartialContent, rangeOf(spans[0], size)
+		status = fasthttp.StatusPartialContent
+		contentRange = rangeOf(spans[0], size)
 		st.segments = []segment{{Span: spans[0]}}
 	default:
 		status = fasthttp.StatusPartialContent
@@ -62,7 +65,9 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 	for _, seg := range st.segments {
 		st.left += int64(len(seg.head)) + seg.Bytes()
 	}
-	st.status, st.src.Stream, st.src.Ranges = status, st.base, len(spans) > 1
+	st.status = status
+	st.src.Stream = st.base
+	st.src.Ranges = len(spans) > 1
 	st.buf = c.Env.TakePiece()
 	defer c.UnlessStreamed(st.giveBack)
 	if err := st.readFirst(ctx); err != nil {

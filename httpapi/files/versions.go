@@ -179,10 +179,12 @@ func readVersionList(c *request.Call, scope string) (*messages.List, error) {
 		if req.Prefix != "" || model.CheckStoredPath(path) != nil {
 			return nil, parse.BadQuery("path must name one file, and excludes prefix")
 		}
-		req.Prefix, req.OnePath = path, true
+		req.Prefix = path
+		req.OnePath = true
 	}
 	// A catalog that is behind would show another state for the same moment, so the listing waits for a master.
-	req.Of, req.Header = messages.List_MOMENT, &messages.Header{CheckedOnly: true}
+	req.Of = messages.List_MOMENT
+	req.Header = &messages.Header{CheckedOnly: true}
 	text, given := c.Params["at"]
 	switch at, err := time.Parse(time.RFC3339, text); {
 	case !given:
@@ -201,12 +203,13 @@ func readVersionList(c *request.Call, scope string) (*messages.List, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(place) <= 16 || !utf8.ValidString(place[16:]) || req.OnePath && place[16:] != req.Prefix {
+	if len(place) <= 16 || !utf8.ValidString(place[16:]) || (req.OnePath && place[16:] != req.Prefix) {
 		return nil, parse.BadQuery("the cursor is not one of this listing")
 	}
 	numbers := []byte(place[:16])
-	req.AtUnixUs, req.AfterVersion, req.After =
-		int64(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]), place[16:]
+	req.AtUnixUs = int64(binary.BigEndian.Uint64(numbers))
+	req.AfterVersion = binary.BigEndian.Uint64(numbers[8:])
+	req.After = place[16:]
 	return req, nil
 }
 
@@ -249,7 +252,8 @@ func ListVersioning(c *request.Call) error {
 		}
 		rule := api.VersioningRule{Prefix: row.Prefix, State: api.VersioningSuspended, KeepSeconds: row.KeepSeconds}
 		if row.State == messages.VersioningState_VERSIONING_ENABLED {
-			rule.State, rule.CompleteSince = api.VersioningEnabled, stampTime(row.CompleteStamp)
+			rule.State = api.VersioningEnabled
+			rule.CompleteSince = stampTime(row.CompleteStamp)
 		}
 		rule.DirectoryLock = directoryLockOf(row.Lock)
 		out.Rules = append(out.Rules, rule)

@@ -38,10 +38,11 @@ func pageOf(raw string) string {
 		return ""
 	}
 	m := pagePath.FindStringSubmatch(raw)
-	if m == nil || strings.HasPrefix(raw, Prefix+"/api/") || m[3] != "" && strings.HasSuffix(m[2], "/resolve") {
+	if m == nil || strings.HasPrefix(raw, Prefix+"/api/") || (m[3] != "" && strings.HasSuffix(m[2], "/resolve")) {
 		return ""
 	}
-	repo, path := strings.TrimPrefix(m[2], noOrganization+"/"), m[5]
+	repo := strings.TrimPrefix(m[2], noOrganization+"/")
+	path := m[5]
 	pathKey := "folder"
 	if m[3] == "blob" {
 		pathKey = "file"

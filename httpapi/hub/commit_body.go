@@ -45,9 +45,12 @@ func (l line) checkUsed() error {
 	case "header":
 		used = operation{Summary: v.Summary, Description: v.Description, ParentCommit: v.ParentCommit}
 	case "file":
-		used.Encoding, used.Content = v.Encoding, v.Content
+		used.Encoding = v.Encoding
+		used.Content = v.Content
 	case "lfsFile":
-		used.Algo, used.OID, used.Size = v.Algo, v.OID, v.Size
+		used.Algo = v.Algo
+		used.OID = v.OID
+		used.Size = v.Size
 	}
 	if v != used {
 		return invalidCommit("the line %q for %q has a field of another kind of line",
@@ -67,7 +70,8 @@ type lines struct {
 
 // next returns io.EOF after the last line.
 func (r *lines) next() (l line, err error) {
-	r.text, r.count = r.text[:0], r.count+1
+	r.text = r.text[:0]
+	r.count++
 	for err = bufio.ErrBufferFull; err == bufio.ErrBufferFull; {
 		var piece []byte
 		piece, err = r.body.ReadSlice('\n')

@@ -63,7 +63,8 @@ func (c call) duplicateRepo() (err error) {
 	if err := c.readAuditedJSON(&req); err != nil {
 		return err
 	}
-	to, name := c, repoName{Type: strings.TrimSuffix(c.kind, "s")}
+	to := c
+	name := repoName{Type: strings.TrimSuffix(c.kind, "s")}
 	name.Organization, name.Name, _ = strings.Cut(req.Repository, "/")
 	if to.target, err = name.target(); err != nil {
 		return err

@@ -68,7 +68,8 @@ func (c call) lfsBatch() error {
 	if req.Operation != "upload" {
 		return invalid("Tiercel supports Git LFS only for uploads; download with 'hf download'")
 	}
-	ids, total := make([]pending.OID, len(req.Objects)), int64(0)
+	ids := make([]pending.OID, len(req.Objects))
+	total := int64(0)
 	for i, o := range req.Objects {
 		if ids[i], err = pending.ParseOID(o.OID); err != nil {
 			return err
@@ -89,9 +90,11 @@ func (c call) lfsBatch() error {
 func (c call) answerBatch(
 	offered []lfsObject, ids []pending.OID, missing map[pending.OID]commit.File, multipart bool,
 ) error {
-	transfer, urlBytes := "basic", 0
+	transfer := "basic"
+	urlBytes := 0
 	if multipart {
-		transfer, urlBytes = "multipart", maxURLBytes/max(1, len(missing))
+		transfer = "multipart"
+		urlBytes = maxURLBytes / max(1, len(missing))
 	}
 	objects := make([]map[string]any, len(ids))
 	origins := c.uploadOrigins()
@@ -105,7 +108,8 @@ func (c call) answerBatch(
 			if err != nil {
 				return err
 			}
-			objects[i]["actions"], objects[i]["authenticated"] = map[string]lfsAction{"upload": action}, true
+			objects[i]["actions"] = map[string]lfsAction{"upload": action}
+			objects[i]["authenticated"] = true
 		}
 	}
 	return c.AnswerValue(map[string]any{"transfer": transfer, "objects": objects})
@@ -202,7 +206,8 @@ func (c call) completeObject() error {
 	if err := c.memory.Take(pending.CompleteBytes); err != nil {
 		return err
 	}
-	if req.OID != "" && req.OID != layout.ID.String() || req.Parts != nil && int64(len(req.Parts)) != layout.Parts() {
+	if (req.OID != "" && req.OID != layout.ID.String()) ||
+		(req.Parts != nil && int64(len(req.Parts)) != layout.Parts()) {
 		return invalid("this URL completes the object %s, which has %d parts", layout.ID, layout.Parts())
 	}
 	failure := c.pending().Complete(c.Within(files.PutTime(c.Call, layout.SizeBytes)), layout)

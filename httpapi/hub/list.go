@@ -65,7 +65,9 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 			return !strings.HasSuffix(part, "/") || !c.May(access.Inspect, access.Tree, part)
 		})
 	}
-	ctx, scanned, start := c.Context(), 0, s.after
+	ctx := c.Context()
+	scanned := 0
+	start := s.after
 	if s.newestFirst {
 		start = ""
 	}
@@ -86,9 +88,11 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 			}
 			slices.SortFunc(found, func(a, b foundRepo) int { return strings.Compare(a.position, b.position) })
 			if n := model.MaxListLimit; len(found) > n {
-				found, next = found[:n], found[n-1].position
+				next = found[n-1].position
+				found = found[:n]
 			}
-			after, scanned = page.Next, scanned+len(page.Releases)
+			after = page.Next
+			scanned += len(page.Releases)
 			switch {
 			case !s.newestFirst && next != "":
 				return found, next, nil
@@ -115,7 +119,8 @@ func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage
 		for _, f := range found[examined+len(started) : min(examined+readAhead, len(found))] {
 			started = append(started, c.startMetadata(f.release))
 		}
-		r, m := found[examined].release, started[0]()
+		r := found[examined].release
+		m := started[0]()
 		started = slices.Delete(started, 0, 1)
 		if !s.matches(m) {
 			if m.Incomplete {
@@ -134,7 +139,8 @@ func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage
 		if err != nil {
 			return nil, 0, err
 		}
-		page, bytes = append(page, encoded), bytes+len(encoded)
+		page = append(page, encoded)
+		bytes += len(encoded)
 	}
 	return page, examined, nil
 }

@@ -55,7 +55,7 @@ func (c call) cookieStep() (s loadStep) {
 func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 	missing := model.CodeOf(err) == model.CodeNotFound
 	state := s.after.Served(s.request, r.GetId(), missing)
-	if state == s.before || err != nil && !missing {
+	if state == s.before || (err != nil && !missing) {
 		return
 	}
 	if missing && cmp.Or(s.release, s.withdrawn) != "" && s.request.MustRepeat() {

@@ -73,7 +73,8 @@ func (f *releaseFiles) Root(ctx context.Context) (names []string, _ error) {
 
 // Open implements card.Files.
 func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionReader, err error) {
-	path, page := f.release.Directory+name, f.root
+	path := f.release.Directory + name
+	page := f.root
 	if page == nil || page.Next != "" || strings.Contains(name, "/") {
 		if page, err = f.list(ctx, &messages.List{Prefix: path, Limit: 1}); err != nil {
 			return nil, err
@@ -83,7 +84,8 @@ func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionRead
 	if i < 0 {
 		return nil, nil
 	}
-	stored, row := releases.StoredPath(f.release, path), page.Files[i].Row
+	stored := releases.StoredPath(f.release, path)
+	row := page.Files[i].Row
 	if f.mirrored != nil {
 		ctx, cancel := context.WithTimeout(ctx, f.env.Config.RequestTimeout)
 		defer cancel()

@@ -44,7 +44,8 @@ func (c call) mirrorRequest() mirror.Request {
 		revision = mirroring.Main
 	}
 	by := *c.AuditAction()
-	by.Method, by.Route = "", "mirror"
+	by.Method = ""
+	by.Route = "mirror"
 	return mirror.Request{
 		Tenant: c.Tenant(), Repo: c.upstreamRepo(), Revision: revision, By: by, Author: audit.Author(by),
 		Via: string(c.HTTP.Request.Header.Peek(upstream.HeaderVia)), Owner: c.Owner(),
@@ -100,15 +101,22 @@ func (c *call) showWhole(r *messages.Release) (*messages.Release, error) {
 		return nil, err
 	}
 	c.mirrored = &upstreamTree{c.releases.Store, commit, r}
-	c.releases.Store, r = c.mirrored, proto.CloneOf(r)
-	r.Id, r.Files, r.SizeBytes, r.UpstreamFiles = commit.ID, uint64(len(commit.Files)), uint64(commit.SizeBytes()), 0
+	c.releases.Store = c.mirrored
+	r = proto.CloneOf(r)
+	r.Id = commit.ID
+	r.Files = uint64(len(commit.Files))
+	r.SizeBytes = uint64(commit.SizeBytes())
+	r.UpstreamFiles = 0
 	return r, nil
 }
 
 // List returns a page of the commit.
 func (t *upstreamTree) List(_ context.Context, q *messages.List) (*messages.ListReply, error) {
-	page, dir, last := &messages.ListReply{}, t.stored.Directory, q.After
-	prefix, limit := strings.TrimPrefix(q.Prefix, dir), int(cmp.Or(q.Limit, model.MaxListLimit))
+	page := &messages.ListReply{}
+	dir := t.stored.Directory
+	last := q.After
+	prefix := strings.TrimPrefix(q.Prefix, dir)
+	limit := int(cmp.Or(q.Limit, model.MaxListLimit))
 	for _, file := range upstream.WithPrefix(t.Files, prefix) {
 		path := dir + file.Path
 		folder, _, grouped := strings.Cut(file.Path[len(prefix):], "/")
@@ -179,14 +187,16 @@ func (c call) sendFetched(etag string) error {
 		h.SetContentLength(int(file.Size))
 		return nil
 	}
-	span, status := parse.Span{To: file.Size}, fasthttp.StatusOK
+	span := parse.Span{To: file.Size}
+	status := fasthttp.StatusOK
 	if c.Headers.Range != nil && file.Size > 0 && cmp.Or(string(c.Headers.IfRange), etag) == etag {
 		spans, err := parse.Range(c.Headers.Range, file.Size)
 		if err != nil {
 			return err
 		}
 		if len(spans) == 1 {
-			span, status = spans[0], fasthttp.StatusPartialContent
+			span = spans[0]
+			status = fasthttp.StatusPartialContent
 		}
 	}
 	content, err := c.mirrored.Open(c.BaseContext(), file, span.From, span.To)
@@ -198,9 +208,11 @@ func (c call) sendFetched(etag string) error {
 	}
 	h.SetStatusCode(status)
 	h.Set("X-Accel-Buffering", "no") // for nginx
-	route, start := c.Route, c.Start
+	route := c.Route
+	start := c.Start
 	ended := func() { route.Metrics.Observe(status, time.Since(start)) }
-	c.Streaming, c.HTTP.Response.ImmediateHeaderFlush = true, true
+	c.Streaming = true
+	c.HTTP.Response.ImmediateHeaderFlush = true
 	c.Stream(fetchedBody{content, c.HTTP.Conn(), ended}, span.Bytes())
 	return nil
 }

@@ -41,7 +41,7 @@ type offeredFile struct {
 
 // inline reports whether a file travels in the body of its commit.
 func (f offeredFile) inline() bool {
-	return f.Size == 0 || f.Size < minLargeBytes && !isLargeType(path.Ext(f.Path))
+	return f.Size == 0 || (f.Size < minLargeBytes && !isLargeType(path.Ext(f.Path)))
 }
 
 // plannedFile is a file in the response of preupload.
@@ -70,12 +70,14 @@ func (c call) preupload() error {
 	if err != nil {
 		return err
 	}
-	planned, buffer := []plannedFile{}, uint64(0)
+	planned := []plannedFile{}
+	buffer := uint64(0)
 	for _, offered := range req.Files {
 		f := plannedFile{offeredFile: offered, Mode: "lfs"}
 		buffer = max(buffer, xet.NoteBytes)
 		if f.inline() {
-			f.Mode, buffer = "regular", max(buffer, f.Size)
+			f.Mode = "regular"
+			buffer = max(buffer, f.Size)
 		}
 		if err := repo.CheckPath(f.Path); err != nil {
 			return err
@@ -223,12 +225,14 @@ func (c call) validateCard() error {
 	if err != nil && model.CodeOf(err) != model.CodeTooLarge {
 		return err
 	}
-	problems, status := map[string][]map[string]string{"errors": {}, "warnings": {}}, http.StatusOK
+	problems := map[string][]map[string]string{"errors": {}, "warnings": {}}
+	status := http.StatusOK
 	switch err = c.hub.cards.Validate(c.Context(), c.Owner(), []byte(req.Content)); {
 	case errors.Is(err, card.ErrTooLarge), errors.Is(err, card.ErrBusy):
 		problems["warnings"] = []map[string]string{{"message": err.Error()}}
 	case err != nil:
-		problems["errors"], status = []map[string]string{{"message": err.Error()}}, http.StatusBadRequest
+		problems["errors"] = []map[string]string{{"message": err.Error()}}
+		status = http.StatusBadRequest
 	}
 	return c.AnswerValueAs(status, problems)
 }

@@ -31,7 +31,8 @@ func (c call) sendRefs(remote upstream.Refs) error {
 	}
 	refs := map[string][]ref{"branches": {}, "tags": {}, "converts": {}, "pullRequests": {}}
 	// A mirror stores both kinds as tags. The upstream knows which is which, and resolves refs/tags/NAME.
-	mirrored, upstreamKind := map[string]bool{}, map[string]string{}
+	mirrored := map[string]bool{}
+	upstreamKind := map[string]string{}
 	for _, r := range remote.Branches {
 		upstreamKind[r.Name] = "branch"
 	}
@@ -39,7 +40,8 @@ func (c call) sendRefs(remote upstream.Refs) error {
 		upstreamKind[r.Name] = "tag"
 	}
 	for _, r := range all {
-		names, id := r.Tags, releases.CommitID(r)
+		names := r.Tags
+		id := releases.CommitID(r)
 		if releases.HasOwnName(r) && (r.Keep || len(r.Tags) > 0) && !slices.Contains(r.Tags, r.Name) {
 			names = append([]string{r.Name}, names...)
 		}
@@ -79,7 +81,9 @@ func (c call) sendCommits(head *messages.Release) error {
 	if err != nil {
 		return err
 	}
-	history, query, h := release.History(head, all), c.HTTP.QueryArgs(), &c.HTTP.Response.Header
+	history := release.History(head, all)
+	query := c.HTTP.QueryArgs()
+	h := &c.HTTP.Response.Header
 	limit := min(cmp.Or(query.GetUintOrZero("limit"), maxCommits), maxCommits)
 	page := min(query.GetUintOrZero("p"), len(history))
 	h.Set("X-Total-Count", strconv.Itoa(len(history)))
@@ -107,7 +111,7 @@ func (c call) sendCommits(head *messages.Release) error {
 func (c call) releaseAt(revision string) (*messages.Release, error) {
 	c.revision = revision
 	r, err := c.getRelease(c.directory(), cmp.Or(c.expanded, c.ref()))
-	if isGone(err) || err == nil && (r.Deleted || !c.admits(r)) {
+	if isGone(err) || (err == nil && (r.Deleted || !c.admits(r))) {
 		return nil, c.explainMissing(revision)
 	}
 	return r, err

@@ -94,7 +94,8 @@ func siblingsOf(
 			file := sibling{Path: f.Path[len(r.Directory):], Size: f.Row.GetSizeBytes()}
 			if withHashes(f.Path) {
 				e := fileEntry(file.Path, f.Row)
-				file.BlobID, file.LFS = e.OID, (*siblingLFS)(e.LFS)
+				file.BlobID = e.OID
+				file.LFS = (*siblingLFS)(e.LFS)
 			}
 			all = append(all, file)
 			bytes += len(f.Path)

@@ -36,7 +36,8 @@ func (c call) admits(r *messages.Release) bool {
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.
 func (h *Hub) resolve(c call) (*messages.Release, error) {
-	ref, ofLoad := c.ref(), c.step.release
+	ref := c.ref()
+	ofLoad := c.step.release
 	r, err := h.leasedRelease(c, cmp.Or(ofLoad, c.expanded, ref))
 	switch {
 	case isGone(err) && ofLoad != "":

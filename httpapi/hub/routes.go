@@ -100,10 +100,11 @@ func findRoute(method, path []byte) (route, target, error) {
 		return route{class: rejected}, t, err
 	}
 	if name, ok := strings.CutSuffix(t.repo, "/duplicate"); ok && t.resource == "revision" && string(method) == "POST" {
-		t.repo, t.resource = name, "duplicate" // only the method tells it from a repository of that name
+		t.repo = name
+		t.resource = "duplicate" // only the method tells it from a repository of that name
 	}
 	for _, r := range routes {
-		if r.resource == t.resource && (r.method == string(method) || r.method == "GET" && string(method) == "HEAD") {
+		if r.resource == t.resource && (r.method == string(method) || (r.method == "GET" && string(method) == "HEAD")) {
 			return r, t, nil
 		}
 	}

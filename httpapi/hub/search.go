@@ -43,7 +43,9 @@ func parseSearch(kind, raw string) (s search, err error) {
 	if s.query, err = url.ParseQuery(raw); err != nil {
 		return s, parse.BadQuery("the query is malformed")
 	}
-	s.root, s.prefix, s.limit = "/"+kind+"/", "/"+kind+"/", model.MaxListLimit
+	s.root = "/" + kind + "/"
+	s.prefix = "/" + kind + "/"
+	s.limit = model.MaxListLimit
 	s.words = strings.Fields(strings.ToLower(strings.Join(s.query["search"], " ")))
 	s.newestFirst = oneOf("lastModified", "createdAt")(s.query.Get("sort"))
 	if s.query.Has("author") {

@@ -57,12 +57,15 @@ func parseTarget(raw string) (t target, err error) {
 		}
 		return !isBatch && isResource(segment) && isAPI != (segment == "resolve")
 	}
-	t.kind, t.resource, t.revision = "models", "revision", mainRevision
+	t.kind = "models"
+	t.resource = "revision"
+	t.revision = mainRevision
 	if isBatch {
 		t.resource = batchResource
 	}
-	if segments[0] == "datasets" || isAPI && segments[0] == "models" {
-		t.kind, segments = segments[0], segments[1:]
+	if segments[0] == "datasets" || (isAPI && segments[0] == "models") {
+		t.kind = segments[0]
+		segments = segments[1:]
 	} else if isAPI {
 		return t, unknown
 	}

@@ -73,6 +73,7 @@ func (class Class) Credentials(c *request.Call) error {
 		return model.Errorf(model.CodeUnauthenticated, "authenticate",
 			"the upload URL is invalid or has expired; push again")
 	}
-	c.Headers.Authorization, c.Headers.Tenant = []byte(t.Authorization), []byte(t.Tenant)
+	c.Headers.Authorization = []byte(t.Authorization)
+	c.Headers.Tenant = []byte(t.Tenant)
 	return nil
 }

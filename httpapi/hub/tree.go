@@ -71,7 +71,8 @@ func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) err
 			entries[i].LastCommit = last
 		}
 		if e.Type == "file" && !c.May(access.Read, access.File, c.directory()+e.Path) {
-			entries[i].LFS, entries[i].OID = nil, last.ID
+			entries[i].LFS = nil
+			entries[i].OID = last.ID
 		}
 	}
 	return c.AnswerValue(entries)
@@ -82,7 +83,8 @@ func (c call) recursive() bool { return c.flag("recursive") }
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.
 func (c call) sendTree(r *messages.Release) error {
 	query := c.HTTP.QueryArgs()
-	recursive, expand := c.recursive(), c.flag("expand")
+	recursive := c.recursive()
+	expand := c.flag("expand")
 	req := &messages.List{Prefix: model.AsDirectory(r.Directory + c.path), Delimiter: "/", Limit: model.MaxListLimit}
 	if recursive {
 		req.Delimiter = ""
@@ -121,7 +123,9 @@ func (c call) sendTree(r *messages.Release) error {
 // pageEntries returns the entries of a page, and the path after which the next page begins, or "". In a recursive
 // listing, each directory precedes its first file.
 func pageEntries(r *messages.Release, req *messages.List, page *messages.ListReply) (_ []entry, last string) {
-	entries, previous, bytes := []entry{}, req.After, 0
+	entries := []entry{}
+	previous := req.After
+	bytes := 0
 	for _, f := range page.Files {
 		if bytes >= maxPageBytes && len(page.Prefixes) == 0 {
 			return entries, previous
@@ -133,7 +137,8 @@ func pageEntries(r *messages.Release, req *messages.List, page *messages.ListRep
 				bytes += entryBytes + i
 			}
 		}
-		entries, previous = append(entries, fileEntry(f.Path[len(r.Directory):], f.Row)), f.Path
+		entries = append(entries, fileEntry(f.Path[len(r.Directory):], f.Row))
+		previous = f.Path
 	}
 	for _, prefix := range page.Prefixes {
 		entries = append(entries, directoryEntry(r, prefix[len(r.Directory):len(prefix)-1]))

@@ -19,7 +19,8 @@ func (c call) beginXet() error {
 	if err != nil {
 		return err
 	}
-	expires, h := c.Start.Add(ticketLifetime).Unix(), &c.HTTP.Response.Header
+	expires := c.Start.Add(ticketLifetime).Unix()
+	h := &c.HTTP.Response.Header
 	h.Set("X-Xet-Cas-Url", url)
 	h.Set("X-Xet-Access-Token", token)
 	h.Set("X-Xet-Token-Expiration", strconv.FormatInt(expires, 10))

@@ -27,13 +27,16 @@ func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed
 	t.By.Outcome = backend.Done
 	if failed != nil {
 		code := render.ClientError(failed).Code
-		t.By.Outcome, t.By.Status = string(code), render.Statuses[code].Code
+		t.By.Outcome = string(code)
+		t.By.Status = render.Statuses[code].Code
 		t.change(call)
 		return
 	}
-	t.By.Affected, t.By.Detail = call.Ref.GetTenant(), "link "+parse.Clip(call.Ref.GetName())
+	t.By.Affected = call.Ref.GetTenant()
+	t.By.Detail = "link " + parse.Clip(call.Ref.GetName())
 	t.change(call)
-	verdicts, results := answer.GetVerdicts(), answer.GetPieces()
+	verdicts := answer.GetVerdicts()
+	results := answer.GetPieces()
 	for i, e := range call.GetChange().GetOffer().GetEntries() {
 		if i < len(verdicts) && verdicts[i] == byte(messages.LinkVerdict_LINK_DONE) {
 			t.received(e)
@@ -51,15 +54,18 @@ func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed
 
 // change records a change of this end of the link.
 func (t Audit) change(call *messages.LinkCall) {
-	a, name := t.By, call.Ref.GetName()
+	a := t.By
+	name := call.Ref.GetName()
 	switch k := call.GetChange().GetKind().(type) {
 	case *messages.ChangeLink_Create:
-		name, a.Detail, a.Body = k.Create.GetScope().GetName(), "adds the link",
-			strings.Join(k.Create.GetScope().GetPrefixes(), " ")
+		name = k.Create.GetScope().GetName()
+		a.Detail = "adds the link"
+		a.Body = strings.Join(k.Create.GetScope().GetPrefixes(), " ")
 	case *messages.ChangeLink_Remove:
 		a.Detail = "removes the link"
 	case *messages.ChangeLink_Merge:
-		a.Detail, a.Body = "changes the roles or settings of the link", k.Merge.String()
+		a.Detail = "changes the roles or settings of the link"
+		a.Body = k.Merge.String()
 	default:
 		return
 	}
@@ -69,10 +75,12 @@ func (t Audit) change(call *messages.LinkCall) {
 
 // received records a file, a release or a deletion that has arrived.
 func (t Audit) received(e *messages.LinkEntry) {
-	a, row := t.By, e.GetRow()
+	a := t.By
+	row := e.GetRow()
 	a.Subject = e.GetPath()
 	if row.GetLock() != nil || row.GetPublic() {
-		a.Kind, a.Body = api.AuditRoutine, fmt.Sprintf("public:%t lock:{%v}", row.Public, row.Lock)
+		a.Kind = api.AuditRoutine
+		a.Body = fmt.Sprintf("public:%t lock:{%v}", row.Public, row.Lock)
 		t.Write(a)
 	}
 	if from := e.GetPending().GetMovedFrom(); from != "" { // a rename takes the content of this cluster's file

@@ -114,7 +114,8 @@ func (x *linkExchange) read(c *request.Call, asked messages.LinkMessage) error {
 	if err != nil {
 		return err
 	}
-	data, b := make([]byte, size), c.OpenBody(size)
+	data := make([]byte, size)
+	b := c.OpenBody(size)
 	_, err = io.ReadFull(b, data)
 	b.Close()
 	if err := cmp.Or(b.Failure(), err); err != nil {
@@ -154,7 +155,8 @@ func (x *linkExchange) takeTurn() error {
 
 // Close gives the memory back.
 func (x *linkExchange) Close() error {
-	if x.memory.Close(); x.turn {
+	x.memory.Close()
+	if x.turn {
 		x.turn = false
 		x.s.LinkTurns.Release(x.memory.Owner, 1)
 	}

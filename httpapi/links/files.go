@@ -60,12 +60,14 @@ func (r Request) Files(ctx context.Context) error {
 func (r Request) appendFiles(
 	ctx context.Context, out *api.LinkFileList, state, after string, limit int,
 ) (string, error) {
-	read, reason := r.links.Held, ""
+	read := r.links.Held
+	reason := ""
 	switch state {
 	case "conflict":
 		return r.appendConflicts(ctx, out, after, limit)
 	case "missing":
-		read, reason = r.links.Missing, "the other cluster has offered it, and it has not arrived"
+		read = r.links.Missing
+		reason = "the other cluster has offered it, and it has not arrived"
 	}
 	page, err := read(ctx, r.name, after, uint32(limit))
 	for _, e := range page.GetEntries() {

@@ -20,7 +20,8 @@ const (
 // Describe returns the JSON form of a link.
 func Describe(s *messages.LinkStatus) api.Link {
 	row := s.Link
-	role, settings := row.Terms.GetRole(), row.Terms.GetSettings()
+	role := row.Terms.GetRole()
+	settings := row.Terms.GetSettings()
 	l := api.Link{
 		Name: row.Scope.Name, State: s.State, Role: s.Role, Peer: row.Peer, Mode: oneWay,
 		Tenant: row.Scope.Tenant, Prefixes: row.Scope.Prefixes,

@@ -53,7 +53,9 @@ func (r *Counter) Take() *messages.RequestCounts {
 		Durations: append([]uint64(nil), r.durations[:history.Bucket(r.longest)+1]...),
 		Errors:    r.errors, Bytes: r.bytes.Swap(0), LongestMicros: uint64(r.longest.Microseconds()),
 	}
-	r.durations, r.errors, r.longest = [history.Buckets]uint64{}, 0, 0
+	r.durations = [history.Buckets]uint64{}
+	r.errors = 0
+	r.longest = 0
 	return counts
 }
 

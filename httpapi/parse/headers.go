@@ -72,7 +72,8 @@ func cutField(line []byte) (name, value []byte, err error) {
 	if colon < 1 {
 		return nil, nil, BadHeader("a header line has no name or no colon")
 	}
-	name, value = line[:colon], TrimOWS(line[colon+1:])
+	name = line[:colon]
+	value = TrimOWS(line[colon+1:])
 	for _, c := range name {
 		if !isTokenByte[c] {
 			return nil, nil, BadHeader("the header name %q has a character that is not allowed (0x%02X)",
@@ -80,7 +81,7 @@ func cutField(line []byte) (name, value []byte, err error) {
 		}
 	}
 	for _, c := range value {
-		if c < ' ' && c != '\t' || c == 0x7f {
+		if (c < ' ' && c != '\t') || c == 0x7f {
 			return nil, nil, BadHeader("the header %s has a control character (0x%02X)", Clip(string(name)), c)
 		}
 	}
@@ -213,7 +214,7 @@ func BadHeader(format string, args ...any) error {
 // isTokenByte holds the characters of an HTTP token (RFC 9110, 5.6.2).
 var isTokenByte = func() (t [256]bool) {
 	for c := range t {
-		t[c] = c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' ||
+		t[c] = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
 			bytes.IndexByte([]byte("!#$%&'*+-.^_`|~"), byte(c)) >= 0
 	}
 	return t

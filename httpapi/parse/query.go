@@ -94,10 +94,12 @@ func Suggest(name string, known []string) string {
 			return "; did you mean \"" + k + "\"?"
 		}
 	}
-	best, least := "", 4
+	best := ""
+	least := 4
 	for _, k := range known {
 		if d := editDistance(strings.ToLower(name), k); d < least && d < len(k) {
-			best, least = k, d
+			best = k
+			least = d
 		}
 	}
 	for _, k := range known { // scrub_bytes for scrub_bytes_per_second
@@ -125,7 +127,9 @@ func editDistance(a, b string) int {
 			if a[i] == b[j] {
 				cost = 0
 			}
-			diagonal, row[j+1] = row[j+1], min(row[j+1]+1, row[j]+1, diagonal+cost)
+			above := row[j+1]
+			row[j+1] = min(above+1, row[j]+1, diagonal+cost)
+			diagonal = above
 		}
 	}
 	return row[len(b)]

@@ -28,7 +28,7 @@ func (s Span) Bytes() int64 { return s.To - s.From }
 // 9110 would ignore it and send the whole file. No range within the file is range_not_satisfiable.
 func Range(value []byte, size int64) ([]Span, error) {
 	unit, list, found := bytes.Cut(value, []byte("="))
-	if value == nil || found && isToken(unit) && !EqualFold(unit, "bytes") {
+	if value == nil || (found && isToken(unit) && !EqualFold(unit, "bytes")) {
 		return nil, nil
 	}
 	if !found || !EqualFold(unit, "bytes") {
@@ -42,7 +42,8 @@ func Range(value []byte, size int64) ([]Span, error) {
 		if spec = TrimOWS(spec); len(spec) == 0 {
 			continue
 		}
-		if count++; count > MaxRanges {
+		count++
+		if count > MaxRanges {
 			return nil, model.Errorf(model.CodeInvalidArgument, "read range",
 				"the Range header has more than %d ranges", MaxRanges)
 		}

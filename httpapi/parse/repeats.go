@@ -37,7 +37,8 @@ func CheckRepeats(target, raw []byte) error {
 		if isMetadata(name) {
 			continue
 		}
-		if items += countSeparators(value); items > MaxListItems {
+		items += countSeparators(value)
+		if items > MaxListItems {
 			return BadHeader("the lists in %s and the headers before it have more than %d items",
 				Clip(string(name)), MaxListItems)
 		}

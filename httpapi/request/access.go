@@ -50,7 +50,8 @@ func (n Need) Paths() bool { return n.Tenant && n.Actions&model.FileActions != 0
 
 // awaitOpen applies Config.AwaitOpen to the routes of all protocols, except for those that need no token.
 func (c *Call) awaitOpen() error {
-	wait, needs := c.Env.Config.AwaitOpen, &c.Route.Needs
+	wait := c.Env.Config.AwaitOpen
+	needs := &c.Route.Needs
 	if wait == nil || needs.Open {
 		return nil
 	}
@@ -112,7 +113,7 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 		c.recheck = tokenCheck(tokens, token, who)
 	}
 	if err == nil && who.Source == model.SourceNode {
-		if from := c.HTTP.RemoteIP(); c.conn.Relayed() || !from.IsLoopback() && !from.Equal(c.HTTP.LocalIP()) {
+		if from := c.HTTP.RemoteIP(); c.conn.Relayed() || (!from.IsLoopback() && !from.Equal(c.HTTP.LocalIP())) {
 			err = model.Errorf(model.CodeUnauthenticated, op, "the local token is valid only on the node's machine; "+
 				"create a token there with 'tiercel access token create'")
 		}
@@ -172,7 +173,8 @@ func (c *Call) ResolveTenant() error {
 func (c *Call) Refuse(err error, reason string) error {
 	c.Env.Meters.RefusedRequests.WithLabelValues(reason).Inc()
 	c.reportRefusal(err)
-	if c.Headers.TransferEncoding != nil || len(c.Headers.ContentLength) > 0 && string(c.Headers.ContentLength) != "0" {
+	if c.Headers.TransferEncoding != nil ||
+		(len(c.Headers.ContentLength) > 0 && string(c.Headers.ContentLength) != "0") {
 		c.closeAfter()
 	}
 	return err

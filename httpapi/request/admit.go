@@ -81,7 +81,8 @@ func (c *Call) admitREST() error {
 		claim = admission.Claim{Class: admission.Operator, Owner: c.Who.Name, Credential: c.Who.Name}
 	}
 	if c.Shared != nil { // the visitors of a popular link must not take the slots of its creator
-		claim.Credential, claim.Grant = claim.Credential+presigned, c.Shared.Path
+		claim.Credential += presigned
+		claim.Grant = c.Shared.Path
 	}
 	return c.admit(claim, c.recheck)
 }

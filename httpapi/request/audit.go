@@ -75,13 +75,17 @@ func (c *Call) Action() *backend.Action {
 		return nil
 	}
 	a := c.AuditAction()
-	a.Kind, a.Subject, a.Status = kind, c.subject(), c.HTTP.Response.StatusCode()
-	a.Outcome, a.Detail = cmp.Or(string(c.Failed), backend.Done), access.ForLog(c.AuditDetail, MaxJSONBytes)
+	a.Kind = kind
+	a.Subject = c.subject()
+	a.Status = c.HTTP.Response.StatusCode()
+	a.Outcome = cmp.Or(string(c.Failed), backend.Done)
+	a.Detail = access.ForLog(c.AuditDetail, MaxJSONBytes)
 	if c.AuditRoutine {
 		a.Kind = api.AuditRoutine
 	}
 	if c.Failed != "" && c.session.Revoked() != nil { // the response is a refusal, but the command may be in the log
-		a.Outcome, a.Status = string(model.CodeOutcomeUnknown), 0
+		a.Outcome = string(model.CodeOutcomeUnknown)
+		a.Status = 0
 	}
 	a.Body = access.ForLog(string(c.auditBody), MaxJSONBytes)
 	if a.Operator && c.AuditTenant != "" && model.CheckTenant(c.AuditTenant) == nil {
@@ -150,12 +154,13 @@ func (c *Call) AuditAction() *backend.Action {
 // reportRefusal reports a call whose caller is refused to Config.Refused, unless audit reports it. It repeats nothing
 // of the request but its id, so that a refused caller cannot choose what is logged.
 func (c *Call) reportRefusal(err error) {
-	if c.Env.Config.Refused == nil || c.Who != nil && c.Route.Audit != "" {
+	if c.Env.Config.Refused == nil || (c.Who != nil && c.Route.Audit != "") {
 		return
 	}
 	e := render.ClientError(err)
 	a := c.AuditAction()
-	a.Outcome, a.Status = string(e.Code), render.Statuses[e.Code].Code
+	a.Outcome = string(e.Code)
+	a.Status = render.Statuses[e.Code].Code
 	a.Detail = access.ForLog(e.Message, maxLoggedBytes)
 	c.Env.Config.Refused(*a)
 }

@@ -43,7 +43,8 @@ func (c *Call) OpenBody(size int64) *Body {
 func NewBody(from io.Reader, size int64, on *connection.Conn, digests []parse.Digest) *Body {
 	b := &Body{from: from, conn: on, size: size, Digests: digests}
 	if b.from == nil || size == 0 {
-		b.whole, b.err = true, parse.VerifyDigests(b.Digests)
+		b.whole = true
+		b.err = parse.VerifyDigests(b.Digests)
 	}
 	if b.conn != nil {
 		b.conn.BeginBody(size)
@@ -62,7 +63,8 @@ func (b *Body) Read(p []byte) (int, error) {
 	}
 	n, err := b.from.Read(p)
 	if b.conn != nil && b.conn.Session.Revoked() != nil {
-		n, err = 0, b.conn.Session.Revoked()
+		n = 0
+		err = b.conn.Session.Revoked()
 	}
 	b.Consumed += int64(n)
 	for _, d := range b.Digests {
@@ -80,7 +82,8 @@ func (b *Body) Read(p []byte) (int, error) {
 		err = ErrContentTooLarge(b.Consumed)
 	}
 	if err == io.EOF {
-		b.whole, err = true, parse.VerifyDigests(b.Digests)
+		b.whole = true
+		err = parse.VerifyDigests(b.Digests)
 	}
 	b.err = err
 	return n, err

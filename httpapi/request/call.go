@@ -122,8 +122,16 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 // begin starts a call and counts it as in flight.
 func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
 	c := calls.Get().(*Call)
-	c.Env, c.HTTP, c.Route, c.Start = s, ctx, rt, time.Now()
-	c.Streaming, c.withdrawn, c.Who, c.auditBody, c.AuditDetail, c.Failed = false, false, nil, nil, "", ""
+	c.Env = s
+	c.HTTP = ctx
+	c.Route = rt
+	c.Start = time.Now()
+	c.Streaming = false
+	c.withdrawn = false
+	c.Who = nil
+	c.auditBody = nil
+	c.AuditDetail = ""
+	c.Failed = ""
 	c.Headers.Reset()
 	c.RequestID = s.AppendRequestID(c.idBuf[:0])
 	if c.conn = connection.Of(ctx.Conn()); c.conn != nil {
@@ -182,13 +190,32 @@ func (c *Call) release() {
 	if cap(c.Scratch) > freeResponseBytes { // the next request would hold it without a charge
 		c.Scratch = nil
 	}
-	c.session, c.owner, c.principal, c.recheck, c.decisions = nil, "", "", nil, decisions{}
+	c.session = nil
+	c.owner = ""
+	c.principal = ""
+	c.recheck = nil
+	c.decisions = decisions{}
 	c.Headers.Reset()
-	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
-	c.Digests, c.body, c.longPath = nil, nil, false
-	c.reserved, c.constant, c.Shared = Share{}, nil, nil
-	c.tracker, c.Confirms = nil, false
-	c.Params, c.AuditTenant, c.bypassed, c.expecting, c.AuditRoutine = nil, "", false, false, false
+	c.HTTP = nil
+	c.conn = nil
+	c.Route = nil
+	c.Path = nil
+	c.Query = nil
+	c.Who = nil
+	c.auditBody = nil
+	c.Digests = nil
+	c.body = nil
+	c.longPath = false
+	c.reserved = Share{}
+	c.constant = nil
+	c.Shared = nil
+	c.tracker = nil
+	c.Confirms = false
+	c.Params = nil
+	c.AuditTenant = ""
+	c.bypassed = false
+	c.expecting = false
+	c.AuditRoutine = false
 	calls.Put(c)
 }
 
@@ -196,14 +223,14 @@ func (c *Call) release() {
 // the client may still be sending, and may read nothing before it has sent everything.
 func (c *Call) leaveBody() {
 	announced := c.HTTP.Request.Header.ContentLength() // -1: chunked
-	if c.conn == nil || announced <= 0 && announced != -1 || c.body != nil && c.body.whole {
+	if c.conn == nil || (announced <= 0 && announced != -1) || (c.body != nil && c.body.whole) {
 		return
 	}
 	// fasthttp can reuse the connection if only a little of a declared length is left. It waits for that rest before it
 	// ends the request, so a response that holds a slot or memory must close the connection.
 	response := &c.HTTP.Response
 	holds := response.IsBodyStream() || len(response.Body()) > freeResponseBytes
-	if announced == -1 || holds || c.body != nil && c.body.err != nil {
+	if announced == -1 || holds || (c.body != nil && c.body.err != nil) {
 		c.HTTP.SetConnectionClose()
 	}
 	if c.body != nil && c.Streaming {

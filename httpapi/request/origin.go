@@ -13,7 +13,7 @@ import (
 // checkBrowser keeps web sites from using a node without tokens through a visitor's browser. With tokens there is
 // nothing to check, because a browser never adds a token by itself.
 func (c *Call) checkBrowser() error {
-	if c.Env.Config.Tokens != nil || c.Route.Needs.Open && c.Route.Pattern != "/" { // probes come under any name
+	if c.Env.Config.Tokens != nil || (c.Route.Needs.Open && c.Route.Pattern != "/") { // probes come under any name
 		return nil
 	}
 	if host := c.HTTP.Request.Header.Host(); !c.Env.Config.Hosts.Trusts(string(host)) {

@@ -46,7 +46,7 @@ func (c *Call) Limit(usual, most uint32) (uint32, error) {
 // Lifetime returns the field "expires_in_seconds" of a body, or 0 if it is absent.
 func Lifetime(f *parse.Fields) time.Duration {
 	seconds := f.Count("expires_in_seconds")
-	f.Require(!f.Has("expires_in_seconds") || seconds > 0 && seconds <= access.MaxLifetimeSeconds,
+	f.Require(!f.Has("expires_in_seconds") || (seconds > 0 && seconds <= access.MaxLifetimeSeconds),
 		`"expires_in_seconds" must be from 1 to %d`, int64(access.MaxLifetimeSeconds))
 	return time.Duration(seconds) * time.Second
 }

@@ -127,7 +127,8 @@ func (c *Call) DecideEach() error {
 
 // bucketPolicies returns those of the request's tenant. A node without authentication has none.
 func (c *Call) bucketPolicies() (map[string]*policy.Policy, error) {
-	d, cfg := &c.decisions, &c.Env.Config
+	d := &c.decisions
+	cfg := &c.Env.Config
 	if !d.loaded && cfg.Tokens != nil && cfg.Policies != nil {
 		d.policies, d.err = cfg.Policies.All(c.SharedContext(&c.Env.Gets, cfg.RequestTimeout), c.Tenant())
 		d.loaded = true
@@ -185,6 +186,7 @@ func (c *Call) HeldKey(key string) string {
 	if key == "" || c.principal == "" {
 		return key
 	}
-	owner, sum := sha256.Sum256([]byte(c.Who.Tenant+"\x00"+c.principal)), sha256.Sum256([]byte(key))
+	owner := sha256.Sum256([]byte(c.Who.Tenant + "\x00" + c.principal))
+	sum := sha256.Sum256([]byte(key))
 	return base64.RawURLEncoding.EncodeToString(owner[:12]) + " " + base64.RawURLEncoding.EncodeToString(sum[:15])
 }

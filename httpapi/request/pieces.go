@@ -37,7 +37,8 @@ func (s *Env) TakePiece() *[]byte {
 
 // ReturnPiece takes back a buffer of TakePiece.
 func (s *Env) ReturnPiece(buf *[]byte) {
-	if s.Streams.Add(-1); cap(*buf) == PieceBytes {
+	s.Streams.Add(-1)
+	if cap(*buf) == PieceBytes {
 		largePieces.Put(buf)
 	} else {
 		CrowdedPieces.Put(buf)
@@ -97,7 +98,9 @@ func (p *pieces) Read(to []byte) (int, error) {
 func (p *pieces) WriteTo(w io.Writer) (total int64, err error) {
 	for err = p.fill(); err == nil; err = p.fill() {
 		n, err := w.Write(p.unsent)
-		if total, p.unsent = total+int64(n), nil; err != nil {
+		total += int64(n)
+		p.unsent = nil
+		if err != nil {
 			return total, err
 		}
 	}
@@ -113,6 +116,7 @@ func (p *pieces) Close() error {
 		return nil
 	}
 	p.env.ReturnPiece(p.buf)
-	p.buf, p.unsent = nil, nil
+	p.buf = nil
+	p.unsent = nil
 	return p.content.Close()
 }

@@ -37,7 +37,7 @@ func (c *Call) chargeResponse() {
 		return
 	}
 	body := response.Body()
-	if len(body) <= freeResponseBytes || len(body) == len(c.constant) && &body[0] == &c.constant[0] {
+	if len(body) <= freeResponseBytes || (len(body) == len(c.constant) && &body[0] == &c.constant[0]) {
 		return
 	}
 	// The connection would keep its own buffer for later responses, after the charge has ended.

@@ -37,7 +37,8 @@ func (c *Call) SignShareLink(path string, wanted time.Duration) (signature strin
 	if err != nil {
 		return "", expires, err
 	}
-	link.Tenant, link.Path = c.Tenant(), path
+	link.Tenant = c.Tenant()
+	link.Path = path
 	text, err := json.Marshal(link)
 	if err == nil && cfg.Tokens != nil { // without authentication, everybody may read the file anyway
 		text, err = cfg.Access.Seal(c.Context(), sharePurpose, text)
@@ -79,7 +80,9 @@ func (c *Call) authorizeShared() error {
 		}
 	}
 	if err == nil {
-		c.Who, c.Shared, c.Headers.Tenant = who, link, []byte(link.Tenant)
+		c.Who = who
+		c.Shared = link
+		c.Headers.Tenant = []byte(link.Tenant)
 		var decision access.Decision
 		if _, decision, err = c.Decide(access.Read, access.File, link.Path); decision.Allowed {
 			return nil
@@ -94,9 +97,10 @@ func (c *Call) authorizeShared() error {
 }
 
 func (c *Call) openShareLink() (*access.ShareLink, error) {
-	cfg, link := &c.Env.Config, new(access.ShareLink)
+	cfg := &c.Env.Config
+	link := new(access.ShareLink)
 	text, err := base64.RawURLEncoding.DecodeString(string(c.HTTP.QueryArgs().Peek(SignatureParameter)))
-	if err != nil || len(text) == 0 || cfg.Tokens != nil && cfg.Access == nil {
+	if err != nil || len(text) == 0 || (cfg.Tokens != nil && cfg.Access == nil) {
 		return nil, NoRoute(c)
 	}
 	if cfg.Tokens != nil {

@@ -61,7 +61,8 @@ func (s *Server) credential(key, token string, now time.Time) (c credential, err
 // identify returns the owner of an access key, and sets r.session. A key reaches its own tenant only. Without a key the
 // request is about the tenant that it names, or the default one.
 func (r *request) identify(key, token string) (pipeline.Caller, error) {
-	s, named := r.Server, r.param(paramTenant) // the caller's Check outlives r
+	s := r.Server // the caller's Check outlives r
+	named := r.param(paramTenant)
 	if key == "" {
 		tenant := cmp.Or(named, model.DefaultTenant)
 		if err := model.CheckTenant(tenant); err != nil {
@@ -73,7 +74,8 @@ func (r *request) identify(key, token string) (pipeline.Caller, error) {
 	if err != nil {
 		return pipeline.Caller{}, keyError(key, err)
 	}
-	secret, who := c.secret, c.who
+	secret := c.secret
+	who := c.who
 	r.session = c.policy
 	tenant, err := who.TenantFor("")
 	if named != "" && named != tenant {
@@ -181,8 +183,8 @@ func (r *request) grantedIn(bucket string) model.Actions {
 
 // mayDeleteSome reports whether a grant or the policy might allow a key of DeleteObjects.
 func (r *request) mayDeleteSome() bool {
-	return r.grantedIn(r.bucket)&model.ActionDelete != 0 || r.record != nil && r.record.policy != nil &&
-		(r.record.policy.Public() || r.record.policy.AllowsPrincipal(r.Who.Name))
+	return r.grantedIn(r.bucket)&model.ActionDelete != 0 || (r.record != nil && r.record.policy != nil &&
+		(r.record.policy.Public() || r.record.policy.AllowsPrincipal(r.Who.Name)))
 }
 
 // authorizeImplied checks the further actions that a request includes.
@@ -320,7 +322,9 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 		q.Scope = access.Tree
 	}
 	if b != nil {
-		q.Policy, q.RestrictPublic, q.PolicyByAdmin = b.policy, b.block.RestrictPublicBuckets, b.row.GetPolicyByAdmin()
+		q.Policy = b.policy
+		q.RestrictPublic = b.block.RestrictPublicBuckets
+		q.PolicyByAdmin = b.row.GetPolicyByAdmin()
 	}
 	var d access.Decision
 	if q.Policy == nil && !n.byACL && (r.Who == nil || r.Who.SessionPolicy == "") {

@@ -94,7 +94,9 @@ func (r *request) addBucketACL(row *bucketRow) error {
 	case public && err == nil: // the directory may have files already
 		err = r.mayMakePublic()
 	}
-	row.PublicRead, row.Ownership, row.OwnershipByAdmin = public, ownership, ownership == ownerEnforced && r.isAdmin()
+	row.PublicRead = public
+	row.Ownership = ownership
+	row.OwnershipByAdmin = ownership == ownerEnforced && r.isAdmin()
 	return err
 }
 
@@ -125,12 +127,13 @@ func (r *request) aclInRequest(b *record) (public bool, err error) {
 		case g.Grantee.ID == r.Tenant && g.Permission == "FULL_CONTROL":
 			owned = true
 		case g.Grantee.URI == allUsers && g.Permission == "READ":
-			public, err = true, b.allowsPublicACL()
+			public = true
+			err = b.allowsPublicACL()
 		default:
 			return false, errOtherACL
 		}
 	}
-	if !owned || in.Owner.ID != "" && in.Owner.ID != r.Tenant {
+	if !owned || (in.Owner.ID != "" && in.Owner.ID != r.Tenant) {
 		return false, errOtherACL
 	}
 	return public, err

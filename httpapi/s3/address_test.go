@@ -31,7 +31,7 @@ func (s *oneRelease) Query(ctx context.Context, q *messages.Query) (*messages.Qu
 	if req.Ref == "ended" {
 		return nil, missing.With(model.DetailGone, "true")
 	}
-	if req.Directory != s.release.Directory || req.Ref != "v1" && req.Ref != s.release.Id {
+	if req.Directory != s.release.Directory || (req.Ref != "v1" && req.Ref != s.release.Id) {
 		return nil, missing
 	}
 	return &messages.QueryReply{Release: s.release}, nil
@@ -126,7 +126,7 @@ func TestEveryOperation_IgnoresPlainFilesAtAnEndedAddress(t *testing.T) {
 	eachOperation(t, func(outer *site, op *operation) {
 		lists := strings.HasPrefix(op.name, "ListObject")
 		older := op.name == "AbortMultipartUpload" || op.name == "ListParts" // the upload may precede the release
-		if !lists && !strings.Contains(op.route, " object") || older || op.action == "" {
+		if (!lists && !strings.Contains(op.route, " object")) || older || op.action == "" {
 			return
 		}
 		edits := []func(*http.Request){func(req *http.Request) { req.URL.Path = "/pail/shut@ended/a" }}

@@ -115,7 +115,7 @@ func (r *request) addRedirect(a *attributes) error {
 	if to == "" {
 		return nil
 	}
-	if !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") ||
+	if (!strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://")) ||
 		!isHeaderValue(to) {
 		return s3err.New(http.StatusBadRequest, "InvalidRedirectLocation",
 			"The website redirect location must have a prefix of 'http://' or 'https://' or '/'.")

@@ -75,17 +75,22 @@ func (r *request) admitAudit(a api.AuditRecord) error {
 // auditRequest records an authorized request if it changes access, locks or rules.
 func (r *request) auditRequest(err error) {
 	kind := r.op.auditKind()
-	if r.Audit == nil || kind == api.AuditData && r.op.action != putObject {
+	if r.Audit == nil || (kind == api.AuditData && r.op.action != putObject) {
 		return
 	}
-	fields, body := r.auditedFields(), r.document
+	fields := r.auditedFields()
+	body := r.document
 	if kind == api.AuditData {
-		if kind, body = api.AuditRoutine, nil; fields == "" {
+		kind = api.AuditRoutine
+		body = nil
+		if fields == "" {
 			return
 		}
 	}
 	a := r.auditRecord(r.object, err)
-	if a.Kind, a.Detail = cmp.Or(kind, api.AuditChange), fields; isDenial(a.Outcome) {
+	a.Kind = cmp.Or(kind, api.AuditChange)
+	a.Detail = fields
+	if isDenial(a.Outcome) {
 		return // report records it
 	}
 	if version := cmp.Or(string(r.http.Response.Header.Peek(headerVersion)), r.version); version != "" {
@@ -94,7 +99,8 @@ func (r *request) auditRequest(err error) {
 	// A long document takes several records, so that no rule can hide at its end.
 	for body = indentation.ReplaceAll(body, nil); ; {
 		n := min(len(body), maxAuditedBytes)
-		a.Body, body = string(body[:n]), body[n:]
+		a.Body = string(body[:n])
+		body = body[n:]
 		r.Audit(r.Who, a)
 		if len(body) == 0 || a.Status/100 == 4 {
 			return
@@ -183,7 +189,8 @@ func (r *request) auditRecord(o *object, err error) api.AuditRecord {
 	}
 	if err != nil {
 		e := s3err.From(lockError(err))
-		a.Outcome, a.Status = e.Code, e.Status
+		a.Outcome = e.Code
+		a.Status = e.Status
 	}
 	return a
 }
@@ -201,7 +208,9 @@ func isDenial(code string) bool {
 // reportSTS audits a new session or a denial, and logs an internal error.
 func (r *request) reportSTS(o sts.Outcome) {
 	a := r.auditRecord(r.object, nil)
-	a.Operation, a.Detail, a.Body = o.Action, o.Session, o.Policy
+	a.Operation = o.Action
+	a.Detail = o.Session
+	a.Body = o.Policy
 	if o.Who != nil {
 		a.Affected = cmp.Or(o.Who.Tenant, model.DefaultTenant)
 	}
@@ -213,7 +222,8 @@ func (r *request) reportSTS(o sts.Outcome) {
 	case o.Sent.Status == http.StatusInternalServerError && r.ctx.Err() == nil:
 		r.Log.Error("an STS request failed", "request_id", r.front.ID(), "error", o.Cause)
 	case isDenial(o.Sent.Code) && r.Refused != nil:
-		a.Outcome, a.Status = o.Sent.Code, o.Sent.Status
+		a.Outcome = o.Sent.Code
+		a.Status = o.Sent.Status
 		r.Refused(o.Who, a)
 	}
 }

@@ -80,7 +80,8 @@ func TestAudit_NoOperationUsesContentWithoutARecord(t *testing.T) {
 				recorded = append(recorded, a.Subject)
 			}
 		}
-		if assert.Subset(s.t, recorded, s.store.used); len(s.store.used) > 0 {
+		assert.Subset(s.t, recorded, s.store.used)
+		if len(s.store.used) > 0 {
 			users = append(users, op.name)
 		}
 	})

@@ -35,7 +35,9 @@ func (r *request) listBuckets() error {
 		return s3err.InvalidArgument("max-buckets", text,
 			"Argument max-buckets must be an integer between 1 and 10000.")
 	}
-	prefix, after, region := r.param("prefix"), r.param("continuation-token"), r.param("bucket-region")
+	prefix := r.param("prefix")
+	after := r.param("continuation-token")
+	region := r.param("bucket-region")
 	if after != "" && !model.IsBucketName(after) {
 		return s3err.InvalidArgument("continuation-token", after, "The continuation token provided is incorrect")
 	}

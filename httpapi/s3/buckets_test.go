@@ -44,7 +44,8 @@ func (s *site) buckets(query string) (names []string) {
 		}
 		body := s.want("", "reader", "GET /?"+query+"&continuation-token="+token, "")
 		require.NoError(s.t, xml.Unmarshal([]byte(body), &page))
-		if names, token = append(names, page.Names...), page.ContinuationToken; token == "" {
+		names, token = append(names, page.Names...), page.ContinuationToken
+		if token == "" {
 			return names
 		}
 	}

@@ -95,7 +95,7 @@ func (r *request) sentSum(ofParts bool) (sent sum, err error) {
 	}
 	bare, count, counted := strings.Cut(sent.value, "-")
 	if sent.algorithm != "" && (!sent.algorithm.Valid(bare) ||
-		counted && (!ofParts || count == "" || strings.Trim(count, "0123456789") != "")) {
+		(counted && (!ofParts || count == "" || strings.Trim(count, "0123456789") != ""))) {
 		return sum{}, errFieldValue(sumPrefix + string(sent.algorithm))
 	}
 	return sent, nil

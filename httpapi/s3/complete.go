@@ -167,7 +167,8 @@ func (c *completion) chooseParts(
 		return nil, nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete "+
 			"request must use the same checksum mode.", kind)
 	}
-	byName, last := make(map[string]*messages.ListedFile, len(stored)), int32(0)
+	byName := make(map[string]*messages.ListedFile, len(stored))
+	last := int32(0)
 	for _, part := range stored {
 		byName[part.Path] = part
 	}
@@ -193,7 +194,8 @@ func (c *completion) chooseParts(
 			return nil, nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).
 				With("MinSizeAllowed", minPartBytes)
 		}
-		parts, chosen = append(parts, part), append(chosen, row)
+		parts = append(parts, part)
+		chosen = append(chosen, row)
 	}
 	return parts, chosen, nil
 }
@@ -241,9 +243,11 @@ func (c *completion) wholeSum(upload *messages.FileRow, chosen []*messages.FileR
 			return sum{}, nil // the part was not stored through S3
 		}
 	}
-	join, suffix := whole.algorithm.Combine, ""
+	join := whole.algorithm.Combine
+	suffix := ""
 	if kind == composite {
-		join, suffix = whole.algorithm.Composite, fmt.Sprint("-", len(parts))
+		join = whole.algorithm.Composite
+		suffix = fmt.Sprint("-", len(parts))
 	}
 	if whole.value, err = join(parts); err != nil {
 		return sum{}, err

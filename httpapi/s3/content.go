@@ -94,7 +94,9 @@ func (r *request) newContent() (c *content, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.body, c.size = payload, payload.Size; payload.TrailerName != "" {
+	c.body = payload
+	c.size = payload.Size
+	if payload.TrailerName != "" {
 		algorithm, known := checksum.Parse(strings.TrimPrefix(payload.TrailerName, sumPrefix))
 		switch {
 		case !known || !strings.HasPrefix(payload.TrailerName, sumPrefix):
@@ -102,7 +104,8 @@ func (r *request) newContent() (c *content, err error) {
 		case c.sent.algorithm != "":
 			return nil, errSeveralSums
 		}
-		c.sent.algorithm, c.trailer = algorithm, payload
+		c.sent.algorithm = algorithm
+		c.trailer = payload
 	}
 	const field = "x-amz-sdk-checksum-algorithm"
 	switch named, err := r.algorithmIn(field); {
@@ -119,7 +122,8 @@ func (r *request) newContent() (c *content, err error) {
 
 // begin chooses the checksum to compute, if the client has sent none. "" is none.
 func (c *content) begin(algorithm checksum.Algorithm) {
-	c.md5, c.sent.algorithm = md5.New(), cmp.Or(c.sent.algorithm, algorithm)
+	c.md5 = md5.New()
+	c.sent.algorithm = cmp.Or(c.sent.algorithm, algorithm)
 	if c.sent.algorithm != "" {
 		c.hash = c.sent.algorithm.New()
 	}
@@ -133,7 +137,10 @@ func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
 		}
 	}
 	req.MemoryOwner = c.owner
-	if req.Body, req.Size, req.Late = c, c.size, c.late; c.sentMD5 == "" {
+	req.Body = c
+	req.Size = c.size
+	req.Late = c.late
+	if c.sentMD5 == "" {
 		req.Digest = c.md5 // the store computes it while it writes to disk
 	}
 	if req.Encryption.CustomerKey != nil {
@@ -148,7 +155,8 @@ func (c *content) Read(p []byte) (n int, err error) {
 		return 0, c.err
 	}
 	n, err = c.body.Read(p)
-	if c.read += int64(n); c.hash != nil {
+	c.read += int64(n)
+	if c.hash != nil {
 		c.hash.Write(p[:n])
 	}
 	if c.extra != nil {
@@ -191,7 +199,8 @@ func (c *content) verify() error {
 func (c *content) late() model.Digests {
 	d := model.Digests{MD5: c.md5.Sum(nil)}
 	if c.hash != nil {
-		d.ChecksumAlgorithm, d.Checksum = string(c.sent.algorithm), checksum.Encode(c.hash)
+		d.ChecksumAlgorithm = string(c.sent.algorithm)
+		d.Checksum = checksum.Encode(c.hash)
 	}
 	if c.sent.algorithm == checksum.SHA256 {
 		d.SHA256 = c.hash.Sum(nil)

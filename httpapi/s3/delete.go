@@ -71,7 +71,8 @@ func (r *request) remove(d deletion) (gone deleted, err error) {
 	}
 	if result.GetDeleteMarker() {
 		marker := versionName(&messages.FileRow{Version: result.Version, Versioned: result.Versioned})
-		gone.DeleteMarker, gone.DeleteMarkerVersionId = new(true), cmp.Or(d.VersionId, marker)
+		gone.DeleteMarker = new(true)
+		gone.DeleteMarkerVersionId = cmp.Or(d.VersionId, marker)
 	}
 	return gone, err
 }
@@ -90,7 +91,8 @@ func (r *request) removeAt(path string, d deletion) (*messages.CommandResult, er
 		case err != nil:
 			return nil, err
 		}
-		cond.Versions, id = []uint64{row.VersionID()}, row.VersionID()
+		cond.Versions = []uint64{row.VersionID()}
+		id = row.VersionID()
 	}
 	if d.VersionId == "" {
 		return r.Store.Delete(r.ctx, r.Tenant, path, cond)
@@ -132,7 +134,8 @@ func (r *request) deleteObjects() error {
 		slices.ContainsFunc(in.Object, deletion.oversized) {
 		return s3err.MalformedXML
 	}
-	gone, errs := make([]deleted, len(in.Object)), make([]error, len(in.Object))
+	gone := make([]deleted, len(in.Object))
+	errs := make([]error, len(in.Object))
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.mayDelete(o, d); errs[i] == nil {

@@ -13,7 +13,8 @@ import (
 
 // fact returns the value that a key of a condition has for a request about an object.
 func (r *request) fact(key string, o *object) (value string, found bool, err error) {
-	listing, copies := r.op.action == listBucket || r.op.action == listVersions, r.op.access == copiesObject
+	listing := r.op.action == listBucket || r.op.action == listVersions
+	copies := r.op.access == copiesObject
 	switch key {
 	case policy.KeySourceIP:
 		return r.http.RemoteIP().String(), true, nil
@@ -41,7 +42,8 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 		return r.field("x-amz-metadata-directive"), copies && r.field("x-amz-metadata-directive") != "", nil
 	case policy.KeyCopySource: // decoded, so that another spelling does not get around a condition
 		if source, unknown := r.copySource(); source != nil && copies {
-			value, err = source.bucket+"/"+policyKey(source.bucket, source.key), unknown
+			value = source.bucket + "/" + policyKey(source.bucket, source.key)
+			err = unknown
 		}
 	default:
 		return r.tagFact(key, o)
@@ -137,7 +139,7 @@ func (r *request) uploadedFile() (*messages.FileRow, error) {
 		return nil, err
 	}
 	row, err := r.stat(r.object)
-	if isNotFound(err) || err == nil && (r.uploadID() == "" || metaUpload.In(row.Meta) != r.uploadID()) {
+	if isNotFound(err) || (err == nil && (r.uploadID() == "" || metaUpload.In(row.Meta) != r.uploadID())) {
 		return nil, nil
 	}
 	return row, err

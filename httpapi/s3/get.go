@@ -60,7 +60,8 @@ func (r *request) getObject() error {
 			return err
 		}
 	}
-	if r.describe(row); partial {
+	r.describe(row)
+	if partial {
 		r.http.SetStatusCode(http.StatusPartialContent)
 		r.setHeader("Content-Range", fmt.Sprintf("bytes %d-%d/%d", s.from, s.from+s.length-1, row.SizeBytes))
 	}
@@ -108,7 +109,7 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 	if header := r.field("range"); header != "" {
 		current := r.field("if-range")
 		at, isDate := parseDate(current)
-		if current == "" || current == etagOf(row) || isDate && at.Equal(modified(row)) {
+		if current == "" || current == etagOf(row) || (isDate && at.Equal(modified(row))) {
 			if s, partial, err = parseRange(header, row.SizeBytes); partial || err != nil {
 				return s, partial, sum{}, err
 			}
@@ -119,7 +120,8 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 
 // describe sets the headers of an object. The sandbox keeps a stored page from running scripts on this origin.
 func (r *request) describe(row *messages.FileRow) {
-	head, meta := &r.http.Response.Header, model.DecodeHeaders(row.Meta)
+	head := &r.http.Response.Header
+	meta := model.DecodeHeaders(row.Meta)
 	head.SetContentType(cmp.Or(r.param("response-content-type"), row.ContentType, defaultType))
 	head.SetLastModified(modified(row))
 	r.setHeader("ETag", etagOf(row))
@@ -222,7 +224,8 @@ func (r *request) describeParts(row *messages.FileRow) (*partsPage, error) {
 		return nil, err
 	}
 	most = min(most, maxListed)
-	end, sums := min(after+most, len(sizes)), partSums(row)
+	end := min(after+most, len(sizes))
+	sums := partSums(row)
 	page := &partsPage{
 		PartsCount: len(sizes), PartNumberMarker: after, NextPartNumberMarker: end, MaxParts: most,
 		IsTruncated: end < len(sizes),

@@ -47,7 +47,7 @@ func modelGrants(op *operation, g model.Grant) bool {
 		return has && whole && g.Actions&model.ActionRead != 0
 	}
 	onObject := strings.Contains(op.route, " object") || op.name == "PostObject" || op.name == "DeleteObjects"
-	return has && (whole || onObject && (g.Prefix == "/pail/shut/" || g.Prefix == "/pail/shut/a"))
+	return has && (whole || (onObject && (g.Prefix == "/pail/shut/" || g.Prefix == "/pail/shut/a")))
 }
 
 func TestEveryOperationAndGrant_MatchesTheModel(t *testing.T) {

@@ -160,7 +160,8 @@ func (r *request) locateTarget() (err error) {
 		switch r.address, err = r.addressOf(r.bucket, r.prefix+"/"); { // its slash may be missing
 		case r.address == nil:
 		case r.address.Unusable() && r.address.shown == r.prefix+"/":
-			r.address, r.hidden = nil, r.address.Prefix()
+			r.hidden = r.address.Prefix()
+			r.address = nil
 		default:
 			r.prefix = r.address.real + r.prefix[min(len(r.address.shown), len(r.prefix)):]
 		}
@@ -217,8 +218,10 @@ func (r *request) statReleased(o *object) (*messages.FileRow, error) {
 
 // listRelease returns a page of the release at the request's address, with real paths. after is a key as shown.
 func (r *request) listRelease(req *messages.List, l *listing, after string) (page *messages.ListReply, err error) {
-	a, page := r.address, &messages.ListReply{}
-	req.Of, req.After = messages.List_FILES, ""
+	a := r.address
+	page = &messages.ListReply{}
+	req.Of = messages.List_FILES
+	req.After = ""
 	rest, inside := strings.CutPrefix(after, a.shown)
 	if inside {
 		req.After = prefixOf(r.bucket, a.real+rest)

@@ -40,7 +40,8 @@ func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool)
 	add := func(name model.SystemKey, value string) bool {
 		fits := len(name)+len(value) <= room && len(meta) < model.MaxMetaEntries
 		if fits {
-			meta[string(name)], room = value, room-len(name)-len(value)
+			meta[string(name)] = value
+			room = room - len(name) - len(value)
 		}
 		return fits
 	}
@@ -48,9 +49,10 @@ func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool)
 	var sums []string
 	even := true
 	for i, p := range parts {
-		sizes, sums = append(sizes, p.SizeBytes), append(sums, storedSum(p).value)
+		sizes = append(sizes, p.SizeBytes)
+		sums = append(sums, storedSum(p).value)
 		extents = append(extents, uint64(len(p.Extents))+p.ManifestExtents)
-		even = even && (p.SizeBytes == sizes[0] || i == len(parts)-1 && p.SizeBytes < sizes[0])
+		even = even && (p.SizeBytes == sizes[0] || (i == len(parts)-1 && p.SizeBytes < sizes[0]))
 	}
 	if even {
 		add(metaPartSize, strconv.FormatUint(sizes[0], 10))
@@ -164,7 +166,8 @@ func unpack(text string) (numbers []uint64) {
 		if width <= 0 {
 			return nil
 		}
-		numbers, raw = append(numbers, n), raw[width:]
+		numbers = append(numbers, n)
+		raw = raw[width:]
 	}
 	return numbers
 }

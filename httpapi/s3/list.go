@@ -36,7 +36,8 @@ func (r *request) newListing(sizeParam string) (l listing, err error) {
 	if l.EncodingType != "" && l.EncodingType != "url" {
 		return l, s3err.InvalidArgument("encoding-type", l.EncodingType, "Invalid Encoding Method specified in Request")
 	}
-	l.Prefix, l.Delimiter = l.encode(l.prefix), l.encode(l.delimiter)
+	l.Prefix = l.encode(l.prefix)
+	l.Delimiter = l.encode(l.delimiter)
 	l.most, err = r.pageSize(sizeParam)
 	return l, err
 }
@@ -91,7 +92,8 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 		Prefix: prefixOf(r.bucket, r.prefix), Delimiter: p.delimiter, After: prefixOf(r.bucket, after),
 		Limit: uint32(p.most), Of: of, DirectoryFile: directoryFile,
 	}
-	p.Name, p.MaxKeys = r.bucket, p.most
+	p.Name = r.bucket
+	p.MaxKeys = p.most
 	if p.most == 0 || hasReservedDirectory(p.prefix) || model.CheckStoredPrefix(req.Prefix) != nil {
 		return p, nil //nolint:nilerr // no key can match
 	}
@@ -129,27 +131,32 @@ func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, erro
 	if req.Prefix == dir || !strings.HasPrefix(gap, req.Prefix) {
 		return r.visibleEntries(req)
 	}
-	head, rest := &messages.ListReply{}, proto.CloneOf(req)
+	head := &messages.ListReply{}
+	rest := proto.CloneOf(req)
 	if req.After < gap {
 		var err error
-		if head, err = r.visibleEntries(req); err != nil || head.Next != "" && head.Next < gap {
+		if head, err = r.visibleEntries(req); err != nil || (head.Next != "" && head.Next < gap) {
 			return head, err
 		}
 		head.Files = slices.DeleteFunc(head.Files, func(f *messages.ListedFile) bool { return f.Path >= gap })
 		head.Prefixes = slices.DeleteFunc(head.Prefixes, func(prefix string) bool { return prefix >= gap })
 	}
-	if rest.Limit -= uint32(len(head.Files) + len(head.Prefixes)); rest.Limit == 0 {
+	rest.Limit -= uint32(len(head.Files) + len(head.Prefixes))
+	if rest.Limit == 0 {
 		if head.Next != "" { // the catalog has skipped deleted keys
 			head.Next = lastEntry(head)
 		}
 		return head, nil
 	}
 	if end := gap + strings.Repeat(string(utf8.MaxRune), model.MaxStoredPathBytes/utf8.UTFMax); req.After < end {
-		rest.After, rest.AfterVersion = end, 0 // after all paths of the gap, and after their common prefix
+		// Continue after all paths of the gap, and after their common prefix.
+		rest.After = end
+		rest.AfterVersion = 0
 	}
 	tail, err := r.visibleEntries(rest)
 	if err == nil {
-		tail.Files, tail.Prefixes = append(head.Files, tail.Files...), append(head.Prefixes, tail.Prefixes...)
+		tail.Files = append(head.Files, tail.Files...)
+		tail.Prefixes = append(head.Prefixes, tail.Prefixes...)
 	}
 	return tail, err
 }
@@ -190,15 +197,20 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 		e.Owner = r.owner()
 	}
 	if of == messages.List_VERSIONS {
-		e.XMLName.Local, e.VersionId, e.IsLatest = "Version", versionName(row), new(file.Newest || r.address != nil)
+		e.XMLName.Local = "Version"
+		e.VersionId = versionName(row)
+		e.IsLatest = new(file.Newest || r.address != nil)
 	}
 	if row.DeleteMarker {
 		e.XMLName.Local = "DeleteMarker"
 		return e
 	}
 	stored := storedSum(row)
-	e.ETag, e.Size, e.StorageClass = etagOf(row), &row.SizeBytes, storageclass.Of(row.Tier)
-	e.ChecksumAlgorithm, e.ChecksumType = stored.algorithm.Upper(), stored.kind()
+	e.ETag = etagOf(row)
+	e.Size = &row.SizeBytes
+	e.StorageClass = storageclass.Of(row.Tier)
+	e.ChecksumAlgorithm = stored.algorithm.Upper()
+	e.ChecksumType = stored.kind()
 	return e
 }
 
@@ -248,12 +260,15 @@ func (r *request) listObjectsV2() error {
 		NextContinuationToken, StartAfter string  `xml:",omitempty"`
 		page
 	}
-	root, after := "/"+r.bucket+"/", r.param("start-after")
+	root := "/" + r.bucket + "/"
+	after := r.param("start-after")
 	if token, sent := lookup(r.query, "continuation-token"); sent {
 		place, release, _ := strings.Cut(token, ".")
 		last, err := base64.RawURLEncoding.DecodeString(place)
 		key, ours := strings.CutPrefix(string(last), root)
-		if out.ContinuationToken, after = &token, cmp.Or(key, after); token != "" && (err != nil || !ours) {
+		out.ContinuationToken = &token
+		after = cmp.Or(key, after)
+		if token != "" && (err != nil || !ours) {
 			return s3err.InvalidArgument("continuation-token", token, "The continuation token provided is incorrect")
 		}
 		if token != "" && release != r.address.id() { // the pages would be of two releases, or end early
@@ -264,7 +279,9 @@ func (r *request) listObjectsV2() error {
 	if err != nil {
 		return err
 	}
-	out.page, out.KeyCount, out.StartAfter = p, len(p.Entries)+len(p.CommonPrefixes), p.encode(r.param("start-after"))
+	out.page = p
+	out.KeyCount = len(p.Entries) + len(p.CommonPrefixes)
+	out.StartAfter = p.encode(r.param("start-after"))
 	if p.IsTruncated {
 		out.NextContinuationToken = base64.RawURLEncoding.EncodeToString([]byte(root + p.next))
 		if r.address != nil {
@@ -276,7 +293,8 @@ func (r *request) listObjectsV2() error {
 
 // listVersions lists the versions and delete markers of a bucket, those of a key newest first.
 func (r *request) listVersions() error {
-	after, afterVersion := r.param("key-marker"), r.param("version-id-marker")
+	after := r.param("key-marker")
+	afterVersion := r.param("version-id-marker")
 	p, err := r.list(messages.List_VERSIONS, after, afterVersion, true)
 	if err != nil {
 		return err

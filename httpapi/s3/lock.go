@@ -89,7 +89,8 @@ func lockError(err error) error {
 // authorizeLock checks the actions of the lock that a write asks for. A lock needs a key, whatever the policy allows:
 // nobody can undo a compliance retention.
 func (r *request) authorizeLock() (err error) {
-	retains, holds := r.field(fieldLockMode) != "" || r.field(fieldLockUntil) != "", r.field(fieldLegalHold) != ""
+	retains := r.field(fieldLockMode) != "" || r.field(fieldLockUntil) != ""
+	holds := r.field(fieldLegalHold) != ""
 	if r.Who == nil && (retains || holds) {
 		return s3err.AccessDenied
 	}
@@ -116,7 +117,9 @@ func retainUntil(lock *model.Lock, date string) (err error) {
 // addLock reads the lock of a new object. It checks the bucket here, so that no content is stored in vain.
 func (r *request) addLock(a *attributes) error {
 	const both = fieldLockUntil + " and " + fieldLockMode + " must both be supplied."
-	mode, date, hold := r.field(fieldLockMode), r.field(fieldLockUntil), r.field(fieldLegalHold)
+	mode := r.field(fieldLockMode)
+	date := r.field(fieldLockUntil)
+	hold := r.field(fieldLegalHold)
 	switch a.lock = (model.Lock{Mode: lockModes[mode], LegalHold: holds[hold]}); {
 	case mode == "" && date == "" && hold == "":
 		return nil
@@ -159,7 +162,8 @@ func (r *request) checkRetentionOf(a *attributes) error {
 
 // deferLock moves the lock of an upload's object into the attributes of its record.
 func (r *request) deferLock(a *attributes) {
-	if a.meta.Set(metaLegalHold, r.field(fieldLegalHold)); a.lock.Mode != model.NoRetention {
+	a.meta.Set(metaLegalHold, r.field(fieldLegalHold))
+	if a.lock.Mode != model.NoRetention {
 		a.meta.Set(metaLockMode, modeName(a.lock.Mode))
 		a.meta.Set(metaLockUntil, strconv.FormatInt(messages.LockOf(a.lock).UntilUnixMs, 10))
 	}
@@ -256,7 +260,9 @@ func (r *request) changeLock(change *messages.ChangeVersion) error {
 	if err != nil {
 		return err
 	}
-	change.Tenant, change.Path, change.VersionId = r.Tenant, r.path, row.VersionID()
+	change.Tenant = r.Tenant
+	change.Path = r.path
+	change.VersionId = row.VersionID()
 	change.Action = messages.ChangeVersion_SET_LOCK
 	if _, err = r.changeVersion(change); err == nil {
 		r.setHeader(headerVersion, versionHeader(row))

@@ -203,7 +203,8 @@ func (r *request) setAttribute(key model.SystemKey, value string) error {
 
 // amend changes the request's object, which must exist. Its version and time stay.
 func (r *request) amend(change *messages.ChangeVersion) error {
-	change.Tenant, change.Path = r.Tenant, r.path
+	change.Tenant = r.Tenant
+	change.Path = r.path
 	if r.version != "" {
 		change.VersionId = r.row.VersionID()
 	}
@@ -217,7 +218,8 @@ func (r *request) amend(change *messages.ChangeVersion) error {
 // entries returns one page of the tenant's files. Without a master it returns no_master, not an older list: an entry
 // that is missing there may have been acknowledged.
 func (r *request) entries(req *messages.List) (*messages.ListReply, error) {
-	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, r.Tenant
+	req.Header = &messages.Header{CheckedOnly: true}
+	req.Tenant = r.Tenant
 	return r.Store.List(r.ctx, req)
 }
 
@@ -266,7 +268,8 @@ func (r *request) checkRead(prefix string, row *messages.FileRow) (fresh bool, e
 // addConditions adds If-Match and If-None-Match to a write, for the catalog to check. An ETag is resolved to the
 // current version, so the write fails if another one comes in between.
 func (r *request) addConditions(req *model.PutRequest) error {
-	match, noneMatch := r.field("if-match"), r.field("if-none-match")
+	match := r.field("if-match")
+	noneMatch := r.field("if-none-match")
 	if match == "" && (noneMatch == "" || noneMatch == "*") {
 		req.MustNotExist = noneMatch == "*"
 		return nil
@@ -284,7 +287,8 @@ func (r *request) addConditions(req *model.PutRequest) error {
 	case noneMatch != "" && matchesETag(noneMatch, row):
 		return errCondition("If-None-Match")
 	default:
-		req.IfMatch, req.Versions = true, []uint64{row.VersionID()}
+		req.IfMatch = true
+		req.Versions = []uint64{row.VersionID()}
 	}
 	return nil
 }
@@ -307,7 +311,8 @@ func parseRange(header string, size uint64) (s span, ok bool, err error) {
 		if size == 0 && to > 0 {
 			return s, false, nil
 		}
-		from, to = size-min(to, size), size
+		from = size - min(to, size)
+		to = size
 	case badFirst == nil && last == "":
 		to = size
 	case badFirst != nil || badLast != nil || to < from:

@@ -253,7 +253,8 @@ var absentFeatures = []absentFeature{
 // absentOperations returns the rows of the table for absentFeatures.
 func absentOperations() (rows []operation) {
 	for _, f := range absentFeatures {
-		route, put := " bucket?"+f.subresource, "Put"+f.action
+		route := " bucket?" + f.subresource
+		put := "Put" + f.action
 		rows = append(rows,
 			operation{"Get" + f.action, "GET" + route, "Get" + f.action, "", standard, bodyNone, f.get},
 			operation{put, "PUT" + route, put, "", standard, document, f.put})

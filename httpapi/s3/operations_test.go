@@ -35,7 +35,8 @@ func (s *site) requestFor(op *operation, version, query string) *http.Request {
 		body = onePart
 	}
 	if subresource == "uploadId" {
-		if subresource += "=1"; method == http.MethodPut {
+		subresource += "=1"
+		if method == http.MethodPut {
 			subresource += "&partNumber=1"
 		}
 	}
@@ -100,7 +101,7 @@ func TestEveryOperation_IsDeniedWithoutTheRole(t *testing.T) {
 func TestEveryOperation_IsDeniedByADenyOfItsAction(t *testing.T) {
 	eachOperation(t, func(s *site, op *operation) {
 		for _, denial := range [][2]string{{op.action, ""}, {op.action, "null"}, {op.versionAction, "null"}} {
-			if denial[0] == "" || denial[1] != "" && op.versionAction == "" {
+			if denial[0] == "" || (denial[1] != "" && op.versionAction == "") {
 				continue
 			}
 			s.setPolicy(everywhere("Allow", "*", "s3:*"), everywhere("Deny", "*", "s3:"+denial[0]))

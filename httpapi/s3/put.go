@@ -76,7 +76,8 @@ func (r *request) readForm() (err error) {
 	if r.form, err = form.Read(r.front.Body(), string(r.http.Request.Header.ContentType())); err != nil {
 		return err
 	}
-	now, fields := time.Now(), r.form.Fields
+	now := time.Now()
+	fields := r.form.Fields
 	if r.key = fields["key"]; r.key == "" {
 		return s3err.InvalidArgument("key", "", "Bucket POST must contain a field named 'key'. If it is specified, "+
 			"please check the order of the fields.")

@@ -94,7 +94,8 @@ func (c *BucketCache) entry(tenant string, now time.Time) *tenantBuckets {
 			maps.DeleteFunc(t.records, func(_ string, b *record) bool { return b.policy == nil })
 			return name != tenant && t.listing == nil && now.Sub(t.listedAt) > tenantIdleTime
 		})
-		c.kept, c.sweptAt = 0, now
+		c.kept = 0
+		c.sweptAt = now
 	}
 	t := c.tenants[tenant]
 	if t == nil {
@@ -122,7 +123,8 @@ func (c *BucketCache) keep(id bucketID, b *record, changes uint64) {
 	defer c.mu.Unlock()
 	t := c.entry(id.tenant, time.Now())
 	old := cmp.Or(t.records[id.name], &record{})
-	if c.kept++; changes != c.changes || old.expires.After(b.expires) {
+	c.kept++
+	if changes != c.changes || old.expires.After(b.expires) {
 		return
 	}
 	if old.row.GetPolicy() != b.row.GetPolicy() {
@@ -138,7 +140,8 @@ func (c *BucketCache) drop(id bucketID) {
 	defer c.mu.Unlock()
 	c.changes++
 	if t := c.tenants[id.tenant]; t != nil {
-		t.listing, t.listedAt = nil, time.Now().Add(-recordLifetime)
+		t.listing = nil
+		t.listedAt = time.Now().Add(-recordLifetime)
 		if b := t.records[id.name]; b != nil {
 			t.records[strings.Clone(id.name)] = b.until(time.Time{})
 		}
@@ -158,7 +161,8 @@ func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*polic
 	now := time.Now()
 	c.mu.Lock()
 	t := c.entry(tenant, now)
-	l, age := t.listing, now.Sub(t.listedAt)
+	l := t.listing
+	age := now.Sub(t.listedAt)
 	switch {
 	case age < recordLifetime/2, age < recordLifetime && l != nil:
 		defer c.mu.Unlock()
@@ -171,7 +175,8 @@ func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*polic
 		<-l.done // it began earlier, and has the same timeout
 		return l.policies, l.err
 	}
-	l, known := &policyListing{done: make(chan struct{})}, maps.Clone(t.records)
+	l = &policyListing{done: make(chan struct{})}
+	known := maps.Clone(t.records)
 	t.listing = l
 	c.mu.Unlock()
 	defer close(l.done)
@@ -182,8 +187,8 @@ func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*polic
 	defer c.mu.Unlock()
 	for name, old := range t.records {
 		// An unchecked listing may be behind, so it replaces a record only with a newer one.
-		if b := listed[name]; old.expires.After(expires) || b == nil && (unchecked || old.policy == nil) ||
-			unchecked && old.row.GetVersion() >= b.row.Version {
+		if b := listed[name]; old.expires.After(expires) || (b == nil && (unchecked || old.policy == nil)) ||
+			(unchecked && old.row.GetVersion() >= b.row.Version) {
 			listed[name] = old
 		}
 	}
@@ -192,7 +197,9 @@ func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*polic
 	}
 	if t.listing == l { // otherwise this node has changed a bucket meanwhile
 		if t.listing = nil; err == nil {
-			t.records, t.policies, t.listedAt = listed, l.policies, time.Now()
+			t.records = listed
+			t.policies = l.policies
+			t.listedAt = time.Now()
 		}
 	}
 	return l.policies, l.err
@@ -221,13 +228,15 @@ func (c *BucketCache) listPolicies(
 		}
 		after = reply.Buckets.GetNext()
 		if reply.Unchecked {
-			unchecked, expires = true, time.Time{}
+			unchecked = true
+			expires = time.Time{}
 		}
 		for _, named := range reply.Buckets.GetBuckets() {
 			if named.Row.GetPolicy() == "" {
 				continue
 			}
-			b, old := &record{row: named.Row, expires: expires}, known[named.Name]
+			b := &record{row: named.Row, expires: expires}
+			old := known[named.Name]
 			if old != nil && !old.expires.IsZero() && proto.Equal(old.row, b.row) {
 				b = old.until(expires)
 			} else if b.parse(named.Name) != nil {
@@ -241,7 +250,7 @@ func (c *BucketCache) listPolicies(
 
 // recordOf returns the record of a bucket, from memory if possible, or nil if there is no such bucket.
 func (r *request) recordOf(bucket string) (*record, error) {
-	if bucket == "" || bucket == r.bucket && r.recordKnown {
+	if bucket == "" || (bucket == r.bucket && r.recordKnown) {
 		return r.record, nil
 	}
 	id := bucketID{r.Tenant, bucket}
@@ -255,7 +264,8 @@ func (r *request) recordOf(bucket string) (*record, error) {
 		}
 	}
 	if bucket == r.bucket {
-		r.record, r.recordKnown = b, true
+		r.record = b
+		r.recordKnown = true
 	}
 	return b, nil
 }

@@ -72,8 +72,14 @@ var requests = sync.Pool{New: func() any { return new(request) }}
 func (s *Server) newRequest(ctx *fasthttp.RequestCtx, front pipeline.Request) *request {
 	ctx.Response.Header.DisableNormalizing() // clients show the names of metadata as they arrive
 	r := requests.Get().(*request)
-	r.Server, r.http, r.front, r.ctx, r.method = s, ctx, front, front.Context(), string(ctx.Method())
-	r.object, r.query, r.amz = &r.space.object, r.space.query[:0], r.space.amz[:0]
+	r.Server = s
+	r.http = ctx
+	r.front = front
+	r.ctx = front.Context()
+	r.method = string(ctx.Method())
+	r.object = &r.space.object
+	r.query = r.space.query[:0]
+	r.amz = r.space.amz[:0]
 	return r
 }
 
@@ -107,7 +113,8 @@ func (r *request) parse() error {
 // parseTarget finds the bucket, the key and the query. The signature is verified against the same values.
 func (r *request) parseTarget() (err error) {
 	head := &r.http.Request.Header
-	headers, target := signature.AppendHeaders(r.space.headers[:0], head), string(head.RequestURI())
+	headers := signature.AppendHeaders(r.space.headers[:0], head)
+	target := string(head.RequestURI())
 	host, _ := lookup(headers, "host")
 	if host != string(head.Host()) {
 		host = string(head.Host())
@@ -141,7 +148,9 @@ func (r *request) parseTarget() (err error) {
 		Method: r.method, Host: host, RawPath: rawPath, Path: path, HostBucket: hostBucket(host, r.Domain),
 		Query: r.query, Header: head, Headers: headers,
 	}
-	if r.bucket, r.key = r.wire.HostBucket, path[1:]; r.bucket == "" {
+	r.bucket = r.wire.HostBucket
+	r.key = path[1:]
+	if r.bucket == "" {
 		r.bucket, r.key, _ = strings.Cut(path[1:], "/")
 	}
 	if (r.bucket != "" || r.key != "") && !model.IsBucketName(r.bucket) {

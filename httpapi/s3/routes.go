@@ -29,7 +29,8 @@ type requestKey struct{}
 
 // addRoutes derives the router, the subresources and the names of actions from the table.
 func (s *Server) addRoutes(table []operation) {
-	s.router, s.subresources = router.New(), make(map[string]bool)
+	s.router = router.New()
+	s.subresources = make(map[string]bool)
 	s.actions.object = []string{"s3:" + bypassGovernance} // no row of the table has this action
 	groups := make(map[string]map[selector]*operation)
 	for i := range table {
@@ -59,12 +60,15 @@ func (s *Server) addRoutes(table []operation) {
 
 // route finds the operation of a request, or rejects one that does not exist here.
 func (r *request) route() error {
-	path, kind := r.wire.Path, "OBJECT"
+	path := r.wire.Path
+	kind := "OBJECT"
 	switch {
 	case r.bucket == "":
-		path, kind = "/", "SERVICE"
+		path = "/"
+		kind = "SERVICE"
 	case r.key == "":
-		path, kind = "/"+r.bucket, "BUCKET"
+		path = "/" + r.bucket
+		kind = "BUCKET"
 	case r.wire.HostBucket != "":
 		path = "/" + r.bucket + path
 	}
@@ -92,7 +96,8 @@ func (r *request) route() error {
 		return err
 	}
 	if chosen.subresource == "uploadId" && r.method == http.MethodPut && !r.hasParam("partNumber") {
-		r.op, kind = nil, "UPLOAD"
+		r.op = nil
+		kind = "UPLOAD"
 	}
 	if r.op == nil {
 		return s3err.MethodNotAllowed.With("Method", r.method).With("ResourceType", kind)

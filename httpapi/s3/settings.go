@@ -83,7 +83,10 @@ func (r *request) putPolicy() error {
 	if !r.isAdmin() && p.AllowsByName("s3:"+bypassGovernance) {
 		return s3err.Denied("only an admin key can store a policy that allows s3:%s", bypassGovernance)
 	}
-	set := func(b *bucketRow) { b.Policy, b.PolicyByAdmin = string(text), r.isAdmin() }
+	set := func(b *bucketRow) {
+		b.Policy = string(text)
+		b.PolicyByAdmin = r.isAdmin()
+	}
 	return r.noContent(r.changeSettings(set, func(b *record) error {
 		if b.block.BlockPublicPolicy && p.Public() {
 			return s3err.Denied("the public access block of this bucket has BlockPublicPolicy")
@@ -99,7 +102,7 @@ func (r *request) getPolicyStatus() error {
 		return err
 	}
 	return r.reply("PolicyStatus", struct{ IsPublic bool }{
-		b.policy != nil && b.policy.Public() || b.honorsACLs() && b.row.GetPublicRead(),
+		(b.policy != nil && b.policy.Public()) || (b.honorsACLs() && b.row.GetPublicRead()),
 	})
 }
 
@@ -137,7 +140,8 @@ func (r *request) deletePublicAccessBlock() error {
 // setBlock replaces the public access block. text is its stored form.
 func (r *request) setBlock(block publicAccessBlock, text string) error {
 	return r.changeSettings(func(b *bucketRow) {
-		b.PublicAccessBlock, b.BlockByAdmin = text, block != publicAccessBlock{} && (b.BlockByAdmin || r.isAdmin())
+		b.PublicAccessBlock = text
+		b.BlockByAdmin = block != publicAccessBlock{} && (b.BlockByAdmin || r.isAdmin())
 	}, func(b *record) error {
 		return r.mayLift(b.row.GetBlockByAdmin() && !block.includes(b.block), "public access block")
 	})
@@ -223,7 +227,8 @@ func (r *request) deleteOwnership() error { return r.noContent(r.setOwnership(""
 func (r *request) setOwnership(ownership string) error {
 	enforced := ownership == ownerEnforced
 	return r.changeSettings(func(b *bucketRow) {
-		b.Ownership, b.OwnershipByAdmin = ownership, enforced && (b.OwnershipByAdmin || r.isAdmin())
+		b.Ownership = ownership
+		b.OwnershipByAdmin = enforced && (b.OwnershipByAdmin || r.isAdmin())
 	}, func(b *record) error {
 		if enforced && b.row.GetPublicRead() {
 			return errACLWithOwnership

@@ -52,7 +52,7 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 		}
 	}
 	old := s.rows[req.Tenant+req.Path]
-	if req.MustNotExist && old != nil || req.IfMatch && !slices.Contains(req.Versions, old.GetVersion()) {
+	if (req.MustNotExist && old != nil) || (req.IfMatch && !slices.Contains(req.Versions, old.GetVersion())) {
 		return nil, model.Errorf(model.CodePreconditionFailed, "put", "another version")
 	}
 	s.writes++
@@ -187,7 +187,8 @@ func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.change = m
-	if s.writes++; m.Action == messages.ChangeVersion_SET_META {
+	s.writes++
+	if m.Action == messages.ChangeVersion_SET_META {
 		s.rows[m.Tenant+m.Path].Meta[m.MetaName] = m.MetaValue
 	} else if m.Action == messages.ChangeVersion_SET_ACL {
 		s.rows[m.Tenant+m.Path].Public = m.Public

@@ -92,7 +92,8 @@ func (r *request) getLockConfiguration() error {
 	if err != nil {
 		return err
 	}
-	lock, out := rule.GetLock(), lockConfiguration{ObjectLockEnabled: "Enabled"}
+	lock := rule.GetLock()
+	out := lockConfiguration{ObjectLockEnabled: "Enabled"}
 	if lock == nil {
 		return r.errNotConfigured("ObjectLockConfigurationNotFoundError",
 			"Object Lock configuration does not exist for this bucket.")
@@ -133,9 +134,13 @@ func (r *request) putLockConfiguration() (err error) {
 }
 
 func (d defaultRetention) rule() (*messages.LockRule, error) {
-	name, count, unit := "Days", d.Days, int64(daySeconds)
+	name := "Days"
+	count := d.Days
+	unit := int64(daySeconds)
 	if d.Years != nil {
-		name, count, unit = "Years", d.Years, yearSeconds
+		name = "Years"
+		count = d.Years
+		unit = yearSeconds
 	}
 	switch {
 	case lockModes[d.Mode] == model.NoRetention || (d.Days == nil) == (d.Years == nil):

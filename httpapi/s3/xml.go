@@ -31,7 +31,7 @@ func decodeXML(text []byte, root string, into any) error {
 	for {
 		token, err := d.Token()
 		start, isRoot := token.(xml.StartElement)
-		if err != nil || isRoot && (start.Name.Local != root || d.DecodeElement(into, &start) != nil) {
+		if err != nil || (isRoot && (start.Name.Local != root || d.DecodeElement(into, &start) != nil)) {
 			return s3err.MalformedXML
 		}
 		if isRoot {
@@ -51,7 +51,8 @@ func (r *request) reply(root string, value any) error {
 
 // encodeXML writes the namespace as a plain attribute. As a part of the name, encoding/xml would cancel it in children.
 func encodeXML(root string, value any) ([]byte, error) {
-	text, start := bytes.NewBufferString(xml.Header), xml.StartElement{Name: xml.Name{Local: root}}
+	text := bytes.NewBufferString(xml.Header)
+	start := xml.StartElement{Name: xml.Name{Local: root}}
 	start.Attr = []xml.Attr{{Name: xml.Name{Local: "xmlns"}, Value: namespace}}
 	err := xml.NewEncoder(text).EncodeElement(value, start)
 	return text.Bytes(), err

@@ -65,7 +65,9 @@ var clusterFamilies = []metrics.Family[*figures]{
 		func(f *figures, emit metrics.Emit) {
 			var full, failing, slow int
 			for _, c := range f.reply.Capacity {
-				full, failing, slow = full+len(c.FullDisks), failing+len(c.FailingDisks), slow+len(c.SlowDisks)
+				full += len(c.FullDisks)
+				failing += len(c.FailingDisks)
+				slow += len(c.SlowDisks)
 			}
 			emit(float64(full), "full")
 			emit(float64(failing), "failing")

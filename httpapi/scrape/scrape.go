@@ -30,7 +30,8 @@ const (
 func Handler(s *request.Env, withTenants *prometheus.Registry) func(*request.Call) error {
 	s.Config.Registry.MustRegister(ofMaster(s, readFigures, slices.Concat(clusterFamilies, diskFamilies)))
 	withTenants.MustRegister(s.Config.Registry, ofMaster(s, readTenants, tenantFamilies))
-	usual, all := scraper(s, s.Config.Registry), scraper(s, withTenants)
+	usual := scraper(s, s.Config.Registry)
+	all := scraper(s, withTenants)
 	return func(c *request.Call) error {
 		q, err := parse.StrictQuery(c.Query, "tenants")
 		if err != nil {
@@ -78,7 +79,9 @@ func readTenants(s *request.Env, ctx context.Context) *meteredTenants {
 		if err != nil {
 			return nil
 		}
-		if all, after = append(all, page.Quotas...), page.Next; after == "" || len(all) >= maxMeteredTenants {
+		all = append(all, page.Quotas...)
+		after = page.Next
+		if after == "" || len(all) >= maxMeteredTenants {
 			return &all
 		}
 	}

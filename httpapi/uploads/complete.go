@@ -76,7 +76,7 @@ func (m *completion) locate(ctx context.Context, row *messages.FileRow) files.Re
 	switch {
 	case err == nil && stat.Row.Version == row.Version:
 		return files.CurrentReceipt(m.Call, ctx, m.target, stat)
-	case err == nil && !stat.Unchecked || model.CodeOf(err) == model.CodeNotFound:
+	case (err == nil && !stat.Unchecked) || model.CodeOf(err) == model.CodeNotFound:
 		return files.ReceiptOf(m.target, &messages.PutReply{Row: row, Placement: "replaced"})
 	}
 	return files.ReceiptOf(m.target, &messages.PutReply{Row: row, Placement: "unknown"})

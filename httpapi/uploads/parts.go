@@ -21,7 +21,8 @@ func PutPart(c *request.Call) error {
 	b := c.OpenBody(req.Size)
 	req.Body = b
 	row, err := u.PutPart(c.Within(files.PutTime(c, req.Size)), name, req)
-	if b.Close(); err != nil {
+	b.Close()
+	if err != nil {
 		return cmp.Or(b.Failure(), err)
 	}
 	return c.AnswerValue(describePart(name, row))

@@ -69,11 +69,12 @@ func (l *Loop) Run(ctx context.Context, length time.Duration, t *Tally) time.Dur
 				o := l.Request(connection, n)
 				end := time.Now()
 				counting.Lock()
-				if t.add(o, end.Sub(begin)); o.Part != nil {
+				t.add(o, end.Sub(begin))
+				if o.Part != nil {
 					o.Part.add(o, end.Sub(begin))
 				}
 				counting.Unlock()
-				if begin = end; o.Last || length > 0 && end.Sub(start) >= length {
+				if begin = end; o.Last || (length > 0 && end.Sub(start) >= length) {
 					return
 				}
 			}

@@ -60,7 +60,10 @@ func (m *OfMaster[T]) read(term uint64) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		close(m.reading)
-		m.reading, m.value, m.term, m.at = nil, value, term, m.Env.Now()
+		m.reading = nil
+		m.value = value
+		m.term = term
+		m.at = m.Env.Now()
 	}()
 	value = m.Read()
 }

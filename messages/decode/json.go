@@ -34,7 +34,9 @@ func (l Limits) ReadJSON(from io.Reader, maxBytes int64, into any) error {
 // checkJSON counts brackets and commas outside of strings. An empty object or array counts as if it had one item. The
 // library finds syntax errors, and decodes nothing that follows one.
 func (l Limits) checkJSON(text []byte) error {
-	depth, items, inString := 0, 0, false
+	depth := 0
+	items := 0
+	inString := false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':

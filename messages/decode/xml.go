@@ -36,7 +36,9 @@ func (l Limits) checkXML(text []byte) error {
 			return fmt.Errorf("%w: a tag and its text have more than %d bytes", ErrTooComplex, maxTagBytes)
 		}
 	}
-	d, depth, items := xml.NewDecoder(bytes.NewReader(text)), 0, 0
+	d := xml.NewDecoder(bytes.NewReader(text))
+	depth := 0
+	items := 0
 	for {
 		token, err := d.RawToken()
 		if err == io.EOF {
@@ -51,7 +53,8 @@ func (l Limits) checkXML(text []byte) error {
 			if len(token.Attr) > maxAttributes {
 				return fmt.Errorf("%w: an element has more than %d attributes", ErrTooComplex, maxAttributes)
 			}
-			depth, items = depth+1, items+1
+			depth++
+			items++
 			if err := l.check(depth, items); err != nil {
 				return err
 			}

@@ -20,7 +20,8 @@ func (c *Choices) Done() bool { return len(c.rest) == 0 }
 // Of returns a number below n.
 func (c *Choices) Of(n int) (choice int) {
 	for reach := 1; reach < n && !c.Done(); reach <<= 8 {
-		choice, c.rest = choice<<8|int(c.rest[0]), c.rest[1:]
+		choice = choice<<8 | int(c.rest[0])
+		c.rest = c.rest[1:]
 	}
 	return choice % n
 }

@@ -169,7 +169,8 @@ func (n Node) missing(peers []netip.AddrPort, routes []route) error {
 // resolve returns the addresses of the peers beyond loopback, and the error of the first name that does not resolve.
 func (n Node) resolve(ctx context.Context, e env.Env, m Machine) ([]netip.AddrPort, error) {
 	names := slices.Concat(n.Join[:min(len(n.Join), maxPeers)], n.Peers[:min(len(n.Peers), maxPeers)])
-	found, problems := make([][]netip.AddrPort, len(names)), make([]error, len(names))
+	found := make([][]netip.AddrPort, len(names))
+	problems := make([]error, len(names))
 	probeAll(ctx, e, len(names), func(ctx context.Context, i int) { found[i], problems[i] = m.Resolve(ctx, names[i]) })
 	var peers []netip.AddrPort
 	for _, list := range found {

@@ -28,7 +28,7 @@ func parseAdvertise(dst *string, v string) error {
 	if err != nil {
 		return err
 	}
-	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
+	if ip, err := netip.ParseAddr(host); host == "" || (err == nil && ip.IsUnspecified()) {
 		return fmt.Errorf("%q names no host that other nodes could reach", v)
 	}
 	if port == 0 {

@@ -18,7 +18,7 @@ const Stdout = "stdout"
 func parseAuditCollector(s *Server, v string) error {
 	switch u, err := url.Parse(v); {
 	case v == "" || v == Stdout:
-	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
+	case err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https"):
 		return errors.New("must be stdout, or a URL such as https://logs.example/tiercel")
 	case u.User != nil:
 		return errors.New("must have no password; give credentials with --audit-collector-auth")

@@ -64,7 +64,8 @@ func FormatBytes(n int64) string {
 	if n > -1024 && n < 1024 {
 		return strconv.FormatInt(n, 10) + " B"
 	}
-	f, unit := float64(n)/1024, 0
+	f := float64(n) / 1024
+	unit := 0
 	for math.Abs(f) >= 999.95 && unit < len(units)-1 {
 		f /= 1024
 		unit++

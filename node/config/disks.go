@@ -36,7 +36,8 @@ func parseDisks(s *Server, v string) error {
 		if errors.As(disks.CheckPath(d.Path, dataDir, paths), &invalid) {
 			return errors.New(invalid.Message)
 		}
-		s.Disks, paths = append(s.Disks, d), append(paths, d.Path)
+		s.Disks = append(s.Disks, d)
+		paths = append(paths, d.Path)
 	}
 	return nil
 }

@@ -36,9 +36,11 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 		case set.name == "no-auth" && s.StaysClosed() && where == "default":
 			where = "the data directory, which has had credentials"
 		case set.name == "secure" && !s.Secure && s.markedSecure:
-			value, where = "true", "the data directory"
+			value = "true"
+			where = "the data directory"
 		case set.name == "secure" && !s.Secure && s.Managed():
-			value, where = "true", "join-token"
+			value = "true"
+			where = "join-token"
 		}
 		out = append(out, Effective{set.name, value, where})
 	}

@@ -6,13 +6,15 @@ import "strings"
 // earlier one.
 func Nearest(word string, candidates []string) string {
 	normal := strings.NewReplacer("_", "-", " ", "-", ".", "-").Replace(strings.ToLower(word))
-	best, bestDistance := "", 3 // accept at most two edits
+	best := ""
+	bestDistance := 3 // accept at most two edits
 	if len(normal) <= 3 {
 		bestDistance = 2
 	}
 	for _, c := range candidates {
 		if d := editDistance(normal, c); d < bestDistance {
-			best, bestDistance = c, d
+			best = c
+			bestDistance = d
 		}
 	}
 	if best != "" {
@@ -41,7 +43,9 @@ func suggest(word string, candidates []string, render func(string) string) strin
 
 // editDistance counts the insertions, deletions, substitutions and transpositions of bytes that turn a into b.
 func editDistance(a, b string) int {
-	before, last, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	before := make([]int, len(b)+1)
+	last := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range last {
 		last[j] = j
 	}

@@ -18,7 +18,7 @@ func parseTraceEndpoint(s *Server, v string) error {
 		return nil
 	}
 	u, err := url.Parse(v)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return errors.New("must be the URL of an OTLP/HTTP receiver, such as http://localhost:4318")
 	}
 	if u.User != nil || u.RawQuery != "" {

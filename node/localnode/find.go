@@ -99,7 +99,7 @@ func checkOwner(f *os.File, dir string, trustDir bool) error {
 	}
 	owner, known := platform.OwnerOf(file)
 	dirOwner, _ := platform.OwnerOf(parent)
-	if !known || owner.User != os.Geteuid() && (!trustDir || owner.User != dirOwner.User) {
+	if !known || (owner.User != os.Geteuid() && (!trustDir || owner.User != dirOwner.User)) {
 		return errors.New("it belongs to another user; run this command as that user")
 	}
 	return nil

@@ -53,7 +53,8 @@ func (d *Dialer) Reload() error {
 		d.problem = fmt.Errorf("link-secrets %s: %w", d.path, err)
 		return d.problem
 	}
-	d.secrets, d.problem = secrets, nil
+	d.secrets = secrets
+	d.problem = nil
 	clear(d.endpoints) // their connections end when they are idle
 	return nil
 }
@@ -161,7 +162,8 @@ func (d *Dialer) call(
 	for i, e := range endpoints {
 		answer, err := e.post(ctx, chunks, size, i+1 < len(endpoints))
 		failed := slices.Contains(anotherMayAnswer, model.CodeOf(err))
-		if e.failed.Store(failed); !failed {
+		e.failed.Store(failed)
+		if !failed {
 			return answer, err
 		}
 		if first == nil {

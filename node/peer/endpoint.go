@@ -103,7 +103,7 @@ func (e *endpoint) watch(ctx context.Context, moved *atomic.Uint64, others bool)
 	for last := e.env.Now(); e.env.Sleep(ctx, e.timeouts.quiet); {
 		if moved.Swap(0) > 0 {
 			last = e.env.Now()
-		} else if e.env.Now().Sub(last) > e.timeouts.silent || others && !e.ready(ctx) && moved.Load() == 0 {
+		} else if e.env.Now().Sub(last) > e.timeouts.silent || (others && !e.ready(ctx) && moved.Load() == 0) {
 			return
 		}
 	}
@@ -123,7 +123,8 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 	if err != nil {
 		return nil, e.broken(ctx, err)
 	}
-	req.ContentLength, req.GetBody = int64(size), func() (io.ReadCloser, error) { return body(), nil }
+	req.ContentLength = int64(size)
+	req.GetBody = func() (io.ReadCloser, error) { return body(), nil }
 	req.Header["Idempotency-Key"] = nil // not sent; it lets the transport repeat a call on a stale connection
 	req.Header.Set("Content-Type", messages.FramesType(model.LinkFormat))
 	if e.token != "" {
@@ -142,7 +143,8 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 		resp.ContentLength < 0 || resp.ContentLength > messages.MaxLinkBytes {
 		return nil, e.refusal(resp)
 	}
-	data, answer := make([]byte, resp.ContentLength), &messages.LinkAnswer{}
+	data := make([]byte, resp.ContentLength)
+	answer := &messages.LinkAnswer{}
 	if _, err := io.ReadFull(progress{progress{resp.Body, &e.received}, &moved}, data); err != nil {
 		return nil, e.broken(ctx, err)
 	}

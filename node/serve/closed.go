@@ -111,9 +111,11 @@ func (s *serving) checkDecided() error {
 	if !s.undecided() {
 		return nil
 	}
-	code, reason := model.CodeUnavailable, "it is asking the master"
+	code := model.CodeUnavailable
+	reason := "it is asking the master"
 	if ok, why := s.isReady(); !ok {
-		code, reason = model.CodeNoMaster, why
+		code = model.CodeNoMaster
+		reason = why
 	}
 	return model.Errorf(code, "authenticate", "this node has no credentials, and serves no client before it knows "+
 		"that its cluster has none either (%s); try again, or start it with --auth-tokens or --no-auth", reason)
@@ -121,7 +123,7 @@ func (s *serving) checkDecided() error {
 
 // awaitOpen implements httpapi.Config.AwaitOpen.
 func (s *serving) awaitOpen(ctx context.Context, diagnostic bool) error {
-	if !s.undecided() || diagnostic && !s.wasReady.Load() {
+	if !s.undecided() || (diagnostic && !s.wasReady.Load()) {
 		return nil
 	}
 	s.env.WaitFor(ctx, stepTimeout, s.mayOpen)

@@ -48,7 +48,7 @@ func (d disk) kind() string {
 	below, _ := filepath.Glob(filepath.Join(d.sys, "slaves", "*")) // the pattern is well formed
 	for _, device := range below {
 		kind := diskAt(device).kind()
-		if worst == "" || kind == "hdd" || kind == "ssd" && worst == "nvme" {
+		if worst == "" || kind == "hdd" || (kind == "ssd" && worst == "nvme") {
 			worst = kind
 		}
 	}

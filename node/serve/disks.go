@@ -66,13 +66,15 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 		return err
 	})
 	var own []string
-	had, empty := 0, 0
+	had := 0
+	empty := 0
 	for i, err := range errs {
 		switch {
 		case errors.Is(err, errHangs):
 			errs[i] = worker.Explain(s.cfg.Disks[i].Path, err)
 		case found[i] != nil:
-			former, own = append(former, *found[i]), append(own, s.cfg.Disks[i].Path)
+			former = append(former, *found[i])
+			own = append(own, s.cfg.Disks[i].Path)
 			had = max(had, len(found[i].Mounts))
 			s.log.Warn("the data directory is new, but a disk belongs to an existing node",
 				"path", s.cfg.Disks[i].Path, "disk", found[i].DiskID, "cluster", found[i].ClusterID)
@@ -134,8 +136,11 @@ func createNewDisks(ctx context.Context, e env.Env, given []config.Disk, known [
 func (s *serving) diskOptions(opt *actors.Options) {
 	opt.DataDir, _ = filepath.Abs(s.cfg.DataDir) // it has been opened under this name
 	own := s.inspect(opt.DataDir)
-	opt.Worker.DiskType, opt.CapacityBytes = own.DiskType, uint64(s.cfg.Capacity)
-	opt.FileSystem, opt.DiskBusy, opt.DataDevice = own.FileSystem, own.Busy, own.Device
+	opt.Worker.DiskType = own.DiskType
+	opt.CapacityBytes = uint64(s.cfg.Capacity)
+	opt.FileSystem = own.FileSystem
+	opt.DiskBusy = own.Busy
+	opt.DataDevice = own.Device
 	opt.InspectDisk = s.inspect
 	opt.MountID = func(path string) string {
 		m := currentMount(path)

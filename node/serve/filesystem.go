@@ -61,7 +61,8 @@ func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 		}
 		within := dir == m.point || strings.HasPrefix(dir, strings.TrimSuffix(m.point, "/")+"/")
 		if within && len(m.point) >= len(best.point) { // of two mounts at one point the later one is seen
-			best, ok = m, true
+			best = m
+			ok = true
 		}
 	}
 	return best, ok

@@ -31,7 +31,8 @@ func (s *serving) openManaged(ctx context.Context) (_ live.Joins, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.secrets.managed, s.secrets.certs = managed, managed.Certs
+	s.secrets.managed = managed
+	s.secrets.certs = managed.Certs
 	return managed, nil
 }
 

@@ -57,7 +57,8 @@ func (s *serving) awaitNetwork(ctx context.Context) error {
 			}
 		}
 		if reason != logged || s.env.Now().Sub(loggedAt) >= networkLogEvery {
-			logged, loggedAt = reason, s.env.Now()
+			logged = reason
+			loggedAt = s.env.Now()
 			s.log.Warn("waiting for the network", "reason", reason)
 		}
 		if !s.env.Sleep(ctx, networkRetry) {

@@ -68,7 +68,8 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 		return c.done, c.lag.Reason
 	}
 	c.lag = s.lag(ctx)
-	c.lagAt, c.done = s.env.Now(), c.lag.Reason == ""
+	c.lagAt = s.env.Now()
+	c.done = c.lag.Reason == ""
 	if !c.done && c.progress.Stalled(c.lag, c.lagAt) {
 		c.done = true
 		s.log.Warn("this node makes no progress in catching up, and counts as started", "reason", c.lag.Reason)
@@ -83,7 +84,8 @@ func (s *serving) lag(ctx context.Context) startup.Lag {
 	if err != nil || status.Unchecked || messages.FromPeer.Decode(status.ConfState, conf) != nil {
 		return startup.Lag{Reason: "no master answers"}
 	}
-	c, id := &s.catchUp, s.data.Dir.Identity()
+	c := &s.catchUp
+	id := s.data.Dir.Identity()
 	c.target = cmp.Or(c.target, status.Applied)
 	return startup.Behind(startup.Input{
 		Node: string(id.NodeID), Incarnation: id.Incarnation, Status: status, Voters: conf.Voters,

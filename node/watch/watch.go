@@ -32,7 +32,7 @@ func Files(paths ...string) *Watch { return &Watch{paths: paths, last: fingerpri
 // because the files are invalid or their disk hangs.
 func (w *Watch) Stale(now time.Time, lease time.Duration) bool {
 	current := w.current.Load()
-	return w.stale.Load() || current != nil && now.Sub(*current) >= lease
+	return w.stale.Load() || (current != nil && now.Sub(*current) >= lease)
 }
 
 // Run polls the files until ctx ends. It calls reload when a file has changed, for each signal on now, and as a retry
@@ -53,15 +53,19 @@ func (w *Watch) Run(
 			return
 		}
 		// Take the state before reading, so that the next check sees a concurrent change.
-		began, seen := e.Now(), fingerprint(w.paths)
+		began := e.Now()
+		seen := fingerprint(w.paths)
 		changed := w.due || w.stale.Load() || seen != w.last
-		if changed || !w.retryAt.IsZero() && !began.Before(w.retryAt) {
+		if changed || (!w.retryAt.IsZero() && !began.Before(w.retryAt)) {
 			var err error
 			failure := env.Catch(func() { err = reload(!changed) })
-			if w.stale.Store(failure != nil); failure != nil {
+			w.stale.Store(failure != nil)
+			if failure != nil {
 				panic(failure)
 			}
-			w.last, w.due, w.retryAt = seen, false, time.Time{}
+			w.last = seen
+			w.due = false
+			w.retryAt = time.Time{}
 			if err != nil {
 				w.retryAt = began.Add(retryEvery)
 			}

@@ -34,14 +34,17 @@ func (w *workspace) compress(block []byte, limit int) (blockCodec, []byte) {
 	if skewed == [planes]bool{} {
 		return raw, block
 	}
-	codec, best := raw, block
+	codec := raw
+	best := block
 	if skewed == [planes]bool{true, true, true, true} { // floating-point numbers have a random plane
 		w.text = s2.Encode(w.text[:cap(w.text)], block)
-		codec, best = text, w.text
+		codec = text
+		best = w.text
 	}
 	if len(best) > len(block)/2 {
 		if packed := w.encodeTensor(block, skewed); len(packed) < len(best) {
-			codec, best = tensor, packed
+			codec = tensor
+			best = packed
 		}
 	}
 	if len(best) > limit || !w.restores(codec, best, block) {

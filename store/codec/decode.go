@@ -52,7 +52,10 @@ func Open(head []byte, e model.Encoding, bodyBytes int, secret *[32]byte) (*Body
 	return b, nil
 }
 
-func (b *Body) setPreamble(p []byte) { b.preamble, b.table = p, p[len(p)-b.blocks()*entryBytes:] }
+func (b *Body) setPreamble(p []byte) {
+	b.preamble = p
+	b.table = p[len(p)-b.blocks()*entryBytes:]
+}
 
 func (b *Body) blocks() int  { return Blocks(int(b.encoding.ContentBytes)) }
 func (b *Body) salt() []byte { return b.preamble[fixedBytes:][:saltBytes] }
@@ -92,7 +95,8 @@ func (b *Body) Offset(block int) int {
 
 // DecodeBlock decodes the block at the start of stored into the start of dst. It returns ErrKey or corrupt.
 func (b *Body) DecodeBlock(dst, stored []byte, block int) (err error) {
-	dst, stored = dst[:b.ContentBytes(block)], stored[:b.StoredBytes(block)]
+	dst = dst[:b.ContentBytes(block)]
+	stored = stored[:b.StoredBytes(block)]
 	codec, _ := b.entry(block)
 	if codec == raw {
 		if b.aead == nil {
@@ -133,7 +137,8 @@ func Decode(dst, body []byte, e model.Encoding, secret *[32]byte) ([]byte, error
 		return dst, err
 	}
 	out := slices.Grow(dst, int(e.ContentBytes))[:len(dst)+int(e.ContentBytes)]
-	content, stored := out[len(dst):], body[len(b.preamble):]
+	content := out[len(dst):]
+	stored := body[len(b.preamble):]
 	for i := range b.blocks() {
 		if err := b.DecodeBlock(content[i*BlockBytes:], stored, i); err != nil {
 			return dst, err

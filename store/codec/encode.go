@@ -82,7 +82,8 @@ func Encode(content []byte, o Options) ([]byte, model.Encoding, error) {
 	// Blocks move towards the end, to make room for the preamble and the tags. So the last one moves first.
 	for i, end := b.blocks()-1, size; i >= 0; i-- {
 		_, n := b.entry(i)
-		packed, end = packed-n, end-b.StoredBytes(i)
+		packed -= n
+		end -= b.StoredBytes(i)
 		copy(body[end:], body[packed:packed+n])
 		if b.aead != nil {
 			b.aead.Seal(body[end:end], b.nonceOf(i), body[end:end+n], b.preamble)
@@ -118,12 +119,14 @@ func newBody(contentBytes int, o Options) (*Body, error) {
 func (b *Body) pack(w *workspace, content []byte, compress bool) (packed int) {
 	changed := false
 	for i := range b.blocks() {
-		codec, block := raw, content[i*BlockBytes:][:b.ContentBytes(i)]
+		codec := raw
+		block := content[i*BlockBytes:][:b.ContentBytes(i)]
 		if compress { // any one block must pay for the preamble, so that compression never enlarges a record
 			codec, block = w.compress(block, len(block)-max(len(block)/20, len(b.preamble)+1))
 		}
 		if codec != raw && !changed {
-			b.encoding.CRC, changed = crc32.Checksum(content, castagnoli), true
+			b.encoding.CRC = crc32.Checksum(content, castagnoli)
+			changed = true
 		}
 		if changed {
 			copy(content[packed:], block)

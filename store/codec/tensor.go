@@ -21,9 +21,14 @@ const (
 // own inverse.
 func transpose(a, b, c, d uint64) (_, _, _, _ uint64) {
 	const bytes, pairs = 0x00ff00ff00ff00ff, 0x0000ffff0000ffff
-	s, t := (a>>8^b)&bytes, (c>>8^d)&bytes
-	a, b, c, d = a^s<<8, b^s, c^t<<8, d^t
-	s, t = (a>>16^c)&pairs, (b>>16^d)&pairs
+	s := (a>>8 ^ b) & bytes
+	t := (c>>8 ^ d) & bytes
+	a = a ^ s<<8
+	b = b ^ s
+	c = c ^ t<<8
+	d = d ^ t
+	s = (a>>16 ^ c) & pairs
+	t = (b>>16 ^ d) & pairs
 	return a ^ s<<16, b ^ t<<16, c ^ s, d ^ t
 }
 
@@ -46,7 +51,8 @@ func (w *workspace) encodeTensor(block []byte, skewed [planes]bool) []byte {
 		le.PutUint64(p[2][at:at+8], c)
 		le.PutUint64(p[3][at:at+8], d)
 	}
-	w.tensor, w.encoder.Reuse = w.tensor[:0], huff0.ReusePolicyNone
+	w.tensor = w.tensor[:0]
+	w.encoder.Reuse = huff0.ReusePolicyNone
 	for i, plane := range p {
 		if skewed[i] {
 			switch packed, _, err := huff0.Compress4X(plane, &w.encoder); {

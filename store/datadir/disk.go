@@ -63,7 +63,9 @@ func (d *Dir) AdoptDisk(fsys vfs.FS, former, id string) (*Disk, error) {
 	}
 	// The incarnation counted the starts of another node. The epoch stays, because it belongs to the cluster.
 	file := disk.Identity()
-	file.NodeID, file.DiskID, file.Incarnation = node.NodeID, id, 0
+	file.NodeID = node.NodeID
+	file.DiskID = id
+	file.Incarnation = 0
 	file.AdoptedFrom = former
 	disk.file.Store(&file)
 	if err := disk.Prepare(); err != nil {
@@ -138,8 +140,10 @@ func (d *Disk) RaiseEpoch(epoch model.Epoch) error { return d.save(epoch, 0) }
 func (d *Disk) save(epoch model.Epoch, incarnation uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next, node := d.Identity(), d.dir.Identity()
-	next.Incarnation, next.Mounts = max(next.Incarnation, node.Incarnation, incarnation), node.Mounts
+	next := d.Identity()
+	node := d.dir.Identity()
+	next.Incarnation = max(next.Incarnation, node.Incarnation, incarnation)
+	next.Mounts = node.Mounts
 	for _, e := range []model.Epoch{epoch, node.HighestEpoch} {
 		if next.HighestEpoch.Less(e) {
 			next.HighestEpoch = e
@@ -184,7 +188,9 @@ func (n *NodeFile) adopt(disks []DiskFile) error {
 			"--join and another node's address, or see 'tiercel recover --help' if no voter is left. "+
 			"To use the disks in a new cluster, erase them", newest.DiskID, newest.ClusterID)
 	}
-	n.NodeID, n.DisksOf, n.Mounts = newest.NodeID, newest.ClusterID, newest.Mounts
+	n.NodeID = newest.NodeID
+	n.DisksOf = newest.ClusterID
+	n.Mounts = newest.Mounts
 	n.Incarnation = newest.Incarnation + unrecordedStarts
 	return nil
 }

@@ -63,7 +63,8 @@ type logMark struct {
 
 // MarkLog records that the log is durable up to index. After an error the mark keeps a lower index, which is safe.
 func (d *Dir) MarkLog(raftID, index uint64) error {
-	m, mark := &d.mark, LogMark{RaftID: raftID, Index: index}
+	m := &d.mark
+	mark := LogMark{RaftID: raftID, Index: index}
 	m.newest.Store(&mark)
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -28,7 +28,8 @@ const (
 func (d *Dir) KeepBallast(size int64) int64 {
 	held := d.ballastBytes()
 	_, free, err := d.FS.Usage()
-	want, least := held, size/lastBallast
+	want := held
+	least := size / lastBallast
 	switch {
 	case err != nil:
 	case free >= 4*size:
@@ -87,7 +88,8 @@ type CatalogUse struct {
 // MeasureCatalog skips files that cannot be read, because files come and go meanwhile.
 func MeasureCatalog(fsys vfs.FS) (u CatalogUse) {
 	eachFile(fsys, files.SnapshotsDir, func(name string, bytes int64) {
-		u.Newest, u.NewestBytes = name, bytes
+		u.Newest = name
+		u.NewestBytes = bytes
 		u.SnapshotBytes += bytes
 	})
 	eachFile(fsys, IndexDir, func(_ string, bytes int64) { u.IndexBytes += bytes })

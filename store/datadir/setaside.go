@@ -18,7 +18,7 @@ const (
 
 // Supersede records that a node with a log has met a higher generation. fork is its id, or "" if that is unknown.
 func (n *NodeFile) Supersede(generation uint64, fork string) {
-	if generation > n.SupersededBy || generation == n.SupersededBy && fork != "" {
+	if generation > n.SupersededBy || (generation == n.SupersededBy && fork != "") {
 		n.SupersededBy = generation
 		// A generation in between may have been a restore, which needs this node's volumes.
 		n.Abandoned = strings.HasPrefix(fork, ForkOfTakeover) && generation == n.Generation+1
@@ -72,8 +72,10 @@ func (n NodeFile) Successor(random io.Reader) (NodeFile, error) {
 	if err != nil {
 		return next, files.Unavailable(err, "draw a node id", "there are no random numbers")
 	}
-	next.Predecessor, next.DisksOf = n.NodeID, n.Cluster()
-	next.Peers, next.Mounts = n.Peers, n.Mounts
+	next.Predecessor = n.NodeID
+	next.DisksOf = n.Cluster()
+	next.Peers = n.Peers
+	next.Mounts = n.Mounts
 	return next, nil
 }
 

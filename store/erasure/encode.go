@@ -47,7 +47,8 @@ func (l layout) blockBytes(stripe int) int { return min(BlockBytes, l.fragmentBy
 // locate returns the block that holds a byte of the body, and the byte's offset in it.
 func (l layout) locate(offset int) (stripe, fragment, within int) {
 	stripeBytes := l.scheme.Data() * BlockBytes
-	stripe, offset = offset/stripeBytes, offset%stripeBytes
+	stripe = offset / stripeBytes
+	offset = offset % stripeBytes
 	return stripe, offset / l.blockBytes(stripe), offset % l.blockBytes(stripe)
 }
 
@@ -79,7 +80,8 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 	if err != nil || len(body) == 0 {
 		return sums, err
 	}
-	l, blocks := layoutOf(s, len(body)), make([][]byte, len(fragments))
+	l := layoutOf(s, len(body))
+	blocks := make([][]byte, len(fragments))
 	selectStripe := func(stripe int) {
 		for i, fragment := range fragments {
 			blocks[i] = fragment[stripe*BlockBytes:][:l.blockBytes(stripe)]
@@ -91,7 +93,8 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 			n := copy(block, body)
 			clear(block[n:])
 			sum := crc32.Checksum(block[:n], castagnoli)
-			sums.BodyCRC, body = model.JoinChecksums(sums.BodyCRC, sum, uint64(n)), body[n:]
+			sums.BodyCRC = model.JoinChecksums(sums.BodyCRC, sum, uint64(n))
+			body = body[n:]
 			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Update(sum, castagnoli, block[n:]))
 		}
 		if err := code.Encode(blocks); err != nil {

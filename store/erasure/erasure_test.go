@@ -44,7 +44,8 @@ func newRecord(t testing.TB, s model.Scheme, size int) *record {
 }
 
 func (r *record) fetch(h Holder, from, to uint64) (Piece, error) {
-	if r.asked++; r.down.has(h.Fragment) {
+	r.asked++
+	if r.down.has(h.Fragment) {
 		return Piece{}, model.Errorf(model.CodeUnavailable, "read", "it is down")
 	}
 	return Piece{Data: r.fragments[h.Fragment][from:to], Damaged: r.damaged[h.Fragment], Checksums: r.sums.Blocks}, nil

@@ -108,7 +108,8 @@ func (r *Read) fragments(of func(*source) bool) (s set) {
 func (r *Read) lacking(expected set) (useful, wanted set) {
 	for _, row := range r.rows {
 		if have := row.present | expected; row.wanted&^have != 0 && !r.enough(have) {
-			useful, wanted = useful|^have, wanted|row.wanted&^have
+			useful = useful | ^have
+			wanted = wanted | row.wanted&^have
 		}
 	}
 	return useful, wanted
@@ -125,7 +126,8 @@ func (r *Read) Candidates(trusted func(holder int) bool) []int {
 			continue
 		}
 		if all = append(all, i); wanted.has(s.Fragment) && trusted(i) {
-			direct, unserved = append(direct, i), unserved&^(1<<s.Fragment)
+			direct = append(direct, i)
+			unserved = unserved &^ (1 << s.Fragment)
 		}
 	}
 	if unserved == 0 && !r.enough(r.wanted) {
@@ -135,7 +137,10 @@ func (r *Read) Candidates(trusted func(holder int) bool) []int {
 }
 
 // Ask records that a holder is being asked.
-func (r *Read) Ask(holder int) { r.sources[holder].asked, r.sources[holder].awaited = true, true }
+func (r *Read) Ask(holder int) {
+	r.sources[holder].asked = true
+	r.sources[holder].awaited = true
+}
 
 // Asked reports whether a holder has been asked.
 func (r *Read) Asked(holder int) bool { return r.sources[holder].asked }
@@ -150,7 +155,9 @@ func (r *Read) Deliver(holder int, p Piece, err error) {
 	if err == nil && (len(p.Data) != int(to-from) || len(p.Checksums) != 4*r.stripes*r.scheme.Fragments()) {
 		err = model.Errorf(model.CodeCorrupt, "read", "%s sent a piece of the wrong size", s.Node)
 	}
-	s.asked, s.awaited, s.err = true, false, err
+	s.asked = true
+	s.awaited = false
+	s.err = err
 	if s.damaged = len(p.Damaged) > 0 || model.CodeOf(err) == model.CodeCorrupt; err != nil {
 		return
 	}
@@ -226,7 +233,8 @@ func (r *Read) failure() error {
 		if s.damaged {
 			damaged = append(damaged, s.Node)
 		} else if s.err != nil {
-			away, causes = append(away, s.Node), append(causes, fmt.Errorf("%s: %w", s.Node, s.err))
+			away = append(away, s.Node)
+			causes = append(causes, fmt.Errorf("%s: %w", s.Node, s.err))
 		}
 	}
 	mayReturn := r.fragments(func(s *source) bool { return s.err != nil && !s.damaged })
@@ -263,7 +271,8 @@ func (r *Read) Append(dst []byte, from, to uint64) []byte {
 	for at := int(from); at < int(to); {
 		number, fragment, within := r.locate(at)
 		block := r.rows[number-r.first].blocks[fragment][within:]
-		dst, at = append(dst, block[:min(len(block), int(to)-at)]...), at+len(block)
+		dst = append(dst, block[:min(len(block), int(to)-at)]...)
+		at += len(block)
 	}
 	return dst
 }

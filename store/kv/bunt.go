@@ -158,7 +158,9 @@ func (x *buntIndex) FindByValue(table, prefix string) (key, value string, found 
 	x.read(func(tx *buntdb.Tx) {
 		must(tx.AscendGreaterOrEqual(table, prefix, func(k, v string) bool {
 			if strings.HasPrefix(v, prefix) {
-				key, value, found = k, v, true
+				key = k
+				value = v
+				found = true
 			}
 			return false
 		}))

@@ -56,7 +56,8 @@ func (v *buntView) read(fn func(*buntdb.Tx) error) {
 func (v *buntView) Get(key string) (value string, found bool) {
 	v.read(func(tx *buntdb.Tx) error {
 		if old, changed := v.before.Get(key); changed {
-			value, found = old.value, old.existed
+			value = old.value
+			found = old.existed
 		} else {
 			value, found = get(tx, key)
 		}

@@ -50,7 +50,8 @@ type Walk struct {
 // Next returns the next pairs in key order, about maxBytes of them; nil at the end.
 func (w *Walk) Next(maxBytes int) (pairs []Pair) {
 	w.Range(w.from, "", func(key, value string) bool {
-		pairs, maxBytes = append(pairs, Pair{key, value}), maxBytes-len(key)-len(value)
+		pairs = append(pairs, Pair{key, value})
+		maxBytes = maxBytes - len(key) - len(value)
 		return maxBytes > 0
 	})
 	if pairs != nil {
@@ -67,12 +68,14 @@ func Each(x Index, prefix string, fn func(key, value string)) {
 	const pageBytes = 64 << 10
 	var page []Pair
 	for from, left := prefix, 0; left <= 0; {
-		page, left = page[:0], pageBytes
+		page = page[:0]
+		left = pageBytes
 		x.Ascend(from, func(key, value string) bool {
 			if !strings.HasPrefix(key, prefix) {
 				return false
 			}
-			page, left = append(page, Pair{key, value}), left-len(key)-len(value)
+			page = append(page, Pair{key, value})
+			left = left - len(key) - len(value)
 			return left > 0
 		})
 		for _, p := range page {
@@ -94,7 +97,8 @@ func AscendOutside(x Index, prefixes []string, fn func(key, value string) bool) 
 				prefix := prefixes[0]
 				if prefixes = prefixes[1:]; strings.HasPrefix(key, prefix) {
 					last := len(prefix) - 1
-					from, more = prefix[:last]+string([]byte{prefix[last] + 1}), true
+					from = prefix[:last] + string([]byte{prefix[last] + 1})
+					more = true
 					return false
 				}
 			}

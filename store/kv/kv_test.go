@@ -173,7 +173,8 @@ func agreesWithAMap(t *testing.T, newIndex func() kv.Stored) {
 				key, value := fmt.Sprintf("%04d", n+left), fmt.Sprint(step)
 				want, had := live[key]
 				previous, found := "", false
-				if delete(live, key); deletes {
+				delete(live, key)
+				if deletes {
 					previous, found = x.Delete(key)
 				} else {
 					previous, found = x.Set(key, value)

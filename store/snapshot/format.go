@@ -100,7 +100,8 @@ func blockLength(p []byte) (magic uint32, payload int, err error) {
 	if len(p) < blockHeader {
 		return 0, 0, errBlockShort
 	}
-	magic, n := le.Uint32(p), le.Uint32(p[4:])
+	magic = le.Uint32(p)
+	n := le.Uint32(p[4:])
 	limit := uint32(maxHeader)
 	if magic == chunkMagic {
 		limit = uint32(s2.MaxEncodedLen(maxChunkBytes)) + chunkHeader
@@ -159,7 +160,8 @@ func unpackChunk(payload, raw []byte, visit func(key, value []byte) error) ([]by
 	if len(payload) < chunkHeader {
 		return nil, errChunkForm
 	}
-	count, size := le.Uint32(payload), le.Uint32(payload[4:])
+	count := le.Uint32(payload)
+	size := le.Uint32(payload[4:])
 	n, err := s2.DecodedLen(payload[chunkHeader:])
 	if err != nil || n != int(size) || n > maxChunkBytes || uint64(count)*2 > uint64(n) {
 		return nil, errChunkForm

@@ -97,7 +97,8 @@ func (w *Writer) WriteChunk(pairs []kv.Pair) error {
 		w.raw = appendPair(w.raw, p)
 		w.last = p.Key
 		w.pairs++
-		if count++; len(w.raw) >= chunkTarget {
+		count++
+		if len(w.raw) >= chunkTarget {
 			if err := w.writeChunk(count); err != nil {
 				return err
 			}

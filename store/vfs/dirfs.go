@@ -82,7 +82,8 @@ func NewDirFS(root string) (*DirFS, error) {
 // makeRoot creates a directory from its nearest existing ancestor.
 func makeRoot(abs string) error {
 	for name := ""; ; {
-		abs, name = filepath.Dir(abs), path.Join(filepath.Base(abs), name)
+		name = path.Join(filepath.Base(abs), name)
+		abs = filepath.Dir(abs)
 		parent, err := OpenDirFS(abs)
 		if err == nil {
 			return errors.Join(parent.MkdirAll(name), parent.Close())
@@ -320,7 +321,8 @@ func (d *DirFS) Mount() (Mount, error) {
 	if err != nil {
 		return Mount{}, err
 	}
-	point, device := root, deviceOf(d.dir.opened)
+	point := root
+	device := deviceOf(d.dir.opened)
 	for ; point != filepath.Dir(point) && !isMountRoot(point); point = filepath.Dir(point) {
 		parent, err := os.Stat(filepath.Dir(point))
 		if err != nil {

@@ -53,7 +53,8 @@ func (f dirFile) writeDirect(p []byte, offset int64, pageBytes int) error {
 	if _, err := f.writePiece(p[:head], offset); err != nil {
 		return err
 	}
-	p, offset = p[head:], offset+int64(head)
+	p = p[head:]
+	offset += int64(head)
 	n, err := f.writePages(p[:len(p)-len(p)%pageBytes], offset)
 	if err == nil {
 		_, err = f.WriteAt(p[n:], offset+int64(n))

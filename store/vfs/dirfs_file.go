@@ -41,7 +41,8 @@ func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
 		var n int
 		at := offset + int64(written)
 		n, err = f.writePiece(p[written:min(len(p), written+writebackBytes)], at)
-		if written += n; err == nil {
+		written += n
+		if err == nil {
 			err = conn.Control(func(fd uintptr) { startWriteback(int(fd), at, int64(n)) })
 		}
 	}
@@ -70,7 +71,7 @@ func (f dirFile) Size() (int64, error) {
 func (f dirFile) Linked() error {
 	named, err := os.Stat(f.Name())
 	switch {
-	case errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(f.opened, named):
+	case errors.Is(err, fs.ErrNotExist) || (err == nil && !os.SameFile(f.opened, named)):
 		return &fs.PathError{Op: "check", Path: f.Name(), Err: ErrUnlinked}
 	case err != nil:
 		return err

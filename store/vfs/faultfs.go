@@ -118,10 +118,11 @@ func (f *FaultFS) fault(op FaultOp, name string) *FaultRule {
 	defer f.mu.Unlock()
 	for i := range f.rules {
 		r := &f.rules[i]
-		if !r.Op.matches(op) || !matchName(r.Match, name) || r.Share > 0 && f.random.Float64() >= r.Share {
+		if !r.Op.matches(op) || !matchName(r.Match, name) || (r.Share > 0 && f.random.Float64() >= r.Share) {
 			continue
 		}
-		if r.seen++; r.seen <= r.After || r.Times > 0 && r.done >= r.Times {
+		r.seen++
+		if r.seen <= r.After || (r.Times > 0 && r.done >= r.Times) {
 			continue
 		}
 		r.done++

@@ -109,8 +109,11 @@ func (m *MemFS) do(op, name string, mutating bool, fn func() error) error {
 	if mutating && !m.crashed {
 		m.mutations++
 		if m.crashIn > 0 {
-			if m.crashIn--; m.crashIn == 0 {
-				m.crashed, crash, m.onCrash = true, m.onCrash, nil
+			m.crashIn--
+			if m.crashIn == 0 {
+				m.crashed = true
+				crash = m.onCrash
+				m.onCrash = nil
 			}
 		}
 	}
@@ -228,7 +231,8 @@ func (m *MemFS) removeDir(name string) error {
 func (m *MemFS) unlink(dir *memDir, base string) {
 	if inode := dir.current[base]; inode != nil {
 		delete(dir.current, base)
-		if inode.links--; inode.links == 0 {
+		inode.links--
+		if inode.links == 0 {
 			m.used -= inode.counted
 		}
 	}

@@ -6,7 +6,9 @@ func (m *MemFS) Copy() *MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := NewMemFS(m.random.Uint64())
-	next.capacity, next.mutations, next.mount = m.capacity, m.mutations, m.mount
+	next.capacity = m.capacity
+	next.mutations = m.mutations
+	next.mount = m.mount
 	m.endProcess(next)
 	return next
 }

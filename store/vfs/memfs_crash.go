@@ -14,7 +14,8 @@ import (
 func (m *MemFS) CrashAfter(n int, fn func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.crashIn, m.onCrash = n, fn
+	m.crashIn = n
+	m.onCrash = fn
 }
 
 // Crash ends this file system and returns what the next start finds; every
@@ -38,7 +39,9 @@ func (m *MemFS) Crash(random *rand.Rand, powerLoss bool) *MemFS {
 	}
 	m.crashed = true
 	next := NewMemFS(random.Uint64())
-	next.capacity, next.mutations, next.mount = m.capacity, m.mutations, m.mount
+	next.capacity = m.capacity
+	next.mutations = m.mutations
+	next.mount = m.mount
 	if powerLoss {
 		m.losePower(random, next)
 	} else {
@@ -57,7 +60,8 @@ func (m *MemFS) endProcess(next *MemFS) {
 		if copies[n] == nil {
 			c := *n
 			c.data = slices.Clone(n.data)
-			c.dirty, c.lost = maps.Clone(n.dirty), maps.Clone(n.lost)
+			c.dirty = maps.Clone(n.dirty)
+			c.lost = maps.Clone(n.lost)
 			copies[n] = &c
 		}
 		return copies[n]
@@ -100,7 +104,8 @@ func (m *MemFS) losePower(random *rand.Rand, next *MemFS) {
 				left[inode] = inode.afterPowerLoss(random)
 				next.used += left[inode].counted
 			}
-			dir.current[base], dir.durable[base] = left[inode], left[inode]
+			dir.current[base] = left[inode]
+			dir.durable[base] = left[inode]
 			left[inode].links++
 		}
 	}

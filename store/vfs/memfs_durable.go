@@ -33,7 +33,8 @@ func (n *memInode) durableBytes() int64 {
 // Durable returns a file system with the DurableBytes of each file in dir. It shares them with m, so it is valid only
 // for reading, and only until m changes.
 func (m *MemFS) Durable(dir string) *MemFS {
-	view, entries := NewMemFS(0), newMemDir()
+	view := NewMemFS(0)
+	entries := newMemDir()
 	view.dirs[dir] = entries
 	m.mu.Lock()
 	defer m.mu.Unlock()

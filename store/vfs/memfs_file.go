@@ -77,7 +77,8 @@ func (n *memInode) synced() {
 		n.durableSize = max(n.durableSize, min(size, (block+1)*MemBlock))
 	}
 	clear(n.dirty)
-	n.sizeDirty, n.lowSize = false, size
+	n.sizeDirty = false
+	n.lowSize = size
 }
 
 // syncFailed mimics the kernel after a failed writeback: it marks the pages clean, so they are never written.
@@ -134,7 +135,8 @@ func (f *memFile) WriteAt(p []byte, off int64) (n int, err error) {
 		case len(p) == 0:
 			return nil
 		}
-		end, full := off+int64(len(p)), error(nil)
+		end := off + int64(len(p))
+		full := error(nil)
 		if room := f.room(); end > room {
 			full = syscall.ENOSPC
 			if end = off; room > off {

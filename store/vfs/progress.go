@@ -70,10 +70,11 @@ func (m *progressMeter) sample(now time.Time) Progress {
 	if read {
 		raise(&m.progress.Read, m.sampledAt)
 	}
-	if c.sectorsWritten > m.counters.sectorsWritten || read && c.writesInFlight > 0 { // or queued behind reads
+	if c.sectorsWritten > m.counters.sectorsWritten || (read && c.writesInFlight > 0) { // or queued behind reads
 		raise(&m.progress.Wrote, m.sampledAt)
 	}
-	m.counters, m.sampledAt = c, now
+	m.counters = c
+	m.sampledAt = now
 	return m.progress
 }
 

@@ -82,7 +82,8 @@ func (r rereader) ReadAt(p []byte, offset int64) (int, error) {
 func (c *Check) Resume(offset uint64) {
 	if offset > DataStart && offset < c.end {
 		if _, err := headerAt(c.window, c.vol.id, int64(offset)); err == nil {
-			c.at, c.resumed = offset, true
+			c.at = offset
+			c.resumed = true
 		}
 	}
 }
@@ -103,7 +104,8 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	if err != nil {
 		return 0, true, files.Unavailable(err, "check volume", "volume %d cannot be measured", c.vol.id)
 	}
-	w, from := c.window, c.at
+	w := c.window
+	from := c.at
 	w.Size = min(size, int64(c.end))
 	if from == 0 && c.meta.sealed && !c.meta.hasFileHeader(w) {
 		c.cause = "the header of its file is damaged"
@@ -116,7 +118,8 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 		case errors.As(err, &bad):
 			c.cause = fmt.Sprintf("volume %d is damaged at byte %d: %s", c.vol.id, c.at, bad.what)
 		case vfs.IsDiskFailure(err):
-			c.cause, c.readErr = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at), err
+			c.cause = fmt.Sprintf("the disk cannot read it beyond byte %d", c.at)
+			c.readErr = err
 		case err != nil:
 			return c.at - from, true, files.Unavailable(err, "check volume",
 				"volume %d cannot be read at byte %d", c.vol.id, c.at)
@@ -150,8 +153,9 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 }
 
 func (c *Check) remember() error {
-	state, meta := c.vol.snapshot(), c.vol.meta
-	if state.Damage == c.cause || c.cause == "" && (!meta.damaged || !c.meta.damaged || c.resumed) {
+	state := c.vol.snapshot()
+	meta := c.vol.meta
+	if state.Damage == c.cause || (c.cause == "" && (!meta.damaged || !c.meta.damaged || c.resumed)) {
 		return nil // no change; a check clears only damage that a check had found before it began
 	}
 	c.vol.publish(state.End, state.Watermark, c.cause)

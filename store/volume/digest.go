@@ -54,7 +54,8 @@ func (v *Store) readDigest(op string, vol *volume, end uint64, open opener) ([]b
 
 // digestOf verifies every record up to end, which must be a record boundary, and returns their digest.
 func (m *volumeMeta) digestOf(f vfs.File, end uint64) ([]byte, error) {
-	w, digest := files.NewWindow(f, int64(end)), newDigester()
+	w := files.NewWindow(f, int64(end))
+	digest := newDigester()
 	if !m.hasFileHeader(w) {
 		return nil, &recordError{what: "the header of the file is damaged"}
 	}

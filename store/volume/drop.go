@@ -169,7 +169,7 @@ func (v *Store) prepareAside(tier model.Tier, id model.VolumeID, reason string) 
 		return err
 	}
 	names, err := v.fs.List(dir)
-	if n == 0 || err == nil && len(names) > 1 { // a directory with only a reason is reused
+	if n == 0 || (err == nil && len(names) > 1) { // a directory with only a reason is reused
 		dir = asideDir(id, n+1)
 	} else if err != nil {
 		return err
@@ -209,7 +209,8 @@ func (v *Store) finishAside(tier model.Tier, id model.VolumeID) error {
 		return fmt.Errorf("%s is there without its place in %s/", copyName(tier, id, extAside), files.QuarantineDir)
 	}
 	for _, m := range [][2]string{{extVol, extVol}, {extAside, extMeta}} {
-		from, to := copyName(tier, id, m[0]), path.Join(dir, id.String()+"."+m[1])
+		from := copyName(tier, id, m[0])
+		to := path.Join(dir, id.String()+"."+m[1])
 		move := func() error { return v.fs.Rename(from, to) }
 		if _, err := v.fs.Stat(to); err == nil {
 			move = func() error { return v.fs.Remove(from) }

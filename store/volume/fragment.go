@@ -53,7 +53,7 @@ func (r *bodyReader) readFragment(fragment int, buf []byte) (erasure.Piece, erro
 		return erasure.Piece{}, err
 	case !h.fragment.Scheme.Coded() || h.fragment.Index != fragment:
 		return erasure.Piece{}, errFragment
-	case r.to > h.memberBytes() || r.from%recordBlock != 0 || r.to%recordBlock != 0 && r.to != h.memberBytes():
+	case r.to > h.memberBytes() || r.from%recordBlock != 0 || (r.to%recordBlock != 0 && r.to != h.memberBytes()):
 		return erasure.Piece{}, errRange
 	}
 	p := erasure.Piece{Data: slices.Grow(buf[:0], r.to-r.from)[:r.to-r.from], Checksums: h.checksums()}
@@ -80,7 +80,8 @@ func (v *Store) RawHeader(id model.VolumeID, from, offset uint64) (header []byte
 		if begin+uint64(h.recordBytes()) <= offset {
 			return nil
 		}
-		header, at = slices.Clone(h.raw), begin
+		header = slices.Clone(h.raw)
+		at = begin
 		return io.EOF
 	})
 	if !errors.Is(err, io.EOF) || at > offset {

@@ -149,11 +149,16 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 		return m, err
 	}
 	m.tier = model.Tier(p[12])
-	m.fenced, m.sealed = p[13]&metaFenced != 0, p[13]&metaSealed != 0
-	m.received, m.damaged = p[13]&metaReceived != 0, p[13]&metaDamaged != 0
+	m.fenced = p[13]&metaFenced != 0
+	m.sealed = p[13]&metaSealed != 0
+	m.received = p[13]&metaReceived != 0
+	m.damaged = p[13]&metaDamaged != 0
 	m.id = model.VolumeID(le.Uint64(p[16:]))
-	m.generation, m.start, m.replicaGen = le.Uint64(p[24:]), le.Uint64(p[32:]), le.Uint64(p[40:])
-	m.watermark, m.sealedEnd = le.Uint64(p[48:]), le.Uint64(p[56:])
+	m.generation = le.Uint64(p[24:])
+	m.start = le.Uint64(p[32:])
+	m.replicaGen = le.Uint64(p[40:])
+	m.watermark = le.Uint64(p[48:])
+	m.sealedEnd = le.Uint64(p[56:])
 	copy(m.digest[:], p[64:])
 	m.fragment = decodeFragment(p[64+digestBytes:])
 	if !m.tier.Valid() || !m.fragment.Valid() || m.start < DataStart || m.watermark < DataStart {
@@ -161,7 +166,8 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 	}
 	for i := 1; i <= metaHints && len(p) >= i*metaBlock+hintBytes; i++ {
 		hint := p[i*metaBlock:]
-		generation, watermark := le.Uint64(hint), le.Uint64(hint[8:])
+		generation := le.Uint64(hint)
+		watermark := le.Uint64(hint[8:])
 		if le.Uint32(hint[16:]) == crc32.Checksum(hint[:16], castagnoli) && generation == m.generation {
 			m.watermark = max(m.watermark, watermark)
 		}

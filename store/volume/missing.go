@@ -53,7 +53,7 @@ func (v *Store) filesMissing(s *State) bool {
 	meta, metaErr := v.fs.Stat(metaName(s.Tier, s.ID))
 	info, err := v.fs.Stat(volName(s.Tier, s.ID))
 	return errors.Is(metaErr, fs.ErrNotExist) || errors.Is(err, fs.ErrNotExist) ||
-		metaErr == nil && meta.Size < metaBodyBytes || err == nil && uint64(info.Size) < s.Watermark
+		(metaErr == nil && meta.Size < metaBodyBytes) || (err == nil && uint64(info.Size) < s.Watermark)
 }
 
 // RestoreFiles rewrites the missing files of a copy from a descriptor that is still open. If there is none, it marks
@@ -116,7 +116,8 @@ func (v *Store) markLost(vol *volume, cause error) {
 
 // restoreVol writes the .vol file again from the descriptor that is still open.
 func (v *Store) restoreVol(vol *volume) error {
-	name, end := volName(vol.tier, vol.id), vol.snapshot().End
+	name := volName(vol.tier, vol.id)
+	end := vol.snapshot().End
 	if w := vol.writer; w != nil && w.poisoned == nil {
 		if w.file.Linked() == nil {
 			return files.SizeAtLeast(w.file, end)

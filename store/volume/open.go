@@ -142,9 +142,16 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	}
 	durable := min(vol.meta.watermark, start)
 	meta := vol.meta
-	meta.generation, meta.replicaGen, meta.start, meta.watermark = generation, replicaGen, start, durable
-	meta.fenced, meta.sealed, meta.sealedEnd, meta.digest = false, false, 0, volumeMeta{}.digest
-	meta.received, meta.damaged = false, false
+	meta.generation = generation
+	meta.replicaGen = replicaGen
+	meta.start = start
+	meta.watermark = durable
+	meta.fenced = false
+	meta.sealed = false
+	meta.sealedEnd = 0
+	meta.digest = volumeMeta{}.digest
+	meta.received = false
+	meta.damaged = false
 	if err := vol.saveMeta(v.fs, meta); err != nil {
 		return files.Unavailable(err, op, "the meta of volume %d cannot be written", vol.id)
 	}
@@ -209,7 +216,8 @@ func (v *Store) fence(vol *volume) (uint64, error) {
 		return 0, files.Unavailable(err, op, "volume %d cannot be read", vol.id)
 	}
 	meta := vol.meta
-	meta.fenced, meta.watermark = true, max(meta.watermark, watermark)
+	meta.fenced = true
+	meta.watermark = max(meta.watermark, watermark)
 	if err := vol.saveMeta(v.fs, meta); err != nil {
 		return 0, files.Unavailable(err, op, "the fence of volume %d cannot be written", vol.id)
 	}
@@ -257,7 +265,8 @@ func (v *volume) endWriter() error {
 	if w == nil {
 		return nil
 	}
-	v.writer, w.closed = nil, true
+	v.writer = nil
+	w.closed = true
 	return w.file.Close()
 }
 

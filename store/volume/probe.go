@@ -9,7 +9,8 @@ import (
 // ProbeRead reads one block from the device, and returns the error of the disk. It starts with the file first. After a
 // failure it moves on to the .meta of the next copy, so that one bad block fails only one probe.
 func (v *Store) ProbeRead(first string) error {
-	name, states := first, v.Summary().States
+	name := first
+	states := v.Summary().States
 	if i := v.probed.Load() % uint64(len(states)+1); i > 0 {
 		name = metaName(states[i-1].Tier, states[i-1].ID)
 	}

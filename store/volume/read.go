@@ -148,7 +148,9 @@ func (r *bodyReader) read(dst []byte) ([]byte, error) {
 	if r.to > h.bodyBytes {
 		return nil, errRange
 	}
-	body, first, last := p[h.bytes():], r.from/recordBlock, blocksOf(r.to)
+	body := p[h.bytes():]
+	first := r.from / recordBlock
+	last := blocksOf(r.to)
 	if first < last {
 		if err := h.checkBlocks(body[first*recordBlock:min(last*recordBlock, len(body))], first); err != nil {
 			return nil, err
@@ -216,7 +218,8 @@ func (r *bodyReader) readLarge(dst []byte, buf *[wholeRead]byte) ([]byte, error)
 			if err := h.checkBlocks(p, block); err != nil {
 				return nil, err
 			}
-			dst, at = dst[:len(dst)+len(p)], end
+			dst = dst[:len(dst)+len(p)]
+			at = end
 			continue
 		}
 		p := scratch[:blockTo-blockFrom]
@@ -227,7 +230,8 @@ func (r *bodyReader) readLarge(dst []byte, buf *[wholeRead]byte) ([]byte, error)
 			return nil, err
 		}
 		upTo := min(r.to, blockTo)
-		dst, at = append(dst, p[at-blockFrom:upTo-blockFrom]...), upTo
+		dst = append(dst, p[at-blockFrom:upTo-blockFrom]...)
+		at = upTo
 	}
 	return dst, nil
 }

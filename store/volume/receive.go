@@ -22,7 +22,8 @@ func (v *Store) Receive(
 	if err != nil {
 		return err
 	}
-	vol.meta.fenced, vol.meta.received = true, true
+	vol.meta.fenced = true
+	vol.meta.received = true
 	v.opening.Lock()
 	defer v.opening.Unlock()
 	f, err := v.make(op, vol)
@@ -60,8 +61,12 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 	if meta.generation < generation {
 		meta.start = vol.snapshot().End
 	}
-	meta.generation, meta.replicaGen = generation, replicaGen
-	meta.sealed, meta.sealedEnd, meta.digest = false, 0, volumeMeta{}.digest // until Settle has seen its bytes
+	meta.generation = generation
+	meta.replicaGen = replicaGen
+	// The copy does not count as sealed until Settle has seen its bytes.
+	meta.sealed = false
+	meta.sealedEnd = 0
+	meta.digest = volumeMeta{}.digest
 	if err := vol.saveMeta(v.fs, meta); err != nil {
 		return files.Unavailable(err, op, "the meta of volume %d cannot be written", id)
 	}
@@ -108,7 +113,10 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 		return digest, nil
 	}
 	meta := vol.meta
-	meta.sealed, meta.sealedEnd, meta.watermark, meta.damaged = true, end, max(meta.watermark, end), false
+	meta.sealed = true
+	meta.sealedEnd = end
+	meta.watermark = max(meta.watermark, end)
+	meta.damaged = false
 	copy(meta.digest[:], digest)
 	if err := errors.Join(vol.endWriter(), vol.saveMeta(v.fs, meta)); err != nil {
 		return nil, files.Unavailable(err, op, "the seal of volume %d cannot be written", id)

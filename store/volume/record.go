@@ -205,7 +205,7 @@ func checkRecord(r *Record, f model.Fragment) error {
 	case len(r.Body) > model.MaxBodyBytes:
 		return model.Errorf(model.CodeInvalidArgument, op,
 			"the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxBodyBytes)
-	case (r.Coded != nil) != f.Scheme.Coded() || r.Coded != nil && !isFragment(r, f):
+	case (r.Coded != nil) != f.Scheme.Coded() || (r.Coded != nil && !isFragment(r, f)):
 		return model.Errorf(model.CodeInvalidArgument, op, "the record is not the fragment that this member stores")
 	}
 	return nil
@@ -303,7 +303,8 @@ func decodeFixed(p []byte) (recordHeader, error) {
 	case h.tenantBytes > model.MaxTenantBytes, h.pathBytes > model.MaxStoredPathBytes, body > model.MaxBodyBytes:
 		return recordHeader{}, errRecordLimits
 	}
-	h.bodyBytes, h.encoded = int(body), p[4]&recordEncoded != 0
+	h.bodyBytes = int(body)
+	h.encoded = p[4]&recordEncoded != 0
 	if p[4]&recordCoded != 0 {
 		if p = p[recordIndexOffset:]; len(p) < recordCodedBytes {
 			return recordHeader{}, errRecordShort

@@ -29,7 +29,9 @@ func (v *Store) Replace(
 	if err != nil {
 		return nil, err
 	}
-	vol.meta.fenced, vol.meta.received, vol.meta.sealed = true, true, true
+	vol.meta.fenced = true
+	vol.meta.received = true
+	vol.meta.sealed = true
 	v.opening.Lock()
 	v.replacements++
 	name := path.Join(files.TmpDir, fmt.Sprintf("%s.%d.%s", id, v.replacements, extIn))
@@ -66,7 +68,9 @@ func (r *Replacement) Fill(offset uint64, data []byte) error {
 // corrupt: verification failed, and nothing was changed; conflict: the copy here is a newer one by now.
 func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err error) {
 	const op = "replace copy"
-	v, vol, what := r.volumes, r.vol, fmt.Sprintf("the new copy of volume %d cannot be finished", r.vol.id)
+	v := r.volumes
+	vol := r.vol
+	what := fmt.Sprintf("the new copy of volume %d cannot be finished", r.vol.id)
 	defer func() {
 		if r.file != nil {
 			_ = r.Discard() // report the first error; a restart empties tmp/
@@ -100,7 +104,8 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	if err := v.quarantineReplaced(vol, reason); err != nil {
 		return nil, err
 	}
-	vol.meta.sealedEnd, vol.meta.watermark = r.end, r.end
+	vol.meta.sealedEnd = r.end
+	vol.meta.watermark = r.end
 	copy(vol.meta.digest[:], digest)
 	if err := vol.saveMeta(v.fs, vol.meta); err != nil {
 		return nil, files.Unavailable(err, op, "%s", what)

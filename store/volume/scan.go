@@ -85,10 +85,11 @@ func (m *volumeMeta) follows(h *recordHeader, off, prev uint64) bool {
 // intactEnd finds the end of the intact records from a record boundary on. Only
 // errors of the disk are returned.
 func (m *volumeMeta) intactEnd(r io.ReaderAt, size int64, from uint64) (uint64, error) {
-	w, prev := files.NewWindow(r, size), uint64(0)
+	w := files.NewWindow(r, size)
+	prev := uint64(0)
 	for {
 		h, _, err := recordAt(w, m.id, int64(from))
-		if isMismatch(err) || err == nil && !m.follows(&h, from, prev) {
+		if isMismatch(err) || (err == nil && !m.follows(&h, from, prev)) {
 			return from, nil
 		}
 		if err != nil {
@@ -143,11 +144,16 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 	if err != nil {
 		return files.Unavailable(err, op, "volume %d cannot be measured", id)
 	}
-	w, off := files.NewWindow(f, size), int64(DataStart)
-	damaged, firstAt, firstWhat := 0, int64(0), ""
+	w := files.NewWindow(f, size)
+	off := int64(DataStart)
+	damaged := 0
+	firstAt := int64(0)
+	firstWhat := ""
 	note := func(at int64, what string) {
-		if damaged++; damaged == 1 {
-			firstAt, firstWhat = at, what
+		damaged++
+		if damaged == 1 {
+			firstAt = at
+			firstWhat = what
 		}
 	}
 	for off < size {

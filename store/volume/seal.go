@@ -52,7 +52,9 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 		return nil, err
 	}
 	meta := vol.meta
-	meta.sealed, meta.sealedEnd, meta.watermark = true, end, max(meta.watermark, end)
+	meta.sealed = true
+	meta.sealedEnd = end
+	meta.watermark = max(meta.watermark, end)
 	copy(meta.digest[:], sum)
 	if err := vol.saveMeta(v.fs, meta); err != nil {
 		return nil, files.Unavailable(err, op, "the seal of volume %d cannot be written", id)

@@ -51,10 +51,13 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 // cut shortens the file of a fenced copy to size, because its volume ends at end.
 func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	const op = "trim volume"
-	state, meta := v.snapshot(), v.meta
+	state := v.snapshot()
+	meta := v.meta
 	meta.watermark = min(meta.watermark, end)
 	if meta.sealedEnd > end {
-		meta.sealed, meta.sealedEnd, meta.digest = false, 0, volumeMeta{}.digest
+		meta.sealed = false
+		meta.sealedEnd = 0
+		meta.digest = volumeMeta{}.digest
 	}
 	if err := v.saveMeta(fsys, meta); err != nil {
 		return files.Unavailable(err, op, "the meta of volume %d cannot be written", v.id)
@@ -115,7 +118,8 @@ func (v *Store) readRaw(id model.VolumeID, offset uint64, most int, unsynced boo
 		return nil, 0, err
 	}
 	state := vol.snapshot()
-	watermark, end := state.Watermark, state.Watermark
+	watermark := state.Watermark
+	end := state.Watermark
 	if unsynced {
 		end = state.End
 	}

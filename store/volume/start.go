@@ -63,18 +63,21 @@ func (v *Store) openTier(tier model.Tier) error {
 		return err
 	}
 	type files struct{ vol, meta, in bool }
-	found, leaving := map[model.VolumeID]files{}, map[model.VolumeID]bool{}
+	found := map[model.VolumeID]files{}
+	leaving := map[model.VolumeID]bool{}
 	for _, name := range names {
 		base, ext, _ := strings.Cut(name, ".")
 		n, err := strconv.ParseUint(base, 10, 64)
 		if err == nil && (ext == extDrop || ext == extAside) {
 			leaving[model.VolumeID(n)] = true
 		}
-		if err != nil || ext != extVol && ext != extMeta && ext != extIn {
+		if err != nil || (ext != extVol && ext != extMeta && ext != extIn) {
 			continue // not ours
 		}
 		p := found[model.VolumeID(n)]
-		p.vol, p.meta, p.in = p.vol || ext == extVol, p.meta || ext == extMeta, p.in || ext == extIn
+		p.vol = p.vol || ext == extVol
+		p.meta = p.meta || ext == extMeta
+		p.in = p.in || ext == extIn
 		found[model.VolumeID(n)] = p
 	}
 	for _, id := range slices.Sorted(maps.Keys(leaving)) {
@@ -174,7 +177,8 @@ func (v *volume) findEnd(fsys vfs.FS) (end uint64, damage string) {
 	name := volName(v.tier, v.id)
 	f, err := fsys.OpenReadOnly(name)
 	if err != nil {
-		v.broken, v.unread = true, v.unread || vfs.IsDiskFailure(err)
+		v.broken = true
+		v.unread = v.unread || vfs.IsDiskFailure(err)
 		return 0, fmt.Sprintf("%s cannot be opened: %v", name, err)
 	}
 	end, damage, err = v.scanFile(f, name)
@@ -206,11 +210,14 @@ func (v *volume) scanFile(f vfs.File, name string) (end uint64, damage string, e
 		return 0, fmt.Sprintf("%s is damaged: the first %d bytes are not the header of volume %d of tier %d",
 			name, DataStart, v.id, v.tier), nil
 	}
-	v.meta.fragment, v.meta.format = expected.fragment, expected.format
-	meta, from := v.meta, v.meta.watermark
+	v.meta.fragment = expected.fragment
+	v.meta.format = expected.format
+	meta := v.meta
+	from := v.meta.watermark
 	if v.broken {
 		// Without the meta, accept records of any generation.
-		meta.start, meta.generation = math.MaxUint64, math.MaxUint64
+		meta.start = math.MaxUint64
+		meta.generation = math.MaxUint64
 	}
 	if from > uint64(size) {
 		from = DataStart

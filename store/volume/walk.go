@@ -60,7 +60,8 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(*recordH
 			if err := fn(&h, uint64(off)); err != nil {
 				return err
 			}
-			off, p = off+int64(h.recordBytes()), p[min(len(p), h.recordBytes()):]
+			off += int64(h.recordBytes())
+			p = p[min(len(p), h.recordBytes()):]
 			continue
 		}
 		p = nil

@@ -97,7 +97,9 @@ func (w *Writer) write(recs []Record, start uint64, sync bool) (placed []Placed,
 	placed = make([]Placed, 0, len(recs))
 	pooled := appendBuffers.Get().(*[]byte)
 	defer appendBuffers.Put(pooled)
-	buf, at, end := (*pooled)[:0], start, start
+	buf := (*pooled)[:0]
+	at := start
+	end = start
 	flush := func(p []byte, direct bool) {
 		switch {
 		case err != nil || len(p) == 0:
@@ -193,7 +195,8 @@ func (w *Writer) syncTo(end uint64) error {
 		return err
 	}
 	v.stateMu.Lock()
-	v.state.End, v.state.Watermark = end, end
+	v.state.End = end
+	v.state.Watermark = end
 	v.stateMu.Unlock()
 	v.changed.Store(true)
 	if end-w.hintAt >= w.volumes.opt.WatermarkEveryBytes {

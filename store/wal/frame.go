@@ -136,17 +136,20 @@ func decodeHeader(p []byte) (header, error) {
 // appendFrame appends one frame with a prefix of entries, up to frameTarget bytes, and returns how many. state is
 // written only with the last entries, so that a torn append never leaves a commit index beyond the entries.
 func appendFrame(buf []byte, state *HardState, entries []Entry, durable uint64) ([]byte, int) {
-	n, size := 0, 0
+	n := 0
+	size := 0
 	for n < len(entries) && size < frameTarget {
 		size += entryHeader + len(entries[n].Data)
 		n++
 	}
-	start, flags := len(buf), uint32(0)
+	start := len(buf)
+	flags := uint32(0)
 	if n < len(entries) {
 		state = nil
 	}
 	if state != nil {
-		flags, size = flagHasState, size+stateBytes
+		flags = flagHasState
+		size += stateBytes
 	}
 	buf = le.AppendUint32(buf, frameMagic)
 	buf = le.AppendUint32(buf, uint32(size))
@@ -217,14 +220,16 @@ func decodeFrame(p []byte) (frame, error) {
 		return frame{}, errFrameCRC
 	}
 	f := frame{durable: le.Uint64(p[16:]), hasState: le.Uint32(p[24:])&flagHasState != 0}
-	count, p := int(le.Uint32(p[12:])), p[frameHeader:]
+	count := int(le.Uint32(p[12:]))
+	p = p[frameHeader:]
 	if f.hasState {
 		if len(p) < stateBytes {
 			return frame{}, errFrameForm
 		}
-		f.state, p = decodeState(p), p[stateBytes:]
+		f.state = decodeState(p)
+		p = p[stateBytes:]
 	}
-	if count > len(p)/entryHeader || count == 0 && !f.hasState {
+	if count > len(p)/entryHeader || (count == 0 && !f.hasState) {
 		return frame{}, errFrameForm
 	}
 	f.entries = make([]Entry, 0, count)
@@ -237,10 +242,11 @@ func decodeFrame(p []byte) (frame, error) {
 		p = p[entryHeader:]
 		last := len(f.entries) - 1
 		if size > maxEntryBytes || int(size) > len(p) || e.Index == 0 ||
-			last >= 0 && e.Index != f.entries[last].Index+1 {
+			(last >= 0 && e.Index != f.entries[last].Index+1) {
 			return frame{}, errFrameForm
 		}
-		e.Data, p = p[:size:size], p[size:]
+		e.Data = p[:size:size]
+		p = p[size:]
 		f.entries = append(f.entries, e)
 	}
 	if len(p) > 0 {

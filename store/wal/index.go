@@ -66,7 +66,8 @@ func (x *logIndex) add(frames []span, entries []Entry) {
 	for _, f := range frames {
 		if n := len(x.spans) - 1; n >= 0 && x.spans[n].segment == f.segment &&
 			f.offset+f.bytes-x.spans[n].offset <= x.spanBytes {
-			x.spans[n].last, x.spans[n].bytes = f.last, f.offset+f.bytes-x.spans[n].offset
+			x.spans[n].last = f.last
+			x.spans[n].bytes = f.offset + f.bytes - x.spans[n].offset
 		} else {
 			x.spans = append(x.spans, f)
 		}
@@ -92,7 +93,8 @@ func (x *logIndex) spanOf(index uint64) int {
 func (x *logIndex) remember(entries []Entry, limit int) {
 	if len(x.recent) > 0 && x.recent[len(x.recent)-1].Index+1 != entries[0].Index {
 		clear(x.recent)
-		x.recent, x.recentBytes = x.recent[:0], 0
+		x.recent = x.recent[:0]
+		x.recentBytes = 0
 	}
 	x.recent = append(x.recent, entries...)
 	for i := range entries {
@@ -148,7 +150,8 @@ func (x *logIndex) dropThrough(index, term uint64) {
 		}
 	}
 	x.runs = slices.Clone(x.runs[r:])
-	x.base, x.baseTerm = index, term
+	x.base = index
+	x.baseTerm = term
 	for len(x.recent) > 0 && x.recent[0].Index <= index {
 		x.recentBytes -= len(x.recent[0].Data)
 		x.recent[0] = Entry{}

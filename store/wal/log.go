@@ -138,7 +138,8 @@ func (w *Log) checkAppend(entries []Entry) error {
 // rotateFor begins a new segment when the active one is full, or when entries
 // replace some of an older segment: then the new segment's header says so.
 func (w *Log) rotateFor(entries []Entry) error {
-	a, first := w.active(), w.index.last+1
+	a := w.active()
+	first := w.index.last + 1
 	if len(entries) > 0 {
 		first = entries[0].Index
 	}
@@ -167,7 +168,9 @@ func (w *Log) rotateFor(entries []Entry) error {
 
 // write encodes state and entries into frames and writes them in one go.
 func (w *Log) write(state *HardState, entries []Entry) error {
-	a, buf, rest := w.active(), w.buf[:0], entries
+	a := w.active()
+	buf := w.buf[:0]
+	rest := entries
 	if err := a.checkEnd(); err != nil {
 		w.poisoned = err
 		return w.usable("append to log")
@@ -228,7 +231,8 @@ func (w *Log) publish(state *HardState, entries []Entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if state != nil {
-		w.state, w.hasState = *state, true
+		w.state = *state
+		w.hasState = true
 	}
 	if len(entries) > 0 {
 		w.index.cutFrom(entries[0].Index)

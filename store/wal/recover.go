@@ -196,7 +196,8 @@ func (r *recoverer) beginSegment(s *segment, oldest bool) error {
 		w.index.setLastTerm(s.prevTerm)
 	}
 	if s.hasState {
-		w.state, w.hasState = s.state, true
+		w.state = s.state
+		w.hasState = true
 	}
 	return nil
 }
@@ -210,7 +211,8 @@ func (r *recoverer) readSegment(s *segment, newest bool) error {
 	if !isPadding(s, end) {
 		r.torn += s.size - end
 	}
-	s.size, s.padded = end, s.size
+	s.padded = s.size
+	s.size = end
 	return nil
 }
 
@@ -254,7 +256,8 @@ func (r *recoverer) addFrame(s *segment, f *frame, off int64, bytes int) error {
 		x.add([]span{{first: first, last: last, segment: s, offset: off, bytes: int64(bytes)}}, f.entries)
 	}
 	if f.hasState {
-		r.w.state, r.w.hasState = f.state, true
+		r.w.state = f.state
+		r.w.hasState = true
 	}
 	return nil
 }

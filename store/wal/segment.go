@@ -43,7 +43,8 @@ func (w *Log) createSegment(s *segment, from *segment) error {
 		w.poisoned = err
 		return model.Errorf(model.CodeInternal, op, "%s: end this process and check the disk: %w", what, err)
 	}
-	s.size, s.durable = size, size
+	s.size = size
+	s.durable = size
 	return nil
 }
 
@@ -87,7 +88,8 @@ func (w *Log) fillSegment(tmp string, s, from *segment) (size int64, err error) 
 	}
 	size = segmentHeader
 	if _, err = f.WriteAt(s.encode(), 0); err == nil && from != nil {
-		size, err = from.size, files.CopyRange(f, from.file, segmentHeader, from.size)
+		size = from.size
+		err = files.CopyRange(f, from.file, segmentHeader, from.size)
 	}
 	if err == nil {
 		err = f.Sync()

@@ -79,7 +79,8 @@ func generate(doc []byte, list []settings.Setting) (map[string][]byte, error) {
 
 // findSchema returns where the document has the schema of that name.
 func findSchema(doc []byte, name string) (from, to int, err error) {
-	begin, end := fmt.Sprintf("\n   %q: ", name), "\n   }"
+	begin := fmt.Sprintf("\n   %q: ", name)
+	end := "\n   }"
 	from = bytes.Index(doc, []byte(begin)) + len(begin)
 	size := bytes.Index(doc[from:], []byte(end))
 	if from < len(begin) || size < 0 {

@@ -24,7 +24,8 @@ type field struct {
 
 // schema returns the schema with the fields in their order.
 func (o *object) schema() json.RawMessage {
-	properties, required := []string{}, []string{}
+	properties := []string{}
+	required := []string{}
 	for _, f := range o.fields {
 		schema := f.schema
 		if f.object != nil {

@@ -73,7 +73,9 @@ func newWorkerReport(m *messages.CapacityReport) (r api.WorkerReport) {
 	}
 `)
 	shown(func(f protoreflect.FieldDescriptor, name, _ string) {
-		from, to, goType := protoGoName(f), goName(name), jsonTypes[f.Kind()][0]
+		from := protoGoName(f)
+		to := goName(name)
+		goType := jsonTypes[f.Kind()][0]
 		if f.HasPresence() {
 			fmt.Fprintf(&out, "if m.%s != nil {\nr.%s = new(%s(*m.%[1]s))\n}\n", from, to, goType)
 		} else {

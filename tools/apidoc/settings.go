@@ -31,7 +31,8 @@ func configObject(doc []byte, list []settings.Setting) (*object, error) {
 		},
 	}}
 	for _, s := range list {
-		at, names := config, strings.Split(s.Key, ".")
+		at := config
+		names := strings.Split(s.Key, ".")
 		last := len(names) - 1
 		for i, name := range names[:last] {
 			at = at.child(name, strings.Join(names[:i+1], "."))
@@ -61,14 +62,21 @@ func settingField(s settings.Setting) field {
 		Maximum          *float64 `json:"maximum,omitempty"`
 		Description      string   `json:"description"`
 	}
-	goType, out := "bool", schema{Type: "boolean", Description: s.About}
+	goType := "bool"
+	out := schema{Type: "boolean", Description: s.About}
 	switch s.Kind {
 	case settings.Whole:
-		goType, out.Type, out.Minimum = "int64", "integer", new(0.0)
+		goType = "int64"
+		out.Type = "integer"
+		out.Minimum = new(0.0)
 	case settings.Share:
-		goType, out.Type, out.Minimum, out.Maximum = "float64", "number", new(0.0), new(1.0)
+		goType = "float64"
+		out.Type = "number"
+		out.Minimum = new(0.0)
+		out.Maximum = new(1.0)
 		if s.AboveZero {
-			out.Minimum, out.ExclusiveMinimum = nil, out.Minimum
+			out.ExclusiveMinimum = out.Minimum
+			out.Minimum = nil
 		}
 	}
 	return field{about: s.About, goType: goType, schema: encode(out)}

@@ -57,7 +57,7 @@ func TestContract_UnderTLSAndTokensEachIsAnsweredAsTheDocumentSays(t *testing.T)
 	// Examples are prepared by who may do everything, in the default tenant, and sent by
 	// the least of those who may send them there.
 	w.token = func(o *operation) string {
-		if o == nil || o.aboutATenant() && o.Role != "read-only" {
+		if o == nil || (o.aboutATenant() && o.Role != "read-only") {
 			return admin
 		}
 		i := slices.IndexFunc(callers, func(b bearer) bool {

@@ -199,7 +199,7 @@ func (d *endurance) stabilize(after string) {
 	}
 	for i, a := range d.areas {
 		d.await("a write to "+a.prefix, func() error {
-			return unless(a.writes.Load() > before[i] || a.every > 4*time.Second && before[i] > 0, "there is none")
+			return unless(a.writes.Load() > before[i] || (a.every > 4*time.Second && before[i] > 0), "there is none")
 		})
 	}
 	d.await("the cluster to heal after the promotion", d.healed)

@@ -189,7 +189,8 @@ func (f *fixture) start(how func(procs.Options) (*procs.Cluster, error), opt pro
 	f.c, err = how(opt)
 	require.NoError(f.t, err)
 	f.t.Cleanup(func() {
-		if f.c.Kill(); f.t.Failed() {
+		f.c.Kill()
+		if f.t.Failed() {
 			f.t.Log(f.c.Logs(15))
 		}
 	})

@@ -101,7 +101,7 @@ func (m *migration) changeMinIO() {
 		"Content-Type: text/plain", "x-amz-meta-camera: b")
 
 	for _, v := range listHistory(old, "docs") {
-		if v.Key == "thinned" && !v.IsLatest || v.Key == "deleted" && v.IsLatest {
+		if (v.Key == "thinned" && !v.IsLatest) || (v.Key == "deleted" && v.IsLatest) {
 			old.must("DELETE /docs/"+v.Key+"?versionId="+v.VersionID, "")
 		}
 	}

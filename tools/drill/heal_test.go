@@ -223,7 +223,7 @@ func (h *healing) unreadable() (refused []string) {
 	h.t.Helper()
 	h.readAll(h.via, func(path string) bool {
 		err := h.c.Do(h.via, http.MethodGet, "/files"+path, nil, "", nil)
-		if err == nil || !errors.Is(err, io.ErrUnexpectedEOF) && !strings.Contains(err.Error(), `"corrupt"`) {
+		if err == nil || (!errors.Is(err, io.ErrUnexpectedEOF) && !strings.Contains(err.Error(), `"corrupt"`)) {
 			return false
 		}
 		if !slices.Contains(refused, path) {

@@ -137,9 +137,9 @@ func (h *healing) readAll(n *procs.Node, excused func(path string) bool) {
 			}
 			require.NoError(h.t, err, path)
 			// Its only copy may be on a worker that is slow.
-			return resp.StatusCode != http.StatusServiceUnavailable || excused != nil && excused(path)
+			return resp.StatusCode != http.StatusServiceUnavailable || (excused != nil && excused(path))
 		})
-		if cut || resp.StatusCode != http.StatusOK && excused != nil && excused(path) {
+		if cut || (resp.StatusCode != http.StatusOK && excused != nil && excused(path)) {
 			continue
 		}
 		require.Equal(h.t, http.StatusOK, resp.StatusCode, path)

@@ -67,7 +67,8 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 	c, err := procs.StartWaiting(procs.Options{Binary: build(t), Dir: t.TempDir(), Nodes: 3, Plain: waitingNodes})
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		if c.Kill(); t.Failed() {
+		c.Kill()
+		if t.Failed() {
 			t.Log(c.Logs(40))
 		}
 	})

@@ -37,7 +37,7 @@ type writer struct {
 
 // unanswered reports whether the outcome of a request is unknown.
 func (w *writer) unanswered(status int, err error) bool {
-	return err != nil || w.serverFails && status >= http.StatusInternalServerError
+	return err != nil || (w.serverFails && status >= http.StatusInternalServerError)
 }
 
 func newWriter(n int, seed uint64) *writer {

@@ -59,7 +59,7 @@ func managedCluster(t *testing.T, size int, flags ...string) []*managedNode {
 	}
 	first.await("the other nodes have the log", func() bool {
 		out, _ := first.try("workers")
-		return size == 1 || size == 2 && strings.Contains(out, "learner") || strings.Count(out, " voter") == 2
+		return size == 1 || (size == 2 && strings.Contains(out, "learner")) || strings.Count(out, " voter") == 2
 	})
 	first.put("/models/kept")
 	return nodes

@@ -40,7 +40,7 @@ func (c bearerCluster) expect(want int, token string) {
 		var got int
 		procs.Until(procs.Timeout, func() bool {
 			got = doorOf(c.t, n).rest(token, "GET", "/files?prefix=/models/")
-			return got == want || got != 503 && got != 200
+			return got == want || (got != 503 && got != 200)
 		})
 		require.Equal(c.t, want, got)
 	}

@@ -154,7 +154,8 @@ func (d *training) train() {
 	for step := int64(1); !d.stopped.Load() && assert.NoError(d.t, d.save(step), "step %d", step); step++ {
 		d.published.Store(step)
 		<-pace.C
-		if every += stepEvery / 4; !d.slowing.Load() {
+		every += stepEvery / 4
+		if !d.slowing.Load() {
 			every = stepEvery
 		}
 		pace.Reset(every)

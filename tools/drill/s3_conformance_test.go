@@ -102,7 +102,8 @@ func (got verdicts) judge(t *testing.T, suite string) {
 			unexpected = append(unexpected, name+": "+why)
 		}
 	}
-	if slices.Sort(unexpected); len(unexpected) > 0 {
+	slices.Sort(unexpected)
+	if len(unexpected) > 0 {
 		t.Errorf("unexpected failures:\n%s", strings.Join(unexpected, "\n"))
 	}
 	t.Logf("%s: %d of %d pass", suite, passed, total)

@@ -102,8 +102,8 @@ func (s *soak) run() {
 		for path, f := range last {
 			status, got, err := s.send(http.MethodGet, path, nil)
 			require.NoError(s.t, err)
-			assert.True(s.t, f.size == 0 && status == http.StatusNotFound || f.size > 0 && bytes.Equal(got, f.body()),
-				"%s: %d, %.200s", path, status, got)
+			deleted := f.size == 0 && status == http.StatusNotFound
+			assert.True(s.t, deleted || (f.size > 0 && bytes.Equal(got, f.body())), "%s: %d, %.200s", path, status, got)
 		}
 	}
 	s.checkDiskUse()
@@ -170,7 +170,7 @@ func (s *soak) churn(prefix string, files, size, copies int) map[string]soakFile
 		}
 		status, answer, err := s.send(method, path, f.body())
 		switch {
-		case err == nil && (status/100 == 2 || status == http.StatusNotFound && f.size == 0):
+		case err == nil && (status/100 == 2 || (status == http.StatusNotFound && f.size == 0)):
 			last[path] = f
 			s.written.Add(int64(f.size * copies))
 		case status != http.StatusInsufficientStorage || prefix != "/vectors/":

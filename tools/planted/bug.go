@@ -116,9 +116,12 @@ func (p *parser) mark(section, argument string) error {
 		if argument == "" || strings.HasPrefix(argument, "/") || strings.Contains(argument, "..") {
 			return fmt.Errorf("--- file needs a path inside the module, not %q", argument)
 		}
-		p.edit, p.old, p.new = Edit{File: argument}, nil, nil
+		p.edit = Edit{File: argument}
+		p.old = nil
+		p.new = nil
 	case "end":
-		p.edit.Old, p.edit.New = strings.Join(p.old, "\n"), strings.Join(p.new, "\n")
+		p.edit.Old = strings.Join(p.old, "\n")
+		p.edit.New = strings.Join(p.new, "\n")
 		if strings.TrimSpace(p.edit.Old) == "" || p.edit.Old == p.edit.New {
 			return fmt.Errorf("the edit of %s changes nothing: give old text, and another new text", p.edit.File)
 		}

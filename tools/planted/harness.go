@@ -199,11 +199,14 @@ func (h *Harness) overlay(texts map[string]string) (string, error) {
 
 // apply replaces the whole lines of e.Old, which must occur exactly once.
 func (e Edit) apply(text string) (string, error) {
-	lines, old := strings.Split(text, "\n"), strings.Split(e.Old, "\n")
-	at, n := 0, 0
+	lines := strings.Split(text, "\n")
+	old := strings.Split(e.Old, "\n")
+	at := 0
+	n := 0
 	for i := 0; i+len(old) <= len(lines); i++ {
 		if slices.Equal(lines[i:i+len(old)], old) {
-			at, n = i, n+1
+			at = i
+			n++
 		}
 	}
 	if n != 1 {
@@ -283,7 +286,8 @@ func (h *Harness) run(ctx context.Context, binary string, bug Bug) (testOutput, 
 	cmd.Dir = filepath.Join(h.root, filepath.FromSlash(bug.Package))
 	cmd.Env = slices.Concat(os.Environ(), []string{"GOGC=400", switchVariable + "=" + bug.Name}, bug.Env)
 	var text bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &text, &text
+	cmd.Stdout = &text
+	cmd.Stderr = &text
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
@@ -321,7 +325,8 @@ func (o testOutput) caught() Caught {
 		c.Test = m[1]
 	}
 	if m := failedLine.FindStringSubmatchIndex(o.text); m != nil {
-		reason, rest := o.text[m[2]:m[3]], o.text[m[3]:]
+		reason := o.text[m[2]:m[3]]
+		rest := o.text[m[3]:]
 		if end := reasonEnd.FindStringIndex(rest); end != nil {
 			reason += rest[:end[0]] // an assertion message spans several lines
 		}

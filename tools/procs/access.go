@@ -92,7 +92,9 @@ func (o operator) create(kind string, into any, flags ...string) (err error) {
 		}
 		var stdout, stderr strings.Builder
 		cmd := exec.Command(o.binary, append(args, flags...)...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"TIERCEL_DATA_DIR=" + o.dataDir}, &stdout, &stderr
+		cmd.Env = []string{"TIERCEL_DATA_DIR=" + o.dataDir}
+		cmd.Stdout = &stdout
+		cmd.Stderr = &stderr
 		if err = o.host.Do(cmd.Run); err != nil {
 			err = fmt.Errorf("create a %s in %s: %w: %s%s", kind, o.dataDir, err, &stdout, &stderr)
 			return false

@@ -264,7 +264,9 @@ func (c *Cluster) formed() error {
 	if err := c.get(c.quick, c.Nodes[0], "/cluster/workers", &list); err != nil {
 		return err
 	}
-	healthy, voters, hosts := 0, 0, make(map[string]bool)
+	healthy := 0
+	voters := 0
+	hosts := make(map[string]bool)
 	for _, w := range list.Workers {
 		hosts[w.Host] = true
 		if w.State == "healthy" {

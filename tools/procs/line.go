@@ -91,7 +91,8 @@ func (l *Line) carry(from, to net.Conn) {
 		}
 	}()
 	for c := range chunks {
-		if time.Sleep(time.Until(c.due)); l.cut.Load() {
+		time.Sleep(time.Until(c.due))
+		if l.cut.Load() {
 			break
 		}
 		if _, err := to.Write(c.data); err != nil {
@@ -102,7 +103,9 @@ func (l *Line) carry(from, to net.Conn) {
 	for l.cut.Load() {
 		time.Sleep(50 * time.Millisecond)
 	}
-	_, _ = from.Close(), to.Close() // the other direction may have closed them
-	for range chunks {              // lets the reader end
+	// The other direction may have closed them.
+	_ = from.Close()
+	_ = to.Close()
+	for range chunks { // lets the reader end
 	}
 }

@@ -86,7 +86,8 @@ func (l *Load) Through(nodes []*Node, n int) *Load {
 
 func (l *Load) begin(n int, prefixes []string) {
 	ctx, cancel := context.WithCancel(context.Background())
-	l.stop, l.mark = cancel, time.Now()
+	l.stop = cancel
+	l.mark = time.Now()
 	for i := range n {
 		w := &writer{
 			load: l, number: i, random: rand.New(rand.NewPCG(l.seed, uint64(i))),
@@ -135,7 +136,8 @@ func (l *Load) SlowestWhat() string {
 func (l *Load) Mark() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mark, l.first = time.Now(), time.Time{}
+	l.mark = time.Now()
+	l.first = time.Time{}
 }
 
 // FirstAck waits for the first acknowledged write that was sent after Mark, and
@@ -250,7 +252,8 @@ func (l *Load) note(began, sent time.Time, ok bool, what string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if took := now.Sub(began); took > l.slowest {
-		l.slowest, l.slowestAt = took, fmt.Sprintf("%s, begun %s, sent last %v before its answer", what,
+		l.slowest = took
+		l.slowestAt = fmt.Sprintf("%s, begun %s, sent last %v before its answer", what,
 			began.UTC().Format("15:04:05.000"), now.Sub(sent).Round(time.Millisecond))
 	}
 	if ok {

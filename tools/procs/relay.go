@@ -38,7 +38,8 @@ func relay(from, to *os.File, delay time.Duration, loss float64) {
 		if err != nil {
 			return
 		}
-		f.size, f.due = size, time.Now().Add(delay)
+		f.size = size
+		f.due = time.Now().Add(delay)
 		transit <- f
 	}
 }

@@ -18,10 +18,12 @@ type Throttle struct {
 
 // NewThrottle creates the control group.
 func NewThrottle() (*Throttle, error) {
-	t, root := &Throttle{}, "/sys/fs/cgroup/blkio"
+	t := &Throttle{}
+	root := "/sys/fs/cgroup/blkio"
 	_, err := os.Stat(root)
 	if err != nil {
-		t.unified, root = true, filepath.Dir(root)
+		t.unified = true
+		root = filepath.Dir(root)
 	}
 	if t.group, err = os.MkdirTemp(root, "tiercel-bench-"); err != nil {
 		return nil, fmt.Errorf("create a control group, which needs root: %w", err)

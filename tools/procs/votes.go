@@ -28,7 +28,8 @@ func voteMoveDue(workers []listedWorker) bool {
 			Free: w.Free, Total: w.Total, Maintenance: w.Maintenance != "", Leaving: w.Draining || w.DiskError != "",
 		}
 		if w.Total == 0 { // not reported yet
-			c.Free, c.Total = 1, 1
+			c.Free = 1
+			c.Total = 1
 		}
 		if w.State == "healthy" {
 			c.State = messages.WorkerState_HEALTHY

@@ -84,7 +84,10 @@ func runPlugin(ctx context.Context, root string, request *pluginpb.CodeGenerator
 	}
 	var output, problems bytes.Buffer
 	plugin := exec.CommandContext(ctx, "go", "tool", "protoc-gen-go")
-	plugin.Dir, plugin.Stdin, plugin.Stdout, plugin.Stderr = root, bytes.NewReader(input), &output, &problems
+	plugin.Dir = root
+	plugin.Stdin = bytes.NewReader(input)
+	plugin.Stdout = &output
+	plugin.Stderr = &problems
 	if err := plugin.Run(); err != nil {
 		return nil, fmt.Errorf("run go tool protoc-gen-go: %w: %s", err, problems.String())
 	}

@@ -33,8 +33,8 @@ func checkContent(t *Tree) []Violation {
 	})
 	return append(found, inspect(t, serves, func(f *file, literal *ast.CompositeLit) string {
 		pkg, name, _ := f.selected(literal.Type)
-		if name == "Source" && (pkg == module+"/internal/data/download" || pkg == module+"/cluster/model") ||
-			name == "SharedContent" && pkg == module+"/messages" {
+		if (name == "Source" && (pkg == module+"/internal/data/download" || pkg == module+"/cluster/model")) ||
+			(name == "SharedContent" && pkg == module+"/messages") {
 			return "this literal uses content without an audit record" + instead
 		}
 		return ""

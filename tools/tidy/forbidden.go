@@ -34,7 +34,7 @@ func (f *file) obeys(rule string) bool {
 	case "decoder":
 		return f.readsForeignBytes()
 	case "goroutine":
-		return f.confined() || f.serverLogic() || !f.test && under(f.dir, "httpapi")
+		return f.confined() || f.serverLogic() || (!f.test && under(f.dir, "httpapi"))
 	case "callback": // of code that works for requests
 		return !f.test && (under(f.dir, "httpapi") || under(f.dir, "internal/data"))
 	}

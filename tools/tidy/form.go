@@ -86,7 +86,7 @@ func printed(f *file, call *ast.CallExpr) string {
 	if !ok {
 		return ""
 	}
-	if pkg == "fmt" && hasWord("Print Printf Println", name) || pkg == "log" && name != "New" {
+	if (pkg == "fmt" && hasWord("Print Printf Println", name)) || (pkg == "log" && name != "New") {
 		return pkg + "." + name
 	}
 	return ""

@@ -26,7 +26,8 @@ func checkPackageSizes(t *Tree) (found []Violation) {
 		if f.generated || f.test {
 			continue
 		}
-		if counts[f.dir]++; counts[f.dir] == maxPackageFiles+1 {
+		counts[f.dir]++
+		if counts[f.dir] == maxPackageFiles+1 {
 			found = append(found, Violation{
 				Path: f.path, Line: 1,
 				Text: fmt.Sprintf("its package has more than %d files; move a subject into a package", maxPackageFiles),

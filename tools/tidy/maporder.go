@@ -55,7 +55,8 @@ func (y *typed) check(dir string, info *types.Info) (*types.Package, []*file) {
 	var parsed []*ast.File
 	for _, i := range y.tree.packages[dir] {
 		if f := y.tree.files[i]; !f.test {
-			files, parsed = append(files, f), append(parsed, f.ast)
+			files = append(files, f)
+			parsed = append(parsed, f.ast)
 		}
 	}
 	if pkg, ok := y.done[dir]; ok && info == nil {
@@ -216,6 +217,6 @@ func outlives(target ast.Expr, body *ast.BlockStmt) bool {
 func sorts(f *file, body *ast.BlockStmt) bool {
 	return contains(body, func(e *ast.SelectorExpr) bool {
 		pkg, name, imported := f.selected(e)
-		return imported && (pkg == "sort" || pkg == "slices" && strings.HasPrefix(name, "Sort"))
+		return imported && (pkg == "sort" || (pkg == "slices" && strings.HasPrefix(name, "Sort")))
 	})
 }

@@ -73,7 +73,8 @@ func Load(root string) (*Tree, error) {
 // parse makes a Tree of source texts by path.
 func parse(texts map[string]string) (*Tree, error) {
 	t := &Tree{fset: token.NewFileSet(), packages: make(map[string][]int), protos: make(map[string]string)}
-	t.documents, t.texts = make(map[string]string), texts
+	t.documents = make(map[string]string)
+	t.texts = texts
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		if under(name, ".ci") || strings.Contains(name, "/testdata/") {
 			continue // not part of the module; only its references are checked

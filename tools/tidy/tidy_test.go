@@ -34,7 +34,7 @@ func TestUpwardImports_AreUsedAndDocumented(t *testing.T) {
 		used := false
 		for _, f := range tree.files {
 			for _, target := range f.imports {
-				used = used || matches(f.dir, u.from) && matches(target, module+"/"+u.to)
+				used = used || (matches(f.dir, u.from) && matches(target, module+"/"+u.to))
 			}
 		}
 		require.True(t, used, "%s no longer imports %s", u.from, u.to)

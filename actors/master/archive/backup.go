@@ -141,7 +141,8 @@ func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 			a.answerBackup(ctx, b, nil, m.Error.Err("backup"))
 			continue
 		default:
-			b.taken, b.since = m, ctx.Now()
+			b.taken = m
+			b.since = ctx.Now()
 		}
 		a.advanceBackup(ctx, b)
 	}

@@ -96,7 +96,8 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 		a.fail(ctx, &c.operation, "snapshot "+m.Error.GetMessage())
 		return
 	}
-	c.total, c.offset = m.TotalBytes, c.offset+uint64(len(m.Data))
+	c.total = m.TotalBytes
+	c.offset += uint64(len(m.Data))
 	c.body = append(c.body, m.Data...)
 	if len(c.body) < rules.PartBytes && c.offset < c.total {
 		a.nextPiece(ctx, c)
@@ -112,12 +113,15 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 }
 
 func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules.Item) {
-	c.part, c.failures = c.part+1, 0
+	c.part++
+	c.failures = 0
 	if c.part < item.Of {
 		a.nextPiece(ctx, c)
 		return
 	}
-	a.checkpoint, a.checkpointFailure, a.checkpointAt = nil, "", ctx.Now()
+	a.checkpoint = nil
+	a.checkpointFailure = ""
+	a.checkpointAt = ctx.Now()
 	a.markCovered(ctx, c.index, a.upToDateAt)
 	ctx.Log().Info("a checkpoint of the catalog is complete", "index", c.index, "bytes", c.total)
 	if a.journalOp == nil && a.listed {

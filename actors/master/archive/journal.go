@@ -17,7 +17,8 @@ const worthBytes = 1 << 20
 // readJournal asks for the entries after the journal's end.
 func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 	a.journalOp = &operation{what: "read the log"}
-	from, at := journaled+1, ctx.Now()
+	from := journaled + 1
+	at := ctx.Now()
 	a.readLog(ctx, from, func(ctx *runtime.Context, m *messages.ReadLogReply) { a.onLogRead(ctx, m, from, at) })
 }
 
@@ -31,14 +32,16 @@ func (a *Archive) readLog(ctx *runtime.Context, from uint64, then func(*runtime.
 func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply, from uint64, at time.Time) {
 	switch err := m.Error.Err("read the log"); {
 	case model.CodeOf(err) == model.CodeNotFound:
-		a.truncatedTo, a.journalOp = max(a.truncatedTo, from), nil // a new checkpoint makes up for it
+		a.truncatedTo = max(a.truncatedTo, from)
+		a.journalOp = nil // a new checkpoint makes up for it
 		a.startDueWork(ctx)
 		return
 	case err != nil:
 		a.fail(ctx, a.journalOp, err.Error())
 		return
 	}
-	a.journalOp, a.applied = nil, m.Applied
+	a.journalOp = nil
+	a.applied = m.Applied
 	entries := m.Entries
 	if len(entries) > 0 && entries[0].Index != from {
 		entries = nil

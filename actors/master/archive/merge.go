@@ -25,7 +25,8 @@ func (a *Archive) onRunRead(ctx *runtime.Context, m *messages.ReadLogReply, run 
 	if err := m.Error.Err("read the log"); err != nil && model.CodeOf(err) != model.CodeNotFound {
 		ctx.Log().Warn("a segment of the journal is not merged", "from", run[0].From, "error", err)
 	}
-	from, end := run[0].From, run[0].From+uint64(len(m.Entries))
+	from := run[0].From
+	end := run[0].From + uint64(len(m.Entries))
 	if n := slices.IndexFunc(run, func(s rules.Item) bool { return s.To >= end }); n >= 0 {
 		run = run[:max(n, 1)] // the log is truncated or damaged, or the entries do not fit into one segment
 		a.mergeAfter = run[len(run)-1].To
@@ -35,7 +36,8 @@ func (a *Archive) onRunRead(ctx *runtime.Context, m *messages.ReadLogReply, run 
 		return
 	}
 	a.writeSegment(ctx, m.Entries[:run[len(run)-1].To-from+1], func(ctx *runtime.Context) {
-		if a.merges++; a.merges%mergesPerListing.Get(ctx) == 0 && a.listed {
+		a.merges++
+		if a.merges%mergesPerListing.Get(ctx) == 0 && a.listed {
 			a.list(ctx, "")
 		}
 	})

@@ -105,7 +105,8 @@ func TestMerge_KeepsTheSourcesOfAnUnreadableSegmentIfAListingFails(t *testing.T)
 		switch m := msg.(type) {
 		case *messages.Lookup:
 			answer := page
-			if listings++; listings == 2 {
+			listings++
+			if listings == 2 {
 				answer = &messages.ListReply{Error: &messages.Error{Message: "it is busy"}}
 			}
 			ctx.Reply(&messages.LookupReply{Header: messages.ReplyHeader(m.Header), Answers: []*messages.LookupAnswer{
@@ -123,7 +124,8 @@ func TestMerge_KeepsTheSourcesOfAnUnreadableSegmentIfAListingFails(t *testing.T)
 	}
 	a, relisted := New(Config{Term: mastertest.Term, Generation: mastertest.Generation, Every: time.Second}), false
 	r.Spawn("a", "archive", func(ctx *runtime.Context, msg any) {
-		if a.Receive(ctx, msg); a.listed && a.journalOp == nil && !relisted {
+		a.Receive(ctx, msg)
+		if a.listed && a.journalOp == nil && !relisted {
 			relisted = true
 			a.list(ctx, "") // as after mergesPerListing merges
 		}

@@ -170,7 +170,8 @@ func (d *dump) worker(node string) mastertest.Func {
 			d.reports++
 			assert.EqualValues(d.T, 7, m.Header.EpochTerm)
 			report := &messages.VolumeReport{Volume: 9, Generation: 4, Watermark: d.end}
-			if d.lagging--; d.lagging >= 0 {
+			d.lagging--
+			if d.lagging >= 0 {
 				report.Watermark, report.Fenced = 10, d.fenced
 			}
 			ctx.Reply(&messages.ReportVolumesReply{

@@ -48,7 +48,8 @@ func (c *Compactor) planConversion(ctx *runtime.Context, reviewing bool) (conver
 }
 
 func (c *Compactor) reportConversion(ctx *runtime.Context, reviewing bool) {
-	report, failing := c.space.ConversionReport(), 0
+	report := c.space.ConversionReport()
+	failing := 0
 	for _, b := range c.conversion.backoffs { // a count: the order does not matter
 		if b.idlePasses > 1 {
 			failing++

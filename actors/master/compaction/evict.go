@@ -39,7 +39,8 @@ func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bo
 	evict := &messages.Evict{Needs: needs, After: e.after}
 	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Evict{Evict: evict}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			e.index, e.after = o.Index, o.Result.GetDetails()["next"]
+			e.index = o.Index
+			e.after = o.Result.GetDetails()["next"]
 			if e.futile = !o.Dropped && o.Result.GetId() == 0 && e.after == ""; !e.futile {
 				e.rest = ctx.Now()
 			}

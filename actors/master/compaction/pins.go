@@ -51,7 +51,8 @@ type pinsOf struct {
 
 // askReaders asks all nodes which of the emptied volumes they have pinned.
 func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow) {
-	r, now := &c.readers, ctx.Now()
+	r := &c.readers
+	now := ctx.Now()
 	c.lookupAllowances(ctx)
 	c.lastRequest++
 	req := &messages.ListPins{Header: &messages.Header{Request: c.lastRequest}, AllowanceBytes: r.allowances}
@@ -61,10 +62,12 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		if row.State == messages.VolumeState_OPEN || row.LiveBytes > 0 || len(req.Volumes) == maxAsked {
 			continue
 		}
-		req.Volumes, req.VolumeBytes = append(req.Volumes, row.Id), append(req.VolumeBytes, row.SealedEnd)
+		req.Volumes = append(req.Volumes, row.Id)
+		req.VolumeBytes = append(req.VolumeBytes, row.SealedEnd)
 		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
 			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
-				first[row.Id], r.news = c.lastRequest, c.lastRequest
+				first[row.Id] = c.lastRequest
+				r.news = c.lastRequest
 			}
 			req.Short = req.Short ||
 				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Disk) })
@@ -74,7 +77,8 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 	if due {
 		r.askedAt = now
 	}
-	r.first, r.awaited = first, 0
+	r.first = first
+	r.awaited = 0
 	for i, node := range c.nodes {
 		n := r.nodes[node]
 		switch {
@@ -84,8 +88,9 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		case n == nil:
 			n = &pinsOf{}
 			r.nodes[node] = n
-		case len(req.Volumes) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
-			n.pins, n.tenants = nil, nil
+		case len(req.Volumes) == 0 || (n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE):
+			n.pins = nil
+			n.tenants = nil
 		}
 		if r.awaits(n, now) {
 			r.awaited++
@@ -115,7 +120,8 @@ func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
 	slices.Sort(tenants)
 	tenants = slices.Compact(tenants)
 	c.lastRequest++
-	r.lookup, r.tenants = c.lastRequest, tenants[:min(len(tenants), maxAllowances)]
+	r.lookup = c.lastRequest
+	r.tenants = tenants[:min(len(tenants), maxAllowances)]
 	usage := &messages.QuotaStand{}
 	for _, tenant := range r.tenants {
 		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{Tenant: tenant, Tier: uint32(model.TierCritical)})
@@ -147,24 +153,27 @@ func (r *readers) awaits(n *pinsOf, now time.Time) bool { return n.request < r.n
 // onPins stores an answer. dropUnpinned visits all nodes, so it runs only after the last awaited answer, or if a pin
 // may have ended. It also runs after each read of the rows.
 func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
-	r, request := &c.readers, m.Header.GetRequest()
+	r := &c.readers
+	request := m.Header.GetRequest()
 	n := r.nodes[m.Node]
 	if n == nil || request <= n.request || request > c.lastRequest {
 		return
 	}
-	awaited, hadPins := r.awaits(n, ctx.Now()) && request >= r.news, len(n.pins) > 0
+	awaited := r.awaits(n, ctx.Now()) && request >= r.news
+	hadPins := len(n.pins) > 0
 	*n = pinsOf{request: request, pins: m.Pins, tenants: m.Tenants}
 	if awaited {
 		r.awaited--
 	}
-	if hadPins || awaited && r.awaited == 0 {
+	if hadPins || (awaited && r.awaited == 0) {
 		c.dropUnpinned(ctx)
 	}
 }
 
 // dropUnpinned drops the emptied volumes for which every node has answered without a pin, or is silent.
 func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
-	answered, pinned := c.lastRequest, make(map[uint64]bool)
+	answered := c.lastRequest
+	pinned := make(map[uint64]bool)
 	for _, id := range c.readers.forReplays {
 		pinned[id] = true
 	}

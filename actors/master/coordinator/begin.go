@@ -54,7 +54,8 @@ func effectOf(cmd *messages.Command) effect {
 	e := effect{key: quota.Key{Session: cmd.Session, Write: cmd.Reserved}}
 	switch k := cmd.Kind.(type) {
 	case *messages.Command_SetQuota:
-		e.tenant, e.limited = k.SetQuota.GetTenant(), true
+		e.tenant = k.SetQuota.GetTenant()
+		e.limited = true
 	case *messages.Command_RemoveQuota:
 		e.tenant = k.RemoveQuota.GetTenant()
 	case *messages.Command_CommitUpload:
@@ -98,7 +99,8 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 	reply := &messages.BeginReply{
 		Header: messages.ReplyHeader(m.Header), Grants: make([]*messages.BeginGrant, 0, len(m.Items)),
 	}
-	waits, given := false, batchVolumes{}
+	waits := false
+	given := batchVolumes{}
 	for _, item := range m.Items {
 		switch {
 		case m.Session == 0:
@@ -130,11 +132,12 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 // wait for the next one.
 func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 	q := &c.quotas
-	if len(q.waiting) == 0 || q.lookup != 0 && ctx.Now().Sub(q.since) < usageTimeout.Get(ctx) {
+	if len(q.waiting) == 0 || (q.lookup != 0 && ctx.Now().Sub(q.since) < usageTimeout.Get(ctx)) {
 		return
 	}
 	n := min(len(q.waiting), maxQuotaLookups.Get(ctx))
-	q.checking, q.waiting = q.waiting[:n:n], slices.Clone(q.waiting[n:])
+	q.checking = q.waiting[:n:n]
+	q.waiting = slices.Clone(q.waiting[n:])
 	usage := &messages.QuotaStand{Writes: make([]*messages.QuotaQuestion, 0, n)}
 	for _, a := range q.checking {
 		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{
@@ -142,7 +145,8 @@ func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 			Tenant: a.item.Tenant, Path: a.item.Path, Tier: a.item.Tier, Bytes: cmp.Or(a.item.WriteBytes, a.item.Bytes),
 		})
 	}
-	q.lookup, q.since = c.requestUsage(ctx, usage), ctx.Now()
+	q.lookup = c.requestUsage(ctx, usage)
+	q.since = ctx.Now()
 }
 
 func (c *Coordinator) requestUsage(ctx *runtime.Context, usage *messages.QuotaStand) (number uint64) {
@@ -172,7 +176,8 @@ func (c *Coordinator) onQuotaUsage(ctx *runtime.Context, number uint64, r *messa
 		return
 	}
 	judged := q.checking
-	q.lookup, q.checking = 0, nil
+	q.lookup = 0
+	q.checking = nil
 	c.admitWrites(ctx, judged, r)
 	c.lookupQuotas(ctx)
 }
@@ -197,7 +202,8 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 	for i, a := range judged {
 		if last == nil || last.Header.Request != a.header.GetRequest() || !askers[len(askers)-1].Equal(a.to) {
 			last = &messages.BeginReply{Header: messages.ReplyHeader(a.header)}
-			replies, askers = append(replies, last), append(askers, a.to)
+			replies = append(replies, last)
+			askers = append(askers, a.to)
 		}
 		if r.Error != nil || i >= len(r.Writes) {
 			last.Grants = append(last.Grants, &messages.BeginGrant{Item: a.item.Item, Error: messages.FromError(
@@ -276,7 +282,9 @@ func (c *Coordinator) maintainQuotas(ctx *runtime.Context) {
 		ctx.Log().Warn("reservations were not renewed and have expired", "writes", n)
 	}
 	if q.lookup != 0 && ctx.Now().Sub(q.since) >= usageTimeout.Get(ctx) {
-		q.lookup, q.checking = 0, nil // the gateways retry their Begin
+		// The gateways retry their Begin.
+		q.lookup = 0
+		q.checking = nil
 	}
 	c.lookupQuotas(ctx)
 	usage := &messages.QuotaStand{Sessions: q.ledger.Sessions(), Uploads: q.ledger.Uploads()}

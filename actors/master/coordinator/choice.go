@@ -36,7 +36,8 @@ func (c *Coordinator) choose(
 	if i, ok := placement.Together(open, batch, item.Avoid); ok {
 		return i, true
 	}
-	t, small := model.Tier(item.Tier), item.LargeFrom == "" && item.Erasure == 0
+	t := model.Tier(item.Tier)
+	small := item.LargeFrom == "" && item.Erasure == 0
 	if g := c.gathers[t]; small && now.Sub(g.since) < placement.GatherFor {
 		limit := c.volumes.Traffic.GatherLimit()
 		if i, ok := placement.Gather(open, g.volume, int64(item.Bytes), limit, item.Avoid); ok {
@@ -104,7 +105,8 @@ func (c *Coordinator) awaitCopies(now time.Time, volume uint64) bool {
 		return false
 	}
 	if copies > c.copiesAtWait || now.Sub(c.copiesAwaitedAt) >= copiesRest {
-		c.copiesAwaitedAt, c.copiesAtWait = now, copies
+		c.copiesAwaitedAt = now
+		c.copiesAtWait = copies
 	}
 	return now.Sub(c.copiesAwaitedAt) < copiesTimeout
 }

@@ -51,15 +51,20 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		return
 	}
 	var batch []proposal.Entry
-	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
-	running, terms := c.expiry.runningMs(now), c.terms(sentByMaster(ctx))
+	to := ctx.Sender()
+	now := ctx.Now()
+	date := ctx.WallClock().UnixMilli()
+	bytes := 0
+	running := c.expiry.runningMs(now)
+	terms := c.terms(sentByMaster(ctx))
 	for _, cmd := range m.Commands {
 		w := write{cmd.GetSession(), cmd.GetSequence()}
 		if c.redundant(ctx, w) {
 			continue
 		}
 		own := messages.CopyCommand(cmd)
-		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.lastRequest+1
+		own.Origin = string(ctx.Runtime().Node())
+		own.Proposal = c.lastRequest + 1
 		own.RunningMs = running
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
 		c.metadata.restrict(own)
@@ -86,9 +91,11 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		if w.session != 0 {
 			c.repeats.inFlight[w] = c.lastRequest
 		}
-		if bytes += len(entry.Data); bytes > maxProposeBytes.Get(ctx) && len(batch) > 0 {
+		bytes += len(entry.Data)
+		if bytes > maxProposeBytes.Get(ctx) && len(batch) > 0 {
 			appendToLog(ctx, batch...)
-			batch, bytes = batch[:0], len(entry.Data)
+			batch = batch[:0]
+			bytes = len(entry.Data)
 		}
 		batch = append(batch, entry)
 	}
@@ -110,7 +117,8 @@ func appendToLog(ctx *runtime.Context, entries ...proposal.Entry) {
 		Encoded: make([][]byte, len(entries)),
 	}
 	for i, e := range entries {
-		m.Commands[i], m.Encoded[i] = e.Command, e.Data
+		m.Commands[i] = e.Command
+		m.Encoded[i] = e.Data
 	}
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), m)
 }
@@ -170,8 +178,10 @@ func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
 func (c *Coordinator) Propose(
 	ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome),
 ) {
-	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.lastRequest+1
-	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.expiry.runningMs(ctx.Now())
+	cmd.Origin = string(ctx.Runtime().Node())
+	cmd.Proposal = c.lastRequest + 1
+	cmd.ProposedUnixMs = ctx.WallClock().UnixMilli()
+	cmd.RunningMs = c.expiry.runningMs(ctx.Now())
 	cmd.NoRoom = c.metadata.full && cmd.GetExpire() != nil // it continues the publishes of clients
 	entry, err := proposal.Admit(cmd, c.terms(true))
 	if err != nil {
@@ -207,7 +217,8 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			delete(c.encodings, p.rules)
 		}
 		if !o.Dropped && o.Proposal > c.repeats.applied {
-			c.repeats.applied, c.repeats.activeAt = o.Proposal, now
+			c.repeats.applied = o.Proposal
+			c.repeats.activeAt = now
 		}
 		c.applyQuotaOutcome(p, o)
 		if p.worker != "" && !o.Dropped && o.Result.GetCode() == "" && !slices.Contains(c.Nodes, p.worker) {
@@ -220,7 +231,8 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			c.freedAt = max(c.freedAt, o.Index)
 		}
 		if c.mustWait(p, o) {
-			c.held, p.held = append(c.held, o), true
+			c.held = append(c.held, o)
+			p.held = true
 			continue
 		}
 		c.forget(o.Proposal)

@@ -14,7 +14,8 @@ import (
 // safeFor returns the volumes in which content that a job moves survives as much as before (invariant 23): those of the
 // preferred ones if there are any. full is true if there are such volumes, but none has room.
 func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Open) (fit []placement.Open, full bool) {
-	tier, scheme := model.Tier(item.Tier), model.Scheme(item.Erasure)
+	tier := model.Tier(item.Tier)
+	scheme := model.Scheme(item.Erasure)
 	owed := c.owed(item).Survives
 	among := func(open []placement.Open, scheme model.Scheme) []placement.Open {
 		return slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {

@@ -15,7 +15,7 @@ type ruleVersions map[string]uint64
 // current reports whether an item needs no check, or is known to have applied the current rules.
 func (v ruleVersions) current(item *messages.BeginItem) bool {
 	version, known := v[item.Tenant]
-	return item.RulesVersion == nil || known && version == *item.RulesVersion
+	return item.RulesVersion == nil || (known && version == *item.RulesVersion)
 }
 
 // check stores the catalog's answer, and returns an error if the item has applied other rules.

@@ -32,7 +32,9 @@ func (x *expiry) runningMs(now time.Time) uint64 {
 
 // paceExpiry takes the clock and the time of the next Expire from the catalog's status.
 func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterStatusReply) {
-	x, now, logged := &c.expiry, ctx.Now(), status.Expiry.GetRunningMs()
+	x := &c.expiry
+	now := ctx.Now()
+	logged := status.Expiry.GetRunningMs()
 	if x.zero.IsZero() || logged > x.runningMs(now) {
 		x.zero = now.Add(-time.Duration(logged) * time.Millisecond)
 	}
@@ -48,7 +50,8 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 
 // onExpiryDue proposes an Expire if one is due, and sets a timer if one will be before the next round.
 func (c *Coordinator) onExpiryDue(ctx *runtime.Context) {
-	x, now := &c.expiry, ctx.Now()
+	x := &c.expiry
+	now := ctx.Now()
 	if x.dueMs == 0 || c.Cluster.GetTerm() != c.cfg.Term {
 		return
 	}
@@ -62,7 +65,8 @@ func (c *Coordinator) onExpiryDue(ctx *runtime.Context) {
 	x.rest = now.Add(expiryTimeout.Get(ctx))
 	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			x.applied, x.rest = max(x.applied, o.Index), ctx.Now().Add(expiryPause)
+			x.applied = max(x.applied, o.Index)
+			x.rest = ctx.Now().Add(expiryPause)
 			if o.Result.GetId() == 0 {
 				x.dueMs = 0
 			}

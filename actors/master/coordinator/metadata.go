@@ -29,7 +29,8 @@ const (
 func (m *metadata) setLogMembers(encoded []byte) {
 	conf := &raftpb.ConfState{}
 	_ = messages.DecodeStored(encoded, conf) // cannot fail: this node has encoded it
-	m.logMembers, m.voters = conf.Voters, conf.Voters
+	m.logMembers = conf.Voters
+	m.voters = conf.Voters
 	if len(conf.Voters) == 1 {
 		m.logMembers = append(m.logMembers, conf.Learners...)
 	}
@@ -38,7 +39,8 @@ func (m *metadata) setLogMembers(encoded []byte) {
 // measureMetadata starts a new budget from the newest disk reports.
 func (c *Coordinator) measureMetadata(now time.Time) {
 	m := &c.metadata
-	m.roomBytes, m.spentBytes = c.MetadataRoom(m.logMembers, now), 0
+	m.roomBytes = c.MetadataRoom(m.logMembers, now)
+	m.spentBytes = 0
 	if len(m.voters) == 1 { // several learners are a majority of the members, but cannot replace the voter
 		m.roomBytes = min(m.roomBytes, c.MetadataRoom(m.voters, now))
 	}
@@ -70,6 +72,7 @@ func (m *metadata) restrict(cmd *messages.Command) {
 	}
 	cmd.NoRoom = true
 	if cmd.GetPutFile() != nil { // its attributes would fill the log
-		cmd.IdempotencyKey, cmd.Kind = "", &messages.Command_PutFile{PutFile: &messages.PutFile{}}
+		cmd.IdempotencyKey = ""
+		cmd.Kind = &messages.Command_PutFile{PutFile: &messages.PutFile{}}
 	}
 }

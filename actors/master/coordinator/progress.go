@@ -41,7 +41,7 @@ func (c *Coordinator) onProgress(ctx *runtime.Context, m *messages.Progress) {
 
 // awaitsLog reports whether a proposal gets its outcome if the log advances.
 func (c *Coordinator) awaitsLog(number uint64) bool {
-	return number > c.repeats.applied || c.proposals[number].held && c.standby.GetInContact()
+	return number > c.repeats.applied || (c.proposals[number].held && c.standby.GetInContact())
 }
 
 // replyBegin sends grants, and Progress for the writes whose volume is being opened on busy disks.

@@ -31,10 +31,12 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 			delete(c.Space, old.Disk)
 		}
 	}
-	first, changed := false, before.GetOpening() != m.Opening
+	first := false
+	changed := before.GetOpening() != m.Opening
 	renewed := make(map[string]*placement.Space, 1+len(m.Disks))
 	for _, r := range append([]*messages.CapacityReport{m.DataDir}, m.Disks...) {
-		old, s := c.Space[r.Disk], &placement.Space{Report: r, At: ctx.Now()}
+		old := c.Space[r.Disk]
+		s := &placement.Space{Report: r, At: ctx.Now()}
 		switch {
 		case old == nil:
 			first = true
@@ -47,11 +49,12 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 			s.Earlier = old.Granted - old.Earlier
 			s.Granted = s.Earlier
 		}
-		c.Space[r.Disk], renewed[r.Disk] = s, s
+		c.Space[r.Disk] = s
+		renewed[r.Disk] = s
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), r)
 	}
 	c.carryOutstanding(renewed)
-	if changed || first && (!c.ready || len(c.short) > 0) {
+	if changed || (first && (!c.ready || len(c.short) > 0)) {
 		c.volumes.Reconcile(ctx)
 	} else if first && !c.newcomersPending {
 		c.newcomersPending = true

@@ -24,7 +24,8 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 	for _, o := range open {
 		switch {
 		case c.hasRoom(o.Volume, item):
-			fit, full = append(fit, o), false
+			fit = append(fit, o)
+			full = false
 		case slices.ContainsFunc(c.usableByID[o.Volume].replicas, c.Failing):
 			full = false
 		}
@@ -34,7 +35,8 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 
 // hasRoom reports whether every member of a volume has room for an item in the item's space class.
 func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
-	g, fullShare := c.usableByID[volume], c.Cluster.GetSettings().GetFullUsedShare()
+	g := c.usableByID[volume]
+	fullShare := c.Cluster.GetSettings().GetFullUsedShare()
 	if g.headroom && !item.ForJob {
 		fullShare = 0
 	}
@@ -166,7 +168,8 @@ func (c *Coordinator) chargeGrant(tier model.Tier, volume, body uint64) {
 
 // onSpace takes the compactor's report.
 func (c *Coordinator) onSpace(m *messages.SpaceReport) {
-	c.volumes.HighPressure, c.space = m.Squeezed, proto.CloneOf(m)
+	c.volumes.HighPressure = m.Squeezed
+	c.space = proto.CloneOf(m)
 	if c.space.Squeezed = nil; c.reclaiming() {
 		clear(c.fullSince)
 	}

@@ -104,7 +104,7 @@ func confirmsCritical(cmd *messages.Command, tiers []*messages.TierRow) bool {
 	// The other cluster never offers an entry again once this one has it.
 	critical := func(e *messages.LinkEntry) bool {
 		return model.Tier(e.GetRow().GetTier()) == model.TierCritical ||
-			e.GetRelease() != nil && tier.NewTable(tiers).For(e.Path) == model.TierCritical
+			(e.GetRelease() != nil && tier.NewTable(tiers).For(e.Path) == model.TierCritical)
 	}
 	return cmd.GetRestore().GetAction() == messages.Restore_END ||
 		slices.ContainsFunc(cmd.GetChangeLink().GetOffer().GetEntries(), critical)
@@ -141,5 +141,5 @@ func (c *Coordinator) tooSoon(cmd *messages.Command) bool {
 		return false
 	}
 	s := c.standby
-	return s == nil || c.applied == 0 || s.Standing && (!s.InContact || s.Match < c.applied)
+	return s == nil || c.applied == 0 || (s.Standing && (!s.InContact || s.Match < c.applied))
 }

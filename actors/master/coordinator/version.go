@@ -21,7 +21,8 @@ func (c *Coordinator) terms(fromMaster bool) proposal.Terms {
 // onFinalizeUpgrade proposes the newest cluster version that any node knows. The catalog rejects that if another node
 // does not know it.
 func (c *Coordinator) onFinalizeUpgrade(ctx *runtime.Context, m *messages.FinalizeUpgrade) {
-	to, reply := ctx.Sender(), &messages.FinalizeUpgradeReply{Header: messages.ReplyHeader(m.Header)}
+	to := ctx.Sender()
+	reply := &messages.FinalizeUpgradeReply{Header: messages.ReplyHeader(m.Header)}
 	progress := upgrade.Of(c.Cluster, c.Nodes, c.Rows)
 	reply.Version = max(progress.Newest, uint32(c.cfg.Worker.GetMaxClusterVersion()))
 	raise := &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: reply.Version}}

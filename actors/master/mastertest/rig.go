@@ -160,7 +160,9 @@ func (r *Rig) Coordinator(ctx *runtime.Context, msg any) {
 
 func (r *Rig) register(reg *messages.RegisterWorker) {
 	row := proto.CloneOf(reg.Worker)
-	row.State, row.ChangedAt, row.RegisteredAt = messages.WorkerState_HEALTHY, r.Applied, r.Applied
+	row.State = messages.WorkerState_HEALTHY
+	row.ChangedAt = r.Applied
+	row.RegisteredAt = r.Applied
 	r.insert(reg.Node, row)
 }
 
@@ -171,6 +173,6 @@ func (r *Rig) insert(node string, row *messages.WorkerRow) {
 		r.Status.Workers[i] = row
 		return
 	}
-	r.Status.WorkerNodes, r.Status.Workers =
-		slices.Insert(r.Status.WorkerNodes, i, node), slices.Insert(r.Status.Workers, i, row)
+	r.Status.WorkerNodes = slices.Insert(r.Status.WorkerNodes, i, node)
+	r.Status.Workers = slices.Insert(r.Status.Workers, i, row)
 }

@@ -14,7 +14,8 @@ import (
 func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 	ms.brake.Held = ms.cluster.GetBrake().GetEngaged() // first, because a new master knows it only from the log
 	var missing []string
-	n, bytes := 0, uint64(0)
+	n := 0
+	bytes := uint64(0)
 	for i, node := range ms.nodes {
 		switch ms.rows[i].State {
 		case messages.WorkerState_LEFT:
@@ -60,7 +61,8 @@ func (ms *Membership) setBrake(
 		&messages.Command{Kind: &messages.Command_SetStormBrake{SetStormBrake: &messages.SetStormBrake{Brake: b}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			ms.brakeProposedAt = time.Time{}
-			if propose.TookEffect(ctx, "set the storm brake", o); then != nil {
+			propose.TookEffect(ctx, "set the storm brake", o)
+			if then != nil {
 				then(ctx, o)
 			}
 		})

@@ -36,7 +36,8 @@ const (
 // knownProcess returns the process that is known under a node id: by its newest heartbeat, or by its row if that
 // is newer.
 func (ms *Membership) knownProcess(node string) health.Claim {
-	row, beat := ms.row(node), ms.heartbeats[node]
+	row := ms.row(node)
+	beat := ms.heartbeats[node]
 	if beat == nil || row.GetIncarnation() > beat.Incarnation {
 		return health.Claim{Address: row.GetAddress(), Incarnation: row.GetIncarnation()}
 	}
@@ -49,7 +50,8 @@ func (ms *Membership) probeKnownAddress(ctx *runtime.Context, node, address stri
 	if ms.claims[node] != nil || len(ms.claims) >= maxClaimants {
 		return
 	}
-	who.number, who.to = ctx.Rand(), ctx.Sender()
+	who.number = ctx.Rand()
+	who.to = ctx.Sender()
 	ms.claims[node] = who
 	ctx.Log().Warn("a node id is claimed by another process; probing its known address", "worker", node,
 		"known", address, "claimed", who.claim.Address)

@@ -31,7 +31,8 @@ const reportOverdue = 3 * time.Second
 
 // onDisks stores a report, and logs what has changed. A report may arrive before its worker is registered.
 func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.WorkerReport, direct bool) {
-	w, row := ms.disks[node], ms.row(node)
+	w := ms.disks[node]
+	row := ms.row(node)
 	switch {
 	case m.Incarnation < row.GetIncarnation(), w == nil && row == nil && len(ms.disks) >= maxGreets:
 		return
@@ -41,7 +42,9 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 	case !direct && w.direct && w.report.Incarnation == m.Incarnation && ctx.Now().Sub(w.at) < reportOverdue:
 		return
 	}
-	w.report, w.at, w.direct = m, ctx.Now(), direct
+	w.report = m
+	w.at = ctx.Now()
+	w.direct = direct
 	ms.updateDisks(ctx, node, row)
 	if slices.ContainsFunc(row.GetDisks(), func(d *messages.DiskRow) bool {
 		leaving := d.Draining || d.State != messages.DiskState_DISK_HEALTHY
@@ -55,7 +58,8 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 
 // updateDisks proposes the change of a worker's disks that is due, if any.
 func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messages.WorkerRow) {
-	w, key := ms.disks[node], "disks "+node
+	w := ms.disks[node]
+	key := "disks " + node
 	if w == nil || row == nil || !ms.catalogIsCurrent() || ms.answeredLookup <= w.outdated ||
 		ms.awaitsOutcome(key, ctx.Now()) {
 		return
@@ -134,12 +138,21 @@ func (ms *Membership) describeDisks(
 // sumOf returns the report of a data directory with the sizes and the mean load of disks. A shared file system counts
 // once. The result is nil if dataDir is.
 func sumOf(dataDir *messages.CapacityReport, disks []*messages.CapacityReport) *messages.CapacityReport {
-	if dataDir == nil || len(disks) == 1 && disks[0] == dataDir {
+	if dataDir == nil || (len(disks) == 1 && disks[0] == dataDir) {
 		return dataDir
 	}
 	sum := proto.CloneOf(dataDir)
-	sum.TotalBytes, sum.UsedBytes, sum.FreeBytes, sum.WritableBytes, sum.Volumes, sum.DamagedVolumes = 0, 0, 0, 0, 0, 0
-	sum.IoLoad, sum.IoLoadKnown, sum.AcceptsWrites, sum.MetadataOnly, sum.FileSystem = 0, false, false, false, ""
+	sum.TotalBytes = 0
+	sum.UsedBytes = 0
+	sum.FreeBytes = 0
+	sum.WritableBytes = 0
+	sum.Volumes = 0
+	sum.DamagedVolumes = 0
+	sum.IoLoad = 0
+	sum.IoLoadKnown = false
+	sum.AcceptsWrites = false
+	sum.MetadataOnly = false
+	sum.FileSystem = ""
 	shares := make([]capacity.Disk, len(disks))
 	for i, r := range disks {
 		shares[i] = capacity.Disk{
@@ -156,7 +169,8 @@ func sumOf(dataDir *messages.CapacityReport, disks []*messages.CapacityReport) *
 		sum.Volumes += r.Volumes
 		sum.DamagedVolumes += r.DamagedVolumes
 		sum.IoLoad += r.IoLoad / float64(len(disks))
-		sum.IoLoadKnown, sum.AcceptsWrites = sum.IoLoadKnown || r.IoLoadKnown, sum.AcceptsWrites || r.AcceptsWrites
+		sum.IoLoadKnown = sum.IoLoadKnown || r.IoLoadKnown
+		sum.AcceptsWrites = sum.AcceptsWrites || r.AcceptsWrites
 		sum.OldestCheckSeconds = max(sum.OldestCheckSeconds, r.OldestCheckSeconds)
 	}
 	return sum

@@ -58,7 +58,8 @@ func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 // clocks returns the clocks that healthy workers have reported, this node's included, and the number of those workers.
 func (ms *Membership) clocks(ctx *runtime.Context, now time.Time) (clocks []license.Clock, healthy int) {
 	own := string(ctx.Runtime().Node())
-	clocks, healthy = []license.Clock{{Node: own, Time: ctx.WallClock()}}, 1
+	clocks = []license.Clock{{Node: own, Time: ctx.WallClock()}}
+	healthy = 1
 	for i, node := range ms.nodes {
 		if node == own || ms.rows[i].State != messages.WorkerState_HEALTHY {
 			continue

@@ -169,8 +169,8 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	ms.betterReads++
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
 	// Every write waits for the master's disk, so hand over immediately. A disk is marked slow only after some time.
-	urgent := self.SlowDisk && !best.SlowDisk || self.Maintenance && !best.Maintenance
-	if !urgent && (time.Duration(ms.betterReads)*ms.checkInterval() < window || now.Before(ms.noHandOverBefore)) ||
+	urgent := (self.SlowDisk && !best.SlowDisk) || (self.Maintenance && !best.Maintenance)
+	if (!urgent && (time.Duration(ms.betterReads)*ms.checkInterval() < window || now.Before(ms.noHandOverBefore))) ||
 		ms.cluster.GetTerm() != ms.cfg.Term {
 		return
 	}

@@ -45,7 +45,8 @@ func (ms *Membership) answerLists(ctx *runtime.Context) {
 		for i, node := range ms.nodes {
 			if w.m.Node == "" || w.m.Node == node {
 				info := ms.info(ctx, i, w.m.Node != "")
-				info.HostName, info.Maintenance = hosts[node], ms.cluster.MaintenanceOf(info.Row.HostID(node))
+				info.HostName = hosts[node]
+				info.Maintenance = ms.cluster.MaintenanceOf(info.Row.HostID(node))
 				if rank, ok := ranks[node]; ok {
 					info.CandidateRank = rank
 				}
@@ -61,7 +62,9 @@ func (ms *Membership) answerLists(ctx *runtime.Context) {
 }
 
 func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messages.WorkerInfo {
-	node, row, beat := ms.nodes[i], ms.rows[i], ms.heartbeats[ms.nodes[i]]
+	node := ms.nodes[i]
+	row := ms.rows[i]
+	beat := ms.heartbeats[ms.nodes[i]]
 	var last *messages.WorkerTransition
 	if n := len(row.Transitions); n > 0 {
 		last = row.Transitions[n-1]
@@ -73,7 +76,8 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 		CandidateRank: -1, VolumeCount: sum.GetVolumes(),
 	}
 	if lag := ms.lag[node]; lag != nil {
-		out.LagBytes, out.LagMs = lag.LagBytes, lag.LagMs
+		out.LagBytes = lag.LagBytes
+		out.LagMs = lag.LagMs
 	}
 	if seenAt := ms.tracker.LastHeartbeat(node); !seenAt.IsZero() {
 		out.LastHeartbeatUnixMs = seenAt.UnixMilli()
@@ -122,7 +126,8 @@ func (ms *Membership) role(ctx *runtime.Context, node string, row *messages.Work
 
 // onReleaseBrake releases the storm brake: an operator knows that the missing workers will not come back.
 func (ms *Membership) onReleaseBrake(ctx *runtime.Context, m *messages.ReleaseBrake) {
-	to, header := ctx.Sender(), m.Header
+	to := ctx.Sender()
+	header := m.Header
 	if !ms.cluster.GetBrake().GetEngaged() {
 		ctx.Reply(&messages.ReleaseBrakeReply{Header: messages.ReplyHeader(header)})
 		return

@@ -41,17 +41,22 @@ func (p *Scorer) latencyBetween(from, to string) (time.Duration, bool) {
 // onExplain answers how the disks score. If no volume takes the write, it also answers where a new volume would be
 // created.
 func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
-	m, t, status := e.Request, model.Tier(e.Request.Tier), e.Round.GetStatus()
+	m := e.Request
+	t := model.Tier(e.Request.Tier)
+	status := e.Round.GetStatus()
 	if err := explainable(m, status); err != nil {
 		ctx.Reply(&messages.ExplainPlacementReply{Header: e.Header, Tier: m.Tier, Error: messages.FromError(err)})
 		return
 	}
 	r := &messages.ExplainPlacementReply{Header: e.Header, Tier: m.Tier, OpenVolumes: e.Usable, Chosen: e.Chosen}
 	p.learn(ctx, e.Round)
-	views, cluster := p.views(ctx.Now(), e.Round), status.Cluster
+	views := p.views(ctx.Now(), e.Round)
+	cluster := status.Cluster
 	weights := rules.WeightsOf(cluster.GetSettings())
-	r.WeightFree, r.WeightDisk, r.WeightLoad, r.WeightLatency =
-		weights.Free, weights.Disk, weights.Load, weights.Latency
+	r.WeightFree = weights.Free
+	r.WeightDisk = weights.Disk
+	r.WeightLoad = weights.Load
+	r.WeightLatency = weights.Latency
 	r.Copies = uint32(license.Copies(cluster, t,
 		tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))))
 	open := make(map[string]int)
@@ -78,8 +83,10 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	if scheme := model.Scheme(m.Erasure); scheme.Coded() {
 		members, fallback := explainCoded(r.Volumes, m, cluster, disks, ranking)
 		if r.Fallback = fallback; fallback == "" {
-			r.Erasure, r.Chosen = m.Erasure, members
-			req.Bytes, req.Copies = scheme.MemberBytes(m.Bytes), scheme.Fragments()
+			r.Erasure = m.Erasure
+			r.Chosen = members
+			req.Bytes = scheme.MemberBytes(m.Bytes)
+			req.Copies = scheme.Fragments()
 			req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), disks)
 		}
 	}
@@ -106,7 +113,8 @@ func explainCoded(
 	usable []*messages.VolumeRow, m *messages.ExplainPlacement, cluster *messages.ClusterRow, disks []rules.Disk,
 	ranking rules.Ranking,
 ) (members []string, fallback string) {
-	t, scheme := model.Tier(m.Tier), model.Scheme(m.Erasure)
+	t := model.Tier(m.Tier)
+	scheme := model.Scheme(m.Erasure)
 	switch least := cluster.GetSettings().GetErasureMinBytes(); {
 	case m.Bytes > 0 && m.Bytes < least:
 		return nil, fmt.Sprintf("records below %d bytes stay replicated", least)

@@ -65,7 +65,8 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 	case *messages.SuspectDisk:
 		p.onSuspect(ctx, m)
 	case *messages.ScoreDisks:
-		if p.learn(ctx, m.Round); p.round != nil {
+		p.learn(ctx, m.Round)
+		if p.round != nil {
 			ctx.Reply(p.scores(ctx.Now(), m))
 		}
 	case *messages.ExplainScores:
@@ -100,7 +101,8 @@ func (p *Scorer) scores(now time.Time, m *messages.ScoreDisks) *messages.ScoreDi
 	r := &messages.ScoreDisksReply{Request: m.Request, Disks: p.views(now, m.Round)}
 	disks := make([]rules.Disk, 0, len(r.Disks))
 	for _, disk := range slices.Sorted(maps.Keys(r.Disks)) {
-		row, v := p.DiskRow(disk), r.Disks[disk]
+		row := p.DiskRow(disk)
+		v := r.Disks[disk]
 		if row == nil && v.Report != nil { // it was added after the round
 			row = &messages.WorkerRow{DiskType: v.Report.DiskType}
 		}
@@ -128,11 +130,14 @@ func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*m
 		}
 	}
 	for disk := range p.Reporters() {
-		v, seen := p.view(now, disk), round.Reached[disk]
-		v.Reached, v.GrantedBytes, v.Suspect = seen != nil, seen.GetGrantedBytes(), p.suspects.Reason(disk)
+		v := p.view(now, disk)
+		seen := round.Reached[disk]
+		v.Reached = seen != nil
+		v.GrantedBytes = seen.GetGrantedBytes()
+		v.Suspect = p.suspects.Reason(disk)
 		v.Busy = seen.GetBusy()
 		// If a second disk fails or is silent, the fault is probably in the node or its network.
-		if others := suspects[messages.NodeOf(disk)]; len(others) > 1 || len(others) == 1 && !v.Reached {
+		if others := suspects[messages.NodeOf(disk)]; len(others) > 1 || (len(others) == 1 && !v.Reached) {
 			v.Suspect = cmp.Or(v.Suspect, others[0])
 		}
 		views[disk] = v
@@ -151,9 +156,12 @@ func (p *Scorer) view(now time.Time, disk string) *messages.DiskView {
 	if s == nil {
 		return v
 	}
-	v.Report, v.ReportAgeMicros, v.Reached = s.Report, now.Sub(s.At).Microseconds(), s.Present(now) && !s.Report.Missing
+	v.Report = s.Report
+	v.ReportAgeMicros = now.Sub(s.At).Microseconds()
+	v.Reached = s.Present(now) && !s.Report.Missing
 	if s.Report.MetadataOnly {
-		v.Report, v.Slow = nil, p.slowDataDirs.Reason(node)
+		v.Report = nil
+		v.Slow = p.slowDataDirs.Reason(node)
 	}
 	return v
 }

@@ -17,10 +17,12 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	dataDirs := p.speeds(ctx.Now(), p.Nodes, p.Rows)
 	p.slowDataDirs.Update(dataDirs, ctx.Now())
 	p.slow.Update(p.speeds(ctx.Now(), p.Disks, p.DiskRows), ctx.Now())
-	m, reasons := &messages.SlowDisks{}, make(map[string]string)
+	m := &messages.SlowDisks{}
+	reasons := make(map[string]string)
 	for _, disk := range p.Disks {
 		if reason := p.slow.Reason(disk); reason != "" {
-			m.Disks, reasons[disk] = append(m.Disks, disk), reason
+			m.Disks = append(m.Disks, disk)
+			reasons[disk] = reason
 		}
 	}
 	for _, d := range dataDirs {
@@ -29,7 +31,8 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 			reason = l.Reason()
 		}
 		if reason != "" {
-			m.Nodes, reasons[d.Node] = append(m.Nodes, d.Node), reason
+			m.Nodes = append(m.Nodes, d.Node)
+			reasons[d.Node] = reason
 		}
 	}
 	for disk := range p.Reporters() {

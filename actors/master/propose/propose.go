@@ -60,7 +60,8 @@ func (p *Proposer) Propose(
 ) uint64 {
 	p.newest++
 	p.waiting.Add(ctx, p.newest, then)
-	cmd.Proposal, cmd.ProposedUnixMs = p.newest, ctx.WallClock().UnixMilli()
+	cmd.Proposal = p.newest
+	cmd.ProposedUnixMs = ctx.WallClock().UnixMilli()
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Commit{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
 	})

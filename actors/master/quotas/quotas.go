@@ -127,7 +127,8 @@ func (q *Quotas) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 
 // onList answers with a page of tenants.
 func (q *Quotas) onList(ctx *runtime.Context, m *messages.ListQuotas) {
-	to, header := ctx.Sender(), messages.ReplyHeader(m.Header)
+	to := ctx.Sender()
+	header := messages.ReplyHeader(m.Header)
 	limit := cmp.Or(m.Limit, defaultQuotasPage)
 	if m.Tenant != "" {
 		if err := model.CheckTenant(m.Tenant); err != nil {
@@ -194,7 +195,8 @@ func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *m
 
 // onChange sets or removes a limit, and replies with the tenant's new state.
 func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
-	to, header := ctx.Sender(), messages.ReplyHeader(m.Header)
+	to := ctx.Sender()
+	header := messages.ReplyHeader(m.Header)
 	cmd := &messages.Command{
 		Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: m.Tenant, LimitBytes: m.LimitBytes}},
 	}

@@ -50,7 +50,8 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 // decideBandwidth grants bytes to a job as soon as the limits of the cluster, the job and the receiving nodes allow it.
 // It refuses a job that is paused or aborted. A finished job may still have a late copy, which continues.
 func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
-	m, j := q.m, r.job(q.m.Job)
+	m := q.m
+	j := r.job(q.m.Job)
 	switch {
 	case r.status == nil:
 		r.refuseBandwidth(ctx, q,
@@ -61,7 +62,8 @@ func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
 			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "job %d is paused or was aborted", m.Job))
 		return
 	}
-	settings, bytes := r.cluster().GetSettings(), m.Bytes
+	settings := r.cluster().GetSettings()
+	bytes := m.Bytes
 	rates := pace.Rates{
 		Cluster: settings.GetBackgroundBytesPerSecond(), Job: j.GetBytesPerSecond(),
 		Node: settings.GetNodeBackgroundBytesPerSecond(),

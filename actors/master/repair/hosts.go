@@ -37,7 +37,8 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 		r.draft(ctx, to, m.Header, 0, drains...)
 		return
 	}
-	reply, left := &messages.StartJobReply{Header: messages.ReplyHeader(m.Header)}, len(host.Nodes)
+	reply := &messages.StartJobReply{Header: messages.ReplyHeader(m.Header)}
+	left := len(host.Nodes)
 	if !m.Cancel {
 		reply.Warnings = r.lacksWithout(ctx, drains...)
 	}
@@ -54,7 +55,8 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 			if j := r.job(cmp.Or(id, active)); j != nil {
 				reply.Jobs = append(reply.Jobs, r.info(ctx.Now(), j))
 			}
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				ctx.SendBulk(to, reply)
 			}
 		})
@@ -79,7 +81,9 @@ func (r *Repair) readLog(ctx *runtime.Context) {
 
 func (r *Repair) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
 	reading := len(r.operatorRequests) > 0
-	r.log, r.operatorRequests, r.awaitLog = m, append(r.operatorRequests, r.awaitLog...), nil
+	r.log = m
+	r.operatorRequests = append(r.operatorRequests, r.awaitLog...)
+	r.awaitLog = nil
 	if !reading {
 		r.startRound(ctx)
 	}
@@ -156,7 +160,8 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 }
 
 func (r *Repair) onListMaintenance(ctx *runtime.Context, to *actor.PID, m *messages.ListMaintenance) {
-	reply, in := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header)}, r.whatIfInput()
+	reply := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header)}
+	in := r.whatIfInput()
 	for _, host := range in.Hosts {
 		if in.Cluster.MaintenanceOf(host.ID) != nil {
 			reply.Hosts = append(reply.Hosts, maintenance.Assess(in, host))

@@ -64,13 +64,16 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		return
 	}
 	if row := w.Job; j.work == nil && row != nil {
-		j.doneBytes, j.doneItems = row.DoneBytes-row.PartialBytes, row.DoneItems
-		j.totalBytes, j.totalItems = row.TotalBytes, row.TotalItems
+		j.doneBytes = row.DoneBytes - row.PartialBytes
+		j.doneItems = row.DoneItems
+		j.totalBytes = row.TotalBytes
+		j.totalItems = row.TotalItems
 	}
 	j.work = w
 	j.expire(ctx)
 	j.takeSteps(ctx)
-	blockers, done := w.Blockers, w.Done
+	blockers := w.Blockers
+	done := w.Done
 	switch w.Job.GetKind() {
 	case messages.JobKind_JOB_KIND_UNSPECIFIED:
 		return // steps of no job have no row to report to
@@ -79,10 +82,13 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 	case messages.JobKind_TIER_MOVE, messages.JobKind_REWRITE:
 		blockers, done = j.superviseMover(ctx)
 	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION: // the compactor works; a decrease counts as done
-		j.totalBytes, j.totalItems = max(j.totalBytes, w.RemainingBytes), max(j.totalItems, w.RemainingItems)
-		j.doneBytes, j.doneItems = j.totalBytes-w.RemainingBytes, j.totalItems-w.RemainingItems
+		j.totalBytes = max(j.totalBytes, w.RemainingBytes)
+		j.totalItems = max(j.totalItems, w.RemainingItems)
+		j.doneBytes = j.totalBytes - w.RemainingBytes
+		j.doneItems = j.totalItems - w.RemainingItems
 	default: // work that became unnecessary, for example because a disk returned, does not count as done
-		j.totalBytes, j.totalItems = j.doneBytes+w.RemainingBytes, j.doneItems+w.RemainingItems
+		j.totalBytes = j.doneBytes + w.RemainingBytes
+		j.totalItems = j.doneItems + w.RemainingItems
 	}
 	j.logProgress(ctx, firstOf(blockers, 16), done)
 }
@@ -99,7 +105,9 @@ func (j *job) partialBytes() (bytes uint64) {
 
 // logProgress writes the job's progress into its row, at most once per reportJobEvery, and ends the job if it is done.
 func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
-	row, now, partial := j.work.Job, ctx.Now(), j.partialBytes()
+	row := j.work.Job
+	now := ctx.Now()
+	partial := j.partialBytes()
 	update := &messages.UpdateJob{
 		Id: row.Id, OwnerGeneration: j.cfg.Generation, OwnerTerm: j.cfg.Term, Walk: j.moved.GetWalk(),
 		Blockers: blockers, Quarantined: firstOf(j.work.Quarantined, 16), PartialBytes: partial,
@@ -108,7 +116,7 @@ func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
 	same := row.TotalBytes == j.totalBytes && row.DoneBytes == update.DoneBytes && row.TotalItems == j.totalItems &&
 		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) && proto.Equal(row.Walk, update.Walk) &&
 		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term
-	if now.Sub(j.ending) < decisionTimeout.Get(ctx) || !done && (same || now.Sub(j.reported) < reportJobEvery) {
+	if now.Sub(j.ending) < decisionTimeout.Get(ctx) || (!done && (same || now.Sub(j.reported) < reportJobEvery)) {
 		return
 	}
 	j.reported = now

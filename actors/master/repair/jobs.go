@@ -51,12 +51,16 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		if j.Kind == messages.JobKind_SCRUB {
 			w.Targets = r.scrubTargets()
 		}
-		run.Jobs, work[j.Id] = append(run.Jobs, w), w
+		run.Jobs = append(run.Jobs, w)
+		work[j.Id] = w
 	}
 	for _, v := range slices.Concat(r.output.Jobs, r.compaction(), r.conversion()) {
 		if w := work[v.ID]; v.ID != 0 {
-			w.RemainingBytes, w.RemainingItems, w.Done = v.RemainingBytes, v.RemainingItems, v.RemainingItems == 0
-			w.Blockers, w.Quarantined = v.Blockers, v.Quarantined
+			w.RemainingBytes = v.RemainingBytes
+			w.RemainingItems = v.RemainingItems
+			w.Done = v.RemainingItems == 0
+			w.Blockers = v.Blockers
+			w.Quarantined = v.Quarantined
 		} else {
 			r.createJob(ctx, v.Key, v.Cause, v.RemainingBytes, v.RemainingItems)
 		}
@@ -164,7 +168,8 @@ func (r *Repair) onConversionReport(ctx *runtime.Context, m *messages.Conversion
 
 // conversion is like compaction, for the records that should have another erasure scheme.
 func (r *Repair) conversion() []replication.JobView {
-	key, left := replication.JobKey{Kind: messages.JobKind_CONVERSION}, r.unconverted
+	key := replication.JobKey{Kind: messages.JobKind_CONVERSION}
+	left := r.unconverted
 	j := r.job(r.jobID(key))
 	switch {
 	case j == nil && left.GetRemainingBytes() == 0:

@@ -40,7 +40,10 @@ func (j *job) superviseMover(ctx *runtime.Context) (blockers []string, done bool
 		j.mover = j.cfg.SpawnMover(ctx, row, j.moved, func(m *messages.MoverReport) { notify(moved{m}, nil) })
 	}
 	m := j.moved
-	j.totalBytes, j.doneBytes, j.totalItems, j.doneItems = m.TotalBytes, m.DoneBytes, m.TotalItems, m.DoneItems
+	j.totalBytes = m.TotalBytes
+	j.doneBytes = m.DoneBytes
+	j.totalItems = m.TotalItems
+	j.doneItems = m.DoneItems
 	for _, text := range m.Blockers {
 		blockers = append(blockers, clipText(text))
 	}

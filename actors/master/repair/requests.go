@@ -161,7 +161,9 @@ func (r *Repair) whileDraining(drains []replication.JobKey) (*messages.ClusterRo
 		node := messages.NodeOf(key.Subject)
 		if i := slices.Index(r.status.WorkerNodes, node); i >= 0 {
 			w := proto.CloneOf(workers[i])
-			workers[i], w.Disks, w.Draining = w, w.ContentDisks(node), w.Draining || !key.OneDisk
+			workers[i] = w
+			w.Disks = w.ContentDisks(node)
+			w.Draining = w.Draining || !key.OneDisk
 			for _, d := range w.Disks {
 				d.Draining = d.Draining || key.Covers(d.Id)
 			}
@@ -184,9 +186,13 @@ func (r *Repair) lacks() []string {
 func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainWorker) {
 	key := replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: cmp.Or(m.Disk, m.Node), OneDisk: m.Disk != ""}
 	w := r.workerOf(key.Subject)
-	noun, known, draining := "worker", slices.Contains(r.status.WorkerNodes, m.Node), w.GetDraining()
+	noun := "worker"
+	known := slices.Contains(r.status.WorkerNodes, m.Node)
+	draining := w.GetDraining()
 	if key.OneDisk {
-		noun, known, draining = "disk", w.Disk(m.Disk) != nil, w.Disk(m.Disk).GetDraining()
+		noun = "disk"
+		known = w.Disk(m.Disk) != nil
+		draining = w.Disk(m.Disk).GetDraining()
 	}
 	refuse := func(code model.Code, format string, args ...any) {
 		r.replyJob(ctx, to, m.Header, 0, nil, model.Errorf(code, "drain", format, args...))

@@ -33,9 +33,10 @@ func (r *Repair) predatesRecovery(report *messages.VolumeReport) bool {
 func (r *Repair) adoptRecovered(
 	ctx *runtime.Context, disk string, row *messages.VolumeRow, report *messages.VolumeReport, unknown bool,
 ) bool {
-	cluster, m := r.cluster(), row.MemberOn(disk)
+	cluster := r.cluster()
+	m := row.MemberOn(disk)
 	switch {
-	case !storage.MayAdoptVolume(cluster, report.Volume) || row != nil && !row.Recovered:
+	case !storage.MayAdoptVolume(cluster, report.Volume) || (row != nil && !row.Recovered):
 		return false
 	case !r.predatesRecovery(report):
 		if row != nil || unknown || report.ReplicaGen == 0 || !storage.MayBeData(cluster, report.Volume) {
@@ -119,7 +120,7 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, disk string, s *sweep) {
 
 // undecided reports whether a member may still turn out to be whole.
 func undecided(m *messages.VolumeMember) bool {
-	return !m.Verified && (m.Unreported || !m.Damaged && m.Job == 0 && !m.Absent)
+	return !m.Verified && (m.Unreported || (!m.Damaged && m.Job == 0 && !m.Absent))
 }
 
 // How long after the start of a master a copied record waits for the volume of its original.
@@ -131,7 +132,8 @@ const (
 // awaitsOriginal reports whether the original of a copied record, which may be nil, is yet to be verified or scanned.
 // Until then the catalog cannot tell whether the copy is a duplicate. Originals are older, so waits form no cycle.
 func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent) bool {
-	row, waited := r.rows[original.GetVolume()], ctx.WallClock().Sub(time.UnixMilli(r.cluster().GetMasterSinceUnixMs()))
+	row := r.rows[original.GetVolume()]
+	waited := ctx.WallClock().Sub(time.UnixMilli(r.cluster().GetMasterSinceUnixMs()))
 	if row == nil || waited > awaitVerification {
 		return false
 	}
@@ -173,7 +175,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 			continue
 		}
 		sources := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
-			return !r.reached(m.Disk) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
+			return !r.reached(m.Disk) || (!m.Verified && (!damaged || !m.Damaged || m.Absent))
 		})
 		if len(sources) == 0 {
 			continue
@@ -191,7 +193,8 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 // onScanned stores the records of a page, and marks the page as scanned once all of them are stored. A record never
 // returns to its old path, because its write may have been refused, or its file deleted or renamed.
 func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
-	s, row := r.scans[m.Volume], r.rows[m.Volume]
+	s := r.scans[m.Volume]
+	row := r.rows[m.Volume]
 	if s == nil || row == nil || m.Header.GetRequest() != s.request {
 		return
 	}
@@ -202,7 +205,9 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 	if m.Skipped > 0 {
 		ctx.Log().Error("damaged records cannot be stored under /lost+found", "volume", m.Volume, "records", m.Skipped)
 	}
-	s.request, s.since, s.below = 0, ctx.Now(), m.Below
+	s.request = 0
+	s.since = ctx.Now()
+	s.below = m.Below
 	records := m.Records
 	switch i := slices.IndexFunc(records, func(rec *messages.ScanVolumeReply_Record) bool {
 		return r.awaitsOriginal(ctx, rec.CopyOf)
@@ -211,7 +216,8 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 		s.original = records[0].CopyOf
 		return
 	case i > 0:
-		records, s.below = records[:i], records[i].Extent.GetOffset()
+		s.below = records[i].Extent.GetOffset()
+		records = records[:i]
 	}
 	left := len(records)
 	if left == 0 {
@@ -227,7 +233,8 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 		r.storeFound(ctx, &messages.PutFile{
 			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path, FoundCopyOf: rec.CopyOf,
 		}, func(ctx *runtime.Context) {
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				r.markScanned(ctx, s, m)
 			}
 		})

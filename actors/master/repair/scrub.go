@@ -12,7 +12,8 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 	var total, done, waiting uint64
 	for _, w := range j.work.Targets {
 		reply := j.scrubbed[w.Disk]
-		total, done = total+reply.GetTotalBytes(), done+reply.GetDoneBytes()
+		total += reply.GetTotalBytes()
+		done += reply.GetDoneBytes()
 		if reply.GetDamaged() > 0 {
 			found = append(found, fmt.Sprintf(
 				"%d damaged copies were found on %s; each is replaced from an intact copy, if one exists",
@@ -34,8 +35,10 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 		}
 	}
 	disks := uint64(len(j.work.Targets))
-	j.totalBytes, j.doneBytes = max(j.totalBytes, total), done
-	j.totalItems, j.doneItems = max(j.totalItems, disks), disks-waiting
+	j.totalBytes = max(j.totalBytes, total)
+	j.doneBytes = done
+	j.totalItems = max(j.totalItems, disks)
+	j.doneItems = disks - waiting
 	return found, waiting == 0
 }
 

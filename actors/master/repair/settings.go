@@ -25,7 +25,8 @@ func (r *Repair) changeCluster(
 			ctx.Send(to, reply)
 			return
 		}
-		reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
+		reply.Cluster = r.cluster()
+		reply.Warnings = shortage.New(before, r.lacks())
 		then(ctx, reply)
 	})
 }
@@ -42,7 +43,8 @@ const readsForJob = 3
 // onChangeTier changes a tier and answers with the job that adapts the copies. The plan creates it with the first read
 // of the catalog after the change, and the second one has it.
 func (r *Repair) onChangeTier(ctx *runtime.Context, to *actor.PID, m *messages.ChangeTier) {
-	key, newest := replication.JobKey{Kind: messages.JobKind_ADAPT, Tier: m.Tier.GetTier()}, uint64(0)
+	key := replication.JobKey{Kind: messages.JobKind_ADAPT, Tier: m.Tier.GetTier()}
+	newest := uint64(0)
 	for _, j := range r.status.Jobs {
 		newest = max(newest, j.Id)
 	}

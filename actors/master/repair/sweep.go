@@ -40,15 +40,19 @@ type sweepTurn struct {
 // sweepCopies asks one disk after the other for all its copies. It compares them with a read of the catalog that
 // began after the answer.
 func (r *Repair) sweepCopies(ctx *runtime.Context) {
-	now, turn, disks := ctx.Now(), &r.sweepTurn, r.disks
+	now := ctx.Now()
+	turn := &r.sweepTurn
+	disks := r.disks
 	if earliest := now.Add(-r.cfg.ReconcileTick); turn.at.Before(earliest) {
 		turn.at = earliest
 	}
-	first, waits := turn.first, false
+	first := turn.first
+	waits := false
 	turn.first = 0
 	for n := range disks {
 		i := (first + n) % len(disks)
-		disk, state := disks[i], r.diskRows[i].State
+		disk := disks[i]
+		state := r.diskRows[i].State
 		if state != messages.WorkerState_HEALTHY || !r.reached(disk) {
 			continue
 		}
@@ -71,7 +75,8 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
 		case now.Before(s.next), waits:
 		case now.Before(turn.at):
-			turn.first, waits = i, true
+			turn.first = i
+			waits = true
 		default:
 			*s = sweep{
 				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(disk), finishedAt: s.finishedAt,
@@ -121,7 +126,8 @@ func (r *Repair) unlistedIn(disk string, s *sweep) map[uint64]bool {
 }
 
 func (r *Repair) requestPage(ctx *runtime.Context, disk string, s *sweep, after uint64) {
-	s.request, s.requestedAt = ctx.Rand()|1, ctx.Now()
+	s.request = ctx.Rand() | 1
+	s.requestedAt = ctx.Now()
 	m := &messages.ReportVolumes{Header: r.header(), After: after}
 	m.Header.Request = s.request
 	ctx.Request(r.diskActor(ctx, disk), m)
@@ -139,13 +145,15 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	}
 	last := uint64(0)
 	for _, report := range m.Volumes {
-		s.reports[report.Volume], last = report, report.Volume
+		s.reports[report.Volume] = report
+		last = report.Volume
 	}
 	if m.More && last > 0 {
 		r.requestPage(ctx, m.Disk, s, last)
 		return
 	}
-	s.whole, s.after = true, r.round // the read of the next tick is new enough
+	s.whole = true
+	s.after = r.round // the read of the next tick is new enough
 }
 
 // reconcileSweep acts on the differences between a disk's copies and the catalog. The rows are newer than the
@@ -155,7 +163,8 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (needed bool) {
 	r.reportAbsent(ctx, disk, s)
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
-		report, row := s.reports[id], r.rows[id]
+		report := s.reports[id]
+		row := r.rows[id]
 		m := row.MemberOn(disk)
 		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)

@@ -80,9 +80,11 @@ func (r *Repair) checkRemoval(in whatif.Input, m *messages.RemoveNode) error {
 		return model.Errorf(model.CodeConflict, "remove disk", "%s works and has content, whose other copies may be "+
 			"damaged; drain it first", m.Disk).With(model.DetailReason, model.ReasonNotDrained)
 	}
-	flag, accepted := "--risk-quorum", m.RiskQuorum
+	flag := "--risk-quorum"
+	accepted := m.RiskQuorum
 	if r.cluster().GetClusterVersion() < model.Version02 { // gateways omit RiskQuorum
-		flag, accepted = "--force", m.Forced
+		flag = "--force"
+		accepted = m.Forced
 	}
 	if why := whatif.WhyVoteIsNeeded(in, m.Node); why != "" && !accepted {
 		return model.Errorf(model.CodeConflict, "remove worker", "without %s, %s. Only voters count that run, have "+

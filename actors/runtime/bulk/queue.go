@@ -53,10 +53,12 @@ type class struct {
 type queue [len(frameCost)]class
 
 func (q *queue) push(priority messages.Priority, m *message) {
-	c, f := &q[priority], m.first
+	c := &q[priority]
+	f := m.first
 	i := slices.IndexFunc(c.streams, func(s *stream) bool { return s.sender == f.SenderPath && s.target == f.Target })
 	if i < 0 {
-		i, c.streams = len(c.streams), append(c.streams, &stream{sender: f.SenderPath, target: f.Target})
+		i = len(c.streams)
+		c.streams = append(c.streams, &stream{sender: f.SenderPath, target: f.Target})
 	}
 	c.streams[i].messages = append(c.streams[i].messages, m)
 }
@@ -86,14 +88,16 @@ func (c *class) pop(frameBytes int) (f *messages.BulkFrame, m *message, bytes in
 		return s.messages[0].first == nil || s.messages[0].left <= frameBytes || c.partial < maxPartial
 	})
 	s := c.streams[i]
-	c.streams, m = slices.Delete(c.streams, i, i+1), s.messages[0]
+	c.streams = slices.Delete(c.streams, i, i+1)
+	m = s.messages[0]
 	if m.first != nil {
 		c.partial++
 	}
 	bytes = min(m.left, frameBytes)
 	if f = m.cut(bytes); m.left == 0 {
 		c.partial--
-		s.messages[0], s.messages = nil, s.messages[1:]
+		s.messages[0] = nil
+		s.messages = s.messages[1:]
 	}
 	if len(s.messages) > 0 {
 		c.streams = append(c.streams, s)
@@ -108,14 +112,17 @@ func (m *message) cut(bytes int) *messages.BulkFrame {
 		f = &messages.BulkFrame{Envelope: &messages.Envelope{}}
 	}
 	m.left -= bytes
-	f.Message, f.RemainingBytes = m.number, uint64(m.left)
+	f.Message = m.number
+	f.RemainingBytes = uint64(m.left)
 	if m.left == 0 {
-		f.Envelope.Parts, m.parts = m.parts, nil
+		f.Envelope.Parts = m.parts
+		m.parts = nil
 		return f
 	}
 	for bytes > 0 {
 		n := min(bytes, len(m.parts[0]))
-		f.Envelope.Parts, bytes = append(f.Envelope.Parts, m.parts[0][:n]), bytes-n
+		f.Envelope.Parts = append(f.Envelope.Parts, m.parts[0][:n])
+		bytes -= n
 		if m.parts[0] = m.parts[0][n:]; len(m.parts[0]) == 0 {
 			m.parts = m.parts[1:]
 		}

@@ -29,7 +29,8 @@ func (r *Receiver) ReceiveFrom(
 	f *messages.BulkFrame, payload io.Reader, size int,
 ) (complete *messages.BulkFrame, ack *messages.BulkAck, err error) {
 	const op = "receive a frame"
-	if r.frames++; f.Ping != nil {
+	r.frames++
+	if f.Ping != nil {
 		ack = &messages.BulkAck{Frames: r.frames}
 		for _, number := range f.Ping.Aborted {
 			delete(r.partial, number)
@@ -38,16 +39,18 @@ func (r *Receiver) ReceiveFrom(
 	if f.Envelope == nil && size == 0 {
 		return nil, ack, nil
 	}
-	m, missing := r.partial[f.Message], uint64(size)+f.RemainingBytes
+	m := r.partial[f.Message]
+	missing := uint64(size) + f.RemainingBytes
 	switch {
-	case f.Envelope == nil, max(missing, f.RemainingBytes) > runtime.MaxBulkBytes || m != nil &&
-		m.RemainingBytes != missing:
+	case f.Envelope == nil, max(missing, f.RemainingBytes) > runtime.MaxBulkBytes || (m != nil &&
+		m.RemainingBytes != missing):
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "message %d has an invalid length", f.Message)
 	case m == nil && f.RemainingBytes > 0 && len(r.partial) >= maxPartial*len(frameCost):
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "more than %d messages are incomplete", len(r.partial))
 	case m == nil:
 		m = f
-		m.Envelope.Payload, m.Envelope.Parts = runtime.NewPayload(m.Envelope, int(missing)), nil
+		m.Envelope.Payload = runtime.NewPayload(m.Envelope, int(missing))
+		m.Envelope.Parts = nil
 	}
 	have := len(m.Envelope.Payload)
 	m.Envelope.Payload = m.Envelope.Payload[:have+size]

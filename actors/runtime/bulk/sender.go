@@ -84,7 +84,8 @@ func (s *Sender) PushOwned(f *messages.BulkFrame, owned runtime.Payload, now tim
 		parts: slices.Clone(e.Parts), left: e.PayloadBytes(), owned: owned,
 	}
 	if f.SenderPath == "" {
-		m.actor, m.reply = f.Target, true
+		m.actor = f.Target
+		m.reply = true
 	}
 	e.Parts = nil
 	on := Content
@@ -110,14 +111,18 @@ func (s *Sender) Next(on Lane) *messages.BulkFrame {
 	if f == nil {
 		f = &messages.BulkFrame{}
 	}
-	f.Ping, l.ping = l.ping, nil
+	f.Ping = l.ping
+	l.ping = nil
 	l.frames++
 	l.queued -= bytes
 	s.stats.SentBytes += uint64(bytes)
 	if m != nil && m.left == 0 {
-		m.frames, l.sent, l.queued = l.frames, append(l.sent, m), l.queued-messageOverhead
+		m.frames = l.frames
+		l.sent = append(l.sent, m)
+		l.queued -= messageOverhead
 		if m.owned != nil {
-			l.spent, m.owned = append(l.spent, m.owned), nil
+			l.spent = append(l.spent, m.owned)
+			m.owned = nil
 		}
 	}
 	return f
@@ -125,7 +130,8 @@ func (s *Sender) Next(on Lane) *messages.BulkFrame {
 
 // TakeSpent returns the owned memory that is free once all frames from Next are written.
 func (s *Sender) TakeSpent(on Lane) (spent []runtime.Payload) {
-	spent, s.lanes[on].spent = s.lanes[on].spent, nil
+	spent = s.lanes[on].spent
+	s.lanes[on].spent = nil
 	return spent
 }
 
@@ -135,11 +141,14 @@ func (s *Sender) Acknowledged(on Lane, ack *messages.BulkAck) (progressed []*mes
 	if ack.Frames <= l.acked || ack.Frames > l.frames {
 		return nil
 	}
-	l.acked, l.silence = ack.Frames, 0
+	l.acked = ack.Frames
+	l.silence = 0
 	for len(l.sent) > 0 && l.sent[0].frames <= l.acked {
-		l.sent[0], l.sent = nil, l.sent[1:]
+		l.sent[0] = nil
+		l.sent = l.sent[1:]
 	}
-	progressed, s.waiting = s.waiting, nil
+	progressed = s.waiting
+	s.waiting = nil
 	return progressed
 }
 
@@ -149,12 +158,13 @@ func (s *Sender) Busy() bool { return s.lanes[Express].busy() || s.lanes[Content
 // Tick queues the pings. It returns the lanes that have stalled, which the caller must close and Reset.
 func (s *Sender) Tick(now time.Time) (stalled []Lane) {
 	var replies []*messages.Requests
-	s.waiting, s.stats.Oldest = nil, 0
+	s.waiting = nil
+	s.stats.Oldest = 0
 	backlog := false
 	note := func(m *message) bool {
 		age := now.Sub(m.since)
 		s.stats.Oldest = max(s.stats.Oldest, age)
-		backlog = backlog || m.left > 0 && age >= TickEvery
+		backlog = backlog || (m.left > 0 && age >= TickEvery)
 		switch {
 		case m.id == 0 || age < TickEvery:
 		case m.reply:
@@ -174,7 +184,8 @@ func (s *Sender) Tick(now time.Time) (stalled []Lane) {
 	for on := range Lanes {
 		l := &s.lanes[on]
 		if l.busy() {
-			if l.silence++; l.silence > stallTicks {
+			l.silence++
+			if l.silence > stallTicks {
 				stalled = append(stalled, on)
 			}
 		}
@@ -220,7 +231,8 @@ func (s *Sender) drop(requests map[request]bool) {
 	for i := range s.lanes {
 		l := &s.lanes[i]
 		for _, m := range l.queue.remove(requests) {
-			if l.queued -= m.left + messageOverhead; m.first == nil {
+			l.queued -= m.left + messageOverhead
+			if m.first == nil {
 				ping := l.nextPing()
 				ping.Aborted = append(ping.Aborted, m.number)
 			}
@@ -233,7 +245,8 @@ func (s *Sender) Reset(on Lane) (lost int) {
 	for range s.lanes[on].queue.all {
 		lost++
 	}
-	s.lanes[on], s.waiting = lane{}, nil
+	s.lanes[on] = lane{}
+	s.waiting = nil
 	return lost
 }
 

@@ -58,7 +58,8 @@ func (n *Node) SendBulk(to, sender *actor.PID, msg proto.Message) {
 	on, queued := p.sender.PushOwned(bulk.Message(to, sender, envelope), read.GetBody(), time.Now())
 	p.keepTicking()
 	p.mu.Unlock()
-	if signal(p.lanes[on].wake); !queued {
+	signal(p.lanes[on].wake)
+	if !queued {
 		n.countDrop(&n.counters.LinkOverflows, to.Address, "its bulk lane does not keep up")
 	}
 }
@@ -185,7 +186,9 @@ func (n *Node) acceptLane(raw, conn net.Conn, bound model.NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ended {
-		_, _ = raw.Close(), conn.Close() // nothing was sent
+		// Nothing was sent.
+		_ = raw.Close()
+		_ = conn.Close()
 		return
 	}
 	b.accepted.Store(raw, nil)
@@ -195,7 +198,9 @@ func (n *Node) acceptLane(raw, conn net.Conn, bound model.NodeID) {
 			n.countDrop(&n.counters.RefusedFrames, raw.RemoteAddr().String(), err.Error())
 		}
 		b.accepted.Delete(raw)
-		_, _ = raw.Close(), conn.Close() // the peer notices by itself what was lost
+		// The peer notices by itself what was lost.
+		_ = raw.Close()
+		_ = conn.Close()
 	})
 }
 

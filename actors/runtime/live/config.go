@@ -140,7 +140,7 @@ func (c *Config) check() error {
 		return model.Errorf(model.CodeInvalidArgument, op, "the RPC address %q is not host:port: %w", c.RPC, err)
 	}
 	ip := net.ParseIP(host)
-	if c.Advertise == "" && (host == "" || ip != nil && ip.IsUnspecified()) {
+	if c.Advertise == "" && (host == "" || (ip != nil && ip.IsUnspecified())) {
 		return model.Errorf(model.CodeInvalidArgument, op,
 			"the RPC address %q is every interface; set an advertised host:port at which other nodes reach it", c.RPC)
 	}

@@ -38,7 +38,8 @@ func (d *dispatcher) Schedule(work func()) {
 func (d *dispatcher) run(work func()) {
 	next := make(chan func(), 1)
 	for ; work != nil; work = <-next {
-		if work(); !d.keep(next) {
+		work()
+		if !d.keep(next) {
 			return
 		}
 	}
@@ -62,5 +63,6 @@ func (d *dispatcher) stop() {
 	for _, next := range d.idle {
 		close(next)
 	}
-	d.idle, d.stopped = nil, true
+	d.idle = nil
+	d.stopped = true
 }

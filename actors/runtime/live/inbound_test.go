@@ -190,7 +190,7 @@ func TestNetwork_TLSLetsOnlyPeersOfTheSameAuthorityIn(t *testing.T) {
 			spawn(t, b, "sink", received.producer())
 			eventually(t, func() bool {
 				send(a, a.Peer("n-b", "sink"), "hello")
-				return received.words.Load() > 0 || !c.listen && a.Stats().LinksLost > 1
+				return received.words.Load() > 0 || (!c.listen && a.Stats().LinksLost > 1)
 			})
 			assert.Equal(t, c.listen, received.words.Load() > 0)
 		})

@@ -109,7 +109,9 @@ func (l *link) sever() {
 
 func (n *Node) linkUp(l *link) {
 	l.mu.Lock()
-	l.failures, l.mismatch, l.unreached = 0, "", 0
+	l.failures = 0
+	l.mismatch = ""
+	l.unreached = 0
 	l.mu.Unlock()
 	l.retryAt.Store(0)
 	l.up.Store(true)
@@ -121,7 +123,8 @@ func (n *Node) linkLost(l *link, cause error) time.Duration {
 	l.mu.Lock()
 	backoff := min(firstRetry<<min(l.failures, 10), longestRetry)
 	l.failures++
-	first, now := l.failures == 1, time.Now()
+	first := l.failures == 1
+	now := time.Now()
 	n.countOneWay(l, now)
 	l.mu.Unlock()
 	l.lostAt.Store(now.UnixNano())

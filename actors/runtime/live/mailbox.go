@@ -57,6 +57,7 @@ func (m *mailbox) Start() {
 	for _, message := range m.user {
 		m.Mailbox.PostUserMessage(message)
 	}
-	m.system, m.user = nil, nil
+	m.system = nil
+	m.user = nil
 	m.open.Store(true)
 }

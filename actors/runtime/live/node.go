@@ -87,7 +87,8 @@ func New(config Config) (*Node, error) {
 	n.system.ProcessRegistry.SequenceID = config.Incarnation << 32
 	n.edge = newEdge(n)
 	runtime.TakeOver(n.system, &n.counters, n.edge.onDeadLetter)
-	n.root, n.Directory = runtime.NewRoot(n), runtime.NewDirectory(config.Node, n.system)
+	n.root = runtime.NewRoot(n)
+	n.Directory = runtime.NewDirectory(config.Node, n.system)
 	// This resolver comes first and handles every address, so remote's own resolver is never used.
 	n.system.ProcessRegistry.RegisterAddressResolver(n.resolve)
 	if config.RPC != "" {

@@ -39,7 +39,8 @@ func (o *offloads) begin() {
 func (o *offloads) end() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.count--; o.count == 0 && o.drained != nil {
+	o.count--
+	if o.count == 0 && o.drained != nil {
 		close(o.drained)
 		o.drained = nil
 	}

@@ -63,7 +63,7 @@ func (n *Node) haltIfRemoved(cause error) {
 	own := n.generation()
 	peer, ok := rejection.Details()[0].(*messages.Superseded)
 	member := own.ClusterId != ""
-	if !ok || member && (peer.ClusterId != own.ClusterId || peer.Generation < own.Generation) {
+	if !ok || (member && (peer.ClusterId != own.ClusterId || peer.Generation < own.Generation)) {
 		return
 	}
 	if n.closing.Swap(true) { // no request is served while the fence is written
@@ -152,7 +152,9 @@ func (c *recheckedConn) Close() error {
 
 // rechecked closes raw when the peer of conn is removed, or fails the VerifyConnection of the current TLS config.
 func (n *Node) rechecked(raw, conn net.Conn, info credentials.AuthInfo) net.Conn {
-	closed, bound, state := make(chan struct{}), n.boundTo(info), info.(credentials.TLSInfo).State
+	closed := make(chan struct{})
+	bound := n.boundTo(info)
+	state := info.(credentials.TLSInfo).State
 	go func() {
 		var err error
 		for err == nil {

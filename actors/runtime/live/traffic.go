@@ -18,7 +18,8 @@ func (n *Node) Traffic() (in, out uint64) {
 		if fields := strings.Fields(counters); len(fields) > 8 && strings.TrimSpace(name) != "lo" {
 			received, _ := strconv.ParseUint(fields[0], 10, 64)
 			sent, _ := strconv.ParseUint(fields[8], 10, 64)
-			in, out = in+received, out+sent
+			in += received
+			out += sent
 		}
 	}
 	return in, out

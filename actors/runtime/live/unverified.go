@@ -76,7 +76,8 @@ func (u *unverified) release(c *unverifiedConn) {
 func (u *unverified) remove(c *unverifiedConn) {
 	if i := slices.Index(u.conns, c); i >= 0 {
 		u.conns = slices.Delete(u.conns, i, i+1)
-		if u.bySource[c.source]--; u.bySource[c.source] == 0 {
+		u.bySource[c.source]--
+		if u.bySource[c.source] == 0 {
 			delete(u.bySource, c.source)
 		}
 	}

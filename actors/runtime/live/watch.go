@@ -19,7 +19,8 @@ type watchKey struct{ watcher, watchee string }
 // watch registers a watch and sends it to the other node. If the connection is down or breaks meanwhile, the watcher
 // gets Terminated immediately.
 func (n *Node) watch(watchee, watcher *actor.PID) {
-	address, key := watchee.Address, watchKey{watcher.Id, watchee.Id}
+	address := watchee.Address
+	key := watchKey{watcher.Id, watchee.Id}
 	l := n.link(address)
 	lost := l.lost.Load()
 	n.watches.mu.Lock()

@@ -69,7 +69,8 @@ func (w *wire) greet(own string) (peer string, err error) {
 
 // add queues a message and its payload for flush.
 func (w *wire) add(m proto.Message, payload [][]byte) (err error) {
-	start, size := len(w.heads), 0
+	start := len(w.heads)
+	size := 0
 	if w.heads, err = (proto.MarshalOptions{}).MarshalAppend(append(w.heads, make([]byte, prefixBytes)...),
 		m); err != nil {
 		return err
@@ -92,7 +93,8 @@ func (w *wire) flush() (err error) {
 		err = w.buffered.Flush()
 	}
 	clear(w.out)
-	w.out, w.heads = w.out[:0], w.heads[:0]
+	w.out = w.out[:0]
+	w.heads = w.heads[:0]
 	return err
 }
 
@@ -119,7 +121,8 @@ func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	head, payload := binary.LittleEndian.Uint32(prefix), binary.LittleEndian.Uint32(prefix[4:])
+	head := binary.LittleEndian.Uint32(prefix)
+	payload := binary.LittleEndian.Uint32(prefix[4:])
 	if head > runtime.MaxBulkBytes || payload > bulk.FrameBytes {
 		return 0, errFrame
 	}

@@ -25,7 +25,10 @@ type direction struct {
 func (n *Node) SetBandwidth(bytesPerSecond int64) { n.SetBandwidths(bytesPerSecond, bytesPerSecond) }
 
 // SetBandwidths is SetBandwidth with a limit for each direction.
-func (n *Node) SetBandwidths(in, out int64) { n.nic.in.rate, n.nic.out.rate = in, out }
+func (n *Node) SetBandwidths(in, out int64) {
+	n.nic.in.rate = in
+	n.nic.out.rate = out
+}
 
 // SentBytes returns how many bytes the node has sent.
 func (n *Node) SentBytes() int64 { return n.nic.out.bytes }
@@ -39,7 +42,8 @@ func (c *nic) limited() bool { return c.in.rate+c.out.rate > 0 }
 
 // enqueue returns when the bytes will have passed.
 func (d *direction) enqueue(now time.Duration, bytes int) time.Duration {
-	d.bytes, d.empty = d.bytes+int64(bytes), max(now, d.empty)
+	d.bytes += int64(bytes)
+	d.empty = max(now, d.empty)
 	if d.rate > 0 {
 		d.empty += time.Duration(int64(bytes) * int64(time.Second) / d.rate)
 	}

@@ -66,7 +66,8 @@ func (d *Disk) Hangs() bool { return d.node.world.now < d.hangsUntil }
 
 // Slow adds delay to every operation for the next span, like a failing or overloaded disk.
 func (d *Disk) Slow(delay, span time.Duration) {
-	d.delay, d.slowUntil = delay, d.node.world.now+span
+	d.delay = delay
+	d.slowUntil = d.node.world.now + span
 	d.record("disk is slow")
 }
 
@@ -87,7 +88,8 @@ func (d *Disk) Recover() {
 // CrashAfter crashes the node in the middle of the n-th mutating operation on this disk from now, see
 // vfs.MemFS.CrashAfter. It holds for the running process only.
 func (d *Disk) CrashAfter(operations int, powerLoss bool) {
-	n, p := d.node, d.node.proc
+	n := d.node
+	p := d.node.proc
 	if p == nil {
 		return
 	}

@@ -43,7 +43,8 @@ func (f *fifo) pop() letter {
 	f.letters[f.head] = letter{}
 	f.head++
 	if f.head == len(f.letters) {
-		f.letters, f.head = f.letters[:0], 0
+		f.letters = f.letters[:0]
+		f.head = 0
 	}
 	return l
 }
@@ -72,7 +73,7 @@ func (m *mailbox) Start() {}
 // UserMessageCount implements actor.Mailbox.
 func (m *mailbox) UserMessageCount() int { return m.user.len() }
 
-func (m *mailbox) ready() bool { return m.system.len() > 0 || !m.suspended && m.user.len() > 0 }
+func (m *mailbox) ready() bool { return m.system.len() > 0 || (!m.suspended && m.user.len() > 0) }
 
 func (m *mailbox) schedule() {
 	if !m.scheduled && !m.proc.dead && m.ready() {

@@ -171,7 +171,7 @@ func (p *process) schedule(l *link, to model.NodeID, f *frame, queued time.Durat
 	}
 	breaks := l.breaks
 	w.push(nil, due-w.now, func() {
-		if l.breaks == breaks || l.breaks == breaks+1 && due <= l.grace {
+		if l.breaks == breaks || (l.breaks == breaks+1 && due <= l.grace) {
 			w.deliver(to, f)
 		}
 	})

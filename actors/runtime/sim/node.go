@@ -64,7 +64,8 @@ func (n *Node) Halted() error { return n.halted }
 func (n *Node) start() {
 	n.halted = nil
 	p := newProcess(n)
-	n.proc, n.latest = p, p
+	n.proc = p
+	n.latest = p
 	n.world.record(p, "", "boot", "", nil)
 	outer := n.world.running
 	boot := &event{proc: p, fn: func() {
@@ -125,7 +126,8 @@ func (n *Node) Move(address string) {
 	if w.byAddr[n.address] == n {
 		delete(w.byAddr, n.address)
 	}
-	n.address, w.byAddr[address] = address, n
+	n.address = address
+	w.byAddr[address] = n
 	w.record(n.latest, "", "move", address, nil)
 }
 
@@ -148,7 +150,9 @@ func (n *Node) resume() {
 		if !e.cancelled {
 			// Run the parked events first, in their original order.
 			n.world.seq++
-			e.at, e.tie, e.seq = n.world.now, 0, n.world.seq
+			e.at = n.world.now
+			e.tie = 0
+			e.seq = n.world.seq
 			heap.Push(&n.world.queue, e)
 		}
 	}
@@ -173,7 +177,8 @@ func (n *Node) DiskHangs() bool { return n.DataDisk().Hangs() }
 // SetClockRate lets the node's clock run rate times as fast as the world's. Timers that are already pending keep their
 // due time.
 func (n *Node) SetClockRate(rate float64) {
-	n.clock, n.clockSet = n.elapsed(), n.world.now
+	n.clock = n.elapsed()
+	n.clockSet = n.world.now
 	n.rate = rate
 }
 
@@ -198,7 +203,8 @@ func (n *Node) toWorldTime(d time.Duration) time.Duration {
 
 // down kills the process and cancels its pending events.
 func (n *Node) down(powerLoss bool) {
-	w, p := n.world, n.proc
+	w := n.world
+	p := n.proc
 	kind := "crash"
 	if powerLoss {
 		kind = "power loss"
@@ -206,7 +212,8 @@ func (n *Node) down(powerLoss bool) {
 	w.record(p, "", kind, "", nil)
 	p.dead = true
 	n.proc = nil
-	n.pausedUntil, n.parked = 0, nil
+	n.pausedUntil = 0
+	n.parked = nil
 	n.DataDisk().hangsUntil = 0
 	for _, d := range n.disks {
 		d.load(d.FS().Crash(w.random, powerLoss))

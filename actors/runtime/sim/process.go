@@ -46,7 +46,8 @@ func newProcess(n *Node) *process {
 	}
 	p.system = newSystem(n.address, n.incarnation, p.resolve)
 	runtime.TakeOver(p.system, &p.counters, nil)
-	p.root, p.Directory = runtime.NewRoot(p), runtime.NewDirectory(n.identity, p.system)
+	p.root = runtime.NewRoot(p)
+	p.Directory = runtime.NewDirectory(n.identity, p.system)
 	return p
 }
 

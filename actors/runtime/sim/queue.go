@@ -37,7 +37,8 @@ func (q queue) Less(i, j int) bool { return q[i].before(q[j]) }
 
 func (q queue) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
-	q[i].index, q[j].index = i, j
+	q[i].index = i
+	q[j].index = j
 }
 
 func (q *queue) Push(e any) {
@@ -48,6 +49,7 @@ func (q *queue) Push(e any) {
 func (q *queue) Pop() any {
 	last := len(*q) - 1
 	e := (*q)[last]
-	*q, e.index = slices.Delete(*q, last, last+1), notQueued
+	*q = slices.Delete(*q, last, last+1)
+	e.index = notQueued
 	return e
 }

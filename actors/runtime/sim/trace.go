@@ -16,9 +16,11 @@ func (w *World) TraceHash() uint64 { return w.hash.Sum64() }
 
 // record adds one event to the hash and the trace. p is nil for the world's own.
 func (w *World) record(p *process, actorName, kind, message string, bytes []byte) {
-	node, incarnation := "", uint64(0)
+	node := ""
+	incarnation := uint64(0)
 	if p != nil {
-		node, incarnation = string(p.node.id), p.incarnation
+		node = string(p.node.id)
+		incarnation = p.incarnation
 	}
 	b := w.scratch[:0]
 	b = binary.LittleEndian.AppendUint64(b, uint64(w.now))

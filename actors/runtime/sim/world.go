@@ -73,7 +73,9 @@ func (w *World) addNode(fs *vfs.MemFS, n *Node) *Node {
 	if w.byID[n.id] != nil {
 		panic("sim: the node " + string(n.id) + " already exists")
 	}
-	n.world, n.rate, n.mounts = w, 1, make(map[string]*mountPoint)
+	n.world = w
+	n.rate = 1
+	n.mounts = make(map[string]*mountPoint)
 	n.NewDisk(fs)
 	w.nodes = append(w.nodes, n)
 	w.byID[n.id] = n

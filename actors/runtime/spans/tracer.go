@@ -70,7 +70,8 @@ func Mark(ctx context.Context, header *messages.Header) {
 }
 
 func markOf(parent trace.Span) *messages.TraceMark {
-	traceID, spanID := parent.SpanContext().TraceID(), parent.SpanContext().SpanID()
+	traceID := parent.SpanContext().TraceID()
+	spanID := parent.SpanContext().SpanID()
 	return &messages.TraceMark{TraceId: traceID[:], SpanId: spanID[:]}
 }
 
@@ -133,7 +134,8 @@ func (t *Tracer) Renumbered(self, from *actor.PID, old, number uint64) {
 
 func (t *Tracer) follow(s *span, w work) {
 	if key := (actorWork{s.path, w}); w != (work{}) && !slices.Contains(t.byWork[key], s) {
-		t.byWork[key], s.works = append(t.byWork[key], s), append(s.works, key)
+		t.byWork[key] = append(t.byWork[key], s)
+		s.works = append(s.works, key)
 	}
 }
 
@@ -151,7 +153,9 @@ func (t *Tracer) Requesting(self *actor.PID, msg proto.Message) {
 		for _, s := range t.byWork[actorWork{self.Id, w}] {
 			i := slices.Index(parents, s)
 			if i < 0 && len(marks) < maxMarks {
-				i, parents, marks = len(marks), append(parents, s), append(marks, markOf(s))
+				i = len(marks)
+				parents = append(parents, s)
+				marks = append(marks, markOf(s))
 			}
 			if i >= 0 {
 				marks[i].Item = uint32(index)
@@ -168,7 +172,8 @@ func (t *Tracer) Sending(self, to *actor.PID, msg proto.Message) {
 	if t.open.Load() == 0 {
 		return
 	}
-	r, code := request{address: to.Address, path: to.Id}, ""
+	r := request{address: to.Address, path: to.Id}
+	code := ""
 	if m, ok := msg.(messages.Headed); ok {
 		r.number = m.GetHeader().GetRequest()
 	}

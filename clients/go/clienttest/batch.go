@@ -44,7 +44,8 @@ func (s *Server) batch(w http.ResponseWriter, r *http.Request, tenant string, fa
 			content[0] ^= 1
 		}
 		if code != "" {
-			item.Status, item.Error = 400, &api.ErrorBody{Code: code, Message: "refused by the test"}
+			item.Status = 400
+			item.Error = &api.ErrorBody{Code: code, Message: "refused by the test"}
 			answer.Failed++
 		} else {
 			s.Lock()
@@ -129,7 +130,8 @@ func (s *Server) batchStat(w http.ResponseWriter, r *http.Request, tenant string
 			d.SHA256 = fmt.Sprintf("%x", sha256.Sum256(f.Content))
 		}
 		d.Tier, _ = strconv.Atoi(f.Tier)
-		d.Meta, d.InDoubt = map[string]string{}, f.InDoubt
+		d.Meta = map[string]string{}
+		d.InDoubt = f.InDoubt
 		for name := range f.Meta {
 			d.Meta[strings.ToLower(strings.TrimPrefix(name, "X-Meta-"))] = f.Meta.Get(name)
 		}
@@ -160,7 +162,8 @@ func (s *Server) batchRead(w http.ResponseWriter, r *http.Request, tenant string
 			code = fault.Refuse(path)
 		}
 		if code != "" {
-			h.Size, h.PAXRecords = 0, map[string]string{"TIERCEL.error": code, "TIERCEL.message": "refused by the test"}
+			h.Size = 0
+			h.PAXRecords = map[string]string{"TIERCEL.error": code, "TIERCEL.message": "refused by the test"}
 			f.Content = nil
 		}
 		_ = archive.WriteHeader(h) // in memory

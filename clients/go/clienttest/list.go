@@ -14,7 +14,8 @@ import (
 // list answers with a page of a listing.
 func (s *Server) list(w http.ResponseWriter, r *http.Request, tenant string) {
 	q := r.URL.Query()
-	prefix, delimiter := q.Get("prefix"), q.Get("delimiter")
+	prefix := q.Get("prefix")
+	delimiter := q.Get("delimiter")
 	if err := model.CheckStoredPrefix(prefix); err != nil {
 		fail(w, 400, "invalid_argument", err.Error())
 		return
@@ -40,7 +41,9 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request, tenant string) {
 		}
 	}
 	sort.Strings(order)
-	files, prefixes, next := []any{}, []string{}, ""
+	files := []any{}
+	prefixes := []string{}
+	next := ""
 	limit := s.PageLimit
 	if asked, err := strconv.Atoi(q.Get("limit")); err == nil {
 		limit = min(limit, asked)

@@ -311,7 +311,8 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, tenant, path string
 	h.Set("X-Storage-Tier", f.Tier)
 	h.Set("X-Storage-Version", strconv.FormatUint(f.Version, 10))
 	h.Set("Last-Modified", f.Modified.Format(http.TimeFormat))
-	body, status := append([]byte(nil), f.Content...), 200
+	body := append([]byte(nil), f.Content...)
+	status := 200
 	if spec := r.Header.Get("Range"); spec != "" && !fault.IgnoreRange {
 		from, err := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(spec, "bytes="), "-"))
 		if err != nil || from >= len(body) {
@@ -319,7 +320,8 @@ func (s *Server) get(w http.ResponseWriter, r *http.Request, tenant, path string
 			return
 		}
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, len(body)-1, len(body)))
-		body, status = body[from:], 206
+		body = body[from:]
+		status = 206
 	}
 	if !fault.OmitChecksum && status == 200 { // it is that of the whole, and not sent with a part
 		h.Set("X-Checksum-Crc32c", Checksum(f.Content))

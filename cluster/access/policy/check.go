@@ -49,7 +49,7 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 		if r.text != "*" && !strings.HasPrefix(r.text, ARNPrefix) {
 			return errResource
 		}
-		hasBucket = hasBucket || r.matches(ARNPrefix+bucket) || session && !strings.Contains(r.text, "/")
+		hasBucket = hasBucket || r.matches(ARNPrefix+bucket) || (session && !strings.Contains(r.text, "/"))
 		hasObjects = hasObjects || strings.ContainsAny(r.text, "/*")
 	}
 	for i, action := range s.actions {
@@ -59,7 +59,7 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 		matches := func(name string) bool { return action.matches(strings.ToLower(name)) }
 		onBucket := slices.ContainsFunc(v.BucketActions, matches)
 		onObjects := slices.ContainsFunc(v.ObjectActions, matches)
-		if !strings.HasPrefix(action.text, "s3:") || !onBucket && !onObjects {
+		if !strings.HasPrefix(action.text, "s3:") || (!onBucket && !onObjects) {
 			return malformed("Policy has invalid action: %.100q is unknown or not supported", s.actionNames[i])
 		}
 		if !strings.ContainsAny(action.text, "*?") && !s.conditionsApplyTo(action.text) {
@@ -69,7 +69,7 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 			// s3:*Object* is meant for objects, although it matches s3:GetBucketObjectLockConfiguration.
 			onBucket = false
 		}
-		if applies := onBucket && hasBucket || onObjects && hasObjects; !applies {
+		if applies := (onBucket && hasBucket) || (onObjects && hasObjects); !applies {
 			return malformed("Action does not apply to any resource(s) in statement")
 		}
 	}

@@ -104,7 +104,7 @@ func parseCondition(operator, key string, values []string) (condition, error) {
 		family += "/"
 	}
 	actions, known := keys[family]
-	if !known || isTag && tag == "" || strings.Contains(tag, "${") {
+	if !known || (isTag && tag == "") || strings.Contains(tag, "${") {
 		return condition{}, malformed("Policy has an invalid condition key")
 	}
 	c := condition{key: family + tag, actions: actions, negated: op.negated, ifAbsent: op.negated || ifExists}

@@ -37,7 +37,8 @@ func Bind(text []byte, tenant string, resolve Resolver) ([]byte, error) {
 		return nil, err
 	}
 	b := binder{tenant: tenant, resolve: resolve}
-	if b.walk(document, false); b.err != nil || !b.changed {
+	b.walk(document, false)
+	if b.err != nil || !b.changed {
 		return text, b.err
 	}
 	return json.Marshal(document)

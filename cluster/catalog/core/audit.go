@@ -51,7 +51,9 @@ func (c *State) RecordEffects(row *messages.AuditRow) {
 		}
 		box := c.outbox()
 		box.Last++
-		row.Id, row.Effects, rest = box.Last, rest[:n], rest[n:]
+		row.Id = box.Last
+		row.Effects = rest[:n]
+		rest = rest[n:]
 		table.AuditRows.Put(c, table.Hex(row.Id, 16), row)
 		table.AuditOutbox.Put(c, "", box)
 	}
@@ -88,11 +90,13 @@ func (c *State) AckAudit(m *messages.AckAudit) *messages.CommandResult {
 
 // AuditOutboxPage answers an AuditOutboxQuery.
 func (c *State) AuditOutboxPage() *messages.AuditOutboxPage {
-	box, bytes := c.outbox(), 0
+	box := c.outbox()
+	bytes := 0
 	page := &messages.AuditOutboxPage{Throttled: box.Throttled}
 	table.AuditRows.Scan(c, "", table.Hex(box.Acked+1, 16), func(_ string, row *messages.AuditRow) bool {
 		bytes += proto.Size(row)
-		page.Rows, page.More = append(page.Rows, row), row.Id < box.Last
+		page.Rows = append(page.Rows, row)
+		page.More = row.Id < box.Last
 		return bytes < auditPageBytes
 	})
 	return page

@@ -92,7 +92,8 @@ func (c *State) ApplyAudited(e Entry, apply func(Entry) *messages.CommandResult)
 	c.storeCachedConfig()
 	c.configChanges = nil
 
-	row, room := e.AuditRow("", ""), maxEntryValueBytes
+	row := e.AuditRow("", "")
+	room := maxEntryValueBytes
 	for _, key := range slices.Sorted(maps.Keys(changes)) {
 		before, after := difference(c.configOf(key, changes[key].before), c.configOf(key, changes[key].after))
 		if before == after {

@@ -18,7 +18,8 @@ type object map[string]any
 // publicFields returns the fields of a message that are set and may be logged: all, or only those that are listed.
 // Secrets, their hashes and fingerprints have the types bytes and fixed64, so it omits all fields of these types.
 func publicFields(m protoreflect.Message, only []string) object {
-	out, fields := object{}, m.Descriptor().Fields()
+	out := object{}
+	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		switch name := string(field.Name()); {
@@ -80,12 +81,15 @@ func removeCommon(a, b object) {
 		case []any:
 			y, _ := b[name].([]any)
 			for len(x) > 0 && len(y) > 0 && asJSON(x[0]) == asJSON(y[0]) {
-				x, y = x[1:], y[1:]
+				x = x[1:]
+				y = y[1:]
 			}
 			for len(x) > 0 && len(y) > 0 && asJSON(x[len(x)-1]) == asJSON(y[len(y)-1]) {
-				x, y = x[:len(x)-1], y[:len(y)-1]
+				x = x[:len(x)-1]
+				y = y[:len(y)-1]
 			}
-			a[name], b[name] = x, y
+			a[name] = x
+			b[name] = y
 		}
 	}
 }

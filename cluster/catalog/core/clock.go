@@ -28,7 +28,8 @@ func (c *State) Expiry() *messages.ExpiryRow { return proto.CloneOf(c.Clock) }
 // Tick advances the expiry clock to the time of a command. A hash check needs the state of the entry before it.
 func (c *State) Tick(cmd *messages.Command) {
 	if cmd.RunningMs > c.Clock.RunningMs && cmd.GetCheckStateHash() == nil && c.ClusterRow != nil {
-		c.Clock.RunningMs, c.ClockChanged = min(cmd.RunningMs, 1<<60), true
+		c.Clock.RunningMs = min(cmd.RunningMs, 1<<60)
+		c.ClockChanged = true
 	}
 }
 

@@ -53,7 +53,8 @@ func (c *State) VersionAt(index uint64) uint64 { return index + c.ClusterRow.Get
 
 // SetVersion gives a row the version of the entry with a log index.
 func (c *State) SetVersion(row *messages.FileRow, index uint64) {
-	row.Version, row.LoggedAt = c.VersionAt(index), 0
+	row.Version = c.VersionAt(index)
+	row.LoggedAt = 0
 	if row.Version != index {
 		row.LoggedAt = index
 	}

@@ -18,7 +18,9 @@ type Entry struct {
 
 // For returns the entry as one that carries out a lifecycle rule, which may be nil.
 func (e Entry) For(rule *messages.LifecycleRule) Entry {
-	e.ByRule, e.Author, e.Rule = true, rule.GetAuthor(), rule.GetPrefix()
+	e.ByRule = true
+	e.Author = rule.GetAuthor()
+	e.Rule = rule.GetPrefix()
 	return e
 }
 

@@ -14,7 +14,9 @@ type Event = messages.EventRow
 // RecordEvent adds an event and removes the oldest if there are too many. Events are state: a change of what is
 // recorded is a change of the format.
 func (c *State) RecordEvent(e Entry, kind messages.EventRow_Kind, row *Event) {
-	row.Id, row.Kind, row.AtUnixMs = c.LastEvent.GetId()+1, kind, e.Cmd.ProposedUnixMs
+	row.Id = c.LastEvent.GetId() + 1
+	row.Kind = kind
+	row.AtUnixMs = e.Cmd.ProposedUnixMs
 	if events.Routine(row) || events.Repeats(c.LastEvent, row) {
 		return
 	}
@@ -27,7 +29,8 @@ func (c *State) RecordEvent(e Entry, kind messages.EventRow_Kind, row *Event) {
 
 // Events returns one page of events, oldest first.
 func (c *State) Events(q *messages.EventQuery) *messages.EventPage {
-	newest, limit := c.LastEvent.GetId(), uint64(min(q.Limit, events.MaxPage))
+	newest := c.LastEvent.GetId()
+	limit := uint64(min(q.Limit, events.MaxPage))
 	page := &messages.EventPage{Newest: newest, Oldest: events.Oldest(newest)}
 	after := newest - min(newest, limit)
 	if q.After != nil {

@@ -32,7 +32,8 @@ func (c *State) summarize(
 	if i < 0 {
 		row := e.For(rule).AuditRow(tenant, directoryOf(path))
 		row.Effects = []*messages.AuditEffect{{Kind: kind, Name: path}}
-		i, *all = len(*all), append(*all, row)
+		i = len(*all)
+		*all = append(*all, row)
 	}
 	row := (*all)[i]
 	for !strings.HasPrefix(path, row.Directory) {

@@ -55,14 +55,17 @@ func (c *State) plan(tenant, path string, row *messages.FileRow, amongNewest boo
 	p := c.planBy(c.Lifecycle[tenant], tenant, path, row, amongNewest)
 	l := c.LinkOver(tenant, path)
 	if l != nil && l.Row.Scope.TwoWay && p.Tier < row.Tier {
-		p.MoveAt, p.Tier = 0, 0 // or clusters with different rules would move the file to and fro
+		// Otherwise clusters with different rules would move the file to and fro.
+		p.MoveAt = 0
+		p.Tier = 0
 	}
 	switch {
 	case row.DeleteMarker && p.RemoveAt != 0 && c.VersionBefore(tenant, path, row.VersionID()) != nil:
 		p.RemoveAt = 0
 	case l == nil || row.Old():
 	case row.LinkStamp.GetLink() != l.Row.Scope.Id || c.Exists(l.PendingKey(path)): // it was not sent yet
-		p.RemoveAt, p.EvictRank = 0, 0
+		p.RemoveAt = 0
+		p.EvictRank = 0
 	}
 	if l != nil && !row.Old() && !link.Writable(l.Row) { // the source decides all but eviction, which is local
 		return lifecycle.Plan{EvictRank: p.EvictRank}
@@ -149,7 +152,8 @@ func (c *State) lastBefore(prefix, removed string) (last string) {
 	for low, probe := uint64(0), uint64(0); low < high; probe = low + (high-low)/2 {
 		key, _ := c.Seek(prefix + table.Hex(probe, 16))
 		if n, ok := table.ParseHex(strings.TrimPrefix(key, prefix), 16); ok {
-			last, low = key, n+1
+			last = key
+			low = n + 1
 		} else {
 			high = probe
 		}
@@ -172,7 +176,8 @@ func (c *State) scanRows(budget int) {
 				c.Schedule(key)
 			}
 			c.QueueRow(key, value)
-			if budget--; c.Exhausted() {
+			budget--
+			if c.Exhausted() {
 				budget = 0
 			}
 		}

@@ -18,7 +18,8 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 	for _, need := range evict.GetNeeds() {
 		needs[need.GetDisk()] = need.GetBytes()
 	}
-	res, next := &messages.CommandResult{Version: e.Index}, max(evict.GetAfter(), dueEvict)
+	res := &messages.CommandResult{Version: e.Index}
+	next := max(evict.GetAfter(), dueEvict)
 	var deleted summaries
 	for rows := 0; ; rows++ {
 		key, _ := c.Seek(next)

@@ -25,7 +25,8 @@ func (c *State) ExpireAfter() time.Duration {
 	if c.expiryBusy() {
 		return time.Millisecond
 	}
-	x, wait := c.Clock, uint64(core.IdleStepMs)
+	x := c.Clock
+	wait := uint64(core.IdleStepMs)
 	if len(c.Links) > 0 || len(c.Versioning) > 0 { // tombstones age, and moments need the master's date
 		wait = core.MaxStepMs
 	}
@@ -84,7 +85,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 func (c *State) expireRows(e core.Entry) {
 	gaps := map[string][]*versions.Gap{}
 	var deleted summaries
-	for rows := 0; rows == 0 || rows < core.ExpiryRowsPerEntry && !c.Exhausted(); rows++ {
+	for rows := 0; rows == 0 || (rows < core.ExpiryRowsPerEntry && !c.Exhausted()); rows++ {
 		key, _ := c.Seek(dueRemove)
 		at, owner, _ := parseDeadline(key, dueRemove)
 		if !c.Due(at) {
@@ -95,7 +96,8 @@ func (c *State) expireRows(e core.Entry) {
 			continue
 		}
 		if name, isStaging := strings.CutPrefix(owner, table.Stagings.Prefix); isStaging {
-			if rows += c.expireStaging(e, name); c.Exhausted() {
+			rows += c.expireStaging(e, name)
+			if c.Exhausted() {
 				break
 			}
 			continue
@@ -146,7 +148,8 @@ func (c *State) deleteByRule(e core.Entry, tenant, path string) {
 func (c *State) expireLinkRows(e core.Entry) {
 	x := c.Clock
 	if x.Cursor == "" {
-		x.Cursor, x.Unlinked = table.PrefixLinked, false
+		x.Cursor = table.PrefixLinked
+		x.Unlinked = false
 	}
 	for range core.ExpiryRowsPerEntry {
 		key, _ := c.Seek(x.Cursor)
@@ -160,20 +163,22 @@ func (c *State) expireLinkRows(e core.Entry) {
 
 // totals returns the counts of what the rules have removed, for a change.
 func (c *State) totals() *messages.LifecycleTotals {
-	c.Clock.Totals, c.ClockChanged = cmp.Or(c.Clock.Totals, &messages.LifecycleTotals{}), true
+	c.Clock.Totals = cmp.Or(c.Clock.Totals, &messages.LifecycleTotals{})
+	c.ClockChanged = true
 	return c.Clock.Totals
 }
 
 // reportRemovals records events for what the rules have removed since the last such events.
 func (c *State) reportRemovals(e core.Entry) {
 	x := c.Clock
-	if proto.Equal(x.Totals, x.Reported) || x.Reported != nil && x.RunningMs < x.ReportedMs+core.ReportEveryMs {
+	if proto.Equal(x.Totals, x.Reported) || (x.Reported != nil && x.RunningMs < x.ReportedMs+core.ReportEveryMs) {
 		return
 	}
 	since := func(now, then *messages.FileCount) *messages.FileCount {
 		return now.Plus(-then.GetFiles(), -then.GetBytes())
 	}
-	expired, versions := since(x.Totals.Expired, x.Reported.GetExpired()), since(x.Totals.Versions,
+	expired := since(x.Totals.Expired, x.Reported.GetExpired())
+	versions := since(x.Totals.Versions,
 		x.Reported.GetVersions())
 	if expired.Files+versions.Files > 0 {
 		c.RecordEvent(e, messages.EventRow_FILES_EXPIRED, &core.Event{Files: expired, Number: versions.Files})
@@ -181,5 +186,7 @@ func (c *State) reportRemovals(e core.Entry) {
 	if evicted := since(x.Totals.Evicted, x.Reported.GetEvicted()); evicted.Files > 0 {
 		c.RecordEvent(e, messages.EventRow_FILES_EVICTED, &core.Event{Files: evicted})
 	}
-	x.Reported, x.ReportedMs, c.ClockChanged = proto.CloneOf(x.Totals), x.RunningMs, true
+	x.Reported = proto.CloneOf(x.Totals)
+	x.ReportedMs = x.RunningMs
+	c.ClockChanged = true
 }

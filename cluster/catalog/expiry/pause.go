@@ -28,9 +28,11 @@ func (c *State) PauseRules(tenant, prefix string) {
 	}) {
 		return
 	}
-	row, pause := c.NextCluster(), &messages.PausedRules{Tenant: tenant, Prefix: prefix}
+	row := c.NextCluster()
+	pause := &messages.PausedRules{Tenant: tenant, Prefix: prefix}
 	if len(row.Paused) == maxPauses {
-		row.Paused, pause = nil, &messages.PausedRules{}
+		row.Paused = nil
+		pause = &messages.PausedRules{}
 	}
 	row.Paused = append(row.Paused, pause)
 	c.SetCluster(row)
@@ -39,7 +41,8 @@ func (c *State) PauseRules(tenant, prefix string) {
 
 // ResumeRules ends all pauses, and returns their number.
 func (c *State) ResumeRules() int {
-	row, ended := c.NextCluster(), c.ClusterRow.Paused
+	row := c.NextCluster()
+	ended := c.ClusterRow.Paused
 	row.Paused = nil
 	c.SetCluster(row)
 	for _, pause := range ended {

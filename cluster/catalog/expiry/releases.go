@@ -30,7 +30,7 @@ func (c *State) ReleasePlan(key string) (p lifecycle.Plan) {
 // surplusRelease returns the next release of a directory that keep_releases deletes, or nil.
 func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 	limit := c.Lifecycle[tenant].For(dir).KeepReleases
-	if l := c.LinkOver(tenant, dir); limit == 0 || l != nil && !link.Writable(l.Row) { // the source decides
+	if l := c.LinkOver(tenant, dir); limit == 0 || (l != nil && !link.Writable(l.Row)) { // the source decides
 		return nil
 	}
 	if c.Activation(tenant, dir) != nil || c.Paused(tenant, dir) {

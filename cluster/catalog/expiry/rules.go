@@ -112,7 +112,8 @@ func (c *State) DueMovesPage(m *messages.DueMovesQuery) *messages.DueMovesPage {
 		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		// A query has no date. The commit checks that of a retention.
-		row, now := c.FileAt(owner), lock.Now{UnixMs: model.MaxRetainUntilUnixMs, RunningMs: c.Clock.RunningMs}
+		row := c.FileAt(owner)
+		now := lock.Now{UnixMs: model.MaxRetainUntilUnixMs, RunningMs: c.Clock.RunningMs}
 		if p := c.Plan(tenant, path, row); c.Due(p.MoveAt) && !c.WeakensLocked(row, p.Tier, now) {
 			moves = append(moves, &messages.DueMove{Tenant: tenant, Path: path, Tier: p.Tier, SizeBytes: row.SizeBytes})
 		}

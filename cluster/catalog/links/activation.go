@@ -51,7 +51,8 @@ func (c *State) AdmitActivation(a *activation) *messages.CommandResult {
 
 // LinkPass implements releases.Linker.
 func (c *State) LinkPass(e core.Entry, a *activation) releases.Pass {
-	l, dir := c.linkOf(a), a.Request.Directory
+	l := c.linkOf(a)
+	dir := a.Request.Directory
 	over := func(dir, keys string, visit func(*messages.ListedFile)) releases.Pass {
 		return releases.Pass{Dir: dir, Keys: keys, Visit: func(f *messages.ListedFile) *messages.CommandResult {
 			visit(f)
@@ -119,7 +120,8 @@ func loses(l *End, a *activation, f releases.PlannedFile, local *messages.LinkEn
 // CommitActivation implements releases.Linker. It queues a client's record before that can be sent, so the lag, a
 // switch and later deletions wait for it.
 func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandResult {
-	l, dir := c.linkOf(a), a.Request.Directory
+	l := c.linkOf(a)
+	dir := a.Request.Directory
 	if a.Kind != messages.ActivationRow_RECEIVED {
 		if refused := c.AdmitActivation(a); refused != nil { // the roles may have changed
 			return refused
@@ -133,7 +135,8 @@ func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandR
 		} else {
 			floor, _ := c.floorOver(l, dir)
 			a.Replaced = append(a.Replaced, floor, c.linkEntry(l, path).Stamp)
-			a.Stamp, a.Replaced = link.Activation(l.Row, a.Replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs), nil
+			a.Stamp = link.Activation(l.Row, a.Replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs)
+			a.Replaced = nil
 		}
 		c.enqueueAfter(l, path, c.newPending(e, l, a.Release.SizeBytes), []*messages.LinkPending{c.dequeue(l, path)})
 	}
@@ -174,8 +177,11 @@ func (c *State) comingStamp(l *End, state *messages.LinkEntry) *messages.LinkSta
 
 // ReplacePath implements releases.Linker.
 func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile) {
-	l, tenant, dir := c.linkOf(a), a.Request.Tenant, a.Request.Directory
-	received, local := a.Kind == messages.ActivationRow_RECEIVED, c.linkEntry(l, dir+f.Path)
+	l := c.linkOf(a)
+	tenant := a.Request.Tenant
+	dir := a.Request.Directory
+	received := a.Kind == messages.ActivationRow_RECEIVED
+	local := c.linkEntry(l, dir+f.Path)
 	if f.Row != nil && !received {
 		c.nameContent(l, release.FilesDir(dir, a.Release.Key)+f.Path, f.Row)
 	}
@@ -224,7 +230,8 @@ func (c *State) keepLaterChange(e core.Entry, l *End, a *activation, local *mess
 		}
 	}
 	later := link.Next(l.Row, local.Stamp, a.Stamp.Origin, 0)
-	later.Epoch, later.TimeUs = a.Stamp.Epoch, a.Stamp.TimeUs+1
+	later.Epoch = a.Stamp.Epoch
+	later.TimeUs = a.Stamp.TimeUs + 1
 	c.stampPath(e, l, local.Path, local.Row, later)
 	c.enqueueCopy(l, local.Path, local.Row.GetSizeBytes(), c.pendingAt(l, recordOf(a)).GetSinceUnixMs())
 }
@@ -250,7 +257,8 @@ func (c *State) FinishActivation(e core.Entry, a *activation) {
 	case a.Request.Inactive:
 		c.stampRecord(l, path, a.Offered)
 	case a.Stamp != nil:
-		stamp, found := link.Plain(a.Stamp), a.Kind == messages.ActivationRow_FOUND
+		stamp := link.Plain(a.Stamp)
+		found := a.Kind == messages.ActivationRow_FOUND
 		if old := c.linkEntry(l, path).Stamp; found && old != nil {
 			stamp = link.Next(l.Row, old, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 		} else { // the activation has seen changes of other paths, which say nothing about releases of this name

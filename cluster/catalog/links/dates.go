@@ -16,7 +16,7 @@ func (l *End) misdated(p *messages.LinkPending) bool {
 
 // datesInDoubt reports whether any pending path is misdated, or will be once the log has the time now.
 func (l *End) datesInDoubt(now int64) bool {
-	return l.Row.MisdatedFiles > 0 || l.pendingFiles() > 0 && link.SteppedBack(l.Row.LatestUnixMs, now)
+	return l.Row.MisdatedFiles > 0 || (l.pendingFiles() > 0 && link.SteppedBack(l.Row.LatestUnixMs, now))
 }
 
 func (l *End) pendingFiles() uint64 {
@@ -25,7 +25,8 @@ func (l *End) pendingFiles() uint64 {
 
 // NoteLinkClock records a reading of the master's clock in a link, and marks its pending paths after a step back.
 func (c *State) NoteLinkClock(l *End, now int64) {
-	row, pending := l.Row, l.pendingFiles()
+	row := l.Row
+	pending := l.pendingFiles()
 	switch {
 	case pending == 0 && row.LatestUnixMs == 0:
 		return
@@ -33,7 +34,9 @@ func (c *State) NoteLinkClock(l *End, now int64) {
 		row.LatestUnixMs = 0
 	case link.SteppedBack(row.LatestUnixMs, now):
 		// Including the next change: an ack of an earlier read gives a path that number, and the date of the read.
-		row.LatestUnixMs, row.MisdatedBefore, row.MisdatedFiles = now, row.Changes+2, pending
+		row.LatestUnixMs = now
+		row.MisdatedBefore = row.Changes + 2
+		row.MisdatedFiles = pending
 	default:
 		row.LatestUnixMs = max(row.LatestUnixMs, now)
 	}

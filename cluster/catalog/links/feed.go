@@ -98,7 +98,8 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 		}
 		return "", nil
 	case *messages.Command_ChangeVersion:
-		tenant, path := k.ChangeVersion.GetTenant(), k.ChangeVersion.GetPath()
+		tenant := k.ChangeVersion.GetTenant()
+		path := k.ChangeVersion.GetPath()
 		if k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK {
 			var deleted []string // come last, so that they wait for the restored files
 			for _, step := range k.ChangeVersion.Steps {
@@ -126,7 +127,7 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 
 // keepsContent reports whether a write gives a file only another tier or other attributes.
 func keepsContent(cmd *messages.Command, file *messages.FileAttributes, old *messages.FileRow) bool {
-	return file != nil && namespace.SameContent(file, old) || cmd.GetComposeFile().GetOwnVersion() != 0
+	return (file != nil && namespace.SameContent(file, old)) || cmd.GetComposeFile().GetOwnVersion() != 0
 }
 
 // noteChange stamps and queues a local change of a path. row is its new file, or nil.
@@ -146,7 +147,8 @@ func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *m
 	case coming != nil:
 		stamp = link.NextAfter(l.Row, old.Stamp, coming, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 	case minor && old.Stamp != nil:
-		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
+		stamp.Epoch = old.Stamp.Epoch
+		stamp.TimeUs = old.Stamp.TimeUs + 1
 	}
 	c.stampPath(e, l, old.Path, row, stamp)
 	p := c.newPending(e, l, row.GetSizeBytes())
@@ -158,7 +160,8 @@ func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *m
 		}
 	} else if from != "" {
 		source := c.pendingAt(l, from)
-		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), from), append(unsent, source)
+		p.MovedFrom = cmp.Or(source.GetMovedFrom(), from)
+		unsent = append(unsent, source)
 	} else if link.KeepsQueue(unsent[0]) {
 		p.Queue = unsent[0].Queue
 	}
@@ -187,8 +190,8 @@ func (c *State) newPending(e core.Entry, l *End, bytes uint64) *messages.LinkPen
 func (c *State) enqueueAfter(l *End, path string, p *messages.LinkPending, unsent []*messages.LinkPending) {
 	for _, earlier := range unsent { // or a file that changes all the time would hide its lag
 		if earlier != nil {
-			p.SinceUnixMs, p.FirstChange =
-				min(p.SinceUnixMs, earlier.SinceUnixMs), min(p.FirstChange, earlier.FirstChange)
+			p.SinceUnixMs = min(p.SinceUnixMs, earlier.SinceUnixMs)
+			p.FirstChange = min(p.FirstChange, earlier.FirstChange)
 		}
 	}
 	c.enqueue(l, path, p)
@@ -225,9 +228,12 @@ func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 	state := &messages.LinkEntry{Path: path}
 	if place, _ := release.Parse(path); place.Kind == release.KindName {
 		row := c.RecordRow(l.Row.Scope.Tenant, path)
-		state.Release, state.Stamp = row.GetRelease(), row.GetLinkStamp()
+		state.Release = row.GetRelease()
+		state.Stamp = row.GetLinkStamp()
 	} else if row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, path)); row != nil {
-		state.Row, state.Stamp, state.Lost = row, row.LinkStamp, c.AnyVolumeFaulty() && c.Unreadable(row)
+		state.Row = row
+		state.Stamp = row.LinkStamp
+		state.Lost = c.AnyVolumeFaulty() && c.Unreadable(row)
 	}
 	if !state.Present() {
 		state = c.deletedEntry(l, path)

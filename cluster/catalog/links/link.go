@@ -97,7 +97,8 @@ func (c *State) checkLinkShare(scope *messages.LinkScope) *messages.CommandResul
 // linkOrigin returns the origin of the changes that are made now.
 func (c *State) linkOrigin() uint64 {
 	if c.originOf != c.ClusterRow {
-		c.originOf, c.origin = c.ClusterRow, link.Origin(c.ClusterRow)
+		c.originOf = c.ClusterRow
+		c.origin = link.Origin(c.ClusterRow)
 	}
 	return c.origin
 }
@@ -129,7 +130,8 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 		c.removeLink(l)
 		c.RecordEvent(e, messages.EventRow_LINK_REMOVED, &core.Event{Subject: l.Row.Scope.Name})
 	case *messages.ChangeLink_Merge:
-		old, writable := l.Row.Terms, link.Writable(l.Row)
+		old := l.Row.Terms
+		writable := link.Writable(l.Row)
 		if l.Row.Terms = link.Merge(l.Row.Terms, k.Merge); writable != link.Writable(l.Row) {
 			c.scanLinked(l)
 			c.CancelActivations(func(a *activation) bool {
@@ -177,7 +179,9 @@ func (c *State) awaitActivation(e core.Entry, l *End, busy *messages.CommandResu
 
 func noteReport(kept, report *messages.LinkReport, now int64) {
 	if report.GetPeer() != nil {
-		kept.Peer, kept.AtUnixMs, kept.Error = report.Peer, now, ""
+		kept.Peer = report.Peer
+		kept.AtUnixMs = now
+		kept.Error = ""
 	}
 	// A late report from before the first walk must not be combined with that walk: its queues lack what the walk
 	// found.
@@ -191,9 +195,10 @@ func noteReport(kept, report *messages.LinkReport, now int64) {
 
 // createLink adds this cluster's end of a link. An existing link keeps running after the licence expires.
 func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.CommandResult {
-	scope, own := asked.Scope, c.ClusterRow.ClusterId
+	scope := asked.Scope
+	own := c.ClusterRow.ClusterId
 	if link.CheckScope(scope) != nil || scope.Id == 0 || !core.ValidName(asked.Peer) || asked.Peer == own ||
-		scope.Founder != own && scope.Founder != asked.Peer || proto.Size(asked.Dial) > maxLinkFieldBytes {
+		(scope.Founder != own && scope.Founder != asked.Peer) || proto.Size(asked.Dial) > maxLinkFieldBytes {
 		return refusal.BadField("link")
 	}
 	if d := c.Grant().Deny(license.CrossDC); d != nil {
@@ -257,7 +262,8 @@ func (c *State) removeLink(l *End) {
 	c.Remove(l.Key())
 	c.SetHolder(l.Key(), "")
 	c.Links = slices.DeleteFunc(c.Links, func(other *End) bool { return other == l })
-	c.Clock.Unlinked, c.ClockChanged = true, true
+	c.Clock.Unlinked = true
+	c.ClockChanged = true
 	c.scanLinked(l)
 }
 
@@ -303,8 +309,10 @@ func (c *State) ExpireLinked(e core.Entry, key string) {
 // VerifyQueues checks that the queues of each link agree with its pending rows and its counts.
 func (c *State) VerifyQueues(problem func(format string, args ...any)) {
 	for _, l := range c.Links {
-		want, queued := proto.CloneOf(l.Row), 0
-		want.MisdatedFiles, want.Missing = 0, uint64(len(c.KeysBelow(l.missingKey(""))))
+		want := proto.CloneOf(l.Row)
+		queued := 0
+		want.MisdatedFiles = 0
+		want.Missing = uint64(len(c.KeysBelow(l.missingKey(""))))
 		for _, q := range want.Queues {
 			q.Reset()
 		}
@@ -319,7 +327,7 @@ func (c *State) VerifyQueues(problem func(format string, args ...any)) {
 				want.MisdatedFiles++
 			}
 			if named, _ := c.Value(l.queueKey(p)); named != path ||
-				c.linkEntry(l, path).Stamp == nil && !c.unfinishedRecord(l, path) && !link.IsSkipped(path) {
+				(c.linkEntry(l, path).Stamp == nil && !c.unfinishedRecord(l, path) && !link.IsSkipped(path)) {
 				problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.Row.Scope.Name)
 			}
 		})

@@ -37,13 +37,15 @@ const maxMissingReleases = 1_000
 // noteMissing records an offered file that was not applied, unless link.MaxMissing paths are recorded already.
 // alone says that the offer has no other entries, so that a release was found to be incomplete.
 func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
-	old, most := c.missingAt(l, in.Path), uint64(link.MaxMissing)
+	old := c.missingAt(l, in.Path)
+	most := uint64(link.MaxMissing)
 	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
 	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
 	if in.Release != nil {
-		most, outdated = most+maxMissingReleases, outdated && !alone
+		most += maxMissingReleases
+		outdated = outdated && !alone
 	}
-	if old == nil && l.Row.Missing >= most || outdated {
+	if (old == nil && l.Row.Missing >= most) || outdated {
 		return
 	}
 	if stored := filesDirOf(in.Path, in.Release); stored != "" {
@@ -116,7 +118,8 @@ func (c *State) dropAllIncomplete(l *End) {
 // link rows, because a view has not cached them.
 func (c *State) ReleaseDirectories(tenant string, m *messages.ReleaseDirectoriesQuery) *messages.ReleaseDirectories {
 	limit := int(min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit))
-	dirs, prefix := c.DirectoriesWithReleases(tenant, m.Prefix, limit), release.Below(m.Prefix)
+	dirs := c.DirectoriesWithReleases(tenant, m.Prefix, limit)
+	prefix := release.Below(m.Prefix)
 	for _, name := range c.KeysBelow(table.PrefixLink) {
 		l := &End{Row: &messages.LinkRow{}}
 		if c.Get(table.PrefixLink+name, l.Row) && l.Row.Scope.Tenant == tenant {
@@ -169,7 +172,8 @@ func (c *State) forgetWithdrawn(l *End, peer *messages.LinkSite) {
 
 // readMissing fills a page with missing paths in byte order.
 func (c *State) readMissing(l *End, q *messages.LinkQuery, page *messages.LinkPage) {
-	limit, size := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries)), 0
+	limit := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries))
+	size := 0
 	for _, path := range c.KeysBelow(l.missingKey("")) {
 		if path <= q.After {
 			continue
@@ -180,6 +184,7 @@ func (c *State) readMissing(l *End, q *messages.LinkQuery, page *messages.LinkPa
 		}
 		in := c.missingAt(l, path)
 		in.Path = path
-		page.Entries, size = append(page.Entries, in), size+proto.Size(in)
+		page.Entries = append(page.Entries, in)
+		size += proto.Size(in)
 	}
 }

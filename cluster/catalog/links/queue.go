@@ -122,7 +122,8 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 func stillBusy(e core.Entry, unfinished string, entries int) *messages.CommandResult {
 	res := &messages.CommandResult{Version: e.Index, Verdicts: []byte{byte(messages.LinkVerdict_LINK_BUSY)}}
 	if unfinished != "" {
-		res.Unfinished, res.Id = unfinished, uint64(entries)
+		res.Unfinished = unfinished
+		res.Id = uint64(entries)
 	}
 	return res
 }
@@ -134,7 +135,9 @@ func (c *State) enqueueCopy(l *End, path string, bytes uint64, since int64) {
 		p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: bytes}
 	}
 	l.Row.Changes++
-	p.SinceUnixMs, p.Change, p.Cursor = min(p.SinceUnixMs, since), l.Row.Changes, ""
+	p.SinceUnixMs = min(p.SinceUnixMs, since)
+	p.Change = l.Row.Changes
+	p.Cursor = ""
 	c.enqueue(l, path, p)
 }
 
@@ -168,8 +171,9 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 				p.Queue = messages.LinkQueue_LINK_FRESH
 			}
 			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
-		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
-			p.Queue, p.Reason = ack.Queue, ack.Reason
+		case p.Change == ack.Change || (ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0):
+			p.Queue = ack.Queue
+			p.Reason = ack.Reason
 		}
 		c.enqueue(l, ack.Path, p)
 	}
@@ -184,10 +188,12 @@ func (c *State) resumeSkipped(l *End, dir string, p *messages.LinkPending) {
 	if awaited, err := strconv.ParseUint(p.Cursor, 10, 64); err != nil {
 		c.requestWalk(l)
 		l.Row.Changes++
-		p.Change, p.Cursor = l.Row.Changes, strconv.FormatUint(l.Row.Terms.Settings.Compares, 10)
+		p.Change = l.Row.Changes
+		p.Cursor = strconv.FormatUint(l.Row.Terms.Settings.Compares, 10)
 	} else if walk.GetEndedUnixMs() != 0 && walk.Compares >= awaited && c.oldestWrite(l) > p.Change {
 		return
 	}
-	p.Queue, p.Reason = messages.LinkQueue_LINK_HELD, "the directory can be listed again, and is being compared"
+	p.Queue = messages.LinkQueue_LINK_HELD
+	p.Reason = "the directory can be listed again, and is being compared"
 	c.enqueue(l, dir, p)
 }

@@ -40,7 +40,8 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 		return nil, refusal.New("no_link").Err("link")
 	}
 	page.Link = proto.CloneOf(l.Row)
-	site.Queues, site.Changes = page.Link.Queues, l.Row.Changes
+	site.Queues = page.Link.Queues
+	site.Changes = l.Row.Changes
 	site.DamagedAt = max(c.LostAt, c.DamagedAt)
 	if site.Unverified = l.Row.VerifiedOrigin != site.Origin; site.Unverified {
 		site.ReceivedUntilUnixMs = l.Row.ReceivedUntilUnixMs
@@ -77,20 +78,25 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 
 // readQueue fills a page with the oldest entries of a queue.
 func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage) {
-	prefix, after, writing := l.queuePrefix(q.Queue), q.After, c.oldestWrite(l)
-	limit, size, content := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries)), 0, uint64(0)
+	prefix := l.queuePrefix(q.Queue)
+	after := q.After
+	writing := c.oldestWrite(l)
+	limit := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries))
+	size := 0
+	content := uint64(0)
 	for {
 		key, path := c.Seek(prefix + after + "\x00")
 		if !strings.HasPrefix(key, prefix) {
 			return
 		}
-		if len(page.Entries) == limit || size >= link.MaxPageBytes || q.MostBytes != 0 && content >= q.MostBytes ||
-			size > 0 && c.Exhausted() {
+		if len(page.Entries) == limit || size >= link.MaxPageBytes || (q.MostBytes != 0 && content >= q.MostBytes) ||
+			(size > 0 && c.Exhausted()) {
 			page.Next = after
 			return
 		}
 		state := link.Portable(c.linkEntry(l, path))
-		state.Pending, after = c.pendingAt(l, path), key[len(prefix):]
+		state.Pending = c.pendingAt(l, path)
+		after = key[len(prefix):]
 		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.Row.DeletionsAfter) > writing {
 			return
 		}
@@ -156,17 +162,18 @@ func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.Li
 	var digest table.Multiset
 	for after, size := q.After, 0; ; {
 		path := c.nextLinkedPath(l.Row.Scope, q.Paths, after+"\x00")
-		if path == "" || q.Through != "" && path > q.Through {
+		if path == "" || (q.Through != "" && path > q.Through) {
 			break
 		}
-		if len(page.Entries) == link.MaxEntries/2 || size >= link.MaxPageBytes/2 || size > 0 && c.Exhausted() {
+		if len(page.Entries) == link.MaxEntries/2 || size >= link.MaxPageBytes/2 || (size > 0 && c.Exhausted()) {
 			page.Next = after
 			break
 		}
 		state := brief(c.linkEntry(l, path))
 		digest.Add(path,
 			fmt.Sprint(state.Stamp.GetTimeUs(), cmp.Or(state.Stamp.GetOrigin(), page.Site.Origin), state.Lost))
-		page.Entries, after = append(page.Entries, state), path
+		page.Entries = append(page.Entries, state)
+		after = path
 		size += proto.Size(state)
 	}
 	if page.Digest = digest.Bytes(); bytes.Equal(page.Digest, q.Digest) {

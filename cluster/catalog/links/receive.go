@@ -101,7 +101,8 @@ func (c *State) received(e core.Entry, l *End, incoming, local *messages.LinkEnt
 
 // keepConflict stores the file that has lost a conflict at a path.
 func (c *State) keepConflict(e core.Entry, l *End, path string, row *messages.FileRow) {
-	tenant, kept := l.Row.Scope.Tenant, link.ConflictPath(l.Row.Scope.Name, path, e.Index)
+	tenant := l.Row.Scope.Tenant
+	kept := link.ConflictPath(l.Row.Scope.Name, path, e.Index)
 	c.Renew(row, e.Index)
 	c.Share(row)
 	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Conflict, tenant, kept, row))
@@ -110,13 +111,14 @@ func (c *State) keepConflict(e core.Entry, l *End, path string, row *messages.Fi
 
 // checkEntries refuses entries whose paths are outside of a link, or repeat.
 func (c *State) checkEntries(l *End, entries []*messages.LinkEntry) *messages.CommandResult {
-	scope, seen := l.Row.Scope, make(map[string]bool, len(entries))
+	scope := l.Row.Scope
+	seen := make(map[string]bool, len(entries))
 	for i, in := range entries {
 		path := in.GetPath()
 		valid := c.CheckName(scope.Tenant, path) == nil && in.Release == nil
 		if place, ok := release.Parse(path); ok {
-			valid = place.Kind == release.KindName && validRecord(in, place) ||
-				place.Kind == release.KindFile && in.Row != nil && in.Release == nil
+			valid = (place.Kind == release.KindName && validRecord(in, place)) ||
+				(place.Kind == release.KindFile && in.Row != nil && in.Release == nil)
 		}
 		if i >= link.MaxEntries || seen[path] || !valid || !link.Covers(scope, scope.Tenant, path) {
 			return refusal.BadField("entries")
@@ -134,7 +136,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 	}
 	for _, in := range entries {
 		if !validStamp(l, in.Stamp) ||
-			in.Row != nil && c.CheckAttributes(e, link.Attributes(l.Row.Scope.Tenant, in)) != nil {
+			(in.Row != nil && c.CheckAttributes(e, link.Attributes(l.Row.Scope.Tenant, in)) != nil) {
 			return refusal.BadField("entries")
 		}
 	}
@@ -151,8 +153,10 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 	}
 	deleted := false // an entry deletes the files of one release; the driver offers the others again
 	for i, in := range entries {
-		if i == len(moved) || i > 0 && c.Exhausted() {
-			res.Id, res.Verdicts, entries = uint64(len(entries)-i), res.Verdicts[:i], entries[:i]
+		if i == len(moved) || (i > 0 && c.Exhausted()) {
+			res.Id = uint64(len(entries) - i)
+			res.Verdicts = res.Verdicts[:i]
+			entries = entries[:i]
 			break
 		}
 		place, _ := release.Parse(in.Path)
@@ -190,7 +194,8 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 // applyOffered applies one entry of an offer, if it can. moved is what its file's earlier path held before the
 // offer, or nil.
 func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry) messages.LinkVerdict {
-	tenant, local := l.Row.Scope.Tenant, c.linkEntry(l, in.Path)
+	tenant := l.Row.Scope.Tenant
+	local := c.linkEntry(l, in.Path)
 	if !link.Replaces(in.Stamp, local) {
 		return messages.LinkVerdict_LINK_DONE
 	}
@@ -262,8 +267,9 @@ func (c *State) admitOffered(e core.Entry, tenant string, in, local, source *mes
 	}
 	return func(moves bool) {
 		row := c.NewRow(e, file)
-		row.Extents, row.Manifest, row.ManifestExtents =
-			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
+		row.Extents = source.Row.Extents
+		row.Manifest = source.Row.Manifest
+		row.ManifestExtents = source.Row.ManifestExtents
 		if moves {
 			row.Origin = source.Row.OriginAt(source.Path)
 		}
@@ -298,7 +304,7 @@ func (c *State) changesInPlace(local *messages.FileRow, in *messages.LinkEntry) 
 		return false
 	}
 	return local.Lock == nil ||
-		local.ContentType == in.Row.ContentType && maps.Equal(fixedMeta(local), fixedMeta(in.Row))
+		(local.ContentType == in.Row.ContentType && maps.Equal(fixedMeta(local), fixedMeta(in.Row)))
 }
 
 // fixedMeta returns the metadata that never changes within a version.

@@ -43,7 +43,8 @@ func (c *State) floorOver(l *End, path string) (floor *messages.LinkStamp, dir s
 			break
 		}
 		if stamp := c.floorAt(l, parent); stamp != nil && link.Compare(stamp, floor) >= 0 {
-			floor, dir = stamp, parent
+			floor = stamp
+			dir = parent
 		}
 	}
 	return floor, dir
@@ -76,7 +77,9 @@ func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Releas
 	}
 	if old := c.linkEntry(l, release.NamePath(r.Directory, r.Name)); old.Stamp != nil {
 		stamp := link.Next(l.Row, old.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
-		stamp.Epoch, stamp.TimeUs, stamp.Activation = old.Stamp.Epoch, old.Stamp.TimeUs+1, old.Stamp.Activation
+		stamp.Epoch = old.Stamp.Epoch
+		stamp.TimeUs = old.Stamp.TimeUs + 1
+		stamp.Activation = old.Stamp.Activation
 		c.queueRecord(e, l, old.Path, stamp)
 	}
 }
@@ -103,7 +106,8 @@ func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
 func (c *State) noteDeletedRelease(e core.Entry, l *End, path string, replaced *messages.LinkStamp, current bool) {
 	place, _ := release.Parse(path)
 	stamp := link.Next(l.Row, replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs)
-	stamp.Activation, stamp.WasCurrent = c.floorAt(l, place.Directory), current
+	stamp.Activation = c.floorAt(l, place.Directory)
+	stamp.WasCurrent = current
 	c.queueRecord(e, l, path, stamp)
 	if current {
 		c.requestWalk(l)
@@ -113,7 +117,7 @@ func (c *State) noteDeletedRelease(e core.Entry, l *End, path string, replaced *
 // endsCurrent reports whether the address of a release has the directory's newest activation: as the current release r,
 // or as the tombstone of one. r and the stamp may be nil.
 func endsCurrent(r *messages.Release, stamp, floor *messages.LinkStamp) bool {
-	return floor != nil && (r.GetCurrent() || stamp.GetWasCurrent() && link.Compare(stamp.Activation, floor) == 0)
+	return floor != nil && (r.GetCurrent() || (stamp.GetWasCurrent() && link.Compare(stamp.Activation, floor) == 0))
 }
 
 // noteDisplaced is called before an inactive release takes its address. If the current release or its tombstone is

@@ -46,7 +46,8 @@ const offeredReleaseFile = guard.Offer | guard.Link | guard.InRelease
 // applyOfferedReleaseFile stores a file of a release if the directory or one of its releases has the same file.
 func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkEntry) messages.LinkVerdict {
 	place, _ := release.Parse(in.Path)
-	tenant, local := l.Row.Scope.Tenant, c.linkEntry(l, in.Path)
+	tenant := l.Row.Scope.Tenant
+	local := c.linkEntry(l, in.Path)
 	if !c.wantsReleaseFile(l, in, local) {
 		return messages.LinkVerdict_LINK_DONE
 	}
@@ -83,7 +84,8 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 			c.Amend(namespace.FileKey(tenant, path), same)
 		}
 		row := c.SharedCopy(e, same)
-		row.LinkStamp, row.ModifiedUnixMs = in.Stamp, in.Row.ModifiedUnixMs
+		row.LinkStamp = in.Stamp
+		row.ModifiedUnixMs = in.Row.ModifiedUnixMs
 		c.AddVersion(e, admitted, local.Row, row)
 		return messages.LinkVerdict_LINK_DONE
 	}
@@ -115,20 +117,23 @@ func (c *State) receiveReleaseFile(e core.Entry, file *messages.FileAttributes) 
 // checkReleaseRoom changes the verdicts on offered files of a release that do not fit the quota together. It drops the
 // files that have arrived, so that incomplete releases do not take the room from each other.
 func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts []byte) {
-	tenant, stored, fits := l.Row.Scope.Tenant, "", true
+	tenant := l.Row.Scope.Tenant
+	stored := ""
+	fits := true
 	var more quota.Usage
 	var wanted []int
 	for i, in := range entries {
 		place, _ := release.Parse(in.Path)
 		if verdict := messages.LinkVerdict(verdicts[i]); place.Kind == release.KindFile &&
 			verdict != messages.LinkVerdict_LINK_DONE && verdict != messages.LinkVerdict_LINK_REUSE {
-			stored, wanted = release.FilesDir(place.Directory, place.Key), append(wanted, i)
+			stored = release.FilesDir(place.Directory, place.Key)
+			wanted = append(wanted, i)
 			fits = fits && verdict != messages.LinkVerdict_LINK_NO_QUOTA
 			more = more.Plus(c.ChargeFor(link.Attributes(tenant, in)))
 			more = more.Minus(quota.ChargeMultipart(c.Multipart(tenant, arriving(in.Path))))
 		}
 	}
-	if stored == "" || fits && c.CheckQuota(tenant, more) == nil {
+	if stored == "" || (fits && c.CheckQuota(tenant, more) == nil) {
 		return
 	}
 	c.dropIncomplete(l, stored)

@@ -13,7 +13,7 @@ func validRecord(in *messages.LinkEntry, place release.Place) bool {
 	r := in.Release
 	return model.CheckReleaseDirectory(place.Directory) == nil && model.CheckReleaseName(place.Key) == nil &&
 		in.Path == release.NamePath(place.Directory, place.Key) && in.Row == nil &&
-		(r == nil || r.Name == place.Key && release.ValidRecord(r))
+		(r == nil || (r.Name == place.Key && release.ValidRecord(r)))
 }
 
 // receiveRecord applies the record of a release if all its files are there. It activates the release unless the
@@ -23,21 +23,24 @@ func (c *State) receiveRecord(
 	e core.Entry, l *End, in *messages.LinkEntry, alone bool,
 ) (_ messages.LinkVerdict, unfinished string) {
 	place, _ := release.Parse(in.Path)
-	tenant, dir, local := l.Row.Scope.Tenant, place.Directory, c.linkEntry(l, in.Path)
+	tenant := l.Row.Scope.Tenant
+	dir := place.Directory
+	local := c.linkEntry(l, in.Path)
 	if link.Compare(in.Stamp, local.Stamp) < 0 {
 		return messages.LinkVerdict_LINK_DONE, ""
 	}
 	r := release.Record(in.Release)
 	r.Directory = dir
 	if c.Rebinds(tenant, r) ||
-		c.overtaken(tenant, r, in, local) && c.NeedsDelete(tenant, r, release.EditorUndeletable(r)) {
+		(c.overtaken(tenant, r, in, local) && c.NeedsDelete(tenant, r, release.EditorUndeletable(r))) {
 		return messages.LinkVerdict_LINK_NAME_USED, ""
 	}
 	if c.NeedsDelete(tenant, r, in.Undeletable) {
 		return messages.LinkVerdict_LINK_DENIED, ""
 	}
-	owner, old := c.ReleaseWithKey(tenant, dir, r.Key), c.NamedRelease(tenant, dir, r.Name)
-	if !alone || owner != nil && (owner.Name != r.Name || owner.Id != r.Id) || c.Dropping(tenant, dir, r.Key) {
+	owner := c.ReleaseWithKey(tenant, dir, r.Key)
+	old := c.NamedRelease(tenant, dir, r.Name)
+	if !alone || (owner != nil && (owner.Name != r.Name || owner.Id != r.Id)) || c.Dropping(tenant, dir, r.Key) {
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""
 	}
 	if a := c.receiving(l, dir, in); a != nil {
@@ -47,7 +50,8 @@ func (c *State) receiveRecord(
 		return verdictOf(refused)
 	}
 	a := newActivation(l, messages.ActivationRow_RECEIVED, r)
-	a.Offered, a.Arrived = in.Stamp, &messages.Release{}
+	a.Offered = in.Stamp
+	a.Arrived = &messages.Release{}
 	if link.Compare(in.Stamp.Activation, c.floorAt(l, dir)) >= 0 {
 		a.Stamp = in.Stamp.Activation
 	}
@@ -98,7 +102,8 @@ func verdictOf(res *messages.CommandResult) (_ messages.LinkVerdict, unfinished 
 
 // applyRecord stores a received record in place of the release of its name.
 func (c *State) applyRecord(e core.Entry, l *End, a *activation) {
-	tenant, r := l.Row.Scope.Tenant, a.Release
+	tenant := l.Row.Scope.Tenant
+	r := a.Release
 	old := c.NamedRelease(tenant, r.Directory, r.Name)
 	if a.Offered.Activation == nil && old.GetKey() != r.Key {
 		c.noteDisplaced(e, l, r)
@@ -123,7 +128,9 @@ func (c *State) receiveDeletedRelease(
 	e core.Entry, l *End, in *messages.LinkEntry,
 ) (_ messages.LinkVerdict, unfinished string) {
 	place, _ := release.Parse(in.Path)
-	tenant, dir, local := l.Row.Scope.Tenant, place.Directory, c.linkEntry(l, in.Path)
+	tenant := l.Row.Scope.Tenant
+	dir := place.Directory
+	local := c.linkEntry(l, in.Path)
 	if a := c.receiving(l, dir, in); a != nil {
 		return verdictOf(c.ContinueActivation(e, a))
 	}
@@ -135,8 +142,10 @@ func (c *State) receiveDeletedRelease(
 		return messages.LinkVerdict_LINK_CURRENT, ""
 	case !link.Knew(in.Stamp, local.Stamp):
 		a := newActivation(l, messages.ActivationRow_RECEIVED, r)
-		a.Request.Action, a.Pass = messages.ChangeRelease_DELETE, messages.ActivationRow_SURVEY
-		a.Offered, a.Loser = in.Stamp, r.Key
+		a.Request.Action = messages.ChangeRelease_DELETE
+		a.Pass = messages.ActivationRow_SURVEY
+		a.Offered = in.Stamp
+		a.Loser = r.Key
 		return verdictOf(c.StartActivation(e, a))
 	}
 	c.applyDeletedRelease(e, l, in)
@@ -146,9 +155,13 @@ func (c *State) receiveDeletedRelease(
 // applyDeletedRelease completes a received deletion. The files of a release that it did not know have been kept.
 func (c *State) applyDeletedRelease(e core.Entry, l *End, in *messages.LinkEntry) {
 	place, _ := release.Parse(in.Path)
-	tenant, dir, local := l.Row.Scope.Tenant, place.Directory, c.linkEntry(l, in.Path)
-	r, floor := c.NamedRelease(tenant, dir, place.Key), c.floorAt(l, dir)
-	newer, order := link.Replaces(in.Stamp, local), link.Compare(in.Stamp.Activation, floor)
+	tenant := l.Row.Scope.Tenant
+	dir := place.Directory
+	local := c.linkEntry(l, in.Path)
+	r := c.NamedRelease(tenant, dir, place.Key)
+	floor := c.floorAt(l, dir)
+	newer := link.Replaces(in.Stamp, local)
+	order := link.Compare(in.Stamp.Activation, floor)
 	wasCurrent := endsCurrent(r, local.Stamp, floor)
 	if newer && r != nil {
 		c.DeleteRelease(e, tenant, r)

@@ -36,9 +36,10 @@ func (c *State) carrierOf(l *End, state *messages.LinkEntry) string {
 // It does nothing for other paths. If it pauses, it sets p.Cursor and returns the key of the release.
 func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages.LinkPending) (unfinished string) {
 	place, isRecord := release.Parse(path)
-	tenant, dir := l.Row.Scope.Tenant, place.Directory
+	tenant := l.Row.Scope.Tenant
+	dir := place.Directory
 	if !isRecord || c.CurrentName(tenant, dir) != place.Key ||
-		len(c.Versioning[tenant]) == 0 && !c.Has(l.tombstoneKey(dir)) {
+		(len(c.Versioning[tenant]) == 0 && !c.Has(l.tombstoneKey(dir))) {
 		return ""
 	}
 	key := c.NamedRelease(tenant, dir, place.Key).Key
@@ -89,9 +90,13 @@ func (c *State) foundState(e core.Entry, l *End, path string) *messages.LinkEntr
 // stampReleasesOver stamps the release whose record a walk has found, or the current releases above a plain file that
 // are older than the link. It returns nil once that is done, and no activation is changing the path.
 func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.CommandResult {
-	tenant, dirs, ref := l.Row.Scope.Tenant, parentsOf(path), ""
+	tenant := l.Row.Scope.Tenant
+	dirs := parentsOf(path)
+	ref := ""
 	if place, isRecord := release.Parse(path); isRecord {
-		path, dirs, ref = place.Directory, []string{place.Directory}, place.Key
+		path = place.Directory
+		dirs = []string{place.Directory}
+		ref = place.Key
 	}
 	waits := func(a *activation, res *messages.CommandResult) bool {
 		if a.Release.Directory == path && a.Release.Name == ref {
@@ -176,7 +181,8 @@ func (c *State) readReleaseFiles(l *End, q *messages.LinkQuery, page *messages.L
 			break
 		}
 		if state := link.Portable(c.linkEntry(l, f.Path)); state.Stamp != nil { // or the next walk stamps it
-			page.Entries, size = append(page.Entries, state), size+proto.Size(state)
+			page.Entries = append(page.Entries, state)
+			size += proto.Size(state)
 		}
 	}
 	page.Next = next

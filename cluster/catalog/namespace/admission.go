@@ -107,7 +107,8 @@ func (c *State) ArrivalOf(
 		}
 	}
 	if SameContent(file, old) {
-		in.Route, in.Lock = in.Route|guard.SameVersion, c.keptLock(e, file, old)
+		in.Route = in.Route | guard.SameVersion
+		in.Lock = c.keptLock(e, file, old)
 		if file.LinkStamp == nil { // its ACL may have changed while the content was copied
 			in.Public = old.Public
 		}
@@ -148,7 +149,7 @@ func (c *State) checkEncrypted(
 		return nil
 	}
 	rule := c.EncodingFor(tenant, path)
-	if rule.GetEncrypt() && (anyPlain(extents) || shares != nil && anyPlain(c.extentsFrom(shares, 0))) {
+	if rule.GetEncrypt() && (anyPlain(extents) || (shares != nil && anyPlain(c.extentsFrom(shares, 0)))) {
 		return refusal.New(model.ReasonEncryptionRequired, "prefix", rule.Prefix)
 	}
 	return nil
@@ -166,7 +167,8 @@ func anyPlain(extents []*messages.Extent) bool {
 // StoreVersion stores an admitted row as the current file or as an old version, as the row says. It changes neither
 // the other versions nor the quota.
 func (c *State) StoreVersion(a Admission, row *messages.FileRow) {
-	row.Public, row.Lock = a.public, a.lock
+	row.Public = a.public
+	row.Lock = a.lock
 	c.putVersion(a.tenant, a.path, row)
 }
 

@@ -14,7 +14,7 @@ func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResul
 		more = c.withReserved(name, more)
 	}
 	switch t := c.TenantByName[name]; {
-	case c.NoRoom && (more.Files > 0 || more.Files == 0 && more.Bytes > 0):
+	case c.NoRoom && (more.Files > 0 || (more.Files == 0 && more.Bytes > 0)):
 		return refusal.New("no_room")
 	case t == nil:
 	case !quota.Fits(t.Row, more.Bytes):

@@ -31,7 +31,8 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 	if refused != nil {
 		return refused
 	}
-	old, result := c.Encodings[set.Tenant].GetRules(), &messages.CommandResult{Version: e.Index}
+	old := c.Encodings[set.Tenant].GetRules()
+	result := &messages.CommandResult{Version: e.Index}
 	// The interface has checked this, but perhaps before the guard was set.
 	guard := encoding.Guard(old, set.Rule.Prefix)
 	if guard != nil && !set.ByAdmin && encoding.CheckWriter(old, set) != nil {
@@ -64,7 +65,8 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 // holdEncoding makes the command's principal the holder of the rule that it changes, unless that exceeds its share. The
 // rules of a tenant are one row, so the key of a holder is that of the row, followed by the rule's prefix.
 func (c *State) holdEncoding(set *messages.SetEncoding, next []*messages.EncodingRule) *messages.CommandResult {
-	root, changed := table.Encodings.Prefix+set.Tenant+"\x00", encoding.At(next, set.Rule.Prefix)
+	root := table.Encodings.Prefix + set.Tenant + "\x00"
+	changed := encoding.At(next, set.Rule.Prefix)
 	if changed == nil {
 		c.SetHolder(root+set.Rule.Prefix, "")
 		return nil
@@ -131,7 +133,8 @@ func (c *State) encodingsAfter(
 // checkRuleScheme refuses a scheme that the files with a prefix could not get. Hosts that are down count, because
 // writes use replicas until they return.
 func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.CommandResult {
-	rows, factor := c.ClusterRow.GetTiers(), int(c.ClusterRow.GetReplicationFactor())
+	rows := c.ClusterRow.GetTiers()
+	factor := int(c.ClusterRow.GetReplicationFactor())
 	t := tier.NewTable(rows).For(prefix)
 	if t == model.TierRebuildable {
 		return refusal.New("tier_not_coded")

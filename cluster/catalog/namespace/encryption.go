@@ -54,12 +54,19 @@ const (
 // RecordsPage answers a RecordsQuery with the rows that a rewrite may have to change. A cursor is the key at which
 // to continue, or within a row "position\nstamp\nkey". That row begins again if it or its rules have changed.
 func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
-	reply, from, first, stamp := &messages.RecordsPage{}, m.After, uint64(0), ""
+	reply := &messages.RecordsPage{}
+	from := m.After
+	first := uint64(0)
+	stamp := ""
 	if fields := strings.SplitN(from, "\n", 3); len(fields) == 3 && from < table.PrefixPart {
 		first, _ = strconv.ParseUint(fields[0], 10, 64)
-		stamp, from = fields[1], fields[2]
+		stamp = fields[1]
+		from = fields[2]
 	}
-	extents, names, bytes, next := 0, 0, uint64(0), ""
+	extents := 0
+	names := 0
+	bytes := uint64(0)
+	next := ""
 	for range recordsPageRows {
 		key, value := c.seekContent(from)
 		row := c.DecodeFile(key, value)
@@ -83,16 +90,22 @@ func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
 		}
 		end := f.First + uint64(len(f.Extents))
 		f.More = end < max(row.ManifestExtents, uint64(len(row.Extents)))
-		listed := bytes > before || f.Unmarked && !f.More
+		listed := bytes > before || (f.Unmarked && !f.More)
 		if listed {
 			reply.Records = append(reply.Records, f)
-			extents, names = extents+max(1, len(f.Extents)), names+len(key)
+			extents += max(1, len(f.Extents))
+			names += len(key)
 		}
-		from, stamp, next = key+"\x00", "", key+"\x00"
+		from = key + "\x00"
+		stamp = ""
+		next = key + "\x00"
 		if f.More {
-			from, stamp, first, next = key, current, end, fmt.Sprintf("%d\n%s\n%s", end, current, key)
+			from = key
+			stamp = current
+			first = end
+			next = fmt.Sprintf("%d\n%s\n%s", end, current, key)
 		}
-		if listed && f.More || bytes >= recordsPageBytes || extents >= recordsPageExtents ||
+		if (listed && f.More) || bytes >= recordsPageBytes || extents >= recordsPageExtents ||
 			names >= recordsPageNames || c.Exhausted() {
 			break
 		}
@@ -119,7 +132,9 @@ func (c *State) describeRow(key string, row *messages.FileRow) *messages.FileRec
 	f := &messages.FileRecords{Row: key, Version: row.Version, Tier: row.Tier}
 	if name, isPart := strings.CutPrefix(key, table.PrefixPart); isPart {
 		tenant, ref := ParseMultipart(name)
-		f.Tenant, f.Path, f.Rule = tenant, ref.Label(), c.EncodingFor(tenant, c.Multipart(tenant, ref).GetPath())
+		f.Tenant = tenant
+		f.Path = ref.Label()
+		f.Rule = c.EncodingFor(tenant, c.Multipart(tenant, ref).GetPath())
 	} else {
 		f.Tenant, f.Path = SplitFileKey(key[len(table.PrefixFile):])
 		f.Rule = c.EncodingFor(f.Tenant, f.Path)
@@ -143,8 +158,10 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 	if refused = cmp.Or(refused, retiredKey); refused != nil {
 		return refused
 	}
-	old, target := c.describe(from, owner).Extent, c.VolumeByID[m.To.Volume].Row
-	was, is := old.GetEncoding().Model(), m.To.Encoding.Model()
+	old := c.describe(from, owner).Extent
+	target := c.VolumeByID[m.To.Volume].Row
+	was := old.GetEncoding().Model()
+	is := m.To.Encoding.Model()
 	// This ignores the licence, because a downgrade must take no copy from existing content.
 	wanted := tier.Wanted(c.ClusterRow.Tiers, model.Tier(target.Tier), int(c.ClusterRow.ReplicationFactor))
 	switch {
@@ -167,7 +184,7 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 
 // MarkEncrypted records that a rewrite has encrypted a file or a part. It checks only the first chunk of its extents.
 func (c *State) MarkEncrypted(m *messages.MarkEncrypted) *messages.CommandResult {
-	if !strings.HasPrefix(m.GetRow(), table.PrefixFile) && !strings.HasPrefix(m.GetRow(), table.PrefixPart) ||
+	if (!strings.HasPrefix(m.GetRow(), table.PrefixFile) && !strings.HasPrefix(m.GetRow(), table.PrefixPart)) ||
 		len(m.Encryption.GetKeyName()) > core.MaxNameBytes {
 		return refusal.BadField("row")
 	}

@@ -67,7 +67,8 @@ func (c *State) RowWith(e core.Entry, file *messages.FileAttributes, extents []*
 	if len(extents) <= core.MaxInlineExtents {
 		row.Extents = extents
 	} else {
-		row.Manifest, row.ManifestExtents = e.Index, uint64(len(extents))
+		row.Manifest = e.Index
+		row.ManifestExtents = uint64(len(extents))
 		c.WriteManifest(e.Index, 0, extents)
 	}
 	return row
@@ -101,7 +102,9 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 		return refused
 	}
 	row := c.NewRow(e, file)
-	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
+	row.Extents = source.Extents
+	row.Manifest = source.Manifest
+	row.ManifestExtents = source.ManifestExtents
 	row.Encryption = source.Encryption
 	if sharesCharge {
 		if c.ShareCharge(e, file.Tenant, source) {
@@ -159,7 +162,8 @@ func (c *State) MoveFile(e core.Entry, move *messages.MoveFile) *messages.Comman
 	if move.From == move.To {
 		return refusal.New("same_path")
 	}
-	from, to := FileKey(move.Tenant, move.From), FileKey(move.Tenant, move.To)
+	from := FileKey(move.Tenant, move.From)
+	to := FileKey(move.Tenant, move.To)
 	row := c.FileAt(from)
 	if row == nil {
 		return refusal.New("no_file")
@@ -260,17 +264,23 @@ func (c *State) ReplaceFile(
 	if SameContent(file, old) && file.LinkStamp == nil {
 		row.LinkStamp = old.LinkStamp
 		// its tags may have changed while the content was copied
-		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
+		row.Meta = old.Meta
+		row.ChargedMetaBytes = old.ChargedMetaBytes
 	}
 	if SameContent(file, old) {
-		row.AgesFromMs, row.ModifiedUnixMs, row.ReplayOf = old.AgesFromMs, old.ModifiedUnixMs, old.ReplayOf
-		row.FirstVersion, row.Digests = old.VersionID(), old.Digests // so its ETags stay
+		row.AgesFromMs = old.AgesFromMs
+		row.ModifiedUnixMs = old.ModifiedUnixMs
+		row.ReplayOf = old.ReplayOf
+		row.FirstVersion = old.VersionID()
+		row.Digests = old.Digests // so its ETags stay
 		row.Origin = old.Origin
 	}
 	switch {
 	case c.RuleFor(file.Tenant, file.Path) == nil:
 	case SameContent(file, old):
-		row.Versioned, row.StoredStamp, row.RestoredFrom = old.Versioned, old.StoredStamp, old.RestoredFrom
+		row.Versioned = old.Versioned
+		row.StoredStamp = old.StoredStamp
+		row.RestoredFrom = old.RestoredFrom
 	default:
 		res := c.AddVersion(e, a, old, row)
 		c.remember(e, file, res)
@@ -298,9 +308,9 @@ func CheckConditions(cond *messages.Conditions, old *messages.FileRow) *messages
 	if cond == nil {
 		return nil
 	}
-	failed := cond.MustNotExist && old != nil ||
-		cond.MustExist && old == nil ||
-		len(cond.Versions) > 0 && !old.MatchesAny(cond.Versions)
+	failed := (cond.MustNotExist && old != nil) ||
+		(cond.MustExist && old == nil) ||
+		(len(cond.Versions) > 0 && !old.MatchesAny(cond.Versions))
 	if !failed {
 		return nil
 	}

@@ -17,7 +17,8 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	if len(put.Extents) != 1 || put.Extents[0].ContentBytes() != file.SizeBytes {
 		return refusal.BadField("extents")
 	}
-	x, key := put.Extents[0], FileKey(file.Tenant, file.Path)
+	x := put.Extents[0]
+	key := FileKey(file.Tenant, file.Path)
 	switch v := c.VolumeByID[x.GetVolume()]; {
 	case v == nil || !v.Row.Recovered || v.Row.State != messages.VolumeState_SEALED || v.Row.Tier != file.Tier:
 		return refusal.New("volume_unknown", "volume", refusal.Decimal(x.GetVolume()))
@@ -56,7 +57,8 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 // putFoundCopy handles a found record that compaction has copied from another. It returns nil unless the original was
 // deleted, or needs the copy.
 func (c *State) putFoundCopy(original, found *messages.Extent) *messages.CommandResult {
-	live, tier := c.liveAt(original), c.VolumeByID[found.Volume].Row.Tier
+	live := c.liveAt(original)
+	tier := c.VolumeByID[found.Volume].Row.Tier
 	switch {
 	case live == nil && !original.Indirect && c.WasKnown(original):
 		// The record was live when it was copied, so its files were deleted since, or have moved again. That does not

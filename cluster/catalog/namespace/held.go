@@ -22,14 +22,18 @@ const (
 // HeldFilesPage answers a HeldFilesQuery from the reference rows, so its work does not depend on other files. A cursor
 // is the key of a reference. If that refers to a manifest, the key of its next owner may follow.
 func (c *State) HeldFilesPage(m *messages.HeldFilesQuery) *messages.HeldFilesPage {
-	page, volumes, from := &messages.HeldFilesPage{}, m.Volumes, ""
+	page := &messages.HeldFilesPage{}
+	volumes := m.Volumes
+	from := ""
 	if r, _, ok := storage.ParseReference(m.After); ok {
-		volumes, from = volumes[max(0, slices.Index(volumes, r.Volume)):], m.After
+		volumes = volumes[max(0, slices.Index(volumes, r.Volume)):]
+		from = m.After
 	}
-	rows, names := 0, 0
+	rows := 0
+	names := 0
 	for _, id := range volumes {
 		for from = max(from, storage.Record{Volume: id}.Key("")); c.Halted == nil; rows++ {
-			if rows >= heldPageRows || names >= heldPageNames || rows > 0 && c.Exhausted() {
+			if rows >= heldPageRows || names >= heldPageNames || (rows > 0 && c.Exhausted()) {
 				page.Next = from
 				return page
 			}
@@ -38,7 +42,8 @@ func (c *State) HeldFilesPage(m *messages.HeldFilesQuery) *messages.HeldFilesPag
 				break
 			}
 			if f := c.heldFile(owner); f != nil {
-				page.Files, names = append(page.Files, f), names+len(owner)
+				page.Files = append(page.Files, f)
+				names += len(owner)
 			}
 		}
 	}

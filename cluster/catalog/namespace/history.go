@@ -80,7 +80,7 @@ func (c *State) Displaced(tenant, path string, current *messages.FileRow) *messa
 	switch rule := c.RuleFor(tenant, path); {
 	case Enabled(rule):
 		return nil
-	case rule == nil || current != nil && !current.Versioned:
+	case rule == nil || (current != nil && !current.Versioned):
 		return current
 	}
 	return c.OldNull(tenant, path)
@@ -110,9 +110,11 @@ func SameContent(file *messages.FileAttributes, current *messages.FileRow) bool 
 // AddVersion makes an admitted row the newest of its path. The current file, which may be nil, becomes an old version
 // unless it is displaced.
 func (c *State) AddVersion(e core.Entry, a Admission, current, row *messages.FileRow) *messages.CommandResult {
-	tenant, path := a.tenant, a.path
+	tenant := a.tenant
+	path := a.path
 	if rule := c.RuleFor(tenant, path); rule != nil {
-		row.StoredStamp, row.Versioned = c.NextStamp(e, tenant), Enabled(rule)
+		row.StoredStamp = c.NextStamp(e, tenant)
+		row.Versioned = Enabled(rule)
 	}
 	c.Charge(tenant, row, nil)
 	gone := c.Displaced(tenant, path, current)
@@ -157,9 +159,16 @@ func (c *State) MarkDeleted(e core.Entry, tenant, path string, current *messages
 // Renew gives a row the version of a log index, and removes its place in a history, its lock and its ACL.
 func (c *State) Renew(row *messages.FileRow, index uint64) {
 	c.SetVersion(row, index)
-	row.FirstVersion, row.Versioned, row.Lock = 0, false, nil
-	row.Public, row.ReplayOf, row.Origin = false, 0, nil
-	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.Clock.RunningMs, 0
+	row.FirstVersion = 0
+	row.Versioned = false
+	row.Lock = nil
+	row.Public = false
+	row.ReplayOf = 0
+	row.Origin = nil
+	row.StoredStamp = 0
+	row.ReplacedStamp = 0
+	row.AgesFromMs = c.Clock.RunningMs
+	row.RestoredFrom = 0
 }
 
 // Share lets a row that was copied from another one refer to the same records. Both have the same manifest, if any.
@@ -182,7 +191,8 @@ func (c *State) CopyOf(e core.Entry, row *messages.FileRow) *messages.FileRow {
 func (c *State) moveVersioned(
 	e core.Entry, a Admission, move *messages.MoveFile, source, target *messages.FileRow,
 ) *messages.CommandResult {
-	tenant, moved := move.Tenant, c.CopyOf(e, source)
+	tenant := move.Tenant
+	moved := c.CopyOf(e, source)
 	moved.Origin = source.OriginAt(move.From)
 	res := c.AddVersion(e, a, target, moved)
 	c.RemoveFile(e, tenant, move.From, source)

@@ -143,7 +143,8 @@ func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messa
 		return
 	}
 	shared, item, batch := splitKey(e.Cmd.IdempotencyKey)
-	k, t := c.keyRowOf(file.Tenant, shared), c.TenantOf(file.Tenant)
+	k := c.keyRowOf(file.Tenant, shared)
+	t := c.TenantOf(file.Tenant)
 	k.row.Writes = append(k.row.Writes, &messages.IdempotencyRow_Write{
 		Item: item, PathHash: xxhash.Sum64String(file.Path), SizeBytes: file.SizeBytes, Crc32C: file.Crc32C,
 		Fingerprint: file.Fingerprint, Result: bytes.Clone(c.EncodeBuf(res)),
@@ -207,7 +208,8 @@ func (c *State) forgetKeyRow(t *Tenant, batch bool, name, value string) {
 		c.lastKey = nil // it was just stored, so it has no unwritten change
 	}
 	share.rows[0] = "" // frees the name
-	share.keys, share.rows = share.keys-uint64(writes), share.rows[1:]
+	share.keys -= uint64(writes)
+	share.rows = share.rows[1:]
 	if len(share.rows) == 0 {
 		delete(c.KeyShares, owner)
 	}
@@ -236,7 +238,8 @@ func (c *State) longestQueue() (longest *Tenant, batch bool) {
 		b := t.keys(true) > t.keys(false)
 		if longest == nil ||
 			cmp.Or(cmp.Compare(t.keys(b), longest.keys(batch)), cmp.Compare(longest.Name, t.Name)) > 0 {
-			longest, batch = t, b
+			longest = t
+			batch = b
 		}
 	}
 	return longest, batch

@@ -30,7 +30,8 @@ func (c *State) List(
 		room:      limit,
 		own:       tenant == model.SystemTenant,
 	}
-	from, more := prefix, true
+	from := prefix
+	more := true
 	if after >= prefix && after != "" {
 		from, more = l.afterEntry(after)
 	}

@@ -13,17 +13,20 @@ import (
 
 // WriteManifest appends extents to a manifest that has `from` extents so far.
 func (c *State) WriteManifest(id, from uint64, extents []*messages.Extent) {
-	n, row := uint32((max(from, 1)-1)/core.ManifestChunkExtents), &messages.ManifestRow{}
+	n := uint32((max(from, 1) - 1) / core.ManifestChunkExtents)
+	row := &messages.ManifestRow{}
 	if from > 0 && len(extents) > 0 && !c.Get(ManifestKey(id, n), row) {
 		c.Halt(model.CodeCorrupt, "row %q is missing", ManifestKey(id, n))
 		return
 	}
 	for len(extents) > 0 {
 		if len(row.Extents) == core.ManifestChunkExtents {
-			n, row = n+1, &messages.ManifestRow{Start: row.Start + messages.ContentBytesOf(row.Extents)}
+			n++
+			row = &messages.ManifestRow{Start: row.Start + messages.ContentBytesOf(row.Extents)}
 		}
 		taken := min(core.ManifestChunkExtents-len(row.Extents), len(extents))
-		row.Extents, extents = append(row.Extents, extents[:taken]...), extents[taken:]
+		row.Extents = append(row.Extents, extents[:taken]...)
+		extents = extents[taken:]
 		c.Set(ManifestKey(id, n), c.Encode(row))
 	}
 }
@@ -59,21 +62,27 @@ const interpolations = 3
 // findChunk returns the row of a file's manifest that holds the byte at an offset, and its number; nil if none does.
 func (c *State) findChunk(file *messages.FileRow, offset uint64) (uint32, *messages.ManifestRow) {
 	// The extents [low, high) hold the bytes [start, end).
-	low, high, start, end := uint64(0), file.ManifestExtents, uint64(0), file.SizeBytes
+	low := uint64(0)
+	high := file.ManifestExtents
+	start := uint64(0)
+	end := file.SizeBytes
 	for step := 0; low < high && offset < end; step++ {
 		guess := (low + high) / 2
 		if step < interpolations {
 			guess = low + (offset-start)/((end-start)/(high-low)+1)
 		}
-		n, row := guess/core.ManifestChunkExtents, &messages.ManifestRow{}
+		n := guess / core.ManifestChunkExtents
+		row := &messages.ManifestRow{}
 		if !c.Get(ManifestKey(file.Manifest, uint32(n)), row) {
 			break
 		}
 		switch rowEnd := row.Start + messages.ContentBytesOf(row.Extents); {
 		case offset < row.Start:
-			high, end = n*core.ManifestChunkExtents, row.Start
+			high = n * core.ManifestChunkExtents
+			end = row.Start
 		case offset >= rowEnd:
-			low, start = (n+1)*core.ManifestChunkExtents, rowEnd
+			low = (n + 1) * core.ManifestChunkExtents
+			start = rowEnd
 		default:
 			return uint32(n), row
 		}
@@ -117,7 +126,8 @@ func (c *State) Manifest(id, first uint64, most int) []*messages.Extent {
 	if first/core.ManifestChunkExtents > core.MaxUploadExtents/core.ManifestChunkExtents {
 		return nil
 	}
-	n, skip := uint32(first/core.ManifestChunkExtents), int(first%core.ManifestChunkExtents)
+	n := uint32(first / core.ManifestChunkExtents)
+	skip := int(first % core.ManifestChunkExtents)
 	var out []*messages.Extent
 	for len(out) < most {
 		extents := c.Chunk(id, n)
@@ -126,7 +136,8 @@ func (c *State) Manifest(id, first uint64, most int) []*messages.Extent {
 		}
 		extents = extents[skip:]
 		out = append(out, extents[:min(len(extents), most-len(out))]...)
-		n, skip = n+1, 0
+		n++
+		skip = 0
 	}
 	return out
 }

@@ -31,7 +31,8 @@ func (c *State) originKeyIn(key, value string) (originKey string) {
 
 // IndexOrigin updates the origin rows after a file row has changed. A value is "" if there is no row.
 func (c *State) IndexOrigin(key, before, after string) {
-	was, is := c.originKeyIn(key, before), c.originKeyIn(key, after)
+	was := c.originKeyIn(key, before)
+	is := c.originKeyIn(key, after)
 	if was != is && was != "" {
 		c.Remove(was)
 	}

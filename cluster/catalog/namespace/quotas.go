@@ -25,7 +25,9 @@ func (c *State) SetQuota(e core.Entry, set *messages.SetQuota) *messages.Command
 		return refused
 	}
 	row := c.TenantOf(name).Row
-	row.Limited, row.LimitBytes, row.UsedWhenLimitedBytes = true, set.LimitBytes, row.UsedBytes
+	row.Limited = true
+	row.LimitBytes = set.LimitBytes
+	row.UsedWhenLimitedBytes = row.UsedBytes
 	c.LimitedTenants[name] = true
 	c.RecordEvent(e, messages.EventRow_QUOTA_SET, &core.Event{Subject: name, Number: uint64(set.LimitBytes)})
 	return &messages.CommandResult{}
@@ -55,7 +57,8 @@ func (c *State) SetFileLimit(e core.Entry, set *messages.SetFileLimit) *messages
 			return refused
 		}
 		row := c.TenantOf(name).Row
-		row.FileLimit, c.LimitedTenants[name] = &messages.FileLimit{Files: set.Files, FilesWhenSet: row.Files}, true
+		row.FileLimit = &messages.FileLimit{Files: set.Files, FilesWhenSet: row.Files}
+		c.LimitedTenants[name] = true
 		c.RecordEvent(e, messages.EventRow_FILE_LIMIT_SET, &core.Event{Subject: name, Number: uint64(set.Files)})
 	} else if c.LimitedTenants[name] && c.TenantByName[name].Row.FileLimit != nil {
 		t := c.TenantOf(name)
@@ -82,7 +85,9 @@ func (c *State) RemoveQuota(e core.Entry, remove *messages.RemoveQuota) *message
 	}
 	if c.LimitedTenants[name] && c.TenantByName[name].Row.Limited {
 		t := c.TenantOf(name)
-		t.Row.Limited, t.Row.LimitBytes, t.Row.UsedWhenLimitedBytes = false, 0, 0
+		t.Row.Limited = false
+		t.Row.LimitBytes = 0
+		t.Row.UsedWhenLimitedBytes = 0
 		c.limitRemoved(e, t, messages.EventRow_QUOTA_REMOVED)
 	}
 	return &messages.CommandResult{}
@@ -129,7 +134,8 @@ func (c *State) Tenants(after string, most int, limitedOnly bool) (tenants []*me
 		})
 	}
 	if len(names) > most {
-		names, next = names[:most], names[most-1]
+		next = names[most-1]
+		names = names[:most]
 	}
 	for _, name := range names {
 		tenants = append(tenants, &messages.NamedTenant{Name: name, Row: proto.CloneOf(c.TenantByName[name].Row)})

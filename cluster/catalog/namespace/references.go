@@ -47,7 +47,8 @@ func (c *State) recordsIn(key, value string, to []storage.LiveRecord) []storage.
 			return
 		}
 		r, ok := decodeRecord(extent)
-		to, intact = append(to, r), intact && ok
+		to = append(to, r)
+		intact = intact && ok
 	}) && intact
 	if !intact {
 		c.Halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot", key)
@@ -84,7 +85,8 @@ func (c *State) Account(key, before, after string) {
 	c.records = c.recordsIn(key, before, c.records[:0])
 	n := len(c.records)
 	c.records = c.recordsIn(key, after, c.records)
-	was, is := c.records[:n], c.records[n:]
+	was := c.records[:n]
+	is := c.records[n:]
 	for _, r := range is {
 		if !hasRecord(was, r) {
 			c.addReference(r, key)
@@ -158,7 +160,8 @@ func (c *State) recordsOf(
 			}
 			named := c.describe(r, strings.TrimPrefix(key, r.Key("")))
 			named.Erasure = uint32(c.Wanted(r))
-			found, after = append(found, named), r.KeyIn(prefix)+"\xff"
+			found = append(found, named)
+			after = r.KeyIn(prefix) + "\xff"
 		}
 		after = ""
 	}
@@ -171,7 +174,8 @@ func (c *State) describe(r storage.Record, owner string) *messages.NamedExtent {
 	row, extents := c.ownerAt(owner)
 	if name, isPart := strings.CutPrefix(owner, table.PrefixPart); isPart {
 		tenant, ref := ParseMultipart(name)
-		named.Tenant, named.Path = tenant, ref.Label()
+		named.Tenant = tenant
+		named.Path = ref.Label()
 	} else if file, isFile := row.(*messages.FileRow); isFile {
 		named.Tenant, named.Path = SplitFileKey(owner[len(table.PrefixFile):])
 		named.Version = file.VersionID()
@@ -208,7 +212,7 @@ const maxRowsPerMove = 256
 func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 	from := storage.RecordAt(move.GetFrom())
 	v := c.VolumeByID[from.Volume]
-	if v == nil || v.Row.State != messages.VolumeState_RETIRING && !c.changesScheme(move) {
+	if v == nil || (v.Row.State != messages.VolumeState_RETIRING && !c.changesScheme(move)) {
 		return refusal.New("not_retiring", "volume", refusal.Decimal(from.Volume))
 	}
 	if _, refused := c.CheckExtents([]*messages.Extent{move.To}, v.Row.Tier); refused != nil {

@@ -212,7 +212,8 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 		return nil
 	}
 	c.Ascend(prefix, func(key, _ string) bool {
-		keys, v.rows = append(keys, key), v.rows+1
+		keys = append(keys, key)
+		v.rows++
 		return v.rows < maxPolled
 	})
 	for _, key := range keys {
@@ -227,7 +228,8 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 				v.sized++
 				v.fileBytes = max(v.fileBytes, c.FileAt(key).GetSizeBytes())
 			}
-			v.cast, v.scheme = true, asked
+			v.cast = true
+			v.scheme = asked
 		}
 	}
 	return keys
@@ -253,7 +255,8 @@ func (c *State) allowed(r storage.Record, asked model.Scheme) model.Scheme {
 
 // schemeFor returns the scheme of a record whose rules ask for one. A small record keeps it, but does not get it.
 func (c *State) schemeFor(e *messages.Extent, v vote) model.Scheme {
-	r, asked := storage.RecordAt(e), v.scheme
+	r := storage.RecordAt(e)
+	asked := v.scheme
 	if asked != c.schemeOf(r) &&
 		!encoding.LargeEnough(c.ClusterRow.GetSettings(), e.BodyBytes, e.ContentBytes(), v.fileBytes) {
 		return model.Replicated

@@ -62,10 +62,13 @@ func (c *State) ShareCharge(e core.Entry, tenant string, row *messages.FileRow) 
 	for s := c.chargeOf(id); s != nil && !s.Gone; s = c.chargeOf(id) { // an earlier entry has made very many
 		id++
 	}
-	c.NewestCharge, row.SharedCharge = id, id
+	c.NewestCharge = id
+	row.SharedCharge = id
 	charge := c.changeCharge(id, &SharedCharge{name: table.IDKey(table.PrefixCharge, id) + tenant})
-	charge.Rows, charge.Bytes = 1, bytes
-	row.ChargedBytes, row.ChargedMetaBytes = 0, 0
+	charge.Rows = 1
+	charge.Bytes = bytes
+	row.ChargedBytes = 0
+	row.ChargedMetaBytes = 0
 	return true
 }
 
@@ -74,8 +77,10 @@ func (c *State) ShareCharge(e core.Entry, tenant string, row *messages.FileRow) 
 func (c *State) countShares(row, old *messages.FileRow) (freed int64) {
 	if id := row.GetSharedCharge(); id != 0 {
 		s := c.chargeOf(id)
-		if c.changeCharge(id, s).Rows++; s != nil && s.Gone { // a link keeps the file that it has just replaced
-			s.Gone, freed = false, -s.row.Bytes
+		c.changeCharge(id, s).Rows++
+		if s != nil && s.Gone { // a link keeps the file that it has just replaced
+			s.Gone = false
+			freed = -s.row.Bytes
 		}
 	}
 	id := old.GetSharedCharge()
@@ -84,7 +89,8 @@ func (c *State) countShares(row, old *messages.FileRow) (freed int64) {
 	}
 	s := c.chargeOf(id)
 	charge := c.changeCharge(id, s)
-	if charge.Rows--; charge.Rows > 0 {
+	charge.Rows--
+	if charge.Rows > 0 {
 		return freed
 	}
 	s.Gone = true
@@ -106,9 +112,12 @@ func (c *State) Charged(row *messages.FileRow) quota.Usage {
 // JoinCharge makes a new row share the charge with an id, which it creates if the row is the first. It returns a
 // refusal if the row does not fit the quota. Otherwise the caller must store and Charge the row.
 func (c *State) JoinCharge(tenant string, row *messages.FileRow, id uint64, freed quota.Usage) *messages.CommandResult {
-	s, own := c.chargeOf(id), quota.Charged(row)
+	s := c.chargeOf(id)
+	own := quota.Charged(row)
 	first := s == nil || s.Gone
-	row.SharedCharge, row.ChargedBytes, row.ChargedMetaBytes = id, 0, 0
+	row.SharedCharge = id
+	row.ChargedBytes = 0
+	row.ChargedMetaBytes = 0
 	if !first {
 		row.ChargedMetaBytes = uint64(quota.ChargeSharedMeta(row.Meta))
 		own = quota.Charged(row)

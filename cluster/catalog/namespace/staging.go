@@ -61,7 +61,8 @@ func (c *State) EndStagingsBelow(tenant, dir string) bool {
 			return false
 		}
 		row := table.Stagings.Get(c, name)
-		row.State, row.ActiveMs = messages.StagingRow_ENDED, c.Clock.RunningMs
+		row.State = messages.StagingRow_ENDED
+		row.ActiveMs = c.Clock.RunningMs
 		table.Stagings.Put(c, name, row)
 	}
 	return true
@@ -69,7 +70,8 @@ func (c *State) EndStagingsBelow(tenant, dir string) bool {
 
 // StagingsPage answers a StagingsQuery.
 func (c *State) StagingsPage(tenant string, m *messages.StagingsQuery) *messages.StagingsPage {
-	page, root := &messages.StagingsPage{}, StagingName(tenant, "")
+	page := &messages.StagingsPage{}
+	root := StagingName(tenant, "")
 	table.Stagings.Scan(c, root+m.Prefix, root+m.After+"\x00", func(name string, row *messages.StagingRow) bool {
 		if len(page.Areas) == stagingsPerPage {
 			page.Next = page.Areas[stagingsPerPage-1]

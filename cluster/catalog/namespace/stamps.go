@@ -52,8 +52,10 @@ func (c *State) NextStamp(e core.Entry, tenant string) uint64 {
 // ReadClock returns the time of a log entry as a stamp, and records it. A clock that went back begins a new era. Any
 // step of the clock, a long silence and a new master begin a new span.
 func (c *State) ReadClock(e core.Entry, tenant string, clock *messages.VersionClock) uint64 {
-	era, now := len(clock.EraStarts), e.Cmd.ProposedUnixMs*1000
-	stamp, last := StampOf(era, now), max(clock.NewestStamp, clock.Span.GetLast())
+	era := len(clock.EraStarts)
+	now := e.Cmd.ProposedUnixMs * 1000
+	stamp := StampOf(era, now)
+	last := max(clock.NewestStamp, clock.Span.GetLast())
 	if clock.Span == nil {
 		last = max(last, stamp)
 		clock.Span = &Span{First: last}

@@ -150,7 +150,8 @@ func (s *Survey) count(c *State, key, value string, sign int64) {
 	if !c.Decode(key, value, row) {
 		return
 	}
-	t, charge := Sum(s.sums, tenant), ChargeOfRow(row)
+	t := Sum(s.sums, tenant)
+	charge := ChargeOfRow(row)
 	t.Files += sign * charge.Files
 	t.UsedBytes += sign * charge.Bytes
 	s.files += uint64(sign * charge.Files)

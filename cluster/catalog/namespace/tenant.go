@@ -80,6 +80,7 @@ func (c *State) Charge(name string, row, old *messages.FileRow) {
 // AddUsage changes a tenant's usage for rows that are not files.
 func (c *State) AddUsage(name string, more quota.Usage) {
 	t := c.TenantOf(name).Row
-	t.UsedBytes, t.Files = t.UsedBytes+more.Bytes, t.Files+more.Files
+	t.UsedBytes += more.Bytes
+	t.Files += more.Files
 	c.Charge(name, nil, nil)
 }

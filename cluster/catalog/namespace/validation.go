@@ -95,7 +95,8 @@ func ValidMeta(meta map[string]string) bool {
 	if len(meta) > model.MaxMetaEntries {
 		return false
 	}
-	total, valid := 0, true
+	total := 0
+	valid := true
 	for name, value := range meta { // a sum: the order does not matter
 		total += len(name) + len(value)
 		valid = valid && name != "" && utf8.ValidString(name) && utf8.ValidString(value)

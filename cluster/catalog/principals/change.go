@@ -149,9 +149,12 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 	if v := keys.Find(p.c.ClusterRow.Keys, model.KeyID(given.GetSealingKey().GetKeyringKey())); v.GetRetiredAt() != 0 {
 		return refusal.New("key_retired", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
 	}
-	key, row := access.RowKey(given), proto.CloneOf(given)
+	key := access.RowKey(given)
+	row := proto.CloneOf(given)
 	old := p.kept(key)
-	row.Version, row.CreatedUnixMs, row.RemoveAtMs = 1, e.Cmd.ProposedUnixMs, 0 // commit sets the version
+	row.Version = 1 // commit sets the version
+	row.CreatedUnixMs = e.Cmd.ProposedUnixMs
+	row.RemoveAtMs = 0
 	if e.Cmd.GetRestore() != nil {
 		row.CreatedUnixMs = given.CreatedUnixMs
 	}
@@ -165,7 +168,7 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 		p.drop(key, old)
 	}
 	switch {
-	case row.ExpiresUnixMs == 0 || access.OwnerKey(row) == "" && row.GetJoinToken() == nil:
+	case row.ExpiresUnixMs == 0 || (access.OwnerKey(row) == "" && row.GetJoinToken() == nil):
 	case row.ExpiresUnixMs == old.GetExpiresUnixMs():
 		row.RemoveAtMs = old.RemoveAtMs
 	default:
@@ -195,11 +198,12 @@ func (p *plan) dropImplicit() {
 
 // check rejects a plan after which the table would be inconsistent or too large.
 func (p *plan) check() *result {
-	taken, owners := map[string]bool{}, map[string]bool{"": true}
+	taken := map[string]bool{}
+	owners := map[string]bool{"": true}
 	for _, key := range slices.Sorted(maps.Keys(p.added)) {
 		row := p.added[key]
 		for _, unique := range uniqueKeys(row) {
-			if holder, found := p.c.Value(unique); taken[unique] || found && p.dropped[holder] == nil {
+			if holder, found := p.c.Value(unique); taken[unique] || (found && p.dropped[holder] == nil) {
 				return refuse("access_not_unique", row)
 			}
 			taken[unique] = true
@@ -217,12 +221,13 @@ func (p *plan) check() *result {
 		return refusal.New("no_room")
 	}
 	for _, account := range slices.Sorted(maps.Keys(p.charges)) {
-		more, limit := p.charges[account], limits[account[:1]]
+		more := p.charges[account]
+		limit := limits[account[:1]]
 		if account[:1] == ofTenant {
 			limit.usage = p.shareOf(account)
 		}
-		if used := p.usedWith(account, more); more.rows > 0 && used.rows > limit.rows ||
-			more.bytes > 0 && used.bytes > limit.bytes {
+		if used := p.usedWith(account, more); (more.rows > 0 && used.rows > limit.rows) ||
+			(more.bytes > 0 && used.bytes > limit.bytes) {
 			return refusal.New("access_full", "scope", limit.scope, "rows", refusal.Signed(limit.rows),
 				"bytes", refusal.Signed(limit.bytes))
 		}
@@ -237,8 +242,10 @@ func (p *plan) shareOf(account string) usage {
 		free := max(total-others, 0)
 		return most * free / total * free / total
 	}
-	most, total := limits[ofTenant], limits[ofTenants]
-	own, all := p.usedWith(account, usage{}), p.usedWith(ofTenants, usage{})
+	most := limits[ofTenant]
+	total := limits[ofTenants]
+	own := p.usedWith(account, usage{})
+	all := p.usedWith(ofTenants, usage{})
 	return usage{share(most.rows, total.rows, all.rows-own.rows), share(most.bytes, total.bytes, all.bytes-own.bytes)}
 }
 

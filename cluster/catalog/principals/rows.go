@@ -109,7 +109,8 @@ func (t Table) usedWith(account string, more usage) usage {
 
 // nextVersion takes a version, and forgets the deletion that has become too old.
 func (t Table) nextVersion(totals *messages.AccessTotals) uint64 {
-	if totals.Version++; totals.Version > KeptDeletions {
+	totals.Version++
+	if totals.Version > KeptDeletions {
 		key := table.IDKey(byVersion, totals.Version-KeptDeletions)
 		if value, _ := t.c.Value(key); strings.HasPrefix(value, tombstone) {
 			t.c.Remove(key)
@@ -134,7 +135,8 @@ const (
 
 // Page returns the next changes after a version.
 func (t Table) Page(after uint64) *messages.AccessPage {
-	totals, settings := t.Totals(), t.c.ClusterRow.GetSettings()
+	totals := t.Totals()
+	settings := t.c.ClusterRow.GetSettings()
 	page := &messages.AccessPage{
 		Totals: totals, Through: totals.Version, LeaseSeconds: settings.GetAccessLeaseSeconds(),
 		SelfServiceSeconds: settings.GetAccessSelfServiceSeconds(),
@@ -145,7 +147,8 @@ func (t Table) Page(after uint64) *messages.AccessPage {
 	var keys, values []string
 	end, _ := table.Successor(byVersion)
 	t.c.AscendRange(table.IDKey(byVersion, after+1), end, func(key, value string) bool {
-		keys, values = append(keys, key), append(values, value)
+		keys = append(keys, key)
+		values = append(values, value)
 		return len(keys) <= pageChanges
 	})
 	size := 0
@@ -158,7 +161,8 @@ func (t Table) Page(after uint64) *messages.AccessPage {
 			number, _ := table.ParseHex(id, 16)
 			page.Deleted = append(page.Deleted, number)
 		} else if row := table.Access.Get(t.c, value); row != nil {
-			page.Rows, size = append(page.Rows, row), size+proto.Size(row)
+			page.Rows = append(page.Rows, row)
+			size += proto.Size(row)
 		}
 	}
 	return page
@@ -178,7 +182,7 @@ func (t Table) NextDue() string {
 
 // RemoveExpired removes some of the credentials that expired long ago.
 func (t Table) RemoveExpired() {
-	for i := 0; i == 0 || i < access.MaxChangeRows && !t.c.Exhausted(); i++ {
+	for i := 0; i == 0 || (i < access.MaxChangeRows && !t.c.Exhausted()); i++ {
 		key := t.NextDue()
 		if key == "" {
 			return

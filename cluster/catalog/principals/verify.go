@@ -12,7 +12,10 @@ import (
 // Verify checks the indexes, the usage and the totals against the rows.
 func (t Table) Verify(problem func(format string, args ...any)) {
 	var wanted, indexed table.Multiset
-	totals, digest, sums, counted := t.Totals(), uint64(0), charges{}, charges{}
+	totals := t.Totals()
+	digest := uint64(0)
+	sums := charges{}
+	counted := charges{}
 	table.Access.Scan(t.c, "", "", func(key string, row *messages.AccessRow) bool {
 		if key != access.RowKey(row) || row.Version == 0 || row.Version > totals.Version {
 			problem("the access row %q has a wrong name or version", key)

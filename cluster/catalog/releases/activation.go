@@ -97,7 +97,8 @@ func storeOf(a *activation) string { return release.FilesDir(a.Release.Directory
 
 // activate begins or continues a PUBLISH or an ACTIVATE.
 func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
-	request, publishes := release.Continued(m, ""), m.Action == messages.ChangeRelease_PUBLISH
+	request := release.Continued(m, "")
+	publishes := m.Action == messages.ChangeRelease_PUBLISH
 	if a := c.Activation(m.Tenant, m.Directory); proto.Equal(a.GetRequest(), request) {
 		return c.ContinueActivation(e, a)
 	}
@@ -128,7 +129,9 @@ func (c *State) StartActivation(e core.Entry, a *activation) *messages.CommandRe
 	if refused := c.checkCanStart(a); refused != nil {
 		return refused
 	}
-	a.Began, a.DueMs, a.Author = c.VersionAt(e.Index), c.Clock.RunningMs+abandonedAfterMs, e.Author
+	a.Began = c.VersionAt(e.Index)
+	a.DueMs = c.Clock.RunningMs + abandonedAfterMs
+	a.Author = e.Author
 	return c.save(e, a, c.run(e, a, c.deletionsOf(a), c.Exhausted))
 }
 
@@ -232,7 +235,8 @@ func (c *State) CancelActivations(matches func(*messages.ActivationRow) bool) {
 		return true
 	})
 	for _, a := range all {
-		if c.removeActivation(a); a.Pass == messages.ActivationRow_COPY {
+		c.removeActivation(a)
+		if a.Pass == messages.ActivationRow_COPY {
 			c.DropReleaseFiles(a.Request.Tenant, a.Release)
 		}
 	}

@@ -88,7 +88,8 @@ func (c *State) siblingRefs(tenant, stem string) (refs []string, complete bool) 
 	seeks := 0
 	for _, prefix := range hideable(tenant, stem) {
 		for key, _ := c.Seek(prefix); strings.HasPrefix(key, prefix); {
-			if seeks++; seeks > maxSiblingSeeks {
+			seeks++
+			if seeks > maxSiblingSeeks {
 				return nil, false
 			}
 			path, _, _ := strings.Cut(key[len(prefix):], namespace.OldEnd)
@@ -155,6 +156,7 @@ func MoveBinding(b *messages.BackupBinding, from, to string) bool {
 	case model.IsReleaseID(ref) && ref == b.Ref:
 		return !release.Overlap(from, to) // it would keep its release out of the old directory
 	}
-	b.Ref, b.Row = reservedPrefix+ref, &messages.BindingRow{Name: true}
+	b.Ref = reservedPrefix + ref
+	b.Row = &messages.BindingRow{Name: true}
 	return true
 }

@@ -52,9 +52,10 @@ func (c *State) bind(tenant string, r *messages.Release) {
 	c.bindOrigin(tenant, r)
 	for _, ref := range append([]string{r.Id, r.Name}, r.Tags...) {
 		old := c.Binding(tenant, r.Directory, ref)
-		row := &messages.BindingRow{Name: ref != r.Id && old == nil || old.GetName(), Keys: old.GetKeys()}
+		row := &messages.BindingRow{Name: (ref != r.Id && old == nil) || old.GetName(), Keys: old.GetKeys()}
 		if model.IsReleaseID(ref) {
-			row.Digest, row.UpstreamFiles = boundDigest(r, ref), r.UpstreamFiles
+			row.Digest = boundDigest(r, ref)
+			row.UpstreamFiles = r.UpstreamFiles
 		}
 		if ref == r.Id && !slices.Contains(row.Keys, r.Key) {
 			row.Keys = append(row.Keys, r.Key)
@@ -148,7 +149,7 @@ func (c *State) checkReuse(m *messages.ChangeRelease, ref string, isBranch bool)
 	}
 	bound := func(ref string) bool {
 		return c.Binding(m.Tenant, dir, ref) != nil || c.boundAbove(m.Tenant, dir, ref) ||
-			dir == m.Directory && c.boundBelow(m.Tenant, dir, ref)
+			(dir == m.Directory && c.boundBelow(m.Tenant, dir, ref))
 	}
 	used := bound(ref)
 	switch {

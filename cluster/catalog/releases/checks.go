@@ -23,8 +23,10 @@ import (
 func (c *State) checkFile(
 	e core.Entry, a *activation, f *messages.ListedFile, want model.Tier, pause func() bool,
 ) *messages.CommandResult {
-	m, path := a.Request, cmp.Or(a.Request.From, a.Request.Directory)+f.Path
-	publishes, inherited := m.Action == messages.ChangeRelease_PUBLISH, c.inherited(a, f)
+	m := a.Request
+	path := cmp.Or(a.Request.From, a.Request.Directory) + f.Path
+	publishes := m.Action == messages.ChangeRelease_PUBLISH
+	inherited := c.inherited(a, f)
 	switch {
 	case !publishes:
 	case f.Row.Version > a.Began:
@@ -90,7 +92,8 @@ func sourceChanged(a *activation) *messages.CommandResult {
 
 // AddNeeded raises what an activation needs of the quota.
 func AddNeeded(a *activation, more quota.Usage) {
-	a.NeededBytes, a.NeededFiles = a.NeededBytes+more.Bytes, a.NeededFiles+more.Files
+	a.NeededBytes += more.Bytes
+	a.NeededFiles += more.Files
 }
 
 // anyExtent reports whether an extent of a file is bad. If it pauses within a manifest, a.Chunk is positive.
@@ -104,7 +107,8 @@ func (c *State) anyExtent(
 		return slices.ContainsFunc(f.Row.Extents, bad)
 	}
 	for !slices.ContainsFunc(c.Chunk(f.Row.Manifest, a.Chunk), bad) {
-		if a.Chunk++; uint64(a.Chunk)*core.ManifestChunkExtents >= f.Row.ManifestExtents {
+		a.Chunk++
+		if uint64(a.Chunk)*core.ManifestChunkExtents >= f.Row.ManifestExtents {
 			a.Chunk = 0
 		}
 		if a.Chunk == 0 || pause() {
@@ -118,12 +122,13 @@ func (c *State) anyExtent(
 func (c *State) unavailable(x *messages.Extent) bool {
 	v := c.VolumeByID[x.Volume].Row
 	copies := replication.AvailabilityOf(v, c.ReadState)
-	return copies.Stranded || copies.Lost && len(v.Lost) == 0 || c.ExtentUnreadable(x)
+	return copies.Stranded || (copies.Lost && len(v.Lost) == 0) || c.ExtentUnreadable(x)
 }
 
 func (c *State) endCheck(a *activation) *messages.CommandResult {
 	m := a.Request
-	a.Pass, a.Chunk = messages.ActivationRow_SURVEY, 0
+	a.Pass = messages.ActivationRow_SURVEY
+	a.Chunk = 0
 	if a.Arrived != nil && !release.Intact(a.Release, a.Arrived) {
 		return sourceChanged(a)
 	}
@@ -242,7 +247,8 @@ func (c *State) compareFile(a *activation, f *messages.ListedFile, pause func() 
 
 // endCompare accepts a repeat whose source has all files of the release, or was consumed by it.
 func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult {
-	m, found := a.Request, a.Release
+	m := a.Request
+	found := a.Release
 	known := c.NamedRelease(m.Tenant, m.Directory, m.Name)
 	consumed := found.Files == 0 && m.From != "" && known.Staged == found.Staged
 	if !consumed && found.Files != known.Files {
@@ -258,6 +264,7 @@ func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult 
 	release.SetEditor(known, m.Undeletable)
 	c.StoreRecord(e, m.Tenant, known)
 	c.Linker.NoteEditedRecord(e, m.Tenant, known)
-	a.Pass, a.Chunk = messages.ActivationRow_CLEAR, 0
+	a.Pass = messages.ActivationRow_CLEAR
+	a.Chunk = 0
 	return nil
 }

@@ -67,7 +67,7 @@ func (c *State) commitPage(a *activation, deleted release.Deletions) (files []*m
 		files = slices.DeleteFunc(files, func(f *messages.ListedFile) bool { return f.Row.Version > a.Began })
 	}
 	base, baseNext := c.Page(a.Request.Tenant, baseOf(a), a.Cursor)
-	if next == "" || baseNext != "" && baseNext < next {
+	if next == "" || (baseNext != "" && baseNext < next) {
 		next = baseNext
 	}
 	base = slices.DeleteFunc(base, func(f *messages.ListedFile) bool { return deleted.Cover(f.Path) })
@@ -96,7 +96,7 @@ func (c *State) checkFolders(a *activation, f *messages.ListedFile, deleted rele
 	for end := strings.LastIndexByte(f.Path, '/'); end > 0; end = strings.LastIndexByte(f.Path[:end], '/') {
 		folder := f.Path[:end]
 		inBase := c.Exists(namespace.FileKey(a.Request.Tenant, baseOf(a)+folder)) && !deleted.Cover(folder)
-		if c.inSource(a, folder) || inBase && !c.inherited(a, f) {
+		if c.inSource(a, folder) || (inBase && !c.inherited(a, f)) {
 			return refusal.New(model.ReasonPathConflict, "path", folder)
 		}
 	}

@@ -30,7 +30,7 @@ func (c *State) Page(tenant, dir, from string) (files []*messages.ListedFile, ne
 	root := namespace.FileKey(tenant, dir)[len(table.Files.Prefix):]
 	limit := c.Work().Bytes + pageBytes
 	table.Files.Scan(c, root, root+from, func(name string, row *messages.FileRow) bool {
-		if path := name[len(root):]; len(files) == pageRows || len(files) > 0 && c.Work().Bytes > limit {
+		if path := name[len(root):]; len(files) == pageRows || (len(files) > 0 && c.Work().Bytes > limit) {
 			next = path
 		} else {
 			files = append(files, &messages.ListedFile{Path: path, Row: row})
@@ -95,10 +95,10 @@ func SameFile(a, b *messages.FileRow) bool {
 }
 
 func sameRecords(a, b *messages.FileRow) bool {
-	return a.SharedCharge != 0 && a.SharedCharge == b.SharedCharge || // compaction may have moved only one so far
-		a.Manifest == b.Manifest && slices.EqualFunc(a.Extents, b.Extents, func(x, y *messages.Extent) bool {
+	return (a.SharedCharge != 0 && a.SharedCharge == b.SharedCharge) || // compaction may have moved only one so far
+		(a.Manifest == b.Manifest && slices.EqualFunc(a.Extents, b.Extents, func(x, y *messages.Extent) bool {
 			return storage.RecordAt(x) == storage.RecordAt(y)
-		})
+		}))
 }
 
 // WritePlain makes a plain file equal to a stored file of a release, or deletes it, as a client would.

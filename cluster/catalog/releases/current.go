@@ -14,12 +14,16 @@ func (c *State) CurrentReleasesPage(tenant string, m *messages.CurrentReleasesQu
 	reply := &messages.ReleasesPage{}
 	var names []string
 	add := func(dir string, row *messages.ReleaseDirectoryRow) {
-		reply.Releases, names = append(reply.Releases, &messages.Release{Directory: dir}), append(names, row.Current)
+		reply.Releases = append(reply.Releases, &messages.Release{Directory: dir})
+		names = append(names, row.Current)
 	}
 	reply.Next = table.ReleaseDirs.Page(c, rowName(tenant, ""), m.Prefix, m.After, currentPerPage, add)
 	for i, listed := range reply.Releases {
 		if r := c.RecordRow(tenant, release.NamePath(listed.Directory, names[i])).GetRelease(); r != nil {
-			listed.Name, listed.Id, listed.CreatedUnixMs, listed.SizeBytes = r.Name, r.Id, r.CreatedUnixMs, r.SizeBytes
+			listed.Name = r.Name
+			listed.Id = r.Id
+			listed.CreatedUnixMs = r.CreatedUnixMs
+			listed.SizeBytes = r.SizeBytes
 		}
 	}
 	return reply

@@ -29,10 +29,14 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	if refused := c.checkMoveDirectory(m, files); refused != nil {
 		return refused
 	}
-	moves, targets := make([]*messages.MoveFile, len(files)), make([]*messages.FileRow, len(files))
+	moves := make([]*messages.MoveFile, len(files))
+	targets := make([]*messages.FileRow, len(files))
 	admitted := make([]namespace.Admission, len(files))
-	from, to := c.ForecastFor(m.Tenant, m.From, e.Linked), c.ForecastFor(m.Tenant, m.To, e.Linked)
-	more, work, merges := quota.Usage{}, table.Work{}, c.Has(namespace.FileKey(m.Tenant, m.To))
+	from := c.ForecastFor(m.Tenant, m.From, e.Linked)
+	to := c.ForecastFor(m.Tenant, m.To, e.Linked)
+	more := quota.Usage{}
+	work := table.Work{}
+	merges := c.Has(namespace.FileKey(m.Tenant, m.To))
 	for i, f := range files {
 		moves[i] = &messages.MoveFile{Tenant: m.Tenant, From: m.From + f.Path, To: m.To + f.Path}
 		if len(moves[i].To) > model.MaxStoredPathBytes {

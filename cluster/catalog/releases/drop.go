@@ -36,7 +36,8 @@ func (c *State) Dropping(tenant, dir, key string) bool {
 func (c *State) continueDrop(e core.Entry, prefix string) {
 	var name, cursor string
 	table.DroppedReleases.Scan(c, prefix, "", func(n string, row *messages.DroppedReleaseRow) bool {
-		name, cursor = n, row.Cursor
+		name = n
+		cursor = row.Cursor
 		return false
 	})
 	if tenant, stored, found := strings.Cut(name, "\x00"); found {

@@ -32,17 +32,20 @@ func (c *State) observe(e core.Entry, tenant, dir string, kind messages.AuditEff
 	if row := o.row; row == nil || row.Tenant != tenant || row.Directory != dir || row.ByRule != e.ByRule ||
 		!proto.Equal(row.Author, e.Author) {
 		c.RecordObserved()
-		o.row, o.before = e.AuditRow(tenant, dir), map[observedName]*messages.Release{}
+		o.row = e.AuditRow(tenant, dir)
+		o.before = map[observedName]*messages.Release{}
 	}
 	n := observedName{kind, name}
 	if _, known := o.before[n]; !known {
-		o.names, o.before[n] = append(o.names, n), c.meaning(tenant, dir, n)
+		o.names = append(o.names, n)
+		o.before[n] = c.meaning(tenant, dir, n)
 	}
 }
 
 // observeRecord must precede the replacement of a record. Either record may be nil.
 func (c *State) observeRecord(e core.Entry, tenant, dir string, old, r *messages.Release) {
-	name, replaced := cmp.Or(r, old).Name, old.GetKey() != r.GetKey()
+	name := cmp.Or(r, old).Name
+	replaced := old.GetKey() != r.GetKey()
 	if replaced {
 		c.observe(e, tenant, dir, messages.AuditEffect_PUBLISH, name)
 		c.observe(e, tenant, dir, messages.AuditEffect_MAIN, release.Main)
@@ -77,9 +80,9 @@ func (c *State) meaning(tenant, dir string, n observedName) *messages.Release {
 		return nil
 	}
 	r := c.RecordRow(tenant, release.NamePath(dir, name)).GetRelease()
-	if n.kind == messages.AuditEffect_KEEP && !r.GetKeep() ||
-		n.kind == messages.AuditEffect_TAG && !slices.Contains(r.GetTags(), n.name) ||
-		n.kind == messages.AuditEffect_BRANCH && !slices.Contains(r.GetBranches(), n.name) {
+	if (n.kind == messages.AuditEffect_KEEP && !r.GetKeep()) ||
+		(n.kind == messages.AuditEffect_TAG && !slices.Contains(r.GetTags(), n.name)) ||
+		(n.kind == messages.AuditEffect_BRANCH && !slices.Contains(r.GetBranches(), n.name)) {
 		return nil
 	}
 	return r
@@ -93,7 +96,8 @@ func (c *State) RecordObserved() {
 	}
 	c.observed = observed{}
 	for _, n := range o.names {
-		before, after := o.before[n], c.meaning(o.row.Tenant, o.row.Directory, n)
+		before := o.before[n]
+		after := c.meaning(o.row.Tenant, o.row.Directory, n)
 		if before.GetKey() == after.GetKey() {
 			continue
 		}

@@ -18,7 +18,8 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 	} else if r == nil {
 		return refused
 	}
-	row, res := c.KeyRow(m.Tenant, r.Directory, r.Key), &messages.CommandResult{}
+	row := c.KeyRow(m.Tenant, r.Directory, r.Key)
+	res := &messages.CommandResult{}
 	id := cmp.Or(m.Lease, e.UniqueID())
 	row.Leases = slices.DeleteFunc(row.Leases, func(l *messages.ReleaseLease) bool {
 		return l.Id == id || c.Due(l.EndsMs)
@@ -28,7 +29,9 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 		if r.Deleted {
 			ends = min(ends, row.DeletedMs+1000*model.MaxDeletedSeconds)
 		}
-		res.Id, res.Release, row.Leases = id, r, addLease(row.Leases, id, ends)
+		res.Id = id
+		res.Release = r
+		row.Leases = addLease(row.Leases, id, ends)
 	}
 	c.SetRow(KeyRowAt(m.Tenant, r.Directory, r.Key), row)
 	if r.Deleted {

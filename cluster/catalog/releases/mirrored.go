@@ -37,7 +37,7 @@ func (c *State) bindOrigin(tenant string, r *messages.Release) {
 // ones. Clients can still activate and delete there.
 func (c *State) checkOrigin(m *messages.ChangeRelease) *messages.CommandResult {
 	names := m.Action == messages.ChangeRelease_PUBLISH || m.Action == messages.ChangeRelease_TAG ||
-		m.Action == messages.ChangeRelease_STAGE && m.Name != "" || len(m.Tags) > 0
+		(m.Action == messages.ChangeRelease_STAGE && m.Name != "") || len(m.Tags) > 0
 	if !names {
 		return nil
 	}
@@ -77,9 +77,9 @@ func (c *State) checkUpstreamTag(m *messages.ChangeRelease, ref string) *message
 	}
 	used := func(bound string) bool {
 		return c.boundBelow(m.Tenant, m.Directory, bound) ||
-			c.boundAbove(m.Tenant, m.Directory, bound) && c.directoryAbove(m.Tenant, m.Directory, ref) == ""
+			(c.boundAbove(m.Tenant, m.Directory, bound) && c.directoryAbove(m.Tenant, m.Directory, ref) == "")
 	}
-	if used(ref) || c.Since(model.Version02) && used(branchRef(ref)) {
+	if used(ref) || (c.Since(model.Version02) && used(branchRef(ref))) {
 		return refusal.New("upstream_tag_used", "release", ref)
 	}
 	return nil

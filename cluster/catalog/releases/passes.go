@@ -51,7 +51,8 @@ func (c *State) pageOf(a *activation, p Pass, deleted release.Deletions) (files 
 	}
 	end, _ := table.Successor(p.Keys)
 	c.AscendRange(p.Keys+a.Cursor, end, func(key, _ string) bool {
-		files, next = []*messages.ListedFile{{Path: key[len(p.Keys):]}}, key[len(p.Keys):]+"\x00"
+		files = []*messages.ListedFile{{Path: key[len(p.Keys):]}}
+		next = key[len(p.Keys):] + "\x00"
 		return false
 	})
 	return files, next
@@ -67,11 +68,11 @@ func skipsPass(a *activation) bool {
 	recordOnly := a.Kind == messages.ActivationRow_RECEIVED && a.Stamp == nil
 	switch a.Pass {
 	case messages.ActivationRow_COUNT:
-		return recordOnly || a.Request.Inactive || InPlace(a) && a.Kind != messages.ActivationRow_LINKED
+		return recordOnly || a.Request.Inactive || (InPlace(a) && a.Kind != messages.ActivationRow_LINKED)
 	case messages.ActivationRow_WRITE:
-		return recordOnly || a.Request.Inactive && a.Kind == messages.ActivationRow_UNLINKED
+		return recordOnly || (a.Request.Inactive && a.Kind == messages.ActivationRow_UNLINKED)
 	case messages.ActivationRow_PRUNE:
-		return a.Request.Inactive || a.Kind != messages.ActivationRow_UNLINKED && a.Stamp == nil
+		return a.Request.Inactive || (a.Kind != messages.ActivationRow_UNLINKED && a.Stamp == nil)
 	}
 	return false
 }
@@ -132,7 +133,8 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 // begin prepares a new activation, whose release is the stored one of its name, or nil. It returns a result if no pass
 // is needed.
 func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
-	m, known := a.Request, a.Release
+	m := a.Request
+	known := a.Release
 	if m.Action == messages.ChangeRelease_ACTIVATE {
 		release.SetEditor(known, m.Undeletable)
 		switch {
@@ -151,7 +153,8 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		Parent:        cmp.Or(c.head(m), c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)).GetId(),
 	}
 	if r := m.Restored; r != nil {
-		a.Release.Parent, a.Release.PushedTo = r.Parent, r.PushedTo
+		a.Release.Parent = r.Parent
+		a.Release.PushedTo = r.PushedTo
 	}
 	if m.From != "" {
 		a.Release.Staged = release.Hash(m.From)
@@ -163,7 +166,8 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 	}
 	ended := c.CheckStaging(m.Tenant, sourceOf(a))
 	if known != nil && known.Id != m.Replaces {
-		a.Pass, a.Repeats = messages.ActivationRow_COMPARE, known.Key
+		a.Pass = messages.ActivationRow_COMPARE
+		a.Repeats = known.Key
 		if ended != nil || m.Commit { // only the staging area identifies a commit
 			return c.endCompare(e, a)
 		}
@@ -175,7 +179,8 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		return refused
 	}
 	if grows(a) {
-		a.Base, a.Release.Parent = known.Key, known.Parent
+		a.Base = known.Key
+		a.Release.Parent = known.Parent
 	} else if current := c.head(m); m.ByMirror && current.Mirrored() {
 		a.Release.Parent = current.Name // its id changes as it grows
 	}
@@ -196,7 +201,7 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 	case messages.ActivationRow_COUNT:
 		return c.endCount(e, a)
 	case messages.ActivationRow_COPY:
-		if area := model.StagingOf(m.From); a.Uncopied != 0 || area != "" && c.Staging(m.Tenant, area) == nil {
+		if area := model.StagingOf(m.From); a.Uncopied != 0 || (area != "" && c.Staging(m.Tenant, area) == nil) {
 			return sourceChanged(a)
 		}
 		return c.endChecks(e, a)
@@ -242,14 +247,18 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 		return sourceChanged(a)
 	}
 	a.Uncopied -= versionHash(f)
-	m, dir, row := a.Request, sourceOf(a), f.Row
+	m := a.Request
+	dir := sourceOf(a)
+	row := f.Row
 	if c.inherited(a, f) {
 		dir = baseOf(a)
 	}
 	if m.From == "" && !m.Inactive {
 		row.AgesFromMs = c.Clock.RunningMs
 	} else if plain := c.fileIn(a, m.Directory, f); SameFile(plain, row) {
-		dir, row = m.Directory, plain // this one stays, so the release shares its charge
+		// This one stays, so the release shares its charge.
+		dir = m.Directory
+		row = plain
 	}
 	if c.ShareCharge(e, m.Tenant, row) || m.From == "" {
 		c.Amend(namespace.FileKey(m.Tenant, dir+f.Path), row)
@@ -257,8 +266,11 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	stored := c.SharedCopy(e, row)
 	stored.Digests = stored.Digests.WithSHA256(f.Row.Digests.GetSha256()) // the plain file may lack it
 	if m.Restored != nil {                                                // so its ETags stay
-		stored.Version, stored.FirstVersion, stored.LoggedAt = f.Row.Version, f.Row.FirstVersion, e.Index
-		stored.ModifiedUnixMs, stored.Digests = f.Row.ModifiedUnixMs, f.Row.Digests
+		stored.Version = f.Row.Version
+		stored.FirstVersion = f.Row.FirstVersion
+		stored.LoggedAt = e.Index
+		stored.ModifiedUnixMs = f.Row.ModifiedUnixMs
+		stored.Digests = f.Row.Digests
 	}
 	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Activate, m.Tenant, storeOf(a)+f.Path, stored))
 	c.AddVersion(e, admitted, nil, stored)
@@ -276,7 +288,8 @@ func (c *State) clearFile(e core.Entry, a *activation, f *messages.ListedFile) {
 
 // writeFile makes a plain file equal to a file of the release.
 func (c *State) writeFile(e core.Entry, a *activation, f *messages.ListedFile) {
-	tenant, p := a.Request.Tenant, c.planFile(a, f)
+	tenant := a.Request.Tenant
+	p := c.planFile(a, f)
 	AddNeeded(a, quota.Usage{}.Minus(c.ChargeToWrite(tenant, a.Request.Directory, p)))
 	c.replace(e, a, p)
 }
@@ -304,22 +317,29 @@ func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
 
 // finish makes the release visible and current, gives it its refs, and deletes the release that it replaces.
 func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
-	tenant, r, created := a.Request.Tenant, a.Release, a.Request.Action == messages.ChangeRelease_PUBLISH
+	tenant := a.Request.Tenant
+	r := a.Release
+	created := a.Request.Action == messages.ChangeRelease_PUBLISH
 	if a.Kind == messages.ActivationRow_RECEIVED || a.Kind == messages.ActivationRow_FOUND {
 		c.Linker.FinishActivation(e, a)
 		return &messages.CommandResult{Version: e.Index}
 	}
 	known := c.NamedRelease(tenant, r.Directory, r.Name)
 	if created {
-		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, c.DirRow(tenant, r.Directory).GetLastOrder()+1
-		r.Tags, r.Branches, r.Keep = known.GetTags(), known.GetBranches(), r.Keep || known.GetKeep()
+		r.CreatedUnixMs = e.Cmd.ProposedUnixMs
+		r.Order = c.DirRow(tenant, r.Directory).GetLastOrder() + 1
+		r.Tags = known.GetTags()
+		r.Branches = known.GetBranches()
+		r.Keep = r.Keep || known.GetKeep()
 		if grows(a) {
-			r.CreatedUnixMs, r.Order = known.CreatedUnixMs, known.Order
+			r.CreatedUnixMs = known.CreatedUnixMs
+			r.Order = known.Order
 		}
 		release.Restrict(r, a.Request.Undeletable, r.Name)
 		release.SetEditor(r, a.Request.Undeletable)
 		if saved := a.Request.Restored; saved != nil {
-			r.CreatedUnixMs, r.Order = saved.CreatedUnixMs, saved.Order
+			r.CreatedUnixMs = saved.CreatedUnixMs
+			r.Order = saved.Order
 		} else if r.PushedTo != "" {
 			release.SetAuthor(r, r.PushedTo, c.rightsFor(a.Request, r.PushedTo))
 			r.Branches = []string{r.PushedTo}

@@ -15,9 +15,11 @@ import (
 
 // Releases returns the releases of a directory, newest first.
 func (c *State) Releases(tenant, dir string) (all []*messages.Release) {
-	prefix, current := rowName(tenant, release.NamePath(dir, "")), c.CurrentName(tenant, dir)
+	prefix := rowName(tenant, release.NamePath(dir, ""))
+	current := c.CurrentName(tenant, dir)
 	table.Releases.Scan(c, prefix, "", func(_ string, row *messages.ReleaseRow) bool {
-		row.Release.Directory, row.Release.Current = dir, row.Release.Name == current
+		row.Release.Directory = dir
+		row.Release.Current = row.Release.Name == current
 		all = append(all, row.Release)
 		return true
 	})
@@ -39,7 +41,8 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 	case m.Directory == "":
 		r, refused = releaseOf(c.resolvePath(tenant, m.Prefix, m.Ref), m.Prefix, m.Ref)
 	case m.Key != "":
-		r, refused = c.ReleaseWithKey(tenant, m.Directory, m.Key), noRelease(m.Directory, "with these files")
+		r = c.ReleaseWithKey(tenant, m.Directory, m.Key)
+		refused = noRelease(m.Directory, "with these files")
 	default:
 		meaning := c.resolveAddress(tenant, release.Address{Directory: m.Directory, Ref: m.Ref})
 		r, refused = releaseOf(meaning, m.Directory, m.Ref)
@@ -59,11 +62,14 @@ const recordPageBytes = 768 << 10
 
 // ReleasesPage answers a ReleasesQuery.
 func (c *State) ReleasesPage(tenant string, m *messages.ReleasesQuery) *messages.ReleasesPage {
-	reply, size := &messages.ReleasesPage{}, 0
-	prefix, current := rowName(tenant, release.NamePath(m.Directory, "")), c.CurrentName(tenant, m.Directory)
+	reply := &messages.ReleasesPage{}
+	size := 0
+	prefix := rowName(tenant, release.NamePath(m.Directory, ""))
+	current := c.CurrentName(tenant, m.Directory)
 	table.Releases.Scan(c, prefix, prefix+m.After+"\x00", func(_ string, row *messages.ReleaseRow) bool {
 		reply.Releases = append(reply.Releases, row.Release)
-		if size += proto.Size(row.Release); size > recordPageBytes {
+		size += proto.Size(row.Release)
+		if size > recordPageBytes {
 			reply.Next = row.Release.Name
 		}
 		return reply.Next == ""
@@ -82,13 +88,15 @@ const rowsPerPage = 100
 
 // ReleaseRowsPage answers a ReleaseRowsQuery.
 func (c *State) ReleaseRowsPage(tenant string, m *messages.ReleaseRowsQuery) *messages.ReleaseRowsPage {
-	page, root := &messages.ReleaseRowsPage{}, rowName(tenant, "")
+	page := &messages.ReleaseRowsPage{}
+	root := rowName(tenant, "")
 	page.Next = table.Releases.Page(c, root, "", m.After, rowsPerPage, func(address string, row *messages.ReleaseRow) {
 		place, _ := release.Parse(address)
 		page.Rows = append(page.Rows, &messages.ListedRelease{Directory: place.Directory, Row: row})
 	})
 	for _, x := range page.Rows {
-		x.Tenant, x.Owner = tenant, c.DirRow(tenant, x.Directory)
+		x.Tenant = tenant
+		x.Owner = c.DirRow(tenant, x.Directory)
 	}
 	return page
 }
@@ -122,14 +130,15 @@ func (c *State) ReleaseFilePage(m *messages.List) *messages.ListReply {
 	if r == nil {
 		return reply
 	}
-	prefix, after := m.Prefix, ""
+	prefix := m.Prefix
+	after := ""
 	if strings.HasPrefix(r.Directory, prefix) {
 		prefix = r.Directory
 	}
 	if strings.HasPrefix(m.After, r.Directory) {
 		after = release.FilePath(r, m.After)
 	}
-	if !strings.HasPrefix(prefix, r.Directory) || after == "" && m.After > r.Directory {
+	if !strings.HasPrefix(prefix, r.Directory) || (after == "" && m.After > r.Directory) {
 		return reply
 	}
 	prefix = release.FilePath(r, prefix)

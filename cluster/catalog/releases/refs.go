@@ -12,7 +12,8 @@ import (
 func (c *State) NamedRelease(tenant, dir, name string) *messages.Release {
 	r := c.RecordRow(tenant, release.NamePath(dir, name)).GetRelease()
 	if r != nil {
-		r.Directory, r.Current = dir, name == c.CurrentName(tenant, dir)
+		r.Directory = dir
+		r.Current = name == c.CurrentName(tenant, dir)
 	}
 	return r
 }
@@ -21,7 +22,8 @@ func (c *State) NamedRelease(tenant, dir, name string) *messages.Release {
 func (c *State) ReleaseWithKey(tenant, dir, key string) *messages.Release {
 	row := c.KeyRow(tenant, dir, key)
 	if r := row.GetDeleted(); r != nil {
-		r.Directory, r.Deleted = dir, true
+		r.Directory = dir
+		r.Deleted = true
 		return r
 	}
 	return c.NamedRelease(tenant, dir, row.GetName())

@@ -92,8 +92,9 @@ func (c *State) head(m *messages.ChangeRelease) *messages.Release {
 
 // checkCurrent checks the condition if_current.
 func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult {
-	head, expected := c.head(m), m.GetIfCurrent()
-	if m.IfCurrent == nil || expected == "" && head == nil {
+	head := c.head(m)
+	expected := m.GetIfCurrent()
+	if m.IfCurrent == nil || (expected == "" && head == nil) {
 		return nil
 	}
 	ref := cmp.Or(release.RefOf(m), model.LatestRelease)
@@ -150,12 +151,15 @@ func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
 		c.removeCounted(tenant, DirKey(tenant, dir))
 	case name != row.Current:
 		next := c.NamedRelease(tenant, dir, name)
-		old, parent := c.NamedRelease(tenant, dir, row.Current), c.FindRelease(tenant, dir, next.GetParent())
+		old := c.NamedRelease(tenant, dir, row.Current)
+		parent := c.FindRelease(tenant, dir, next.GetParent())
 		if !release.MovesForward(old, next, parent, row.ServedOrder) {
 			row.ForwardSince = e.Index
 		}
 		row.ServedOrder = max(row.ServedOrder, next.GetOrder())
-		row.Current, row.Version, row.SinceUnixMs = name, e.Index, e.Cmd.ProposedUnixMs
+		row.Current = name
+		row.Version = e.Index
+		row.SinceUnixMs = e.Cmd.ProposedUnixMs
 		c.SetRow(DirKey(tenant, dir), row)
 	}
 }
@@ -175,9 +179,13 @@ func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) 
 
 // retire completes the deletion of a release whose record was removed or overwritten.
 func (c *State) retire(e core.Entry, tenant string, r *messages.Release) {
-	r.Current, r.Deleted, r.Tags, r.Branches = false, true, nil, nil
+	r.Current = false
+	r.Deleted = true
+	r.Tags = nil
+	r.Branches = nil
 	row := c.KeyRow(tenant, r.Directory, r.Key)
-	row.Deleted, row.DeletedMs = release.Record(r), c.Clock.RunningMs
+	row.Deleted = release.Record(r)
+	row.DeletedMs = c.Clock.RunningMs
 	c.SetRow(KeyRowAt(tenant, r.Directory, r.Key), row)
 	c.DropUnleased(tenant, r)
 }

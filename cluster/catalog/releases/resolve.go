@@ -36,7 +36,8 @@ func (n tenantNames) Completions(dir, short string) []string {
 }
 
 func (n tenantNames) Newest(dir string) *messages.Release {
-	name, ranked := "", memberName(n.tenant, dir, byRank)
+	name := ""
+	ranked := memberName(n.tenant, dir, byRank)
 	table.ReleaseOrder.Scan(n.c, ranked, "", func(_ string, x *messages.ReleaseOrderRow) bool {
 		name = x.Name
 		return false
@@ -50,7 +51,7 @@ func (n tenantNames) HadCurrent(dir string) bool {
 
 func (n tenantNames) HasPath(r *messages.Release, path string) bool {
 	key := namespace.FileKey(n.tenant, release.FilePath(r, path))
-	return n.c.Exists(strings.TrimSuffix(key, "/")) || strings.HasSuffix(path, "/") && n.c.Has(key)
+	return n.c.Exists(strings.TrimSuffix(key, "/")) || (strings.HasSuffix(path, "/") && n.c.Has(key))
 }
 
 // resolve returns what a ref means in exactly one directory.

@@ -40,7 +40,9 @@ func (c *State) RestoreRefs(e core.Entry, tenant string, r, saved *messages.Rele
 		m := &messages.ChangeRelease{Tenant: tenant, Directory: r.Directory, Tag: ref}
 		full := len(r.Tags) >= model.MaxReleaseTags
 		if i >= len(saved.Tags) {
-			m.Tag, m.Branch, full = "", ref, len(r.Branches) >= model.MaxReleaseBranches
+			m.Tag = ""
+			m.Branch = ref
+			full = len(r.Branches) >= model.MaxReleaseBranches
 		}
 		others := setMember(c.Tagged(tenant, r.Directory, ref), r.Name, false)
 		switch {

@@ -51,12 +51,14 @@ func (c *State) indexOrder(tenant, dir string, old, r *messages.Release) {
 
 // Surplus returns up to `most` releases that keep_releases deletes, oldest first. A limit of 0 keeps all.
 func (c *State) Surplus(tenant, dir string, limit uint32, most int) (found []*messages.ReleaseOrderRow) {
-	owner, lastKept := c.DirRow(tenant, dir), ""
+	owner := c.DirRow(tenant, dir)
+	lastKept := ""
 	if limit == 0 || owner.GetReleases() <= limit {
 		return nil
 	}
 	c.Ascend(table.ReleaseOrder.Prefix+memberName(tenant, dir, byRank), func(rank, _ string) bool {
-		lastKept, limit = rank, limit-1
+		lastKept = rank
+		limit--
 		return limit > 0
 	})
 	table.ReleaseOrder.Scan(c, memberName(tenant, dir, byAge), "", func(_ string, row *messages.ReleaseOrderRow) bool {

@@ -22,7 +22,7 @@ func (c *State) NeedsDelete(tenant string, r *messages.Release, dir string) bool
 	old := c.NamedRelease(tenant, r.Directory, r.Name)
 	removed := func(tag string) bool { return !slices.Contains(r.Tags, tag) }
 	ended := func(branch string) bool { return c.endsBranch(tenant, r, branch) }
-	if dir == r.Directory && (old.GetKeep() && !r.Keep || slices.ContainsFunc(old.GetTags(), removed) ||
+	if dir == r.Directory && ((old.GetKeep() && !r.Keep) || slices.ContainsFunc(old.GetTags(), removed) ||
 		slices.ContainsFunc(old.GetBranches(), ended)) {
 		return true
 	}
@@ -51,7 +51,7 @@ func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref
 		if meant == nil {
 			meant = c.NamedRelease(tenant, r.Directory, c.tagOwner(tenant, r.Directory, ref))
 		}
-		fixed := ref == r.Name || slices.Contains(r.Tags, ref) && !slices.Contains(known.GetTags(), ref)
+		fixed := ref == r.Name || (slices.Contains(r.Tags, ref) && !slices.Contains(known.GetTags(), ref))
 		if fixed && m.Undeletable == r.Directory && slices.Contains(meant.GetBranches(), ref) && meant.Name != r.Name {
 			return true // it would hide a branch, which may have no binding
 		}

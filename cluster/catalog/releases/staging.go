@@ -64,7 +64,8 @@ func (c *State) stagingWithKey(m *messages.ChangeRelease) (found string) {
 func (c *State) setStaging(tenant, area string, state messages.StagingRow_State) {
 	name := namespace.StagingName(tenant, area)
 	row := table.Stagings.Get(c, name)
-	row.State, row.ActiveMs = state, c.Clock.RunningMs
+	row.State = state
+	row.ActiveMs = c.Clock.RunningMs
 	table.Stagings.Put(c, name, row)
 }
 
@@ -93,7 +94,8 @@ func (c *State) ReopenStaging(tenant, area string) {
 // EndStaging ends an area, removes as many of its files and uploads as the budget allows, and returns the number of
 // files. Expire calls it again while any are left.
 func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
-	name, files := namespace.StagingName(tenant, area), namespace.FileKey(tenant, area)
+	name := namespace.StagingName(tenant, area)
+	files := namespace.FileKey(tenant, area)
 	if table.Stagings.Get(c, name) == nil {
 		return 0
 	}
@@ -103,7 +105,8 @@ func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
 		for _, f := range page {
 			c.RemoveFile(e, tenant, f.Path, f.Row)
 		}
-		if removed += len(page); after == "" {
+		removed += len(page)
+		if after == "" {
 			break
 		}
 	}
@@ -124,7 +127,7 @@ func (c *State) discardStaging(e core.Entry, tenant, area string, onlyIfEmpty bo
 		return c.CheckStagingOpen(tenant, area)
 	}
 	res := &messages.CommandResult{Version: e.Index}
-	if !onlyIfEmpty || !c.Has(namespace.FileKey(tenant, area)) && !c.HasStagedUploads(tenant, area) {
+	if !onlyIfEmpty || (!c.Has(namespace.FileKey(tenant, area)) && !c.HasStagedUploads(tenant, area)) {
 		c.EndStaging(e, tenant, area)
 	}
 	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {

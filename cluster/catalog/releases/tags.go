@@ -40,7 +40,8 @@ func (c *State) tagOwner(tenant, dir, tag string) string {
 // hideLostRefs removes the tags and branches that do not mean a release from the copy that a client gets.
 func (c *State) hideLostRefs(tenant, dir string, r *messages.Release) {
 	lost := func(ref string) bool { return c.tagOwner(tenant, dir, ref) != r.Name }
-	r.Tags, r.Branches = slices.DeleteFunc(r.Tags, lost), slices.DeleteFunc(r.Branches, lost)
+	r.Tags = slices.DeleteFunc(r.Tags, lost)
+	r.Branches = slices.DeleteFunc(r.Branches, lost)
 }
 
 // indexRefs updates the tag rows of a record, and binds its branches. Either record may be nil.
@@ -50,7 +51,8 @@ func (c *State) indexRefs(tenant, dir string, old, r *messages.Release) {
 			c.bindBranch(tenant, dir, branch)
 		}
 	}
-	before, after := release.Refs(old), release.Refs(r)
+	before := release.Refs(old)
+	after := release.Refs(r)
 	for _, ref := range slices.Concat(before, after) {
 		has := slices.Contains(after, ref)
 		if has == slices.Contains(before, ref) {
@@ -107,11 +109,13 @@ func hasRef(r *messages.Release, m *messages.ChangeRelease) bool {
 
 // checkRefChange returns the release that a TAG names, and a refusal unless the TAG or UNTAG can be applied.
 func (c *State) checkRefChange(m *messages.ChangeRelease) (*messages.Release, *messages.CommandResult) {
-	ref, head := release.RefOf(m), c.head(m)
+	ref := release.RefOf(m)
+	head := c.head(m)
 	for _, a := range c.activationsOf(m.Tenant) { // their checks of names and refs must stay true
-		dir, requested := a.Request.Directory, requestedRefs(a)
-		if dir == m.Directory && (a.Kind != messages.ActivationRow_UNLINKED || len(requested) > 0) ||
-			release.Overlap(dir, m.Directory) && slices.Contains(append(requested, a.Release.Name), ref) {
+		dir := a.Request.Directory
+		requested := requestedRefs(a)
+		if (dir == m.Directory && (a.Kind != messages.ActivationRow_UNLINKED || len(requested) > 0)) ||
+			(release.Overlap(dir, m.Directory) && slices.Contains(append(requested, a.Release.Name), ref)) {
 			return nil, busy(a)
 		}
 	}
@@ -165,7 +169,8 @@ func requestedRefs(a *activation) []string {
 // checkRequestedRefs rejects an activation whose release cannot get the refs of the request. known is the stored
 // release of its name, or nil. The refs of the directory do not change until the activation ends.
 func (c *State) checkRequestedRefs(a *activation, known *messages.Release) *messages.CommandResult {
-	m, taken := a.Request, 0
+	m := a.Request
+	taken := 0
 	for _, ref := range requestedRefs(a) {
 		taken += len(c.Tagged(m.Tenant, m.Directory, ref))
 	}
@@ -199,7 +204,8 @@ func (c *State) setRef(e core.Entry, m *messages.ChangeRelease, r *messages.Rele
 
 // checkTags returns a refusal unless a command can give tags to a release. r is nil for a new release.
 func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags ...string) *messages.CommandResult {
-	all, limit := withTags(r.GetTags(), tags), model.MaxReleaseTags
+	all := withTags(r.GetTags(), tags)
+	limit := model.MaxReleaseTags
 	if c.Since(model.Version02) && m.ByMirror && len(tags) > 0 && !slices.Contains(all, mirroring.MainTag) {
 		limit-- // any reader can have tags mirrored, and must not use up the place of the one that main needs
 	}

@@ -34,7 +34,7 @@ func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
 	}
 	ids := c.completions30(tenant, dir, ref)
 	meanings := len(ids)
-	if found != nil || ids != nil && c.boundNear(tenant, dir, ref) {
+	if found != nil || (ids != nil && c.boundNear(tenant, dir, ref)) {
 		meanings++
 	}
 	for _, id := range ids {
@@ -84,8 +84,8 @@ func (c *State) directoryAbove30(tenant, inner, ref string) string {
 		if found := c.matches30(tenant, dir, ref); found != nil {
 			return found[0].Directory
 		}
-		if model.IsShortID(ref) && c.Exhausted() ||
-			!model.IsReleaseID(ref) && c.Origin(tenant, dir) == messages.Origin_ORIGIN_MIRROR {
+		if (model.IsShortID(ref) && c.Exhausted()) ||
+			(!model.IsReleaseID(ref) && c.Origin(tenant, dir) == messages.Origin_ORIGIN_MIRROR) {
 			break
 		}
 	}

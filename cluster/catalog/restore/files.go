@@ -36,7 +36,8 @@ func (s step) pathOf(in *messages.BackupEntry) string {
 
 // checkFile rejects an entry that no cluster can have saved.
 func (s step) checkFile(in *messages.BackupEntry) *result {
-	row, r := in.GetFile().GetAttributes(), in.GetFile().GetRelease()
+	row := in.GetFile().GetAttributes()
+	r := in.GetFile().GetRelease()
 	switch {
 	case row == nil, row.Version == 0, row.FirstVersion > row.Version, row.Version >= s.VersionAt(s.e.Index),
 		!lock.Valid(row.Lock), row.DeleteMarker && (row.SizeBytes > 0 || row.Lock != nil):
@@ -69,7 +70,9 @@ func isSaved(row, saved *messages.FileRow) bool {
 // what a restore would drop here, so a repeated restore finds its own files unchanged. A stronger lock is no
 // difference, because nothing may weaken it.
 func (s step) attributesDiffer(in *messages.BackupEntry, row *messages.FileRow) bool {
-	tenant, path, saved := in.Tenant, s.pathOf(in), in.GetFile().Attributes
+	tenant := in.Tenant
+	path := s.pathOf(in)
+	saved := in.GetFile().Attributes
 	if row.DeleteMarker {
 		return false
 	}
@@ -93,7 +96,10 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 	if refused := s.checkFile(in); refused != nil {
 		return 0, refused
 	}
-	tenant, path, saved, r := in.Tenant, s.pathOf(in), in.GetFile().Attributes, in.GetFile().Release
+	tenant := in.Tenant
+	path := s.pathOf(in)
+	saved := in.GetFile().Attributes
+	r := in.GetFile().Release
 	current := s.FileAt(namespace.FileKey(tenant, path))
 	switch _, lost := s.lostRow(in); {
 	case lost != nil:
@@ -133,7 +139,9 @@ func (s step) lostRow(in *messages.BackupEntry) (string, *messages.FileRow) {
 	if !s.AnyVolumeFaulty() && !s.mayBeStranded() {
 		return "", nil
 	}
-	path, saved, id := in.Path, in.GetFile().Attributes, uint64(0)
+	path := in.Path
+	saved := in.GetFile().Attributes
+	id := uint64(0)
 	if r := in.GetFile().Release; r != nil {
 		path = release.FilesDir(r.Directory, s.NamedRelease(in.Tenant, r.Directory, r.Name).GetKey()) +
 			strings.TrimPrefix(path, r.Directory)
@@ -160,7 +168,9 @@ func (s step) refill(key string, row, part *messages.FileRow) (verdict, *result)
 		return 0, refusal.New("restored_content")
 	}
 	s.ReleaseFile(row)
-	row.Extents, row.Manifest, row.ManifestExtents = part.Extents, part.Manifest, part.ManifestExtents
+	row.Extents = part.Extents
+	row.Manifest = part.Manifest
+	row.ManifestExtents = part.ManifestExtents
 	row.Encryption = part.Encryption
 	s.Share(row)
 	s.Amend(key, row)
@@ -177,7 +187,9 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	if v, refused := s.compare(in); v != needed {
 		return v, refused
 	}
-	tenant, path, saved := in.Tenant, s.pathOf(in), in.GetFile().Attributes
+	tenant := in.Tenant
+	path := s.pathOf(in)
+	saved := in.GetFile().Attributes
 	part, v, refused := s.contentOf(in)
 	if part == nil {
 		return v, refused
@@ -185,7 +197,8 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	if key, row := s.lostRow(in); row != nil {
 		return s.refill(key, row, part)
 	}
-	newest, current := s.Newest(tenant, path), s.FileAt(namespace.FileKey(tenant, path))
+	newest := s.Newest(tenant, path)
+	current := s.FileAt(namespace.FileKey(tenant, path))
 	var freed quota.Usage
 	switch {
 	case saved.Old() && !s.fitsHistory(tenant, path, saved, newest):
@@ -231,7 +244,8 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 // contentOf returns the part that has the content of a file, or else why it cannot be used.
 func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *result) {
 	saved := in.GetFile().Attributes
-	part, stated := &messages.FileRow{}, saved.SHA256()
+	part := &messages.FileRow{}
+	stated := saved.SHA256()
 	if saved.SizeBytes > 0 {
 		part = table.Parts.Get(s, s.parts+in.GetFile().Part)
 	}
@@ -260,27 +274,38 @@ func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *
 // fitsHistory reports whether an old version can be added without changing another one, or what is current.
 func (s step) fitsHistory(tenant, path string, saved, newest *messages.FileRow) bool {
 	id := saved.VersionID()
-	return newest == nil || newest.VersionID() > saved.Version &&
+	return newest == nil || (newest.VersionID() > saved.Version &&
 		s.VersionBefore(tenant, path, id+1).GetVersion() < id &&
-		(saved.Versioned || s.Version(tenant, path, model.NullVersion) == nil)
+		(saved.Versioned || s.Version(tenant, path, model.NullVersion) == nil))
 }
 
 // rowOf returns the row of a saved file in this cluster.
 func (s step) rowOf(in *messages.BackupEntry, part *messages.FileRow) *messages.FileRow {
-	tenant, path, row := in.Tenant, s.pathOf(in), in.GetFile().Attributes.Saved()
-	fresh, saved := s.NewRow(s.e, attributesOf(in)), row.Lock
-	row.ChargedBytes, row.ChargedMetaBytes, row.SharedCharge = fresh.ChargedBytes, fresh.ChargedMetaBytes, 0
-	row.LoggedAt, row.AgesFromMs, row.Lock = s.e.Index, s.Clock.RunningMs, nil
-	row.Extents, row.Manifest, row.ManifestExtents = part.Extents, part.Manifest, part.ManifestExtents
+	tenant := in.Tenant
+	path := s.pathOf(in)
+	row := in.GetFile().Attributes.Saved()
+	fresh := s.NewRow(s.e, attributesOf(in))
+	saved := row.Lock
+	row.ChargedBytes = fresh.ChargedBytes
+	row.ChargedMetaBytes = fresh.ChargedMetaBytes
+	row.SharedCharge = 0
+	row.LoggedAt = s.e.Index
+	row.AgesFromMs = s.Clock.RunningMs
+	row.Lock = nil
+	row.Extents = part.Extents
+	row.Manifest = part.Manifest
+	row.ManifestExtents = part.ManifestExtents
 	if s.LockRuleFor(tenant, path) != nil {
 		row.Lock = lock.Hold(lock.Retain(nil, saved, s.Now(s.e)), saved)
 	}
 	if s.RuleFor(tenant, path) == nil {
-		row.Versioned, row.StoredStamp = false, 0
+		row.Versioned = false
+		row.StoredStamp = 0
 		return row
 	}
 	now := s.NextStamp(s.e, tenant)
-	row.StoredStamp, row.ReplacedStamp = min(row.StoredStamp, now), min(row.ReplacedStamp, now)
+	row.StoredStamp = min(row.StoredStamp, now)
+	row.ReplacedStamp = min(row.ReplacedStamp, now)
 	return row
 }
 
@@ -300,7 +325,8 @@ func renews(row, newest *messages.FileRow) bool { return newest != nil && !row.O
 // admit decides on the ACL and the lock of a row whose content has passed the guards.
 func (s step) admit(tenant, path string, row, newest *messages.FileRow) namespace.Admission {
 	in := namespace.CopyArrival(guard.Install, tenant, path, row)
-	in.Public, in.Lock = row.Public, row.Lock
+	in.Public = row.Public
+	in.Lock = row.Lock
 	if row.DeleteMarker {
 		in.Route |= guard.Marker
 	}
@@ -311,7 +337,8 @@ func (s step) admit(tenant, path string, row, newest *messages.FileRow) namespac
 	if s.m.Whole && !s.m.Overwrite && (!renews(row, newest) || s.Since(model.Version02)) {
 		in.Route |= guard.Recovery
 	} else if earlier, replaced := s.earlierDefault(tenant, path); replaced && !row.DeleteMarker {
-		in.Route, in.Lock = in.Route|guard.Recovery, lock.New(earlier, in.Lock, s.Now(s.e))
+		in.Route = in.Route | guard.Recovery
+		in.Lock = lock.New(earlier, in.Lock, s.Now(s.e))
 	}
 	return s.MustAdmitFile(s.e, in)
 }

@@ -71,15 +71,18 @@ func (s step) weakensTier(saved *messages.TierRow) bool {
 		return false
 	}
 	const manyWorkers = math.MaxInt // the cluster may grow
-	t, factor := model.Tier(saved.Tier), int(s.ClusterRow.ReplicationFactor)
-	now, next, have := s.ClusterRow.Tiers, []*messages.TierRow{saved}, &messages.TierRow{}
+	t := model.Tier(saved.Tier)
+	factor := int(s.ClusterRow.ReplicationFactor)
+	now := s.ClusterRow.Tiers
+	next := []*messages.TierRow{saved}
+	have := &messages.TierRow{}
 	if i := slices.IndexFunc(now, func(row *messages.TierRow) bool { return row.Tier == saved.Tier }); i >= 0 {
 		have = now[i]
 	}
 	return tier.Wanted(next, t, factor) < tier.Wanted(now, t, factor) ||
 		tier.MinCopies(next, t, manyWorkers) < tier.MinCopies(now, t, manyWorkers) ||
-		t != model.TierCritical && !hasPatternsOf(have, saved) ||
-		t != model.TierRebuildable && !hasPatternsOf(saved, have)
+		(t != model.TierCritical && !hasPatternsOf(have, saved)) ||
+		(t != model.TierRebuildable && !hasPatternsOf(saved, have))
 }
 
 // hasPatternsOf reports whether a row has all prefixes and suffixes of another.
@@ -91,7 +94,7 @@ func hasPatternsOf(row, other *messages.TierRow) bool {
 // weakensEncoding reports whether a saved rule has less parity than the one that applies now, which may be nil, or
 // lacks its encryption.
 func weakensEncoding(saved, now *messages.EncodingRule) bool {
-	if now.GetEncrypt() && (!saved.Encrypt || now.KeyName != "" && saved.KeyName != now.KeyName) {
+	if now.GetEncrypt() && (!saved.Encrypt || (now.KeyName != "" && saved.KeyName != now.KeyName)) {
 		return true
 	}
 	return !saved.Inherits && model.Scheme(saved.Erasure).Parity() < model.Scheme(now.GetErasure()).Parity()

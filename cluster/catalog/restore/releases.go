@@ -16,7 +16,8 @@ import (
 
 // binding restores the memory of an id, a name or a tag. One that the cluster has never changes (invariant 26).
 func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
-	ref, row := in.GetBinding().Ref, proto.CloneOf(in.GetBinding().Row)
+	ref := in.GetBinding().Ref
+	row := proto.CloneOf(in.GetBinding().Row)
 	if !core.ValidName(ref) || strings.Contains(ref+in.Path, "\x00") || proto.Size(row) == 0 ||
 		proto.Size(row) > core.MaxNameBytes {
 		return 0, refusal.BadField("binding")
@@ -36,7 +37,10 @@ func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
 // release publishes a release whose files are staged, and restores its refs and its keep mark. It never replaces
 // another release.
 func (s step) release(in *messages.BackupEntry) (verdict, *result) {
-	tenant, dir, saved, v := in.Tenant, in.Path, in.GetRelease(), unchanged
+	tenant := in.Tenant
+	dir := in.Path
+	saved := in.GetRelease()
+	v := unchanged
 	if model.CheckReleaseDirectory(dir) != nil || model.CheckReleaseName(saved.Name) != nil ||
 		!release.ValidRecord(saved) || !model.IsReleaseDigest(saved.Digest) {
 		return 0, refusal.BadField("release")

@@ -91,7 +91,8 @@ func (c State) Apply(e core.Entry, m *messages.Restore) *result {
 // begin opens the upload unless an interrupted restore has left it. It raises the versions of new files beyond those of
 // the backup, and beyond those that the lost cluster may have assigned after it.
 func (s step) begin(open bool) *result {
-	m, row := s.m, s.NextCluster()
+	m := s.m
+	row := s.NextCluster()
 	switch {
 	case !s.Since(m.ClusterVersion):
 		return refusal.New("newer_backup", "version", refusal.Decimal(uint64(m.ClusterVersion)))
@@ -108,7 +109,7 @@ func (s step) begin(open bool) *result {
 			return res
 		}
 	}
-	if m.NewestVersion >= s.VersionAt(s.e.Index) || m.Whole && row.VersionOffset == 0 {
+	if m.NewestVersion >= s.VersionAt(s.e.Index) || (m.Whole && row.VersionOffset == 0) {
 		row.VersionOffset = m.NewestVersion + storage.RecoveryGap/2 // a recovery skips to other versions
 	}
 	if m.Whole {
@@ -144,7 +145,8 @@ func (s step) recordHash() *result {
 func (s step) each(decide func(*messages.BackupEntry) (verdict, *result)) *result {
 	res := s.res
 	for _, in := range s.m.Entries {
-		v, refused := later, s.check(in)
+		v := later
+		refused := s.check(in)
 		if refused == nil {
 			v, refused = decide(in)
 		}
@@ -183,7 +185,8 @@ func (s step) isAbove(in *messages.BackupEntry) bool {
 // install applies one entry. A result without a code is no refusal.
 func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	if s.isAbove(in) { // it must not change what applies to other files
-		s.m, s.frozen = &messages.Restore{Prefix: s.m.Prefix}, s.Has(namespace.FileKey(in.Tenant, in.Path))
+		s.m = &messages.Restore{Prefix: s.m.Prefix}
+		s.frozen = s.Has(namespace.FileKey(in.Tenant, in.Path))
 	}
 	switch k := in.Kind.(type) {
 	case *messages.BackupEntry_Settings:
@@ -209,7 +212,7 @@ func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	default:
 		return 0, refusal.BadField("entry")
 	}
-	if v == done || v == adapted || v != unchanged && in.GetRelease() != nil { // a release may lack only a ref
+	if v == done || v == adapted || (v != unchanged && in.GetRelease() != nil) { // a release may lack only a ref
 		s.PauseRules(in.Tenant, s.m.Prefix)
 	}
 	return v, refused

@@ -19,7 +19,8 @@ import (
 
 // noteName includes the rule, so that a note does not cover a default that somebody sets during the restore.
 func noteName(tenant, prefix string, rule *messages.LockRule) string {
-	mode, seconds := refusal.Decimal(uint64(rule.Mode)), refusal.Decimal(rule.Seconds)
+	mode := refusal.Decimal(uint64(rule.Mode))
+	seconds := refusal.Decimal(rule.Seconds)
 	return "retention-" + release.Hash(tenant, prefix, mode, seconds)
 }
 
@@ -48,7 +49,7 @@ func (s step) earlierDefault(tenant, path string) (_ *messages.LockRule, replace
 // noteDefault records that the restore has set the saved lock rule of a directory. Both rules may be nil.
 func (s step) noteDefault(tenant, prefix string, saved, earlier *messages.LockRule) {
 	if !s.Since(model.Version02) || saved.GetMode() == 0 ||
-		saved.Mode == earlier.GetMode() && saved.Seconds == earlier.GetSeconds() {
+		(saved.Mode == earlier.GetMode() && saved.Seconds == earlier.GetSeconds()) {
 		return
 	}
 	s.PutEmptyPart(s.e, messages.RestoreTenant,

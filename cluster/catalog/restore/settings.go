@@ -31,7 +31,8 @@ func (s step) keeps(have, saved proto.Message) verdict {
 }
 
 func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
-	name, saved := strings.Trim(in.Path, "/"), proto.CloneOf(in.GetBucket())
+	name := strings.Trim(in.Path, "/")
+	saved := proto.CloneOf(in.GetBucket())
 	have := table.Buckets.Get(s, in.Tenant+"\x00"+name)
 	saved.Version = have.GetVersion()
 	bare := &messages.BucketRow{Version: have.GetVersion(), CreatedUnixMs: have.GetCreatedUnixMs()}
@@ -49,7 +50,8 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 }
 
 func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {
-	have, saved := s.Versioning[in.Tenant][in.Path], proto.CloneOf(in.GetVersioning())
+	have := s.Versioning[in.Tenant][in.Path]
+	saved := proto.CloneOf(in.GetVersioning())
 	complete := saved.CompleteStamp
 	saved.CompleteStamp = have.GetCompleteStamp()
 	if v := s.keeps(have, saved); v != needed {
@@ -89,7 +91,8 @@ func (s step) encoding(in *messages.BackupEntry) (verdict, *result) {
 }
 
 func (s step) lifecycle(in *messages.BackupEntry) (verdict, *result) {
-	have, saved := s.Lifecycle[in.Tenant].At(in.Path), proto.CloneOf(in.GetLifecycle())
+	have := s.Lifecycle[in.Tenant].At(in.Path)
+	saved := proto.CloneOf(in.GetLifecycle())
 	saved.Author = have.GetAuthor()
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
@@ -142,7 +145,9 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	case have != nil:
 		return unchanged, nil
 	}
-	row.Version, row.RemoveAtMs, row.Suspended = 0, 0, access.Suspendable(access.KindOf(row))
+	row.Version = 0
+	row.RemoveAtMs = 0
+	row.Suspended = access.Suspendable(access.KindOf(row))
 	res := s.Access().Change(s.e, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
 	if row.GetSealingKey() != nil && res.Details[model.DetailReason] == "access_not_unique" {
 		return unchanged, nil
@@ -152,7 +157,8 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 
 // mergeRevocations adds the revocations that the cluster's row lacks.
 func (s step) mergeRevocations(row *messages.AccessRow, saved *messages.RevocationsRow) (verdict, *result) {
-	list, known := row.GetRevocations(), map[string]int64{}
+	list := row.GetRevocations()
+	known := map[string]int64{}
 	for _, r := range list.Entries {
 		known[r.Person] = max(known[r.Person], r.IssuedBeforeUnixMs)
 	}
@@ -169,11 +175,13 @@ func (s step) mergeRevocations(row *messages.AccessRow, saved *messages.Revocati
 // settings restores the settings and tiers that the operator of this cluster has not changed. It returns exists if
 // it has left out some that protect less.
 func (s step) settings(saved *messages.BackupSettings) verdict {
-	v, now := done, s.ClusterRow.Settings
+	v := done
+	now := s.ClusterRow.Settings
 	if now == nil || saved.Settings == nil || len(saved.Tiers) > len(model.Tiers) {
 		return adapted
 	}
-	next, defaults := proto.CloneOf(now), settings.Defaults().ProtoReflect()
+	next := proto.CloneOf(now)
+	defaults := settings.Defaults().ProtoReflect()
 	for i := range defaults.Descriptor().Fields().Len() {
 		field := defaults.Descriptor().Fields().Get(i)
 		if !upgrade.Added.Has(field, s.m.ClusterVersion) { // the zero in an older backup is no choice of its operator
@@ -183,7 +191,9 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 			next.ProtoReflect().Set(field, saved.Settings.ProtoReflect().Get(field))
 		}
 	}
-	next.Version, next.Purge = now.Version, now.Purge // they belong to an operation
+	// They belong to an operation.
+	next.Version = now.Version
+	next.Purge = now.Purge
 	weaker := s.keepProtection(next, now)
 	if !proto.Equal(next, now) && s.SetSettings(s.e, &messages.SetSettings{Settings: next}).Code != "" {
 		v = adapted
@@ -197,11 +207,13 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 	left := proto.CloneOf(saved).Tiers
 	for _, row := range left {
 		if int(row.MinCopies) > len(hosts) { // it would reject all writes, including those of the restore
-			row.MinCopies, v = 0, adapted
+			row.MinCopies = 0
+			v = adapted
 		}
 	}
 	if slices.ContainsFunc(left, s.weakensTier) {
-		left, weaker = slices.DeleteFunc(left, s.weakensTier), true
+		left = slices.DeleteFunc(left, s.weakensTier)
+		weaker = true
 	}
 	for range model.Tiers { // a pattern is free only after its former tier was restored
 		left = slices.DeleteFunc(left, s.tier)
@@ -218,7 +230,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 // tier restores the row of a tier, unless that is not wanted. It reports false if the row was refused.
 func (s step) tier(saved *messages.TierRow) bool {
 	kept := slices.ContainsFunc(s.ClusterRow.Tiers, func(have *messages.TierRow) bool {
-		return have.Tier == saved.Tier && (have.ChangedUnixMs != 0 && !s.m.Overwrite || proto.Equal(have, saved))
+		return have.Tier == saved.Tier && ((have.ChangedUnixMs != 0 && !s.m.Overwrite) || proto.Equal(have, saved))
 	})
 	return kept || s.SetTier(s.e, &messages.SetTier{Tier: saved}).Code == ""
 }

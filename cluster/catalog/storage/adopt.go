@@ -17,9 +17,11 @@ const RecoveryGap = 1 << 40
 // workers must report them again.
 func (c *State) Unverify(v *Volume) {
 	for _, m := range v.Row.Members {
-		m.Verified, m.Job = false, 0
+		m.Verified = false
+		m.Job = 0
 		if v.Row.Scheme().Coded() {
-			m.Fenced, m.FencedEnd = false, 0
+			m.Fenced = false
+			m.FencedEnd = 0
 		}
 	}
 	c.VolumeChanged(v)

@@ -59,10 +59,12 @@ func (c *State) cutTail(v *Volume, cut *messages.TruncateVolume) *messages.Comma
 
 // moveEnd changes the end of a coded volume, after which all members must be verified again.
 func moveEnd(row *messages.VolumeRow, end uint64) {
-	row.SealedEnd, row.Digest = end, nil
+	row.SealedEnd = end
+	row.Digest = nil
 	for _, m := range row.Members {
 		if m.Verified {
-			m.Verified, m.Job = false, 0
+			m.Verified = false
+			m.Job = 0
 		}
 	}
 }
@@ -72,8 +74,11 @@ func moveEnd(row *messages.VolumeRow, end uint64) {
 // A member with records beyond the volume's end stays unreported, because members that join later may complete them.
 // That keeps it from being removed or compacted. A second report with a shorter length ends the wait.
 func noteLength(row *messages.VolumeRow, m *messages.VolumeMember, length uint64) {
-	if m.Fenced, m.FencedEnd = true, max(m.FencedEnd, length); m.Absent {
-		m.Fenced, m.FencedEnd = false, 0
+	m.Fenced = true
+	m.FencedEnd = max(m.FencedEnd, length)
+	if m.Absent {
+		m.Fenced = false
+		m.FencedEnd = 0
 	}
 	m.Unreported = m.Fenced && length == m.FencedEnd
 	if end := FencedEnd(row); end > row.SealedEnd {
@@ -97,7 +102,8 @@ func (c *State) keepFragments(e core.Entry, v *Volume, stay []*messages.VolumeMe
 		if !lost {
 			return
 		}
-		row.State, row.SealedUnixMs = messages.VolumeState_SEALED, e.Cmd.ProposedUnixMs
+		row.State = messages.VolumeState_SEALED
+		row.SealedUnixMs = e.Cmd.ProposedUnixMs
 		moveEnd(row, row.CommittedEnd)
 	}
 	if lost && row.LiveBytes > 0 && len(row.Lost) == 0 {

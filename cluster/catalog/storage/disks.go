@@ -98,7 +98,8 @@ func (c *State) ChangeDisks(e core.Entry, change *messages.ChangeDisks) *message
 			c.RecordEvent(e, messages.EventRow_DISK_ADDED, &core.Event{Worker: change.Node, Subject: to.Path})
 		}
 		d := editDisk(next, to.Id)
-		d.Path, d.DiskType = to.Path, to.DiskType
+		d.Path = to.Path
+		d.DiskType = to.DiskType
 		c.setDiskState(e, d, to.State, to.Cause)
 		d.Unreadable = to.Unreadable && to.State == messages.DiskState_DISK_FAILED
 	}
@@ -147,7 +148,10 @@ func (c *State) setDiskState(e core.Entry, d *messages.DiskRow, to messages.Disk
 	if d.State == to {
 		return
 	}
-	d.State, d.Unreadable, d.ChangedAt, d.ChangedUnixMs = to, false, e.Index, e.Cmd.ProposedUnixMs
+	d.State = to
+	d.Unreadable = false
+	d.ChangedAt = e.Index
+	d.ChangedUnixMs = e.Cmd.ProposedUnixMs
 	c.RecordEvent(e, messages.EventRow_DISK_CHANGED, &core.Event{
 		Worker: messages.NodeOf(d.Id), Subject: cmp.Or(d.Path, d.Id), Number: uint64(to), Cause: cause,
 	})

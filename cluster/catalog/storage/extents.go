@@ -40,7 +40,8 @@ func ExtentState(vol *messages.VolumeRow, e *messages.Extent) Condition {
 // stands for the tier of the first one. held is the number of content bytes in them.
 func (c *State) CheckExtents(extents []*messages.Extent, tier uint32) (held uint64, refused *messages.CommandResult) {
 	for i, e := range extents {
-		v, scheme := c.VolumeByID[e.GetVolume()], model.SchemeOf(model.MaxDataFragments, 1)
+		v := c.VolumeByID[e.GetVolume()]
+		scheme := model.SchemeOf(model.MaxDataFragments, 1)
 		if v != nil {
 			scheme = v.Row.Scheme()
 		}
@@ -65,7 +66,7 @@ func (c *State) CheckExtents(extents []*messages.Extent, tier uint32) (held uint
 func ValidExtent(e *messages.Extent, scheme model.Scheme) bool {
 	return e.GetRecordBytes() > 0 && e.RecordBytes <= core.MaxRecordBytes && e.Offset <= core.MaxVolumeBytes &&
 		e.BodyBytes <= e.RecordBytes*uint64(scheme.Data()) &&
-		(e.Encoding == nil || e.BodyBytes > 0 && e.ContentBytes() > 0 && e.ContentBytes() <= model.MaxExtentBytes)
+		(e.Encoding == nil || (e.BodyBytes > 0 && e.ContentBytes() > 0 && e.ContentBytes() <= model.MaxExtentBytes))
 }
 
 // checkExtent checks an extent against the row of its volume.

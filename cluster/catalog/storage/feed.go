@@ -44,18 +44,22 @@ func (c *State) superseded(x volumeChange) bool {
 // reader first gets all rows by id, and then the changes since that copy began. A page has at most limit rows, except
 // that it does not split the changes of one batch.
 func (c *State) VolumeChanges(at *messages.VolumeCursor, limit int) ([]*messages.VolumeRow, *messages.VolumeChanges) {
-	since, after := at.GetIndex(), at.GetCopiedTo()
+	since := at.GetIndex()
+	after := at.GetCopiedTo()
 	page := &messages.VolumeChanges{Continues: since > 0 && since >= min(c.Feed.Floor, c.AppliedIndex) &&
 		since <= c.AppliedIndex}
 	if !page.Continues {
-		since, after = c.AppliedIndex, 0
+		since = c.AppliedIndex
+		after = 0
 	}
 	if !page.Continues || after > 0 {
 		ids := c.VolumeIDs[sort.Search(len(c.VolumeIDs), func(i int) bool { return c.VolumeIDs[i] > after }):]
-		page.Next, page.More = &messages.VolumeCursor{Index: since}, since < c.AppliedIndex
+		page.Next = &messages.VolumeCursor{Index: since}
+		page.More = since < c.AppliedIndex
 		if len(ids) > limit {
 			ids = ids[:limit]
-			page.Next.CopiedTo, page.More = ids[limit-1], true
+			page.Next.CopiedTo = ids[limit-1]
+			page.More = true
 		}
 		return c.volumeRows(ids), page
 	}
@@ -63,7 +67,8 @@ func (c *State) VolumeChanges(at *messages.VolumeCursor, limit int) ([]*messages
 	all := c.Feed.changes
 	for _, x := range all[sort.Search(len(all), func(i int) bool { return all[i].index > since }):] {
 		if len(rows)+len(page.Dropped) >= limit && x.index > since {
-			page.Next, page.More = &messages.VolumeCursor{Index: since}, true
+			page.Next = &messages.VolumeCursor{Index: since}
+			page.More = true
 			return rows, page
 		}
 		since = x.index

@@ -119,7 +119,8 @@ func (c *State) refreshStates() {
 	var changed []uint64
 	for disk, ids := range x.byDisk { // sums: the order does not matter
 		if state := inventory.DiskOf(disk, c.WorkerByNode[messages.NodeOf(disk)]); state != x.states[disk] {
-			x.states[disk], changed = state, append(changed, ids...)
+			x.states[disk] = state
+			changed = append(changed, ids...)
 		}
 	}
 	slices.Sort(changed)
@@ -130,7 +131,8 @@ func (c *State) refreshStates() {
 
 // SameVolumeIndex reports whether the index equals that of a state that was just loaded from the same rows.
 func (c *State) SameVolumeIndex(fresh *State) bool {
-	have, want := &c.volumeIndex, &fresh.volumeIndex
+	have := &c.volumeIndex
+	want := &fresh.volumeIndex
 	return maps.Equal(c.faulty, fresh.faulty) &&
 		maps.Equal(have.open, want.open) && maps.EqualFunc(have.byDisk, want.byDisk, slices.Equal) &&
 		table.SameRow(c.VolumeTotals(nil), fresh.VolumeTotals(nil)) && maps.Equal(have.unreadable, want.unreadable)

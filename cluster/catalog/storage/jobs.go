@@ -111,7 +111,7 @@ func (c *State) UpdateJob(e core.Entry, update *messages.UpdateJob) *messages.Co
 	case !old.Active():
 		return refusal.New("job_ended", "job", refusal.Decimal(old.Id))
 	case update.OwnerGeneration < old.OwnerGeneration ||
-		update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm:
+		(update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm):
 		return refusal.New("stale_term", "term", refusal.Decimal(old.OwnerTerm), "master", "a newer master")
 	case len(update.Blockers) > MaxJobNotes ||
 		slices.ContainsFunc(update.Blockers, func(b string) bool { return !core.ValidText(b, core.MaxDecisionBytes) }):
@@ -125,12 +125,17 @@ func (c *State) UpdateJob(e core.Entry, update *messages.UpdateJob) *messages.Co
 		return refusal.BadField("walk")
 	}
 	row := proto.CloneOf(old)
-	row.OwnerGeneration, row.OwnerTerm, row.ChangedUnixMs =
-		update.OwnerGeneration, update.OwnerTerm, e.Cmd.ProposedUnixMs
-	row.TotalBytes, row.DoneBytes, row.TotalItems, row.DoneItems =
-		update.TotalBytes, update.DoneBytes, update.TotalItems, update.DoneItems
+	row.OwnerGeneration = update.OwnerGeneration
+	row.OwnerTerm = update.OwnerTerm
+	row.ChangedUnixMs = e.Cmd.ProposedUnixMs
+	row.TotalBytes = update.TotalBytes
+	row.DoneBytes = update.DoneBytes
+	row.TotalItems = update.TotalItems
+	row.DoneItems = update.DoneItems
 	row.PartialBytes = min(update.PartialBytes, update.DoneBytes)
-	row.Blockers, row.Quarantined, row.Walk = update.Blockers, update.Quarantined, update.Walk
+	row.Blockers = update.Blockers
+	row.Quarantined = update.Quarantined
+	row.Walk = update.Walk
 	c.setJob(row)
 	return &messages.CommandResult{Id: row.Id}
 }
@@ -167,7 +172,8 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 // endJob changes the state of a job, and removes the jobs that ended first if there are too many.
 func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState) {
 	row := proto.CloneOf(old)
-	row.State, row.ChangedUnixMs = to, e.Cmd.ProposedUnixMs
+	row.State = to
+	row.ChangedUnixMs = e.Cmd.ProposedUnixMs
 	if !row.Active() {
 		row.EndedUnixMs = e.Cmd.ProposedUnixMs
 	}
@@ -189,7 +195,8 @@ func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState)
 
 // SetDraining starts or stops draining a worker, or one of its disks.
 func (c *State) SetDraining(e core.Entry, set *messages.SetDraining) *messages.CommandResult {
-	subject, oneDisk := cmp.Or(set.GetDisk(), set.GetNode()), set.GetDisk() != ""
+	subject := cmp.Or(set.GetDisk(), set.GetNode())
+	oneDisk := set.GetDisk() != ""
 	if refused := c.checkSubject(subject, oneDisk); refused != nil {
 		return refused
 	}

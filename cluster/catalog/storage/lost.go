@@ -39,14 +39,17 @@ func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messa
 		c.SetCluster(cluster)
 	}
 	m := row.MemberOn(extend.Disk)
-	m.Job, m.Damaged = 0, false
+	m.Job = 0
+	m.Damaged = false
 	short := slices.DeleteFunc(slices.Clone(row.Members),
 		func(other *messages.VolumeMember) bool { return other == m || !other.Verified })
 	unverifyResized(row)
 	for _, other := range short { // so that no salvage waits for them if the longer copy is damaged
-		other.Fenced, other.FencedEnd = true, row.SealedEnd
+		other.Fenced = true
+		other.FencedEnd = row.SealedEnd
 	}
-	row.SealedEnd, row.Digest = max(row.SealedEnd, min(extend.End, row.CommittedEnd)), nil
+	row.SealedEnd = max(row.SealedEnd, min(extend.End, row.CommittedEnd))
+	row.Digest = nil
 	c.withdrawLoss(e, row)
 	c.VolumeChanged(v)
 	return volumeResult(row)
@@ -68,7 +71,8 @@ func unverifyResized(row *messages.VolumeRow) {
 		if m.Verified {
 			m.Job = 0 // it must not be mistaken for an unfinished copy
 		}
-		m.Verified, m.Fenced = false, false
+		m.Verified = false
+		m.Fenced = false
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 
 // SetMaintenance starts, replaces or ends the maintenance of a host.
 func (c *State) SetMaintenance(e core.Entry, set *messages.SetMaintenance) *messages.CommandResult {
-	old, ends := c.ClusterRow.MaintenanceOf(set.GetHost()), set.GetDurationMs() == 0
+	old := c.ClusterRow.MaintenanceOf(set.GetHost())
+	ends := set.GetDurationMs() == 0
 	switch {
 	case set.GetHost() == "" || !core.ValidText(set.Host, core.MaxNameBytes):
 		return refusal.BadField("host")
@@ -19,7 +20,7 @@ func (c *State) SetMaintenance(e core.Entry, set *messages.SetMaintenance) *mess
 		return refusal.BadField("name")
 	case set.DurationMs < 0 || set.DurationMs > model.MaxMaintenance.Milliseconds():
 		return refusal.BadField("duration_ms")
-	case ends && (old == nil || set.Expired != 0 && set.Expired != old.StartedAt):
+	case ends && (old == nil || (set.Expired != 0 && set.Expired != old.StartedAt)):
 		return &messages.CommandResult{Version: e.Index}
 	case old == nil && len(c.ClusterRow.Maintenance) >= model.MaxHostsInMaintenance:
 		return refusal.New("too_large", "field", "the number of hosts in maintenance",

@@ -33,13 +33,15 @@ func (c *State) Wanted(r Record) model.Scheme {
 
 // SetWanted changes what Wanted returns.
 func (c *State) SetWanted(r Record, scheme model.Scheme) {
-	v, old := c.VolumeByID[r.Volume], c.Wanted(r)
+	v := c.VolumeByID[r.Volume]
+	old := c.Wanted(r)
 	if scheme == old {
 		return
 	}
 	if old != v.Row.Scheme() {
 		c.Remove(r.KeyIn(table.PrefixConvert))
-		if v.Row.ConvertBytes[uint32(old)] -= int64(r.Bytes); v.Row.ConvertBytes[uint32(old)] == 0 {
+		v.Row.ConvertBytes[uint32(old)] -= int64(r.Bytes)
+		if v.Row.ConvertBytes[uint32(old)] == 0 {
 			delete(v.Row.ConvertBytes, uint32(old))
 		}
 	}

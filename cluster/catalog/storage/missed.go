@@ -34,7 +34,8 @@ func ofMissedGeneration(cluster *messages.ClusterRow, replicaGen uint64) bool {
 
 // MayAdoptVolume reports whether AdoptVolume accepts a volume id.
 func MayAdoptVolume(cluster *messages.ClusterRow, volume uint64) bool {
-	return volume < cluster.GetNextVolume() || mayHaveMissedGeneration(cluster) && volume < cluster.NextVolume+maxAhead
+	return volume < cluster.GetNextVolume() ||
+		(mayHaveMissedGeneration(cluster) && volume < cluster.NextVolume+maxAhead)
 }
 
 // SkipVolumeIDs skips the volume ids below next, and remembers them if a missed generation may have used them.

@@ -37,12 +37,14 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 	case keep == 0 || len(cluster.Pins) >= core.MaxBackupPins:
 		return &messages.CommandResult{}
 	default:
-		i, cluster.Pins = len(cluster.Pins), append(cluster.Pins, &messages.BackupPin{Id: e.Index})
+		i = len(cluster.Pins)
+		cluster.Pins = append(cluster.Pins, &messages.BackupPin{Id: e.Index})
 	}
 	pin := cluster.Pins[i]
 	switch afterMs := uint64(set.GetAfterSeconds()) * 1000; {
 	case afterMs > 0:
-		pin.ExpiresAtMs, pin.UntilUnixMs = c.Clock.RunningMs+afterMs, e.Cmd.ProposedUnixMs+int64(afterMs)
+		pin.ExpiresAtMs = c.Clock.RunningMs + afterMs
+		pin.UntilUnixMs = e.Cmd.ProposedUnixMs + int64(afterMs)
 	case set.GetRelease():
 		cluster.ExpiredSnapshot = max(cluster.ExpiredSnapshot, pin.Snapshot)
 		cluster.Pins = slices.Delete(cluster.Pins, i, i+1)
@@ -53,7 +55,8 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 		if pin.Snapshot = max(pin.Snapshot, set.GetSnapshot()); pin.Snapshot == 0 {
 			keep = unfinishedPinSeconds
 		}
-		pin.ExpiresAtMs, pin.UntilUnixMs = c.Clock.RunningMs+keep*1000, e.Cmd.ProposedUnixMs+int64(keep)*1000
+		pin.ExpiresAtMs = c.Clock.RunningMs + keep*1000
+		pin.UntilUnixMs = e.Cmd.ProposedUnixMs + int64(keep)*1000
 	}
 	c.SetCluster(cluster)
 	return &messages.CommandResult{Id: pin.Id, ModifiedUnixMs: pin.UntilUnixMs}
@@ -72,7 +75,8 @@ func noteSaved(cluster *messages.ClusterRow, saved *messages.SavedBackup, nowUni
 	}
 	if saved.Complete && (saved.Whole || !cluster.LastBackup.GetWhole()) {
 		cluster.LastBackup = proto.CloneOf(saved)
-		cluster.LastBackup.Keys, cluster.LastBackup.AtUnixMs = nil, min(saved.AtUnixMs, nowUnixMs)
+		cluster.LastBackup.Keys = nil
+		cluster.LastBackup.AtUnixMs = min(saved.AtUnixMs, nowUnixMs)
 	}
 	return true
 }
@@ -83,7 +87,8 @@ func (c *State) InheritPins(e core.Entry, cluster *messages.ClusterRow) {
 	const leftMs = inheritedPinSeconds * 1000
 	for _, pin := range cluster.Pins {
 		if pin.Snapshot == 0 && pin.ExpiresAtMs > c.Clock.RunningMs+leftMs {
-			pin.ExpiresAtMs, pin.UntilUnixMs = c.Clock.RunningMs+leftMs, e.Cmd.ProposedUnixMs+leftMs
+			pin.ExpiresAtMs = c.Clock.RunningMs + leftMs
+			pin.UntilUnixMs = e.Cmd.ProposedUnixMs + leftMs
 		}
 	}
 }
@@ -109,8 +114,10 @@ func (c *State) KeepRestored(e core.Entry, cluster *messages.ClusterRow) {
 	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)
 	for _, pin := range cluster.Pins {
 		if pin.Snapshot == 0 {
-			pin.Snapshot, pin.VolumesBelow = c.AppliedIndex, cluster.NextVolume
-			pin.ExpiresAtMs, pin.UntilUnixMs = c.Clock.RunningMs+keep*1000, e.Cmd.ProposedUnixMs+int64(keep)*1000
+			pin.Snapshot = c.AppliedIndex
+			pin.VolumesBelow = cluster.NextVolume
+			pin.ExpiresAtMs = c.Clock.RunningMs + keep*1000
+			pin.UntilUnixMs = e.Cmd.ProposedUnixMs + int64(keep)*1000
 		}
 	}
 }

@@ -71,7 +71,9 @@ func ParseReference(key string) (r Record, owner string, ok bool) {
 		}
 		end := 1 + int(owner[0]-'A')
 		v, err := strconv.ParseUint(owner[1:end], 16, 64)
-		*field, owner, ok = v, owner[end:], err == nil
+		*field = v
+		owner = owner[end:]
+		ok = err == nil
 	}
 	return r, owner, ok
 }

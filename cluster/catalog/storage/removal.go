@@ -67,7 +67,9 @@ func (c *State) checkNoLoss(
 		_, up := reports(m.Disk)
 		return up && !leaves(m) && durability.Holds(row, m)
 	}
-	alone, live, ahead := 0, int64(0), 0
+	alone := 0
+	live := int64(0)
+	ahead := 0
 	for _, id := range c.VolumeIDs {
 		row := c.VolumeByID[id].Row
 		if row.LiveBytes != 0 && slices.ContainsFunc(row.Members, leaves) &&
@@ -116,25 +118,30 @@ func (c *State) dropMembers(e core.Entry, left func(*messages.VolumeMember) bool
 func (c *State) dropLeft(e core.Entry, v *Volume) {
 	row := v.Row
 	var stay []*messages.VolumeMember
-	verified, known, end := false, true, uint64(0)
+	verified := false
+	known := true
+	end := uint64(0)
 	keepSuperseded := c.needsLeftMembers(row)
 	for _, m := range row.Members {
 		if c.hasLeft(m) && (!keepSuperseded || !c.isSuperseded(m)) {
 			continue
 		}
 		stay = append(stay, m)
-		verified, known, end = verified || m.Verified, known && m.Fenced, max(end, m.FencedEnd)
+		verified = verified || m.Verified
+		known = known && m.Fenced
+		end = max(end, m.FencedEnd)
 	}
 	switch {
 	case len(stay) < len(row.Members) && row.Scheme().Coded():
 		c.keepFragments(e, v, stay)
 		return
-	case len(stay) == len(row.Members) || row.State == messages.VolumeState_OPEN && len(stay) > 0:
+	case len(stay) == len(row.Members) || (row.State == messages.VolumeState_OPEN && len(stay) > 0):
 		return
 	case !slices.ContainsFunc(stay, replication.Filled):
 		stay = nil // unfinished copies have no source any more
 		if row.State == messages.VolumeState_OPEN {
-			row.State, row.SealedEnd = messages.VolumeState_SEALED, row.CommittedEnd
+			row.State = messages.VolumeState_SEALED
+			row.SealedEnd = row.CommittedEnd
 		}
 		if row.LiveBytes > 0 {
 			c.lose(e, row, 0, "")
@@ -142,7 +149,8 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 	case !verified && known && end < row.CommittedEnd:
 		// The volume now ends where the longest remaining copy ends.
 		c.lose(e, row, end, "")
-		row.SealedEnd, row.Digest = end, nil
+		row.SealedEnd = end
+		row.Digest = nil
 	}
 	row.Members = stay
 	c.VolumeChanged(v)
@@ -195,7 +203,8 @@ func (c *State) RaiseGeneration(e core.Entry, raise *messages.RaiseGeneration) *
 		return refusal.BadField("superseded")
 	}
 	row := c.NextCluster()
-	row.Generation, row.Fork = raise.Generation, raise.Fork
+	row.Generation = raise.Generation
+	row.Fork = raise.Fork
 	c.SetCluster(row)
 	c.RecordEvent(e, messages.EventRow_TAKEN_OVER, &core.Event{Number: raise.Generation})
 	var superseded []string

@@ -182,7 +182,9 @@ func (c *State) MarkDamaged(e core.Entry, mark *messages.MarkDamaged) *messages.
 		return refusal.BadField("cause")
 	}
 	if m.Verified || !m.Damaged {
-		m.Verified, m.Damaged, m.DamagedAt = false, true, e.Index
+		m.Verified = false
+		m.Damaged = true
+		m.DamagedAt = e.Index
 		c.RecordEvent(e, messages.EventRow_COPY_DAMAGED,
 			&core.Event{Worker: messages.NodeOf(mark.Disk), Number: row.Id, Cause: mark.Cause})
 		if compaction.Damaged(v.Row) {

@@ -19,7 +19,9 @@ func (c *State) RetireVolume(e core.Entry, retire *messages.RetireVolume) *messa
 	case v.Row.AwaitsScan():
 		return refusal.New("volume_unscanned", "volume", refusal.Decimal(v.Row.Id))
 	case v.Row.State == messages.VolumeState_SEALED:
-		v.Row.State, v.Row.RetiredAt, v.Row.Merging = messages.VolumeState_RETIRING, e.Index, retire.Merge
+		v.Row.State = messages.VolumeState_RETIRING
+		v.Row.RetiredAt = e.Index
+		v.Row.Merging = retire.Merge
 		c.VolumeChanged(v)
 	case v.Row.State != messages.VolumeState_RETIRING:
 		return refuseState(v.Row)
@@ -30,7 +32,8 @@ func (c *State) RetireVolume(e core.Entry, retire *messages.RetireVolume) *messa
 // Unretire returns a volume to the state SEALED, so that the recovery scan can add its records to the live ones.
 func Unretire(row *messages.VolumeRow) {
 	row.State = messages.VolumeState_SEALED
-	row.RetiredAt, row.Merging = 0, false
+	row.RetiredAt = 0
+	row.Merging = false
 }
 
 // CountMerges passes the merge depth of a volume on to the target of one of its records; a merge adds one. A record

@@ -87,7 +87,8 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	if field := c.badAdoption(adopt); field != "" {
 		return refusal.BadField(field)
 	}
-	ref, v := adopt.Copies[0], c.VolumeByID[adopt.Volume]
+	ref := adopt.Copies[0]
+	v := c.VolumeByID[adopt.Volume]
 	if refused := c.checkDisk(ref.Disk); refused != nil {
 		return refused
 	}
@@ -115,7 +116,8 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	case m == nil:
 		row.Members = append(c.withoutPredecessor(row.Members, ref.ReplicaGen), adopted)
 	case ref.ReplicaGen == 0 || ref.ReplicaGen == m.ReplicaGen:
-		m.Unreported, m.Absent = false, ref.ReplicaGen == 0
+		m.Unreported = false
+		m.Absent = ref.ReplicaGen == 0
 	default:
 		row.Members[slices.Index(row.Members, m)] = adopted
 	}
@@ -126,7 +128,9 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		noteLength(row, row.MemberOn(ref.Disk), adopt.End)
 	} else if archive.Extends(row, adopt.Generation, adopt.End) {
 		AddUnscanned(row, row.SealedEnd, adopt.End)
-		row.Generation, row.SealedEnd, row.Digest = adopt.Generation, max(row.SealedEnd, adopt.End), nil
+		row.Generation = adopt.Generation
+		row.SealedEnd = max(row.SealedEnd, adopt.End)
+		row.Digest = nil
 		unverifyResized(row)
 	}
 	c.VolumeChanged(v)
@@ -158,16 +162,23 @@ func (c *State) badAdoption(adopt *messages.AdoptVolume) string {
 // volumeOfCopy adds the row of a volume that was created after the recovered state, or that was dropped before this
 // copy was reported. It returns nil if the copy has nothing to scan.
 func (c *State) volumeOfCopy(e core.Entry, adopt *messages.AdoptVolume) *Volume {
-	row, key := &messages.VolumeRow{}, table.IDKey(table.PrefixRecovered, adopt.Volume)
+	row := &messages.VolumeRow{}
+	key := table.IDKey(table.PrefixRecovered, adopt.Volume)
 	dropped := c.Get(key, row)
 	_, _, unscanned := row.NextUnscanned()
-	if adopt.Generation == 0 || !dropped && !MayBeData(c.ClusterRow, adopt.Volume) ||
-		adopt.End <= row.SealedEnd && !unscanned {
+	if adopt.Generation == 0 || (!dropped && !MayBeData(c.ClusterRow, adopt.Volume)) ||
+		(adopt.End <= row.SealedEnd && !unscanned) {
 		return nil
 	}
-	row.Id, row.Tier, row.Generation = adopt.Volume, adopt.Tier, adopt.Generation
-	row.State, row.Erasure = messages.VolumeState_SEALED, adopt.Erasure
-	row.Recovered, row.Decision, row.CreatedAt, row.SealedUnixMs = true, adopt.Cause, e.Index, e.Cmd.ProposedUnixMs
+	row.Id = adopt.Volume
+	row.Tier = adopt.Tier
+	row.Generation = adopt.Generation
+	row.State = messages.VolumeState_SEALED
+	row.Erasure = adopt.Erasure
+	row.Recovered = true
+	row.Decision = adopt.Cause
+	row.CreatedAt = e.Index
+	row.SealedUnixMs = e.Cmd.ProposedUnixMs
 	if !license.Replicates(c.ClusterRow, model.Tier(adopt.Tier)) {
 		row.LicensedCopies = 1
 	}
@@ -217,7 +228,8 @@ func (c *State) WasKnown(x *messages.Extent) bool {
 // WasScanned reports whether the scan of the newest recovery has read a record, which may be nil, from an intact volume
 // that the catalog did not know. It has then stored the record, or found that the catalog has its content.
 func (c *State) WasScanned(x *messages.Extent) bool {
-	v, unknown := c.VolumeByID[x.GetVolume()], c.ClusterRow.SetAside
+	v := c.VolumeByID[x.GetVolume()]
+	unknown := c.ClusterRow.SetAside
 	if v == nil || len(unknown) == 0 || x.Volume < unknown[len(unknown)-1].From {
 		return false
 	}

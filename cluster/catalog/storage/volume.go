@@ -166,7 +166,8 @@ func (c *State) SealVolume(e core.Entry, seal *messages.SealVolume) *messages.Co
 	}
 	switch v.Row.State {
 	case messages.VolumeState_OPEN:
-		v.Row.State, v.Row.SealedUnixMs = messages.VolumeState_SEALED, e.Cmd.ProposedUnixMs
+		v.Row.State = messages.VolumeState_SEALED
+		v.Row.SealedUnixMs = e.Cmd.ProposedUnixMs
 		v.Row.SealedEnd = max(v.Row.CommittedEnd, seal.SurvivorEnd)
 		// If the copies are shorter than what was committed, they are damaged, and their digest is not that of the
 		// volume.
@@ -178,7 +179,8 @@ func (c *State) SealVolume(e core.Entry, seal *messages.SealVolume) *messages.Co
 			m.Verified = whole && slices.Contains(seal.Intact, m.Disk)
 			if i := slices.IndexFunc(seal.Fenced,
 				func(f *messages.FencedCopy) bool { return f.Disk == m.Disk }); i >= 0 {
-				m.Fenced, m.FencedEnd = true, seal.Fenced[i].End
+				m.Fenced = true
+				m.FencedEnd = seal.Fenced[i].End
 			}
 		}
 		c.VolumeChanged(v)
@@ -201,7 +203,8 @@ func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messa
 	if refused != nil {
 		return refused
 	}
-	row, recovered := v.Row, reopen.RecoveredEnd
+	row := v.Row
+	recovered := reopen.RecoveredEnd
 	switch {
 	case recovered > core.MaxVolumeBytes:
 		return refusal.BadField("recovered_end")
@@ -214,7 +217,8 @@ func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messa
 		row.GenerationStart = recovered
 	default:
 		row.State = messages.VolumeState_SEALED
-		row.SealedEnd, row.SealedUnixMs = recovered, e.Cmd.ProposedUnixMs
+		row.SealedEnd = recovered
+		row.SealedUnixMs = e.Cmd.ProposedUnixMs
 		// Like every other copy, this one counts as whole only after VerifyMember.
 		row.Members[0].Verified = false
 		c.lose(e, row, recovered, row.Members[0].Disk)
@@ -230,7 +234,8 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 	if refused != nil {
 		return refused
 	}
-	row, holder := v.Row, replication.SoleHolder(v.Row)
+	row := v.Row
+	holder := replication.SoleHolder(v.Row)
 	switch {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
@@ -238,12 +243,13 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return c.cutTail(v, cut)
 	case holder == nil && c.Since(model.Version02) && isUnmeasured(row.MemberOn(cut.Disk), cut.ReplicaGen):
 		m := row.MemberOn(cut.Disk)
-		m.Fenced, m.FencedEnd = true, min(cut.End, row.SealedEnd)
+		m.Fenced = true
+		m.FencedEnd = min(cut.End, row.SealedEnd)
 		c.VolumeChanged(v)
 		return volumeResult(row)
 	case holder == nil:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
-	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || holder.Verified && !cut.Outdated:
+	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || (holder.Verified && !cut.Outdated):
 		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Disk)
 	case cut.End >= row.SealedEnd:
 		return volumeResult(row) // nothing is missing
@@ -251,7 +257,8 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 	if cut.End < row.CommittedEnd {
 		c.lose(e, row, cut.End, cut.Disk)
 	}
-	row.SealedEnd, row.Digest = cut.End, nil
+	row.SealedEnd = cut.End
+	row.Digest = nil
 	if holder.Verified {
 		unverifyResized(row)
 	}

@@ -15,7 +15,8 @@ func (c *State) Workers() (nodes []string, rows []*messages.WorkerRow) {
 		slices.Sort(c.nodes)
 		c.ordered = true
 	}
-	nodes, rows = slices.Clone(c.nodes), make([]*messages.WorkerRow, 0, len(c.nodes))
+	nodes = slices.Clone(c.nodes)
+	rows = make([]*messages.WorkerRow, 0, len(c.nodes))
 	for _, node := range nodes {
 		rows = append(rows, c.WorkerByNode[node])
 	}

@@ -55,7 +55,8 @@ func RowHash(key, value string) (lo, hi uint64) {
 		odd1 = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 		odd2 = 0xc2b2ae3d27d4eb4f // a prime of xxhash
 	)
-	k, v := xxhash.Sum64String(key), xxhash.Sum64String(value)
+	k := xxhash.Sum64String(key)
+	v := xxhash.Sum64String(value)
 	lo = Scramble(k*odd1 + bits.RotateLeft64(v, 31))
 	hi = Scramble(v*odd2 ^ bits.RotateLeft64(k, 17))
 	return lo, hi

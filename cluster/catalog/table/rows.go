@@ -101,7 +101,8 @@ func (c *State) Has(prefix string) bool {
 func (c *State) First(prefix string) (key, value string) {
 	end, _ := Successor(prefix)
 	c.AscendRange(prefix, end, func(k, v string) bool {
-		key, value = k, v
+		key = k
+		value = v
 		return false
 	})
 	return key, value
@@ -152,7 +153,8 @@ func (c *State) Ascend(prefix string, fn func(rest, value string) bool) {
 // Seek returns the first row whose key is at least from. The key is empty if there is none.
 func (c *State) Seek(from string) (key, value string) {
 	c.AscendFrom(from, func(k, v string) bool {
-		key, value = k, v
+		key = k
+		value = v
 		return false
 	})
 	return key, value

@@ -47,7 +47,10 @@ func (c *State) ExpectedWork() Work { return c.forecast }
 func (c *State) Exhausted() bool { return c.work.Rows >= BudgetRows || c.work.Bytes >= BudgetBytes }
 
 // BeginWork starts the budget of a command or query.
-func (c *State) BeginWork() { c.work, c.forecast = Work{}, Work{} }
+func (c *State) BeginWork() {
+	c.work = Work{}
+	c.forecast = Work{}
+}
 
 // Work returns the work since BeginWork.
 func (c *State) Work() Work { return c.work }

@@ -46,7 +46,8 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 	switch {
 	case m.Row != nil:
 		row := proto.CloneOf(m.Row)
-		row.Version, row.CreatedUnixMs = e.Index, cmp.Or(row.CreatedUnixMs, e.Cmd.ProposedUnixMs)
+		row.Version = e.Index
+		row.CreatedUnixMs = cmp.Or(row.CreatedUnixMs, e.Cmd.ProposedUnixMs)
 		table.Buckets.Put(c, name, row)
 	case old == nil:
 		return refusal.New(model.ReasonNoBucket)
@@ -70,7 +71,8 @@ func (c *State) endUploadsOf(tenant, bucket string) bool {
 
 // BucketsPage answers a BucketsQuery.
 func (c *State) BucketsPage(tenant string, m *messages.BucketsQuery) *messages.BucketsPage {
-	page, root := &messages.BucketsPage{}, owned(tenant, "")
+	page := &messages.BucketsPage{}
+	root := owned(tenant, "")
 	page.Next = table.Buckets.Page(c, root, m.NamePrefix, m.After, m.Limit, func(name string, row *messages.BucketRow) {
 		page.Buckets = append(page.Buckets, &messages.NamedBucket{Tenant: tenant, Name: name, Row: row})
 	})

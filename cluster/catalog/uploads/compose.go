@@ -105,7 +105,9 @@ func (c *State) changeAttributes(e core.Entry, file *messages.FileAttributes, ve
 		return refused
 	}
 	row := c.NewRow(e, file)
-	row.Extents, row.Manifest, row.ManifestExtents = old.Extents, old.Manifest, old.ManifestExtents
+	row.Extents = old.Extents
+	row.Manifest = old.Manifest
+	row.ManifestExtents = old.ManifestExtents
 	row.Encryption = old.Encryption
 	c.Share(row)
 	return c.ReplaceFile(e, admitted, file, old, row)
@@ -125,7 +127,8 @@ func (c *State) nextStep(
 	if len(parts) == 0 || len(parts) > model.MaxComposeParts {
 		return s, refusal.TooLarge("parts", model.MaxComposeParts)
 	}
-	tier, digest := file.GetTier(), sha256.New()
+	tier := file.GetTier()
+	digest := sha256.New()
 	for i, p := range parts {
 		if i > 0 && p.GetName() <= parts[i-1].GetName() {
 			return s, refusal.BadField("parts")
@@ -146,7 +149,9 @@ func (c *State) nextStep(
 		if row.Manifest != 0 {
 			extents = c.Chunk(row.Manifest, s.NextChunk)
 		}
-		s.added, s.Extents, s.NextChunk = append(s.added, extents...), s.Extents+uint64(len(extents)), s.NextChunk+1
+		s.added = append(s.added, extents...)
+		s.Extents += uint64(len(extents))
+		s.NextChunk++
 		for _, x := range extents {
 			s.SizeBytes += x.ContentBytes()
 		}
@@ -160,7 +165,8 @@ func (c *State) nextStep(
 		case s.Extents > core.MaxUploadExtents:
 			return s, refusal.TooLarge("extents", core.MaxUploadExtents)
 		case uint64(s.NextChunk)*core.ManifestChunkExtents >= row.ManifestExtents:
-			s.NextPart, s.NextChunk = s.NextPart+1, 0
+			s.NextPart++
+			s.NextChunk = 0
 		}
 	}
 	return s, nil

@@ -32,7 +32,7 @@ func (u *multipart) checkEncryption(file *messages.FileAttributes) *messages.Com
 		return nil
 	}
 	if !file.Encryption.Satisfies(u.File.Encryption) ||
-		file.Encryption.Request().Mode == model.WithCustomerKey && !u.File.NeedsCustomerKey() {
+		(file.Encryption.Request().Mode == model.WithCustomerKey && !u.File.NeedsCustomerKey()) {
 		return refusal.New("other_encryption")
 	}
 	return nil
@@ -94,11 +94,12 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 }
 
 func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messages.CommandResult {
-	file, bucket := m.File, m.Upload.GetBucket()
+	file := m.File
+	bucket := m.Upload.GetBucket()
 	switch {
 	case model.CheckTenant(m.Tenant) != nil:
 		return refusal.New("bad_tenant")
-	case !validName(m.Upload.GetName()) || bucket != "" && !validName(bucket):
+	case !validName(m.Upload.GetName()) || (bucket != "" && !validName(bucket)):
 		return refusal.BadField("upload")
 	case !core.ValidTier(file.GetTier()) || file.SizeBytes != 0:
 		return refusal.BadField("file")
@@ -200,7 +201,7 @@ func (c *State) drain(prefix string, remove func(rest string)) (done bool) {
 	for from := prefix; ; {
 		key, _ := c.Seek(from)
 		rest, found := strings.CutPrefix(key, prefix)
-		if !found || from != prefix && c.Exhausted() {
+		if !found || (from != prefix && c.Exhausted()) {
 			return !found
 		}
 		remove(rest)
@@ -210,7 +211,8 @@ func (c *State) drain(prefix string, remove func(rest string)) (done bool) {
 
 // UploadsPage answers an UploadsQuery.
 func (c *State) UploadsPage(tenant string, m *messages.UploadsQuery) *messages.UploadsPage {
-	page, root := &messages.UploadsPage{}, owned(tenant, "")
+	page := &messages.UploadsPage{}
+	root := owned(tenant, "")
 	if !m.AllBuckets {
 		root = namespace.MultipartName(tenant, &messages.MultipartRef{Bucket: m.Bucket})
 	}

@@ -181,10 +181,12 @@ func (c *State) AppendParts(
 	for _, name := range sources {
 		source := table.Parts.Get(c, u.partName(name))
 		if len(source.GetExtents()) != 1 ||
-			file.Tier != 0 && (source.Tier != file.Tier || !table.SameRow(source.Encryption, file.Encryption)) {
+			(file.Tier != 0 && (source.Tier != file.Tier || !table.SameRow(source.Encryption, file.Encryption))) {
 			return refusal.New("restored_content")
 		}
-		file.Tier, file.Encryption, file.SizeBytes = source.Tier, source.Encryption, file.SizeBytes+source.SizeBytes
+		file.Tier = source.Tier
+		file.Encryption = source.Encryption
+		file.SizeBytes += source.SizeBytes
 		extents = append(extents, source.Extents[0])
 	}
 	if old == nil {
@@ -192,7 +194,8 @@ func (c *State) AppendParts(
 	}
 	c.WriteManifest(old.Manifest, first, extents)
 	row := c.NewRow(e, file)
-	row.Manifest, row.ManifestExtents = old.Manifest, first+uint64(len(extents))
+	row.Manifest = old.Manifest
+	row.ManifestExtents = first + uint64(len(extents))
 	c.Share(row) // storePart releases the old row
 	return c.storePart(u, to.Part, row)
 }

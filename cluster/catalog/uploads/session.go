@@ -121,7 +121,8 @@ func (c *State) forget(s *GatewaySession, low uint64) {
 // OpenSession opens a session, whose id is the log index. It ends the sessions and uploads of the node's earlier
 // starts.
 func (c *State) OpenSession(e core.Entry, open *messages.OpenSession) *messages.CommandResult {
-	node, incarnation := open.GetNode(), open.GetIncarnation()
+	node := open.GetNode()
+	incarnation := open.GetIncarnation()
 	if !core.ValidName(node) {
 		return refusal.BadField("node")
 	}

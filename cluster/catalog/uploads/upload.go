@@ -167,7 +167,8 @@ func (c *State) admitUpload(
 // takeManifest gives a manifest to a row, or its extents if they fit inline.
 func (c *State) takeManifest(id, extents uint64, row *messages.FileRow) {
 	if extents > core.MaxInlineExtents {
-		row.Manifest, row.ManifestExtents = id, extents
+		row.Manifest = id
+		row.ManifestExtents = extents
 		return
 	}
 	row.Extents = c.Chunk(id, 0)

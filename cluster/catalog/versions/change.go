@@ -15,7 +15,8 @@ import (
 
 // ChangeVersion deletes, restores, labels or locks one version of a file.
 func (c *State) ChangeVersion(e core.Entry, change *messages.ChangeVersion) *messages.CommandResult {
-	tenant, path := change.GetTenant(), change.GetPath()
+	tenant := change.GetTenant()
+	path := change.GetPath()
 	if change.GetAction() == messages.ChangeVersion_ROLL_BACK {
 		return c.rollBack(e, tenant, change.Steps)
 	}
@@ -71,9 +72,11 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 		c.RemoveVersion(tenant, path, next)
 		next.FirstVersion = next.VersionID()
 		c.SetVersion(next, e.Index)
-		next.ReplacedStamp, next.AgesFromMs = 0, c.Clock.RunningMs
+		next.ReplacedStamp = 0
+		next.AgesFromMs = c.Clock.RunningMs
 		in := namespace.CopyArrival(guard.Undelete, tenant, path, next)
-		in.Public, in.Lock = next.Public, next.Lock
+		in.Public = next.Public
+		in.Lock = next.Lock
 		c.StoreVersion(c.MustAdmitFile(e, in), next)
 	}
 	return &messages.CommandResult{
@@ -111,7 +114,8 @@ func (c *State) checkRollBack(tenant string, steps []*messages.ChangeVersion_Ste
 	if len(steps) > model.MaxRollbackSteps {
 		return refusal.TooLarge("steps", model.MaxRollbackSteps)
 	}
-	more, seen := quota.Usage{}, make(map[string]bool, len(steps))
+	more := quota.Usage{}
+	seen := make(map[string]bool, len(steps))
 	for _, step := range steps {
 		path := step.GetPath()
 		if c.CheckName(tenant, path) != nil || seen[path] {

@@ -48,8 +48,9 @@ func (c *State) AddGaps(tenant string, added []*Gap) {
 		for _, g := range row.Gaps[1:] {
 			last := joined[len(joined)-1]
 			if start := last.Prefix[:min(len(last.Prefix), shared)]; bytes.HasPrefix(g.Prefix, start) {
-				last.Prefix, last.FromStamp, last.BeforeStamp =
-					start, min(last.FromStamp, g.FromStamp), max(last.BeforeStamp, g.BeforeStamp)
+				last.Prefix = start
+				last.FromStamp = min(last.FromStamp, g.FromStamp)
+				last.BeforeStamp = max(last.BeforeStamp, g.BeforeStamp)
 			} else {
 				joined = append(joined, g)
 			}

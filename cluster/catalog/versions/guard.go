@@ -11,12 +11,13 @@ import (
 
 // weakens reports whether a rule protects less than a guard. A rule without a lock inherits one.
 func weakens(state messages.VersioningState, own, ofGuard *messages.LockRule) bool {
-	return state == messages.VersioningState_VERSIONING_SUSPENDED || own != nil && lock.Weaker(own, ofGuard)
+	return state == messages.VersioningState_VERSIONING_SUSPENDED || (own != nil && lock.Weaker(own, ofGuard))
 }
 
 // checkGuard refuses a change that lifts a guard without an admin, and a new guard that an older rule would override.
 func (c *State) checkGuard(set *messages.SetVersioning) *messages.CommandResult {
-	tenant, prefix := set.Tenant, set.Prefix
+	tenant := set.Tenant
+	prefix := set.Prefix
 	switch guard := c.AdminRule(tenant, prefix); {
 	case set.ByAdmin && set.State == messages.VersioningState_VERSIONING_ENABLED:
 		wanted := cmp.Or(set.Lock, c.LockRuleFor(tenant, prefix))

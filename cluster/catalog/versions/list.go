@@ -16,7 +16,8 @@ import (
 
 // VersioningRules answers a VersioningQuery.
 func (c *State) VersioningRules(tenant string, m *messages.VersioningQuery) *messages.VersioningRules {
-	all, expired := &messages.VersioningRules{}, c.ExpiredOf(tenant)
+	all := &messages.VersioningRules{}
+	expired := c.ExpiredOf(tenant)
 	for _, rule := range c.Rules(tenant, cmp.Or(m.Prefix, "/")) {
 		rule = proto.CloneOf(rule)
 		rule.KeepSeconds = c.Lifecycle[tenant].For(rule.Prefix).KeepSeconds
@@ -51,7 +52,8 @@ func (c *State) FilePage(m *messages.List) *messages.ListReply {
 
 // moment returns the stamp for a time, if every file that was below the prefix then is still kept.
 func (c *State) moment(m *messages.List) (uint64, error) {
-	tenant, prefix := m.Tenant, cmp.Or(m.Prefix, "/")
+	tenant := m.Tenant
+	prefix := cmp.Or(m.Prefix, "/")
 	paths := prefix
 	if m.OnePath {
 		paths += namespace.OldEnd
@@ -100,9 +102,11 @@ const noMoreVersions = 1
 // walk fills the page, which may be empty although more follow. Its position is a name and an id, with the meaning of
 // List.after and List.after_version.
 func (h *history) walk() {
-	m, reply := h.m, h.reply
+	m := h.m
+	reply := h.reply
 	room := min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit)
-	after, below := m.After, m.AfterVersion
+	after := m.After
+	below := m.AfterVersion
 	for first := true; first || !h.c.Exhausted(); first = false {
 		name, row := h.next(after, below)
 		if row == nil {
@@ -112,19 +116,23 @@ func (h *history) walk() {
 		if listed && room == 0 {
 			break
 		}
-		newest := name != after || len(reply.Files) == 0 && h.isNewest(name, row)
-		if after, below = name, next; !listed {
+		newest := name != after || (len(reply.Files) == 0 && h.isNewest(name, row))
+		after = name
+		below = next
+		if !listed {
 			continue
 		}
 		room--
 		if group := h.groups.Group(name); group != "" {
 			reply.Prefixes = append(reply.Prefixes, group)
-			after, below = group, 0
+			after = group
+			below = 0
 		} else {
 			reply.Files = append(reply.Files, &messages.ListedFile{Path: name, Row: row, Newest: newest})
 		}
 	}
-	reply.Next, reply.NextVersion = after, below
+	reply.Next = after
+	reply.NextVersion = below
 }
 
 func (h *history) isNewest(name string, row *messages.FileRow) bool {
@@ -158,7 +166,7 @@ func (h *history) next(after string, below uint64) (name string, row *messages.F
 		from, _ = table.Successor(group) // UTF-8 has no byte 0xff, so there is one
 	}
 	name = h.firstName(max(from, h.m.Prefix, "/"))
-	if name == "" || !strings.HasPrefix(name, h.m.Prefix) || h.m.OnePath && name != h.m.Prefix {
+	if name == "" || !strings.HasPrefix(name, h.m.Prefix) || (h.m.OnePath && name != h.m.Prefix) {
 		return "", nil
 	}
 	return name, h.c.Newest(h.m.Tenant, h.pathOf(name))
@@ -205,7 +213,7 @@ func (h *history) firstPath(from string) string {
 	if h.m.Of == messages.List_FILES {
 		return current
 	}
-	if old := under(namespace.OldBegin); current == "" || old != "" && old < current {
+	if old := under(namespace.OldBegin); current == "" || (old != "" && old < current) {
 		return old
 	}
 	return current

@@ -57,7 +57,8 @@ func (c *State) setLock(e core.Entry, change *messages.ChangeVersion, row *messa
 // checkLockRule refuses a change of a versioning rule after which a directory with object lock would not keep every
 // version. Object lock ends only with the rule of an empty directory.
 func (c *State) checkLockRule(set *messages.SetVersioning) *messages.CommandResult {
-	tenant, prefix := set.Tenant, set.Prefix
+	tenant := set.Tenant
+	prefix := set.Prefix
 	switch {
 	case set.Lock != nil:
 		return c.checkNewLockRule(set)

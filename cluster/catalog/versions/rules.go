@@ -35,7 +35,8 @@ func (c *State) Rules(tenant, prefix string) (rules []*messages.VersioningRow) {
 
 // SetVersioning creates, changes or removes the rule of a directory.
 func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messages.CommandResult {
-	tenant, prefix := set.GetTenant(), set.GetPrefix()
+	tenant := set.GetTenant()
+	prefix := set.GetPrefix()
 	switch {
 	case model.CheckTenant(tenant) != nil:
 		return refusal.New("bad_tenant")
@@ -57,7 +58,8 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case c.Versioning[tenant][prefix] == nil && len(c.Versioning[tenant]) >= core.MaxRulesPerTenant:
 		return refusal.New("rules_full", "rules", strconv.Itoa(core.MaxRulesPerTenant))
 	}
-	before, old := c.RuleFor(tenant, prefix), c.Versioning[tenant][prefix]
+	before := c.RuleFor(tenant, prefix)
+	old := c.Versioning[tenant][prefix]
 	if old == nil {
 		if refused := c.CheckHolding(tenant, table.VersioningRules.Prefix, 1); refused != nil {
 			return refused
@@ -72,7 +74,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 		Prefix: prefix, State: set.State,
 		CompleteStamp: c.completeStamp(e, tenant, before),
 		Lock:          cmp.Or(proto.CloneOf(set.Lock), old.GetLock()),
-		ByAdmin:       set.ByAdmin || old.GetByAdmin() && old.State == set.State,
+		ByAdmin:       set.ByAdmin || (old.GetByAdmin() && old.State == set.State),
 	}
 	if set.SetKeep {
 		c.SetKeep(e, tenant, prefix, new(set.KeepSeconds))
@@ -88,9 +90,11 @@ func (c *State) reserveVersions(tenant, prefix string) *messages.CommandResult {
 	var raised []*messages.ActivationRow
 	var more quota.Usage
 	table.Activations.Scan(c, tenant+"\x00", "", func(_ string, a *messages.ActivationRow) bool {
-		if m := a.Request; release.Overlap(prefix, m.Directory) || m.From != "" && release.Overlap(prefix, m.From) {
+		if m := a.Request; release.Overlap(prefix, m.Directory) || (m.From != "" && release.Overlap(prefix, m.From)) {
 			rows := 2 * int64(a.Release.Files)
-			a.NeededFiles, more.Files, raised = max(a.NeededFiles, 0)+rows, more.Files+rows, append(raised, a)
+			a.NeededFiles = max(a.NeededFiles, 0) + rows
+			more.Files += rows
+			raised = append(raised, a)
 		}
 		return true
 	})
@@ -132,7 +136,8 @@ func (c *State) removeRule(e core.Entry, tenant, prefix string) *messages.Comman
 		c.Reschedule(namespace.FileKey(tenant, prefix)) // its files may be evicted now
 	}
 	c.Remove(ruleKey(tenant, prefix))
-	if delete(c.Versioning[tenant], prefix); len(c.Versioning[tenant]) == 0 {
+	delete(c.Versioning[tenant], prefix)
+	if len(c.Versioning[tenant]) == 0 {
 		delete(c.Versioning, tenant)
 	}
 	return &messages.CommandResult{Version: e.Index}

@@ -24,7 +24,8 @@ func stampAt(clock *messages.VersionClock, earlier []*namespace.Span, at int64) 
 	if at < 0 || at == math.MaxInt64 {
 		return min(uint64(at&math.MaxInt64), clock.NewestStamp), nil
 	}
-	era, before := len(clock.EraStarts), true
+	era := len(clock.EraStarts)
+	before := true
 	if clock.Span != nil {
 		line := timeline(append(slices.Clip(earlier), clock.Span))
 		i, doubt := line.find(at)
@@ -34,7 +35,8 @@ func stampAt(clock *messages.VersionClock, earlier []*namespace.Span, at int64) 
 		if doubt != nil {
 			return 0, doubt.refusal()
 		}
-		era, before = namespace.EraOf(line[max(i, 0)].First), i < 0
+		era = namespace.EraOf(line[max(i, 0)].First)
+		before = i < 0
 	}
 	// Before the first span only the starts of eras are known. A time that was shown twice means the later moment.
 	for before && era > 0 && namespace.StampOf(era, at) < clock.EraStarts[era-1] {
@@ -80,7 +82,8 @@ func (l timeline) find(at int64) (int, *period) {
 	}
 	doubt := period{0, namespace.MaxStampMicros}
 	for i := range l {
-		end, next := l.last(i), int64(math.MaxInt64)
+		end := l.last(i)
+		next := int64(math.MaxInt64)
 		if i+1 < len(l) {
 			next = l.first(i + 1)
 		}
@@ -90,9 +93,11 @@ func (l timeline) find(at int64) (int, *period) {
 		switch {
 		case at < l.first(i):
 		case at <= end:
-			shown, doubt = append(shown, i), period{max(doubt.from, l.first(i)), min(doubt.to, end)}
+			shown = append(shown, i)
+			doubt = period{max(doubt.from, l.first(i)), min(doubt.to, end)}
 		case at < next && !jumps[i+1]:
-			passed, doubt = append(passed, i), period{max(doubt.from, end), min(doubt.to, next)}
+			passed = append(passed, i)
+			doubt = period{max(doubt.from, end), min(doubt.to, next)}
 		}
 	}
 	switch {
@@ -118,9 +123,11 @@ func (l timeline) wrongPeriods() (doubts []period, jumps map[int]bool) {
 		}
 		ahead := period{l.first(i) - namespace.MaxSilence, l.first(i)}
 		behind := period{l.last(i - 1), l.last(i-1) + namespace.MaxSilence}
-		began, ended := l.otherEnd(i, -1), l.otherEnd(i, +1)
+		began := l.otherEnd(i, -1)
+		ended := l.otherEnd(i, +1)
 		if began > 0 {
-			ahead.from, jumps[began] = l.last(began-1), true
+			ahead.from = l.last(began - 1)
+			jumps[began] = true
 		}
 		if ended > 0 {
 			behind.to = l.first(ended)
@@ -128,7 +135,8 @@ func (l timeline) wrongPeriods() (doubts []period, jumps map[int]bool) {
 			behind.to = math.MaxInt64
 		}
 		if ended > 0 && began == 0 { // it was behind, so the times that it showed are wrong, too
-			doubts, jumps[ended] = append(doubts, period{l.first(i) - 1, l.last(ended-1) + 1}), true
+			doubts = append(doubts, period{l.first(i) - 1, l.last(ended-1) + 1})
+			jumps[ended] = true
 		}
 		doubts = append(doubts, ahead, behind)
 	}
@@ -138,13 +146,16 @@ func (l timeline) wrongPeriods() (doubts []period, jumps map[int]bool) {
 // otherEnd returns the nearest span in a direction at whose start the steps forward make up for the step back before
 // span i, or 0.
 func (l timeline) otherEnd(i, direction int) int {
-	sum, run := l.step(i), int64(0)
+	sum := l.step(i)
+	run := int64(0)
 	for j := i + direction; j > 0 && j < len(l); j += direction {
 		between := min(j, j-direction)
-		if run += l.last(between) - l.first(between); run/reachPerStep > -l.step(i) {
+		run += l.last(between) - l.first(between)
+		if run/reachPerStep > -l.step(i) {
 			break
 		}
-		if sum += l.step(j); sum >= 0 {
+		sum += l.step(j)
+		if sum >= 0 {
 			return j
 		}
 	}

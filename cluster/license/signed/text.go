@@ -95,7 +95,8 @@ func split(text string) (payload, signature string, err error) {
 		return "", "", refuse(ReasonTruncated,
 			"the licence is truncated: its last line, the signature, is missing; copy the whole file")
 	}
-	payload, signature = text[:at+1], text[at+1+len(signatureName):]
+	payload = text[:at+1]
+	signature = text[at+1+len(signatureName):]
 	if strings.Contains(signature, "\n") {
 		return "", "", refuse(ReasonMalformed, "something follows the signature, which is the last line of a licence")
 	}

@@ -130,8 +130,10 @@ func (k Keys) Set(text string, now time.Time, cluster string, old *messages.Lice
 
 // Issue signs a licence. Key and use are filled in.
 func Issue(l Licence, key ed25519.PrivateKey) (string, error) {
-	l.Issued, l.Expires = l.Issued.UTC().Truncate(time.Second), l.Expires.UTC().Truncate(time.Second)
-	l.Key, l.Development = Fingerprint(key.Public().(ed25519.PublicKey)), key.Equal(developmentKey)
+	l.Issued = l.Issued.UTC().Truncate(time.Second)
+	l.Expires = l.Expires.UTC().Truncate(time.Second)
+	l.Key = Fingerprint(key.Public().(ed25519.PublicKey))
+	l.Development = key.Equal(developmentKey)
 	if err := l.check(); err != nil {
 		return "", err
 	}

@@ -180,7 +180,8 @@ func (e *Entry) Wait(mayRead func(name string) bool) Metadata {
 	case <-time.After(time.Until(e.deadline)):
 	}
 	e.cache.mu.Lock()
-	parts, running := e.parts, e.bytes == 0
+	parts := e.parts
+	running := e.bytes == 0
 	e.cache.mu.Unlock()
 	m := merge(parts, mayRead)
 	m.Incomplete = m.Incomplete || running

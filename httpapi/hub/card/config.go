@@ -77,7 +77,8 @@ func (r *reader) config() error {
 	if word(fields["model_type"]) == "" {
 		return err
 	}
-	r.Library, r.Transformers = "transformers", &Transformers{AutoModel: "AutoModel"}
+	r.Library = "transformers"
+	r.Transformers = &Transformers{AutoModel: "AutoModel"}
 	r.Tags = []string{r.Library, word(fields["model_type"])}
 	if fields["auto_map"] != nil {
 		r.Tags = append(r.Tags, "custom_code")
@@ -85,7 +86,8 @@ func (r *reader) config() error {
 	for _, architecture := range words(fields["architectures"]) {
 		i := slices.IndexFunc(heads, func(h head) bool { return strings.HasSuffix(architecture, h.suffix) })
 		if i >= 0 {
-			r.Task, r.Transformers = heads[i].task, &Transformers{"AutoModel" + heads[i].class, heads[i].task}
+			r.Task = heads[i].task
+			r.Transformers = &Transformers{"AutoModel" + heads[i].class, heads[i].task}
 			break
 		}
 	}

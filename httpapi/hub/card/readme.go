@@ -13,7 +13,8 @@ const (
 
 func (r *reader) modelCard() error {
 	fields, err := r.card()
-	r.Task, r.Library = word(fields["pipeline_tag"]), word(fields["library_name"])
+	r.Task = word(fields["pipeline_tag"])
+	r.Library = word(fields["library_name"])
 	r.tag("", fields["language"])
 	r.tag("dataset:", fields["datasets"])
 	r.tag("base_model:", fields["base_model"])

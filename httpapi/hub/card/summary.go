@@ -47,9 +47,12 @@ func merge(parts []part, mayRead func(name string) bool) Metadata {
 		if slices.ContainsFunc(p.Sources, func(name string) bool { return !mayRead(name) }) {
 			continue
 		}
-		m.Task, m.Library = cmp.Or(m.Task, p.Task), cmp.Or(m.Library, p.Library)
-		m.Transformers, m.Weights = cmp.Or(m.Transformers, p.Transformers), cmp.Or(m.Weights, p.Weights)
-		m.Problems, m.Incomplete = append(m.Problems, p.Problems...), m.Incomplete || p.Incomplete
+		m.Task = cmp.Or(m.Task, p.Task)
+		m.Library = cmp.Or(m.Library, p.Library)
+		m.Transformers = cmp.Or(m.Transformers, p.Transformers)
+		m.Weights = cmp.Or(m.Weights, p.Weights)
+		m.Problems = append(m.Problems, p.Problems...)
+		m.Incomplete = m.Incomplete || p.Incomplete
 		tags = append(tags, p.Tags...)
 		maps.Copy(m.Config, p.Config)
 		if p.Card != nil {
@@ -59,7 +62,8 @@ func merge(parts []part, mayRead func(name string) bool) Metadata {
 	seen := map[string]bool{"": true}
 	for _, tag := range append([]string{m.Library, m.Task}, tags...) {
 		if !seen[tag] {
-			seen[tag], m.Tags = true, append(m.Tags, tag)
+			seen[tag] = true
+			m.Tags = append(m.Tags, tag)
 		}
 	}
 	return m

@@ -40,7 +40,8 @@ func (r *reader) weights() error {
 	if len(shards) == 0 || err != nil {
 		return err
 	}
-	sum, budget := &Weights{Parameters: map[string]uint64{}}, maxAllHeaderBytes
+	sum := &Weights{Parameters: map[string]uint64{}}
+	budget := maxAllHeaderBytes
 	for _, name := range shards {
 		header, err := r.header(name, min(budget, maxHeaderBytes))
 		if err != nil {

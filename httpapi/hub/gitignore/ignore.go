@@ -55,7 +55,8 @@ func Parse(text string) *Ignore {
 func (g *Ignore) Matches(file string) (bool, error) {
 	names := strings.Split(file, "/")
 	// Index i of both is about the first i names.
-	ignored, matched := make([]bool, len(names)+1), make([]bool, len(names)+1)
+	ignored := make([]bool, len(names)+1)
+	matched := make([]bool, len(names)+1)
 	for _, p := range g.patterns {
 		clear(matched)
 		matched[0] = true

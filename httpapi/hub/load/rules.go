@@ -70,7 +70,8 @@ var resumptions = []rule{
 }
 
 func (r Request) matches(rules []rule, steps string) bool {
-	step, version := r.step(), 5
+	step := r.step()
+	version := 5
 	if r.has("transformers/4.") {
 		version = 4
 	}
@@ -82,7 +83,8 @@ func (r Request) matches(rules []rule, steps string) bool {
 // Next returns the id of the release that a request must get, or "" for the current one. Pass the outcome of the
 // request to Served of the returned state.
 func (s State) Next(r Request) (id string, next State) {
-	step, steps := r.step(), s.last.steps
+	step := r.step()
+	steps := s.last.steps
 	switch {
 	case step == "":
 		return "", s
@@ -94,7 +96,8 @@ func (s State) Next(r Request) (id string, next State) {
 		}
 		return "", s
 	case r.matches(resumptions, s.previous.steps+"-"+steps):
-		s.last, s.previous = load{s.previous.release, s.previous.steps + steps + step}, load{}
+		s.last = load{s.previous.release, s.previous.steps + steps + step}
+		s.previous = load{}
 	case r.matches(continuations, steps), !s.ownTokenizer && r.matches(tokenizerOfModel, steps):
 		s.last.steps += step
 	case step == rootListing, step == "T", step == "W": // a plain call of huggingface_hub
@@ -102,7 +105,8 @@ func (s State) Next(r Request) (id string, next State) {
 	case s.last.release == "": // a rollback has ended the last load, so nothing can resume it
 		s.last = load{steps: step}
 	default:
-		s.last, s.previous = load{steps: step}, s.last
+		s.previous = s.last
+		s.last = load{steps: step}
 	}
 	return s.last.release, s
 }
@@ -111,7 +115,7 @@ func (s State) Next(r Request) (id string, next State) {
 func (s State) Served(r Request, id string, missing bool) State {
 	if s.last.release == "" && s.last.steps != "" {
 		s.last.release = id
-		s.ownTokenizer = s.last.steps == "t" || s.ownTokenizer && id == s.previous.release
+		s.ownTokenizer = s.last.steps == "t" || (s.ownTokenizer && id == s.previous.release)
 	}
 	if missing && r.step() == "g" {
 		s.last.steps = strings.TrimSuffix(s.last.steps, "g") + "G"

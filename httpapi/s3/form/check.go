@@ -81,9 +81,11 @@ func (s *sizedFile) Read(b []byte) (n int, _ error) {
 	switch s.size += int64(n); {
 	case s.size > s.maxBytes:
 		excess, _ := io.CopyN(io.Discard, s.file, maxExcessBytes) // the size is only for the message
-		n, s.err = 0, s3err.EntityTooLarge.With("ProposedSize", s.size+excess).With("MaxSizeAllowed", s.maxBytes)
+		n = 0
+		s.err = s3err.EntityTooLarge.With("ProposedSize", s.size+excess).With("MaxSizeAllowed", s.maxBytes)
 	case s.err == io.EOF && s.size < s.minBytes:
-		n, s.err = 0, s3err.EntityTooSmall.With("ProposedSize", s.size).With("MinSizeAllowed", s.minBytes)
+		n = 0
+		s.err = s3err.EntityTooSmall.With("ProposedSize", s.size).With("MinSizeAllowed", s.minBytes)
 	}
 	return n, s.err
 }

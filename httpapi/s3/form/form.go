@@ -46,7 +46,8 @@ func Read(body io.Reader, contentType string) (*Form, error) {
 		return nil, errMalformed
 	}
 	in := &source{body: body, left: MaxFieldsBytes}
-	parts, values := multipart.NewReader(in, parameters["boundary"]), make(map[string][]string)
+	parts := multipart.NewReader(in, parameters["boundary"])
+	values := make(map[string][]string)
 	for range maxFields + 1 {
 		part, err := parts.NextRawPart()
 		if err == io.EOF && in.err == nil {
@@ -105,7 +106,8 @@ func (s *source) Read(b []byte) (int, error) {
 		}
 	}
 	n, err := s.body.Read(b)
-	if s.left -= n; err != nil && err != io.EOF {
+	s.left -= n
+	if err != nil && err != io.EOF {
 		s.err = err
 	}
 	return n, err
@@ -131,7 +133,7 @@ func (f *file) Read(b []byte) (int, error) {
 		// The file is stored once it ends, so the rest of the request must have arrived by then.
 		_, _ = io.Copy(io.Discard, f.in) // f.in keeps the error
 	}
-	if err == nil || err == io.EOF && f.in.err == nil {
+	if err == nil || (err == io.EOF && f.in.err == nil) {
 		return n, err
 	}
 	return 0, f.in.explain()

@@ -134,7 +134,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(encode("key=${filename}", "x-amz-meta-a=1", "file=content", "submit=go"))
 	f.Fuzz(func(t *testing.T, body string) {
 		_, content, err := readAll(strings.NewReader(body))
-		if err != nil && s3err.From(err).Status >= 500 || !strings.Contains(body, content) {
+		if (err != nil && s3err.From(err).Status >= 500) || !strings.Contains(body, content) {
 			t.Fatalf("got %q, %v", content, err)
 		}
 	})

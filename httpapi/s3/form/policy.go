@@ -125,7 +125,8 @@ func (p *policy) addList(raw json.RawMessage) error {
 		if errLeast != nil || errMost != nil {
 			return errJSON
 		}
-		p.minBytes, p.maxBytes = max(p.minBytes, int64(least)), min(p.maxBytes, int64(most))
+		p.minBytes = max(p.minBytes, int64(least))
+		p.maxBytes = min(p.maxBytes, int64(most))
 		return nil
 	case decode.Small.JSON(list[1], &field) != nil || decode.Small.JSON(list[2], &value) != nil:
 		return errJSON

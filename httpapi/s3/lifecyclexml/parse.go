@@ -107,13 +107,14 @@ func Parse(text []byte) ([]Rule, error) {
 	ids := map[string]bool{}
 	for i := range config.Rules {
 		r := &config.Rules[i]
-		if r.ID != "" && ids[r.ID] || len(r.ID) > 255 {
+		if (r.ID != "" && ids[r.ID]) || len(r.ID) > 255 {
 			return nil, badRule("the ID of rule %d must be unique, and have at most 255 bytes", i+1)
 		}
 		if err := r.check(); err != nil {
 			return nil, err
 		}
-		r.Position, ids[r.ID] = i+1, true
+		r.Position = i + 1
+		ids[r.ID] = true
 	}
 	return config.Rules, nil
 }

@@ -25,9 +25,11 @@ const renderedID = "tiercel-"
 // ToRules returns the lifecycle rules of a bucket's directory after config has replaced its configuration. The result
 // keeps the actions of the old rules that S3 cannot show.
 func ToRules(dir string, config []Rule, old []*messages.LifecycleRule) ([]*messages.LifecycleRule, error) {
-	sources, before := map[string][]Rule{}, map[string]*messages.LifecycleRule{}
+	sources := map[string][]Rule{}
+	before := map[string]*messages.LifecycleRule{}
 	for _, rule := range old {
-		sources[rule.Prefix], before[rule.Prefix] = nil, rule
+		sources[rule.Prefix] = nil
+		before[rule.Prefix] = rule
 	}
 	for _, r := range config {
 		if model.CheckPrefix(dir+r.keyPrefix()) != nil {
@@ -129,7 +131,8 @@ func mergeVersions(rule *messages.LifecycleRule, all []keptVersions) error {
 	if !slices.Contains(all, least) {
 		return Unsupported("a prefix with fewer days in one rule and fewer NewerNoncurrentVersions in another")
 	}
-	rule.KeepVersionsSeconds, rule.KeepNewestVersions = &least.seconds, least.newest
+	rule.KeepVersionsSeconds = &least.seconds
+	rule.KeepNewestVersions = least.newest
 	return nil
 }
 
@@ -152,9 +155,11 @@ func keepInexpressible(rule, old *messages.LifecycleRule, source []Rule) {
 		rule.KeepVersionsSeconds = old.KeepVersionsSeconds
 	}
 	if rule.MoveToTier == 0 && model.Tier(old.MoveToTier) == model.TierCritical {
-		rule.MoveToTier, rule.MoveAfterSeconds = old.MoveToTier, old.MoveAfterSeconds
+		rule.MoveToTier = old.MoveToTier
+		rule.MoveAfterSeconds = old.MoveAfterSeconds
 	}
-	rule.Evict, rule.KeepReleases = old.Evict, old.KeepReleases
+	rule.Evict = old.Evict
+	rule.KeepReleases = old.KeepReleases
 }
 
 // wholeDays rounds an age up.
@@ -187,7 +192,8 @@ func describes(source []Rule, rule *messages.LifecycleRule) bool {
 		return false
 	}
 	keepInexpressible(again, rule, source)
-	again.Source, again.Author = rule.Source, rule.Author
+	again.Source = rule.Source
+	again.Author = rule.Author
 	return proto.Equal(again, rule)
 }
 
@@ -219,7 +225,8 @@ func renderRule(keyPrefix string, rule *messages.LifecycleRule) (config []Rule) 
 		config = append(config, r)
 	}
 	if rule.RemoveDeleteMarkers { // S3 does not allow it in one Expiration with Days
-		empty.ID, empty.Expiration = id+"-markers", &expiration{ExpiredObjectDeleteMarker: new(true)}
+		empty.ID = id + "-markers"
+		empty.Expiration = &expiration{ExpiredObjectDeleteMarker: new(true)}
 		config = append(config, empty)
 	}
 	return config

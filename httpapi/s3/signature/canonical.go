@@ -80,7 +80,8 @@ func (s *scratch) appendQuery(query []Param, presigned bool) {
 }
 
 func (s *scratch) appendHeader(name string) {
-	text, found := appendStrings(s.text, name, ":"), s.named(name)
+	text := appendStrings(s.text, name, ":")
+	found := s.named(name)
 	if name == "expect" && len(found) == 0 { // proxies drop it, and it has only one value
 		text = append(text, "100-continue"...)
 	}
@@ -103,7 +104,8 @@ func appendCollapsed(text []byte, value string) []byte {
 		if end < 0 {
 			return append(text, value...)
 		}
-		text, value = appendStrings(text, value[:end], " "), strings.TrimLeft(value[end:], " \t")
+		text = appendStrings(text, value[:end], " ")
+		value = strings.TrimLeft(value[end:], " \t")
 	}
 }
 
@@ -120,7 +122,8 @@ func appendEscaped(text []byte, value string, keepSlash bool) []byte {
 	plain := 0 // where the characters begin that are not appended yet
 	for i := range len(value) {
 		if c := value[i]; !unreserved[c] && (!keepSlash || c != '/') {
-			text, plain = append(append(text, value[plain:i]...), '%', digits[c>>4], digits[c&15]), i+1
+			text = append(append(text, value[plain:i]...), '%', digits[c>>4], digits[c&15])
+			plain = i + 1
 		}
 	}
 	return append(text, value[plain:]...)

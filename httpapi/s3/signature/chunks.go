@@ -50,7 +50,8 @@ func (c *chunks) read(b []byte, contentLeft int64) (n int, err error) {
 	if c.signed != nil {
 		c.hash.Write(b[:n])
 	}
-	if c.left -= int64(n); c.left > 0 {
+	c.left -= int64(n)
+	if c.left > 0 {
 		return n, nil
 	}
 	if err := c.emptyLine(); err != nil {
@@ -84,7 +85,9 @@ func (c *chunks) begin(contentLeft int64) error {
 	case size == 0 && contentLeft > 0:
 		return errWrongLength
 	default:
-		c.number, c.size, c.left = c.number+1, size, size
+		c.number++
+		c.size = size
+		c.left = size
 		return nil
 	}
 }

@@ -12,12 +12,14 @@ import (
 func (v *Verifier) VerifyForm(fields map[string]string, now time.Time) (*Signed, error) {
 	has := func(name string) bool { _, found := fields[name]; return found }
 	v4 := []string{"x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-signature"}
-	required, verify := v4, v.verifyFormV4
+	required := v4
+	verify := v.verifyFormV4
 	switch isV2 := has("awsaccesskeyid") || has("signature"); {
 	case isV2 && (has("x-amz-credential") || has("x-amz-signature")):
 		return nil, errTwoMechanisms
 	case isV2:
-		required, verify = []string{"awsaccesskeyid", "signature"}, v.verifyFormV2
+		required = []string{"awsaccesskeyid", "signature"}
+		verify = v.verifyFormV2
 	case !has("policy") && !slices.ContainsFunc(v4, has):
 		return nil, nil //nolint:nilnil // anonymous
 	}
@@ -31,7 +33,9 @@ func (v *Verifier) VerifyForm(fields map[string]string, now time.Time) (*Signed,
 }
 
 func (v *Verifier) verifyFormV2(fields map[string]string, now time.Time) (*Signed, error) {
-	access, policy, signature := fields["awsaccesskeyid"], []byte(fields["policy"]), fields["signature"]
+	access := fields["awsaccesskeyid"]
+	policy := []byte(fields["policy"])
+	signature := fields["signature"]
 	secret, err := v.Secret(access, fields[tokenHeader], now)
 	if err != nil {
 		return nil, err
@@ -62,7 +66,8 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	if err != nil {
 		return nil, err
 	}
-	policy, signature := []byte(fields["policy"]), fields["x-amz-signature"]
+	policy := []byte(fields["policy"])
+	signature := fields["x-amz-signature"]
 	if !v.keys.get(secret, c.scope).signs(policy, signature) {
 		return nil, mismatch(c.access, signature, policy)
 	}

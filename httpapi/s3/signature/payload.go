@@ -77,7 +77,8 @@ func OpenPayload(body io.Reader, header *fasthttp.RequestHeader, s *Signed) (*Pa
 			return nil, err
 		}
 	case mode != unsignedPayload:
-		p.hash, p.wantHash = sha256.New(), mode
+		p.hash = sha256.New()
+		p.wantHash = mode
 	}
 	if p.TrailerName != "" && !strings.HasSuffix(mode, "-TRAILER") {
 		return nil, errTrailer
@@ -98,14 +99,18 @@ func (p *Payload) openChunks(mode string, header *fasthttp.RequestHeader, s *Sig
 	case s.key == nil:
 		return s3err.InvalidRequest("Signed chunks require Signature Version 4.")
 	default:
-		c.signed, c.previous, c.hash = s, s.seed, sha256.New()
+		c.signed = s
+		c.previous = s.seed
+		c.hash = sha256.New()
 	}
 	size, err := strconv.ParseUint(string(header.Peek("X-Amz-Decoded-Content-Length")), 10, 63)
 	if err != nil {
 		return s3err.MissingContentLength
 	}
 	c.in = bufio.NewReaderSize(p.body, maxLineBytes)
-	p.Size, p.chunks, p.body = int64(size), c, c.in
+	p.Size = int64(size)
+	p.chunks = c
+	p.body = c.in
 	return nil
 }
 

@@ -25,10 +25,12 @@ func encode(mode string, chunks ...string) (body string) {
 		return previous
 	}
 	for _, chunk := range append(chunks, "") {
-		if body += fmt.Sprintf("%x", len(chunk)); mode != unsignedWithTrailer {
+		body += fmt.Sprintf("%x", len(chunk))
+		if mode != unsignedWithTrailer {
 			body += ";chunk-signature=" + sign("-PAYLOAD", emptyHash+"\n"+hashOf(chunk))
 		}
-		if body += crlf; chunk != "" {
+		body += crlf
+		if chunk != "" {
 			body += chunk + crlf
 		}
 	}
@@ -88,7 +90,7 @@ func TestPayload_EachTruncationAndEachChangeFails(t *testing.T) {
 			if _, _, err := store(mode, minChunkBytes+4, strings.NewReader(body[:i])); err != s3err.IncompleteBody {
 				t.Fatalf("%s cut at %d: %v", mode, i, err)
 			}
-			if mode == unsignedWithTrailer || i > 200 && i < minChunkBytes {
+			if mode == unsignedWithTrailer || (i > 200 && i < minChunkBytes) {
 				continue
 			}
 			changed := body[:i] + string(body[i]^1) + body[i+1:]
@@ -119,7 +121,7 @@ func TestPayload_Errors(t *testing.T) {
 		"another trailer":   {unsignedWithTrailer, "1\r\na\r\n0\r\nx:y\r\n\r\n", 1, errTrailer},
 	} {
 		_, _, err := store(c.mode, c.size, strings.NewReader(c.body))
-		if (err == nil) != (c.want == nil) || err != nil && err.Error() != c.want.Error() {
+		if (err == nil) != (c.want == nil) || (err != nil && err.Error() != c.want.Error()) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
@@ -147,7 +149,8 @@ func FuzzChunks(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind, size uint8, body string) {
 		mode := chunkModes[int(kind)%len(chunkModes)]
 		got, _, err := store(mode, int(size), strings.NewReader(body))
-		if err == nil && mode != unsignedWithTrailer && got != "hello" || err != nil && s3err.From(err).Status >= 500 {
+		if (err == nil && mode != unsignedWithTrailer && got != "hello") ||
+			(err != nil && s3err.From(err).Status >= 500) {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	})

@@ -35,7 +35,8 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 func AppendHeaders(to []Param, from *fasthttp.RequestHeader) []Param {
 	s, _ := scratches.Get().(*scratch)
 	defer s.release()
-	s.text, s.ends = s.text[:0], s.ends[:0]
+	s.text = s.text[:0]
+	s.ends = s.ends[:0]
 	for name, value := range from.All() {
 		for _, c := range name {
 			if 'A' <= c && c <= 'Z' {
@@ -46,9 +47,11 @@ func AppendHeaders(to []Param, from *fasthttp.RequestHeader) []Param {
 		s.ends = append(s.ends, len(s.text), len(s.text)+len(value))
 		s.text = append(s.text, value...)
 	}
-	all, start := string(s.text), 0
+	all := string(s.text)
+	start := 0
 	for i := 0; i < len(s.ends); i += 2 {
-		to, start = append(to, Param{all[start:s.ends[i]], all[s.ends[i]:s.ends[i+1]]}), s.ends[i+1]
+		to = append(to, Param{all[start:s.ends[i]], all[s.ends[i]:s.ends[i+1]]})
+		start = s.ends[i+1]
 	}
 	return to
 }

@@ -28,7 +28,8 @@ func VerifySTS(r *Request, body []byte, now time.Time, secret SecretLookup) erro
 		return err
 	}
 	sum := sha256.Sum256(body)
-	c.payloadHash, s.token = hex.EncodeToString(sum[:]), s.header(tokenHeader)
+	c.payloadHash = hex.EncodeToString(sum[:])
+	s.token = s.header(tokenHeader)
 	_, err = (&Verifier{Secret: secret}).verifyV4(r, s, &c, now)
 	return err
 }

@@ -22,7 +22,8 @@ func (v *Verifier) verifyHeaderV2(r *Request, s *scratch, credentials string, no
 	dateLine := s.header("date")
 	date := dateLine
 	if amzDate := s.named("x-amz-date"); len(amzDate) > 0 {
-		date, dateLine = amzDate[0].value, ""
+		date = amzDate[0].value
+		dateLine = ""
 	}
 	at, err := mail.ParseDate(date)
 	if err != nil || at.Unix() < 0 {
@@ -163,7 +164,9 @@ func (v *Verifier) subresourcesV2(query []Param) (string, error) {
 	var text []byte
 	separator := "?"
 	for _, p := range signed {
-		if text, separator = appendStrings(text, separator, p.Name), "&"; p.Value != "" {
+		text = appendStrings(text, separator, p.Name)
+		separator = "&"
+		if p.Value != "" {
 			text = appendStrings(text, "=", p.Value)
 		}
 	}
@@ -172,7 +175,7 @@ func (v *Verifier) subresourcesV2(query []Param) (string, error) {
 
 func (v *Verifier) signedInV2(name string) bool {
 	return name == "partNumber" || name == "versionId" || strings.HasPrefix(name, "response-") ||
-		name != "" && v.Subresource(name)
+		(name != "" && v.Subresource(name))
 }
 
 // ambiguous returns the error for a parameter that a Version 2 signature cannot cover.

@@ -212,7 +212,8 @@ func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*S
 	}
 	key := v.keys.get(secret, c.scope)
 	for _, d := range dialectsFor(r.Query) {
-		if s.canonicalize(r, c, d); key.signs(s.toSign, c.signature) {
+		s.canonicalize(r, c, d)
+		if key.signs(s.toSign, c.signature) {
 			v.keys.add(key)
 			return &Signed{
 				AccessKey: c.access, key: key, timestamp: c.timestamp, seed: c.signature, payloadHash: c.payloadHash,
@@ -237,7 +238,7 @@ func (s *scratch) checkCoverage(c *claim) error {
 	}
 	var unsigned []string
 	for _, h := range s.headers {
-		covered := h.signed || h.name == hashHeader && !c.presigned // the last line of the canonical request
+		covered := h.signed || (h.name == hashHeader && !c.presigned) // the last line of the canonical request
 		if !covered && (h.name == "host" || strings.HasPrefix(h.name, amzPrefix)) {
 			unsigned = append(unsigned, h.name)
 		}

@@ -52,7 +52,8 @@ type Signed struct {
 
 // Verify checks the signature of a request. It returns nil, nil for a request without credentials.
 func (v *Verifier) Verify(r *Request, now time.Time) (*Signed, error) {
-	inHeader, query := len(r.Header.Peek("Authorization")) > 0, readPresigned(r.Query)
+	inHeader := len(r.Header.Peek("Authorization")) > 0
+	query := readPresigned(r.Query)
 	switch v4, v2 := query.isV4(), query.isV2(); {
 	case v4 && v2, inHeader && (v4 || v2):
 		return nil, errTwoMechanisms

@@ -323,7 +323,7 @@ func FuzzVerify(f *testing.F) {
 	v.Secret = func(string, string, time.Time) (string, error) { return "another", nil }
 	f.Fuzz(func(t *testing.T, target, headers string) {
 		if r := (wire{"PUT", target, []string{headers}}).parse(); r != nil {
-			if s, err := v.Verify(r, testNow); s != nil || err != nil && s3err.From(err).Status >= 500 {
+			if s, err := v.Verify(r, testNow); s != nil || (err != nil && s3err.From(err).Status >= 500) {
 				t.Fatalf("%q: got %v, %v", ClaimedKey(r), s, err)
 			}
 		}

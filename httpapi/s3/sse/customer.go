@@ -17,7 +17,9 @@ const saltBytes = 16
 
 // parseKey returns the key in the three headers with a prefix, or nil if the request has none of them.
 func parseKey(field func(string) string, prefix string, secure bool) (*[32]byte, error) {
-	algorithm, text, sum := field(prefix+"algorithm"), field(prefix+"key"), field(prefix+"key-md5")
+	algorithm := field(prefix + "algorithm")
+	text := field(prefix + "key")
+	sum := field(prefix + "key-md5")
 	const must = "Requests specifying Server Side Encryption with Customer provided keys must "
 	switch key, err := base64.StdEncoding.DecodeString(text); {
 	case algorithm == "" && text == "" && sum == "":
@@ -75,6 +77,7 @@ func checkKey(key *[32]byte, stored model.Encryption) error {
 // Conceal returns the digests to store for content with a customer's key. Listings show the ETag and the SHA-256
 // without that key, so the ETag becomes a MAC and the SHA-256 is left out.
 func Conceal(e model.Encryption, d model.Digests) model.Digests {
-	d.MD5, d.SHA256 = mac(e.CustomerKey, "etag", e.Verifier, d.MD5)[:md5.Size], nil
+	d.MD5 = mac(e.CustomerKey, "etag", e.Verifier, d.MD5)[:md5.Size]
+	d.SHA256 = nil
 	return d
 }

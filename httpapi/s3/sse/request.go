@@ -40,7 +40,8 @@ func Parse(field func(name string) string, reads, secure bool) (r Request, err e
 		return r, err
 	}
 	r.source = source
-	algorithm, name := field(fieldAlgorithm), field(fieldKeyName)
+	algorithm := field(fieldAlgorithm)
+	name := field(fieldKeyName)
 	switch byServer := algorithm != "" || name != ""; {
 	case byServer && reads:
 		err = invalid(fieldAlgorithm, "%s header is not supported for this operation.", fieldAlgorithm)

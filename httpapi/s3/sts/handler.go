@@ -67,7 +67,8 @@ func (h *Handler) Serve(wire *signature.Request, front pipeline.Request, respons
 	c := &call{Handler: h, wire: wire, front: front}
 	out, err := c.run()
 	if err != nil {
-		c.Sent, c.Cause = errorOf(err), err
+		c.Sent = errorOf(err)
+		c.Cause = err
 	}
 	c.respond(response, out)
 	return c.Outcome
@@ -165,14 +166,16 @@ func (c *call) start(longest access.STSSession) (*result, error) {
 	}
 	expires := who.Expires.UTC().Format(time.RFC3339)
 	c.Session = fmt.Sprintf("access_key=%s expires=%s name=%s", s.Access, expires, c.params.Get("RoleSessionName"))
-	c.Policy, c.Who = s.Policy, new(*c.Who)
+	c.Policy = s.Policy
+	c.Who = new(*c.Who)
 	c.Who.Subject = s.Subject
 	out := &result{
 		Credentials:     &credentials{s.Access, s.Secret, token, expires},
 		AssumedRoleUser: &roleUser{access.ARN(who), userID(who)},
 	}
 	if c.Action == assumeWebIdentity {
-		out.Subject, out.Provider = who.Subject, who.Credential
+		out.Subject = who.Subject
+		out.Provider = who.Credential
 	}
 	return out, nil
 }

@@ -83,7 +83,8 @@ func (c *call) read() (err error) {
 
 // narrow applies the name, the duration and the policy of the request to the longest session of its sender.
 func (c *call) narrow(from access.STSSession) (access.STSSession, error) {
-	name, duration := c.params.Get("RoleSessionName"), access.DefaultSession
+	name := c.params.Get("RoleSessionName")
+	duration := access.DefaultSession
 	if !sessionName.MatchString(name) {
 		return from, invalid("RoleSessionName may have at most 64 letters, digits and characters of _+=,.@-")
 	}

@@ -50,7 +50,8 @@ func errorOf(err error) *s3err.Error {
 	e := *s3err.From(err)
 	switch e.Code {
 	case "InvalidAccessKeyId", "InvalidToken":
-		e.Status, e.Code = http.StatusForbidden, "InvalidClientTokenId"
+		e.Status = http.StatusForbidden
+		e.Code = "InvalidClientTokenId"
 		e.Message = "The access key or the security token included in the request is invalid."
 	case "ExpiredToken":
 		e.Status = http.StatusForbidden
@@ -68,7 +69,8 @@ func errorOf(err error) *s3err.Error {
 
 // respond writes c.Sent, or else out.
 func (c *call) respond(response *fasthttp.Response, out *result) {
-	root, body := c.Action+"Response", any(success{out, c.front.ID()})
+	root := c.Action + "Response"
+	body := any(success{out, c.front.ID()})
 	if e := c.Sent; e == nil {
 		out.XMLName.Local = c.Action + "Result"
 	} else {
@@ -76,7 +78,8 @@ func (c *call) respond(response *fasthttp.Response, out *result) {
 		if e.Status >= http.StatusInternalServerError {
 			fault = "Receiver"
 		}
-		root, body = "ErrorResponse", failure{fault, e.Code, e.Message, c.front.ID()}
+		root = "ErrorResponse"
+		body = failure{fault, e.Code, e.Message, c.front.ID()}
 		response.SetStatusCode(e.Status)
 	}
 	response.Header.Set("x-amzn-RequestId", c.front.ID())

@@ -130,7 +130,8 @@ func (s *Sessions) resolveIn(t *access.Table, key, token string, now time.Time) 
 
 func (s *Sessions) open(table uint64, token string) (*Opened, error) {
 	s.mu.RLock()
-	o, current := s.cache[token], s.cacheTable == table
+	o := s.cache[token]
+	current := s.cacheTable == table
 	s.mu.RUnlock()
 	if o != nil && current {
 		return o, nil
@@ -161,7 +162,9 @@ func (s *Sessions) remember(table uint64, token string, o *Opened) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cacheTable != table || s.cacheBytes+o.cost(token) > maxCacheBytes {
-		s.cache, s.cacheBytes, s.cacheTable = map[string]*Opened{}, 0, table
+		s.cache = map[string]*Opened{}
+		s.cacheBytes = 0
+		s.cacheTable = table
 	}
 	s.cache[strings.Clone(token)] = o // the original shares its memory with all headers
 	s.cacheBytes += o.cost(token)

@@ -75,7 +75,8 @@ func (s *Service) Serve(ctx context.Context, call *messages.BackupCall) (_ *mess
 func (s *Service) read(ctx context.Context, extents []*messages.Extent) ([]*messages.LinkPiece, error) {
 	var total uint64
 	for i, e := range extents {
-		if total += min(e.BodyBytes, MaxCallBytes+1); total > MaxCallBytes || i == model.MaxBatchGroupItems {
+		total += min(e.BodyBytes, MaxCallBytes+1)
+		if total > MaxCallBytes || i == model.MaxBatchGroupItems {
 			return nil, errInvalid
 		}
 	}
@@ -85,14 +86,16 @@ func (s *Service) read(ctx context.Context, extents []*messages.Extent) ([]*mess
 		waits = append(waits, s.Env.Go(func() {
 			away := map[uint64]error{} // volumes that cannot be reached; each is waited for once
 			for i := first; i < len(extents); i += readers {
-				p, err := &messages.LinkPiece{}, away[extents[i].Volume]
+				p := &messages.LinkPiece{}
+				err := away[extents[i].Volume]
 				if err == nil {
 					p.Body, err = s.Cluster.ReadBody(ctx, extents[i])
 				}
 				if model.CodeOf(err) == model.CodeUnavailable {
 					away[extents[i].Volume] = err
 				}
-				p.Error, p.Crc32C = messages.FromError(err).GetMessage(), Checksum(p.Body)
+				p.Error = messages.FromError(err).GetMessage()
+				p.Crc32C = Checksum(p.Body)
 				pieces[i] = p
 			}
 		}))
@@ -121,7 +124,8 @@ func (s *Service) store(ctx context.Context, m *messages.RestoreRecords) ([]*mes
 	total := 0
 	for _, r := range m.Records {
 		body := r.Piece.GetBody()
-		if total += max(len(body), int(r.Encoding.GetContentBytes())); total > MaxCallBytes || len(body) == 0 {
+		total += max(len(body), int(r.Encoding.GetContentBytes()))
+		if total > MaxCallBytes || len(body) == 0 {
 			return nil, errInvalid
 		}
 		if Checksum(body) != r.Piece.Crc32C {
@@ -144,7 +148,8 @@ func (s *Service) hash(ctx context.Context, ref *messages.MultipartRef) (unfinis
 	case len(page.Parts[0].Row.SHA256()) > 0:
 		return false, nil
 	}
-	row, until := page.Parts[0].Row, s.Env.Now().Add(hashFor)
+	row := page.Parts[0].Row
+	until := s.Env.Now().Add(hashFor)
 	sum, _, err := s.hashes.Sum(ctx, func() bool { return s.Env.Now().After(until) }, &download.Source{
 		Gateway: s.Cluster, Tenant: messages.RestoreTenant, Path: ref.Label(), Part: ref, Row: row,
 	})

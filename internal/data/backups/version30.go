@@ -11,7 +11,8 @@ import (
 // only from cluster version 31 on, so this protects a cluster whose upgrade is not finalized. Delete this file with the
 // support for version 30.
 func (s *Service) install(ctx context.Context, step *messages.Restore) (*messages.CommandResult, error) {
-	forbids, dropped := map[[2]string]bool{}, map[int]bool{}
+	forbids := map[[2]string]bool{}
+	dropped := map[int]bool{}
 	for i, in := range step.Entries {
 		row := in.GetFile().GetAttributes()
 		if !row.GetPublic() {
@@ -27,7 +28,8 @@ func (s *Service) install(ctx context.Context, step *messages.Restore) (*message
 			found := page.GetBuckets()
 			forbids[id] = len(found) > 0 && found[0].Name == name && guard.ForbidsPublicACLs(found[0].Row)
 		}
-		row.Public, dropped[i] = !forbids[id], forbids[id]
+		row.Public = !forbids[id]
+		dropped[i] = forbids[id]
 	}
 	res, err := s.Cluster.Restore(ctx, step)
 	for i, v := range res.GetVerdicts() {

@@ -58,7 +58,8 @@ func Record(ctx context.Context, request, reply proto.Message) {
 		}
 	case *messages.QueryReply:
 		if r.Release != nil || len(r.Releases.GetReleases()) > 0 { // a publish waits in a directory of any tier
-			t.foundRelease, t.tenant = true, tenantOf(request)
+			t.foundRelease = true
+			t.tenant = tenantOf(request)
 		}
 	case *messages.PutReply:
 		t.noteCommit(request, r.Error, r.Row.GetVersion())
@@ -69,7 +70,8 @@ func Record(ctx context.Context, request, reply proto.Message) {
 
 func (t *Tracker) noteFile(request proto.Message, row *messages.FileRow) {
 	if model.Tier(row.GetTier()) == model.TierCritical {
-		t.foundFile, t.tenant = true, tenantOf(request)
+		t.foundFile = true
+		t.tenant = tenantOf(request)
 		t.newestFound = max(t.newestFound, row.Version)
 	}
 }

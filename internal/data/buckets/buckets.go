@@ -66,7 +66,7 @@ func List(
 		}
 		next = page.Next
 	}
-	for n, next := 0, after; n == 0 || n < MaxPages && next != ""; n++ {
+	for n, next := 0, after; n == 0 || (n < MaxPages && next != ""); n++ {
 		page, err := messages.Ask(ctx, store, tenant, &messages.BucketsQuery{NamePrefix: prefix, After: next})
 		if err != nil {
 			return nil, err

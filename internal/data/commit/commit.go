@@ -137,7 +137,8 @@ func (a *Draft) AddFile(ctx context.Context, path string, content []byte) error 
 		return err
 	}
 	delete(a.references, path)
-	a.group[path], a.groupBytes = content, a.groupBytes+len(content)
+	a.group[path] = content
+	a.groupBytes += len(content)
 	if len(a.group) >= groupFiles || a.groupBytes >= groupBytes {
 		return a.stageGroup(ctx)
 	}
@@ -168,7 +169,8 @@ func (a *Draft) AddRelease(
 		if err := leases.Hold(ctx, a.Releases, from); err != nil {
 			return err
 		}
-		source, target := releases.StoredPath(from, (*f).Path), a.commit.From+(*f).Path[len(from.Directory):]
+		source := releases.StoredPath(from, (*f).Path)
+		target := a.commit.From + (*f).Path[len(from.Directory):]
 		p, err := readable.File(source)
 		if err != nil {
 			return err
@@ -198,7 +200,8 @@ func (a *Draft) Delete(path, suffix string) error {
 		return invalid("%.64q cannot be deleted: %s", path, messages.FromError(err).Message)
 	}
 	a.changed.Store(true)
-	a.commit.Delete, a.deletedBytes = append(a.commit.Delete, path+suffix), a.deletedBytes+len(path)
+	a.commit.Delete = append(a.commit.Delete, path+suffix)
+	a.deletedBytes += len(path)
 	if len(a.commit.Delete) > model.MaxCommitDeletions || a.deletedBytes > model.MaxCommitDeletionBytes {
 		return model.Errorf(model.CodeTooLarge, "commit",
 			"a commit deletes at most %d paths with %d bytes; delete folders, or use several commits",
@@ -209,7 +212,8 @@ func (a *Draft) Delete(path, suffix string) error {
 
 func (a *Draft) stageGroup(ctx context.Context) error {
 	group := a.group
-	a.group, a.groupBytes = map[string][]byte{}, 0
+	a.group = map[string][]byte{}
+	a.groupBytes = 0
 	paths := slices.Sorted(maps.Keys(group))
 	return Each(ctx, a.Pending.Env, a.timeout, paths, func(ctx context.Context, path *string) error {
 		content := group[*path]

@@ -70,9 +70,11 @@ func Retry(ctx context.Context, e env.Env, timeout time.Duration, step func(cont
 // retry is Retry for a step that may read and write a whole file. The step has no deadline, the timeout begins with the
 // first failure, and the pauses grow.
 func retry(ctx context.Context, e env.Env, timeout time.Duration, step func(context.Context) error) error {
-	err, pause := step(ctx), firstPause
+	err := step(ctx)
+	pause := firstPause
 	for failed := e.Now(); isTransient(err) && e.Now().Sub(failed) < timeout && e.Sleep(ctx, pause); {
-		err, pause = step(ctx), min(2*pause, maxPause)
+		err = step(ctx)
+		pause = min(2*pause, maxPause)
 	}
 	return err
 }
@@ -122,7 +124,8 @@ func (r Repo) SearchCurrent(ctx context.Context, wanted map[pending.OID]File, si
 // Search fills in the files of wanted, which are zero, from some releases. Releases have no index by hash, so it lists
 // up to most files.
 func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int, among ...*messages.Release) error {
-	missing, total := len(wanted), uint64(0)
+	missing := len(wanted)
+	total := uint64(0)
 	if missing == 0 || r.Readable == nil {
 		return nil
 	}
@@ -150,7 +153,8 @@ func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int,
 					missing--
 				}
 			}
-			after, most = page.GetNext(), most-len(page.GetFiles())
+			after = page.GetNext()
+			most -= len(page.GetFiles())
 		}
 	}
 	return nil

@@ -78,7 +78,8 @@ func (c *Credit) SharedBytes() int64 { return c.parts[Shared].limit }
 func (c *Credit) Use() (held, limit int64) {
 	for _, p := range c.parts {
 		h, l := p.Use()
-		held, limit = held+h, limit+l
+		held += h
+		limit += l
 	}
 	return held, limit
 }

@@ -145,10 +145,12 @@ func add(amounts map[string]int64, name string, n int64) {
 // grant serves waiters for as long as possible.
 func (p *Pool) grant() {
 	for len(p.waiting) > 0 {
-		next, found := "", false
+		next := ""
+		found := false
 		for owner, queue := range p.waiting {
 			if p.allows(owner, queue[0].n) && (!found || p.precedes(owner, next)) {
-				next, found = owner, true
+				next = owner
+				found = true
 			}
 		}
 		if !found {

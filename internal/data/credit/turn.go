@@ -33,7 +33,8 @@ func WithListingTurn(ctx context.Context, t *ListingTurn) context.Context {
 func (t *ListingTurn) Begin(of *Pool, keep bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.of, t.keep = of, keep
+	t.of = of
+	t.keep = keep
 }
 
 // End returns the turn if it was taken.
@@ -41,7 +42,8 @@ func (t *ListingTurn) End() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.release()
-	t.of, t.listings = nil, 0
+	t.of = nil
+	t.listings = 0
 	t.request++
 }
 
@@ -81,7 +83,8 @@ func AwaitListingTurn(ctx context.Context, tenant string, limit uint32) (done fu
 	if t.held || t.request != request { // another goroutine of the request was faster, or the request has ended
 		pool.Release(owner, 1)
 	} else {
-		t.owner, t.held = owner, true
+		t.owner = owner
+		t.held = true
 	}
 	return done, nil
 }

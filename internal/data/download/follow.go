@@ -13,7 +13,7 @@ const maxMoves = 4
 
 // Resolve looks up the extents with the bytes [from, to), unless the source has them. Read calls it, too.
 func (f *Source) Resolve(ctx context.Context, from, to int64) error {
-	if from >= to || f.from <= from && to <= f.to {
+	if from >= to || (f.from <= from && to <= f.to) {
 		return nil
 	}
 	err := f.switchTo(ctx, &messages.ListedFile{Path: f.Path, Row: f.Row}, from, to)
@@ -117,7 +117,9 @@ func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile, from,
 		f.pin = pin
 	}
 	f.closeContent()
-	f.window, f.at, f.start = w, 0, w.from
+	f.window = w
+	f.at = 0
+	f.start = w.from
 	if found.Row.VersionID() == f.Row.VersionID() { // otherwise it was renamed, and callers keep what they asked for
 		f.Row = found.Row
 	}

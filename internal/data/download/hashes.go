@@ -28,7 +28,8 @@ type partialHash struct {
 // Sum returns the SHA-256 of the concatenated sources, which it closes. If pause reports true after a read, it returns
 // nil and the number of bytes hashed so far. A later call for the same versions continues there, also after an error.
 func (h *Hashes) Sum(ctx context.Context, pause func() bool, sources ...*Source) (sum []byte, hashed int64, err error) {
-	p, start := h.take(sources), int64(0)
+	p := h.take(sources)
+	start := int64(0)
 	var buf []byte
 	for _, f := range sources {
 		size := int64(f.Row.SizeBytes)

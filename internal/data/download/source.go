@@ -79,7 +79,8 @@ func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) 
 
 func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
 	if offset < f.start {
-		f.at, f.start = 0, f.from
+		f.at = 0
+		f.start = f.from
 	}
 	for f.start+int64(f.extents[f.at].ContentBytes()) <= offset {
 		f.start += int64(f.extents[f.at].ContentBytes())

@@ -35,10 +35,11 @@ func (c *Client) Affected(
 			return nil, err
 		}
 		unchecked = unchecked || r.Unchecked
-		pages, after = pages+1, r.Next
+		pages++
+		after = r.Next
 		room := false
 		more, room = g.Add(affected.Page{Files: r.Files, Next: r.Next, Within: r.Within})
-		more = more || room && pages < affectedPages
+		more = more || (room && pages < affectedPages)
 	}
 	return &messages.FindAffectedReply{Files: g.Files, Next: g.Next, Unchecked: unchecked}, nil
 }
@@ -51,14 +52,16 @@ func (c *Client) WhatIf(ctx context.Context, lose []string) (*messages.WhatIfRep
 		return nil, err
 	}
 	var files whatif.Files
-	after, more := "", len(r.Volumes) > 0
+	after := ""
+	more := len(r.Volumes) > 0
 	for pages := 0; more && pages < whatif.MaxPages; pages++ {
 		page, err := messages.Ask(ctx, c, "", &messages.HeldFilesQuery{Volumes: r.Volumes, After: after})
 		if err != nil {
 			return nil, err
 		}
 		files.Add(page.GetFiles())
-		after, more = page.GetNext(), page.GetNext() != ""
+		after = page.GetNext()
+		more = page.GetNext() != ""
 	}
 	return files.Complete(r, more), nil
 }

@@ -104,11 +104,12 @@ const (
 // shouldFlush reports whether a group that is being read goes to the gateway before an item with next bytes. If not, it
 // keeps growing.
 func (b *batching) shouldFlush(next int64) bool {
-	items, size := len(b.group.items), b.client.weigh(b.group.size())
+	items := len(b.group.items)
+	size := b.client.weigh(b.group.size())
 	if len(b.underWay) == 0 {
 		return items >= firstItems || size >= firstBytes
 	}
-	return (items >= pieceItems || size > 0 && size+b.client.weigh(next) > pieceBytes) && b.fits()
+	return (items >= pieceItems || (size > 0 && size+b.client.weigh(next) > pieceBytes)) && b.fits()
 }
 
 // fits reports whether the group may be stored concurrently with the groups in flight.
@@ -266,7 +267,9 @@ func (b *batching) flush() (err error) {
 	if b.group = (group{}); g.buf != nil {
 		b.class = min(g.buf.class, pieceClass)
 	}
-	b.underWay, b.items, b.bytes = append(b.underWay, g), b.items+len(g.items), b.bytes+g.size()
+	b.underWay = append(b.underWay, g)
+	b.items += len(g.items)
+	b.bytes += g.size()
 	for _, it := range g.items { // also if nothing is sent, because await removes them
 		b.paths[it.path] = struct{}{}
 	}
@@ -292,8 +295,10 @@ func (b *batching) again() bool {
 
 // writes returns the writes that store the items.
 func (g *group) writes(tenant string) []write {
-	out, byRule := make([]write, 0, len(g.items)), &model.PutRequest{}
-	puts, files := make([]messages.Put, len(g.items)), make([]messages.FileAttributes, len(g.items))
+	out := make([]write, 0, len(g.items))
+	byRule := &model.PutRequest{}
+	puts := make([]messages.Put, len(g.items))
+	files := make([]messages.FileAttributes, len(g.items))
 	for i, it := range g.items {
 		if it.err != nil {
 			continue
@@ -302,15 +307,22 @@ func (g *group) writes(tenant string) []write {
 		if it.to > it.from {
 			body = g.buf.data[it.from:it.to:it.limit]
 		}
-		put, file := &puts[i], &files[i]
-		file.Tenant, file.Path, file.TierAsked = tenant, it.path, uint32(it.tier)
-		file.SizeBytes, file.Crc32C = uint64(len(body)), crc32.Checksum(body, castagnoli)
-		file.ContentType, file.Meta, put.IdempotencyKey = it.contentType, it.meta, it.key
+		put := &puts[i]
+		file := &files[i]
+		file.Tenant = tenant
+		file.Path = it.path
+		file.TierAsked = uint32(it.tier)
+		file.SizeBytes = uint64(len(body))
+		file.Crc32C = crc32.Checksum(body, castagnoli)
+		file.ContentType = it.contentType
+		file.Meta = it.meta
+		put.IdempotencyKey = it.key
 		file.Digests = messages.DigestsOf(model.Digests{SHA256: it.sha256})
 		if it.key != "" {
 			file.Fingerprint = xxhash.Sum64(body)
 		}
-		put.Body, put.File = body, file
+		put.Body = body
+		put.File = file
 		out = append(out, write{put: put, req: byRule})
 	}
 	return out
@@ -341,11 +353,16 @@ func (b *batching) await() error {
 	g := b.underWay[0]
 	g.wait()
 	out := g.outcome
-	b.underWay, b.items, b.bytes = b.underWay[1:], b.items-len(g.items), b.bytes-g.size()
+	b.underWay = b.underWay[1:]
+	b.items -= len(g.items)
+	b.bytes -= g.size()
 	if len(b.underWay) == 0 {
 		clear(b.paths)
 	}
-	replies, stored, fatal, finished := out.replies, false, out.err, out.err == nil && !out.held
+	replies := out.replies
+	stored := false
+	fatal := out.err
+	finished := out.err == nil && !out.held
 	unused := false // unless all items were answered
 	if g.buf != nil {
 		defer func() { b.client.credit.finish(g.buf, unused) }()

@@ -82,10 +82,13 @@ type Client struct {
 
 // New makes a client.
 func New(cfg Config) *Client {
-	cfg.Env, cfg.Disks = env.OrLive(cfg.Env), cmp.Or(cfg.Disks, &volume.Disks{})
-	cfg.Reads.Env, cfg.Reads.Waits = cfg.Env, cfg.Waits
+	cfg.Env = env.OrLive(cfg.Env)
+	cfg.Disks = cmp.Or(cfg.Disks, &volume.Disks{})
+	cfg.Reads.Env = cfg.Env
+	cfg.Reads.Waits = cfg.Waits
 	c := &Client{cfg: cfg, credit: newCredit(cfg.Env, cfg.BodyCredit), backlog: backlog.New(cfg.Env, cfg.Ready)}
-	c.credit.shrink, c.diskReads.New = cfg.Shrink, newDiskRead
+	c.credit.shrink = cfg.Shrink
+	c.diskReads.New = newDiskRead
 	c.fetcher = fetch.New(cfg.Reads, c.askDisk)
 	return c
 }

@@ -46,7 +46,7 @@ func (o *outdated) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (pr
 		if m.Path == "/gone" && !truth {
 			return &messages.StatReply{Row: row, Unchecked: true}, nil
 		}
-		if m.Path != "/a" || truth && !o.exists {
+		if m.Path != "/a" || (truth && !o.exists) {
 			return &messages.StatReply{Error: missing}, nil
 		}
 		return &messages.StatReply{Row: row, Unchecked: !truth}, nil

@@ -117,7 +117,8 @@ func (c *bodyCredit) take(tenant string, from credit.Part, class int) *buffer {
 	if !ok {
 		b = &buffer{data: make([]byte, 0, codec.Bound(c.capacity(class))), class: class}
 	}
-	b.tenant, b.from = tenant, from
+	b.tenant = tenant
+	b.from = from
 	return b
 }
 

@@ -57,10 +57,13 @@ type position struct {
 }
 
 func (p *position) skip(bytes uint64) {
-	p.offset, p.within = p.offset+bytes, p.within+bytes
+	p.offset += bytes
+	p.within += bytes
 	for len(p.rest) > 0 && p.within >= p.rest[0].ContentBytes() {
 		e := p.rest[0]
-		p.rest, p.within, p.storedBefore = p.rest[1:], p.within-e.ContentBytes(), p.storedBefore+e.BodyBytes
+		p.rest = p.rest[1:]
+		p.within -= e.ContentBytes()
+		p.storedBefore += e.BodyBytes
 	}
 }
 
@@ -79,7 +82,8 @@ func (p *position) storedEnd() uint64 {
 		return p.storedBefore + p.within
 	}
 	e := p.rest[0]
-	covered, preamble := codec.Blocks(int(p.within))*codec.BlockBytes, codec.PreambleBytes(e.Encoding.Model())
+	covered := codec.Blocks(int(p.within)) * codec.BlockBytes
+	preamble := codec.PreambleBytes(e.Encoding.Model())
 	return p.storedBefore + min(e.BodyBytes, uint64(preamble)+e.BodyBytes*uint64(covered)/e.ContentBytes())
 }
 
@@ -110,7 +114,8 @@ func (d *decoder) Read(p []byte) (int, error) {
 	}
 	p = p[:min(d.at.span(d.end), uint64(len(p)))]
 	if !d.begun {
-		d.begun, d.err = true, d.begin()
+		d.begun = true
+		d.err = d.begin()
 	}
 	switch {
 	case d.err != nil:
@@ -132,7 +137,8 @@ func (d *decoder) Read(p []byte) (int, error) {
 // begin positions the reader of stored bytes. It first checks the keys of all extents, because a response that has
 // begun cannot report an error.
 func (d *decoder) begin() error {
-	s, checked := &d.stored, uint64(0)
+	s := &d.stored
+	checked := uint64(0)
 	for _, e := range s.extents {
 		if key := e.Encoding.GetKey(); key != checked {
 			if _, err := s.client.secretOf(s.ctx, e); err != nil {
@@ -180,8 +186,10 @@ func (d *decoder) open(head []byte) error {
 // block at a time.
 func (d *decoder) decode(p []byte) error {
 	n := copy(p, d.unread)
-	p, d.unread = p[n:], d.unread[n:]
-	from, memory := int(d.at.within)+n, d.stored.client.credit
+	p = p[n:]
+	d.unread = d.unread[n:]
+	from := int(d.at.within) + n
+	memory := d.stored.client.credit
 	class := min(classFor(int64(len(p))), leastPartClass)
 	if min(len(p), memory.capacity(class)) > codec.BlockBytes {
 		if buf := memory.spare(readOwner, class); buf != nil {
@@ -197,7 +205,9 @@ func (d *decoder) decode(p []byte) error {
 // decodeThrough fills p from an offset of the current extent, and reads the stored bytes into buf.
 func (d *decoder) decodeThrough(buf, p []byte, from int) (err error) {
 	var stored []byte
-	block, end, skip := from/codec.BlockBytes, codec.Blocks(from+len(p)), from%codec.BlockBytes
+	block := from / codec.BlockBytes
+	end := codec.Blocks(from + len(p))
+	skip := from % codec.BlockBytes
 	for ; len(p) > 0; block, skip = block+1, 0 {
 		for len(stored) == 0 {
 			if stored, err = d.readBlocks(buf, block, end); err != nil {
@@ -221,7 +231,8 @@ func (d *decoder) decodeThrough(buf, p []byte, from int) (err error) {
 		} else if err != nil {
 			return err
 		}
-		p, stored = p[n:], stored[d.body.StoredBytes(block):]
+		p = p[n:]
+		stored = stored[d.body.StoredBytes(block):]
 	}
 	return nil
 }
@@ -256,7 +267,8 @@ func (d *decoder) readBlocks(buf []byte, first, end int) ([]byte, error) {
 func (d *decoder) Close() error {
 	if d.partial != nil {
 		blockBuffers.Put(d.partial)
-		d.partial, d.unread = nil, nil
+		d.partial = nil
+		d.unread = nil
 	}
 	return d.stored.Close()
 }

@@ -62,8 +62,10 @@ func dependsOnRules(reason string) bool {
 func (c *Client) applyRule(
 	ctx context.Context, rules writeRules, req *model.PutRequest, file *messages.FileAttributes,
 ) (o codec.Options, err error) {
-	rule, e := encoding.For(rules.GetRules(), cmp.Or(req.FinalPath, file.Path)), req.Encryption
-	file.Erasure, file.RulesVersion = rule.GetErasure(), nil
+	rule := encoding.For(rules.GetRules(), cmp.Or(req.FinalPath, file.Path))
+	e := req.Encryption
+	file.Erasure = rule.GetErasure()
+	file.RulesVersion = nil
 	if !rules.confirmed {
 		file.RulesVersion = &cmp.Or(rules.EncodingRules, &noRules).Version
 	}
@@ -129,12 +131,13 @@ func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) er
 		}
 	}
 	w.sent = true
-	content, old := w.put.Body, w.put.Encoding.Model()
+	content := w.put.Body
+	old := w.put.Encoding.Model()
 	o, err := c.applyRule(ctx, rules, w.req, w.put.File)
 	if err != nil {
 		return err
 	}
-	if w.put.Encoding != nil || w.borrowed && !o.Plain() {
+	if w.put.Encoding != nil || (w.borrowed && !o.Plain()) {
 		room := make([]byte, 0, codec.Bound(max(len(content), int(old.ContentBytes))))
 		if content, err = codec.Decode(room, content, old, w.secret); err != nil {
 			return err
@@ -171,7 +174,8 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 		if !rules.confirmed && repeatsPath(writes) {
 			return errUnconfirmed
 		}
-		first, sent := replies[0] == nil, make([]int, 0, len(writes))
+		first := replies[0] == nil
+		sent := make([]int, 0, len(writes))
 		msg := &messages.PutBatch{Header: &messages.Header{}, Items: make([]*messages.Put, 0, len(writes))}
 		for i := range writes {
 			if !first && (!blamesRules(replies[i]) || overtaken(writes[i:], replies[i:])) {
@@ -180,7 +184,8 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 			if err := c.encodeWrite(ctx, rules, &writes[i]); err != nil {
 				replies[i] = &messages.PutReply{Error: messages.FromError(err)}
 			} else {
-				sent, msg.Items = append(sent, i), append(msg.Items, writes[i].put)
+				sent = append(sent, i)
+				msg.Items = append(msg.Items, writes[i].put)
 			}
 		}
 		outcomes, err := c.sendBatch(ctx, msg)
@@ -193,7 +198,8 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 				replies[i] = &messages.PutReply{Error: messages.FromError(err)}
 				continue
 			}
-			replies[i], writes[i].borrowed = outcomes[n], writes[i].borrowed || outcomes[n].BodyHeld
+			replies[i] = outcomes[n]
+			writes[i].borrowed = writes[i].borrowed || outcomes[n].BodyHeld
 		}
 		return retryCause(writes, replies)
 	})
@@ -266,7 +272,8 @@ func (p *pendingPut) putStored(ctx context.Context) (err error) {
 	if p.req.Checksum == nil {
 		return model.Errorf(model.CodeInvalidArgument, "put", "stored records need the checksum of their content")
 	}
-	p.size, p.crc = p.req.Size, *p.req.Checksum
+	p.size = p.req.Size
+	p.crc = *p.req.Checksum
 	for _, record := range p.req.Stored {
 		if record.Bytes == 0 {
 			continue

@@ -120,7 +120,7 @@ func (r *recordRig) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (p
 }
 
 func (r *recordRig) checkRules(f *messages.FileAttributes) *messages.Error {
-	if f.RulesVersion == nil || *f.RulesVersion == r.current.GetVersion() && r.rejections <= 0 {
+	if f.RulesVersion == nil || (*f.RulesVersion == r.current.GetVersion() && r.rejections <= 0) {
 		return nil
 	}
 	r.rejections--

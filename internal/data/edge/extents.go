@@ -33,9 +33,11 @@ type cursor struct {
 }
 
 func (c *cursor) skip(bytes uint64) {
-	c.offset, c.within = c.offset+bytes, c.within+bytes
+	c.offset += bytes
+	c.within += bytes
 	for len(c.rest) > 0 && c.within >= c.rest[0].BodyBytes {
-		c.rest, c.within = c.rest[1:], c.within-c.rest[0].BodyBytes
+		c.within -= c.rest[0].BodyBytes
+		c.rest = c.rest[1:]
 	}
 }
 
@@ -94,7 +96,9 @@ func (r *rangeReader) prefetch() {
 		r.ahead = r.at
 	}
 	for r.ahead.span(r.end) > 0 && r.ahead.offset-r.at.offset < fetch.MaxAheadBytes {
-		e, from, n := r.ahead.rest[0], r.ahead.within, r.ahead.span(r.end)
+		e := r.ahead.rest[0]
+		from := r.ahead.within
+		n := r.ahead.span(r.end)
 		row := r.client.holders.of(e.Volume)
 		if len(row.GetMembers()) > 0 && r.client.workingDisk(row) == nil && !isLost(row, e) {
 			if r.remote == nil {
@@ -133,14 +137,16 @@ type warming struct {
 // warm follows a read of so many bytes. If the download waits for a disk, the idle disks of this node read its next
 // extents into the page cache.
 func (r *rangeReader) warm(bytes uint64, began time.Time) {
-	c, w := r.client, &r.warming
+	c := r.client
+	w := &r.warming
 	pause := began.Sub(w.readEnded)
 	w.readEnded = c.cfg.Env.Now()
 	if r.at.span(r.end) == 0 || !reads.DiskBound(int64(bytes), w.readEnded.Sub(began), pause) {
 		return
 	}
 	w.started = slices.DeleteFunc(w.started, func(offset uint64) bool { return offset <= r.at.offset })
-	next, current := r.at, c.workingDisk(c.holders.of(r.at.rest[0].Volume))
+	next := r.at
+	current := c.workingDisk(c.holders.of(r.at.rest[0].Volume))
 	for range warmExtents {
 		next.skip(next.span(r.end))
 		end := next.span(r.end)

@@ -36,7 +36,8 @@ func (h *holders) learn(reply volumesReply) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.rows == nil || len(h.rows)+len(reply.GetVolumes()) > maxKnownVolumes { // the next replies fill them again
-		h.rows, h.away = map[uint64]*messages.VolumeRow{}, map[string]bool{}
+		h.rows = map[uint64]*messages.VolumeRow{}
+		h.away = map[string]bool{}
 		h.locations = map[string]*messages.NodeLocation{}
 	}
 	for _, row := range reply.GetVolumes() {
@@ -75,7 +76,8 @@ func (h *holders) of(volume uint64) *messages.VolumeRow {
 // source describes the copies of an extent on other nodes, or all its fragments. If the catalog knows of too few good
 // ones, reads bypass the cache, so that all nodes report the content as stranded or damaged.
 func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Source {
-	h, good := &c.holders, uint64(0)
+	h := &c.holders
+	good := uint64(0)
 	src := &fetch.Source{
 		Extent: e, Holders: make([]fetch.Holder, 0, len(row.Members)), Generation: h.generation.Load(),
 		CreatedAt: row.CreatedAt, Scheme: row.Scheme(),
@@ -90,7 +92,7 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 			continue
 		case h.away[m.Disk]:
 			holder.Standing = reads.Away
-		case m.Damaged || m.Absent || m.Job != 0 && !m.Verified:
+		case m.Damaged || m.Absent || (m.Job != 0 && !m.Verified):
 			holder.Standing = reads.Doubtful
 		default:
 			good |= 1 << m.Fragment

@@ -51,7 +51,8 @@ var ErrUnreadable = errors.New("it cannot be read")
 func (c *Client) RewriteRecord(
 	ctx context.Context, f *messages.FileRecords, i int, t keys.Target,
 ) (replaced bool, err error) {
-	e, o := f.Extents[i], codec.Options{Compress: t.Compress}
+	e := f.Extents[i]
+	o := codec.Options{Compress: t.Compress}
 	if t.Key != nil {
 		if o.Key, err = c.cfg.Keys.ByID(model.KeyID(t.Key.Id)); err != nil {
 			return false, fmt.Errorf("%w: %w", ErrUnreadable, err)
@@ -70,7 +71,7 @@ func (c *Client) RewriteRecord(
 		return false, fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	body, encoding, err := c.encode(content, o)
-	if err != nil || encoding.GetKey() == e.Encoding.GetKey() && uint64(len(body)) >= e.BodyBytes {
+	if err != nil || (encoding.GetKey() == e.Encoding.GetKey() && uint64(len(body)) >= e.BodyBytes) {
 		return false, err // nil: the content is incompressible
 	}
 	from, err := c.describeVolume(ctx, e.Volume)

@@ -66,7 +66,9 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 	defer content.Close()
 	content.source.NoPin = true // a slow job must not keep volumes from being dropped
 	req := tierChange(m.Tenant, m.Path, s.Row, model.Tier(m.Tier))
-	req.ByRule, req.MemoryOwner, req.Body = true, model.SystemTenant, &pacedReader{content, s.Row.SizeBytes, grant}
+	req.ByRule = true
+	req.MemoryOwner = model.SystemTenant
+	req.Body = &pacedReader{content, s.Row.SizeBytes, grant}
 	down := durability.Down{Disks: slices.Concat(s.Away, s.Faults.GetDisks())}
 	req.Keeps = durability.OfFile(s.Volumes, durability.Listed(s.Locations, down))
 	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(c.weigh(req.Size))))

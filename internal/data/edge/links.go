@@ -32,7 +32,9 @@ func (c *Client) PutGroup(ctx context.Context, puts []*messages.Put) ([]*message
 	if len(puts) == 0 {
 		return nil, nil
 	}
-	tenant, writes, copied := puts[0].File.Tenant, make([]write, len(puts)), int64(0)
+	tenant := puts[0].File.Tenant
+	writes := make([]write, len(puts))
+	copied := int64(0)
 	hasRules := c.rules.get(tenant) != nil
 	for i, put := range puts {
 		file := new(messages.FileAttributes).CopyFrom(put.File)

@@ -101,7 +101,8 @@ func (c *Client) localDisk(id string) *localDisk {
 
 // readHere reads from a disk of this node. It gives up on a stalled disk, sooner if other members have the content.
 func (c *Client) readHere(id string, read extentRead, dst []byte, others bool) ([]byte, error) {
-	d, timeout := c.localDisk(id), localTimeout
+	d := c.localDisk(id)
+	timeout := localTimeout
 	switch {
 	case d == nil:
 		return dst, model.Errorf(model.CodeUnavailable, "read", "disk %s is missing or has failed", id)
@@ -128,7 +129,8 @@ func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration)
 	if d.abandoned.Load() >= maxAbandoned || d.reads.hangs(began, d.Progress, timeout) {
 		return nil
 	}
-	slot, r := d.reads.begin(began), c.diskReads.Get().(*diskRead)
+	slot := d.reads.begin(began)
+	r := c.diskReads.Get().(*diskRead)
 	r.over.Store(false)
 	d.pending.Add(1)
 	c.cfg.Env.Go(func() {

@@ -69,23 +69,25 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 		if !read.retry {
 			failedAt = c.cfg.Env.Now()
 		}
-		tried, timedOut := memberDisks(row), errors.Is(err, context.DeadlineExceeded)
+		tried := memberDisks(row)
+		timedOut := errors.Is(err, context.DeadlineExceeded)
 		if !read.retry || timedOut { // after a long wait, the row is old again
 			r, askErr := c.describeVolume(ctx, e.Volume)
 			switch {
-			case askErr != nil || len(r.Volumes) == 0 && r.Unchecked: // this node's catalog may be behind
+			case askErr != nil || (len(r.Volumes) == 0 && r.Unchecked): // this node's catalog may be behind
 			case len(r.Volumes) == 0:
 				c.holders.forget(e.Volume)
 				return dst, model.Errorf(model.CodeNotFound, "read",
 					"volume %d was given up; what it held is elsewhere", e.Volume)
 			default:
 				c.holders.learn(r)
-				row, silent = r.Volumes[0], r.Silent
+				row = r.Volumes[0]
+				silent = r.Silent
 			}
 		}
 		unchanged := slices.Equal(tried, memberDisks(row)) && !isLost(row, e)
 		resumes := read.begun && timedOut && c.cfg.Env.Now().Sub(failedAt) < resumeTimeout
-		if read.retry && !resumes || unchanged && !c.worthRetry(err, row, silent) {
+		if (read.retry && !resumes) || (unchanged && !c.worthRetry(err, row, silent)) {
 			return dst, stranded(err, row, slices.Concat(silent, c.missingDisks(row)))
 		}
 	}
@@ -102,7 +104,8 @@ func (c *Client) worthRetry(err error, row *messages.VolumeRow, silent []string)
 
 // readCopies reads from this node's copies, then from the other members.
 func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read extentRead, dst []byte) ([]byte, error) {
-	e, copies := read.extent, len(row.GetMembers())
+	e := read.extent
+	copies := len(row.GetMembers())
 	if isLost(row, e) {
 		return dst, model.Errorf(model.CodeCorrupt, "read",
 			"a piece of the file was lost with the only disk that held it; delete the file or store it again")
@@ -117,13 +120,14 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 		}
 		out, err := c.readHere(m.Disk, read, dst, copies > 1)
 		code := model.CodeOf(err)
-		if err == nil || code == model.CodeInvalidArgument || copies == 1 && code != model.CodeCorrupt {
+		if err == nil || code == model.CodeInvalidArgument || (copies == 1 && code != model.CodeCorrupt) {
 			return out, err
 		}
 		failed[m.Disk] = err
 	}
 	if src := c.source(row, e); len(src.Holders) > 0 {
-		src.Retry, src.Direct = read.retry, src.Direct || read.direct
+		src.Retry = read.retry
+		src.Direct = src.Direct || read.direct
 		if read.remote == nil {
 			read.remote = c.fetcher.Reader()
 		}
@@ -170,7 +174,8 @@ func (c *Client) askDisk(ctx context.Context, disk string, msg *messages.ReadExt
 func (c *Client) ReadAside(
 	ctx context.Context, disk string, m *messages.ReadExtent,
 ) (*messages.ReadExtentReply, error) {
-	m.Header, m.Aside = &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, true
+	m.Header = &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}
+	m.Aside = true
 	r, err := c.askDisk(ctx, disk, m)
 	return r.ReadExtentReply, err
 }

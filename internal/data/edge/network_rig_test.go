@@ -179,7 +179,8 @@ func (n *network) download(ctx context.Context, file []*messages.Extent, from, t
 		}
 		want := noise()[file[from/model.MaxExtentBytes].Offset+from%model.MaxExtentBytes:]
 		assert.True(n.t, bytes.HasPrefix(want, buf[:size]), "wrong bytes at %d", from)
-		if from += uint64(size); rate > 0 {
+		from += uint64(size)
+		if rate > 0 {
 			elapse(ctx, transferTime(size, rate))
 		}
 	}

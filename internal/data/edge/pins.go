@@ -38,7 +38,7 @@ func (c *Client) Pin(
 			Header: &messages.Header{}, Volumes: volumes, Pin: p.message(),
 		})
 		// Without a master, this node's catalog may lack a new volume, and nothing is dropped.
-		if err == nil && (len(r.Volumes) < len(volumes) && !r.Unchecked ||
+		if err == nil && ((len(r.Volumes) < len(volumes) && !r.Unchecked) ||
 			slices.ContainsFunc(r.Volumes, compaction.Emptied)) {
 			err = model.Errorf(model.CodeNotFound, "pin", "the content of %s has moved or was deleted", path)
 		}

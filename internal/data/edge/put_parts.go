@@ -24,7 +24,8 @@ type part struct {
 // while the first part arrives and the last is synced. So parts begin small and double, up to about a quarter of the
 // body.
 func (p *pendingPut) partClass(offset int64) int {
-	size, offset := p.client.weigh(p.req.Size), p.client.weigh(offset)
+	size := p.client.weigh(p.req.Size)
+	offset = p.client.weigh(offset)
 	switch {
 	case size < 0:
 		return classFor(p.smoothBytes())
@@ -150,7 +151,9 @@ func (p *pendingPut) open(ctx context.Context) error {
 		r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
 			&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 		if err == nil {
-			p.uploadID, p.isUpload, p.activeAt = r.Upload, true, p.client.cfg.Env.Now()
+			p.uploadID = r.Upload
+			p.isUpload = true
+			p.activeAt = p.client.cfg.Env.Now()
 			p.client.singleNode.Store(r.SingleNode)
 		}
 		return err
@@ -194,11 +197,14 @@ func (p *pendingPut) flush(ctx context.Context) error {
 
 // sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
 func (p *pendingPut) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
-	buf, sent := p.buf, &part{bytes: p.client.weigh(int64(len(p.buf.data)))}
+	buf := p.buf
+	sent := &part{bytes: p.client.weigh(int64(len(p.buf.data)))}
 	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.uploadID, Part: p.parts, Body: buf.data}
-	p.flight, p.flightBytes = append(p.flight, sent), p.flightBytes+sent.bytes
+	p.flight = append(p.flight, sent)
+	p.flightBytes += sent.bytes
 	p.parts++
-	ended, awaitHash := p.backlogEntry.Send(sent.bytes), p.hash(buf.data)
+	ended := p.backlogEntry.Send(sent.bytes)
+	awaitHash := p.hash(buf.data)
 	sent.start(p.client.cfg.Env, func() {
 		var stored, unused bool // they stay false after a panic
 		defer func() { then(buf, unused) }()
@@ -208,7 +214,8 @@ func (p *pendingPut) sendPart(ctx context.Context, then func(b *buffer, unused b
 			awaitHash() // encoding overwrites the content
 		}
 		r, err := p.storePart(ctx, msg)
-		stored, sent.err = err == nil, err
+		stored = err == nil
+		sent.err = err
 		ended()
 		awaitHash()
 		unused = stored && !r.BodyHeld
@@ -250,7 +257,8 @@ func (p *pendingPut) await(mostBytes int64) error {
 		if oldest.err != nil {
 			return oldest.err
 		}
-		p.flight, p.flightBytes = p.flight[1:], p.flightBytes-oldest.bytes
+		p.flight = p.flight[1:]
+		p.flightBytes -= oldest.bytes
 	}
 	return nil
 }

@@ -43,8 +43,10 @@ func (c *Client) ManifestRange(
 		if err != nil {
 			return nil, err
 		}
-		all.Extents, all.Volumes = append(all.Extents, r.Extents...), append(all.Volumes, r.Volumes...)
-		all.Start, from = min(all.Start, r.Start), r.Start+messages.ContentBytesOf(r.Extents)
+		all.Extents = append(all.Extents, r.Extents...)
+		all.Volumes = append(all.Volumes, r.Volumes...)
+		all.Start = min(all.Start, r.Start)
+		from = r.Start + messages.ContentBytesOf(r.Extents)
 	}
 	return all, nil
 }
@@ -53,7 +55,9 @@ func (c *Client) ManifestRange(
 func (c *Client) readManifest(
 	ctx context.Context, row *messages.FileRow, m *messages.ReadManifest,
 ) (*messages.ReadManifestReply, error) {
-	m.Header, m.Version, m.VersionId = &messages.Header{}, row.Version, row.VersionID()
+	m.Header = &messages.Header{}
+	m.Version = row.Version
+	m.VersionId = row.VersionID()
 	r, err := consult[*messages.ReadManifestReply](ctx, c, "read manifest", m)
 	if err != nil {
 		return nil, err
@@ -113,7 +117,9 @@ func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrit
 		tier = model.TierUnset // this request did not ask for the source's tier, so it is not refused
 	}
 	req := rewrite(tenant, to, src.Row, tier)
-	req.MustNotExist, req.Source, req.SourceVersion = !overwrite, from, src.Row.Version
+	req.MustNotExist = !overwrite
+	req.Source = from
+	req.SourceVersion = src.Row.Version
 	req.CopyOf = &model.Source{Path: from, VersionID: src.Row.VersionID()}
 	reply, err := c.putFrom(ctx, tenant, from, src.Row, req, 0)
 	if model.CodeOf(err) == model.CodePreconditionFailed {
@@ -127,7 +133,8 @@ func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrit
 func (c *Client) CopyVersion(
 	ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest,
 ) (*messages.PutReply, error) {
-	req.Source, req.SourceVersion = from, row.Version
+	req.Source = from
+	req.SourceVersion = row.Version
 	return c.putFrom(ctx, req.Tenant, from, row, req, row.ModifiedUnixMs)
 }
 
@@ -146,8 +153,10 @@ func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model
 // tierChange returns the request that replaces a version by the same content in another tier.
 func tierChange(tenant, path string, row *messages.FileRow, tier model.Tier) *model.PutRequest {
 	req := rewrite(tenant, path, row, tier)
-	req.IfMatch, req.Versions = true, []uint64{row.Version}
-	req.SameContent, req.Encryption = true, row.Encryption.Request()
+	req.IfMatch = true
+	req.Versions = []uint64{row.Version}
+	req.SameContent = true
+	req.Encryption = row.Encryption.Request()
 	return req
 }
 
@@ -160,7 +169,8 @@ func (c *Client) putFrom(
 		return nil, err
 	}
 	defer body.Close()
-	req.Body, req.Inherited = body, row.Encryption.Request()
+	req.Body = body
+	req.Inherited = row.Encryption.Request()
 	// the content comes from other nodes, perhaps slowly
 	return c.put(ctx, req, modified, max(credit.Small, credit.For(c.weigh(req.Size))))
 }

@@ -45,7 +45,8 @@ func (r *ruleCache) put(tenant string, rules *messages.EncodingRules) {
 	default:
 		size := encoding.Bytes(rules.Rules) + cachedRuleBytes*len(rules.Rules)
 		if r.byTenant == nil || r.bytes+size > maxCachedRuleBytes {
-			r.byTenant, r.bytes = map[string]*messages.EncodingRules{}, 0
+			r.byTenant = map[string]*messages.EncodingRules{}
+			r.bytes = 0
 		}
 		r.byTenant[tenant] = rules
 		r.bytes += size
@@ -137,7 +138,8 @@ func (c *Client) EstimateEncoding(ctx context.Context, set *messages.SetEncoding
 		}
 	}
 	weight := float64(e.sum.ContentBytes) / max(1, e.samples)
-	e.sum.DiskBytes, e.sum.DiskBytesAfter = uint64(e.now*weight), uint64(e.after*weight)
+	e.sum.DiskBytes = uint64(e.now * weight)
+	e.sum.DiskBytesAfter = uint64(e.after * weight)
 	return &e.sum, nil
 }
 
@@ -168,7 +170,8 @@ func (e *estimate) list(ctx context.Context, prefix string) error {
 			return err
 		}
 		for _, f := range page.Files {
-			e.paths, e.starts = append(e.paths, f.Path), append(e.starts, e.sum.ContentBytes)
+			e.paths = append(e.paths, f.Path)
+			e.starts = append(e.starts, e.sum.ContentBytes)
 			e.sum.Files++
 			e.sum.ContentBytes += f.Row.SizeBytes
 		}
@@ -192,7 +195,9 @@ func (e *estimate) sample(ctx context.Context, at uint64) error {
 		if err != nil {
 			return err
 		}
-		e.path, e.stat, e.extents = path, stat, extents
+		e.path = path
+		e.stat = stat
+		e.extents = extents
 	}
 	at -= e.starts[following-1]
 	for _, x := range e.extents {
@@ -210,7 +215,9 @@ func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64)
 	if i < 0 {
 		return nil // it has just been moved
 	}
-	v, rule, body := e.stat.Volumes[i], encoding.For(e.rules, e.path), x.ContentBytes()
+	v := e.stat.Volumes[i]
+	rule := encoding.For(e.rules, e.path)
+	body := x.ContentBytes()
 	if rule.GetCompress() && !e.stat.Row.NeedsCustomerKey() {
 		from := at - at%codec.BlockBytes
 		block, err := e.client.ReadExtent(ctx, x, from, min(from+codec.BlockBytes, body), nil)
@@ -227,11 +234,13 @@ func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64)
 	if rule.GetEncrypt() {
 		body = uint64(codec.Bound(int(body)))
 	}
-	scheme, members := model.Replicated, len(v.Members)
+	scheme := model.Replicated
+	members := len(v.Members)
 	large := encoding.LargeEnough(e.cluster.GetSettings(), body, x.ContentBytes(), e.stat.Row.SizeBytes)
 	if s := model.Scheme(rule.GetErasure()); large &&
 		tier.AllowsScheme(e.cluster.GetTiers(), model.Tier(v.Tier), int(e.cluster.GetReplicationFactor()), s) {
-		scheme, members = s, s.Fragments()
+		scheme = s
+		members = s.Fragments()
 	} else if v.Scheme().Coded() {
 		members = int(e.stat.CopiesWanted)
 	}

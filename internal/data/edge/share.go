@@ -50,8 +50,11 @@ func (p *pendingPut) share(ctx context.Context, source *messages.StatReply) (*me
 			return nil, bodyError(err)
 		}
 	}
-	p.size, p.crc, p.file.Tier = int64(source.Row.SizeBytes), source.Row.Crc32C, source.Row.Tier
-	p.file.Encryption, p.file.Erasure = source.Row.Encryption, 0
+	p.size = int64(source.Row.SizeBytes)
+	p.crc = source.Row.Crc32C
+	p.file.Tier = source.Row.Tier
+	p.file.Encryption = source.Row.Encryption
+	p.file.Erasure = 0
 	p.completeAttributes()
 	reply, err := consult[*messages.PutReply](ctx, p.client, "copy", &messages.Put{
 		Header: &messages.Header{}, File: p.file, IdempotencyKey: p.req.IdempotencyKey,
@@ -60,6 +63,7 @@ func (p *pendingPut) share(ctx context.Context, source *messages.StatReply) (*me
 	if err != nil {
 		return nil, err
 	}
-	reply.Volumes, reply.Row.Extents = source.Volumes, source.Row.Extents
+	reply.Volumes = source.Volumes
+	reply.Row.Extents = source.Row.Extents
 	return reply, nil
 }

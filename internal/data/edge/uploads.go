@@ -139,7 +139,8 @@ func (c *Client) recode(ctx context.Context, r *messages.RestoreRecords_Record, 
 	if err != nil {
 		return err
 	}
-	put.File.SizeBytes, put.File.Crc32C = uint64(len(content)), crc32.Checksum(content, castagnoli)
+	put.File.SizeBytes = uint64(len(content))
+	put.File.Crc32C = crc32.Checksum(content, castagnoli)
 	if put.File.SizeBytes == r.File.GetSizeBytes() {
 		sum := sha256.Sum256(content)
 		put.File.Digests = &messages.Digests{Sha256: sum[:]}

@@ -100,9 +100,13 @@ func (m Machine) examine(d *doctor.Directory, fsys vfs.FS) error {
 	defer dir.Close()
 	node := dir.Identity()
 	d.State = doctor.Stopped
-	d.Node, d.ClusterID, d.Generation = string(node.NodeID), string(node.Cluster()), node.Generation
-	d.SupersededBy, d.ByTakeover = node.SupersededBy, node.Abandoned
-	d.Stale, d.Peers = node.StaleAt != 0, node.Peers
+	d.Node = string(node.NodeID)
+	d.ClusterID = string(node.Cluster())
+	d.Generation = node.Generation
+	d.SupersededBy = node.SupersededBy
+	d.ByTakeover = node.Abandoned
+	d.Stale = node.StaleAt != 0
+	d.Peers = node.Peers
 	if err := recovery.RaiseLogMark(dir, m.open, m.Disks...); err != nil {
 		return err
 	}
@@ -127,10 +131,12 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 	case errors.Is(err, fs.ErrPermission), model.ReasonOf(err) == model.ReasonFormat:
 		return err // the log may be intact
 	case err != nil:
-		d.Log, d.Problem = doctor.Unusable, whyUnusable(fsys, node, err)
+		d.Log = doctor.Unusable
+		d.Problem = whyUnusable(fsys, node, err)
 		return nil
 	}
-	d.Log, d.End = doctor.Intact, logconf.End{Self: node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
+	d.Log = doctor.Intact
+	d.End = logconf.End{Self: node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 	others := logconf.Others(end.Conf, node.RaftID)
 	if len(others) == 0 {
 		return nil
@@ -139,7 +145,9 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 	if left, err := recovery.LeftBehind(op, fsys, disks, node.RaftID, others); err != nil {
 		preview.Unknown = text(err)
 	} else {
-		preview.Files, preview.Bytes, preview.Adoptable = left.Files, left.Bytes, left.Adoptable
+		preview.Files = left.Files
+		preview.Bytes = left.Bytes
+		preview.Adoptable = left.Adoptable
 		d.Removed = left.Removed
 	}
 	if logconf.Contains(end.Conf, node.RaftID) && !slices.Contains(d.Removed, node.RaftID) {

@@ -44,7 +44,8 @@ func (s *Service) importedChange(
 		if len(offer.Entries) > link.MaxEntries {
 			return nil, invalid("an offer has at most %d entries", link.MaxEntries)
 		}
-		entries, imports := make([]*messages.LinkEntry, len(offer.Entries)), s.importer(ref)
+		entries := make([]*messages.LinkEntry, len(offer.Entries))
+		imports := s.importer(ref)
 		for i, e := range offer.Entries {
 			if entries[i], err = imports.entry(ctx, e); err != nil {
 				return nil, err

@@ -24,10 +24,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func (s *Service) read(
 	ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece, reuse bool,
 ) ([]*messages.LinkPiece, error) {
-	query, at := &messages.LinkQuery{Of: messages.LinkQuery_CONTENT}, []int(nil)
+	query := &messages.LinkQuery{Of: messages.LinkQuery_CONTENT}
+	at := []int(nil)
 	for i, p := range pieces {
 		if p.Reuse == reuse && p.Error == "" {
-			query.Paths, at = append(query.Paths, p.Entry.Path), append(at, i)
+			query.Paths = append(query.Paths, p.Entry.Path)
+			at = append(at, i)
 		}
 	}
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false) // also refuses a link that is not there
@@ -46,20 +48,26 @@ func (s *Service) read(
 	r := reading{Service: s, ref: ref, room: model.MaxExtentBytes, failed: map[uint64]error{}}
 	pieces = slices.Clone(pieces)
 	for n, i := range at {
-		p, now := pieces[i], page.Entries[n]
+		p := pieces[i]
+		now := page.Entries[n]
 		p = &messages.LinkPiece{
 			Entry: p.Entry, Part: p.Part, Offset: p.Offset, Length: p.Length, Open: p.Open && !reuse,
 		}
 		// The present file is sent, or a busy one would never arrive. A published one travels only with its release.
 		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil && !now.Stamp.Published {
-			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
+			p.Entry = link.Portable(now)
+			p.Offset = 0
+			p.Length = now.Row.SizeBytes
 		}
 		if allowed, err := s.authorizeRead(ctx, ref, policies, p.Entry.Path); err != nil {
 			return nil, err
 		} else if !allowed {
 			p = &messages.LinkPiece{Entry: pieces[i].Entry, Error: readDenied} // only what the caller has sent
 		} else if err := r.fill(ctx, p, now.Row); err != nil {
-			p.Body, p.Length, p.Part, p.Error = nil, 0, false, "it cannot be read: "+reason(err)
+			p.Body = nil
+			p.Length = 0
+			p.Part = false
+			p.Error = "it cannot be read: " + reason(err)
 		}
 		pieces[i] = p
 	}
@@ -83,7 +91,7 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 		if p.Open {
 			p.Length = 0
 		}
-		if row, err = r.open(ctx, p, row); err != nil || p.Open && row != nil {
+		if row, err = r.open(ctx, p, row); err != nil || (p.Open && row != nil) {
 			return err
 		}
 		p.Replaced = row == nil
@@ -125,14 +133,16 @@ func (r *reading) open(ctx context.Context, p *messages.LinkPiece, now *messages
 			return nil, err
 		}
 		f = &openFile{path: p.Entry.Path, row: proto.CloneOf(now)}
-		f.row.Extents, f.row.Manifest = extents, 0
+		f.row.Extents = extents
+		f.row.Manifest = 0
 		f.pin, err = r.cfg.Cluster.Pin(ctx, messages.PinKind_PIN_LINK, r.ref.Tenant, p.Entry.Path, extents)
 		if err != nil {
 			return nil, err
 		}
 		r.opened.replace(ctx, f.row, f)
 	}
-	if f.pin.Renew(ctx); p.Offset+p.Length >= f.row.SizeBytes {
+	f.pin.Renew(ctx)
+	if p.Offset+p.Length >= f.row.SizeBytes {
 		f.pin.Release(ctx, lingerFor)
 	}
 	return f.row, nil
@@ -183,7 +193,8 @@ func (o *openFiles) swap(row *messages.FileRow, next *openFile) (closed *openFil
 	}
 	if i >= 0 || len(o.files) > maxOpenFiles {
 		i = max(i, 0)
-		closed, o.files = o.files[i], slices.Concat(o.files[:i], o.files[i+1:])
+		closed = o.files[i]
+		o.files = slices.Concat(o.files[:i], o.files[i+1:])
 	}
 	return closed
 }
@@ -207,16 +218,19 @@ func (s *Service) store(
 	}
 	var puts []*messages.Put
 	var outcomes, written []*messages.LinkPiece
-	locks, imports := s.lockCheck(ref), s.importer(ref)
+	locks := s.lockCheck(ref)
+	imports := s.importer(ref)
 	for _, p := range pieces {
 		entry, err := imports.entry(ctx, p.Entry)
 		if err != nil {
 			return nil, err
 		}
-		file, outcome := link.Attributes(ref.Tenant, entry), &messages.LinkPiece{Error: p.Error}
+		file := link.Attributes(ref.Tenant, entry)
+		outcome := &messages.LinkPiece{Error: p.Error}
 		if p.Part {
 			file = s.upload(ref, p.Entry).part(p.Offset, p.Length, p.Crc32C)
-			file.Path, file.Encryption = entry.Path, entry.Row.Encryption
+			file.Path = entry.Path
+			file.Encryption = entry.Row.Encryption
 		} else if drops, err := locks.drops(ctx, entry); err != nil {
 			return nil, err
 		} else if drops { // it may be newer than the entry that was offered
@@ -229,7 +243,8 @@ func (s *Service) store(
 		case crc32.Checksum(p.Body, castagnoli) != file.Crc32C || !hasHash(p.Body, file.Digests.GetSha256()):
 			outcome.Error = "its content was damaged on the way"
 		default:
-			puts, written = append(puts, &messages.Put{File: file, Body: p.Body}), append(written, outcome)
+			puts = append(puts, &messages.Put{File: file, Body: p.Body})
+			written = append(written, outcome)
 		}
 	}
 	if len(puts) == 0 {

@@ -40,7 +40,7 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 }
 
 func (s *Service) answerDriver(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
-	if m := call.GetChange(); m.GetOffer() != nil || m.GetMerge() != nil && messages.AuthorOf(ctx) == nil {
+	if m := call.GetChange(); m.GetOffer() != nil || (m.GetMerge() != nil && messages.AuthorOf(ctx) == nil) {
 		ctx = audit.WithAuthor(ctx, api.AuditRecord{
 			Name: "node", Route: "link", Affected: call.Ref.GetTenant(), Detail: "link " + call.Ref.GetName(),
 		})
@@ -78,10 +78,10 @@ func (e *end) query(ctx context.Context, q *messages.LinkQuery) (*messages.LinkP
 	row := page.GetLink()
 	if page.GetSite().GetCluster() != e.cluster || row.GetScope() == nil || row.Report == nil ||
 		row.Terms.GetRole() == nil || row.Terms.Settings == nil ||
-		q.Of == messages.LinkQuery_PATHS && len(page.Entries) != len(q.Paths) ||
-		q.Of == messages.LinkQuery_QUEUE && slices.ContainsFunc(page.Entries, func(e *messages.LinkEntry) bool {
+		(q.Of == messages.LinkQuery_PATHS && len(page.Entries) != len(q.Paths)) ||
+		(q.Of == messages.LinkQuery_QUEUE && slices.ContainsFunc(page.Entries, func(e *messages.LinkEntry) bool {
 			return e.Pending == nil
-		}) {
+		})) {
 		return nil, errMalformed()
 	}
 	e.last.Store(&messages.LinkPage{Link: row, Site: page.Site})

@@ -35,7 +35,8 @@ func (m *importer) entry(ctx context.Context, sent *messages.LinkEntry) (*messag
 		}
 	}
 	// A plain file must ask for the key, too. Otherwise a rename or a release could share unencrypted records.
-	path, rules := release.UserPath(e.Path), m.rules.GetRules()
+	path := release.UserPath(e.Path)
+	rules := m.rules.GetRules()
 	if rule := encoding.Guard(rules, path); rule != nil && (rule.KeyName != "" || e.Row.Encryption == nil) {
 		e.Row.Encryption = keys.EncryptionWith(encoding.For(rules, path).GetKeyName())
 	}

@@ -34,7 +34,8 @@ func (s *Service) verifyParts(ctx context.Context, u upload, parts multipart.Par
 	if len(stated) == 0 {
 		return nil
 	}
-	sources, until := make([]*download.Source, len(parts)), s.cfg.Env.Now().Add(stepsFor)
+	sources := make([]*download.Source, len(parts))
+	until := s.cfg.Env.Now().Add(stepsFor)
 	for i, p := range parts {
 		sources[i] = &download.Source{
 			Gateway: s.cfg.Cluster, Tenant: u.Tenant, Path: u.Name + p.Path, Part: u.Ref(p.Path), Row: p.Row,
@@ -70,7 +71,8 @@ func (s *Service) hashReusable(ctx context.Context, tenant string, offer []*mess
 		place, _ := release.Parse(in.Path)
 		if place.Kind == release.KindFile && verdicts[i] == byte(messages.LinkVerdict_LINK_REUSE) &&
 			place.Directory == cmp.Or(dir, place.Directory) {
-			dir, paths = place.Directory, append(paths, place.Directory+place.Relative)
+			dir = place.Directory
+			paths = append(paths, place.Directory+place.Relative)
 		}
 	}
 	service := releases.Service{Store: s.cfg.Cluster, Tenant: tenant, Env: s.cfg.Env, Hashes: &s.hashes}

@@ -74,7 +74,8 @@ func (s *Service) checkMirrored(
 
 // compareWithListing returns nil if the digest of a release covers only a listing, and files that this lists.
 func (s *Service) compareWithListing(ctx context.Context, tenant, dir string, r *messages.Release) error {
-	stored, until := release.FilesDir(dir, r.Key), s.cfg.Env.Now().Add(stepsFor)
+	stored := release.FilesDir(dir, r.Key)
+	until := s.cfg.Env.Now().Add(stepsFor)
 	files, err := s.arrivedFiles(ctx, tenant, stored, r)
 	if err != nil {
 		return err

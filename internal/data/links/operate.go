@@ -42,8 +42,10 @@ func (s *Service) Plan(ctx context.Context, asked *messages.LinkRow) (*messages.
 
 // prepare returns the row of a new link, with the ids of the link and of both clusters.
 func (s *Service) prepare(ctx context.Context, asked *messages.LinkRow) (*messages.LinkRow, error) {
-	row, names := proto.CloneOf(asked), &messages.LinkQuery{Of: messages.LinkQuery_NAMES}
-	row.Scope.Prefixes, row.Scope.Id = link.Directories(row.Scope.Prefixes), s.cfg.Env.Random()|1
+	row := proto.CloneOf(asked)
+	names := &messages.LinkQuery{Of: messages.LinkQuery_NAMES}
+	row.Scope.Prefixes = link.Directories(row.Scope.Prefixes)
+	row.Scope.Id = s.cfg.Env.Random() | 1
 	if err := link.CheckScope(row.Scope); err != nil {
 		return nil, err
 	}
@@ -110,7 +112,8 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 }
 
 func sameLink(old, asked *messages.LinkRow) bool {
-	a, b := old.Scope, asked.Scope
+	a := old.Scope
+	b := asked.Scope
 	return old.Peer == asked.Peer && a.Tenant == b.Tenant && a.TwoWay == b.TwoWay &&
 		slices.Equal(a.Prefixes, b.Prefixes) && link.Writable(old)
 }
@@ -165,7 +168,8 @@ func (s *Service) Status(ctx context.Context, name string) (*messages.LinkStatus
 		err := s.withPeer(ctx, row, func(ctx context.Context, peer *end) error {
 			there, err := peer.query(ctx, &messages.LinkQuery{})
 			if err == nil {
-				row.Report.Peer, row.Report.Error = there.Site, ""
+				row.Report.Peer = there.Site
+				row.Report.Error = ""
 			}
 			return err
 		})
@@ -246,7 +250,8 @@ func (s *Service) Switch(ctx context.Context, name string) (*messages.LinkStatus
 		return nil, err
 	}
 	// Nothing may fail from here on: a client that repeats the request would switch back.
-	status.Link.Terms.Role, status.State = role, link.StateSwitching
+	status.Link.Terms.Role = role
+	status.State = link.StateSwitching
 	return status, nil
 }
 
@@ -257,7 +262,8 @@ func (s *Service) freshStatus(ctx context.Context, name string) (*messages.LinkS
 	if err != nil || status.Link.Dial != nil || status.Error != "" {
 		return status, err
 	}
-	before, until := status.Link.Report.AtUnixMs, s.cfg.Env.Now().Add(link.ReportEvery+peerTimeout)
+	before := status.Link.Report.AtUnixMs
+	until := s.cfg.Env.Now().Add(link.ReportEvery + peerTimeout)
 	for s.cfg.Env.Now().Before(until) && s.cfg.Env.Sleep(ctx, pollEvery) {
 		if status, err = s.Status(ctx, name); err != nil || status.Link.Report.AtUnixMs != before {
 			return status, err
@@ -286,7 +292,8 @@ func (s *Service) Promote(ctx context.Context, name string) (*messages.LinkStatu
 	if before := link.Status(page.Link, page.Site); !link.Writable(row) {
 		row.Terms.Role = &messages.LinkRole{Epoch: row.Terms.Role.Epoch + promotionEpochs, Source: page.Site.Cluster}
 		if before.Role == link.RoleTarget { // otherwise it ends a switch
-			row.Terms.Role.Promoted, row.Terms.Role.PromotedUntilUnixMs = true, before.CompleteUntilUnixMs
+			row.Terms.Role.Promoted = true
+			row.Terms.Role.PromotedUntilUnixMs = before.CompleteUntilUnixMs
 		}
 		if err := s.ownEnd(row).merge(ctx, row.Terms); err != nil {
 			return nil, err

@@ -48,7 +48,8 @@ func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes
 func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, end uint64) {
 	for _, f := range stored {
 		if f.Path == u.part(end, 0, 0).Part.Part && f.Row.Encryption.Satisfies(u.entry.Row.Encryption) {
-			chain, end = append(chain, f), end+f.Row.SizeBytes
+			chain = append(chain, f)
+			end += f.Row.SizeBytes
 		} else {
 			others = append(others, f)
 		}
@@ -167,7 +168,8 @@ func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined mult
 		if err != nil {
 			return nil, err
 		}
-		joined, offset = append(joined, &messages.ListedFile{Path: parts[0].Path, Row: row}), offset+row.SizeBytes
+		joined = append(joined, &messages.ListedFile{Path: parts[0].Path, Row: row})
+		offset += row.SizeBytes
 	}
 	if len(u.entry.Row.Digests.GetSha256()) > 0 { // the next call lists the joined parts with their extents
 		return nil, errHashing

@@ -81,7 +81,8 @@ func (s *Service) authorizeRead(ctx context.Context, ref *messages.LinkRef, d de
 		if !served {
 			by = api.AuditRecord{At: s.cfg.Env.Now().UTC(), Name: "node", Route: "link"}
 		}
-		by.Affected, by.Detail = ref.Tenant, "link "+ref.Name
+		by.Affected = ref.Tenant
+		by.Detail = "link " + ref.Name
 		return by
 	})
 	return use.Allowed, err
@@ -124,7 +125,7 @@ func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.
 		return s.queryFiles(ctx, ref, q)
 	}
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)
-	if err != nil || len(page.GetEntries()) == 0 && page.GetNext() == "" ||
+	if err != nil || (len(page.GetEntries()) == 0 && page.GetNext() == "") ||
 		q.GetOf() == messages.LinkQuery_MISSING { // the other cluster has offered those
 		return page, err
 	}
@@ -146,7 +147,9 @@ func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.
 	for i, e := range page.Entries {
 		if d.deny(access.List, e.Pending.GetMovedFrom()) {
 			e = proto.CloneOf(e)
-			page.Entries[i], e.Pending.MovedFrom, e.MovedStamp = e, "", nil
+			page.Entries[i] = e
+			e.Pending.MovedFrom = ""
+			e.MovedStamp = nil
 		}
 		if q.Of == messages.LinkQuery_PATHS { // it has no more than a listing
 			continue

@@ -20,8 +20,9 @@ func (s *Service) mustRedact(ctx context.Context, row *messages.LinkRow) bool {
 
 // pageForPeer returns a page as the other cluster may see it.
 func (s *Service) pageForPeer(ctx context.Context, page *messages.LinkPage) *messages.LinkPage {
-	row, drives := page.Link, page.Link.Dial != nil
-	if !drives && link.Backlog(page.Site).Files == 0 || !s.mustRedact(ctx, row) {
+	row := page.Link
+	drives := page.Link.Dial != nil
+	if (!drives && link.Backlog(page.Site).Files == 0) || !s.mustRedact(ctx, row) {
 		return page
 	}
 	report := proto.CloneOf(row.Report)
@@ -57,7 +58,8 @@ func redactSite(site *messages.LinkSite) *messages.LinkSite {
 		default:
 			q.Files = 1
 		}
-		q.Bytes, site.Changes = 0, 0
+		q.Bytes = 0
+		site.Changes = 0
 	}
 	return site
 }
@@ -68,6 +70,7 @@ func redactWalk(walk *messages.LinkWalk) *messages.LinkWalk {
 		return nil
 	}
 	walk = proto.CloneOf(walk)
-	walk.TotalBytes, walk.CheckedBytes = 0, 0
+	walk.TotalBytes = 0
+	walk.CheckedBytes = 0
 	return walk
 }

@@ -72,7 +72,8 @@ func (l *sender) pass(ctx context.Context) (found bool, err error) {
 			Of: messages.LinkQuery_QUEUE, Queue: l.queue, After: after, MostBytes: pagePieces * l.pieceBytes(),
 		})
 		if err == nil && len(page.Entries) > 0 { // a page of suspended paths is empty, but need not be the last
-			found, err = true, l.sendPage(ctx, page)
+			found = true
+			err = l.sendPage(ctx, page)
 		}
 		if err != nil || page.Next == "" {
 			return found, err
@@ -95,7 +96,8 @@ type transfer struct {
 // done records the outcome. A file with a problem is held, and does not stop the others.
 func (t *transfer) done(problem string) {
 	if t.ack.Sent = problem == ""; problem != "" {
-		t.ack.Queue, t.ack.Reason = messages.LinkQueue_LINK_HELD, clip(problem)
+		t.ack.Queue = messages.LinkQueue_LINK_HELD
+		t.ack.Reason = clip(problem)
 	}
 }
 
@@ -133,7 +135,8 @@ func (l *sender) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	var acks []*messages.LinkAck
 	var whole, inParts, releases []*transfer
 	for i, entry := range page.Entries {
-		verdict, size := messages.LinkVerdict(verdicts[i]), entry.Row.GetSizeBytes()
+		verdict := messages.LinkVerdict(verdicts[i])
+		size := entry.Row.GetSizeBytes()
 		t := &transfer{
 			entry: entry, reuse: verdict == messages.LinkVerdict_LINK_REUSE,
 			ack: &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
@@ -228,8 +231,11 @@ func (l *sender) sendWhole(ctx context.Context, files []*transfer) error {
 	var groups [][]*transfer
 	for from, to, size := 0, 0, uint64(0); to < len(files); {
 		size += files[to].entry.Row.GetSizeBytes()
-		if to++; to == len(files) || to-from == maxPieces || size+files[to].entry.Row.GetSizeBytes() > l.stride.Load() {
-			groups, from, size = append(groups, files[from:to]), to, 0
+		to++
+		if to == len(files) || to-from == maxPieces || size+files[to].entry.Row.GetSizeBytes() > l.stride.Load() {
+			groups = append(groups, files[from:to])
+			from = to
+			size = 0
 		}
 	}
 	return l.each(ctx, len(groups), window, func(ctx context.Context, g int) error {

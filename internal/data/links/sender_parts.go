@@ -19,7 +19,7 @@ const noRoomForParts = "the tenant's limit on files in the receiving cluster has
 // answer.
 func (l *sender) sendInParts(ctx context.Context, t *transfer) error {
 	key := l.to.cluster + t.entry.Path
-	if _, busy := l.sending.LoadOrStore(key, true); busy { // another sender sends an older version; this one stays queued
+	if _, busy := l.sending.LoadOrStore(key, true); busy { // an older version is being sent; this one stays queued
 		l.cfg.Env.Sleep(ctx, time.Second)
 		return nil
 	}

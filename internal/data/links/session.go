@@ -117,7 +117,8 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 			err = s.ends[i].report(ctx, report)
 		}
 	}
-	then, now := s.row.Terms.Settings, terms.Settings
+	then := s.row.Terms.Settings
+	now := terms.Settings
 	if err == nil && (then.Paused != now.Paused || then.BytesPerSecond != now.BytesPerSecond ||
 		!proto.Equal(s.row.Dial, pages[0].Link.Dial)) {
 		return errChanged
@@ -132,8 +133,9 @@ func worthLogging(page *messages.LinkPage, report *messages.LinkReport) bool {
 		age >= link.ReportEvery.Milliseconds() {
 		return true
 	}
-	kept.AtUnixMs, kept.Peer.NowUnixMs, kept.Peer.SentUntilUnixMs =
-		0, report.Peer.NowUnixMs, report.Peer.SentUntilUnixMs
+	kept.AtUnixMs = 0
+	kept.Peer.NowUnixMs = report.Peer.NowUnixMs
+	kept.Peer.SentUntilUnixMs = report.Peer.SentUntilUnixMs
 	return !proto.Equal(kept, report)
 }
 

@@ -19,7 +19,8 @@ import (
 // Without the id of a link, the other cluster learns only this cluster's id. It can never make this cluster connect
 // anywhere.
 func (s *Service) Serve(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
-	ref, change := call.GetRef(), call.GetChange()
+	ref := call.GetRef()
+	change := call.GetChange()
 	switch create := change.GetCreate(); {
 	case model.CheckTenant(ref.GetTenant()) != nil || ref.Id == 0 ||
 		proto.Size(call.GetQuery()) > model.MaxCommandBytes:
@@ -64,7 +65,8 @@ func (s *Service) answer(ctx context.Context, call *messages.LinkCall) (*message
 			err = s.finish(ctx, call.Ref, k.Finish)
 		}
 		if errors.Is(err, errHashing) {
-			answer.Verdicts, err = busy, nil
+			answer.Verdicts = busy
+			err = nil
 		}
 	default:
 		err = invalid("this node does not know the call; upgrade it")
@@ -157,10 +159,11 @@ func checkPieces(ref *messages.LinkRef, pieces ...*messages.LinkPiece) error {
 	pathBytes := 0
 	for i, p := range pieces {
 		row := p.GetEntry().GetRow()
-		if pathBytes += len(p.GetEntry().GetPath()); i >= maxPieces || pathBytes > model.MaxCommandBytes ||
+		pathBytes += len(p.GetEntry().GetPath())
+		if i >= maxPieces || pathBytes > model.MaxCommandBytes ||
 			row == nil || row.Tier < 1 || row.Tier > uint32(len(model.Tiers)) ||
 			!link.ValidStamp(p.Entry.Stamp, ref.Id) ||
-			p.Offset > row.SizeBytes || p.Length > row.SizeBytes-p.Offset || p.Part && p.Length == 0 {
+			p.Offset > row.SizeBytes || p.Length > row.SizeBytes-p.Offset || (p.Part && p.Length == 0) {
 			return invalid("piece %d of the call is not valid", i)
 		}
 	}
@@ -178,7 +181,8 @@ func (s *Service) changeInSteps(ctx context.Context, change *messages.ChangeLink
 		if err != nil {
 			return nil, err
 		}
-		left, unfinished := int(result.GetId()), result.GetUnfinished() != ""
+		left := int(result.GetId())
+		unfinished := result.GetUnfinished() != ""
 		if unfinished && s.cfg.Env.Now().Sub(began) < stepsFor {
 			left = max(left, 1)
 		} else if verdicts = append(verdicts, result.GetVerdicts()...); unfinished || left == 0 {

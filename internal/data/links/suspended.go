@@ -70,7 +70,8 @@ func (s *Service) hideSuspended(
 		return s.holdSuspended(ctx, ref, d, page)
 	case messages.LinkQuery_RELEASE:
 		if slices.ContainsFunc(q.Paths, d.suspended.Has) {
-			page.Entries, page.Next = nil, ""
+			page.Entries = nil
+			page.Next = ""
 		}
 		return nil
 	default: // the caller has named the paths
@@ -93,7 +94,8 @@ func (s *Service) holdSuspended(ctx context.Context, ref *messages.LinkRef, d de
 		case suspended && held:
 			return true
 		case suspended:
-			ack.Queue, ack.Reason = messages.LinkQueue_LINK_HELD, listDenied
+			ack.Queue = messages.LinkQueue_LINK_HELD
+			ack.Reason = listDenied
 		case link.IsSkipped(e.Path):
 			ack.Sent = true
 		case !held:

@@ -21,7 +21,9 @@ const maxCopyQueue = 20_000
 // initial copy. Heartbeats log how far it has come.
 func (s *session) walks(ctx context.Context) error {
 	for {
-		own, peer, walk := s.ends[0].last.Load(), s.ends[1].last.Load(), s.walk.Load()
+		own := s.ends[0].last.Load()
+		peer := s.ends[1].last.Load()
+		walk := s.walk.Load()
 		queued := link.Queued(own.Site, messages.LinkQueue_LINK_COPY).Files +
 			link.Queued(peer.Site, messages.LinkQueue_LINK_COPY).Files
 		var err error
@@ -29,9 +31,11 @@ func (s *session) walks(ctx context.Context) error {
 		case next != nil && next.First:
 			var total *messages.LinkBacklog
 			total, err = s.measure(ctx, s.row.Scope)
-			walk, next.TotalBytes = next, total.GetBytes()
+			walk = next
+			next.TotalBytes = total.GetBytes()
 		case next != nil:
-			walk, next.TotalBytes = next, walk.CheckedBytes
+			next.TotalBytes = walk.CheckedBytes
+			walk = next
 		case walk.EndedUnixMs == 0 && queued < maxCopyQueue:
 			walk = proto.CloneOf(walk)
 			err = s.comparePage(ctx, walk)
@@ -103,11 +107,12 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 	}
 	var found [2][]*messages.LinkEntry
 	for p, path := range paths {
-		before, pair := reads[0].Entries[p], [2]*messages.LinkEntry{reads[2].Entries[p], reads[1].Entries[p]}
+		before := reads[0].Entries[p]
+		pair := [2]*messages.LinkEntry{reads[2].Entries[p], reads[1].Entries[p]}
 		// A cluster holds the directory of a withheld path. A switch waits only for the source, so that must queue
 		// the files that a target withholds.
-		skipped := pair[0].GetWithheld() && link.Writable(reads[2].Link) ||
-			pair[1].GetWithheld() && link.Writable(reads[1].Link)
+		skipped := (pair[0].GetWithheld() && link.Writable(reads[2].Link)) ||
+			(pair[1].GetWithheld() && link.Writable(reads[1].Link))
 		if skipped || link.Equal(pair[0], pair[1]) {
 			continue
 		}
@@ -128,11 +133,13 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 		for i, e := range s.ends {
 			if link.Sends(reads[2].Link, e.cluster, pair[i], pair[1-i]) {
 				age := &messages.LinkPending{SinceUnixMs: onItsWay[i].GetSinceUnixMs()}
-				found[i], sent = append(found[i], &messages.LinkEntry{Path: path, Pending: age}), true
+				found[i] = append(found[i], &messages.LinkEntry{Path: path, Pending: age})
+				sent = true
 			}
 		}
 		if proto.Equal(before, pair[0]) && pair[0].Pending == nil && pair[1].Pending == nil {
-			if walk.Differences++; !sent && !pair[0].Lost && !pair[1].Lost {
+			walk.Differences++
+			if !sent && !pair[0].Lost && !pair[1].Lost {
 				walk.OnlyInTarget++
 			}
 		}

@@ -69,7 +69,8 @@ func (m *Mirror) readListing(ctx context.Context, req Request, r *messages.Relea
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.treeBytes += stat.Row.SizeBytes; m.treeBytes > maxCachedBytes {
+	m.treeBytes += stat.Row.SizeBytes
+	if m.treeBytes > maxCachedBytes {
 		clear(m.trees) // costs one read for each commit in use
 		m.treeBytes = stat.Row.SizeBytes
 	}

@@ -155,7 +155,8 @@ func (m *Mirror) releases(tenant string) releases.Service {
 
 // list returns a page of files as a quorum sees it.
 func (m *Mirror) list(ctx context.Context, tenant string, q *messages.List) (*messages.ListReply, error) {
-	q.Header, q.Tenant = &messages.Header{CheckedOnly: true}, tenant
+	q.Header = &messages.Header{CheckedOnly: true}
+	q.Tenant = tenant
 	return m.store.List(ctx, q)
 }
 

@@ -49,7 +49,8 @@ func (m *Mirror) publishListing(ctx context.Context, req Request, commit string)
 func (m *Mirror) storeListing(
 	ctx context.Context, req Request, commit string, files []upstream.File,
 ) (_ *messages.Release, err error) {
-	service, dir := m.releases(req.Tenant), req.Repo.Directory()
+	service := m.releases(req.Tenant)
+	dir := req.Repo.Directory()
 	if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns { // the listing may have taken minutes
 		if err != nil {
 			return nil, err
@@ -74,7 +75,8 @@ func (m *Mirror) storeListing(
 		return nil, err
 	}
 	listing := upstream.Listing(files)
-	put.Body, put.Size = bytes.NewReader(listing), int64(len(listing))
+	put.Body = bytes.NewReader(listing)
+	put.Size = int64(len(listing))
 	if err := messages.PutError(m.store.Put(ctx, put)); err != nil {
 		return nil, err
 	}
@@ -89,7 +91,7 @@ func (m *Mirror) storeListing(
 func (m *Mirror) checkAddresses(ctx context.Context, tenant, dir string) error {
 	stem := strings.TrimSuffix(dir, "/") + "@"
 	siblings, err := m.list(ctx, tenant, &messages.List{Prefix: stem, Delimiter: "/", Limit: model.MaxListLimit})
-	if err != nil || len(siblings.Prefixes) == 0 && siblings.Next == "" {
+	if err != nil || (len(siblings.Prefixes) == 0 && siblings.Next == "") {
 		return err
 	}
 	dirs, err := messages.Ask(ctx, m.store, tenant, &messages.ReleaseDirectoriesQuery{Prefix: dir, Limit: 1})

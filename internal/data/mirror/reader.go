@@ -86,12 +86,15 @@ func (r *Reader) open(ctx context.Context) error {
 	if r.upload != nil && whole.Row.Meta[multipart.MetaUpload] != uploadID(r.upload) {
 		return model.Errorf(model.CodeCorrupt, op, "the download of %s was restarted", r.file.Path)
 	}
-	found, from, to := &messages.ReadManifestReply{Extents: whole.Row.Extents}, uint64(r.at), uint64(r.to)
+	found := &messages.ReadManifestReply{Extents: whole.Row.Extents}
+	from := uint64(r.at)
+	to := uint64(r.to)
 	if whole.Row.Manifest != 0 {
 		found, err = store.ManifestRange(ctx, r.c.req.Tenant, whole.Path, whole.Row, from, to)
 	}
 	if err == nil {
-		r.content, r.final = store.OpenExtents(r.ctx, found.Extents, from-found.Start, to-found.Start), true
+		r.content = store.OpenExtents(r.ctx, found.Extents, from-found.Start, to-found.Start)
+		r.final = true
 	}
 	return storeError(err)
 }
@@ -113,7 +116,8 @@ func (r *Reader) fetch(ctx context.Context) error {
 }
 
 func (r *Reader) openPart(ctx context.Context) error {
-	before, start := int32(0), int64(0)
+	before := int32(0)
+	start := int64(0)
 	for ; r.at < r.to && partEnd(r.file, start) <= r.at; before++ {
 		start = partEnd(r.file, start)
 	}

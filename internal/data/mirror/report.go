@@ -69,8 +69,14 @@ func (r Request) authored(ctx context.Context) context.Context {
 // record audits a step of a fetch in the name of the client that caused it.
 func (m *Mirror) record(req Request, commit, step string, err error) {
 	a := req.By
-	a.At, a.Kind, a.Route, a.Method = m.env.Now().UTC(), api.AuditRoutine, op, ""
-	a.Name, a.Affected, a.Subject, a.Outcome = cmp.Or(a.Name, "node"), req.Tenant, req.Repo.Directory(), "done"
+	a.At = m.env.Now().UTC()
+	a.Kind = api.AuditRoutine
+	a.Route = op
+	a.Method = ""
+	a.Name = cmp.Or(a.Name, "node")
+	a.Affected = req.Tenant
+	a.Subject = req.Repo.Directory()
+	a.Outcome = "done"
 	a.Detail = fmt.Sprintf("%s: %s of %s is %s", step, req.Revision, m.settings.Upstream.URL, commit)
 	if err != nil {
 		a.Outcome = string(model.CodeOf(err))

@@ -97,7 +97,8 @@ func (m *Mirror) obtain(ctx context.Context, req Request, commit string) (*messa
 // setRevision activates or tags the release of a commit, as the request's revision requires. current names the release
 // that main has meant so far. A revision that an operator or another request has set meanwhile stays.
 func (m *Mirror) setRevision(ctx context.Context, req Request, commit, current string) error {
-	service, dir := m.releases(req.Tenant), req.Repo.Directory()
+	service := m.releases(req.Tenant)
+	dir := req.Repo.Directory()
 	return m.retry(ctx, func() (err error) {
 		switch {
 		case mirroring.IsTag(req.Revision, commit):

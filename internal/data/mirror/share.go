@@ -78,14 +78,15 @@ func (p *pool[T]) allows(owner string) bool {
 			if credit.TenantOf(j.owner) != tenant || !counts(j) {
 				continue
 			}
-			if together++; j.owner == owner {
+			together++
+			if j.owner == owner {
 				own++
 			}
 		}
 		return credit.AllowsPrincipal(own, together, 1, int64(free))
 	}
-	return tenant == owner || within(p.limit-p.running, func(j *job[T]) bool { return j.expires.IsZero() }) &&
-		within(maxResults-len(p.jobs), func(*job[T]) bool { return true })
+	return tenant == owner || (within(p.limit-p.running, func(j *job[T]) bool { return j.expires.IsZero() }) &&
+		within(maxResults-len(p.jobs), func(*job[T]) bool { return true }))
 }
 
 // end caches the result of a job. It reports false instead if the job must run again.

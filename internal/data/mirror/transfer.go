@@ -103,7 +103,8 @@ func (c *Commit) begin(ctx context.Context, file upstream.File) (download, error
 
 // checkRoom applies the size limit to the stored files, a download, and those that began before it on any node.
 func (c *Commit) checkRoom(ctx context.Context, d download) error {
-	limit, size := c.m.settings.MaxBytes, int64(0)
+	limit := c.m.settings.MaxBytes
+	size := int64(0)
 	if c.SizeBytes() <= limit {
 		return nil
 	}
@@ -147,7 +148,8 @@ func (c *Commit) reuse(ctx context.Context, file upstream.File) bool {
 
 // download stores the missing parts of a file, verifies it, and creates it.
 func (c *Commit) download(ctx context.Context, d download, file upstream.File) error {
-	u, verifier := d.Upload, file.NewVerifier()
+	u := d.Upload
+	verifier := file.NewVerifier()
 	parts, err := c.hashStored(ctx, u, verifier)
 	if err != nil {
 		return err
@@ -156,7 +158,8 @@ func (c *Commit) download(ctx context.Context, d download, file upstream.File) e
 	content := c.m.client(c.req).Open(ctx, c.req.Repo, c.ID, file, int64(stored))
 	defer content.Close()
 	for at := int64(stored); at < file.Size || len(parts) == 0; at = partEnd(file, at) {
-		name, size := multipart.PartName(int32(len(parts)+1)), partEnd(file, at)-at
+		name := multipart.PartName(int32(len(parts) + 1))
+		size := partEnd(file, at) - at
 		row, err := u.PutPart(ctx, name, &model.PutRequest{
 			Body: io.TeeReader(io.LimitReader(content, size), verifier), Size: size, MustNotExist: true,
 		})

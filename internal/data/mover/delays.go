@@ -27,7 +27,8 @@ type delay struct {
 
 // try calls move, or returns its last error while the file is delayed. The delay doubles with each failure.
 func (d *delays) try(file fileID, now func() time.Time, move func() error) error {
-	last, began := d.previous[file], now()
+	last := d.previous[file]
+	began := now()
 	if last.err == nil || began.Sub(last.since) >= last.length {
 		err := move()
 		took := now().Sub(began)
@@ -43,4 +44,7 @@ func (d *delays) try(file fileID, now func() time.Time, move func() error) error
 }
 
 // endPass forgets the files that are no longer due.
-func (d *delays) endPass() { d.current, d.previous = nil, d.current }
+func (d *delays) endPass() {
+	d.previous = d.current
+	d.current = nil
+}

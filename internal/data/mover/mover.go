@@ -78,12 +78,14 @@ func (m *mover) run(ctx context.Context, e env.Env) error {
 
 // pass walks from the cursor to the last page. It returns false if ctx has ended.
 func (m *mover) pass(ctx context.Context, k kind) bool {
-	s, walk := m.state, m.state.Walk
+	s := m.state
+	walk := m.state.Walk
 	if walk.Cursor == "" {
 		if !m.retry(ctx, func() error { return m.survey(ctx, k) }) {
 			return false
 		}
-		walk.SkippedFiles, walk.Skipped = 0, nil
+		walk.SkippedFiles = 0
+		walk.Skipped = nil
 	}
 	page := func() error {
 		next, err := k.move(ctx, walk.Cursor)
@@ -103,13 +105,16 @@ func (m *mover) pass(ctx context.Context, k kind) bool {
 // survey sets the totals. It reads only the catalog.
 func (m *mover) survey(ctx context.Context, k kind) error {
 	s := m.state
-	s.TotalItems, s.TotalBytes = s.DoneItems, s.DoneBytes
+	s.TotalItems = s.DoneItems
+	s.TotalBytes = s.DoneBytes
 	for cursor, more := "", true; more; more = cursor != "" {
 		items, bytes, next, err := k.count(ctx, cursor)
 		if err != nil {
 			return err
 		}
-		s.TotalItems, s.TotalBytes, cursor = s.TotalItems+items, s.TotalBytes+bytes, next
+		s.TotalItems += items
+		s.TotalBytes += bytes
+		cursor = next
 	}
 	return nil
 }
@@ -141,7 +146,8 @@ func (m *mover) publish(ctx context.Context, waits error) {
 		return
 	}
 	s := proto.CloneOf(m.state)
-	s.TotalItems, s.TotalBytes = max(s.TotalItems, s.DoneItems), max(s.TotalBytes, s.DoneBytes)
+	s.TotalItems = max(s.TotalItems, s.DoneItems)
+	s.TotalBytes = max(s.TotalBytes, s.DoneBytes)
 	s.Blockers = slices.Clone(s.Walk.Skipped)
 	if s.Walk.SkippedFiles > maxListed {
 		s.Blockers = append(s.Blockers, fmt.Sprintf("%d further files", s.Walk.SkippedFiles-maxListed))

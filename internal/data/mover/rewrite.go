@@ -43,10 +43,12 @@ func (r rewrite) page(ctx context.Context, cursor string) (page *messages.Record
 			switch d := byID[e.RecordID()]; {
 			case !differs:
 			case d != nil: // the record is shared, and must satisfy all its files
-				d.Key, d.Compress = cmp.Or(d.Key, t.Key), d.Compress || t.Compress
+				d.Key = cmp.Or(d.Key, t.Key)
+				d.Compress = d.Compress || t.Compress
 			default:
 				d = &dueRecord{t, e, f, i}
-				due, byID[e.RecordID()] = append(due, d), d
+				due = append(due, d)
+				byID[e.RecordID()] = d
 			}
 		}
 	}
@@ -106,7 +108,8 @@ func (r rewrite) move(ctx context.Context, cursor string) (next string, err erro
 
 // rewriteRecords returns why records could not be read, by RecordID, and the error of a write.
 func (r rewrite) rewriteRecords(ctx context.Context, due []*dueRecord) (map[uint64]error, error) {
-	unreadable, writes := map[uint64]error{}, window{env: r.env}
+	unreadable := map[uint64]error{}
+	writes := window{env: r.env}
 	for _, d := range due {
 		if !writes.awaitRoom() || !r.awaitBandwidth(ctx, max(d.ContentBytes(), d.RecordBytes)) {
 			break
@@ -158,7 +161,7 @@ func (r rewrite) endPass(ctx context.Context) (done bool, err error) {
 			return false, err
 		}
 	}
-	done = !inUse && walk.SkippedFiles == 0 || walk.Pass+1 >= maxPasses
+	done = (!inUse && walk.SkippedFiles == 0) || walk.Pass+1 >= maxPasses
 	if done && inUse {
 		walk.Skipped = append(walk.Skipped, "a replaced version of a key is still in use; rewrite again later")
 	}

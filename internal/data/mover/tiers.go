@@ -25,7 +25,8 @@ type refusal struct {
 func (t *tierMove) count(ctx context.Context, cursor string) (items, bytes uint64, next string, err error) {
 	page, err := messages.Ask(ctx, t.Edge, "", &messages.DueMovesQuery{After: cursor})
 	for _, due := range page.GetMoves() {
-		items, bytes = items+1, bytes+due.SizeBytes
+		items++
+		bytes += due.SizeBytes
 	}
 	return items, bytes, page.GetNext(), err
 }
@@ -59,7 +60,8 @@ func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) (err err
 		err = move()
 	}
 	if lacksSpace(err) {
-		t.tooLarge[due.Tier], t.state.Walk.AwaitsSpace = refusal{due.SizeBytes, err}, true
+		t.tooLarge[due.Tier] = refusal{due.SizeBytes, err}
+		t.state.Walk.AwaitsSpace = true
 	}
 	return err
 }

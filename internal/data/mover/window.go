@@ -50,7 +50,7 @@ func (w *window) failed() bool { return w.err != nil && model.CodeOf(w.err) != m
 
 // collect takes the outcomes of finished writes, and waits until at most limit are left.
 func (w *window) collect(limit int) {
-	for ; len(w.running) > limit || len(w.running) > 0 && w.running[0].finished.Load(); w.running = w.running[1:] {
+	for ; len(w.running) > limit || (len(w.running) > 0 && w.running[0].finished.Load()); w.running = w.running[1:] {
 		w.running[0].wait()
 		if err := w.running[0].outcome(); err != nil && !w.failed() {
 			w.err = err

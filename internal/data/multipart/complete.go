@@ -79,7 +79,8 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 		return nil, err
 	}
 	file := FileOf(u.Row)
-	file.Path, file.Meta = c.Path, map[string]string{MetaUpload: c.ID}
+	file.Path = c.Path
+	file.Meta = map[string]string{MetaUpload: c.ID}
 	maps.Copy(file.Meta, u.Row.File.Meta)
 	chosen, err := c.Choose(file, stored)
 	if err != nil {
@@ -91,7 +92,8 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 // Join replaces parts by one file, which may be a larger part. If parts have lost their content or lack the file's
 // encryption, Join deletes them, so that a client which resumes sends them again. LostPart reads that error.
 func (u *Upload) Join(ctx context.Context, file *messages.FileAttributes, parts Parts) (*messages.FileRow, error) {
-	file.Tenant, file.Encryption = u.Tenant, parts.encryption()
+	file.Tenant = u.Tenant
+	file.Encryption = parts.encryption()
 	file.SizeBytes, file.Crc32C = parts.Sum()
 	const outdated = "was stored under an earlier encryption rule"
 	differs := func(p *messages.ListedFile) bool { return !p.Row.Encryption.Satisfies(file.Encryption) }
@@ -170,7 +172,8 @@ func LostPart(err error) int32 {
 // Sum returns the size and the checksum of the concatenated parts.
 func (parts Parts) Sum() (size uint64, crc uint32) {
 	for _, f := range parts {
-		size, crc = size+f.Row.SizeBytes, model.JoinChecksums(crc, f.Row.Crc32C, f.Row.SizeBytes)
+		size += f.Row.SizeBytes
+		crc = model.JoinChecksums(crc, f.Row.Crc32C, f.Row.SizeBytes)
 	}
 	return size, crc
 }

@@ -42,7 +42,8 @@ func (s *store) Put(_ context.Context, req *model.PutRequest) (*messages.PutRepl
 }
 
 func (s *store) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
-	if s.races--; s.races >= 0 {
+	s.races--
+	if s.races >= 0 {
 		return nil, ErrReplaced
 	}
 	if s.requires && m.File.Encryption == nil {

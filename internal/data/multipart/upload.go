@@ -52,7 +52,8 @@ func orNoUpload(err error) error {
 }
 
 func (u *Upload) change(ctx context.Context, m *messages.ChangeMultipart) (*messages.CommandResult, error) {
-	m.Tenant, m.Upload = u.Tenant, u.Ref("")
+	m.Tenant = u.Tenant
+	m.Upload = u.Ref("")
 	result, err := u.Store.ChangeMultipart(ctx, m)
 	return result, orNoUpload(err)
 }
@@ -109,7 +110,7 @@ func rowOf(file *messages.FileAttributes, r *messages.CommandResult) *messages.F
 // Find reads the row as a quorum sees it, or returns ErrNoUpload.
 func (u *Upload) Find(ctx context.Context) error {
 	err := u.read(ctx)
-	if err == nil && (u.Row == nil || u.Owns != nil && !u.Owns(u.Row)) {
+	if err == nil && (u.Row == nil || (u.Owns != nil && !u.Owns(u.Row))) {
 		return ErrNoUpload
 	}
 	return err
@@ -129,9 +130,11 @@ func (u *Upload) read(ctx context.Context) error {
 // PutPart stores the content of req as a part, in place of an earlier one of its name. It returns ErrNoUpload, and
 // stores nothing, if the upload has ended since Find.
 func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest) (*messages.FileRow, error) {
-	req.Tenant, req.Path = u.Tenant, u.Ref(name).Label()
+	req.Tenant = u.Tenant
+	req.Path = u.Ref(name).Label()
 	req.Part = &model.Part{Bucket: u.Bucket, Upload: u.Name, UploadID: u.Row.File.Version, Name: name}
-	req.Placed, req.Tier = model.Tier(u.Row.File.Tier), model.Tier(u.Row.File.TierAsked)
+	req.Placed = model.Tier(u.Row.File.Tier)
+	req.Tier = model.Tier(u.Row.File.TierAsked)
 	req.FinalPath = u.Row.Path
 	if req.Encryption.Mode == model.NotEncrypted {
 		req.Encryption = u.Row.File.Encryption.Request()
@@ -175,7 +178,8 @@ func (u *Upload) Parts(ctx context.Context, after string, most int) (parts Parts
 		if err != nil {
 			return nil, false, orNoUpload(err)
 		}
-		parts, after = append(parts, page.Parts...), page.Next
+		parts = append(parts, page.Parts...)
+		after = page.Next
 	}
 	return parts, more, nil
 }

@@ -99,7 +99,9 @@ func (o Objects) CloseIfEmpty(ctx context.Context) error {
 }
 
 func (o Objects) change(ctx context.Context, m *messages.ChangeRelease) error {
-	m.Tenant, m.Directory, m.From = o.Tenant, model.Destination(o.Area), o.Area
+	m.Tenant = o.Tenant
+	m.Directory = model.Destination(o.Area)
+	m.From = o.Area
 	_, err := o.Store.ChangeRelease(ctx, m)
 	return retryIfEnded(err)
 }
@@ -139,7 +141,8 @@ func (o Objects) PutFile(ctx context.Context, name string, req *model.PutRequest
 	if err := o.Open(ctx); err != nil {
 		return err
 	}
-	req.Tenant, req.Path = o.Tenant, o.Area+name
+	req.Tenant = o.Tenant
+	req.Path = o.Area + name
 	req.Late = func() model.Digests {
 		_ = o.Open(ctx) // a commit may have ended the area during the transfer; the write reports a failure
 		return req.Digests

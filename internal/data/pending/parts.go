@@ -102,7 +102,8 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 	}
 	req := &model.PutRequest{Size: l.SizeOf(part), Body: content}
 	if sum, err := resume(before, (part-1)*l.PartBytes); err == nil {
-		req.Meta, req.Digest = map[string]string{metaBefore: before}, sum
+		req.Meta = map[string]string{metaBefore: before}
+		req.Digest = sum
 		req.Late = func() model.Digests {
 			return model.Digests{ChecksumAlgorithm: chainAlgorithm, Checksum: l.valueAfter(part, sum)}
 		}
@@ -120,7 +121,8 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 
 // Complete makes an object of its parts. If they have another hash, it discards them.
 func (o Objects) Complete(ctx context.Context, l Layout) error {
-	u, mismatch := o.upload(l), error(nil)
+	u := o.upload(l)
+	mismatch := error(nil)
 	choose := func(file *messages.FileAttributes, parts multipart.Parts) (multipart.Parts, error) {
 		if int64(len(parts)) != l.Parts() {
 			return nil, model.Errorf(model.CodeConflict, "upload",
@@ -130,7 +132,8 @@ func (o Objects) Complete(ctx context.Context, l Layout) error {
 		if err != nil {
 			return nil, err
 		}
-		file.Meta, file.Digests = nil, messages.DigestsOf(model.Digests{SHA256: l.ID[:]})
+		file.Meta = nil
+		file.Digests = messages.DigestsOf(model.Digests{SHA256: l.ID[:]})
 		mismatch = l.ID.Verify(sum)
 		return parts, mismatch
 	}

@@ -56,7 +56,8 @@ func (o Objects) Reserve(ctx context.Context, req *model.PutRequest) (done func(
 	}
 	r.limit += quota.PendingRoom(status, held.GetPendingBytes())
 	if req.Size < 0 {
-		r.body, req.Body = req.Body, r
+		r.body = req.Body
+		req.Body = r
 	}
 	return end, r.take(max(req.Size, 0))
 }
@@ -78,7 +79,8 @@ func (s *Space) begin(owner string) (_ *reservation, end func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		w.doneBytes += r.bytes
-		if w.reservations--; w.reservations == 0 {
+		w.reservations--
+		if w.reservations == 0 {
 			delete(s.writers, owner)
 		}
 	}
@@ -92,7 +94,8 @@ func (r *reservation) take(bytes int64) error {
 			"most half of the free space; commit fewer files at a time, or abort old ones (see "+
 			"'tiercel storage uploads')")
 	}
-	r.writer.takenBytes, r.bytes = r.writer.takenBytes+bytes, r.bytes+bytes
+	r.writer.takenBytes += bytes
+	r.bytes += bytes
 	return nil
 }
 

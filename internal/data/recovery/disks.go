@@ -24,7 +24,8 @@ const probeTimeout = 20 * time.Second
 func OpenLive(path string) (vfs.FS, error) {
 	var fs vfs.FS
 	var err error
-	e, done := env.Live{}, make(chan struct{})
+	e := env.Live{}
+	done := make(chan struct{})
 	wait := e.Go(func() {
 		defer close(done)
 		if fs, err = vfs.OpenDirFS(path); err == nil {

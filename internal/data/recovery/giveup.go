@@ -74,7 +74,8 @@ func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, err
 // keepReplaced keeps the files that were committed from ReplacedFrom on. It writes their list last: if the list exists,
 // all files are kept, and neither the log nor the volumes of that time are needed any more.
 func keepReplaced(data *datadir.Dir, open OpenPath) error {
-	fs, id := data.FS, data.Identity()
+	fs := data.FS
+	id := data.Identity()
 	dir := fmt.Sprintf("%s%016x-%d", keptPrefix, id.RaftID, id.ReplacedFrom)
 	disks, err := OpenDisks(data, open)
 	if err != nil {
@@ -175,7 +176,8 @@ func (k *fileSaver) noteRemoval(e *messages.LogEntry) {
 	cmd, _ := e.Command()
 	gone := &messages.LostFile{Tenant: cmd.GetDeleteFile().GetTenant(), Path: cmd.GetDeleteFile().GetPath()}
 	if move := cmd.GetMoveFile(); move != nil {
-		gone.Tenant, gone.Path = move.Tenant, move.From
+		gone.Tenant = move.Tenant
+		gone.Path = move.From
 	}
 	var there bool
 	if gone.Row, there = k.cat.Stat(gone.Tenant, gone.Path); there && gone.Tenant != model.SystemTenant {
@@ -283,10 +285,13 @@ func (k *fileSaver) tenant(name string, from uint64) error {
 
 func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	row := proto.CloneOf(f.Row)
-	row.Extents, row.Manifest, row.ManifestExtents = nil, 0, 0
+	row.Extents = nil
+	row.Manifest = 0
+	row.ManifestExtents = 0
 	size := row.SizeBytes
 	if extents := k.cat.Extents(f.Row); verbatim(row, extents) {
-		row.Extents, size = extents, 0
+		row.Extents = extents
+		size = 0
 		for _, e := range extents {
 			size += e.BodyBytes
 		}

@@ -24,7 +24,8 @@ const chunkBytes = 1 << 20
 // directory, and makes workers of the others; of all, if b is nil. The first directory comes last: until then no node
 // serves the new generation.
 func (s *sources) install(opt Options, b *base) (err error) {
-	report, dirs := &s.report, s.dirs[:len(opt.Dirs)] // the others are in memory
+	report := &s.report
+	dirs := s.dirs[:len(opt.Dirs)] // the others are in memory
 	for i, d := range dirs {
 		report.Dirs = append(report.Dirs,
 			DirReport{Name: d.name, Node: d.id, Voter: i == 0 && b != nil, Volumes: len(d.states)})
@@ -91,13 +92,23 @@ func becomeWorker(dir *datadir.Dir, generation uint64, random io.Reader) error {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
-		n.RaftID, n.Joined, n.HeldLog, n.SupersededBy = raftID, true, false, 0
-		n.Fork, n.TakenOverAt, n.Superseded, n.Abandoned = "", 0, nil, false
-		n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom, n.WithoutLogAt = "", "", 0, 0
+		n.RaftID = raftID
+		n.Joined = true
+		n.HeldLog = false
+		n.SupersededBy = 0
+		n.Fork = ""
+		n.TakenOverAt = 0
+		n.Superseded = nil
+		n.Abandoned = false
+		n.RestoredDisk = ""
+		n.GaveUpLog = ""
+		n.ReplacedFrom = 0
+		n.WithoutLogAt = 0
 		n.Generation = max(n.Generation, generation)
 		// With a new Raft id the node has no forgotten votes, and its volumes are compared with those of others. So it
 		// may start again, even if it was refused as an old copy.
-		n.Incarnation, n.StaleAt = max(n.Incarnation, n.StaleAt), 0
+		n.Incarnation = max(n.Incarnation, n.StaleAt)
+		n.StaleAt = 0
 	})
 }
 
@@ -118,7 +129,8 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 			return err
 		}
 	}
-	index, term := b.cat.Applied(), b.term+1
+	index := b.cat.Applied()
+	term := b.term + 1
 	if err := writeSnapshot(dir.FS, b, raftID, term); err != nil {
 		return err
 	}
@@ -134,9 +146,19 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
-		n.ClusterID, n.RaftID, n.Generation, n.Fork = report.ClusterID, raftID, report.Generation, report.Fork
-		n.Joined, n.HeldLog, n.SupersededBy, n.TakenOverAt, n.Superseded, n.RestoredDisk = false, true, 0, 0, nil, ""
-		n.WithoutLogAt, n.GaveUpLog, n.ReplacedFrom = 0, "", 0
+		n.ClusterID = report.ClusterID
+		n.RaftID = raftID
+		n.Generation = report.Generation
+		n.Fork = report.Fork
+		n.Joined = false
+		n.HeldLog = true
+		n.SupersededBy = 0
+		n.TakenOverAt = 0
+		n.Superseded = nil
+		n.RestoredDisk = ""
+		n.WithoutLogAt = 0
+		n.GaveUpLog = ""
+		n.ReplacedFrom = 0
 		n.Abandoned = false
 		n.Peers = nil // an operator brings the other nodes to the new generation (recoverCatalog in cluster/catalog)
 	})

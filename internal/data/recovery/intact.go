@@ -58,7 +58,8 @@ func refuseRecovery(logs []*source) error {
 	var ends []logconf.End
 	var names []string
 	for _, d := range logs {
-		ends, names = append(ends, d.end), append(names, fmt.Sprintf("%s (%s)", d.name, d.id))
+		ends = append(ends, d.end)
+		names = append(names, fmt.Sprintf("%s (%s)", d.name, d.id))
 	}
 	subject := "the log of " + names[0] + " is"
 	if len(names) > 1 {

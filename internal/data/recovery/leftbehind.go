@@ -40,7 +40,8 @@ func LeftBehind(op string, fs vfs.FS, disks []*Disk, raftID uint64, gone []uint6
 }
 
 func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
-	self, lost := "", make(map[string]bool)
+	self := ""
+	lost := make(map[string]bool)
 	var removed []uint64
 	nodes, rows := b.cat.Workers()
 	for i, node := range nodes {
@@ -77,14 +78,17 @@ func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 
 // countBeyond counts the content beyond the available end of each volume, and returns the first paths that it affects.
 func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint64) (left *Left, paths []string) {
-	ends, short, affected := make(map[uint64]uint64), make(map[uint64]bool), make(map[uint64]bool)
+	ends := make(map[uint64]uint64)
+	short := make(map[uint64]bool)
+	affected := make(map[uint64]bool)
 	for _, row := range cat.Volumes() {
 		if ends[row.Id] = available(row); ends[row.Id] < max(row.CommittedEnd, row.SealedEnd) {
 			short[row.Id] = true
 		}
 	}
 	left = &Left{}
-	last, next := "", ""
+	last := ""
+	next := ""
 	for more := len(short) > 0; more; more = next != "" {
 		var found []*messages.NamedExtent
 		found, next = cat.ExtentsInVolumes(short, next, 4096)
@@ -97,7 +101,8 @@ func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint6
 			left.Bytes += n.Extent.RecordBytes * uint64(row.Scheme().Data()) // the extent has the size of one fragment
 			file := n.Tenant + "\x00" + n.Path
 			if n.Upload == 0 && n.Tenant != model.SystemTenant && file != last {
-				if left.Files++; len(paths) < maxMissing {
+				left.Files++
+				if len(paths) < maxMissing {
 					paths = append(paths, n.Path)
 				}
 			}

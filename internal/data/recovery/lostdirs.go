@@ -33,9 +33,11 @@ func groupDisks(opt Options) (nodes []namedDisks, _ error) {
 		}
 		i := slices.IndexFunc(nodes, func(n namedDisks) bool { return n.files[0].NodeID == content.Disk.NodeID })
 		if i < 0 {
-			i, nodes = len(nodes), append(nodes, namedDisks{})
+			i = len(nodes)
+			nodes = append(nodes, namedDisks{})
 		}
-		nodes[i].paths, nodes[i].files = append(nodes[i].paths, path), append(nodes[i].files, *content.Disk)
+		nodes[i].paths = append(nodes[i].paths, path)
+		nodes[i].files = append(nodes[i].files, *content.Disk)
 	}
 	return nodes, nil
 }
@@ -88,7 +90,8 @@ func (s *sources) openDisks(d *source, open OpenPath) error {
 	if err != nil {
 		return model.Errorf(model.CodeOf(err), op, "%s: %w", d.name, err)
 	}
-	d.disks, s.opened = disks.Open, append(s.opened, disks)
+	d.disks = disks.Open
+	s.opened = append(s.opened, disks)
 	for _, path := range d.named {
 		if err := disks.Errors[path]; err != nil {
 			return diskError(path, err)

@@ -19,7 +19,8 @@ func (r *redoRun) fetch(ctx context.Context, f *messages.LostFile) error {
 	waiting := len(r.waiting)
 	err := r.store(ctx, f, r.isCommitted(f), func(req *model.PutRequest) error {
 		body := r.bodyOf(ctx, f.Row)
-		if body.next(); body.err != nil {
+		body.next()
+		if body.err != nil {
 			return body.err
 		}
 		setBody(req, f.Row, body)
@@ -70,7 +71,8 @@ func (b *awayBody) next() {
 		body, err = keptForm(body, e, b.asStored)
 	}
 	if b.err = err; err == nil {
-		b.piece, b.rest = body, b.rest[1:]
+		b.piece = body
+		b.rest = b.rest[1:]
 	}
 }
 

@@ -30,7 +30,8 @@ func keptForm(body []byte, e *messages.Extent, asStored bool) ([]byte, error) {
 
 // setBody makes a request store the kept form of a file. row must list the extents of a verbatim file.
 func setBody(req *model.PutRequest, row *messages.FileRow, body io.Reader) {
-	req.Body, req.Stored = body, nil
+	req.Body = body
+	req.Stored = nil
 	if verbatim(row, row.Extents) {
 		req.Encryption = row.Encryption.Request()
 		for _, e := range row.Extents {
@@ -89,7 +90,8 @@ func (r *redoRun) readFragments(ctx context.Context, row *messages.VolumeRow, e 
 			}
 		}
 	}
-	found, silent := 0, make(map[string]error)
+	found := 0
+	silent := make(map[string]error)
 	read := erasure.NewRead(row.Scheme(), e.BodyBytes, append(members, others...), 0, e.BodyBytes)
 	err := read.Run(func(h erasure.Holder, from, to uint64) (erasure.Piece, error) {
 		if err := silent[h.Node]; err != nil {

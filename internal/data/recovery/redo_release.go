@@ -36,14 +36,16 @@ func (r *redoRun) nameReleases(ctx context.Context, tenants []string) error {
 	note := func(x *messages.ListedRelease, format string, args ...any) {
 		notes = append(notes, owner(x)+": "+fmt.Sprintf(format, args...))
 	}
-	now, current := map[uint64]*messages.Release{}, map[string]string{}
+	now := map[uint64]*messages.Release{}
+	current := map[string]string{}
 	for _, tenant := range tenants {
 		found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.ReleaseRowsQuery{})
 		if err != nil {
 			return err
 		}
 		for _, x := range found.Rows {
-			now[releaseHash(x)], current[owner(x)] = x.Row.Release, x.Owner.Current
+			now[releaseHash(x)] = x.Row.Release
+			current[owner(x)] = x.Owner.Current
 			if _, had := slices.BinarySearch(r.part.Paths, releaseHash(x)); !had &&
 				x.Row.Version < max(r.gap.Common, r.gap.From) {
 				note(x, "perhaps the release %s was deleted; it is not deleted again", x.Row.Release.Name)

@@ -108,7 +108,8 @@ func (r *redoRun) nameSettings(limits map[string]*messages.QuotaInfo) {
 		} else if !t.Row.Limited && now.GetLimited() {
 			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s had no limit", t.Name))
 		}
-		was, now := t.Row.FileLimit, limits[t.Name].GetFileLimit()
+		was := t.Row.FileLimit
+		now := limits[t.Name].GetFileLimit()
 		if was != nil && (now == nil || now.Files != was.Files) {
 			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s had a limit of %d files", t.Name, was.Files))
 		} else if was == nil && now != nil {

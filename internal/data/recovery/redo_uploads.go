@@ -58,7 +58,8 @@ func (r *redoRun) storeUploads(ctx context.Context) error {
 }
 
 func (r *redoRun) storeUpload(ctx context.Context, kept *messages.LostUpload) (err error) {
-	ref, row := kept.Upload.Ref, kept.Upload.Row
+	ref := kept.Upload.Ref
+	row := kept.Upload.Row
 	u := &multipart.Upload{Store: r.cluster, Tenant: kept.Tenant, Bucket: ref.Bucket, Name: ref.Name}
 	if row.File.LogIndex() < min(r.gap.Common, r.gap.From) {
 		u.Row = row // the cluster knows this upload, and may have ended it
@@ -90,7 +91,8 @@ func (r *redoRun) storePart(ctx context.Context, u *multipart.Upload, p *message
 	}
 	setBody(req, p.Row, away)
 	if now != 0 {
-		req.IfMatch, req.Versions = true, []uint64{now}
+		req.IfMatch = true
+		req.Versions = []uint64{now}
 	}
 	if file, err := r.fs.OpenReadOnly(keptPart(r.dir, p.Row)); err == nil {
 		defer file.Close() // it was only read

@@ -53,7 +53,8 @@ func withSources(opt Options, do func(*sources) error) (*Report, error) {
 	err := s.openAll(opt)
 	if err == nil {
 		err = lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {
-			s.scratch, scratch.Stop = scratch, opt.Stop
+			s.scratch = scratch
+			scratch.Stop = opt.Stop
 			return do(s)
 		})
 	}
@@ -144,7 +145,8 @@ func (s *sources) open(d Dir, opt Options, former ...datadir.DiskFile) error {
 		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, plainMessage(err))
 	}
 	src := &source{name: d.Name, dir: dir, node: dir.Identity(), id: cmp.Or(d.Node, dir.Identity().NodeID)}
-	s.dirs, s.opened = append(s.dirs, src), append(s.opened, dir)
+	s.dirs = append(s.dirs, src)
+	s.opened = append(s.opened, dir)
 	first := s.dirs[0].node
 	switch {
 	case src.node.Cluster() != first.Cluster():
@@ -176,7 +178,8 @@ func (s *sources) surveyDisk(name string, volumes *volume.Store) {
 			continue
 		}
 		err := volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {
-			if s.scratch.Poll(); rec.Tenant != model.SystemTenant {
+			s.scratch.Poll()
+			if rec.Tenant != model.SystemTenant {
 				return nil
 			}
 			if item, ok := archive.Parse(rec.Path); ok {

@@ -73,12 +73,17 @@ type Publication struct {
 func (s Service) change(
 	ctx context.Context, action messages.ChangeRelease_Action, dir string, m *messages.ChangeRelease,
 ) (*messages.CommandResult, error) {
-	m.Tenant, m.Action, m.Directory, m.From = s.Tenant, action, model.AsDirectory(dir), model.AsDirectory(m.From)
+	m.Tenant = s.Tenant
+	m.Action = action
+	m.Directory = model.AsDirectory(dir)
+	m.From = model.AsDirectory(m.From)
 	switch action {
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_STAGE,
 		messages.ChangeRelease_TAG, messages.ChangeRelease_UNTAG, messages.ChangeRelease_SET_KEEP:
-		m.Undeletable, m.ByAdmin = s.undeletable(m.Directory), s.IsAdmin != nil && s.IsAdmin()
-		m.ByMirror, m.AllowListed = s.IsMirror, s.AllowListed != nil && s.AllowListed(m.Directory)
+		m.Undeletable = s.undeletable(m.Directory)
+		m.ByAdmin = s.IsAdmin != nil && s.IsAdmin()
+		m.ByMirror = s.IsMirror
+		m.AllowListed = s.AllowListed != nil && s.AllowListed(m.Directory)
 	}
 	res, err := s.step(ctx, m)
 	for err == nil && res.GetUnfinished() != "" {

@@ -97,7 +97,8 @@ func Label(r *messages.Release) string { return release.Label(r.GetName(), r.Get
 
 // commitAs repeats a commit until it has a result. The catalog recognizes a repeat by its name and staging area.
 func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages.Release, error) {
-	interruptions, mayHaveApplied := 0, false
+	interruptions := 0
+	mayHaveApplied := false
 	for pause, waited := firstPause, time.Duration(0); ; pause, waited = min(2*pause, maxPause), waited+pause {
 		res, err := s.publish(ctx, c.Directory, &messages.ChangeRelease{
 			Commit: true, Name: name, From: c.From, Delete: c.Delete, IfCurrent: c.Parent,
@@ -105,12 +106,15 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 			Message: truncate(c.Message, model.MaxReleaseMessageBytes),
 			Author:  truncate(c.Author, model.MaxReleaseAuthorBytes),
 		})
-		code, reason, retry := model.CodeOf(err), model.ReasonOf(err), true
+		code := model.CodeOf(err)
+		reason := model.ReasonOf(err)
+		retry := true
 		switch {
 		case err == nil:
 			return res.Release, nil
 		case code == model.CodeOutcomeUnknown || reason == model.ReasonActivationEnded:
-			interruptions, mayHaveApplied = interruptions+1, true
+			interruptions++
+			mayHaveApplied = true
 		case code == model.CodeUnavailable || code == model.CodeNoMaster || code == model.CodeDeadlineExceeded:
 			interruptions++
 		case code == model.CodeOverloaded:

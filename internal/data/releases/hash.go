@@ -39,7 +39,8 @@ func (p Progress) Done() bool { return p.HashedBytes >= p.TotalBytes }
 // Hash computes missing SHA-256s in the source of a publish for a few seconds: in from, or else in dir. Call it until
 // the result is Done. With Service.Hashes, a call continues within a file where the previous one has stopped.
 func (s Service) Hash(ctx context.Context, dir, from string) (p Progress, _ error) {
-	dir, from = model.AsDirectory(dir), model.AsDirectory(from)
+	dir = model.AsDirectory(dir)
+	from = model.AsDirectory(from)
 	if err := release.CheckChange(&messages.ChangeRelease{
 		Tenant: s.Tenant, Action: messages.ChangeRelease_HASH, Directory: dir, From: from,
 	}); err != nil {
@@ -51,12 +52,14 @@ func (s Service) Hash(ctx context.Context, dir, from string) (p Progress, _ erro
 		page, err := s.Store.List(step, &messages.List{
 			Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant, Prefix: cmp.Or(from, dir), After: after,
 		})
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return p, err
 		}
 		var missing []string
 		for _, f := range page.GetFiles() {
-			if p.TotalBytes += f.Row.SizeBytes; needsHash(f.Row) {
+			p.TotalBytes += f.Row.SizeBytes
+			if needsHash(f.Row) {
 				missing = append(missing, f.Path)
 			} else {
 				p.HashedBytes += f.Row.SizeBytes
@@ -67,7 +70,9 @@ func (s Service) Hash(ctx context.Context, dir, from string) (p Progress, _ erro
 		if err != nil {
 			return p, err
 		}
-		p.HashedBytes, after, left = p.HashedBytes+hashed, page.GetNext(), left-s.env().Now().Sub(began)
+		p.HashedBytes += hashed
+		after = page.GetNext()
+		left -= s.env().Now().Sub(began)
 	}
 	return p, nil
 }
@@ -159,7 +164,8 @@ func (s Service) hashAll(ctx context.Context, dir, from string) error {
 			return err
 		}
 		if left := p.TotalBytes - p.HashedBytes; left < least {
-			least, stalls = left, 0
+			least = left
+			stalls = 0
 		}
 	}
 	return model.Errorf(model.CodeOverloaded, "publish",

@@ -40,7 +40,7 @@ type Config struct {
 // ParseURL parses the URL of a hub.
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(strings.TrimRight(text, "/"))
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil ||
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") || u.User != nil ||
 		strings.ContainsAny(text, "?#") {
 		return nil, errors.New("must be a URL without a password or a query, such as https://huggingface.co")
 	}
@@ -106,7 +106,8 @@ func (c Client) get(ctx context.Context, target string, offset int64) (*http.Res
 		}
 		return nil, unavailable("the upstream is unreachable: %.200v", errors.Unwrap(err)) // without a signed URL
 	}
-	watched.ReadCloser, resp.Body = resp.Body, watched
+	watched.ReadCloser = resp.Body
+	resp.Body = watched
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusPartialContent {
 		defer resp.Body.Close()
 		return nil, statusError(resp)

@@ -73,7 +73,7 @@ func (c Client) Resolve(ctx context.Context, repo mirroring.Repo, revision strin
 	}
 	var info struct{ SHA string }
 	if decode.Large.JSON(page, &info) != nil || !model.IsReleaseID(info.SHA) ||
-		model.IsReleaseID(revision) && info.SHA != revision {
+		(model.IsReleaseID(revision) && info.SHA != revision) {
 		return "", invalid("%.50q is not the commit of the revision", info.SHA)
 	}
 	return info.SHA, nil
@@ -111,9 +111,11 @@ type entry struct {
 }
 
 func (e entry) file(repo mirroring.Repo) (File, error) {
-	f, algorithm := File{Path: e.Path, Size: e.Size, Sum: e.OID}, GitSHA1
+	f := File{Path: e.Path, Size: e.Size, Sum: e.OID}
+	algorithm := GitSHA1
 	if e.LFS != nil {
-		f.Sum, algorithm = e.LFS.OID, SHA256
+		f.Sum = e.LFS.OID
+		algorithm = SHA256
 	}
 	switch {
 	case strings.HasPrefix(f.Sum, "*"):
@@ -167,7 +169,8 @@ func ReadListing(listing io.Reader, repo mirroring.Repo, limit int) (files []Fil
 		} else if f.Path <= previous || len(files) == limit {
 			return nil, invalid("the listing is too long, or not sorted")
 		}
-		files, previous = append(files, f), f.Path
+		files = append(files, f)
+		previous = f.Path
 	}
 	return files, lines.Err()
 }
@@ -211,7 +214,7 @@ func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, l
 	}
 	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	for i, f := range files {
-		if i > 0 && files[i-1].Path == f.Path || len(WithPrefix(files, f.Path+"/")) > 0 {
+		if (i > 0 && files[i-1].Path == f.Path) || len(WithPrefix(files, f.Path+"/")) > 0 {
 			return nil, invalid("%q is listed twice", f.Path)
 		}
 	}

@@ -42,7 +42,8 @@ func plan(spans []span, like *messages.FileRow, limit int) (parts []part) {
 			parts = append(parts, part{})
 		}
 		last := &parts[len(parts)-1]
-		last.spans, last.bytes = append(last.spans, s), last.bytes+s.to-s.from
+		last.spans = append(last.spans, s)
+		last.bytes = last.bytes + s.to - s.from
 	}
 	for _, s := range spans {
 		shareable := s.row.Tier == like.Tier && proto.Equal(s.row.Encryption, like.Encryption)
@@ -94,7 +95,8 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 			_ = u.Abort(context.WithoutCancel(ctx)) // frees the quota for a retry
 		}
 	}()
-	sum, buf := sha256.New(), make([]byte, hashBufferBytes)
+	sum := sha256.New()
+	buf := make([]byte, hashBufferBytes)
 	for i, p := range parts {
 		if err := p.store(ctx, u, multipart.PartName(int32(i+1)), sum, buf); err != nil {
 			return err
@@ -127,7 +129,8 @@ func (p part) store(ctx context.Context, u *multipart.Upload, name string, sum i
 		_, err := u.PutPart(ctx, name, &model.PutRequest{Size: p.bytes, Body: io.TeeReader(content, sum)})
 		return err
 	}
-	crc, from := crc32.New(castagnoli), p.spans[0]
+	crc := crc32.New(castagnoli)
+	from := p.spans[0]
 	shared := &messages.SharedPart{
 		Name: name, Source: &messages.SharedContent{Path: from.path, VersionId: from.row.VersionID()},
 		FirstExtent: uint64(p.first), Extents: uint32(p.extents), SizeBytes: uint64(p.bytes), Crc32C: from.row.Crc32C,

@@ -42,7 +42,8 @@ func runName(base wire.Hash, offset, entries int64) wire.Hash {
 }
 
 func parseRun(name wire.Hash) (run, bool) {
-	offset, entry := binary.BigEndian.Uint64(name[:]), binary.BigEndian.Uint32(name[8:])
+	offset := binary.BigEndian.Uint64(name[:])
+	entry := binary.BigEndian.Uint32(name[8:])
 	return run{int64(offset), int64(entry) * wire.EntryBytes, baseName(name[12:])},
 		string(name[12+baseIDBytes:]) == runMark && offset <= model.MaxContentBytes
 }
@@ -68,14 +69,16 @@ func (s *Session) OfferAll(
 	offered := map[pending.OID]bool{}
 	order := rand.New(rand.NewPCG(s.objects.Env.Random(), 0))
 	for _, i := range order.Perm(len(bases)) { // concurrent queries then scan different files
-		b, err := bases[i], error(nil)
+		b := bases[i]
+		err := error(nil)
 		if !b.listed {
 			err = s.index.scan(ctx, b, may)
 		}
 		if err == nil && !offered[b.id] {
 			var xorbs []byte
 			if xorbs, err = s.offer(ctx, b, reserve); err == nil {
-				lists, offered[b.id] = append(lists, xorbs), true
+				lists = append(lists, xorbs)
+				offered[b.id] = true
 			}
 		}
 		failure = cmp.Or(failure, err)
@@ -157,13 +160,15 @@ func (r *listReader) placeOf(t wire.Term) place {
 
 // chunks returns the chunks of a term, with offsets from its start.
 func (r *listReader) chunks(t wire.Term) (chunks []wire.Chunk, _ error) {
-	p, offset := r.placeOf(t), uint32(0)
+	p := r.placeOf(t)
+	offset := uint32(0)
 	raw, err := r.job.readAt(r.ctx, p.name, p.offset+wire.EntryBytes*int64(t.First),
 		wire.EntryBytes*int64(t.End-t.First))
 	for entry := range slices.Chunk(raw, wire.EntryBytes) {
 		c := wire.ParseChunk([wire.EntryBytes]byte(entry))
 		c.Offset = offset
-		chunks, offset = append(chunks, c), offset+c.Bytes
+		chunks = append(chunks, c)
+		offset += c.Bytes
 	}
 	return chunks, err
 }
@@ -188,6 +193,7 @@ func (r *listReader) Read(p []byte) (int, error) {
 		r.offset += int64(t.Bytes)
 	}
 	n := copy(p, r.unread)
-	r.unread, r.size = r.unread[n:], r.size+int64(n)
+	r.unread = r.unread[n:]
+	r.size += int64(n)
 	return n, nil
 }

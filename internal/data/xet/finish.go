@@ -39,7 +39,8 @@ func (v *survey) update(ctx context.Context, j *job) error {
 }
 
 func (v *survey) add(name string, stored *source, shard wire.Shard) {
-	v.shards[name], v.hasLast = true, v.hasLast || stored.size() < fullShardBytes
+	v.shards[name] = true
+	v.hasLast = v.hasLast || stored.size() < fullShardBytes
 	name = shardsDir + name
 	for hash, offset := range shard.Xorbs {
 		v.entries[hash] = place{name, offset}

@@ -150,7 +150,8 @@ type Base struct {
 // locate returns up to maxTwins entries whose files are pending, or in the current release and readable. It deletes
 // the entries of other files, or each checkpoint would add to the work of the next.
 func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) ([]Base, error) {
-	bases, wanted := make([]Base, min(len(entries), maxLocated)), map[pending.OID]commit.File{}
+	bases := make([]Base, min(len(entries), maxLocated))
+	wanted := map[pending.OID]commit.File{}
 	for i, e := range entries[:len(bases)] {
 		f, err := noted(ctx, repo, e)
 		if f.Row == nil && err == nil && e.id != (pending.OID{}) {

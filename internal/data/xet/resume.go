@@ -72,7 +72,8 @@ var errTooManyXorbs = invalid("an earlier push has more than %d xorbs", maxResum
 
 // OfferLeftovers is OfferAll for the xorbs of other sessions. It calls reserve concurrently.
 func (s *Session) OfferLeftovers(ctx context.Context, all []Leftover, reserve func(int64) error) ([][]byte, error) {
-	lists, failures := make([][]byte, len(all)), make([]error, len(all))
+	lists := make([][]byte, len(all))
+	failures := make([]error, len(all))
 	env.Each(s.objects.Env, len(all), commit.Parallel, func(i int) {
 		if list, err := s.takeOver(ctx, all[i], reserve); err == nil {
 			lists[i] = list
@@ -124,7 +125,8 @@ func (j *job) endInterrupted(ctx context.Context, shard wire.Shard) error {
 
 // usedBytes returns, by baseName, how much of each xorb and base the files of a shard contain.
 func usedBytes(shard wire.Shard) map[string]uint64 {
-	used, seen := map[string]uint64{}, map[wire.Term]bool{}
+	used := map[string]uint64{}
+	seen := map[wire.Term]bool{}
 	for _, f := range shard.Files {
 		for _, t := range f.Terms {
 			name := baseName(t.Xorb[:])
@@ -132,7 +134,8 @@ func usedBytes(shard wire.Shard) map[string]uint64 {
 				name = r.base
 			}
 			if !seen[t] {
-				seen[t], used[name] = true, used[name]+uint64(t.Bytes)
+				seen[t] = true
+				used[name] += uint64(t.Bytes)
 			}
 		}
 	}
@@ -148,7 +151,8 @@ type inventory struct {
 
 func (s *Session) inventory(ctx context.Context) (inventory, error) {
 	v := inventory{content: map[string]uint64{}, marked: map[string]bool{}}
-	bases, listed := map[string]uint64{}, map[string]bool{}
+	bases := map[string]uint64{}
+	listed := map[string]bool{}
 	err := s.eachRow(ctx, "", func(path string, row *messages.FileRow) error {
 		switch dir, name, _ := strings.Cut(path, "/"); dir + "/" {
 		case usedDir:

@@ -71,7 +71,8 @@ func (x Index) read(ctx context.Context, e *entry, file commit.File, reserve fun
 
 // cutRuns returns the chunks of content, in runs that keep the limits of a xorb.
 func cutRuns(content io.Reader, buffer []byte, reserve func(int64) error) (runs [][]wire.Chunk, _ error) {
-	chunks, hasher := bufio.NewScanner(content), wire.NewChunkHasher()
+	chunks := bufio.NewScanner(content)
+	hasher := wire.NewChunkHasher()
 	chunks.Buffer(buffer, len(buffer))
 	chunks.Split(wire.SplitChunks)
 	var run []wire.Chunk
@@ -81,7 +82,9 @@ func cutRuns(content io.Reader, buffer []byte, reserve func(int64) error) (runs 
 			if err := reserve(2 * wire.EntryBytes * int64(len(run))); err != nil { // also for its part of the list
 				return nil, err
 			}
-			runs, run, offset = append(runs, slices.Clone(run)), run[:0], 0
+			runs = append(runs, slices.Clone(run))
+			run = run[:0]
+			offset = 0
 		}
 		run = append(run, wire.Chunk{Hash: hasher.Sum(chunks.Bytes()), Offset: offset, Bytes: size})
 		offset += size
@@ -95,7 +98,8 @@ func listOf(base pending.OID, runs [][]wire.Chunk) []byte {
 	for _, run := range runs {
 		size += wire.EntryBytes * (1 + len(run))
 	}
-	list, offset := wire.AppendHead(make([]byte, 0, size)), int64(0)
+	list := wire.AppendHead(make([]byte, 0, size))
+	offset := int64(0)
 	for _, run := range runs {
 		list = wire.AppendXorb(list, runName(wire.Hash(base), offset, int64(len(list))+wire.EntryBytes), run)
 		last := run[len(run)-1]

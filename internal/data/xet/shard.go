@@ -60,7 +60,8 @@ func (s *Session) PutShard(ctx context.Context, size int64, body io.Reader) (nam
 	if size < 0 || size > maxShardBytes {
 		return "", invalid("a shard needs a Content-Length of at most %d; set HF_HUB_DISABLE_XET=1", maxShardBytes)
 	}
-	temporary, sum := s.uniqueName(), sha256.New()
+	temporary := s.uniqueName()
+	sum := sha256.New()
 	if err := s.put(ctx, temporary, size, io.TeeReader(body, sum)); err != nil {
 		return "", err
 	}
@@ -167,9 +168,11 @@ func (j *job) findPublished(ctx context.Context, all []wire.File) (map[pending.O
 	if err := j.reserve(rowBytes * int64(len(all))); err != nil {
 		return nil, err
 	}
-	found, size := map[pending.OID]commit.File{}, int64(0)
+	found := map[pending.OID]commit.File{}
+	size := int64(0)
 	for _, f := range all {
-		found[pending.OID(f.SHA256)], size = commit.File{}, size+f.Bytes
+		found[pending.OID(f.SHA256)] = commit.File{}
+		size += f.Bytes
 	}
 	_ = j.Repo.SearchCurrent(ctx, found, size) // after an error, the remaining files are stored
 	return found, nil
@@ -249,9 +252,14 @@ func (j *job) locate(ctx context.Context, f wire.File) (spans []span, err error)
 }
 
 func (j *job) locateTerm(ctx context.Context, t wire.Term) (s span, err error) {
-	content, index, at := xorbsDir+t.Xorb.String(), chunksDir+t.Xorb.String(), int64(wire.EntryBytes)
+	content := xorbsDir + t.Xorb.String()
+	index := chunksDir + t.Xorb.String()
+	at := int64(wire.EntryBytes)
 	if r, ok := parseRun(t.Xorb); ok {
-		content, index, s.from, at = basesDir+r.base, listsDir+r.base, r.offset, r.entries
+		content = basesDir + r.base
+		index = listsDir + r.base
+		s.from = r.offset
+		at = r.entries
 	}
 	at += wire.EntryBytes*int64(t.First) + int64(len(wire.Hash{})) // Chunk.Offset
 	if s.source, err = j.open(ctx, content); err != nil {

@@ -57,7 +57,8 @@ func (s *source) readAt(ctx context.Context, offset, n int64) ([]byte, error) {
 	if offset+n > s.size() {
 		return nil, invalid("the shard refers to a chunk that its xorb does not have")
 	}
-	r, buf := readSpans(ctx, span{s, offset, offset + n}), make([]byte, n)
+	r := readSpans(ctx, span{s, offset, offset + n})
+	buf := make([]byte, n)
 	defer r.close()
 	_, err := io.ReadFull(r, buf)
 	return buf, err
@@ -88,7 +89,8 @@ func (r *spanReader) Read(p []byte) (int, error) {
 		if len(r.rest) == 0 {
 			return 0, io.EOF
 		}
-		r.current, r.rest = r.rest[0], r.rest[1:]
+		r.current = r.rest[0]
+		r.rest = r.rest[1:]
 	}
 	n, err := r.read(p)
 	if model.CodeOf(err) != model.CodeNotFound {

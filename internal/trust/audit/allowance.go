@@ -121,8 +121,11 @@ func (w *allowance) decay(now time.Time) {
 	if now.Sub(w.decayed) < decayEvery {
 		return
 	}
-	old, factor := w.accounts, math.Exp(-float64(now.Sub(w.decayed))/float64(decayPeriod))
-	w.accounts, w.groups, w.decayed = map[string]float64{}, map[string]float64{}, now
+	old := w.accounts
+	factor := math.Exp(-float64(now.Sub(w.decayed)) / float64(decayPeriod))
+	w.accounts = map[string]float64{}
+	w.groups = map[string]float64{}
+	w.decayed = now
 	for account, bytes := range old {
 		if bytes*factor >= negligibleBytes {
 			w.charge(account, bytes*factor)

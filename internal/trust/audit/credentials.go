@@ -37,7 +37,7 @@ func needsCredentials(a *api.AuditRecord) bool {
 	if a.Outcome == string(model.CodeUnauthenticated) {
 		return strings.HasPrefix(a.Route, basePath) || a.Route == "/metrics"
 	}
-	return a.Source != "" && a.Principal != model.Anonymous.Name || a.Route == "reload tokens"
+	return (a.Source != "" && a.Principal != model.Anonymous.Name) || a.Route == "reload tokens"
 }
 
 // tailOf returns the last maxLineBytes of a file, or less after an error.

@@ -78,7 +78,9 @@ func (l *Log) deliver(ctx context.Context, send Collector, sent map[string]int64
 		if gap {
 			l.noteGap(s)
 		}
-		sent[name], progress, more = through, true, more || len(lines) >= deliveryBytes
+		sent[name] = through
+		progress = true
+		more = more || len(lines) >= deliveryBytes
 	}
 	if progress {
 		text, _ := json.Marshal(sent) // a map of numbers

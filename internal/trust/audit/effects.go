@@ -117,10 +117,17 @@ func recordOf(row *messages.AuditRow) (a api.AuditRecord) {
 	if decode.Large.JSON(row.Author.GetCaller(), &a) != nil { // no request has caused the change
 		a = api.AuditRecord{Name: "node"}
 	}
-	a.At, a.LogIndex, a.Affected = time.UnixMilli(row.AtUnixMs).UTC(), row.Index, cmp.Or(row.Tenant, a.Affected)
-	a.Kind, a.Outcome, a.Route = api.AuditChange, api.AuditDone, cmp.Or(a.Route, "change")
+	a.At = time.UnixMilli(row.AtUnixMs).UTC()
+	a.LogIndex = row.Index
+	a.Affected = cmp.Or(row.Tenant, a.Affected)
+	a.Kind = api.AuditChange
+	a.Outcome = api.AuditDone
+	a.Route = cmp.Or(a.Route, "change")
 	if row.ByRule {
-		a.Method, a.Operation, a.Route, a.Subject = "", "", "lifecycle rule", row.Rule
+		a.Method = ""
+		a.Operation = ""
+		a.Route = "lifecycle rule"
+		a.Subject = row.Rule
 	}
 	for _, e := range row.Effects {
 		effect := api.AuditEffect{

@@ -164,9 +164,12 @@ func (l *Log) store(s *series, records []api.AuditRecord) ([][]byte, error) {
 	last := first + int64(len(records)) - 1
 	l.sequence = last
 	l.mu.Unlock()
-	kind, lines := classes[s.class].kind, make([][]byte, len(records))
+	kind := classes[s.class].kind
+	lines := make([][]byte, len(records))
 	for i, a := range records {
-		a.Sequence, a.Node, a.Kind = first+int64(i), l.node, kind
+		a.Sequence = first + int64(i)
+		a.Node = l.node
+		a.Kind = kind
 		lines[i] = encode(&a)
 	}
 	err := l.appendLines(s, lines)

@@ -59,7 +59,8 @@ func (l *Log) Refuse(a api.AuditRecord) {
 }
 
 func (l *Log) queueData(a api.AuditRecord) {
-	k, bytes := l.keyFor(&a), 0
+	k := l.keyFor(&a)
+	bytes := 0
 	clean(&a)
 	if k.class == watched {
 		bytes = cost(&a)
@@ -70,7 +71,7 @@ func (l *Log) queueData(a api.AuditRecord) {
 		k.class = data
 	}
 	q := l.queueOf(k)
-	if len(q.records) >= maxQueued || k.class == data && len(q.records) >= minQueued && l.queued >= maxAllQueued {
+	if len(q.records) >= maxQueued || (k.class == data && len(q.records) >= minQueued && l.queued >= maxAllQueued) {
 		l.drop(q, &a)
 		return
 	}
@@ -82,9 +83,13 @@ func (l *Log) queueData(a api.AuditRecord) {
 // one line for each credential and Window. It needs l.mu.
 func (l *Log) protect(q *queue, a *api.AuditRecord, bytes int) bool {
 	// Admit stops a writer at a load of 1. Only denied requests and links, which it cannot stop, reach 2.
-	w, maxLoad, room := l.allowances[watched], 2.0, maxQueued
+	w := l.allowances[watched]
+	maxLoad := 2.0
+	room := maxQueued
 	if isRead(a) {
-		w, maxLoad, room = l.allowances[watchedReads], 1, maxQueuedForReads
+		w = l.allowances[watchedReads]
+		maxLoad = 1
+		room = maxQueuedForReads
 	}
 	if account := accountOf(a); w.load(account) < maxLoad && len(q.records) < room {
 		w.charge(account, float64(bytes))
@@ -174,15 +179,18 @@ func (l *Log) takeQueued(due map[key][]api.AuditRecord, sums func(*refusals) []a
 	defer l.mu.Unlock()
 	shrunk := l.shrunk
 	for k, q := range l.queues {
-		due[k], q.records = append(q.records, sums(&q.refusals)...), nil
+		due[k] = append(q.records, sums(&q.refusals)...)
+		q.records = nil
 		if q.lost.Repeated > 0 {
-			due[k], q.lost.Repeated = append(due[k], q.lost), 0
+			due[k] = append(due[k], q.lost)
+			q.lost.Repeated = 0
 		}
 		if len(q.rows) == 0 {
 			delete(l.queues, k)
 		}
 	}
-	l.queued, l.shrunk = 0, nil
+	l.queued = 0
+	l.shrunk = nil
 	return shrunk
 }
 

@@ -191,7 +191,8 @@ func (r *Reader) Survey(f Filter, most int64) (Report, error) {
 		switch {
 		case a.Node == "":
 		case report.Nodes == 0:
-			node, report.Nodes = a.Node, 1
+			node = a.Node
+			report.Nodes = 1
 		case a.Node != node:
 			report.Nodes = 2
 		}

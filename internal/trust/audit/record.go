@@ -19,17 +19,20 @@ const (
 // clean masks the secrets of a record and limits its size. A change keeps its whole body, so that padding
 // hides nothing.
 func clean(a *api.AuditRecord) {
-	long, body := maxDetailBytes, api.MaxJSONBytes
+	long := maxDetailBytes
+	body := api.MaxJSONBytes
 	switch a.Kind {
 	case api.AuditRefusal:
-		long, body = 1<<10, 1<<10
+		long = 1 << 10
+		body = 1 << 10
 	case api.AuditRoutine:
 		body = maxDetailBytes
 	}
 	for _, field := range []*string{&a.RequestID, &a.Identity, &a.Method} {
 		*field = access.ForLog(*field, maxNameBytes)
 	}
-	a.Subject, a.Detail = access.ForLog(a.Subject, long), access.ForLog(a.Detail, long)
+	a.Subject = access.ForLog(a.Subject, long)
+	a.Detail = access.ForLog(a.Detail, long)
 	// JSON takes six bytes for a control character.
 	a.Body = strings.Map(func(r rune) rune { return max(r, ' ') }, access.ForLog(a.Body, body))
 }

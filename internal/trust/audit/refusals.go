@@ -88,10 +88,16 @@ func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []api.AuditRe
 			continue
 		}
 		a := w.first
-		a.RequestID, a.Subject, a.Body = "", "", "" // these describe only the first refusal
-		a.At, a.Until, a.Repeated = w.begins, w.end, w.repeated
+		// These describe only the first refusal.
+		a.RequestID = ""
+		a.Subject = ""
+		a.Body = ""
+		a.At = w.begins
+		a.Until = w.end
+		a.Repeated = w.repeated
 		out = append(out, a)
-		w.repeated, w.since = 0, next
+		w.repeated = 0
+		w.since = next
 	}
 	slices.SortFunc(out, func(a, b api.AuditRecord) int {
 		return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Remote, b.Remote), cmp.Compare(a.Name, b.Name),
@@ -103,7 +109,8 @@ func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []api.AuditRe
 func kindOf(a *api.AuditRecord) kind {
 	k := kind{from: addressOf(a.Remote), name: a.Name + " " + a.Principal + " " + a.Identity, outcome: a.Outcome}
 	if a.Name != "" {
-		k.method, k.route = a.Method, a.Route+a.Operation
+		k.method = a.Method
+		k.route = a.Route + a.Operation
 	} else {
 		k.why = a.Detail
 	}

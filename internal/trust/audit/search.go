@@ -49,12 +49,14 @@ type page struct {
 
 // merge adds the page of another series or node. It exceeds the limit only by records of the same sequence.
 func (p *page) merge(other page, limit int) {
-	p.Records, p.Next = append(p.Records, other.Records...), max(p.Next, other.Next)
+	p.Records = append(p.Records, other.Records...)
+	p.Next = max(p.Next, other.Next)
 	slices.SortFunc(p.Records, func(a, b api.AuditRecord) int {
 		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), cmp.Compare(a.Node, b.Node))
 	})
 	for i, bytes := 0, 0; i < len(p.Records)-1; i++ {
-		if bytes += weight(&p.Records[i]); i+1 >= limit || bytes >= maxPageBytes {
+		bytes += weight(&p.Records[i])
+		if i+1 >= limit || bytes >= maxPageBytes {
 			p.Next = max(p.Next, p.Records[i].Sequence)
 			break
 		}
@@ -75,7 +77,8 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 	budget := maxScanBytes
 	for _, s := range l.allSeries() {
 		floor := max(all.Next, q.Since.UnixMicro())
-		if q.Tenant != "" && s.owner != "" && s.owner != q.Tenant || q.Kind != "" && q.Kind != classes[s.class].kind ||
+		if (q.Tenant != "" && s.owner != "" && s.owner != q.Tenant) ||
+			(q.Kind != "" && q.Kind != classes[s.class].kind) ||
 			s.newest.Load() < floor {
 			continue
 		}
@@ -88,7 +91,8 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 			if matches(&q.AuditFilter, a) {
 				found.Records = append(found.Records, *a)
 			}
-			if budget -= weight(a); budget <= stop || len(found.Records) > q.Limit {
+			budget -= weight(a)
+			if budget <= stop || len(found.Records) > q.Limit {
 				found.Next = a.Sequence
 			}
 			return found.Next == 0
@@ -193,7 +197,8 @@ func (l *Log) SearchCluster(ctx context.Context, c Cluster, q api.AuditQuery) (a
 	listing, cancel := l.env.Timeout(ctx, nodeTimeout)
 	defer cancel()
 	status, unlisted := c.Cluster(listing)
-	nodes, removed := []string{l.node}, 0
+	nodes := []string{l.node}
+	removed := 0
 	for i, w := range status.GetWorkers() {
 		if w.State == messages.WorkerState_LEFT {
 			removed++

@@ -63,9 +63,11 @@ func (f *sortedFile) forward(from int64, visit func(offset, sequence int64, line
 // find returns the offset of the first line with at least that sequence, or the size of the file.
 func (f *sortedFile) find(sequence int64) int64 {
 	next := func(from int) (offset int64, reached bool) {
-		offset, reached = f.Size(), true
+		offset = f.Size()
+		reached = true
 		f.forward(int64(from), func(at, found int64, _ []byte) bool {
-			offset, reached = at, found >= sequence
+			offset = at
+			reached = found >= sequence
 			return false
 		})
 		return offset, reached
@@ -113,7 +115,8 @@ func (s *series) before(sequence int64, visit func(*api.AuditRecord) bool) (err 
 		err = s.withFile(n, func(f *sortedFile) {
 			f.backward(f.find(sequence), func(a *api.AuditRecord) bool {
 				if a.Sequence < sequence {
-					sequence, more = a.Sequence, visit(a)
+					sequence = a.Sequence
+					more = visit(a)
 				}
 				return more
 			})
@@ -136,14 +139,19 @@ func (s *series) lastSequence() (last int64) {
 func (s *series) after(sequence int64, limit int) (lines []byte, through int64, gap bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	oldest, reached := -1, false
+	oldest := -1
+	reached := false
 	for n := 0; n < seriesFiles && !reached && err == nil; n++ {
-		err = s.withFile(n, func(f *sortedFile) { oldest, reached = n, f.find(sequence+1) > 0 })
+		err = s.withFile(n, func(f *sortedFile) {
+			oldest = n
+			reached = f.find(sequence+1) > 0
+		})
 	}
 	for n := oldest; n >= 0 && len(lines) < limit && err == nil; n-- {
 		err = s.withFile(n, func(f *sortedFile) {
 			f.forward(f.find(sequence+1), func(_, found int64, line []byte) bool {
-				lines, through = append(lines, line...), max(through, found)
+				lines = append(lines, line...)
+				through = max(through, found)
 				return len(lines) < limit
 			})
 		})

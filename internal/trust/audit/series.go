@@ -98,7 +98,8 @@ func (s *series) rotate() error {
 func (s *series) trim() error {
 	room := s.size.Load()
 	for n := range seriesFiles {
-		path, used := numbered(s.path, n), int64(0)
+		path := numbered(s.path, n)
+		used := int64(0)
 		if info, err := os.Stat(path); err == nil {
 			used = info.Size()
 		}

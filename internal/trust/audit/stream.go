@@ -70,14 +70,17 @@ func errNotOwner(path string, err error) error {
 
 // rewind goes to the first line.
 func (s *stream) rewind() error {
-	s.at, s.unreadable, s.torn = len(s.files), 0, 0
+	s.at = len(s.files)
+	s.unreadable = 0
+	s.torn = 0
 	s.older()
 	return s.next()
 }
 
 // older advances to the next older file.
 func (s *stream) older() {
-	if s.at--; s.at < 0 {
+	s.at--
+	if s.at < 0 {
 		return
 	}
 	from := io.NewSectionReader(s.files[s.at].file, 0, s.files[s.at].bytes)

@@ -56,7 +56,8 @@ func (n *Node) ServeJoin(conn net.Conn) {
 	case err == nil:
 		n.cfg.Records.Write(record)
 	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInvalidArgument:
-		record.Outcome, record.Detail = string(code), reasonOf(err)
+		record.Outcome = string(code)
+		record.Detail = reasonOf(err)
 		n.cfg.Records.Refuse(record)
 		answer = response{Error: reasonOf(err), Final: true, Removed: model.ReasonOf(err) == model.ReasonRemoved}
 	default:
@@ -83,7 +84,9 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 		return none, model.Errorf(model.CodeUnauthenticated, "",
 			"%s. 'tiercel access join-token create' prints a new join command", reasonOf(err))
 	}
-	record.Name, record.Source, record.Operator = row.Name, "join_token", true
+	record.Name = row.Name
+	record.Source = "join_token"
+	record.Operator = true
 	if err := n.checkNode(ctx, token, r); err != nil {
 		return none, err
 	}

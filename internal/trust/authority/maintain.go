@@ -123,7 +123,8 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 	if table, err = n.ensureAuthority(ctx, table); err != nil {
 		return err
 	}
-	s, rows := *n.state.Load(), n.trusted(table)
+	s := *n.state.Load()
+	rows := n.trusted(table)
 	if n.provisional == nil {
 		s.noteWithdrawals(table)
 		n.state.Store(new(s))
@@ -156,7 +157,9 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 // ensureAuthority stores an authority in place of all others if the cluster has no trusted signer, as after a restore,
 // or if the only voter has lost its key. It returns the table with it.
 func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *access.Table, err error) {
-	rows, a, s := authoritiesOf(table), n.provisional, *n.state.Load()
+	rows := authoritiesOf(table)
+	a := n.provisional
+	s := *n.state.Load()
 	if signer := signerOf(n.trusted(table)); signer != nil {
 		if _, err := n.cluster.Sealer.Unseal(signer); err == nil || a == nil {
 			return table, nil
@@ -221,7 +224,9 @@ func (n *Node) offerToken(change *messages.ChangeAccess, a *certs.Authority) err
 		}
 	}
 	row := token.Row(firstToken, n.cfg.Env.Now().Add(access.JoinTokenLifetime))
-	row.CreatedBy, s.Offered, change.Put = []string{"/node"}, token.Text(), append(change.Put, row)
+	row.CreatedBy = []string{"/node"}
+	s.Offered = token.Text()
+	change.Put = append(change.Put, row)
 	n.state.Store(new(s))
 	s.Roots = nil // the next start must not rely on an authority that may not be committed
 	return n.save(s)

@@ -182,7 +182,8 @@ func (n *Node) startProvisionally(s state) (err error) {
 // due reports whether the certificate in s is of another authority, has other names, is a third through its life, or
 // is from a clock that was ahead.
 func (n *Node) due(s *state, signer *x509.Certificate) bool {
-	leaf, now := s.leaf(), n.cfg.Env.Now()
+	leaf := s.leaf()
+	now := n.cfg.Env.Now()
 	left := leaf.NotAfter.Sub(now)
 	return left <= n.cfg.TLSLifetime*2/3 || left > n.cfg.TLSLifetime || now.Before(leaf.NotBefore) ||
 		!slices.Equal(s.Names, n.cfg.Names) || !bytes.Equal(leaf.RawIssuer, signer.RawSubject)
@@ -219,7 +220,8 @@ func (n *Node) sign(s *state, a *certs.Authority) error {
 	if err != nil {
 		return err
 	}
-	s.Chain, s.Names = [][]byte{leaf}, n.cfg.Names
+	s.Chain = [][]byte{leaf}
+	s.Names = n.cfg.Names
 	s.Key, err = x509.MarshalECPrivateKey(key)
 	return err
 }
@@ -238,6 +240,8 @@ func (n *Node) use(s state) error {
 
 // record audits an action of the node itself.
 func (n *Node) record(a api.AuditRecord) {
-	a.At, a.Name, a.Outcome = n.cfg.Env.Now().UTC(), "node", "done"
+	a.At = n.cfg.Env.Now().UTC()
+	a.Name = "node"
+	a.Outcome = "done"
 	n.cfg.Records.Write(a)
 }

@@ -106,7 +106,8 @@ func (n *Node) PlanWithdrawal(
 	if len(rows) < 2 {
 		return nil
 	}
-	change.Require, change.Delete = append(change.Require, rows[0]), rows[1:]
+	change.Require = append(change.Require, rows[0])
+	change.Delete = rows[1:]
 	for _, token := range table.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN) { // checkToken rejects any that remain
 		if token.CreatedUnixMs < rows[0].CreatedUnixMs && len(change.Delete) < access.MaxChangeRows/2 {
 			change.Delete = append(change.Delete, token)
@@ -190,7 +191,8 @@ func (n *Node) Describe(ctx context.Context, table *access.Table) (shown api.Aut
 		c := n.certificateAt(ctx, node.Node)
 		for _, row := range rows {
 			if c != nil && bytes.Equal(c.RawIssuer, certificateOf(row).RawSubject) {
-				node.Authority, node.ExpiresAt = row.Name, new(api.TimestampOf(c.NotAfter))
+				node.Authority = row.Name
+				node.ExpiresAt = new(api.TimestampOf(c.NotAfter))
 			}
 		}
 	})

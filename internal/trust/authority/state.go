@@ -61,7 +61,8 @@ func (s *state) encode(wrappers []model.Key) ([]byte, error) {
 	}
 	stored := *s
 	for _, key := range wrappers[:min(len(wrappers), maxWrappers)] {
-		stored.secrets, stored.Wrapped = secrets{}, append(stored.Wrapped, sealing.Wrap(key, wrapPurpose, plain))
+		stored.secrets = secrets{}
+		stored.Wrapped = append(stored.Wrapped, sealing.Wrap(key, wrapPurpose, plain))
 	}
 	return json.MarshalIndent(stored, "", " ")
 }

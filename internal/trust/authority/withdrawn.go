@@ -57,7 +57,8 @@ func (s *state) noteWithdrawals(table *access.Table) {
 // accept takes the certificate of a join. It keeps the known withdrawals, so that the node repeats them in a cluster
 // that has lost them. It returns an error if that cluster has no other authority.
 func (s *state) accept(granted response) error {
-	s.Chain, s.Roots = granted.Chain, slices.DeleteFunc(granted.Roots, s.withdrew)
+	s.Chain = granted.Chain
+	s.Roots = slices.DeleteFunc(granted.Roots, s.withdrew)
 	s.Withdrawn = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Withdrawn, granted.Withdrawn))))
 	if len(s.Roots) == 0 {
 		return model.Errorf(model.CodeConflict, "join", "the cluster has lost the withdrawal of its CA, and trusts "+

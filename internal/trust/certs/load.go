@@ -263,7 +263,8 @@ func (l *Live) verifyNode(state tls.ConnectionState) error {
 // stillTrusts returns an error unless a chain that a handshake has verified is valid now, and ends at a current
 // authority. It checks no signature, so it is cheap enough to repeat for each established connection.
 func (l *Live) stillTrusts(state tls.ConnectionState) error {
-	now, authorities := l.now(), l.current.Load().authorities
+	now := l.now()
+	authorities := l.current.Load().authorities
 	// A managed node renews its own certificate, so ending its connections at the expiry would only disturb writes.
 	expired := func(c *x509.Certificate) bool { return !l.managed && now.After(c.NotAfter) }
 	for _, chain := range state.VerifiedChains {
@@ -309,7 +310,7 @@ func (l *Live) HTTP() *tls.Config {
 // Nodes returns a function that gives the current TLS configuration for both ends of a connection between nodes. It
 // returns nil if l is nil or has no CA. All peers are Tiercel nodes, so it requires TLS 1.3.
 func (l *Live) Nodes() func() *tls.Config {
-	if l == nil || l.files.CA == "" && !l.managed {
+	if l == nil || (l.files.CA == "" && !l.managed) {
 		return nil
 	}
 	serverName := ""

@@ -132,7 +132,8 @@ func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.URIs, t.ExtKeyUsage = []*url.URL{mark}, append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+	t.URIs = []*url.URL{mark}
+	t.ExtKeyUsage = append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	for _, name := range r.Names {
 		switch ip := net.ParseIP(name); {
 		case ip != nil && ip.IsUnspecified():

@@ -80,7 +80,8 @@ func (a *Authority) SignNode(
 	if err != nil {
 		return nil, err
 	}
-	t.URIs, t.NotAfter = append(t.URIs, bound), now.Add(lifetime)
+	t.URIs = append(t.URIs, bound)
+	t.NotAfter = now.Add(lifetime)
 	return x509.CreateCertificate(rand.Reader, t, a.Cert, key, a.Key)
 }
 

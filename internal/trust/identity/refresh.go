@@ -85,7 +85,8 @@ func (d *Directory) runRound(ctx context.Context, f *access.Follower) (began tim
 	r := d.next.Swap(newRound())
 	defer close(r.done)
 	r.err = context.Canceled // after a panic, the waiters must not take the old table for a fresh one
-	began, interval = d.cfg.Env.Now(), retryInterval
+	began = d.cfg.Env.Now()
+	interval = retryInterval
 	table, page, err := d.read(ctx, f)
 	if err == nil {
 		d.publish(&leased{table: table, began: began, until: began.Add(access.Lease(page))})
@@ -165,7 +166,9 @@ func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 		return nil, model.Errorf(model.CodeUnavailable, "authenticate",
 			"this node does not know the credential, and is checking too many other unknown ones; try again")
 	}
-	ctx, clock, r := context.Background(), d.cfg.Env, d.next.Load()
+	ctx := context.Background()
+	clock := d.cfg.Env
+	r := d.next.Load()
 	left := func() time.Duration { return unknownTimeout - max(0, clock.Now().Sub(moment)) }
 	if delay := d.pacer.delay(r, clock.Now()); delay > left() {
 		return nil, unconfirmed(nil)

@@ -49,5 +49,5 @@ func secureURL(text, issuerURL string) bool {
 	}
 	address, _ := netip.ParseAddr(u.Hostname())
 	loopback := address.IsLoopback() || u.Hostname() == "localhost"
-	return u.Scheme == "https" || u.Scheme == "http" && loopback && strings.HasPrefix(issuerURL, "http://")
+	return u.Scheme == "https" || (u.Scheme == "http" && loopback && strings.HasPrefix(issuerURL, "http://"))
 }

@@ -43,10 +43,10 @@ func parseKeys(jwks []byte) (keys []jose.JSONWebKey, hasSecret bool, err error) 
 			continue
 		}
 		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || !key.IsPublic() || key.Use != "" && key.Use != "sig" {
+		if key.UnmarshalJSON(raw) != nil || !key.IsPublic() || (key.Use != "" && key.Use != "sig") {
 			continue
 		}
-		if k, isRSA := key.Key.(*rsa.PublicKey); !isRSA || k.N.BitLen() >= minRSABits && k.N.BitLen() <= maxRSABits {
+		if k, isRSA := key.Key.(*rsa.PublicKey); !isRSA || (k.N.BitLen() >= minRSABits && k.N.BitLen() <= maxRSABits) {
 			keys = append(keys, key)
 		}
 	}
@@ -66,16 +66,18 @@ func (p verifiedPayload) VerifySignature(context.Context, string) ([]byte, error
 
 // verifySignature returns errUnknownKey if newer keys might verify the token.
 func verifySignature(token *jose.JSONWebSignature, keys []jose.JSONWebKey) (verifiedPayload, error) {
-	header, tried := token.Signatures[0].Header, 0
+	header := token.Signatures[0].Header
+	tried := 0
 	for _, key := range keys {
-		if key.KeyID != header.KeyID && key.KeyID != "" && header.KeyID != "" ||
-			key.Algorithm != "" && key.Algorithm != header.Algorithm {
+		if (key.KeyID != header.KeyID && key.KeyID != "" && header.KeyID != "") ||
+			(key.Algorithm != "" && key.Algorithm != header.Algorithm) {
 			continue
 		}
 		if payload, err := token.Verify(key.Key); err == nil {
 			return payload, nil
 		}
-		if tried++; tried == maxKeysTried {
+		tried++
+		if tried == maxKeysTried {
 			break
 		}
 	}

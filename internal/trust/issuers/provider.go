@@ -107,10 +107,14 @@ func newProvider(e env.Env, o origin, transport http.RoundTripper) *provider {
 func (p *provider) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		last := p.state.Load()
-		next, interval := *last, refreshInterval
-		next.began, next.failures, next.replaced = p.env.Now(), 0, make(chan struct{})
+		next := *last
+		interval := refreshInterval
+		next.began = p.env.Now()
+		next.failures = 0
+		next.replaced = make(chan struct{})
 		if next.err = p.fetch(ctx, &next); next.err != nil {
-			next.failures, interval = last.failures+1, retryInterval
+			next.failures = last.failures + 1
+			interval = retryInterval
 		}
 		p.state.Store(&next)
 		close(last.replaced)
@@ -171,7 +175,8 @@ func (p *provider) fetch(ctx context.Context, f *fetched) (discoveryErr error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.endpoints.JWKSURL, err)
 	}
-	f.keys, f.keysAt = keys, f.began // an empty set withdraws all keys
+	f.keys = keys // an empty set withdraws all keys
+	f.keysAt = f.began
 	if len(keys) == 0 {
 		return errNoKeys
 	}
@@ -195,7 +200,8 @@ func (p *provider) discover(ctx context.Context, f *fetched) error {
 			*endpoint = ""
 		}
 	}
-	f.endpoints, f.endpointsAt = found, f.began
+	f.endpoints = found
+	f.endpointsAt = f.began
 	return nil
 }
 

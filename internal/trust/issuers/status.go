@@ -12,7 +12,8 @@ import (
 
 // SignIn returns the active issuers with a client id. It never waits.
 func (v *Verifier) SignIn() api.SignIn {
-	t, list := v.trusted(), []api.SignInIssuer{}
+	t := v.trusted()
+	list := []api.SignInIssuer{}
 	for _, row := range t.rows {
 		issuer := row.GetIssuer()
 		if issuer.ClientId == "" || access.Usable(row, v.env.Now()) != nil {
@@ -49,7 +50,8 @@ func (v *Verifier) Problem(row *messages.AccessRow, now time.Time) string {
 
 // Warnings returns a warning for each active issuer from which two fetches in a row have failed. It never waits.
 func (v *Verifier) Warnings() (out []*messages.Warning) {
-	t, now := v.current.Load(), v.env.Now()
+	t := v.current.Load()
+	now := v.env.Now()
 	for _, row := range t.rows {
 		state := t.providerOf(row).state.Load()
 		if state.failures < 2 || access.Usable(row, now) != nil {

@@ -96,7 +96,8 @@ func (v *Verifier) trusted() *trusted {
 	}
 	v.replacing.Lock()
 	defer v.replacing.Unlock()
-	old, t := v.current.Load(), &trusted{rows: v.directory.Last().Rows(kind), providers: map[origin]*provider{}}
+	old := v.current.Load()
+	t := &trusted{rows: v.directory.Last().Rows(kind), providers: map[origin]*provider{}}
 	if slices.Equal(old.rows, t.rows) {
 		return old
 	}
@@ -138,7 +139,8 @@ func (v *Verifier) Principals(jwt string, now time.Time) ([]model.Principal, err
 	if err != nil {
 		return nil, err
 	}
-	t, hash := v.trusted(), sha256.Sum256([]byte(jwt))
+	t := v.trusted()
+	hash := sha256.Sum256([]byte(jwt))
 	if cached := t.cache.get(hash, now); cached != nil {
 		if all, err := cached.Principals(table, now); err == nil {
 			return all, nil

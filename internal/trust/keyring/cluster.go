@@ -59,7 +59,7 @@ func (l *Live) Follow(ctx context.Context) error {
 		return err
 	}
 	now := l.view.Load()
-	activate := local.IsMaster && len(l.ring().pending(local.Keys)) > 0 || now.waiting != ""
+	activate := (local.IsMaster && len(l.ring().pending(local.Keys)) > 0) || now.waiting != ""
 	if activate || !now.has(local.Keys) {
 		_, err = l.refresh(ctx, activate)
 	}
@@ -110,7 +110,8 @@ func (l *Live) refresh(ctx context.Context, activate bool) (*view, error) {
 			return nil, err
 		}
 	}
-	next.versions, next.changedAt = status.Cluster.GetKeys(), l.env.Now()
+	next.versions = status.Cluster.GetKeys()
+	next.changedAt = l.env.Now()
 	if last := l.view.Load(); last.has(next.versions) {
 		next.changedAt = last.changedAt
 	}
@@ -191,7 +192,8 @@ func (l *Live) RetireUnused(ctx context.Context) error {
 	for _, u := range keys.AccountOf(status).Versions {
 		holds := func(r *messages.ListKeysReply) bool { return slices.Contains(r.GetHeld(), u.Id) }
 		if u.ContentBytes > 0 || u.RetiredAt != 0 ||
-			u.State == keys.StateActive && (slices.Contains(l.Held(), u.Id) || slices.ContainsFunc(replies(), holds)) {
+			(u.State == keys.StateActive &&
+				(slices.Contains(l.Held(), u.Id) || slices.ContainsFunc(replies(), holds))) {
 			continue
 		}
 		// A conflict means that a write in flight has used the version meanwhile.

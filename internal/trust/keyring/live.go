@@ -102,7 +102,8 @@ func (l *Live) Defaults() (all []model.Key) {
 // use every key for content that was saved encrypted.
 func (l *Live) Active(ctx context.Context, tenant, name string) (model.Key, error) {
 	name = cmp.Or(name, model.DefaultKeyName)
-	own, now := l.ring().Newest(name), l.view.Load()
+	own := l.ring().Newest(name)
+	now := l.view.Load()
 	held := own.Number != 0
 	if held && !own.allows(tenant) && tenant != messages.RestoreTenant {
 		return model.Key{}, l.noKey(name)
@@ -162,7 +163,8 @@ func (l *Live) lacks(v *messages.KeyVersion) string {
 
 // Warnings returns what operators should know about this node's keys. It does not block.
 func (l *Live) Warnings() (out []*messages.Warning) {
-	now, last := l.view.Load(), l.loaded.Load()
+	now := l.view.Load()
+	last := l.loaded.Load()
 	if last.err != nil {
 		out = warning.ReloadFailed.Each("the keys that were read before stay in use: " + last.err.Error())
 	}

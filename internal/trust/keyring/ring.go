@@ -154,7 +154,8 @@ func Append(text []byte, name string, number uint32, tenants []string) ([]byte, 
 func Run(ctx context.Context, command string) (Ring, error) {
 	cmd := platform.Shell(ctx, command)
 	var out limitedBuffer
-	cmd.Stdout, cmd.WaitDelay = &out, 5*time.Second
+	cmd.Stdout = &out
+	cmd.WaitDelay = 5 * time.Second
 	switch err := cmd.Run(); {
 	case err == nil || len(out) > MaxBytes:
 		return Parse(out)

@@ -32,7 +32,8 @@ func (x *Exports) Record(log Log, watched []Prefix, caller api.AuditRecord) erro
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.recorded == nil || caller.At.Sub(x.since).Abs() >= exportInterval {
-		x.since, x.recorded = caller.At, map[export]bool{}
+		x.since = caller.At
+		x.recorded = map[export]bool{}
 	}
 	for _, prefix := range watched {
 		key := export{prefix, caller.Principal, caller.Name, caller.Identity}

@@ -33,8 +33,10 @@ func (l Log) Issue(u Use, caller func() api.AuditRecord) (Permit, error) {
 	path := release.UserPath(u.Path) // rules name the paths that users see
 	if l.Watched != nil && l.Watched(u.Tenant, path, u.Tree)&u.Actions != 0 {
 		a := caller()
-		a.Kind, a.Outcome = api.AuditData, api.AuditAllowed
-		a.Access, a.Subject = u.Actions.String(), strings.Clone(path)
+		a.Kind = api.AuditData
+		a.Outcome = api.AuditAllowed
+		a.Access = u.Actions.String()
+		a.Subject = strings.Clone(path)
 		if !u.Allowed {
 			a.Outcome = string(model.CodePermissionDenied)
 		} else if l.Admit != nil {

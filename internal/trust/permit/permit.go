@@ -34,7 +34,7 @@ func Pushed(tenant, stored string) Permit {
 func (p Permit) Check(stored string) error {
 	rest, within := strings.CutPrefix(release.UserPath(stored), p.path)
 	marker := rest == model.DirectoryMarker && strings.HasSuffix(p.path, "/") // an S3 key that ends with a slash
-	if p.path == "" || !within || !p.tree && rest != "" && !marker {
+	if p.path == "" || !within || (!p.tree && rest != "" && !marker) {
 		return model.Errorf(model.CodeInternal, "authorize", "the handler uses content that it has not authorized")
 	}
 	return nil

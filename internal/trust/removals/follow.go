@@ -40,18 +40,21 @@ func (l *List) Run(ctx context.Context, e env.Env) error {
 		if len(removed) > 0 {
 			_ = l.exchange(ctx, l.self) // saves with a timeout; the next round tries again
 		}
-		master, current := model.NodeID(status.Cluster.GetMaster()), status.Cluster.GetGeneration()
+		master := model.NodeID(status.Cluster.GetMaster())
+		current := status.Cluster.GetGeneration()
 		if master == l.self {
 			l.removeAgain(ctx, status, removed)
 		} else if (current != generation || e.Now().Sub(exchanged) >= exchangeEvery) && l.exchange(ctx, master) == nil {
-			generation, exchanged = current, e.Now()
+			generation = current
+			exchanged = e.Now()
 		}
 	}
 	return nil
 }
 
 func removedIn(status *messages.ClusterStatusReply) nodes {
-	removed, voters := nodes{}, services.Voters(status)
+	removed := nodes{}
+	voters := services.Voters(status)
 	for i, node := range status.WorkerNodes {
 		switch {
 		case status.Workers[i].State != messages.WorkerState_LEFT:

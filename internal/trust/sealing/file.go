@@ -85,7 +85,8 @@ func (f *keyFile) update(change func(keySet)) error {
 
 // replace writes through tmp/, which each start empties, so that a crash leaves no second copy.
 func (f *keyFile) replace(keys keySet) error {
-	path, temporary := filepath.Join(f.dir, FileName), filepath.Join(f.dir, "tmp", FileName)
+	path := filepath.Join(f.dir, FileName)
+	temporary := filepath.Join(f.dir, "tmp", FileName)
 	if len(keys) == 0 {
 		return os.RemoveAll(path)
 	}

@@ -49,7 +49,8 @@ func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error
 	}
 	var problems []error
 	var warnings []*messages.Warning
-	unused, due := map[uint64]time.Time{}, false
+	unused := map[uint64]time.Time{}
+	due := false
 	expired := func(id uint64) bool {
 		if unused[id] = s.unusedSince[id]; unused[id].IsZero() {
 			unused[id] = now
@@ -64,13 +65,14 @@ func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error
 					s.cfg.Rows.Change(ctx, &messages.ChangeAccess{Delete: []*messages.AccessRow{row}}))
 			}
 		} else if _, err := s.obtain(ctx, row); err != nil {
-			problems, warnings = append(problems, err), append(warnings, lacks(table, row, err)...)
+			problems = append(problems, err)
+			warnings = append(warnings, lacks(table, row, err)...)
 		} else if replaced {
 			due = true
 		}
 	}
 	for id := range s.file.all() {
-		if row := table.ByID(id); row == nil && expired(id) || s.unwraps(row) {
+		if row := table.ByID(id); (row == nil && expired(id)) || s.unwraps(row) {
 			problems = append(problems, s.file.remove(id))
 		}
 	}
@@ -178,10 +180,12 @@ func (s *Sealer) reseal(ctx context.Context) (Rotation, error) {
 		}); err != nil {
 			return done, err
 		}
-		done.Sealed, done.Unreadable = done.Sealed+batch.Sealed, done.Unreadable+batch.Unreadable
+		done.Sealed += batch.Sealed
+		done.Unreadable += batch.Unreadable
 	}
 	row := s.cfg.Rows.Last().ByID(k.id())
-	done.Key, done.Wrapped = row.GetName(), wrapperOf(row) != 0
+	done.Key = row.GetName()
+	done.Wrapped = wrapperOf(row) != 0
 	return done, nil
 }
 

@@ -96,7 +96,8 @@ func (s *Sealer) call(ctx context.Context, nodes []string, service string, id ui
 	return func(yield func(string, []byte) bool) {
 		ctx, cancel := s.cfg.Env.Timeout(ctx, callTimeout)
 		defer cancel()
-		request, results := binary.BigEndian.AppendUint64(nil, id), make(chan result, len(nodes))
+		request := binary.BigEndian.AppendUint64(nil, id)
+		results := make(chan result, len(nodes))
 		arrived := make(chan struct{}, len(nodes))
 		for _, node := range nodes {
 			s.cfg.Env.Go(func() {
@@ -164,7 +165,8 @@ func (s *Sealer) spread(ctx context.Context, row *messages.AccessRow) error {
 	if err != nil {
 		return err
 	}
-	recent, needed := s.cfg.Env.Now().Sub(time.UnixMilli(row.CreatedUnixMs)).Abs() < recentFor, len(voters)/2+1
+	recent := s.cfg.Env.Now().Sub(time.UnixMilli(row.CreatedUnixMs)).Abs() < recentFor
+	needed := len(voters)/2 + 1
 	if wrapperOf(row) != 0 {
 		needed = 0
 	}

@@ -98,7 +98,7 @@ func (s *Sealer) Unseal(row *messages.AccessRow) ([]byte, error) {
 
 func (s *Sealer) open(table *access.Table, purpose string, sealed []byte) ([]byte, error) {
 	row := table.ByID(idOf(sealed))
-	if row.GetSealingKey() == nil || !stored(purpose) && row != newest(table) {
+	if row.GetSealingKey() == nil || (!stored(purpose) && row != newest(table)) {
 		return nil, errInvalid
 	}
 	k, err := s.held(row)

@@ -54,7 +54,9 @@ func (l *Live) Remember(dir string, now func() time.Time) error {
 	if err != nil {
 		return err
 	}
-	l.dir, l.now, l.history = dir, now, h
+	l.dir = dir
+	l.now = now
+	l.history = h
 	l.apply(l.sources()...)
 	return nil
 }

@@ -44,7 +44,8 @@ func (w *Window) Need(off int64, n int) ([]byte, error) {
 		copy(grown, w.buf[:kept])
 		w.buf = grown
 	}
-	w.buf, w.at = w.buf[:want], off
+	w.buf = w.buf[:want]
+	w.at = off
 	if err := vfs.ReadFull(w.r, w.buf[kept:], off+int64(kept)); err != nil {
 		w.buf = w.buf[:0]
 		return nil, err

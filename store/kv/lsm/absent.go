@@ -48,8 +48,10 @@ func (a *absentKeys) fill(key string) {
 	}
 	word, bit := a.bitOf(key)
 	*word |= bit
-	if a.filtered++; a.filtered == maxFiltered {
-		a.sparse, a.filtered = gaps{sorted: slices.Clone(a.empty.sorted), clock: a.empty.clock}, 0
+	a.filtered++
+	if a.filtered == maxFiltered {
+		a.sparse = gaps{sorted: slices.Clone(a.empty.sorted), clock: a.empty.clock}
+		a.filtered = 0
 		clear(a.filter[:])
 	}
 }

@@ -138,7 +138,8 @@ func (x *index) check(err error) {
 // throttle waits while flushes or compactions are too far behind. It looks four times for each write buffer.
 func (x *index) throttle(written int) {
 	buffer := bufferBytes(x.opt.CacheBytes)
-	if x.unchecked += int64(written); x.unchecked < buffer/4 {
+	x.unchecked += int64(written)
+	if x.unchecked < buffer/4 {
 		return
 	}
 	for x.unchecked = 0; !x.stopping.Load(); time.Sleep(stallPause) {
@@ -246,7 +247,8 @@ func (x *index) patiently(do func() error) error {
 	}
 	defer x.blocked.Add(-1)
 	for ; full(err); err = do() {
-		if time.Sleep(retryPause); x.closed.Load() || x.replaced() {
+		time.Sleep(retryPause)
+		if x.closed.Load() || x.replaced() {
 			return kv.ErrClosed
 		}
 	}

@@ -80,7 +80,8 @@ func (g *gaps) add(from, to string) {
 	}
 	j := i
 	for ; j < len(g.sorted) && g.sorted[j].from < to; j++ {
-		from, to = min(from, g.sorted[j].from), max(to, g.sorted[j].to)
+		from = min(from, g.sorted[j].from)
+		to = max(to, g.sorted[j].to)
 	}
 	g.replace(i, j, gap{from: strings.Clone(from), to: strings.Clone(to), used: g.clock})
 }
@@ -91,7 +92,8 @@ func (g *gaps) fill(key string) {
 	if i == len(g.sorted) || g.sorted[i].from > key {
 		return
 	}
-	old, next := g.sorted[i], key+"\x00"
+	old := g.sorted[i]
+	next := key + "\x00"
 	parts := make([]gap, 0, 2)
 	if !old.cut && old.from < key { // ascending keys would otherwise leave a gap between each two
 		parts = append(parts, gap{from: old.from, to: next[:len(key)], used: old.used})

@@ -86,7 +86,8 @@ func (x *index) encode(key string) []byte {
 }
 
 func (x *index) reader() pebble.Reader {
-	if x.check(nil); x.batch != nil {
+	x.check(nil)
+	if x.batch != nil {
 		return x.batch
 	}
 	return x.db
@@ -117,7 +118,8 @@ func (x *index) Get(key string) (string, bool) {
 	}
 	if l := &x.last; !l.valid || l.key != key {
 		l.value, l.found = x.lookup(key)
-		l.key, l.valid = key, true
+		l.key = key
+		l.valid = true
 	}
 	return x.last.value, x.last.found
 }
@@ -140,7 +142,8 @@ func (x *index) lookup(key string) (value string, found bool) {
 	if value, found = x.readRow(key); found {
 		return value, true
 	}
-	if x.misses++; x.misses%probeEvery == 0 || x.spendCredit() {
+	x.misses++
+	if x.misses%probeEvery == 0 || x.spendCredit() {
 		x.ascend(-1, key, func(next, _ string) bool {
 			x.absent.add(key, next)
 			return false
@@ -186,7 +189,8 @@ func (x *index) Set(key, value string) (previous string, replaced bool) {
 	}
 	if x.onDiskOnly(key) {
 		previous, replaced = x.Get(key)
-		x.last.value, x.last.found = value, true
+		x.last.value = value
+		x.last.found = true
 	} else {
 		previous, replaced = x.small.Set(key, value)
 	}
@@ -199,7 +203,8 @@ func (x *index) Set(key, value string) (previous string, replaced bool) {
 func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
 	x.cache.invalidate(key, x.version+1)
 	x.value = append(x.value[:0], value...)
-	if x.check(batch.Set(x.encode(key), x.value, nil)); !replaces {
+	x.check(batch.Set(x.encode(key), x.value, nil))
+	if !replaces {
 		x.rows++
 		x.gaps.fill(key)
 		x.absent.fill(key)
@@ -214,7 +219,8 @@ func (x *index) Delete(key string) (previous string, deleted bool) {
 	}
 	if x.onDiskOnly(key) {
 		previous, deleted = x.Get(key)
-		x.last.value, x.last.found = "", false
+		x.last.value = ""
+		x.last.found = false
 	} else {
 		previous, deleted = x.small.Delete(key)
 	}
@@ -233,7 +239,8 @@ func (x *index) Load(pairs []kv.Pair) {
 	x.last.valid = false
 	x.small.Begin()
 	for _, p := range pairs {
-		if x.put(batch, p.Key, p.Value, false); !x.onDiskOnly(p.Key) {
+		x.put(batch, p.Key, p.Value, false)
+		if !x.onDiskOnly(p.Key) {
 			x.small.Set(p.Key, p.Value)
 		}
 	}

@@ -26,7 +26,9 @@ func (x *index) Ascend(from string, fn func(key, value string) bool) {
 func (x *index) ascend(table int, from string, fn func(key, value string) bool) {
 	it := x.iterator(table)
 	defer x.park(table, it)
-	key, value, steps := "", "", 0
+	key := ""
+	value := ""
+	steps := 0
 	for first := true; ; first = false {
 		if !first && len(x.gaps.sorted) > 0 {
 			from = key + "\x00"
@@ -42,7 +44,8 @@ func (x *index) ascend(table int, from string, fn func(key, value string) bool) 
 			x.check(it.Error())
 			return // the small tables sort last and have few tombstones, so there is no gap to remember
 		}
-		previous, before := key, steps
+		previous := key
+		before := steps
 		key, value = x.pairAt(it)
 		if steps = it.Stats().ForwardStepCount[pebble.InternalIterCall]; inGap || steps-before >= minGapSteps {
 			if !first {
@@ -70,7 +73,8 @@ func (x *index) Range(from, to string, fn func(key, value string) bool) {
 func (x *index) iterator(table int) (it *pebble.Iterator) {
 	reader := x.reader()
 	if table >= 0 && x.cursors[table] != nil {
-		it, x.cursors[table] = x.cursors[table], nil
+		it = x.cursors[table]
+		x.cursors[table] = nil
 		it.SetOptions(&rowBounds) // shows the newest writes of the batch
 		it.ResetStats()
 		return it

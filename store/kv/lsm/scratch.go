@@ -101,7 +101,8 @@ func (x *spilling) spill() {
 	dir := NewDir(Options{
 		Path: path, CacheBytes: scratchCacheBytes, Tables: x.scratch.tables, Log: slog.New(slog.DiscardHandler),
 	})
-	dir.impatient, x.scratch.dirs = true, append(x.scratch.dirs, dir)
+	dir.impatient = true
+	x.scratch.dirs = append(x.scratch.dirs, dir)
 	if err := dir.Attach().Create(func(onDisk kv.Stored) error {
 		walk := kv.Walk{View: x.Snapshot()}
 		defer walk.Close()

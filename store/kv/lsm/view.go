@@ -80,7 +80,8 @@ func (all *views) free() {
 
 // reader returns the snapshot. The caller holds the read lock.
 func (v *view) reader() pebble.Reader {
-	if v.x.check(nil); v.snapshot == nil {
+	v.x.check(nil)
+	if v.snapshot == nil {
 		v.x.check(kv.ErrClosed)
 	}
 	return v.snapshot
@@ -103,9 +104,12 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 	}
 	it := v.x.newIter(v.reader(), &bounds)
 	defer it.Close() // its error is that of Error
-	known, steps := v.gaps.Load(), 0
+	known := v.gaps.Load()
+	steps := 0
 	for found := it.SeekGE([]byte(rowSpace + known.skip(from))); ; {
-		key, value, before := to, "", steps
+		key := to
+		value := ""
+		before := steps
 		if found {
 			key, value = v.x.pairAt(it)
 		} else {

@@ -57,7 +57,8 @@ const (
 func Run(request Request) (response Response) {
 	rows := kv.NewIndex()
 	defer rows.Close()
-	c, hashes := catalog.NewAs(rows, anyVersion), map[uint64]string{}
+	c := catalog.NewAs(rows, anyVersion)
+	hashes := map[uint64]string{}
 	for done := 0; done < len(request.Entries); done = len(response.Outcomes) {
 		if request.Restart && bits.OnesCount(uint(done)) == 1 { // the cost stays linear in the length of the log
 			c = catalog.NewAs(rows, anyVersion)
@@ -72,7 +73,8 @@ func Run(request Request) (response Response) {
 			if outcome.Halted == "" && i == len(batch)-1 {
 				outcome.Hash = string(c.StateHash())
 			}
-			response.Outcomes, hashes[e.Index] = append(response.Outcomes, outcome), outcome.Hash
+			response.Outcomes = append(response.Outcomes, outcome)
+			hashes[e.Index] = outcome.Hash
 			if outcome.Halted != "" {
 				c.End()
 				return response
@@ -99,7 +101,8 @@ func apply(c *catalog.Catalog, e Entry, hashes map[uint64]string) (outcome Outco
 			outcome = Outcome{Halted: fmt.Sprint("panic: ", cause)}
 		}
 	}()
-	cmd, result := &messages.Command{}, &messages.CommandResult{}
+	cmd := &messages.Command{}
+	result := &messages.CommandResult{}
 	err := proto.Unmarshal(e.Command, cmd)
 	if check := cmd.GetCheckStateHash(); len(check.GetHash()) == hashBytes {
 		// The recorded hash is that of another cluster version. If ours is not known, the empty one is refused.

@@ -11,7 +11,8 @@ import (
 )
 
 func main() {
-	requests, responses := gob.NewDecoder(os.Stdin), gob.NewEncoder(os.Stdout)
+	requests := gob.NewDecoder(os.Stdin)
+	responses := gob.NewEncoder(os.Stdout)
 	for {
 		var request replay.Request
 		err := requests.Decode(&request)

@@ -129,7 +129,8 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 		k.round = nil
 		return
 	}
-	k.round.status, k.round.rows = status, status.Volumes
+	k.round.status = status
+	k.round.rows = status.Volumes
 	k.replicaGens = make(map[replicaKey]uint64)
 	k.requestReports(ctx)
 }
@@ -146,5 +147,5 @@ func (k *Keeper) Changing() bool {
 			return true
 		}
 	}
-	return len(k.steps) > 0 || k.round != nil && len(k.round.expected) > 0
+	return len(k.steps) > 0 || (k.round != nil && len(k.round.expected) > 0)
 }

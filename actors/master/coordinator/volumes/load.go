@@ -32,7 +32,8 @@ type flight struct {
 
 // addLoad counts a granted write.
 func (k *Keeper) addLoad(ctx *runtime.Context, now time.Time, w *Write) {
-	f, local := k.flights[w.Volume], k.Traffic.Local(w.Entry, w.Replicas[0], int64(w.Bytes))
+	f := k.flights[w.Volume]
+	local := k.Traffic.Local(w.Entry, w.Replicas[0], int64(w.Bytes))
 	k.flights[w.Volume] = flight{w.Pool, w.Replicas, f.writes + 1, f.bytes + int64(w.Bytes), f.local + local}
 	k.Traffic.Add(w.Replicas, int64(w.Bytes), local)
 	meter := k.meters[w.Pool]
@@ -53,7 +54,8 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 	if !found {
 		return
 	}
-	bytes, local := f.bytes*int64(writes)/int64(f.writes), f.local*int64(writes)/int64(f.writes)
+	bytes := f.bytes * int64(writes) / int64(f.writes)
+	local := f.local * int64(writes) / int64(f.writes)
 	k.Traffic.Add(f.replicas, -bytes, -local)
 	if f.pool.Tier == model.TierImportant && !f.pool.Scheme.Coded() {
 		for _, follower := range f.replicas[1:] {
@@ -72,7 +74,8 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 func (k *Keeper) measureLoad(
 	ctx *runtime.Context, r *round, entries map[rules.Class][]string,
 ) map[rules.Pool]rules.Demand {
-	now, hold := ctx.Now(), demandHold.Get(ctx)
+	now := ctx.Now()
+	hold := demandHold.Get(ctx)
 	k.Traffic = placement.NewTraffic(k.Disks, k.DiskRows)
 	for _, volume := range slices.Sorted(maps.Keys(k.flights)) {
 		f := k.flights[volume]

@@ -14,9 +14,12 @@ import (
 // reclaim seals open volumes with much dead content, so that the compactor can free it. before is the previous round:
 // what was appended since then is not dead, but on its way into the log.
 func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
-	dueSince, sealing := make(map[uint64]time.Time), make(map[uint32]bool)
+	dueSince := make(map[uint64]time.Time)
+	sealing := make(map[uint32]bool)
 	for _, row := range r.rows {
-		end, disk, pressure := row.CommittedEnd, uint64(0), compaction.NoPressure
+		end := row.CommittedEnd
+		disk := uint64(0)
+		pressure := compaction.NoPressure
 		for _, m := range row.Members {
 			if before != nil && k.uses[row.Id].writes == 0 { // on a full link, a write is in flight for many rounds
 				end = max(end, before.reports[m.Disk][row.Id].GetEnd())

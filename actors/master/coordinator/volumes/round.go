@@ -78,17 +78,20 @@ func (k *Keeper) withinTimeout(ctx *runtime.Context, since time.Time) bool {
 // may have failed. A new master therefore asks all disks. During a shortage it asks those of unhealthy workers, too,
 // because only a new report may readmit them. It never asks a missing disk.
 func (k *Keeper) requestReports(ctx *runtime.Context) {
-	k.round.expected, k.round.reports, k.round.skipped =
-		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
-	held, asked := make(map[string][]uint64), 0
+	k.round.expected = make(map[string]bool)
+	k.round.reports = make(map[string]map[uint64]*messages.VolumeReport)
+	k.round.skipped = make(map[string]bool)
+	held := make(map[string][]uint64)
+	asked := 0
 	for _, row := range k.round.rows {
 		for _, m := range row.Members {
-			held[m.Disk], k.replicaGens[replicaKey{row.Id, m.Disk}] = append(held[m.Disk], row.Id), m.ReplicaGen
+			held[m.Disk] = append(held[m.Disk], row.Id)
+			k.replicaGens[replicaKey{row.Id, m.Disk}] = m.ReplicaGen
 		}
 	}
 	for disk, row := range k.Reporters() {
 		recent := k.reportedRecently(ctx, disk)
-		if row.State == messages.WorkerState_LEFT || recent && k.Space[disk].Report.Missing {
+		if row.State == messages.WorkerState_LEFT || (recent && k.Space[disk].Report.Missing) {
 			continue
 		}
 		healthy := row.State == messages.WorkerState_HEALTHY
@@ -96,7 +99,7 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			k.round.skipped[disk] = true
 			continue
 		}
-		if k.contacts[disk] == nil && !healthy || k.Failing(disk) {
+		if (k.contacts[disk] == nil && !healthy) || k.Failing(disk) {
 			k.doubtDisk(ctx, disk)
 		}
 		if !k.contact(disk).silent {
@@ -109,7 +112,8 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 		k.requestScores(ctx)
 		return
 	}
-	k.round.since, k.askedAt[k.number%uint64(len(k.askedAt))] = ctx.Now(), ctx.Now()
+	k.round.since = ctx.Now()
+	k.askedAt[k.number%uint64(len(k.askedAt))] = ctx.Now()
 	ctx.After(reportLinger.Get(ctx), lingerDue{k.number})
 	ctx.After(scoresTimeout.Get(ctx), roundDue{k.number})
 }
@@ -128,7 +132,8 @@ func (k *Keeper) askDoubted(ctx *runtime.Context) (asked bool) {
 	for _, disk := range k.Disks {
 		if k.round.skipped[disk] && k.nodeInDoubt(disk) {
 			delete(k.round.skipped, disk)
-			k.round.expected[disk], asked = true, true
+			k.round.expected[disk] = true
+			asked = true
 			k.requestReport(ctx, disk, nil)
 		}
 	}
@@ -162,7 +167,8 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	for _, r := range m.Volumes {
 		reports[r.Volume] = r
 	}
-	k.round.reports[m.Disk], k.round.answered[messages.NodeOf(m.Disk)] = reports, true
+	k.round.reports[m.Disk] = reports
+	k.round.answered[messages.NodeOf(m.Disk)] = true
 	delete(k.round.expected, m.Disk)
 	if len(k.round.expected) == 0 {
 		k.requestScores(ctx)
@@ -192,11 +198,13 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 	if r == nil || r.number != scores.Request || r.collected == nil {
 		return
 	}
-	k.round, k.Scores = nil, scores.Disks
+	k.round = nil
+	k.Scores = scores.Disks
 	disks := make([]rules.Disk, len(k.Disks))
 	for i, disk := range k.Disks {
 		disks[i].Disk = placement.DiskOf(disk, k.DiskRows[i], scores.Disks[disk], k.Cluster)
-		disks[i].Reports, disks[i].CutFrom = r.reports[disk], k.Cuts[messages.NodeOf(disk)]
+		disks[i].Reports = r.reports[disk]
+		disks[i].CutFrom = k.Cuts[messages.NodeOf(disk)]
 		if !disks[i].Reached { // an unreadable disk is closed, and will not answer
 			disks[i].State = max(disks[i].State, k.DiskRows[i].ReadState(disk))
 		}
@@ -217,7 +225,8 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 	})
 	before := k.lastRound
 	k.short = len(short) > 0
-	k.lastRound, k.Newest = r, r.collected
+	k.lastRound = r
+	k.Newest = r.collected
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })
 	k.host.SetUsable(usable, short)
 	for i := range actions {
@@ -270,7 +279,7 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 		for _, number := range slices.Sorted(maps.Keys(creating)) {
 			v := creating[number]
 			seen := slices.ContainsFunc(r.rows, func(row *messages.VolumeRow) bool { return row.Id == v.volume })
-			if v.volume != 0 && (seen || v.round != r.number) || !k.withinTimeout(ctx, v.since) {
+			if (v.volume != 0 && (seen || v.round != r.number)) || !k.withinTimeout(ctx, v.since) {
 				delete(creating, number)
 				continue
 			}

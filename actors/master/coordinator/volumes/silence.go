@@ -36,7 +36,8 @@ func (k *Keeper) contact(disk string) *contact {
 
 // responded clears all doubts about a disk that has reported for a round, and measures its round trip.
 func (k *Keeper) responded(ctx *runtime.Context, disk string, round uint64) {
-	c, kept := contact{}, uint64(len(k.askedAt))
+	c := contact{}
+	kept := uint64(len(k.askedAt))
 	if k.number-round < kept {
 		c.roundTrip = ctx.Now().Sub(k.askedAt[round%kept])
 	}

@@ -53,10 +53,11 @@ func (k *Keeper) postpone(a *rules.Action) bool {
 	_, busy := k.uses[a.Volume]
 	for _, disk := range a.Replicas[1:] {
 		r := k.lastRound.reports[disk][a.Volume]
-		busy = busy || r != nil && r.End != k.lastRound.reports[a.Replicas[0]][a.Volume].GetEnd()
+		busy = busy || (r != nil && r.End != k.lastRound.reports[a.Replicas[0]][a.Volume].GetEnd())
 	}
 	if busy && k.closing[a.Volume] == "" {
-		k.closing[a.Volume], k.anotherRound = a.Cause, true // the next round creates its successor, if it has none yet
+		k.closing[a.Volume] = a.Cause
+		k.anotherRound = true // the next round creates its successor, if it has none yet
 		k.host.Withdraw(a.Volume)
 	}
 	return busy

@@ -249,7 +249,8 @@ func bulkLane(t *testing.T, c Cluster) {
 				begin(m)
 			}
 		case *messages.Put:
-			round, part := int(m.Header.Request)/parts, int(m.Header.Request)%parts
+			round := int(m.Header.Request) / parts
+			part := int(m.Header.Request) % parts
 			rounds[round].add(strconv.Itoa(part*1000 + len(m.Body) - size))
 		}
 	}))
@@ -271,7 +272,8 @@ func olderIncarnation(t *testing.T, c Cluster) {
 	}{{7, "seven"}, {8, "eight"}, {7, "late"}, {8, "eight again"}} {
 		e, err := runtime.Seal(c.B(), textMessage(m.text))
 		assert.NoError(t, err)
-		e.Origin, e.Incarnation = "n-other", m.incarnation
+		e.Origin = "n-other"
+		e.Incarnation = m.incarnation
 		c.A().System().Root.Send(pid, e)
 	}
 	c.Until(func() bool { return got.has("eight again") })

@@ -32,7 +32,8 @@ func AppOf(c *Command) *App { return c.Context().Value(appKey{}).(*App) }
 
 // Run executes one command line and returns the exit status. Control characters in its output are escaped.
 func (a *App) Run(ctx context.Context, root *Command, args []string) int {
-	a.Stdout, a.Stderr = &escaper{raw: Unescaped(a.Stdout)}, &escaper{raw: Unescaped(a.Stderr)}
+	a.Stdout = &escaper{raw: Unescaped(a.Stdout)}
+	a.Stderr = &escaper{raw: Unescaped(a.Stderr)}
 	a.Prepare(root).SetArgs(withCurrentNames(root, args))
 	began := false
 	root.PersistentPreRun = func(*Command, []string) { began = true }

@@ -89,7 +89,8 @@ const listing = "listing"
 // describeListing writes the help of such a subcommand. Its full name is known only when the tree is complete.
 func describeListing(c *Command) {
 	if _, ok := c.Annotations[listing]; ok {
-		c.Short, c.Example = "List them, as '"+c.Parent().CommandPath()+"' does", "  "+c.CommandPath()
+		c.Short = "List them, as '" + c.Parent().CommandPath() + "' does"
+		c.Example = "  " + c.CommandPath()
 	}
 }
 

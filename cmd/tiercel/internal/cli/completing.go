@@ -131,7 +131,8 @@ func remotePaths(ctx context.Context, c *Call, word string) (out []string, direc
 			break
 		}
 		if e.Prefix != "" {
-			out, directive = append(out, e.Prefix), cobra.ShellCompDirectiveNoSpace
+			out = append(out, e.Prefix)
+			directive = cobra.ShellCompDirectiveNoSpace
 		} else {
 			out = append(out, cobra.CompletionWithDesc(e.File.Path, Bytes(e.File.SizeBytes)))
 		}

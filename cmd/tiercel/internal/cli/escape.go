@@ -21,7 +21,8 @@ func (e *escaper) Write(p []byte) (int, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.partial = append(e.partial, p...)
-	rest, out := e.partial, make([]byte, 0, len(p))
+	rest := e.partial
+	out := make([]byte, 0, len(p))
 	for utf8.FullRune(rest) {
 		r, size := utf8.DecodeRune(rest)
 		switch {

@@ -88,9 +88,12 @@ func (a *App) failJSON(err error, usage bool, hint string) {
 		Details   map[string]string `json:"details,omitempty"`
 	}{Code: model.CodeInternal, Message: err.Error()}
 	if usage {
-		e.Code, e.Details = model.CodeInvalidArgument, map[string]string{"hint": strings.TrimSpace(hint)}
+		e.Code = model.CodeInvalidArgument
+		e.Details = map[string]string{"hint": strings.TrimSpace(hint)}
 	} else if coded, ok := errors.AsType[*model.Error](err); ok {
-		e.Code, e.Message, e.Details = coded.Code, coded.Message, maps.Clone(coded.Details)
+		e.Code = coded.Code
+		e.Message = coded.Message
+		e.Details = maps.Clone(coded.Details)
 		if coded.Op != "" {
 			e.Message = coded.Op + ": " + e.Message
 		}

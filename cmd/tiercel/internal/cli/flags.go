@@ -49,7 +49,8 @@ func (c *Call) readFlags() (err error) {
 	c.JSON = output == "json"
 	c.Quiet, _ = c.Flags().GetBool("quiet")
 	if jobs, absent := c.Flags().GetInt("jobs"); absent == nil {
-		c.Jobs, err = jobs, between("jobs", jobs, 1, MaxJobs)
+		c.Jobs = jobs
+		err = between("jobs", jobs, 1, MaxJobs)
 	}
 	return err
 }
@@ -57,7 +58,8 @@ func (c *Call) readFlags() (err error) {
 // setting returns the value of a flag, or "" if there is no such flag. In a command that calls a server, TIERCEL_<FLAG>
 // replaces the default.
 func (c *Call) setting(flag string) string {
-	f, env := c.Flags().Lookup(flag), c.Variable(config.EnvName(flag))
+	f := c.Flags().Lookup(flag)
+	env := c.Variable(config.EnvName(flag))
 	switch {
 	case f == nil:
 		return ""

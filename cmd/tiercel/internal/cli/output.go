@@ -87,7 +87,9 @@ func Stream[T any](
 		} else {
 			_, err = out.WriteString(header + line)
 		}
-		if n, header = n+1, ""; err != nil || n == limit {
+		n++
+		header = ""
+		if err != nil || n == limit {
 			return n, err
 		}
 	}

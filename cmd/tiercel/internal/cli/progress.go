@@ -147,7 +147,8 @@ const slowStep = 3 * time.Second
 func (c *Call) SlowSteps() func(doing string) {
 	stop := func() bool { return false }
 	return func(doing string) {
-		if stop(); doing != "" && !c.Quiet && !c.JSON {
+		stop()
+		if doing != "" && !c.Quiet && !c.JSON {
 			stop = time.AfterFunc(slowStep, func() { c.NoteOverBar("%s", doing) }).Stop
 		}
 	}

@@ -71,7 +71,8 @@ func explainValue(err error) error {
 	if !ok {
 		return nil
 	}
-	flag, value := wrong.GetFlag(), wrong.GetValue()
+	flag := wrong.GetFlag()
+	value := wrong.GetValue()
 	switch kind := flag.Value.Type(); {
 	case kind == "duration":
 		example := "30s, 5m or 2h"

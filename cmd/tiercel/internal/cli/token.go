@@ -32,7 +32,8 @@ func (c *Call) findToken(o *tiercel.Options) (err error) {
 	if c.login != nil {
 		o.TokenSource = c.login.Token
 	} else if c.localToken != "" {
-		o.Token, o.NoSpread = c.localToken, true // other nodes must not see the token
+		o.Token = c.localToken
+		o.NoSpread = true // other nodes must not see the token
 	}
 	return err
 }

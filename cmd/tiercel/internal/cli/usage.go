@@ -16,10 +16,12 @@ func (a *App) Prepare(root *Command) *Command {
 	root.SetIn(a.Stdin)
 	root.SetOut(a.Stdout)
 	root.SetErr(a.Stderr)
-	root.Args, root.RunE = unknownCommand, missingSubcommand
+	root.Args = unknownCommand
+	root.RunE = missingSubcommand
 	// Report an unknown command instead of its unknown flags.
 	root.FParseErrWhitelist = cobra.FParseErrWhitelist{UnknownFlags: true}
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	root.SetFlagErrorFunc(ExplainFlag)
 	walkCommands(root, addSynonyms)
 	walkCommands(root, describeListing)
@@ -85,7 +87,8 @@ func checkTopics(root *Command) {
 		help.RunE = func(_ *Command, args []string) error {
 			topic, rest, err := root.Find(args)
 			if err != nil || topic == nil {
-				topic, rest = root, args
+				topic = root
+				rest = args
 			}
 			if len(rest) == 0 {
 				return topic.Help()

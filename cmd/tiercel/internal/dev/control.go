@@ -71,7 +71,8 @@ func (c *cluster) apply(ctx context.Context, action, name string) string {
 	default:
 		n, err := c.start(i)
 		if err == nil {
-			c.nodes[i], err = n, c.waitReady(ctx, n, startWithin)
+			c.nodes[i] = n
+			err = c.waitReady(ctx, n, startWithin)
 		}
 		if model.CodeOf(err) == model.CodeDeadlineExceeded {
 			return name + " has started, but is not ready yet; it needs a majority of the voters"

@@ -9,10 +9,14 @@ import (
 // explain prints how to use the cluster.
 func (c *cluster) explain() {
 	urls := c.urls()
-	environment, curl, more := "", "", ""
+	environment := ""
+	curl := ""
+	more := ""
 	s3 := "AWS_ACCESS_KEY_ID=tiercel-dev AWS_SECRET_ACCESS_KEY=tiercel-dev"
 	if c.secured != nil {
-		environment, curl, more = c.secured.environment(), c.secured.curl(), c.secured.more()
+		environment = c.secured.environment()
+		curl = c.secured.curl()
+		more = c.secured.more()
 		s3 = "env $(cat " + c.secured.s3Key() + ") AWS_CA_BUNDLE=" + c.secured.ca()
 	}
 	first := c.ports[max(0, slices.IndexFunc(c.nodes, (*node).running))]

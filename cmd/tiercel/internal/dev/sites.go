@@ -84,7 +84,8 @@ func (c *cluster) linkTo(ctx context.Context, target *cluster) error {
 		if o.Authorities, err = certs.Authorities(c.secured.ca()); err != nil {
 			return err
 		}
-		o.Token, asked.TokenName = strings.TrimSpace(string(token)), linkName
+		o.Token = strings.TrimSpace(string(token))
+		asked.TokenName = linkName
 	}
 	conn, err := tiercel.New(o)
 	if err != nil {

@@ -35,7 +35,8 @@ func TestCheck_VerifiesFragmentsAndEncryptedBodiesWithoutKeys(t *testing.T) {
 		{Body: []byte("a ciphertext that is longer"), Encoding: encrypted},
 	} {
 		in := id
-		if rec.Tenant, rec.Path = "default", "/f"; rec.Coded == nil {
+		rec.Tenant, rec.Path = "default", "/f"
+		if rec.Coded == nil {
 			in = 1
 		}
 		at, err := r.writers[in].AppendBatch([]volume.Record{rec}, true)

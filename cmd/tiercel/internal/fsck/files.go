@@ -35,7 +35,8 @@ func (f oneFile) own() bool { return f.tenant == model.SystemTenant }
 
 // checkFiles checks every file of every tenant. One goroutine walks the catalog, and several read content.
 func (c *check) checkFiles() {
-	queue, view := make(chan oneFile, 16*c.opt.Jobs), c.catalog.View()
+	queue := make(chan oneFile, 16*c.opt.Jobs)
+	view := c.catalog.View()
 	defer view.Close()
 	var workers sync.WaitGroup
 	defer workers.Wait()
@@ -210,7 +211,9 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 // record verifies what this node stores of a record, and returns the checksum of its content. That of a fragment or of
 // an encoded body comes from the record's header, so neither keys nor other nodes are needed.
 func (r *reader) record(d *diskCheck, row *messages.VolumeRow, e *messages.Extent) (crc uint32, err error) {
-	volumes, id, coded := d.disk.Volumes, model.VolumeID(e.Volume), row.Scheme().Coded()
+	volumes := d.disk.Volumes
+	id := model.VolumeID(e.Volume)
+	coded := row.Scheme().Coded()
 	if coded {
 		err = d.fragment(row, e)
 	} else {

@@ -253,7 +253,8 @@ func (f *overlayFile) own() (vfs.File, error) {
 		return nil, err
 	}
 	old := f.file
-	f.file, f.moved = copied, true
+	f.file = copied
+	f.moved = true
 	return f.file, old.Close()
 }
 

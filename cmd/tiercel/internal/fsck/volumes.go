@@ -11,9 +11,11 @@ import (
 )
 
 func (c *diskCheck) countVolumes() {
-	c.states, c.covered = map[model.VolumeID]volume.State{}, map[model.VolumeID]*int64{}
+	c.states = map[model.VolumeID]volume.State{}
+	c.covered = map[model.VolumeID]*int64{}
 	for _, s := range c.disk.Volumes.States() {
-		c.states[s.ID], c.covered[s.ID] = s, new(int64)
+		c.states[s.ID] = s
+		c.covered[s.ID] = new(int64)
 		c.report.Volumes++
 		c.report.VolumeBytes += int64(s.End)
 		if s.Damage != "" {

@@ -60,7 +60,8 @@ func locate(path string) (s Snapshot, root string, ok bool) {
 	root = filepath.Dir(filepath.Dir(path))
 	kind, name, _ := strings.Cut(filepath.Base(root), "--")
 	s.Repo = mirroring.Repo{Kind: kind, Name: strings.Replace(name, "--", "/", 1)}
-	s.Commit, s.origin = filepath.Base(path), "a cache"
+	s.Commit = filepath.Base(path)
+	s.origin = "a cache"
 	return s, root, s.Repo.Valid() && model.IsReleaseID(s.Commit) && filepath.Base(filepath.Dir(path)) == "snapshots"
 }
 

@@ -94,7 +94,8 @@ func (m *importer) readReleases(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.releases, m.current = list.Releases, api.Release{}
+	m.releases = list.Releases
+	m.current = api.Release{}
 	for _, r := range m.releases {
 		if r.Current {
 			m.current = r
@@ -138,10 +139,12 @@ func (m *importer) inspect(ctx context.Context) error {
 
 // publish creates the release, if the staged files are exactly those that this process has verified.
 func (m *importer) publish(ctx context.Context) (api.Release, error) {
-	digest, wanted := "", map[string]bool{}
+	digest := ""
+	wanted := map[string]bool{}
 	for _, f := range m.files {
 		sum, _ := hex.DecodeString(f.Sum) // stageFile has set it to the SHA-256
-		digest, wanted[m.area+f.Path] = model.AddToDigest(digest, f.Path, uint64(f.Size), sum), true
+		digest = model.AddToDigest(digest, f.Path, uint64(f.Size), sum)
+		wanted[m.area+f.Path] = true
 	}
 	for e, err := range m.c.List(ctx, m.area, "") {
 		if err == nil && !wanted[e.File.Path] { // an earlier attempt has had other patterns
@@ -173,7 +176,7 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 // import does not undo a rollback.
 func (m *importer) becomesMain() bool {
 	return slices.Contains(m.refs, mirroring.Main) &&
-		(m.current.ID == "" || m.same.ID == "" && model.IsReleaseID(m.current.Name))
+		(m.current.ID == "" || (m.same.ID == "" && model.IsReleaseID(m.current.Name)))
 }
 
 // missingTags returns the snapshot's revisions that become tags, and that a release lacks.

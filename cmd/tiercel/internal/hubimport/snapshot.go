@@ -43,9 +43,10 @@ func FromUpstream(ctx context.Context, cfg upstream.Config, repo mirroring.Repo,
 
 // selected returns the files that the patterns choose.
 func selected(files []upstream.File, include, exclude []string) []upstream.File {
-	included, excluded := compile(include), compile(exclude)
+	included := compile(include)
+	excluded := compile(exclude)
 	return slices.DeleteFunc(slices.Clone(files), func(f upstream.File) bool {
-		return len(include) > 0 && !included.MatchString(f.Path) || excluded.MatchString(f.Path)
+		return (len(include) > 0 && !included.MatchString(f.Path)) || excluded.MatchString(f.Path)
 	})
 }
 

@@ -85,7 +85,8 @@ func (m *importer) findStored(ctx context.Context, files []upstream.File) (map[s
 // stageFile reuses one of the candidates, or sends the file. It replaces any other hash of f by its SHA-256: only that
 // is verified by the cluster, and any publisher may have stored the candidates.
 func (m *importer) stageFile(ctx context.Context, f *upstream.File, candidates []stored) error {
-	small, content := &bytes.Buffer{}, io.Discard
+	small := &bytes.Buffer{}
+	content := io.Discard
 	if f.Size <= f.PartBytes() {
 		content = small
 	}
@@ -176,7 +177,8 @@ func (m *importer) sendLarge(ctx context.Context, f upstream.File, o tiercel.Put
 func sendParts(ctx context.Context, u *tiercel.Upload, f upstream.File, offset int64, content io.Reader) error {
 	var sending errgroup.Group
 	for ; offset < f.Size; offset += f.PartBytes() {
-		number, data := int(offset/f.PartBytes())+1, make([]byte, min(f.PartBytes(), f.Size-offset))
+		number := int(offset/f.PartBytes()) + 1
+		data := make([]byte, min(f.PartBytes(), f.Size-offset))
 		_, err := io.ReadFull(content, data)
 		if err := cmp.Or(sending.Wait(), err); err != nil {
 			return err

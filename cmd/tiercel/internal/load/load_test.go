@@ -223,7 +223,8 @@ func TestRun_AnInterruptionKeepsWhatWasMeasured(t *testing.T) {
 		if r.Method != http.MethodPut {
 			return clienttest.Fault{}
 		}
-		if seen++; seen < 20 {
+		seen++
+		if seen < 20 {
 			return clienttest.Fault{}
 		}
 		cancel()

@@ -75,7 +75,7 @@ func (c *connection) count(change func(*tally)) {
 func (c *connection) retried(err error, wait time.Duration) {
 	switch p := c.phase; {
 	case p == nil:
-	case p.running.Err() != nil || p.duration > 0 && time.Since(p.began)+wait > p.duration:
+	case p.running.Err() != nil || (p.duration > 0 && time.Since(p.began)+wait > p.duration):
 		c.gaveUp = err
 		c.cancel()
 	default:
@@ -88,7 +88,8 @@ func (c *connection) retried(err error, wait time.Duration) {
 
 // run runs a phase until its time is over, its requests are done, or ctx ends.
 func (b *bench) run(ctx context.Context, p *phase) {
-	p.all, p.parts = newTally(), map[Workload]*tally{Put: newTally(), Get: newTally(), Delete: newTally()}
+	p.all = newTally()
+	p.parts = map[Workload]*tally{Put: newTally(), Get: newTally(), Delete: newTally()}
 	p.running, p.stop = context.WithCancel(ctx)
 	defer p.stop()
 	requests, cut := context.WithCancel(context.WithoutCancel(ctx))
@@ -105,7 +106,10 @@ func (b *bench) run(ctx context.Context, p *phase) {
 func (c *connection) request(user, requests context.Context, p *phase, n uint64) loadgen.Outcome {
 	ctx, cancel := context.WithCancel(requests)
 	defer cancel()
-	c.phase, c.present, c.cancel, c.gaveUp = p, p.workload.pick(c.random), cancel, nil
+	c.phase = p
+	c.present = p.workload.pick(c.random)
+	c.cancel = cancel
+	c.gaveUp = nil
 	moved, err := c.do(ctx, n)
 	// After giving up, a new request would ignore Retry-After.
 	o := loadgen.Outcome{Moved: moved, Part: &p.parts[c.present].Tally, Last: c.gaveUp != nil}

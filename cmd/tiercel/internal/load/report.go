@@ -125,7 +125,8 @@ func (t *tally) figures(elapsed time.Duration) Figures {
 		},
 	}
 	if s := elapsed.Seconds(); s > 0 {
-		f.RequestsPerSecond, f.BytesPerSecond = float64(f.Requests)/s, float64(t.Moved)/s
+		f.RequestsPerSecond = float64(f.Requests) / s
+		f.BytesPerSecond = float64(t.Moved) / s
 	}
 	for code, first := range t.first {
 		f.Errors = append(f.Errors, Failure{code, t.Failures[string(code)], tiercel.Message(first)})

@@ -47,7 +47,8 @@ func Discover(ctx context.Context, issuerURL, ca, clientID string, scopes []stri
 	slices.Sort(scopes)
 	i.config = i.login.config()
 	i.config.Scopes = slices.Compact(scopes)
-	i.config.Endpoint.AuthURL, i.config.Endpoint.DeviceAuthURL = at.AuthURL, at.DeviceAuthURL
+	i.config.Endpoint.AuthURL = at.AuthURL
+	i.config.Endpoint.DeviceAuthURL = at.DeviceAuthURL
 	return i, nil
 }
 
@@ -85,7 +86,9 @@ func (i *Issuer) WithBrowser(ctx context.Context, port uint16, open func(page st
 	if err != nil {
 		return nil, fmt.Errorf("%w; choose another --port, or use --device", err)
 	}
-	state, nonce, verifier := rand.Text(), rand.Text(), oauth2.GenerateVerifier()
+	state := rand.Text()
+	nonce := rand.Text()
+	verifier := oauth2.GenerateVerifier()
 	redirects := make(chan url.Values, 1)
 	server := &http.Server{Handler: callback(state, redirects), ReadTimeout: requestTimeout, MaxHeaderBytes: 64 << 10}
 	go func() { _ = server.Serve(listener) }() // it ends with Close

@@ -58,7 +58,9 @@ func (l *Login) accept(ctx context.Context, response *oauth2.Token, nonce string
 	// A request in flight fails when its token expires. Refreshing halfway leaves each request half the lifetime.
 	lifetime := token.Expiry.Sub(cmp.Or(token.IssuedAt, now))
 	now = now.Round(0) // the monotonic clock stops while a laptop sleeps
-	l.IDToken, l.RefreshAt, l.ExpiresAt = raw, now.Add(lifetime/2), now.Add(lifetime)
+	l.IDToken = raw
+	l.RefreshAt = now.Add(lifetime / 2)
+	l.ExpiresAt = now.Add(lifetime)
 	return nil
 }
 

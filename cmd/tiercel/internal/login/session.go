@@ -68,7 +68,8 @@ func (s *Session) Token(ctx context.Context) (string, error) {
 }
 
 func (s *Session) due() bool {
-	now, pause := s.now(), retryWhenExpired
+	now := s.now()
+	pause := retryWhenExpired
 	if now.Before(s.login.ExpiresAt) {
 		pause = retryWhileValid
 	}

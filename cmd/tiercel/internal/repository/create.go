@@ -146,7 +146,8 @@ func parseRecipients(keys []string) ([]age.Recipient, []byte, error) {
 // dropSparse removes the packs of which the newest backups need less than a quarter. Their blobs are stored again, so a
 // prune can delete whole packs, and needs no key.
 func dropSparse(packs map[string]target.Object, earlier []*messages.BackupManifest) {
-	used, seen := map[string]uint64{}, map[string]bool{}
+	used := map[string]uint64{}
+	seen := map[string]bool{}
 	for _, m := range slices.Backward(earlier) {
 		if !seen[seriesOf(m)] {
 			seen[seriesOf(m)] = true
@@ -192,15 +193,19 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	if c.Scope != nil && c.Files+c.UnreadableFiles+c.LeftOutFiles == 0 {
 		return model.Errorf(model.CodeNotFound, "", "%s has no files, so nothing was saved", c.export.scope)
 	}
-	c.Packs, c.UploadedBytes = c.packs.used, c.packs.uploaded
+	c.Packs = c.packs.used
+	c.UploadedBytes = c.packs.uploaded
 	for name := range c.hinted {
 		c.Packs[name] += 0
 	}
 	c.Finished = finishedAmong(c.Packs, earlier)
 	c.Keys = slices.DeleteFunc(c.export.cluster.Keys, func(v *messages.KeyVersion) bool { return !c.keys[v.Id] })
-	c.NeedsSealingFile, c.Links = c.export.needsFile && c.contents.Prefix == "", c.export.links
+	c.NeedsSealingFile = c.export.needsFile && c.contents.Prefix == ""
+	c.Links = c.export.links
 	delete(c.tenants, "")
-	c.contents.Keys, c.contents.Leaves, c.contents.Tenants = c.Keys, c.tree.leaves, slices.Sorted(maps.Keys(c.tenants))
+	c.contents.Keys = c.Keys
+	c.contents.Leaves = c.tree.leaves
+	c.contents.Tenants = slices.Sorted(maps.Keys(c.tenants))
 	if c.Contents, err = proto.Marshal(c.contents); err == nil && c.Encrypted {
 		c.Contents, err = encrypt(c.Contents, recipients)
 	}
@@ -253,10 +258,12 @@ func (c *creating) hintOf(x *messages.Extent) []byte {
 // produce adds the records of each entry, and then its end.
 func (c *creating) produce(add func(*piece) error) error {
 	return each(c.scratch, entryKeys, func(e *messages.BackupEntry) error {
-		f, end := e.GetFile(), &piece{entry: e}
+		f := e.GetFile()
+		end := &piece{entry: e}
 		if c.export.leavesOut(e) {
 			if f != nil {
-				c.LeftOutFiles, c.LeftOutBytes = c.LeftOutFiles+1, c.LeftOutBytes+f.Attributes.SizeBytes
+				c.LeftOutFiles++
+				c.LeftOutBytes += f.Attributes.SizeBytes
 				c.Progress.Found(-1, -int64(f.Attributes.SizeBytes))
 			}
 			return nil
@@ -271,9 +278,12 @@ func (c *creating) produce(add func(*piece) error) error {
 				continue
 			}
 			p := &piece{entry: e, extent: x, record: &messages.BackupFile_Record{Encoding: x.Encoding}}
-			hint, ref := &messages.BlobRef{}, &messages.BlobRef{}
+			hint := &messages.BlobRef{}
+			ref := &messages.BlobRef{}
 			if c.scratch.get(hintKeys+string(c.hintOf(x)), hint) && c.scratch.get(blobKeys+string(hint.Id), ref) {
-				p.extent, p.record.Blob, c.hinted[hint.Pack] = nil, ref, true
+				p.extent = nil
+				p.record.Blob = ref
+				c.hinted[hint.Pack] = true
 				c.Progress.Moved(int64(x.ContentBytes()))
 			}
 			if err := add(p); err != nil {
@@ -293,9 +303,11 @@ func (c *creating) load(ctx context.Context, pieces []*piece) error {
 				"content has moved since; run the backup again, and it continues")
 		}
 		time.Sleep(time.Duration(try) * readPause)
-		read, bytes := &messages.ManifestRow{}, 0
+		read := &messages.ManifestRow{}
+		bytes := 0
 		for _, p := range pieces {
-			read.Extents, bytes = append(read.Extents, p.extent), bytes+p.weight()
+			read.Extents = append(read.Extents, p.extent)
+			bytes += p.weight()
 		}
 		answer, err := call(ctx, c.client, &messages.BackupCall{Kind: &messages.BackupCall_Read{Read: read}}, bytes)
 		if err != nil || len(answer.Pieces) != len(pieces) {
@@ -307,7 +319,9 @@ func (c *creating) load(ctx context.Context, pieces []*piece) error {
 				p.err = errors.New(cmp.Or(got.Error, "it was damaged on the way"))
 				continue
 			}
-			p.body, p.err, p.record.Blob = got.Body, nil, &messages.BlobRef{Id: salted(c.contents.Salt, got.Body)}
+			p.body = got.Body
+			p.err = nil
+			p.record.Blob = &messages.BlobRef{Id: salted(c.contents.Salt, got.Body)}
 		}
 		pieces = slices.DeleteFunc(pieces, func(p *piece) bool { return p.err == nil })
 	}
@@ -315,7 +329,8 @@ func (c *creating) load(ctx context.Context, pieces []*piece) error {
 }
 
 func (c *creating) consume(p *piece) (err error) {
-	e, f := p.entry, p.entry.GetFile()
+	e := p.entry
+	f := p.entry.GetFile()
 	c.failure = cmp.Or(c.failure, p.err)
 	switch {
 	case p.record == nil:
@@ -326,7 +341,8 @@ func (c *creating) consume(p *piece) (err error) {
 		p.record.Blob, err = c.packs.add(contentStream, p.record.Blob.Id, p.body, c.hintOf(p.extent))
 		c.Progress.Moved(int64(p.extent.ContentBytes()))
 	}
-	f.Records, c.keys[p.record.Encoding.GetKey()] = append(f.Records, p.record), true
+	f.Records = append(f.Records, p.record)
+	c.keys[p.record.Encoding.GetKey()] = true
 	return err
 }
 
@@ -335,18 +351,23 @@ func (c *creating) endEntry(e *messages.BackupEntry) error {
 		c.Progress.Done()
 		if c.failure != nil {
 			c.Note("%s cannot be read, and is not in the backup: %v", describe(e), c.failure)
-			c.failure, c.UnreadableFiles = nil, c.UnreadableFiles+1
+			c.failure = nil
+			c.UnreadableFiles++
 			if len(c.contents.Unreadable) < maxUnreadable {
-				f.Records, f.Attributes.Meta, c.contents.Unreadable = nil, nil, append(c.contents.Unreadable, e)
+				f.Records = nil
+				f.Attributes.Meta = nil
+				c.contents.Unreadable = append(c.contents.Unreadable, e)
 			}
 			return nil
 		}
-		c.Files, c.ContentBytes = c.Files+1, c.ContentBytes+f.Attributes.SizeBytes
+		c.Files++
+		c.ContentBytes += f.Attributes.SizeBytes
 		if isPlain(e) {
 			c.CurrentFiles++
 		}
 		c.contents.NewestVersion = max(c.contents.NewestVersion, f.Attributes.Version)
 	}
-	c.tenants[e.Tenant], c.keys[e.GetAccess().GetSealingKey().GetKeyringKey()] = true, true
+	c.tenants[e.Tenant] = true
+	c.keys[e.GetAccess().GetSealingKey().GetKeyringKey()] = true
 	return c.tree.add(e)
 }

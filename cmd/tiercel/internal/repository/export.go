@@ -70,12 +70,15 @@ func (x *export) addRow(key string, m proto.Message) {
 			Settings: row.Settings, Tiers: row.Tiers,
 		}}
 	case *messages.AccessRow:
-		x.needsFile = x.needsFile || row.GetSealingKey() != nil && row.GetSealingKey().KeyringKey == 0
+		x.needsFile = x.needsFile || (row.GetSealingKey() != nil && row.GetSealingKey().KeyringKey == 0)
 		if row.GetAuthority() == nil && row.GetJoinToken() == nil { // they admit nodes of the old cluster
-			e.Tenant, e.Path, e.Kind = row.Tenant, "", &messages.BackupEntry_Access{Access: row}
+			e.Tenant = row.Tenant
+			e.Path = ""
+			e.Kind = &messages.BackupEntry_Access{Access: row}
 		}
 	case *messages.BucketRow:
-		e.Path, e.Kind = "/"+name+"/", &messages.BackupEntry_Bucket{Bucket: row}
+		e.Path = "/" + name + "/"
+		e.Kind = &messages.BackupEntry_Bucket{Bucket: row}
 	case *messages.VersioningRow:
 		e.Kind = &messages.BackupEntry_Versioning{Versioning: row}
 	case *messages.LifecycleRule:
@@ -89,12 +92,16 @@ func (x *export) addRow(key string, m proto.Message) {
 	case *messages.BindingRow:
 		binding := &messages.BackupBinding{Row: row}
 		binding.Ref, e.Path, _ = strings.Cut(name, "\x00")
-		row.Keys, e.Kind = nil, &messages.BackupEntry_Binding{Binding: binding}
+		row.Keys = nil
+		e.Kind = &messages.BackupEntry_Binding{Binding: binding}
 	case *messages.ReleaseRow:
 		place, _ := release.Parse(name)
-		r, dir := row.Release, &messages.ReleaseDirectoryRow{}
+		r := row.Release
+		dir := &messages.ReleaseDirectoryRow{}
 		x.get(rowKeys+releases.DirKey(tenant, place.Directory), dir)
-		r.Current, e.Path, e.Kind = dir.Current == r.Name, place.Directory, &messages.BackupEntry_Release{Release: r}
+		r.Current = dir.Current == r.Name
+		e.Path = place.Directory
+		e.Kind = &messages.BackupEntry_Release{Release: r}
 		x.set(releaseKeys+tenant+release.FilesDir(e.Path, r.Key),
 			&messages.Release{Directory: e.Path, Name: r.Name, Order: r.Order})
 	case *messages.FileRow:
@@ -117,7 +124,7 @@ func (x *export) addRow(key string, m proto.Message) {
 // add keeps an entry of the scope, or a rule above it.
 func (x *export) add(e *messages.BackupEntry) {
 	above := (e.GetLifecycle() != nil || e.GetHistory() != nil) && x.scope.isBelow(e)
-	if e.Kind == nil || e.Tenant == model.SystemTenant || !x.scope.includes(e) && !above {
+	if e.Kind == nil || e.Tenant == model.SystemTenant || (!x.scope.includes(e) && !above) {
 		return
 	}
 	if f := e.GetFile(); f != nil {

@@ -101,7 +101,9 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 		return err
 	}, x.load, x.consume)
 	if x.file != nil {
-		_, _ = root.Remove(x.partial), x.file.Close() // the next run replaces it
+		// The next run replaces it.
+		_ = root.Remove(x.partial)
+		_ = x.file.Close()
 	}
 	installErr := x.install()
 	syncErr := x.syncDirs(dir)
@@ -147,7 +149,8 @@ func (x *extracting) produce(e *messages.BackupEntry, add func(*piece) error) er
 
 // check returns why a file is not written, or nil.
 func (x *extracting) check(e *messages.BackupEntry) error {
-	name, row := x.nameOf(e), e.GetFile().Attributes
+	name := x.nameOf(e)
+	row := e.GetFile().Attributes
 	if !filepath.IsLocal(name) || path.Clean(name) != name {
 		return errors.New("its path is not a name within the directory")
 	}
@@ -178,12 +181,14 @@ func (x *extracting) hasContent(name string, info fs.FileInfo, row *messages.Fil
 		return false
 	}
 	defer f.Close()
-	sum, want := sha256.New(), row.SHA256()
+	sum := sha256.New()
+	want := row.SHA256()
 	if len(want) == 0 {
 		if info.ModTime().Unix() != modifiedAt(row).Unix() {
 			return false
 		}
-		sum, want = crc32.New(castagnoli), binary.BigEndian.AppendUint32(nil, row.Crc32C)
+		sum = crc32.New(castagnoli)
+		want = binary.BigEndian.AppendUint32(nil, row.Crc32C)
 	}
 	_, err = io.Copy(sum, f)
 	return err == nil && bytes.Equal(sum.Sum(nil), want)
@@ -224,14 +229,16 @@ func (x *extracting) load(ctx context.Context, pieces []*piece) error {
 }
 
 func (x *extracting) consume(p *piece) error {
-	name, row := x.nameOf(p.entry), p.entry.GetFile().Attributes
+	name := x.nameOf(p.entry)
+	row := p.entry.GetFile().Attributes
 	x.failure = cmp.Or(x.failure, p.err)
 	if x.failure == nil && x.file == nil {
 		x.failure = x.begin(name, row)
 	}
 	if x.failure == nil && p.record != nil {
 		_, x.failure = x.file.Write(p.body)
-		x.size, x.crc = x.size+uint64(len(p.body)), crc32.Update(x.crc, castagnoli, p.body)
+		x.size += uint64(len(p.body))
+		x.crc = crc32.Update(x.crc, castagnoli, p.body)
 		x.Progress.Moved(int64(len(p.body)))
 	}
 	if errors.Is(x.failure, syscall.ENOSPC) {
@@ -242,7 +249,9 @@ func (x *extracting) consume(p *piece) error {
 	}
 	x.Progress.Done()
 	w := writtenFile{p.entry, x.file, x.partial, x.failure}
-	if x.file, x.failure = nil, nil; w.err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
+	x.file = nil
+	x.failure = nil
+	if w.err == nil && (x.size != row.SizeBytes || x.crc != row.Crc32C) {
 		w.err = errors.New("its content does not have the saved size and checksum")
 	}
 	if x.written = append(x.written, w); len(x.written) < syncedTogether && row.SizeBytes < syncedAtOnceBytes {
@@ -260,7 +269,8 @@ func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
 		return err
 	}
 	x.file, x.partial, err = transfer.CreateTemporary(x.root, path.Dir(name), release.Hash(name), mode)
-	x.size, x.crc = 0, 0
+	x.size = 0
+	x.crc = 0
 	return err
 }
 
@@ -302,7 +312,8 @@ func (x *extracting) install() (full error) {
 func (x *extracting) count(e *messages.BackupEntry, err error) {
 	switch {
 	case err == nil:
-		x.Files, x.Bytes = x.Files+1, x.Bytes+int64(e.GetFile().Attributes.SizeBytes)
+		x.Files++
+		x.Bytes += int64(e.GetFile().Attributes.SizeBytes)
 	case errors.Is(err, errUnchanged): // a killed run may not have synced its directory
 		x.Unchanged++
 	case errors.Is(err, errExists):
@@ -335,7 +346,8 @@ func (x *extracting) syncDirs(top string) error {
 		}
 	}
 	if parent, err := os.Open(filepath.Join(top, "..")); err == nil { // it need not be readable or writable
-		_, _ = syncDir(parent), parent.Close()
+		_ = syncDir(parent)
+		_ = parent.Close()
 	}
 	return nil
 }

@@ -158,7 +158,8 @@ func (b *Backup) readInPlace(ctx context.Context, pieces []*piece) error {
 			cmp.Compare(x.record.Blob.Offset, y.record.Blob.Offset))
 	})
 	for len(pieces) > 0 {
-		first, n := pieces[0].record.Blob, 1
+		first := pieces[0].record.Blob
+		n := 1
 		length := uint64(first.Bytes)
 		for ; n < len(pieces) && length < maxRangeBytes; n++ {
 			next := pieces[n].record.Blob
@@ -206,7 +207,8 @@ func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) 
 			p.body, p.err = key.Open(nil, nonceAt(ref.Offset), p.body, nil)
 		}
 		if p.err != nil || !bytes.Equal(salted(b.contents.Salt, p.body), ref.Id) {
-			p.body, p.err = nil, damage(name)
+			p.body = nil
+			p.err = damage(name)
 		}
 	}
 	return nil

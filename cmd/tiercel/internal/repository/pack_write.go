@@ -73,7 +73,8 @@ func (w *packWriter) add(stream int, id, blob, hint []byte) (*messages.BlobRef, 
 		if hint == nil {
 			return ref, nil
 		}
-		stream, blob = hintStream, nil
+		stream = hintStream
+		blob = nil
 	}
 	p, err := w.packFor(stream, len(blob))
 	if err != nil {
@@ -126,7 +127,8 @@ func (w *packWriter) packFor(stream, blobBytes int) (*pack, error) {
 			return nil, err
 		}
 	}
-	p.data, w.open[stream] = append(binary.BigEndian.AppendUint32(p.data, uint32(len(wrapped))), wrapped...), p
+	p.data = append(binary.BigEndian.AppendUint32(p.data, uint32(len(wrapped))), wrapped...)
+	w.open[stream] = p
 	return p, context.Cause(w.ctx)
 }
 
@@ -136,7 +138,8 @@ func (w *packWriter) upload(stream int) {
 	if p == nil {
 		return
 	}
-	w.open[stream], p.index.PackBytes = nil, uint64(len(p.data))
+	w.open[stream] = nil
+	p.index.PackBytes = uint64(len(p.data))
 	w.uploaded += p.index.PackBytes + uint64(proto.Size(&p.index))
 	w.uploads.Go(func() error {
 		if err := w.write(w.ctx, packsDir, p.name, p.data); err != nil {

@@ -44,10 +44,12 @@ func pipeline(
 		loaded chan error
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	queue, next := make(chan *group, loaders-1), &group{}
+	queue := make(chan *group, loaders-1)
+	next := &group{}
 	flush := func() error {
 		full := next
-		full.loaded, next = make(chan error, 1), &group{}
+		full.loaded = make(chan error, 1)
+		next = &group{}
 		select {
 		case queue <- full:
 			g.Go(func() error {
@@ -65,7 +67,8 @@ func pipeline(
 			if len(next.pieces) == model.MaxBatchGroupItems || next.bytes+p.weight() > backups.MaxCallBytes {
 				err = flush()
 			}
-			next.pieces, next.bytes = append(next.pieces, p), next.bytes+p.weight()
+			next.pieces = append(next.pieces, p)
+			next.bytes += p.weight()
 			return err
 		}); err != nil {
 			return err

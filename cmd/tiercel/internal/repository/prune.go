@@ -57,7 +57,8 @@ func finishedAmong[T any](packs map[string]T, all []*messages.BackupManifest) (i
 	for _, m := range all {
 		for _, id := range append([]string{m.Id}, m.Finished...) {
 			if unknown[id] {
-				ids, unknown[id] = append(ids, id), false
+				ids = append(ids, id)
+				unknown[id] = false
 			}
 		}
 	}
@@ -81,7 +82,8 @@ func referenceTime(all []*messages.BackupManifest, now time.Time) time.Time {
 // counts, so it cannot displace a good one.
 func (p Policy) expired(all []*messages.BackupManifest, usable map[string]target.Object, now time.Time) []string {
 	now = referenceTime(all, now)
-	ids, good := []string{}, map[string]int{}
+	ids := []string{}
+	good := map[string]int{}
 	for _, m := range slices.Backward(all) {
 		young := p.Within > 0 && now.Sub(time.UnixMilli(m.AtUnixMs)) <= p.Within
 		if good[seriesOf(m)] >= max(p.Last, 1) && !young {
@@ -175,7 +177,8 @@ func (r *Repository) spareCopies(
 	if len(damaged) == 0 || len(garbage) == 0 {
 		return nil
 	}
-	wanted, indexed := map[string]bool{}, 0
+	wanted := map[string]bool{}
+	indexed := 0
 	if err := r.readIndexes(ctx, slices.Collect(maps.Keys(damaged)), func(_ string, index *messages.PackIndex) {
 		if len(wanted) > maxDamagedBlobs {
 			return
@@ -219,16 +222,18 @@ func (r *Repository) allManifests(ctx context.Context) ([]*messages.BackupManife
 func (r *Repository) finishedPacks(
 	ctx context.Context, all []*messages.BackupManifest, exclusive bool,
 ) (map[string][]target.Object, error) {
-	packs, active := map[string][]target.Object{}, map[string]bool{}
+	packs := map[string][]target.Object{}
+	active := map[string]bool{}
 	for _, dir := range []string{indexDir, packsDir} {
 		objects, err := r.list(ctx, dir, leftPattern)
 		if err != nil {
 			return nil, err
 		}
 		for name, o := range objects {
-			name, id := strings.TrimSuffix(name, target.Unfinished), path.Dir(name)
+			id := path.Dir(name)
+			name := strings.TrimSuffix(name, target.Unfinished)
 			packs[name] = append(packs[name], o)
-			active[id] = active[id] || id > all[len(all)-1].Id || !exclusive && time.Since(o.Modified) < runningFor
+			active[id] = active[id] || id > all[len(all)-1].Id || (!exclusive && time.Since(o.Modified) < runningFor)
 		}
 	}
 	for _, id := range finishedAmong(packs, all) {
@@ -330,7 +335,8 @@ func (r *Repository) removeLists(ctx context.Context) error {
 			packs, err = r.list(ctx, packsDir, packPattern)
 		}
 		for _, o := range lists {
-			list, exists := &messages.PackList{}, func(name string) bool { return packs[name].Name != "" }
+			list := &messages.PackList{}
+			exists := func(name string) bool { return packs[name].Name != "" }
 			if err == nil && r.get(ctx, o, list) == nil && !slices.ContainsFunc(list.Packs, exists) {
 				err = r.delete(ctx, o.Name)
 			}

@@ -96,7 +96,8 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 		m := &messages.BackupManifest{}
 		switch err := r.get(ctx, objects[id], m); {
 		case isDamage(err), err == nil && m.Id != id:
-			damaged, unsigned = append(damaged, id), unsigned || errors.Is(err, errUnsigned)
+			damaged = append(damaged, id)
+			unsigned = unsigned || errors.Is(err, errUnsigned)
 		case err != nil:
 			return nil, nil, err
 		default:
@@ -190,7 +191,8 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 			return nil, err
 		}
 		if b.Scope().covers(scope) || id != "" {
-			found, other = b, nil
+			found = b
+			other = nil
 			break
 		}
 		if b.Scope().overlaps(scope) {
@@ -204,7 +206,7 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 			"choose one with --tenant and --prefix", scope, found.Scope(), other.Scope())
 	}
 	for _, bad := range damaged {
-		if bad == id || id == "" && (found == nil || bad > found.Manifest.Id) {
+		if bad == id || (id == "" && (found == nil || bad > found.Manifest.Id)) {
 			return nil, model.Errorf(model.CodeCorrupt, "",
 				"the manifest of the backup %s is %s; choose another backup with --at", bad, r.Rejection())
 		}
@@ -218,7 +220,8 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 }
 
 func (r *Repository) open(m *messages.BackupManifest) (_ *Backup, err error) {
-	b, contents := &Backup{r, m, &messages.BackupContents{}}, m.Contents
+	b := &Backup{r, m, &messages.BackupContents{}}
+	contents := m.Contents
 	switch {
 	case m.Encrypted && len(r.Identities) == 0:
 		return nil, invalid("the backup %s is encrypted; give the file with its age key in --identity", m.Id)

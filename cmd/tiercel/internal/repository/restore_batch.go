@@ -100,8 +100,9 @@ func (r *restoring) decide(
 		if err != nil || res == nil || len(res.Verdicts) > len(items) {
 			return cmp.Or(err, errAnswer)
 		}
-		r.Paused, most = res.Id > 0, 2*len(res.Verdicts)+1 // entries without a verdict only fill the log
-		if len(res.Verdicts) == 0 {                        // a release is being published
+		r.Paused = res.Id > 0
+		most = 2*len(res.Verdicts) + 1 // entries without a verdict only fill the log
+		if len(res.Verdicts) == 0 {    // a release is being published
 			time.Sleep(busyPause)
 		}
 		why := refusal.Explain(&messages.CommandResult{Code: res.Refusal.GetCode(), Details: res.Refusal.GetDetails()})

@@ -46,7 +46,8 @@ func (r *restoring) prepare(ctx context.Context, it *item) error {
 		}
 		r.rules[it.Tenant] = answer.Rules
 	}
-	f, rule := it.GetFile(), encoding.For(r.rules[it.Tenant], it.Path)
+	f := it.GetFile()
+	rule := encoding.For(r.rules[it.Tenant], it.Path)
 	encrypted := func(x *messages.BackupFile_Record) bool { return x.Encoding.GetKey() != 0 }
 	switch row := f.Attributes; {
 	case row.NeedsCustomerKey():
@@ -57,7 +58,8 @@ func (r *restoring) prepare(ctx context.Context, it *item) error {
 	case row.Encryption == nil && row.SizeBytes > 0 && (rule.GetEncrypt() || slices.ContainsFunc(f.Records, encrypted)):
 		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
 	}
-	it.records, f.Records = f.Records, nil
+	it.records = f.Records
+	f.Records = nil
 	if names := it.parts(); len(names) == 1 {
 		f.Part = names[0]
 	} else {
@@ -76,7 +78,8 @@ func (r *restoring) sendContent(ctx context.Context, files []*item, fail func(*i
 	g.SetLimit(loaders)
 	outcomes := map[string]*error{} // by the part of a file
 	for _, it := range files {
-		names, f := it.parts(), it.GetFile()
+		names := it.parts()
+		f := it.GetFile()
 		if outcomes[f.Part] != nil {
 			continue
 		}
@@ -116,11 +119,13 @@ func (r *restoring) sendRecords(ctx context.Context, files []*item) (map[string]
 	failures := map[string]error{}
 	for _, it := range files {
 		for _, record := range it.records {
-			p, name := &piece{entry: it.BackupEntry, record: record}, partOf(it.BackupEntry, record)
+			p := &piece{entry: it.BackupEntry, record: record}
+			name := partOf(it.BackupEntry, record)
 			if _, listed := failures[name]; listed {
 				r.Progress.Moved(int64(p.weight()))
 			} else {
-				all, failures[name] = append(all, p), nil
+				all = append(all, p)
+				failures[name] = nil
 			}
 		}
 	}

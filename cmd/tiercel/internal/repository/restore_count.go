@@ -11,7 +11,8 @@ import (
 // count records the final verdict on an item.
 func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 	it.counted = true
-	f, isRelease := it.GetFile(), it.GetRelease() != nil
+	f := it.GetFile()
+	isRelease := it.GetRelease() != nil
 	if f != nil {
 		r.Progress.Done()
 	}
@@ -53,7 +54,8 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 func (r *restoring) countRestored(it *item, adapted bool) {
 	switch f := it.GetFile(); {
 	case f != nil:
-		r.Files, r.Bytes = r.Files+1, r.Bytes+int64(f.Attributes.SizeBytes)
+		r.Files++
+		r.Bytes += int64(f.Attributes.SizeBytes)
 		if adapted {
 			r.Unlocked++
 		}

@@ -29,7 +29,8 @@ func (c storageClass) String() string {
 // store copies records from the target to the cluster. A call fails or stalls as a whole, so each class gets its own.
 func (r *restoring) store(ctx context.Context, pieces []*piece) error {
 	var classes []storageClass
-	byClass, codedFrom := map[storageClass][]*piece{}, settings.Defaults().ErasureMinBytes
+	byClass := map[storageClass][]*piece{}
+	codedFrom := settings.Defaults().ErasureMinBytes
 	for _, p := range pieces {
 		row := p.entry.GetFile().Attributes
 		class := storageClass{tier: row.Tier}
@@ -88,17 +89,20 @@ func mayConcernOneClass(err error) bool {
 
 // putRecords sends the pieces that could be read in one call.
 func (r *restoring) putRecords(ctx context.Context, class storageClass, pieces []*piece) error {
-	m, bytes := &messages.RestoreRecords{Name: r.uploadName}, 0
+	m := &messages.RestoreRecords{Name: r.uploadName}
+	bytes := 0
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.err != nil })
 	for _, p := range pieces {
-		row, rule := p.entry.GetFile().Attributes, encoding.For(r.rules[p.entry.Tenant], p.entry.Path)
+		row := p.entry.GetFile().Attributes
+		rule := encoding.For(r.rules[p.entry.Tenant], p.entry.Path)
 		record := &messages.RestoreRecords_Record{
 			Part: partOf(p.entry, p.record), Tenant: p.entry.Tenant, Encoding: p.record.Encoding,
 			Piece: &messages.LinkPiece{Body: p.body, Crc32C: backups.Checksum(p.body)},
 			File:  &messages.FileRow{Tier: row.Tier, SizeBytes: row.SizeBytes, Encryption: row.Encryption},
 			Rule:  &messages.EncodingRule{Compress: rule.GetCompress(), Erasure: class.erasure},
 		}
-		m.Records, bytes = append(m.Records, record), bytes+len(p.body)
+		m.Records = append(m.Records, record)
+		bytes += len(p.body)
 	}
 	if bytes == 0 {
 		return nil

@@ -16,7 +16,8 @@ func (r *restoring) keepCurrent(ctx context.Context, batch []*item) error {
 		if !it.GetRelease().GetCurrent() {
 			continue
 		}
-		at, foreign := place{it.Tenant, it.Path}, &messages.BackupEntry{}
+		at := place{it.Tenant, it.Path}
+		foreign := &messages.BackupEntry{}
 		if r.scratch.get(foreignKeys+at.key(), foreign) {
 			it.GetRelease().Current = false
 			r.noteNotCurrent(it.BackupEntry, "the directory has other files, such as "+foreign.Path)
@@ -68,7 +69,8 @@ func (r *restoring) switchRelease(ctx context.Context, saved *messages.BackupEnt
 		return err
 	}
 	saved.Path = r.destinationOf(saved.Path)
-	client, wanted := r.client.InTenant(saved.Tenant), saved.GetRelease()
+	client := r.client.InTenant(saved.Tenant)
+	wanted := saved.GetRelease()
 	list, err := client.Releases(ctx, saved.Path)
 	if err != nil {
 		return err

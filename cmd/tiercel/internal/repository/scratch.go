@@ -88,7 +88,9 @@ func removeAbandoned() {
 			continue
 		}
 		if lock, err := vfs.Default.Lock(filepath.Join(dir, "LOCK")); err == nil {
-			_, _ = os.RemoveAll(dir), lock.Close() // the next run tries again
+			// The next run tries again.
+			_ = os.RemoveAll(dir)
+			_ = lock.Close()
 		}
 	}
 }
@@ -100,7 +102,9 @@ func ownedBySelf(info fs.FileInfo) bool {
 
 func (s *scratch) close() {
 	if s != nil {
-		_, _ = s.db.Close(), os.RemoveAll(s.dir) // nothing in it is needed any more
+		// Nothing in it is needed any more.
+		_ = s.db.Close()
+		_ = os.RemoveAll(s.dir)
 	}
 }
 

@@ -22,7 +22,7 @@ const MinSigningKeyBytes = 32
 // keyFor returns the key that signs an object, or nil. A manifest has the hashes of all that a restore reads, and the
 // hints of an index choose the content of later backups. The other objects cannot change what a backup contains.
 func (r *Repository) keyFor(name string) []byte {
-	if dir, _, _ := strings.Cut(name, "/"); r.SigningKey == nil || dir != backupsDir && dir != indexDir {
+	if dir, _, _ := strings.Cut(name, "/"); r.SigningKey == nil || (dir != backupsDir && dir != indexDir) {
 		return nil
 	}
 	return mac(r.SigningKey, []byte(name))

@@ -73,7 +73,10 @@ func (c *creating) takeSnapshot(ctx context.Context, o CreateOptions) (*pin, err
 	for try := 1; ; try++ {
 		var files, bytes int64
 		c.export = &export{scratch: c.scratch, scope: o.Scope, withTier3: o.Tier3}
-		c.export.found = func(n, size int64) { files, bytes = files+n, bytes+size }
+		c.export.found = func(n, size int64) {
+			files += n
+			bytes += size
+		}
 		p, err := c.exportOnce(ctx)
 		if err != nil {
 			return nil, err

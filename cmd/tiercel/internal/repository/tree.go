@@ -37,11 +37,14 @@ const (
 
 // keyOf returns the sort key of an entry. The versions of a path sort newest first, and releases oldest first.
 func keyOf(e *messages.BackupEntry) string {
-	section, path, rest := settingsSection, e.Path, ""
+	section := settingsSection
+	path := e.Path
+	rest := ""
 	ofRelease := func(r *messages.Release) string { return table.Hex(r.Order, 16) + r.Name + "\x00" }
 	switch k := e.Kind.(type) {
 	case *messages.BackupEntry_Access:
-		section, rest = accessSection, table.Hex(k.Access.Id, 16)
+		section = accessSection
+		rest = table.Hex(k.Access.Id, 16)
 		if k.Access.GetSealingKey() != nil {
 			section = sealingSection
 		} else if k.Access.GetPrincipal() != nil {
@@ -58,14 +61,19 @@ func keyOf(e *messages.BackupEntry) string {
 	case *messages.BackupEntry_Lifecycle:
 		section = lifecycleSection
 	case *messages.BackupEntry_Binding:
-		section, rest = bindingSection, k.Binding.Ref
+		section = bindingSection
+		rest = k.Binding.Ref
 	case *messages.BackupEntry_File:
-		section, rest = fileSection, table.Hex(^k.File.Attributes.VersionID(), 16)
+		section = fileSection
+		rest = table.Hex(^k.File.Attributes.VersionID(), 16)
 		if r := k.File.Release; r != nil {
-			section, path, rest = releaseSection, r.Directory, ofRelease(r)+"f"+e.Path
+			section = releaseSection
+			path = r.Directory
+			rest = ofRelease(r) + "f" + e.Path
 		}
 	case *messages.BackupEntry_Release:
-		section, rest = releaseSection, ofRelease(k.Release)+"r"
+		section = releaseSection
+		rest = ofRelease(k.Release) + "r"
 	case *messages.BackupEntry_Quota:
 		section = quotaSection
 	}
@@ -114,7 +122,8 @@ func (s Scope) covers(other Scope) bool { return s.has(other.Tenant, other.Prefi
 
 func (s Scope) overlaps(other Scope) bool {
 	tenant := cmp.Or(s.Tenant, other.Tenant)
-	s.Tenant, other.Tenant = tenant, cmp.Or(other.Tenant, tenant)
+	s.Tenant = tenant
+	other.Tenant = cmp.Or(other.Tenant, tenant)
 	return s.covers(other) || other.covers(s)
 }
 
@@ -122,7 +131,7 @@ func (s Scope) overlaps(other Scope) bool {
 // needs the sealing keys for its S3 keys.
 func (s Scope) includes(e *messages.BackupEntry) bool {
 	return s.has(e.Tenant, cmp.Or(e.GetFile().GetRelease().GetDirectory(), e.Path)) ||
-		s.Prefix == "" && e.GetAccess().GetSealingKey() != nil || e.Protects() && s.isBelow(e)
+		(s.Prefix == "" && e.GetAccess().GetSealingKey() != nil) || (e.Protects() && s.isBelow(e))
 }
 
 func (s Scope) isBelow(e *messages.BackupEntry) bool {
@@ -131,7 +140,7 @@ func (s Scope) isBelow(e *messages.BackupEntry) bool {
 
 // touches reports whether a leaf may have entries of the scope. A leaf has entries of one section.
 func (s Scope) touches(leaf *messages.BackupContents_Leaf) bool {
-	if s.Tenant == "" || len(leaf.FirstKey) == 0 || leaf.FirstKey[0] == sealingSection && s.Prefix == "" {
+	if s.Tenant == "" || len(leaf.FirstKey) == 0 || (leaf.FirstKey[0] == sealingSection && s.Prefix == "") {
 		return true
 	}
 	stem := string(leaf.FirstKey[:1]) + s.Tenant + "\x00"
@@ -194,7 +203,9 @@ func (t *treeWriter) flush() error {
 		}
 		t.open.Copies = append(t.open.Copies, ref)
 	}
-	t.leaves, t.open, t.encoded = append(t.leaves, t.open), nil, t.encoded[:0]
+	t.leaves = append(t.leaves, t.open)
+	t.open = nil
+	t.encoded = t.encoded[:0]
 	return nil
 }
 
@@ -240,7 +251,8 @@ func (b *Backup) walk(ctx context.Context, scope Scope, fn func(*messages.Backup
 		if isDamage(err) {
 			b.Note("backup %s: the entries from %s to %s are lost: %v", b.Manifest.Id, nameInKey(leaf.FirstKey),
 				nameInKey(leaf.LastKey), err)
-			lost, err = lost+1, nil
+			lost++
+			err = nil
 		}
 		for i := 0; i < len(entries) && err == nil; i++ {
 			if scope.includes(entries[i]) {
@@ -257,7 +269,8 @@ func (b *Backup) walk(ctx context.Context, scope Scope, fn func(*messages.Backup
 // scan calls fn for the entries whose keys begin with a stem, in order. It skips lost leaves, which walk names.
 func (b *Backup) scan(ctx context.Context, stem string, fn func(*messages.BackupEntry) error) error {
 	for _, leaf := range b.contents.Leaves {
-		first, last := string(leaf.FirstKey), string(leaf.LastKey)
+		first := string(leaf.FirstKey)
+		last := string(leaf.LastKey)
 		if last < stem || (first > stem && !strings.HasPrefix(first, stem)) {
 			continue
 		}

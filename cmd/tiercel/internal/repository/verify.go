@@ -83,7 +83,8 @@ func (r *Repository) Verify(ctx context.Context, id string, share float64) (Veri
 
 func (v *verifying) open(ctx context.Context, r *Repository, id string) (all []*Backup, _ error) {
 	manifests, damaged, err := r.Manifests(ctx)
-	v.DamagedPacks, v.DamagedManifests = []string{}, []string{}
+	v.DamagedPacks = []string{}
+	v.DamagedManifests = []string{}
 	if err == nil && (id != "" || len(manifests)+len(damaged) == 0) {
 		v.Backups = 1
 		v.reader, err = r.Open(ctx, id, Scope{})
@@ -93,18 +94,21 @@ func (v *verifying) open(ctx context.Context, r *Repository, id string) (all []*
 		v.reader, err = r.open(manifests[i])
 		all = append(all, v.reader)
 	}
-	v.Backups, v.DamagedManifests = len(all), append(v.DamagedManifests, damaged...)
+	v.Backups = len(all)
+	v.DamagedManifests = append(v.DamagedManifests, damaged...)
 	return all, err
 }
 
 // collect notes the place of each blob. It returns the packs with leaves, and whether a leaf is unreadable.
 func (v *verifying) collect(ctx context.Context, all []*Backup) (leafPacks map[string]bool, malformed bool, _ error) {
-	leafPacks, s := map[string]bool{}, v.reader.scratch
+	leafPacks = map[string]bool{}
+	s := v.reader.scratch
 	for _, b := range all {
 		for _, leaf := range b.contents.Leaves {
 			seen := false
 			for _, ref := range leaf.Copies {
-				seen, leafPacks[ref.Pack] = seen || s.get(placeKeys+placeOf(ref), nil), true
+				seen = seen || s.get(placeKeys+placeOf(ref), nil)
+				leafPacks[ref.Pack] = true
 				s.set(placeKeys+placeOf(ref), ref)
 			}
 			if seen {

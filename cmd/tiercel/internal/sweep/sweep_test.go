@@ -132,7 +132,7 @@ func (c *cluster) try(op operation, f fault) []call {
 	} else if !fired {
 		c.missed = append(c.missed, f.String())
 	}
-	if err != nil || fired && op.background {
+	if err != nil || (fired && op.background) {
 		assert.True(c.t, err == nil || invitesRetry(err, f), "%v: the error blames the request: %v", f, err)
 		got := r.observe().String()
 		if !slices.ContainsFunc(append(op.steps, c.before, op.want), func(s state) bool { return s.String() == got }) {

@@ -45,7 +45,7 @@ func openBucket(location string, o Options, limit *rate.Limiter) (Target, error)
 	endpoint := cmp.Or(o.Endpoint, o.Getenv("AWS_ENDPOINT_URL_S3"), o.Getenv("AWS_ENDPOINT_URL"),
 		"https://s3.amazonaws.com")
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("the S3 endpoint %q must be http://HOST or https://HOST", endpoint)
 	}
 	keys := credentials.NewChainCredentials([]credentials.Provider{
@@ -99,7 +99,7 @@ func (b *bucket) transfer(ctx context.Context, try func(ctx context.Context, mov
 func isFinal(err error) bool {
 	r := minio.ToErrorResponse(err)
 	return errors.Is(err, ErrUnreadable) || r.StatusCode == http.StatusInsufficientStorage ||
-		r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout"
+		(r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout")
 }
 
 // Put implements Target. A bucket with object lock requires the MD5.
@@ -187,7 +187,8 @@ func (b *bucket) retention(ctx context.Context, name string) (mode minio.Retenti
 		// A service omits those headers if the credential may not read them. Only this request shows the difference.
 		hasMode, hasUntil, err := b.client.GetObjectRetention(ctx, b.name, b.prefix+name, "")
 		if hasMode != nil && hasUntil != nil {
-			mode, until = *hasMode, *hasUntil
+			mode = *hasMode
+			until = *hasUntil
 		}
 		switch minio.ToErrorResponse(err).StatusCode {
 		case http.StatusNotFound, http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented:

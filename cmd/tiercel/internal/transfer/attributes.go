@@ -26,10 +26,11 @@ func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
 	if info == nil {
 		return o
 	}
-	meta, total := map[string]string{
+	meta := map[string]string{
 		metaMode:             fmt.Sprintf("%04o", uint32(info.Mode().Perm())),
 		tiercel.MetaModified: tiercel.FormatModified(info.ModTime()),
-	}, 0
+	}
+	total := 0
 	maps.Copy(meta, p.o.Meta)
 	for name, value := range meta {
 		total += len(name) + len(value)

@@ -57,7 +57,8 @@ func (s *clashes) check(ctx context.Context, target string) error {
 func (s *clashes) holds(ctx context.Context, d *remoteDirectory, target string) (bool, error) {
 	if d.checks.Add(1) > listAfterChecks {
 		dir, _ := path.Split(target)
-		if d.listing.Do(func() { d.subdirectories = s.subdirectories(ctx, dir) }); d.subdirectories != nil {
+		d.listing.Do(func() { d.subdirectories = s.subdirectories(ctx, dir) })
+		if d.subdirectories != nil {
 			return d.subdirectories[target+"/"], nil
 		}
 	}
@@ -75,9 +76,11 @@ func unlessDenied(err error) error {
 
 // subdirectories returns nil if the listing fails or is too long.
 func (s *clashes) subdirectories(ctx context.Context, dir string) map[string]bool {
-	found, entries := map[string]bool{}, 0
+	found := map[string]bool{}
+	entries := 0
 	for e, err := range s.c.List(ctx, dir, "/") {
-		if entries++; err != nil || entries > maxListedEntries {
+		entries++
+		if err != nil || entries > maxListedEntries {
 			return nil
 		}
 		if e.Prefix != "" {
@@ -104,7 +107,7 @@ func (s *clashes) directory(ctx context.Context, dir string) *remoteDirectory {
 	d.once.Do(func() {
 		empty, err := s.checkDirectory(ctx, dir, parentKnown)
 		d.err = unlessDenied(err)
-		d.empty = empty || err != nil && d.err == nil // asking for each of its files would be denied, too
+		d.empty = empty || (err != nil && d.err == nil) // asking for each of its files would be denied, too
 	})
 	if d.err != nil && model.CodeOf(d.err) != model.CodeInvalidArgument {
 		s.mu.Lock()

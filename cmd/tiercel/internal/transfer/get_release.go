@@ -31,8 +31,11 @@ const TrustAdvice = "add --trust-server to fetch the files as the server states 
 // openRelease makes g read the release that the server has resolved. It verifies the id if the user gave one, or if all
 // files are listed anyway. No response can turn that off for a full id.
 func (g *getter) openRelease(ctx context.Context, source string, r api.Release) (err error) {
-	ref, op, dir := g.o.Release, "get "+source, model.AsDirectory(source)
-	g.c, g.tally.sum.Release = g.c.InRelease(r.ID), &r
+	ref := g.o.Release
+	op := "get " + source
+	dir := model.AsDirectory(source)
+	g.c = g.c.InRelease(r.ID)
+	g.tally.sum.Release = &r
 	byID := model.IsReleaseID(ref) || model.IsShortID(ref)
 	switch {
 	case g.o.TrustServer:
@@ -100,7 +103,8 @@ func (g *getter) release(ctx context.Context, root *os.Root, prefix string) erro
 	if err != nil {
 		return err
 	}
-	names, spellings := map[string]bool{}, Spellings{}
+	names := map[string]bool{}
+	spellings := Spellings{}
 	for _, file := range files {
 		name, err := localName(prefix, file.Path)
 		if err == nil {

@@ -78,7 +78,8 @@ func TestGet_ResumesWhatAnInterruptedRunLeft(t *testing.T) {
 		if r.Method != http.MethodGet || !strings.HasSuffix(r.URL.Path, "/x") {
 			return clienttest.Fault{}
 		}
-		if requests++; requests == 1 {
+		requests++
+		if requests == 1 {
 			return clienttest.Fault{CutAfter: 10 << 20}
 		}
 		return clienttest.Fault{Before: cancel, Stall: true}

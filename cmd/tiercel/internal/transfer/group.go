@@ -41,11 +41,14 @@ func (p *putter) groups(items iter.Seq2[local, error]) iter.Seq2[[]local, error]
 				}
 				continue
 			}
-			if group, size = append(group, item), size+item.size; len(group) == groupFiles || size >= groupBytes {
+			group = append(group, item)
+			size += item.size
+			if len(group) == groupFiles || size >= groupBytes {
 				if !yield(group, nil) {
 					return
 				}
-				group, size = nil, 0
+				group = nil
+				size = 0
 			}
 		}
 		if group != nil {
@@ -83,7 +86,8 @@ func (p *putter) group(ctx context.Context, items []local) {
 			p.file(ctx, item)
 		default:
 			if f, ok := p.readSmall(item); ok && p.clashes.check(ctx, item.target) == nil {
-				batched, files = append(batched, item), append(files, f)
+				batched = append(batched, item)
+				files = append(files, f)
 			} else {
 				p.file(ctx, item) // it stores an odd file, or reports what is wrong with it
 			}
@@ -126,7 +130,7 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 
 // unchanged reports whether the stored file has the size, time, mode, metadata, tier and content of the local one.
 func (p *putter) unchanged(ctx context.Context, item local, stored *api.FileDetails) bool {
-	if stored == nil || stored.InDoubt || p.o.Tier != model.TierUnset && stored.Tier != int(p.o.Tier) {
+	if stored == nil || stored.InDoubt || (p.o.Tier != model.TierUnset && stored.Tier != int(p.o.Tier)) {
 		return false
 	}
 	f, err := os.Open(item.name)

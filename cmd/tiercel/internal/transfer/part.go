@@ -96,7 +96,7 @@ func newPart(t target, file api.File) (*part, error) {
 	}
 	if file.SizeBytes >= resumeBytes && file.ETag != "" {
 		p, err := reopenPart(t, file, dir)
-		if p != nil || err != nil && t.old == nil {
+		if p != nil || (err != nil && t.old == nil) {
 			return p, err
 		}
 	}
@@ -110,7 +110,8 @@ func newPart(t target, file api.File) (*part, error) {
 	if err != nil && t.old != nil {
 		// The file is writable but its directory is not, so download to the temporary directory.
 		if elsewhere, failed := os.OpenRoot(os.TempDir()); failed == nil {
-			p.root, p.name = elsewhere, partName(".", random)
+			p.root = elsewhere
+			p.name = partName(".", random)
 			p.file, err = p.root.OpenFile(p.name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 		}
 	}
@@ -130,8 +131,8 @@ func partPrefix(id []byte) string { return temporaryPrefix + hex.EncodeToString(
 // reopenPart opens the part that an earlier run left of the same version, or creates it. It returns nil if another
 // process is writing it.
 func reopenPart(t target, file api.File, dir string) (*part, error) {
-	ofFile, ofVersion :=
-		sha256.Sum256([]byte(file.Path)), sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", file.ETag, file.SizeBytes))
+	ofFile := sha256.Sum256([]byte(file.Path))
+	ofVersion := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", file.ETag, file.SizeBytes))
 	id := append(ofFile[:8:8], ofVersion[:4]...)
 	p := &part{target: t, root: t.below, name: partName(dir, id), keep: true}
 	var err error
@@ -255,7 +256,7 @@ func (p *part) finish(fsync bool) error {
 // replaces reports whether the part can take the place of the target, and gives it the
 // mode and owner for that. If not, the content has to be written into the file that is there.
 func (p *part) replaces() bool {
-	return p.old == nil || p.root == p.below && sameOwner(p.file, p.old) && p.file.Chmod(p.old.Mode().Perm()) == nil
+	return p.old == nil || (p.root == p.below && sameOwner(p.file, p.old) && p.file.Chmod(p.old.Mode().Perm()) == nil)
 }
 
 // sameOwner gives f the owner and group of old, and reports whether f can take its place. It cannot if old has other
@@ -270,7 +271,7 @@ func sameOwner(f *os.File, old fs.FileInfo) bool {
 		return false
 	}
 	is, _ := platform.OwnerOf(info)
-	return is.User == was.User && is.Group == was.Group || f.Chown(was.User, was.Group) == nil
+	return (is.User == was.User && is.Group == was.Group) || f.Chown(was.User, was.Group) == nil
 }
 
 // writeInto copies the content into the existing file. A failure destroys the old content, so the part is then kept.

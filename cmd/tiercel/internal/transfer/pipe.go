@@ -148,7 +148,8 @@ func (r *pipeReader) Read(b []byte) (int, error) {
 			r.mu.Unlock()
 			return n, nil
 		}
-		err, changed := r.err, r.changed
+		err := r.err
+		changed := r.changed
 		r.mu.Unlock()
 		if err != nil {
 			return 0, err

@@ -149,7 +149,8 @@ func (p *putter) file(ctx context.Context, item local) {
 // content stores what can be read of a file. The size that the file system reports is no
 // more than a hint: files of /proc and /sys, and of some network file systems, have more or less.
 func (p *putter) content(ctx context.Context, item local, info fs.FileInfo) (api.Receipt, error) {
-	reported, o := info.Size(), p.options(item.target, info)
+	reported := info.Size()
+	o := p.options(item.target, info)
 	f, err := os.Open(item.name)
 	if err != nil {
 		return api.Receipt{}, plain(err)
@@ -235,7 +236,8 @@ func (p *putter) stream(ctx context.Context, name string, r io.Reader, dst strin
 	src := tiercel.BytesSource(head)
 	size := int64(len(head))
 	if size > bufferedInput {
-		src, size = newPipe(ctx, io.MultiReader(bytes.NewReader(head), r)).source(), 0
+		src = newPipe(ctx, io.MultiReader(bytes.NewReader(head), r)).source()
+		size = 0
 	}
 	p.o.Progress.Found(1, size)
 	receipt, err := p.c.Put(ctx, dst, src, p.options(dst, nil))

@@ -22,7 +22,7 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 	if err := checkSources([]string{source}, dst); err != nil {
 		return Summary{}, err
 	}
-	if info, err := os.Stat(source); source == "-" || err == nil && !info.IsDir() {
+	if info, err := os.Stat(source); source == "-" || (err == nil && !info.IsDir()) {
 		return Summary{}, usagef("a release is a directory, and %s is not one", shown(source))
 	}
 	// Concurrent puts of one name by one owner share the area. If that goes wrong, each repeats in a separate area.
@@ -201,8 +201,9 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	} else if same := list.Releases[i]; same.Files != int64(len(items)) || same.SizeBytes != size {
 		return r.nameTaken()
 	}
-	if r.repeat || i >= 0 && !r.o.Force {
-		r.base, r.tally.sum.ReusedFrom = r.c.InRelease(list.Releases[i].ID), list.Releases[i].Name
+	if r.repeat || (i >= 0 && !r.o.Force) {
+		r.base = r.c.InRelease(list.Releases[i].ID)
+		r.tally.sum.ReusedFrom = list.Releases[i].Name
 	}
 	return nil
 }

@@ -85,7 +85,8 @@ func (r *publisher) missing(ctx context.Context, items []local) (rest []local) {
 func (r *publisher) describe(
 	ctx context.Context, c *tiercel.Client, dir string, items []local,
 ) map[string]api.FileDetails {
-	paths, stored := make([]string, len(items)), map[string]api.FileDetails{}
+	paths := make([]string, len(items))
+	stored := map[string]api.FileDetails{}
 	for i, item := range items {
 		paths[i] = dir + item.target[len(r.staging):]
 	}
@@ -114,7 +115,7 @@ func (r *publisher) reuse(
 		r.tally.stop(nil)
 		return own, false, nil
 	case r.sameAttributes(item, own, staged) && // a file that was sent in parts has only their hashes so far
-		(staged.SHA256 == own.sha256 || staged.SHA256 == "" && tiercel.HasContent(ctx, staged, f)):
+		(staged.SHA256 == own.sha256 || (staged.SHA256 == "" && tiercel.HasContent(ctx, staged, f))):
 		r.tally.resumed()
 	case r.sameAttributes(item, own, released) && released.SHA256 == own.sha256 &&
 		r.base.Copy(ctx, released.Path, item.target, item.size, true) == nil:
@@ -128,10 +129,11 @@ func (r *publisher) reuse(
 // sameAttributes reports whether old is intact, and has the size, mode, metadata and tier of a local file.
 func (r *publisher) sameAttributes(item local, own content, old api.FileDetails) bool {
 	if old.Path == "" || old.SizeBytes != own.size || old.InDoubt ||
-		r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier) {
+		(r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier)) {
 		return false
 	}
-	has, wanted := maps.Clone(old.Meta), maps.Clone(r.options(item.target, own.info).Meta)
+	has := maps.Clone(old.Meta)
+	wanted := maps.Clone(r.options(item.target, own.info).Meta)
 	for _, meta := range []map[string]string{has, wanted} {
 		delete(meta, tiercel.MetaModified)
 		if old.Meta[metaMode] == "" {

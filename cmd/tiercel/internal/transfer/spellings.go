@@ -30,7 +30,8 @@ func (s *Spellings) Claim(root *os.Root, name string) error {
 		return err
 	}
 	if len(s.first) == probeAfter && distinguishes(root, "a", "A") && distinguishes(root, "\u00e9", "e\u0301") {
-		s.first, s.distinct = nil, true
+		s.first = nil
+		s.distinct = true
 	}
 	if s.distinct {
 		return nil

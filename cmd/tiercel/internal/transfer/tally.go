@@ -160,7 +160,8 @@ func (t *tally) fail(name string, err error) {
 		if errors.As(err, &coded) {
 			bare := *coded
 			bare.Op = "" // the name is printed separately
-			f.Code, f.Error = coded.Code, tiercel.Message(&bare)
+			f.Code = coded.Code
+			f.Error = tiercel.Message(&bare)
 		}
 		t.sum.Failed = append(t.sum.Failed, f)
 	}

@@ -55,7 +55,7 @@ func versionsOfFile(
 			return
 		}
 		for v, err := range c.Versions(ctx, path, at) {
-			if model.CodeOf(err) == model.CodeConflict && hasRule(ctx, c, path+"/") || !yield(v, err) {
+			if (model.CodeOf(err) == model.CodeConflict && hasRule(ctx, c, path+"/")) || !yield(v, err) {
 				return
 			}
 		}
@@ -166,7 +166,8 @@ func Rollback(ctx context.Context, c *tiercel.Client, steps []api.VersionRef) (d
 		end := done
 		for size := 0; end < min(len(steps), done+most); end++ {
 			text, _ := json.Marshal(steps[end]) // a string and a number
-			if size += len(text) + 1; size > maxRollbackBytes {
+			size += len(text) + 1
+			if size > maxRollbackBytes {
 				break
 			}
 		}

@@ -116,7 +116,8 @@ func (b *Backlog) Open(owner string, size int64) *Upload {
 // or if the upload is rejected before its first part.
 func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
 	u.change(func(now time.Time) {
-		u.since, u.part = now, bytes
+		u.since = now
+		u.part = bytes
 		*u.line() = append(*u.line(), u)
 	})
 	for wasReady := true; ; {
@@ -182,7 +183,8 @@ func (u *Upload) Close(completed bool) {
 
 // change calls f under the lock, and then grants parts until the window is full. The node's only upload has no window.
 func (u *Upload) change(f func(now time.Time)) {
-	b, q := u.backlog, u.queue
+	b := u.backlog
+	q := u.queue
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.env.Now()
@@ -231,9 +233,11 @@ func (u *Upload) grant(now time.Time, mostBytes int64) {
 	}
 	u.endWait(nil)
 	q := u.queue
-	u.since, u.reading = now, max(u.part, min(u.left(), u.leaseBytes))
+	u.since = now
+	u.reading = max(u.part, min(u.left(), u.leaseBytes))
 	if u.admittedAt.IsZero() {
-		u.admittedAt, q.admittedAt = now, now
+		u.admittedAt = now
+		q.admittedAt = now
 	}
 	q.reading += u.reading
 	u.received.Store(0)
@@ -253,7 +257,9 @@ func (u *Upload) startLease() {
 
 // onLeaseEnd renews the lease of a part that is still being read, unless its client is slow.
 func (u *Upload) onLeaseEnd(now time.Time) {
-	q, pace, bytes := u.queue, &u.backlog.pace, u.received.Swap(0)
+	q := u.queue
+	pace := &u.backlog.pace
+	bytes := u.received.Swap(0)
 	due := u.part
 	if q.reading+q.storing > u.reading { // other uploads run, and share the link with it
 		due = min(due, leastPartBytes)

@@ -48,7 +48,8 @@ func (q *queue) overloaded(now time.Time) bool {
 
 // heavyOwners returns the owners that have at least an equal share of the new uploads that wait.
 func (q *queue) heavyOwners() map[string]bool {
-	waiting, heavy := map[string]int{}, map[string]bool{}
+	waiting := map[string]int{}
+	heavy := map[string]bool{}
 	for _, u := range q.fresh {
 		waiting[u.owner]++
 	}
@@ -63,14 +64,16 @@ func (q *queue) heavyOwners() map[string]bool {
 func (q *queue) takeTurn(now time.Time, window int64) *Upload {
 	eligible := *q
 	if q.streak >= maxStreak {
-		eligible.fresh, eligible.started = without(q.served, q.fresh), without(q.served, q.started)
+		eligible.fresh = without(q.served, q.fresh)
+		eligible.started = without(q.served, q.started)
 	}
 	if eligible.waiting() == 0 {
 		eligible = *q
 	}
 	u := eligible.next(now, window)
 	if u.owner != q.served {
-		q.served, q.streak = u.owner, 0
+		q.served = u.owner
+		q.streak = 0
 	}
 	q.streak++
 	return u
@@ -94,9 +97,11 @@ func (q *queue) next(now time.Time, window int64) *Upload {
 	var freshSince time.Time
 	switch {
 	case q.overloaded(now):
-		fresh, freshSince = q.fresh[len(q.fresh)-1], q.admittedAt
+		fresh = q.fresh[len(q.fresh)-1]
+		freshSince = q.admittedAt
 	case len(q.fresh) > 0:
-		fresh, freshSince = q.fresh[0], q.fresh[0].since
+		fresh = q.fresh[0]
+		freshSince = q.fresh[0].since
 		if now.Sub(freshSince) >= overdueAfter {
 			return fresh
 		}
@@ -124,15 +129,18 @@ type storePace struct {
 }
 
 func (p *storePace) begin(now time.Time) {
-	if p.parts++; p.parts == 1 {
+	p.parts++
+	if p.parts == 1 {
 		p.since = now
 	}
 }
 
 func (p *storePace) end(now time.Time, bytes int64) {
 	const keep = 0.75
-	p.bytes, p.seconds = keep*p.bytes+float64(bytes), keep*p.seconds+now.Sub(p.since).Seconds()
-	p.parts, p.since = p.parts-1, now
+	p.bytes = keep*p.bytes + float64(bytes)
+	p.seconds = keep*p.seconds + now.Sub(p.since).Seconds()
+	p.parts--
+	p.since = now
 }
 
 // keptUp reports whether a client that sent these bytes within readLease is about as fast as the node stores.

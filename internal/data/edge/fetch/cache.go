@@ -35,7 +35,8 @@ func (p *piece) ghost() ghost { return ghost{p.block, p.from, p.to} }
 func (c *cache) bytes() int64 { return c.cold.bytes + c.hot.bytes }
 
 func (p *piece) weight() int64 {
-	content, owned := cap(p.body), 0
+	content := cap(p.body)
+	owned := 0
 	if p.read != nil {
 		content = p.read.HeldBytes()
 	}
@@ -89,10 +90,12 @@ func (c *cache) takeOldest(s *segment) *piece {
 
 func (c *cache) remember(g ghost) {
 	c.ghosts[g]++
-	c.ghostOrder, c.ghostBytes = append(c.ghostOrder, g), c.ghostBytes+g.weight()
+	c.ghostOrder = append(c.ghostOrder, g)
+	c.ghostBytes += g.weight()
 	for c.ghostBytes > c.limit {
 		oldest := c.ghostOrder[0]
-		c.ghostOrder, c.ghostBytes = c.ghostOrder[1:], c.ghostBytes-oldest.weight()
+		c.ghostOrder = c.ghostOrder[1:]
+		c.ghostBytes -= oldest.weight()
 		c.ghosts[oldest]--
 		if c.ghosts[oldest] == 0 {
 			delete(c.ghosts, oldest)

@@ -61,7 +61,8 @@ func New(cfg Config, send Send) *Fetcher {
 	cfg.Env = env.OrLive(cfg.Env)
 	f := &Fetcher{cfg: cfg, send: send, blocks: map[block][]*piece{}, convoys: map[record][]*Reader{}}
 	f.cache = cache{limit: cfg.CacheBytes, evicted: f.evict, ghosts: map[ghost]int{}}
-	f.small, f.large = newScheduler(f, reads.SmallBytes), newScheduler(f, reads.BlockBytes)
+	f.small = newScheduler(f, reads.SmallBytes)
+	f.large = newScheduler(f, reads.BlockBytes)
 	return f
 }
 
@@ -70,7 +71,8 @@ func (f *Fetcher) Stats() Stats {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.stats
-	s.Cached, s.Limit = f.cache.bytes(), f.cache.limit
+	s.Cached = f.cache.bytes()
+	s.Limit = f.cache.limit
 	return s
 }
 
@@ -101,8 +103,10 @@ func (f *Fetcher) dispatchAndUnlock() (starting []*attempt, decoding []*piece) {
 	defer f.mu.Unlock()
 	f.small.dispatch()
 	f.large.dispatch()
-	starting, decoding = f.starting, f.decoding
-	f.starting, f.decoding = nil, nil
+	starting = f.starting
+	decoding = f.decoding
+	f.starting = nil
+	f.decoding = nil
 	if !f.ticking && f.small.inFlight.Len()+f.large.inFlight.Len() > 0 {
 		f.ticking = true
 		f.cfg.Env.After(reads.MinHedgeDelay, f.tick)

@@ -87,7 +87,8 @@ func (p *piece) requestCost() int64 { return reads.Cost(p.requestBytes()) }
 
 // appendTo appends the piece's part of the bytes [from, to) of the body.
 func (p *piece) appendTo(dst []byte, from, to uint64) []byte {
-	from, to = max(from, p.from), min(to, p.to)
+	from = max(from, p.from)
+	to = min(to, p.to)
 	if p.read != nil {
 		return p.read.Append(dst, from, to)
 	}
@@ -103,7 +104,8 @@ func (p *piece) chained() bool {
 
 func (p *piece) unchain() {
 	if p.after != nil {
-		p.after, p.scheduler.changed = nil, true
+		p.after = nil
+		p.scheduler.changed = true
 	}
 }
 
@@ -131,17 +133,21 @@ func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces
 			p = known[i]
 			f.cache.remove(p)
 			if p.body == nil && src.Retry && !p.src.Retry {
-				p.src, p.failed, p.scheduler.changed = src, nil, true
+				p.src = src
+				p.failed = nil
+				p.scheduler.changed = true
 			}
 		default:
 			if i < len(known) {
 				end = min(end, known[i].from)
 			}
 			p = r.newPiece(ctx, src, b, start, end)
-			p.listed, f.blocks[b] = true, slices.Insert(known, i, p)
+			p.listed = true
+			f.blocks[b] = slices.Insert(known, i, p)
 		}
 		p.claims++
-		pieces, from = append(pieces, p), p.to
+		pieces = append(pieces, p)
+		from = p.to
 	}
 	return pieces
 }
@@ -189,8 +195,14 @@ func (f *Fetcher) finish(p *piece, body []byte, err error) {
 	for len(p.attempts) > 0 {
 		p.scheduler.end(p.attempts[0])
 	}
-	p.body, p.err, p.scheduler.changed = body, err, true
-	p.ctx, p.src, p.attempts, p.after, p.failed = nil, nil, nil, nil, nil
+	p.body = body
+	p.err = err
+	p.scheduler.changed = true
+	p.ctx = nil
+	p.src = nil
+	p.attempts = nil
+	p.after = nil
+	p.failed = nil
 	if err != nil {
 		f.unlist(p)
 	}

@@ -140,7 +140,8 @@ func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint
 // leave other readers of the file too far behind for the cache.
 func (r *Reader) Advance(ctx context.Context, offset uint64) {
 	if pause := r.advance(offset); pause > 0 {
-		over, e := make(chan struct{}), r.fetcher.cfg.Env
+		over := make(chan struct{})
+		e := r.fetcher.cfg.Env
 		e.After(pause, func() { close(over) })
 		_ = e.Wait(ctx, over) // the next read returns the error
 	}
@@ -151,7 +152,8 @@ func (r *Reader) advance(offset uint64) (pause time.Duration) {
 	f.mu.Lock()
 	defer f.unlock()
 	r.releaseUntil(offset)
-	now, step := f.cfg.Env.Now(), int64(offset)-r.position.At
+	now := f.cfg.Env.Now()
+	step := int64(offset) - r.position.At
 	r.position.At = int64(offset)
 	r.position = r.measure(now)
 	share := f.cache.limit / int64(len(f.convoys))

@@ -117,7 +117,8 @@ func (l *scheduler) enqueue(p *piece) {
 		return
 	}
 	i := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].turn > p.turn })
-	l.queue, p.queued = slices.Insert(l.queue, i, p), true
+	l.queue = slices.Insert(l.queue, i, p)
+	p.queued = true
 }
 
 // view describes the holders of a piece for the rules. The result is valid until the next call.
@@ -136,7 +137,7 @@ func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
 			v.Quiet = now.Sub(peer.active)
 		}
 		switch {
-		case p.failed[h.Disk] != nil || len(p.attempts) > 0 && p.attempts[0].peer == peer, p.read != nil &&
+		case p.failed[h.Disk] != nil || (len(p.attempts) > 0 && p.attempts[0].peer == peer), p.read != nil &&
 			p.read.Asked(i):
 			v.Standing = reads.Excluded
 		case mayProbe && v.DueForProbe(now.Sub(peer.active)):
@@ -192,7 +193,7 @@ func (l *scheduler) hedge() {
 	for e := l.inFlight.Front(); e != nil; e = e.Next() {
 		a := e.Value.(*attempt)
 		p := a.piece
-		if p.read == nil && len(p.attempts) > 1 || p.read != nil && a.hedged {
+		if (p.read == nil && len(p.attempts) > 1) || (p.read != nil && a.hedged) {
 			continue
 		}
 		request := reads.Request{
@@ -222,11 +223,13 @@ func (l *scheduler) start(p *piece, index int, view reads.Holder, now time.Time)
 	}
 	peer := l.peer(h.Disk)
 	if peer.inFlight == 0 {
-		peer.active, peer.stuck = now, false
+		peer.active = now
+		peer.stuck = false
 	}
 	peer.inFlight += p.requestCost()
 	peer.link.inFlight += p.requestCost()
-	peer.skipped, peer.estimate = 0, view.Estimate // a probe discards the old estimate
+	peer.skipped = 0
+	peer.estimate = view.Estimate // a probe discards the old estimate
 	a := &attempt{
 		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, index: index,
 		expected: view.Expected(p.requestCost()),
@@ -242,7 +245,8 @@ func (l *scheduler) start(p *piece, index int, view reads.Holder, now time.Time)
 func (l *scheduler) end(a *attempt) {
 	a.cancel()
 	l.inFlight.Remove(a.entry)
-	a.entry, l.changed = nil, true
+	a.entry = nil
+	l.changed = true
 	a.piece.attempts = slices.DeleteFunc(a.piece.attempts, func(other *attempt) bool { return other == a })
 	a.peer.inFlight -= a.piece.requestCost()
 	a.peer.link.inFlight -= a.piece.requestCost()
@@ -262,10 +266,15 @@ func (l *scheduler) onReply(a *attempt, r Reply, err error) {
 }
 
 func (l *scheduler) onContent(a *attempt, r Reply) {
-	p, peer, now := a.piece, a.peer, l.now()
+	p := a.piece
+	peer := a.peer
+	now := l.now()
 	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
-	peer.active, peer.failed, peer.stuck = now, false, false
-	peer.link.replied, peer.link.silent = now, false
+	peer.active = now
+	peer.failed = false
+	peer.stuck = false
+	peer.link.replied = now
+	peer.link.silent = false
 	l.budget = l.budget.Earn(p.requestCost(), l.largest)
 	l.fetcher.stats.Fetched[a.holder.Distance] += p.requestBytes()
 	if p.read != nil {

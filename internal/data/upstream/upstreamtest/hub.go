@@ -51,10 +51,12 @@ func (h *Hub) RoundTrip(req *http.Request) (*http.Response, error) {
 // New starts a hub that ends with the test.
 func New(t *testing.T) *Hub {
 	h := InMemory()
-	hub, cdn := httptest.NewServer(h), httptest.NewServer(h)
+	hub := httptest.NewServer(h)
+	cdn := httptest.NewServer(h)
 	t.Cleanup(hub.Close)
 	t.Cleanup(cdn.Close)
-	h.URL, h.CDNHost = hub.URL, cdn.Listener.Addr().String()
+	h.URL = hub.URL
+	h.CDNHost = cdn.Listener.Addr().String()
 	return h
 }
 
@@ -74,12 +76,14 @@ func (h *Hub) Commit(repo, revision string, files map[string]string) string {
 	h.commits[commit] = map[string]string{}
 	for path, content := range files {
 		id := ObjectID(path, content)
-		h.commits[commit][path], h.objects[id] = id, content
+		h.commits[commit][path] = id
+		h.objects[id] = content
 	}
 	if h.revisions[repo] == nil {
 		h.revisions[repo] = map[string]string{}
 	}
-	h.revisions[repo][revision], h.revisions[repo][commit] = commit, commit
+	h.revisions[repo][revision] = commit
+	h.revisions[repo][commit] = commit
 	return commit
 }
 
@@ -133,7 +137,9 @@ func (h *Hub) serveRepo(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
-	resource, commit, path := match[2], h.revisions[match[1]][match[3]], match[4]
+	resource := match[2]
+	commit := h.revisions[match[1]][match[3]]
+	path := match[4]
 	switch id := cmp.Or(h.commits[commit][path], "missing"); {
 	case resource == "refs":
 		var tags []map[string]string
@@ -165,7 +171,8 @@ func (h *Hub) servePage(w http.ResponseWriter, r *http.Request, files map[string
 	id := files[path]
 	page := []map[string]any{{"type": "file", "path": path, "size": len(h.objects[id]), "oid": id}}
 	if len(id) == 2*sha256.Size {
-		page[0]["oid"], page[0]["lfs"] = ObjectID("", "pointer to "+id), map[string]any{"oid": id}
+		page[0]["oid"] = ObjectID("", "pointer to "+id)
+		page[0]["lfs"] = map[string]any{"oid": id}
 	}
 	if dir, _, nested := strings.Cut(path, "/"); nested {
 		page = append(page, map[string]any{"type": "directory", "path": dir})

@@ -14,7 +14,7 @@ const (
 
 // SplitChunks is a bufio.SplitFunc that cuts a file as a client does. It never fails.
 func SplitChunks(data []byte, atEOF bool) (advance int, chunk []byte, _ error) {
-	if len(data) == 0 || len(data) < MaxChunkBytes && !atEOF {
+	if len(data) == 0 || (len(data) < MaxChunkBytes && !atEOF) {
 		return 0, nil, nil
 	}
 	data = data[:min(len(data), MaxChunkBytes)]

@@ -6,8 +6,12 @@ import "encoding/binary"
 
 // interleave fills most of dst from the groups, and returns how many bytes.
 func interleave(dst []byte, groups *[4][]byte) int {
-	le, whole := binary.LittleEndian, len(dst)/32*8
-	g0, g1, g2, g3 := groups[0][:whole], groups[1][:whole], groups[2][:whole], groups[3][:whole]
+	le := binary.LittleEndian
+	whole := len(dst) / 32 * 8
+	g0 := groups[0][:whole]
+	g1 := groups[1][:whole]
+	g2 := groups[2][:whole]
+	g3 := groups[3][:whole]
 	for i := 0; i <= whole-8; i += 8 { // transposes two squares of 4 × 4 bytes
 		a, b := exchange(le.Uint64(g0[i:i+8]), le.Uint64(g1[i:i+8]), 8, 0x00ff00ff00ff00ff)
 		c, d := exchange(le.Uint64(g2[i:i+8]), le.Uint64(g3[i:i+8]), 8, 0x00ff00ff00ff00ff)

@@ -158,7 +158,8 @@ func (r *shardReader) readFile(flags, terms uint32) (f File) {
 		t := Term{Xorb: h, Bytes: fields[1], First: fields[2], End: fields[3]}
 		r.require(t.First < t.End && t.End <= MaxXorbChunks && t.End-t.First <= t.Bytes && t.Bytes <= MaxXorbBytes,
 			"a file of the shard has an invalid range of chunks")
-		f.Terms, f.Bytes = append(f.Terms, t), f.Bytes+int64(t.Bytes)
+		f.Terms = append(f.Terms, t)
+		f.Bytes += int64(t.Bytes)
 	}
 	if flags&withVerification != 0 {
 		r.skip(terms)

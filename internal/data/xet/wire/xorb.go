@@ -93,12 +93,14 @@ func (x *XorbReader) readChunk(p []byte) (int, error) {
 		}
 		return 0, malformed("the footer of the xorb is too long")
 	}
-	version, stored := header[0], int(binary.LittleEndian.Uint32(header)>>8)
-	scheme, size := header[4], int(binary.LittleEndian.Uint32(header[4:])>>8)
+	version := header[0]
+	stored := int(binary.LittleEndian.Uint32(header) >> 8)
+	scheme := header[4]
+	size := int(binary.LittleEndian.Uint32(header[4:]) >> 8)
 	switch {
 	case version != 0 || scheme > schemeGroupedLZ4:
 		return 0, malformed("a chunk has the unknown version %d or compression %d", version, scheme)
-	case size == 0 || size > MaxChunkBytes || stored > maxFrameBytes || scheme == schemeNone && stored != size:
+	case size == 0 || size > MaxChunkBytes || stored > maxFrameBytes || (scheme == schemeNone && stored != size):
 		return 0, malformed("a chunk has invalid sizes: %d bytes, sent as %d", size, stored)
 	case x.size+size > MaxXorbBytes || len(x.chunks) == MaxXorbChunks:
 		return 0, malformed("a xorb may have at most %d bytes in %d chunks", MaxXorbBytes, MaxXorbChunks)
@@ -138,23 +140,28 @@ func decompress(dst, frame []byte) bool {
 	if len(frame) <= len(magic) || string(frame[:len(magic)]) != magic {
 		return false
 	}
-	flags, at, filled := frame[len(magic)], len(magic)+3, 0
+	flags := frame[len(magic)]
+	at := len(magic) + 3
+	filled := 0
 	if flags&withSize != 0 {
 		at += 8
 	}
 	for at+4 <= len(frame) {
-		header, rest := binary.LittleEndian.Uint32(frame[at:]), frame[at+4:]
+		header := binary.LittleEndian.Uint32(frame[at:])
+		rest := frame[at+4:]
 		size := int(header &^ rawBlock)
 		if header == 0 || size > len(rest) {
 			return header == 0 && filled == len(dst)
 		}
-		n, err := size, error(nil)
+		n := size
+		err := error(nil)
 		if header&rawBlock != 0 {
 			copy(dst[filled:], rest[:size])
 		} else {
 			n, err = lz4.UncompressBlockWithDict(rest[:size], dst[filled:len(dst):len(dst)], dst[:filled])
 		}
-		at, filled = at+4+size, filled+n
+		at = at + 4 + size
+		filled += n
 		if err != nil || filled > len(dst) {
 			return false
 		}

@@ -77,12 +77,15 @@ func (j *Job) amount() string {
 // PrintJobs prints a table of jobs.
 func PrintJobs(out io.Writer, jobs []Job) {
 	for row, j := range cli.Table(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE", jobs) {
-		of, speed, left := j.subject(), "", ""
+		of := j.subject()
+		speed := ""
+		left := ""
 		if j.Tier != 0 {
 			of = fmt.Sprintf("tier %d", j.Tier)
 		}
 		if j.isRunning() {
-			speed, left = cli.Bytes(j.BytesPerSecond)+"/s", "unknown"
+			speed = cli.Bytes(j.BytesPerSecond) + "/s"
+			left = "unknown"
 			if j.EtaSeconds != nil {
 				left = cli.Seconds(*j.EtaSeconds)
 			}

@@ -164,7 +164,8 @@ func (v *watchView) draw(jobs []Job) {
 	}
 	var done, total int64
 	for i := range jobs {
-		done, total = done+jobs[i].Progress.DoneBytes, total+jobs[i].Progress.TotalBytes
+		done += jobs[i].Progress.DoneBytes
+		total += jobs[i].Progress.TotalBytes
 	}
 	v.bar.Describe(strings.Trim(strconv.Quote(what), `"`)) // the bar is written unescaped
 	v.bar.ChangeMax64(max(total, done) + 1)                // never full before finish: a full bar ends itself

@@ -53,7 +53,8 @@ func createJoinTokenCommand() *cli.Command {
 		Example: `  tiercel access join-token create
   tiercel access join-token create rack-7 --expires 1h`,
 	}, func(c *cli.Call) error {
-		r, now := api.JoinTokenRequest{Name: c.Arg(), Rejoin: rejoin}, time.Now()
+		r := api.JoinTokenRequest{Name: c.Arg(), Rejoin: rejoin}
+		now := time.Now()
 		if expires != "" {
 			at, err := parseExpiry(expires, now)
 			if err != nil || at.IsZero() {

@@ -69,12 +69,12 @@ func credentialCommand(cmd *cli.Command, run func(c *cli.Call, s tiercel.Scope, 
 			return err
 		}
 		own := cmp.Or(cli.Text(who.Tenant), model.DefaultTenant)
-		forOthers = forOthers || s.Tenant != "" && s.Tenant != own
+		forOthers = forOthers || (s.Tenant != "" && s.Tenant != own)
 		if forOthers && *asked {
 			return cli.Usagef("a personal credential has your principal, the tenant %s and a new secret; leave out "+
 				"the flags that choose others", own)
 		}
 		ofAdmin := func(g api.Grant) bool { return slices.Contains(g.Actions, "admin") }
-		return run(c, s, *asked || !forOthers && !slices.ContainsFunc(who.Grants, ofAdmin))
+		return run(c, s, *asked || (!forOthers && !slices.ContainsFunc(who.Grants, ofAdmin)))
 	})
 }

@@ -78,7 +78,8 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 	}
 	at, err := tokens.ParseTime(text)
 	if span, ok := cli.ParseSpan(text); ok && span >= 0 {
-		at, err = now.Add(-span), nil
+		at = now.Add(-span)
+		err = nil
 	}
 	if err != nil {
 		return at, fmt.Errorf("%w, nor a duration before now, such as 90m, 1h or 7d", err)
@@ -94,7 +95,8 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 		Unreachable []string          `json:"unreachable_nodes,omitempty"`
 		Removed     int               `json:"removed_nodes,omitempty"`
 	}
-	found.Lines, found.More = []api.AuditRecord{}, true
+	found.Lines = []api.AuditRecord{}
+	found.More = true
 	for cursor, left := "", cmp.Or(int(limit), math.MaxInt); found.More && left > 0; {
 		page, err := c.Conn.Audit(c.Context(), filter, cursor, min(left, api.MaxAuditRecords))
 		if err != nil {
@@ -104,7 +106,8 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 		found.Lines = append(found.Lines, page.Records[:min(left, len(page.Records))]...)
 		found.Unreachable = append(found.Unreachable, page.Unreachable...)
 		found.Removed = page.Removed
-		cursor, left = page.NextCursor, left-len(page.Records)
+		cursor = page.NextCursor
+		left -= len(page.Records)
 		found.More = cursor != "" || left < 0
 	}
 	slices.Reverse(found.Lines)

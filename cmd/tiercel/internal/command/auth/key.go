@@ -88,7 +88,8 @@ func listKeysCommand() *cli.Command {
 		if err != nil {
 			return err
 		}
-		list, plain := []shownKey{}, []shownToken{}
+		list := []shownKey{}
+		plain := []shownToken{}
 		for _, k := range table.Keys() {
 			t := showToken(&k.Entry)
 			list = append(list, shownKey{t, k.Access})

@@ -83,7 +83,8 @@ func addVersion(path, name string, tenants []string, first bool) (v keyring.Vers
 	defer unlock()
 	text, ring, err := readKeyring(path)
 	if first && model.CodeOf(err) == model.CodeNotFound {
-		text, err = []byte(keyringHeader), nil
+		text = []byte(keyringHeader)
+		err = nil
 		if name != model.DefaultKeyName {
 			text, ring, err = keyring.Append(text, model.DefaultKeyName, 1, nil)
 		}

@@ -60,7 +60,9 @@ names the program that opens the page.`,
 func (f *loginFlags) run(c *cli.Call) error {
 	var token string // none until the sign-in: an older one may have expired
 	o := c.Options
-	o.Token, o.Tenant, o.Learn = "", "", false
+	o.Token = ""
+	o.Tenant = ""
+	o.Learn = false
 	o.TokenSource = func(context.Context) (string, error) { return token, nil }
 	conn, err := cli.NewClient(o)
 	if err != nil {
@@ -110,7 +112,7 @@ func chooseIssuer(c *cli.Call, conn *tiercel.Client) (*api.SignInIssuer, error) 
 	}
 	var names []string
 	for _, issuer := range offered.Issuers {
-		if issuer.Name == c.Arg() || c.Arg() == "" && len(offered.Issuers) == 1 {
+		if issuer.Name == c.Arg() || (c.Arg() == "" && len(offered.Issuers) == 1) {
 			return &issuer, nil
 		}
 		names = append(names, issuer.Name)

@@ -19,7 +19,8 @@ import (
 func acted(c *cli.Call, dir string, node model.NodeID, subcommand, detail string, failed error) {
 	outcome := httpapi.Done
 	if failed != nil {
-		outcome, detail = string(model.CodeOf(failed)), detail+"; "+failed.Error()
+		outcome = string(model.CodeOf(failed))
+		detail = detail + "; " + failed.Error()
 	}
 	log := audit.Open(env.Live{}, dir, string(node), slog.New(slog.DiscardHandler))
 	log.Write(httpapi.Action{At: time.Now(), Route: subcommand, Outcome: outcome, Detail: detail})

@@ -74,7 +74,8 @@ func saveCatalog(c *cli.Call) error {
 	pin := "Its content is not pinned, so compaction can make files in it unrestorable at any time.\n" +
 		"A pin needs backup.keep_seconds above 0 and fewer than 256 pinned backups."
 	if made.ID != 0 {
-		result["id"], result["restorable_until"] = made.ID, made.RestorableUntil
+		result["id"] = made.ID
+		result["restorable_until"] = made.RestorableUntil
 		pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",
 			made.RestorableUntil, made.ID)
 	}

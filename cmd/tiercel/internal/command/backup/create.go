@@ -104,7 +104,7 @@ then stores that content again, if the cluster still has it, which also repairs 
 			return r.Verify(c.Context(), f.at, read)
 		})
 		damaged := slices.Concat(v.DamagedPacks, v.DamagedManifests)
-		if err != nil || len(damaged) == 0 && v.LostFiles == 0 {
+		if err != nil || (len(damaged) == 0 && v.LostFiles == 0) {
 			return c.Result(v, err, "no damage in %s; read %s: the lists of files, and %.4g%% of the packs\n",
 				cli.Count(v.Backups, "backup"), cli.Bytes(v.ReadBytes), 100*read)
 		}
@@ -137,7 +137,7 @@ and no age key. With --signing-key, it removes nothing while TARGET has a forged
 	}, func(c *cli.Call) error {
 		var valid bool
 		policy.Within, valid = cli.ParseSpan(cmp.Or(within, "0s"))
-		if !valid || policy.Within < 0 || policy.Last < 0 || policy.Last == 0 && policy.Within == 0 {
+		if !valid || policy.Within < 0 || policy.Last < 0 || (policy.Last == 0 && policy.Within == 0) {
 			return cli.Usagef("say what to keep: --keep-last N, from 1, or --keep-within AGE, such as 30d")
 		}
 		p, err := use(c, &f, "deleting", func(r *repository.Repository) (repository.Pruned, error) {

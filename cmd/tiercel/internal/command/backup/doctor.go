@@ -63,7 +63,8 @@ func doctorCommand() *cli.Command {
 		if _, err := os.Stat(defaultDataDir); err == nil && len(machine.DataDirs)+len(machine.Disks) == 0 {
 			machine.DataDirs = []string{defaultDataDir}
 		}
-		machine.Now, machine.Stop = time.Now(), c.Context().Done()
+		machine.Now = time.Now()
+		machine.Stop = c.Context().Done()
 		findings := machine.Examine()
 		silence := askCluster(c, &findings)
 		if findings.NeedsRecovery() {

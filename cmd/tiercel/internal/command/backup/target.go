@@ -170,7 +170,8 @@ type shownBackup struct {
 }
 
 func show(m *messages.BackupManifest) shownBackup {
-	scope, contents := "all", &messages.BackupContents{}
+	scope := "all"
+	contents := &messages.BackupContents{}
 	if len(m.Scope) > 0 {
 		scope = fmt.Sprintf("part %.4x", m.Scope)
 		if !m.Encrypted && messages.FromBackup.Decode(m.Contents, contents) == nil {

@@ -161,7 +161,7 @@ func changeText(prefix string, old, rule api.EncodingRule) string {
 	if scheme := cli.Scheme(rule.Erasure, rule.PerHost); scheme != cli.Scheme(old.Erasure, old.PerHost) {
 		text += "Existing large files are converted to " + scheme + "; see 'tiercel jobs'.\n"
 	}
-	if rule.Compress && !old.Compress || rule.Encrypt && !old.Encrypt {
+	if (rule.Compress && !old.Compress) || (rule.Encrypt && !old.Encrypt) {
 		text += "Compression and encryption apply only to new files, until 'tiercel security keyring rewrite'.\n"
 	}
 	if old.Encrypt && !rule.Encrypt {
@@ -194,9 +194,11 @@ func overridesText(list api.EncodingRules, rule api.EncodingRule) (text string) 
 		level := "note"
 		switch {
 		case rule.Encrypt && !r.Encrypt:
-			level, stored = "warning", stored+", not encrypted"
+			level = "warning"
+			stored += ", not encrypted"
 		case rule.Encrypt && r.KeyName != rule.KeyName:
-			level, stored = "warning", stored+" (another key)"
+			level = "warning"
+			stored += " (another key)"
 		}
 		text += fmt.Sprintf("%s: %s has its own rule, which overrides this one: %s\n", level, prefixArgument(r.Prefix),
 			stored)
@@ -206,7 +208,8 @@ func overridesText(list api.EncodingRules, rule api.EncodingRule) (text string) 
 
 func estimateTable(e api.EncodingEstimate) string {
 	var b strings.Builder
-	row, more := cli.RowPrinter(&b, 10), ""
+	row := cli.RowPrinter(&b, 10)
+	more := ""
 	if e.Partial {
 		more = "; further files were not counted"
 	}
@@ -214,9 +217,11 @@ func estimateTable(e api.EncodingEstimate) string {
 	if e.DiskBytes > 0 {
 		row("on disk", "about %s now, %s if written after this change", cli.Bytes(e.DiskBytes),
 			cli.Bytes(e.DiskBytesAfter))
-		name, bytes := "saving", e.SavedBytes
+		name := "saving"
+		bytes := e.SavedBytes
 		if bytes < 0 {
-			name, bytes = "growth", -bytes
+			name = "growth"
+			bytes = -bytes
 		}
 		row(name, "%s (%.0f%%)", cli.Bytes(bytes), 100*float64(bytes)/float64(e.DiskBytes))
 	}

@@ -103,9 +103,11 @@ func sourceOfGet(c *cli.Call, o *transfer.GetOptions) (string, error) {
 		err = model.Errorf(model.CodeNotFound, "get "+source,
 			"%s has no such release; if this is a plain path, %s", pin[1], transfer.TrustAdvice)
 	case pin != nil && !o.TrustServer:
-		source, o.Release = pin[1]+pin[3], pin[2]
+		source = pin[1] + pin[3]
+		o.Release = pin[2]
 	case address != nil: // the id comes from the server, so it proves nothing
-		source, o.TrustServer = address.Real(source), true
+		source = address.Real(source)
+		o.TrustServer = true
 	}
 	return source, err
 }

@@ -89,7 +89,8 @@ func (f *importFlags) run(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	failed, empty := 0, 0
+	failed := 0
+	empty := 0
 	for _, s := range snapshots {
 		err := f.importOne(c, s)
 		switch {
@@ -112,7 +113,8 @@ func (f *importFlags) run(c *cli.Call) error {
 
 func (f *importFlags) importOne(c *cli.Call, s hubimport.Snapshot) error {
 	progress, stop := c.WatchProgress("importing " + s.Repo.String())
-	f.Jobs, f.Progress = c.Jobs, progress
+	f.Jobs = c.Jobs
+	f.Progress = progress
 	res, err := hubimport.Import(c.Context(), c.Conn, s, f.Options)
 	stop()
 	if f.from == "" && model.ReasonOf(err) == upstream.ReasonMismatch {

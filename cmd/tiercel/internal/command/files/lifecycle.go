@@ -209,7 +209,8 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 		}
 		return uint64(math.Ceil(span.Seconds()))
 	}
-	rule.ExpireAfterSeconds, rule.MoveAfterSeconds = age("expire-after", f.expireAfter), age("after", f.moveAfter)
+	rule.ExpireAfterSeconds = age("expire-after", f.expireAfter)
+	rule.MoveAfterSeconds = age("after", f.moveAfter)
 	rule.AbortUploadsAfterSeconds = age("abort-uploads-after", f.abortAfter)
 	if f.keepVersions == "forever" {
 		rule.KeepVersionsSeconds = new(uint64(0))

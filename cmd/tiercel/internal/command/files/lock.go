@@ -84,7 +84,8 @@ or remove it (--mode none), with --bypass-governance. Nobody can do that to a co
 	}, func(c *cli.Call) error {
 		date, err := time.Parse(time.RFC3339, until)
 		if span, ok := cli.ParseSpan(until); ok && span > 0 {
-			date, err = time.Now().Add(span), nil
+			date = time.Now().Add(span)
+			err = nil
 		}
 		switch {
 		case retains(change.RetentionMode) && err == nil:

@@ -56,7 +56,8 @@ for a file, {"prefix":…} for a directory.`,
 			header = fmt.Sprintf(longFormat, "TIER", "BYTES", "MODIFIED (UTC)", "VERSION", "PATH")
 		}
 		n, err := cli.Stream(c, entries, limit, header, func(e tiercel.Entry) (any, string) {
-			e.Prefix, e.File.Path = address.Shown(e.Prefix), address.Shown(e.File.Path)
+			e.Prefix = address.Shown(e.Prefix)
+			e.File.Path = address.Shown(e.File.Path)
 			return formatEntry(e, long && !c.JSON)
 		})
 		if n == 0 && err == nil && !c.JSON && !c.Quiet {

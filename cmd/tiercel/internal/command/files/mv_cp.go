@@ -12,7 +12,10 @@ import (
 
 func relocateCommand(isCopy bool) *cli.Command {
 	o := transfer.RelocateOptions{Copy: isCopy}
-	subcommand, does, third, past := "mv", "Move", "Moves", "moved"
+	subcommand := "mv"
+	does := "Move"
+	third := "Moves"
+	past := "moved"
 	tier := "The tier stays as it is. "
 	atomic := `
 
@@ -21,7 +24,13 @@ to 10,000 files (fewer with versioning, lifecycle rules or a link) and no releas
 empty unless --overwrite is given.`
 	example := "\n  tiercel mv /runs/17.tmp/ /runs/17/"
 	if isCopy {
-		subcommand, does, third, past, tier, atomic, example = "cp", "Copy", "Copies", "copied", "", "", ""
+		subcommand = "cp"
+		does = "Copy"
+		third = "Copies"
+		past = "copied"
+		tier = ""
+		atomic = ""
+		example = ""
 	}
 	cmd := cli.Tenant(&cli.Command{
 		Use:   subcommand + " FROM TO",

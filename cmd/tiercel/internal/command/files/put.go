@@ -51,7 +51,8 @@ files are kept, and the same command resumes with them.`,
   tiercel put checkpoint /models/llm --release step-900
   pg_dump mydb | tiercel put - /projects/backup.sql --tier 1 --meta host=db1`,
 	}, func(c *cli.Call) (err error) {
-		o.Jobs, o.Stdin = c.Jobs, c.Stdin
+		o.Jobs = c.Jobs
+		o.Stdin = c.Stdin
 		c.Args[len(c.Args)-1] = cli.RemotePath(c.Args[len(c.Args)-1])
 		if o.Tier, err = cli.ParseTier(tier); err != nil {
 			return err

@@ -42,7 +42,9 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 		Example: `  tiercel release publish /models/llm v1
   tiercel release publish /models/llm step-900 --from /models/incoming --expect-files 9`,
 	}, func(c *cli.Call) error {
-		request.Directory, request.Name, request.IfCurrent = c.Args[0], c.Args[1], ifCurrent(c)
+		request.Directory = c.Args[0]
+		request.Name = c.Args[1]
+		request.IfCurrent = ifCurrent(c)
 		request.From = cli.RemotePath(request.From)
 		if c.Changed("from") && request.From == "" {
 			return cli.Usagef("--from is empty; name the staging directory, or omit the flag")
@@ -314,7 +316,8 @@ func releaseToRemove(all []api.Release, dir, ref string) (found api.Release, _ e
 			return r, nil
 		}
 		if r.Label == ref && ref != "" {
-			found, labelled = r, append(labelled, r.Name)
+			found = r
+			labelled = append(labelled, r.Name)
 		}
 	}
 	switch len(labelled) {

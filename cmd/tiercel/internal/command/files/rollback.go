@@ -99,7 +99,8 @@ func (p *pastFlags) addTo(flags *pflag.FlagSet) {
 
 // read returns what the flags choose. An empty value is wrong usage: it must not mean the current files.
 func (p *pastFlags) read(c *cli.Call) (transfer.Past, error) {
-	byTime, byNumber := c.Changed("at"), c.Changed("version")
+	byTime := c.Changed("at")
+	byNumber := c.Changed("version")
 	switch {
 	case byTime && byNumber:
 		return transfer.Past{}, cli.Usagef("give either --at or --version")
@@ -112,7 +113,8 @@ func (p *pastFlags) read(c *cli.Call) (transfer.Past, error) {
 	}
 	at, err := time.Parse(time.RFC3339, p.at)
 	if ago, ok := cli.ParseSpan(p.at); ok && ago > 0 {
-		at, err = time.Now().Add(-ago), nil
+		at = time.Now().Add(-ago)
+		err = nil
 	}
 	if err != nil {
 		return transfer.Past{}, cli.Usagef(

@@ -43,7 +43,8 @@ func listUploads(c *cli.Call) error {
 	}
 	areas, err := c.Conn.Stagings(c.Context())
 	if model.CodeOf(err) == model.CodePermissionDenied { // only writers see staging areas
-		areas, err = []string{}, nil
+		areas = []string{}
+		err = nil
 	}
 	if err != nil || c.JSON || len(uploads)+len(areas) == 0 {
 		return c.Result(struct {

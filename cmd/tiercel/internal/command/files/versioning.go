@@ -58,7 +58,7 @@ func setVersioningCommand(state string, cmd *cli.Command) *cli.Command {
 		switch span, ok := cli.ParseSpan(keep); {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
-		case keep == "forever" || ok && span >= time.Second:
+		case keep == "forever" || (ok && span >= time.Second):
 			change.KeepSeconds = new(uint64(span.Seconds()))
 		case keep != "":
 			return cli.Usagef(

@@ -61,7 +61,8 @@ version (the index in the log of the last change).`,
 // patchOf makes a JSON merge patch of KEY=VALUE arguments. The error lists all problems. Unknown keys alone are not an
 // error, because the server may be newer and know them.
 func patchOf(args []string) (api.ConfigChange, error) {
-	patch, given := api.ConfigChange{}, map[string]bool{}
+	patch := api.ConfigChange{}
+	given := map[string]bool{}
 	var problems, unknown []string
 	known := settings.All()
 	for _, arg := range args {
@@ -79,7 +80,8 @@ func patchOf(args []string) (api.ConfigChange, error) {
 		if at < 0 && key != "version" {
 			unknown = append(unknown, fmt.Sprintf("there is no key %q%s", key, nearSettings(key, configKeys(known))))
 		}
-		value, err := any(text), error(nil)
+		value := any(text)
+		err := error(nil)
 		switch {
 		case key == "version":
 			err = fmt.Errorf("version is set by the cluster; use --if-version to require one")
@@ -112,7 +114,8 @@ func joinProblems(problems []string) error {
 
 // setLeaf sets the leaf that key names in a tree of objects.
 func setLeaf(patch map[string]any, key string, value any) error {
-	at, names := patch, strings.Split(key, ".")
+	at := patch
+	names := strings.Split(key, ".")
 	for _, name := range names[:len(names)-1] {
 		below, ok := at[name].(map[string]any)
 		if !ok {

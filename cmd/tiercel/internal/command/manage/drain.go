@@ -54,7 +54,7 @@ func (d *drain) run(c *cli.Call) error {
 	if err := d.watch.Check(); err != nil {
 		return err
 	}
-	if d.dryRun && d.cancel || (d.dryRun || d.cancel) && d.watch.On {
+	if (d.dryRun && d.cancel) || ((d.dryRun || d.cancel) && d.watch.On) {
 		return cli.Usagef("only one of --dry-run, --cancel and --watch can be given")
 	}
 	name := c.Args[0]
@@ -122,7 +122,7 @@ func (d *drain) ofHost(c *cli.Call, name string) error {
 		}
 	}
 	started, err := c.Conn.DrainHost(c.KeepRaw(), name)
-	if err != nil || c.JSON && !d.watch.On {
+	if err != nil || (c.JSON && !d.watch.On) {
 		return c.ShowRaw(err, nil)
 	}
 	if !c.JSON {

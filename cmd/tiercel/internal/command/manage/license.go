@@ -82,7 +82,8 @@ func verifyLicenseCommand() *cli.Command {
 			"max_workers": shown.MaxWorkers, "warnings": shown.Warnings,
 		}
 		if l.Cluster != "" {
-			shown.Cluster, doc["cluster"] = &l.Cluster, l.Cluster
+			shown.Cluster = &l.Cluster
+			doc["cluster"] = l.Cluster
 		}
 		return c.Result(doc, nil, "%s", licenseTable(&shown, false))
 	})

@@ -71,7 +71,8 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 		return "", cli.Usagef("--expires and --valid-for both set the expiry; give one of them")
 	}
 	var err error
-	l.Level, l.Issued = license.Level(i.level), now
+	l.Level = license.Level(i.level)
+	l.Issued = now
 	if i.from != "" {
 		if l.Issued, err = readMoment("--valid-from", i.from, 0); err != nil {
 			return "", err

@@ -89,8 +89,10 @@ Give it to every node of this cluster in the file of 'tiercel server --link-secr
 		if asked.Limit, err = f.rate(); err != nil {
 			return err
 		}
-		asked.Name, asked.Tenant = c.Args[0], c.Options.Tenant
-		asked.Endpoints, asked.TokenName = f.endpoints, f.tokenName
+		asked.Name = c.Args[0]
+		asked.Tenant = c.Options.Tenant
+		asked.Endpoints = f.endpoints
+		asked.TokenName = f.tokenName
 		if !dryRun {
 			l, err := c.Conn.AddLink(c.Context(), asked)
 			return showLink(c, l, err)

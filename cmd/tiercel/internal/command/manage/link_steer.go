@@ -32,7 +32,7 @@ files are held. It reads no content; 'tiercel cluster scrub' does that in each c
 	}, func(c *cli.Call) error {
 		began := time.Now()
 		l, err := await(c, "compare", func(l api.Link) bool {
-			arrived := l.Backlog.Files == 0 || l.CompleteUntil != nil && l.LagSeconds < time.Since(began).Seconds()
+			arrived := l.Backlog.Files == 0 || (l.CompleteUntil != nil && l.LagSeconds < time.Since(began).Seconds())
 			return !l.Comparing && l.Comparison != nil && (arrived || l.Held > 0 || l.Comparison.Differences > 0)
 		})
 		if err != nil {

@@ -79,7 +79,7 @@ func startMaintenance(c *cli.Call, request api.MaintenanceRequest, wait time.Dur
 		}
 		printFindings(c, "  ", m)
 	})
-	if err != nil || m.SafeToStop || request.Force || request.DryRun && len(m.Blockers) == 0 {
+	if err != nil || m.SafeToStop || request.Force || (request.DryRun && len(m.Blockers) == 0) {
 		return err
 	}
 	return cli.Reported(model.CodeConflict, "%s is not safe to stop", m.Host)

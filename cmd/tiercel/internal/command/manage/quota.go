@@ -65,7 +65,8 @@ func listQuotas(c *cli.Call) error {
 
 func printQuotas(out io.Writer, quotas []api.Quota) {
 	for row, q := range cli.Table(out, "TENANT\tLIMIT\tUSED\tRESERVED\tSHARE\tFILES\tFULL", quotas) {
-		limit, share := "none", "-"
+		limit := "none"
+		share := "-"
 		if q.LimitBytes != nil {
 			limit = cli.Bytes(*q.LimitBytes)
 			if *q.LimitBytes > 0 {

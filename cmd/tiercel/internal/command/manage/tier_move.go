@@ -41,9 +41,13 @@ changes.`,
 
 // moveTier moves one path or prefix, and repeats the request until the server is done.
 func moveTier(c *cli.Call, path string, recursive bool, tier int, sum *api.Retiered) error {
-	kind, check, request := "path", model.CheckPath, api.RetierRequest{Path: path, Tier: tier}
+	kind := "path"
+	check := model.CheckPath
+	request := api.RetierRequest{Path: path, Tier: tier}
 	if recursive {
-		kind, check, request = "prefix", model.CheckPrefix, api.RetierRequest{Prefix: path, Tier: tier}
+		kind = "prefix"
+		check = model.CheckPrefix
+		request = api.RetierRequest{Prefix: path, Tier: tier}
 	}
 	invalid := check(path)
 	if invalid == nil && path == "" {

@@ -37,11 +37,16 @@ func printActors(out io.Writer, list api.Actors) error {
 			for end < len(rest) && rest[end].Node == top.Node && strings.HasPrefix(rest[end].Path, top.Path+"/") {
 				end++
 			}
-			name, branch, below := strings.TrimPrefix(top.Path, parent), "├── ", "│   "
+			name := strings.TrimPrefix(top.Path, parent)
+			branch := "├── "
+			below := "│   "
 			if parent == "" {
-				name, branch, below = cmp.Or(top.NodeName, top.Node), "", ""
+				name = cmp.Or(top.NodeName, top.Node)
+				branch = ""
+				below = ""
 			} else if end == len(rest) {
-				branch, below = "└── ", "    "
+				branch = "└── "
+				below = "    "
 			}
 			fmt.Fprintf(w, "%s%s%s\t%d\t%d\n", indent, branch, name, top.Restarts, top.Mailbox)
 			printTree(rest[1:end], top.Path+"/", indent+below)

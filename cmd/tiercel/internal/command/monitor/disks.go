@@ -122,7 +122,9 @@ func hostLines(disks []disk) []string {
 	const maxHosts = 8
 	var troubled, others []string
 	for len(disks) > 0 {
-		host, healthy, faults := disks[0].of.Host, 0, ""
+		host := disks[0].of.Host
+		healthy := 0
+		faults := ""
 		for ; len(disks) > 0 && disks[0].of.Host == host; disks = disks[1:] {
 			if state := disks[0].condition(); state == api.DiskHealthy {
 				healthy++

@@ -128,7 +128,8 @@ func (e *explanation) printWorkers(out io.Writer) {
 	header := fmt.Sprintf("WORKER\tFREE ×%.2f\tDISK ×%.2f\tLOAD ×%.2f\tLATENCY ×%.2f\tOPEN\tSCORE\tCHOSEN",
 		w.FreeCapacity, w.DiskType, w.IOLoad, w.Latency)
 	for row, k := range cli.Table(out, header, e.Workers) {
-		verdict, refusal := "", cli.Text(k.Refusal)
+		verdict := ""
+		refusal := cli.Text(k.Refusal)
 		switch {
 		case k.Place != nil:
 			verdict = fmt.Sprint(*k.Place)

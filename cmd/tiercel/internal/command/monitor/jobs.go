@@ -19,7 +19,8 @@ func jobsCommand() *cli.Command {
 		kind, state string
 		all         bool
 	)
-	kinds, states := cli.WordsOf(messages.JobKind_name), cli.WordsOf(messages.JobState_name)
+	kinds := cli.WordsOf(messages.JobKind_name)
+	states := cli.WordsOf(messages.JobState_name)
 	cmd := cli.Client(&cli.Command{
 		Use:   "jobs [ID]",
 		Short: "Show and control the cluster's background jobs",

@@ -29,7 +29,8 @@ copy. 'tiercel cluster replication files' lists the files concerned.`,
 func printReplication(c *cli.Call, s *api.Replication) {
 	const header = "TIER\tNAME\tOPEN\tSEALED\tRETIRING\tDEGRADED\tSTRANDED\tLOST\tDEBT\tOLDEST"
 	for row, i := range cli.Table(c, header, s.Tiers) {
-		oldest, v := "-", i.Volumes
+		oldest := "-"
+		v := i.Volumes
 		if i.DebtBytes > 0 {
 			oldest = cli.Seconds(i.OldestDebtSeconds)
 		}

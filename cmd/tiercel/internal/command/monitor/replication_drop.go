@@ -96,7 +96,8 @@ func (d *dropping) page(files []api.AffectedFile) error {
 			return err
 		}
 		err = d.drop(conn, files[:n])
-		if conn.Close(); err != nil {
+		conn.Close()
+		if err != nil {
 			return err
 		}
 		files = files[n:]
@@ -130,7 +131,9 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 		d.inReleases = d.inReleases || f.ReleaseDirectory != ""
 		action := "keep (" + f.Kept + ")"
 		if f.Kept == "" {
-			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes
+			action = "delete"
+			d.files++
+			d.bytes += f.SizeBytes
 		}
 		printErr := d.c.Result(f, nil, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile))
 		err = cmp.Or(err, printErr)

@@ -239,7 +239,7 @@ func licenseLine(d *api.License) string {
 // printEncoding prints the content by scheme, if any of it is or should be erasure-coded.
 func printEncoding(row func(name, format string, args ...any), e *api.StatusEncoding) {
 	coded := func(s api.SchemeUse) bool { return s.Erasure != "" }
-	if e == nil || e.UnconvertedBytes == 0 && !slices.ContainsFunc(e.Schemes, coded) {
+	if e == nil || (e.UnconvertedBytes == 0 && !slices.ContainsFunc(e.Schemes, coded)) {
 		return
 	}
 	name := "encoding"

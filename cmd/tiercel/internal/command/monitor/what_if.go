@@ -66,7 +66,10 @@ func printWhatIf(out io.Writer, a api.WhatIf, harm string) {
 		fmt.Fprintf(out, "Not safe: %s.\n\n", harm)
 	}
 	for row, tier := range cli.Table(out, "TIER\tWRITES\tUNREADABLE\tREPAIR", []string{"1", "2", "3"}) {
-		e, writes, unreadable, repair := a.ByTier[tier], "stop", "none", "none"
+		e := a.ByTier[tier]
+		writes := "stop"
+		unreadable := "none"
+		repair := "none"
 		if e.Writable {
 			writes = "continue"
 		}

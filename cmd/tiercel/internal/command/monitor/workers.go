@@ -267,7 +267,9 @@ audit/ from its data directory before you erase the disk.`,
 			return model.Errorf(model.CodeConflict, "", "%s counts as healthy and was not drained, and a removal "+
 				"cannot be undone; run 'tiercel cluster drain %[1]s' first, or confirm with --yes", c.Args[0])
 		}
-		id, already, before := cmp.Or(w.WorkerID, c.Args[0]), w.State == "left", warningsNow(c.Context(), c.Conn)
+		id := cmp.Or(w.WorkerID, c.Args[0])
+		already := w.State == "left"
+		before := warningsNow(c.Context(), c.Conn)
 		remove := c.Conn.RemoveWorker
 		if riskQuorum {
 			remove = c.Conn.RemoveNeededVoter

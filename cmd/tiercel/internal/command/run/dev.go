@@ -15,7 +15,9 @@ import (
 )
 
 func devCommand() *cli.Command {
-	opt, level, file := dev.Options{}, "", ""
+	opt := dev.Options{}
+	level := ""
+	file := ""
 	var sites int
 	cmd := cli.Plain(&cli.Command{
 		Use:   "dev",
@@ -60,7 +62,8 @@ tenant from the first to the second (see 'tiercel link --help').`,
 		if opt.License, err = developmentText(level, file); err != nil {
 			return err
 		}
-		opt.Binary, opt.Out = binary, c.Stdout
+		opt.Binary = binary
+		opt.Out = c.Stdout
 		if sites == 2 {
 			return dev.RunSites(c.Context(), opt)
 		}

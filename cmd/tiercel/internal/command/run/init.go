@@ -28,9 +28,11 @@ A node that starts without --join needs no init.`,
 	}, func(c *cli.Call) error {
 		f, err := initCluster(c, wait)
 		return c.ShowRaw(err, func() {
-			outcome, detail := "bootstrapped cluster "+f.ClusterID, "all nodes of --join have joined it"
+			outcome := "bootstrapped cluster " + f.ClusterID
+			detail := "all nodes of --join have joined it"
 			if f.Already {
-				outcome, detail = "cluster "+f.ClusterID+" exists already", "nothing was changed"
+				outcome = "cluster " + f.ClusterID + " exists already"
+				detail = "nothing was changed"
 			}
 			if len(f.NotJoined) > 0 {
 				detail = "not joined yet: " + strings.Join(f.NotJoined, ", ") + " (their logs say why)"
@@ -46,7 +48,7 @@ A node that starts without --join needs no init.`,
 func initCluster(c *cli.Call, wait bool) (api.InitResult, error) {
 	for last := ""; ; {
 		f, err := c.Conn.Init(c.KeepRaw())
-		if code := model.CodeOf(err); !wait || code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {
+		if code := model.CodeOf(err); !wait || (code != model.CodeUnavailable && code != model.CodeDeadlineExceeded) {
 			return f, err
 		}
 		if reason := tiercel.Message(err); reason != last && !c.Quiet {

@@ -78,7 +78,8 @@ settings are wrong.`,
 
 // runNode runs a node, and the profiling server if configured. A requested stop returns nil.
 func runNode(c *cli.Call, cfg config.Server) error {
-	ctx, log := c.Context(), newLogger(cfg, c.Stderr)
+	ctx := c.Context()
+	log := newLogger(cfg, c.Stderr)
 	for _, w := range cfg.Warnings() {
 		log.Warn("this node is not fully protected", "warning", w)
 	}

@@ -159,10 +159,12 @@ func (f *benchFlags) directory() (string, error) {
 // bench runs the load, prints the report and then cleans up, so that a second Ctrl-C
 // costs the cleaning at most.
 func bench(c *cli.Call, keep bool, o load.Options) error {
-	ctx, conn := c.Context(), c.Conn
+	ctx := c.Context()
+	conn := c.Conn
 	o.Connect = func(onRetry func(error, time.Duration)) (*tiercel.Client, error) {
 		one := c.Options
-		one.Conns, one.OnRetry = 1, onRetry
+		one.Conns = 1
+		one.OnRetry = onRetry
 		return cli.NewClient(one)
 	}
 	if !c.Quiet {

@@ -75,7 +75,8 @@ func (f *simFlags) params(c *cli.Call) (simtest.Params, error) {
 	}
 	faults, err := simtest.FaultsNamed(f.faults, f.Nodes)
 	p := f.Params
-	p.Faults, p.Knobs = faults, regexp.MustCompile("")
+	p.Faults = faults
+	p.Knobs = regexp.MustCompile("")
 	if f.log {
 		p.Log = slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
@@ -95,7 +96,8 @@ func simulate(c *cli.Call, f *simFlags) error {
 		p.Seed = f.seed + n
 		out := simtest.Run(p)
 		quiet := p
-		quiet.Log, quiet.Trace = nil, nil
+		quiet.Log = nil
+		quiet.Trace = nil
 		again := simtest.Run(quiet)
 		if c.JSON {
 			if err := simulatedJSON(c, p.Seed, &out, again.Hash == out.Hash); err != nil {

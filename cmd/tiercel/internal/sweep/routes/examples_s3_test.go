@@ -77,7 +77,8 @@ func (r *rig) s3Variants(route s3.Route, q request) []example {
 	withUpload := func(q request) request {
 		id := r.find(r.must(request{service: "s3", line: "POST /pail/key?uploads"}), `<UploadId>(.*?)<`)
 		r.must(request{service: "s3", line: "PUT /pail/key?partNumber=1&uploadId=" + id, body: "part"})
-		if q.line += "=" + id; strings.HasPrefix(q.line, "PUT") {
+		q.line += "=" + id
+		if strings.HasPrefix(q.line, "PUT") {
 			q.line += "&partNumber=2"
 		}
 		return q
