@@ -16,7 +16,7 @@ type Rule interface {
 	Count(row *messages.VolumeRow, sign int64)
 }
 
-// View is a copy of the catalog's volume rows. Call Judge before the first Apply.
+// View is a copy of the catalog's volume rows. Call SetRule before the first Apply.
 type View struct {
 	cursor *messages.VolumeCursor
 	rule   Rule

@@ -38,7 +38,7 @@ func checkAssignments(t *Tree) []Violation {
 				if a, ok := statement.(*ast.AssignStmt); ok && len(a.Rhs) > 1 && !isPermutation(a) {
 					found = append(found, Violation{
 						Path: f.path, Line: t.line(a.Pos()),
-						Text: "several values are assigned at once; give each its own statement",
+						Text: "several values are assigned in one statement; give each a separate one",
 					})
 				}
 			}
