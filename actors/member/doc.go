@@ -42,16 +42,17 @@
 //   - The log, the catalog, the worker and the gateway start only after Admitted, and by then the cluster's id is
 //     durable.
 //   - A node that was started to join bootstraps a cluster only if 'tiercel cluster init' has chosen it.
-//   - An announcement of an older epoch changes nothing. One of a higher cluster generation is followed only after that
-//     generation is durable.
+//   - An announcement of an older epoch changes nothing. A node that belongs to a cluster follows one of a higher
+//     cluster generation only after that generation is durable.
 //   - A refusal counts only if it has the boot id of this process.
 //
 // # Restart
 //
-// node.yaml keeps the cluster's id and generation, the addresses of some peers, and permanent refusals. A restart loses
-// everything else: the roster, the newest announcement, the latencies, and what was known about the processes of other
-// nodes. The actor begins again with greetings, and the replies and the next announcement rebuild that state. If only
-// this actor restarts, the other actors keep running.
+// node.yaml keeps the cluster's id and generation, the addresses of some peers, and the refusals that forbid another
+// start (checkMayStart). A node's removal is not among them: only the master reports it. A restart loses the roster,
+// the newest announcement, the latencies, and what was known about the processes of other nodes. The actor begins again
+// with greetings, and the replies and the next announcement rebuild that state. If only this actor restarts, the other
+// actors keep running.
 //
 // # Where to start
 //

@@ -24,7 +24,8 @@
 //
 //   - The member actor sends Admitted.
 //   - The log sends LeadershipChanged, LogLeft, and a MasterReady with the reason why there is no leader.
-//   - The member actor is sent that MasterReady, and a similar one whenever an election begins.
+//   - The member actor is sent that MasterReady, and a similar one when the log reports that it knows no leader, or
+//     that this leader has lost contact with a quorum.
 //   - Terminated, from the runtime, says that the master tree, the log or the catalog has stopped.
 //   - CallNode runs a service of this node outside the actors, and is answered by CallNodeReply.
 //   - DescribeActors is answered with the list of running actors. AddDisk is forwarded to the worker.

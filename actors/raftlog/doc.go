@@ -43,9 +43,11 @@
 //     because the content of the disk is then unknown. A full disk only delays the append.
 //   - The catalog receives committed entries in order, from the position that it has last reported, and only after they
 //     are durable on this node.
-//   - A leader answers a read only after an entry of its own term is applied, and after a quorum has confirmed its
-//     leadership. A sole voter is its own quorum.
+//   - A leader returns a read index only after an entry of its own term is applied. For ReadIndex, a quorum must also
+//     have confirmed its leadership; a sole voter is its own quorum. The index in a PollLeaderReply is unconfirmed, and
+//     the gateway confirms it by polling the other voters.
 //   - The log is truncated only below the snapshot before the newest, so that one damaged snapshot loses nothing.
+//     The exception is a follower that installs the leader's snapshot: it may discard its whole log.
 //   - The configuration changes one step at a time. A step that affects several members uses joint consensus.
 //   - Logs of different cluster generations never exchange entries.
 //

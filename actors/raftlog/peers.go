@@ -274,7 +274,7 @@ func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 
 // stepRaft passes a message to Raft without any check.
 func (l *Log) stepRaft(m *raftpb.Message) {
-	_ = l.node.Step(m) // an error only says that the message is outdated, or from a node that is no member
+	_ = l.node.Step(m) // an error only says that Raft has ignored the message, such as a non-member's response
 	if l.loneVoter.Waiting() {
 		// This sole voter is fetching lost entries from a learner, which sends them in the form in which a leader
 		// would. Raft must not keep treating that learner as the leader.

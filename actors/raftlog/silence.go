@@ -157,7 +157,8 @@ func (l *Log) mayCampaign(now time.Time) bool {
 
 // replacedAsVoter reports whether this node has lost its vote, although its own log still lists it as a voter. The
 // evidence is a ranking without this node, from a master of a later term than this log has seen. The ranking arrives
-// with the acknowledgement of a worker heartbeat, independently of Raft, so it can be newer than the log.
+// with the acknowledgement of a worker heartbeat, independently of Raft, so it can be newer than the log. The result is
+// also true for a voter that this master has found ineligible, because onCandidateRanks stores no rank for it.
 func (l *Log) replacedAsVoter() bool {
 	_, ranked := l.silence.ranks[l.cfg.RaftID]
 	fromLaterMaster := l.silence.ranksTerm > l.term

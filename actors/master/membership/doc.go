@@ -14,7 +14,7 @@
 //
 //  1. Before the first read of the catalog, it accepts heartbeats and drops greetings.
 //  2. While the catalog lacks the entry with which this master has started, it registers nodes, but its checks
-//     propose nothing.
+//     make no decisions.
 //  3. From then on (catalogIsCurrent), it makes all decisions.
 //
 // The state of a worker is in its row. It falls from HEALTHY to DEGRADED, UNREACHABLE and DECOMMISSIONED after 3, 5 and
@@ -23,7 +23,8 @@
 // # Messages
 //
 //   - Member actors send Greet and Heartbeat, and get GreetReply and HeartbeatAck. If two processes claim one node id,
-//     the known address is sent AreYouThere, and answers with IAmHere.
+//     the known address is sent AreYouThere, and answers with IAmHere. An outdated claim from another address is
+//     refused without that check.
 //   - Workers send CheckAdoption, and WorkerReport through the coordinator. They are sent WorkerInfo about disks that
 //     are leaving.
 //   - The catalog is sent Lookup. The log is sent DescribeLog, ChangeVoters and TransferLeadership.

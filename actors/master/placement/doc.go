@@ -1,7 +1,8 @@
 // Package placement is the master's actor that owns the scores of the disks. It keeps the newest report of each disk
 // and the latency of each worker, and tracks which disks are suspected or slow. From those it ranks the disks for each
 // tier, with the rules in cluster/placement. It chooses no disks itself: its clients do that with the ranking. It also
-// answers `tiercel inspect explain`. The grant of a write never waits for it.
+// answers `tiercel inspect explain`. A write to an open volume never waits for it, but the coordinator needs its
+// scores to create a volume.
 //
 // # States
 //
@@ -19,14 +20,14 @@
 //   - The coordinator passes on each CapacityReport of a disk and each NetworkReport of a node, and sends SuspectDisk.
 //     It forwards an operator's request as ExplainScores, and the operator gets ExplainPlacementReply.
 //   - Membership sends WorkerLatency. It gets SlowDisks after each comparison, so that slow nodes do not lead.
-//   - The member actors of other nodes get TestLink, and send TestLinkReply. That of this node sends the NetworkStatus
+//   - The member actor of any node can get TestLink, and sends TestLinkReply. That of this node sends the NetworkStatus
 //     of the previous master, so that its slow links stay known.
 //
 // # Invariants
 //
 //   - Only this actor computes scores, so new volumes, repair and explanations all use the same ones.
-//   - It never answers before it has the reports of a round. Otherwise a plan would take a missing report for a missing
-//     worker.
+//   - It returns no scores before it has the reports of a round. Otherwise a plan would take a missing report for a
+//     missing worker.
 //   - The space of a data directory that takes no volumes is not part of any reply.
 //
 // # Restart

@@ -19,7 +19,8 @@ import (
 func (b *base) startGeneration(generation uint64, fork string, firstNode model.NodeID, now time.Time) error {
 	// The versions of files are log indexes, and the lost log may have had more entries than the journal. The command
 	// therefore skips a large range of indexes, so that no version that a client has seen is given to other content.
-	// The range grows with the generation, so that two recoveries from one base share no version either.
+	// The range grows with the generation, so that recoveries from one base to different generations share no version
+	// either.
 	index := b.cat.Applied() + b.cat.GapBefore(generation)
 	result, err := b.cat.Apply(index, &messages.Command{
 		ProposedUnixMs: now.UnixMilli(),

@@ -188,8 +188,8 @@ func printContentLeftBehind(row rowPrinter, t *actors.Takeover, done bool) {
 		return
 	}
 
-	// An older cluster records the content as lost. That happens at the node's next start, because this command changes
-	// only node.yaml. So a recovery can still keep the content, even after --yes.
+	// An older cluster records the content as lost. That happens at the node's next start, because this command adds
+	// no log entry. So a recovery can still keep the content, even after --yes.
 	if done {
 		row("", "that data is lost once this node starts; until then, 'tiercel recover' can still keep it:")
 	} else {
