@@ -40,14 +40,15 @@
 //   - A higher epoch is made durable before its orders run. Orders of a lower epoch never run.
 //   - The steps that open, fence, settle or drop a copy run in the order in which they were issued.
 //   - No actor waits for the disk, so reports continue while it hangs. Only the data directory can halt the node.
-//   - An append to a tier 1 or coded volume is acknowledged only after every member has synced it, and another tier 2
-//     append after the primary has.
-//   - A follower writes what the primary wrote at the same offset, or stops.
+//   - An append to a tier 1 or coded volume is acknowledged only after every member has synced it. An append to a
+//     replicated tier 2 volume is acknowledged only after the primary has synced it.
+//   - A follower writes each record, or its fragment of it, at the same offset as the primary, or stops.
 //   - After a failed sync, a volume takes no more appends in that volume generation.
-//   - A received copy is complete only after all its bytes were checked against the seal. An existing copy is replaced
-//     only by a complete one.
-//   - A drop removes only the copy with the named replica generation. A disk error never deletes anything.
-//   - A damaged or incomplete copy is never the source for another disk's copy.
+//   - A received copy is complete only after all its bytes were read and checked, also against the digest of the seal
+//     if there is one. An existing copy is replaced only by a complete one.
+//   - A drop removes only the copy with the named replica generation. A disk error never deletes a copy.
+//   - A disk does not serve raw bytes of a copy that is marked as damaged, or is still being received. A rebuild of a
+//     coded member may use such a copy, because it verifies each block.
 //
 // # Restart
 //

@@ -7,14 +7,15 @@
 //   - The gateway session is a row of the catalog, under which the gateway numbers its commands with sequences. The
 //     catalog answers a repeated sequence with the first result, so a retry is never applied twice. The low-water mark
 //     tells it up to which sequence nothing will be sent again.
-//   - A commit queue is the queue of the writes to one path, of the steps of one upload, or of a tenant's bulk
-//     commands. A write is committed only when it is first in all its queues. Its content may be appended before that.
+//   - A commit queue orders the writes to one path, the steps of one upload, or a tenant's bulk commands. A write is
+//     committed only when it is first in all its queues. Its content may be appended before that.
 //   - A flow limits the content in flight, for each tier, and separately for large and small writes.
 //
 // # States
 //
 // The gateway is serving when a master has announced that it is ready, and a gateway session is open. Otherwise writes
-// wait until their deadline. Reads are then soon answered from the local catalog, and marked as unchecked.
+// wait until their deadline. Reads are then soon answered from the local catalog, and marked as unchecked, unless their
+// caller requires a confirmed answer.
 //
 // Each write is an op. One without content, such as a delete, begins at inQueue:
 //

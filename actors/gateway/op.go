@@ -31,7 +31,7 @@ type op struct {
 	state     state
 	since     time.Time // when it entered the state
 	queueKeys []string  // the keys of its commit queues: its paths, and its upload
-	bulkQueue string    // of a bulk command; joinBulkQueue adds it to the queues
+	bulkQueue string    // of a bulk command; joinBulkQueue adds it to queueKeys
 	access    bool      // it changes the access table
 
 	file       *messages.FileAttributes

@@ -23,8 +23,8 @@ import (
 //	FinishUpload    turns the staged extents into the file, which only then becomes visible
 //
 // Parts are appended concurrently, but staged in the order of their numbers, so the staged extents are always a prefix
-// of the file. After any failure, the upload stays failed and the client must send the file again. sweepUploads then
-// frees what was reserved and staged.
+// of the file. Once an op has failed, the upload stays failed and the client must send the file again. sweepUploads
+// then frees what was reserved and staged.
 
 // upload is a large write in progress.
 type upload struct {
@@ -205,7 +205,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	if g.admit(ctx, m.Header, o) {
 		u.acceptedParts++
 		u.acceptedBytes += contentBytes
-		// Other queues are in the order of arrival. This one must be in the order of the file.
+		// The queue of a path is in the order of arrival. This one must be in the order of the file.
 		slices.SortFunc(g.queues[uploadQueue(u)], func(a, b *op) int { return cmp.Compare(a.part, b.part) })
 	}
 }

@@ -101,8 +101,8 @@ func (w *Worker) onAddDisk(ctx *runtime.Context, req *messages.AddDisk) {
 		m = w.listPath(given, added)
 	}
 
-	// The master allows the adoption of a removed disk only at an operator's request. An answer from before this
-	// request is therefore outdated, but a retry must not discard the answer that it waits for.
+	// While a removed disk's node is in the cluster, the master allows its adoption only at an operator's request. An
+	// answer from before this request is therefore outdated, but a retry must not discard the answer that it waits for.
 	if m.adding == nil {
 		m.adoption = adoption{}
 	}

@@ -56,8 +56,8 @@ func (s *Space) shortfall(disk string, freeing int64) uint64 {
 // Short reports whether a disk is short of space, for clients or for a job.
 func (s *Space) Short(disk string) bool { return s.shortfall(disk, 0) > 0 || s.BlocksJob(disk) }
 
-// BlocksJob reports whether a job may be waiting for room on a disk. That disk is under HighPressure, or the job
-// could wait forever for the records that it has replaced itself. No file is evicted for a job.
+// BlocksJob reports whether a job may be waiting for room on a disk. The compactor puts such a disk under HighPressure.
+// Otherwise the job could wait forever for the records that it has replaced itself. No file is evicted for a job.
 func (s *Space) BlocksJob(disk string) bool { return s.JobWaits && s.crowded(disk) }
 
 // AwaitsSpace reports whether a tier move or a rewrite waits for space.

@@ -18,7 +18,7 @@ type Disk struct {
 	ID       string
 	DiskType string // nvme, ssd or hdd; empty if unknown
 
-	// Where it is. DC, Rack and Host are labels from the operator, and may be empty.
+	// Where it is. DC, Rack and Host are labels, and may be empty. Host defaults to the machine's id.
 	DC     string
 	Rack   string
 	Host   string
@@ -28,7 +28,7 @@ type Disk struct {
 
 	// Whether it works and stays.
 	State       messages.WorkerState
-	Reached     bool   // it has answered the newest round of reports
+	Reached     bool   // it has answered the newest round or, if it was not asked, has reported recently
 	Known       bool   // there is a report of its space; otherwise all sizes below are 0
 	Failing     string // the error that the disk reports, or ""
 	Suspect     string // why it gets no new data for now, such as a failed write to it, or ""

@@ -27,13 +27,15 @@
 // Most steps belong to a job. The plan counts the work that each job has left (noteWork), and lists for operators the
 // blockers that keep it from continuing. A job starts when it has work, unless it is suppressed because an operator has
 // cancelled it, and ends when it has none. The storm brake is engaged when many workers become unreachable together. It
-// holds repairs, evacuations and rebalances, because a network failure is then the likely cause.
+// holds repairs, evacuations and rebalances, because a network failure is then the likely cause. It does not hold those
+// for a failed or replaced disk.
 //
 // # Rules
 //
 // A copy is removed only when others have taken its place. First a member is added, then its copy is verified, and then
 // the surplus copy is removed. That happens for one member of a volume at a time, and only if one of the remaining
-// copies was read or written a moment ago, because a disk does not report when it goes bad.
+// copies was read or written a moment ago, because a disk does not report when it goes bad. The exception is an
+// unfinished copy of a job, which needs no such check, and no replacement if its job was aborted.
 //
 // Copies on unreachable workers are kept, since these may return. Only healthy disks get copies, and nothing moves
 // because a disk is degraded. Copies on hosts in maintenance are not replaced (maintenance.go). A copy on a disk that

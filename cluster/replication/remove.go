@@ -16,7 +16,8 @@ import (
 //   - The volume has all the good copies that it wants, in separate failure domains, so any replacement is verified
 //     first. The only exception is an unfinished copy of an aborted job.
 //   - The catalog would accept the removal (canRemove).
-//   - If the member has content, one of the remaining copies was read or written a moment ago (planRemoval).
+//   - One of the remaining copies was read or written a moment ago (planRemoval), unless the member is an unfinished
+//     copy of a job.
 
 // remove plans the removal of at most one member of a volume.
 func (p *planner) remove(v *volume) {

@@ -170,8 +170,8 @@ func (p *planner) explainShortage(class Class, members []string, evaluations []p
 // readmit plans to make returned workers healthy immediately, if a tier that has no volume could get one with them.
 // Usually a worker must first send several heartbeats, and the tier would reject writes for all that time.
 func (p *planner) readmit(class Class) {
-	// Choose as if all disks were healthy. Their other filters still apply, so a disk is chosen only if it has reported
-	// in this round, which proves that its worker is back.
+	// Choose as if all disks were healthy. Their other filters still apply, so a disk is chosen only if it is Reached.
+	// That includes disks that the round did not ask, so the keeper checks that each has answered.
 	disks := make([]placement.Disk, len(p.in.Disks))
 	for i := range disks {
 		disks[i] = p.diskFor(class, p.in.Disks[i].Disk)

@@ -14,13 +14,13 @@ import (
 //   - A volume is replaced if a new one would be at a clearly better place (whyMove). The old one is sealed only when a
 //     well-placed volume takes writes, so that writes never pause for a move.
 //   - Each node with one of the best disks is the primary of one volume, so that all of them take writes. A second
-//     volume on the same node is sealed.
+//     volume on the same node is sealed, unless one of the following rules needs it.
 //   - There are at least Input.PerTier volumes, so that one is left when another is full.
 //   - If all volumes need the same disk, one more is kept in reserve on other disks. It takes writes only while the
 //     others cannot.
 //   - Under load there are further volumes (spread.go).
 //
-// A volume is created only where whyMove would let it stay. Otherwise plans would create and seal volumes without end.
+// A volume is created only where the next plan would keep it. Otherwise plans would create and seal volumes forever.
 
 // maxVolumes limits the open volumes of a Pool, because each write looks at all of them. The coded volumes of a tier
 // count together; see atLimit.

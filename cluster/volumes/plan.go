@@ -87,7 +87,8 @@ type Usable struct {
 	Routes []Route
 }
 
-// Disk is a disk that may hold volumes. Its field Reached is false if it did not answer in this round.
+// Disk is a disk that may hold volumes. Its field Reached is false if it did not answer in this round. A disk without
+// open volumes that has reported recently may not be asked, and then counts as reached.
 type Disk struct {
 	placement.Disk
 	// Reports has the copies that it reported in this round, by volume.

@@ -6,7 +6,7 @@
 // conversion jobs, and grants their bandwidth. Disks copy the records, so content never passes through this actor.
 //
 // The work has three levels. A round reads the catalog and plans, every two seconds or sooner. A pass goes through the
-// live records of a few volumes, which are read from one disk. A move takes one record to another volume.
+// live records of a few volumes, which are preferably read from one disk. A move takes one record to another volume.
 //
 // # States
 //

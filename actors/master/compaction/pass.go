@@ -88,7 +88,7 @@ type pass struct {
 	inFlightBytes uint64
 
 	// The results by volume, from which endPass sets the backoffs.
-	moved       map[uint64]bool   // no entry: no record was tried; false: none was committed; true: at least one was
+	moved       map[uint64]bool   // no entry: no record was tried; true: a MoveRecord has reached the log
 	failedMoves map[uint64]int    // records that could not be read, or that got no suitable target
 	skippedFrom map[uint64]uint64 // the offset of the first record that was skipped after maxFailedMoves
 }

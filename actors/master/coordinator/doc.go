@@ -37,8 +37,8 @@
 //
 //   - A grant names a volume and a volume generation that the newest round found open. The catalog checks both again
 //     at the commit, so a grant that has become outdated costs only a retry.
-//   - The sender of a command gets at most one outcome. It gets a success only after the command was applied and, if
-//     it must survive a takeover, after the standby has stored it.
+//   - The sender of a command gets at most one outcome for each attempt. It gets a success only after the command was
+//     applied and, if it must survive a takeover, after the standby has stored it.
 //   - Bytes are never counted both as reserved and as used against a tenant's limit.
 //   - Content that a job moves gets only a volume in which it survives as many losses as before, as far as its tier and
 //     the remaining disks allow.

@@ -20,7 +20,8 @@
 // The planner makes no plan until the catalog has the epoch of this master. Then it works in rounds; see Repair.
 //
 // A job's state is in its row: running or paused, and finally done, cancelled or failed. Its actor exists while it is
-// running or paused. If the actor keeps crashing, the job fails, and the same work gets a new job a minute later.
+// running or paused. If the actor keeps crashing, the job fails, and work that the planner starts automatically gets a
+// new job a minute later.
 //
 // A copy moves in separate steps: add a member, settle it (the disk fetches the bytes, and the member becomes
 // verified), check that a remaining copy is readable unless one was just written, and remove the old member.
@@ -32,7 +33,7 @@
 //   - sends ScoreDisks to placement and Lookup to the catalog in each round, and DescribeLog to the log if the request
 //     of an operator depends on the voters;
 //   - sends RunJobs to Supervisor after each plan. Supervisor passes one JobWork to each job, or replies JobCrashed;
-//   - receives StepReport from the jobs, and CopyDamaged from disks;
+//   - receives StepReport from the jobs, and CopyDamaged from disks through the coordinator;
 //   - sends ReportVolumes to disks for the sweep, and ScanVolume to find records that a recovered catalog lacks;
 //   - answers AskBandwidth from disks, the compactor and movers with BandwidthGranted;
 //   - receives ConversionReport and FileUnread from the compactor, and NetworkStatus and DescribeReplicationReply from
@@ -44,8 +45,8 @@
 //
 // # Invariants
 //
-//   - The catalog changes first. A disk is told to fill a copy only after its member was added, and to drop one
-//     only when no row lists it.
+//   - The catalog changes first. A disk is told to fill a copy only after its member was added, and to delete one only
+//     when no row lists it. After a recovery, a listed fragment may be quarantined (giveUpTail).
 //   - A copy that may hold records unknown to the catalog is not trimmed or deleted on the catalog's word alone.
 //   - Every order to a disk carries the epoch, so that disks reject the orders of a superseded master.
 //   - Every step can be repeated. Commands name the generations or members that they expect, so the catalog rejects

@@ -212,8 +212,8 @@ func (j *job) onSettled(ctx *runtime.Context, reply *messages.SettleVolumeReply)
 		return
 	}
 
-	// For a job, the disk has just fetched or read every byte. So the planner needs no Check step before it removes
-	// the copy that this one replaces.
+	// For a job, the disk has fetched or read every byte, for this order or an earlier one for the same member. The
+	// planner takes that in place of a Check step before it removes the copy that this one replaces.
 	if c.job != 0 {
 		j.report(ctx, &messages.StepReport{Volume: reply.Volume, Disk: reply.Disk, SoundReplicaGen: reply.ReplicaGen})
 	}

@@ -27,7 +27,7 @@ const (
 const noQuota = "the tenant's quota in the receiving cluster has no room for it; " +
 	"while a large file is replaced, both versions count against the quota"
 
-// sender sends one queue of one cluster to the other.
+// sender sends the entries of one queue from one cluster to the other.
 type sender struct {
 	*session
 	from, to *end

@@ -39,10 +39,10 @@
 //
 // # Restart
 //
-// The keeper stores nothing. The first round after a restart or an election asks all disks, and derives the unfinished
-// work from their reports. For example, a volume that was fenced but not sealed is sealed. The same makes up for any
-// lost message. The load and the routes of large writes are lost, and are learned again from new writes. The gateways
-// report their writes in flight again.
+// The keeper stores nothing. The first round after a restart or an election asks the members of all open volumes, and
+// derives the unfinished work from their reports. For example, a volume that was fenced but not sealed is sealed. The
+// same makes up for any lost message. The load and the routes of large writes are lost, and are learned again from new
+// writes. The gateways report their writes in flight again.
 //
 // Start with keeper.go, then read round.go and steps.go.
 package volumes

@@ -38,7 +38,7 @@ type Host interface {
 // Keeper creates, opens, reopens and seals volumes.
 type Keeper struct {
 	*workers.View
-	// HighPressure has the disks that the compactor has found under that pressure (compaction.HighPressure).
+	// HighPressure has the disks that are at compaction.HighPressure in the compactor's newest report.
 	HighPressure []string
 	Newest       *messages.VolumeRound // the newest round that has ended, or nil
 	Traffic      placement.Traffic

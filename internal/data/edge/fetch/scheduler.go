@@ -16,8 +16,8 @@ import (
 // maxPeers limits how many holders a scheduler remembers.
 const maxPeers = 16384
 
-// scheduler schedules either the small or the large requests. A piece gets its holder only when it is sent, so the
-// choice uses the newest measurements.
+// scheduler queues and sends either the small or the large requests. A piece gets its holder only when it is sent, so
+// the choice uses the newest measurements.
 type scheduler struct {
 	fetcher  *Fetcher
 	largest  int64            // bytes of a request
