@@ -274,7 +274,7 @@ func (h *host) keepUp() {
 		}
 		h.noteHalt()
 		w.At(h.story.duration(time.Millisecond, 500*time.Millisecond), func() {
-			if !h.node.Up() && !h.gone {
+			if !h.node.Up() && !h.gone && !h.awaitsItsIdentity() {
 				if h.data != nil {
 					h.node.CountStarts(h.data.Dir.Identity().Incarnation)
 				}
@@ -283,6 +283,30 @@ func (h *host) keepUp() {
 			h.keepUp()
 		})
 	})
+}
+
+// awaitsItsIdentity reports whether the node has lost its data directory, and all disks that know its node id are
+// unavailable for now. The operator then mounts one of them first, as docs/operations/many-disks.md says. A real node
+// that is started earlier becomes a new node with a random id. A simulated node is named after its host, so it would
+// get the old id without the old incarnation, which cannot happen in reality.
+func (h *host) awaitsItsIdentity() bool {
+	if !h.rejoins {
+		return false
+	}
+	if isNew, err := datadir.IsNew(h.node.FS()); err != nil || !isNew {
+		return false
+	}
+	willReturn := false
+	for _, d := range h.disks {
+		if d.lost || d.identity() == nil {
+			continue
+		}
+		if !d.faulty {
+			return false
+		}
+		willReturn = true
+	}
+	return willReturn
 }
 
 // noteHalt checks why the node halted. Corruption is a violation, because no fault should stop a node that way.

@@ -59,6 +59,29 @@ func TestStory_RecoveryFindsTheCatalogOnTheDisks(t *testing.T) {
 	}
 }
 
+func TestStory_ANodeWithoutItsDataDirectoryReturnsOnceItsDiskIsMounted(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6103, Nodes: 3, Disks: 1})
+	want, s := p.mixed(4), p.story
+	h := s.hosts[1]
+	d := h.disks[0]
+	id := d.id()
+
+	s.crash(h, false)
+	h.node.ReplaceDisk(vfs.NewMemFS(1), h.node.Incarnation())
+	h.index.close()
+	h.rejoins, h.epoch, h.index = true, model.Epoch{}, storedIndex{}
+	d.pullOut()
+	s.world.Run(time.Second)
+	require.False(t, h.node.Up(), "it would format the bare mount point")
+
+	d.putBack()
+	s.world.RunUntil(func() bool { return h.ready && d.serves() }, time.Minute)
+	require.True(t, h.ready && d.serves())
+	assert.Equal(t, id, d.identity().DiskID)
+	p.requireAll(want)
+	require.Empty(t, s.bad)
+}
+
 func TestStory_ALostPartOfTheLogIsReplayedFromTheDisks(t *testing.T) {
 	ssd := diskModel{diskType: "ssd", roomBytes: 2 * smallestDisk}
 	c := newForgetfulCluster(t, 6102, ssd, ssd)
