@@ -106,6 +106,12 @@ commands:
 planted: commands
 	go test -count=1 -v -timeout 180m -run TestPlantedBugsAreCaught ./tools/planted
 
+# Disables each clause of the packages PKG in turn, and lists those that no test depends on: docs/howto/mutation.md.
+.PHONY: mutate
+mutate:
+	@go run ./tools/mutate -files '$(FILES)' -tests '$(TESTS)' -run '$(value RUN)' -skip '$(value SKIP)' \
+		-only '$(ONLY)' $(PKG)
+
 ci:
 	@.ci/run
 

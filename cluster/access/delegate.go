@@ -103,9 +103,9 @@ func (d *Delegator) outlivedBy(unixMs int64) bool {
 // Expiry returns when a new credential expires. A zero wanted means as late as possible, and a zero result never.
 func (d *Delegator) Expiry(wanted time.Time) (time.Time, error) {
 	switch {
-	case wanted.IsZero() && d.outlivedBy(0):
+	case wanted.IsZero():
 		return d.who.Expires, nil
-	case !wanted.IsZero() && d.outlivedBy(wanted.UnixMilli()):
+	case d.outlivedBy(wanted.UnixMilli()):
 		return wanted, model.Errorf(model.CodePermissionDenied, opDelegate,
 			"your credential expires at %s, and cannot create one that expires later",
 			d.who.Expires.UTC().Format(time.RFC3339))

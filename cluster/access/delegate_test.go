@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -157,5 +158,54 @@ func TestDelegator_ANameThatABucketPolicyAllowsNeedsFullRightsOnTheBucket(t *tes
 		d := &Delegator{who: &model.Principal{Name: "lead", Tenant: "acme", Grants: grants}}
 		assert.Equal(t, covers, d.CoversPolicies("acme", "auditor", policies) == nil, prefix)
 		assert.NoError(t, d.CoversPolicies("acme", "trainer", policies))
+	}
+}
+
+func TestDelegator_NeedsNoRightsOnTheBucketForItsOwnName(t *testing.T) {
+	_, p := policyOf(t, "Allow ann * *")
+	d, policies := &Delegator{who: ann(0)}, map[string]*policy.Policy{"bkt": p}
+	assert.NoError(t, d.CoversPolicies("acme", "ann", policies))
+	assert.Error(t, d.CoversPolicies("other", "ann", policies))
+}
+
+func TestDelegator_CreatesNoCredentialWithATakenNameOrWithoutAPrincipal(t *testing.T) {
+	o := newOffice(t)
+	_, err := o.admin().Create(o.team.token, nil, time.Time{})
+	assert.ErrorContains(t, err, "is taken in tenant acme")
+	_, err = o.admin().Create(newParty(30, &model.Principal{}).token, nil, time.Time{})
+	assert.ErrorContains(t, err, `no principal "p30" for the cluster`)
+}
+
+func TestDelegator_AnExpiringAdminCannotWidenAPrincipalWithALastingCredentialOrMapping(t *testing.T) {
+	team := newParty(20, &model.Principal{Tenant: "acme"})
+	mapping := func(tenant, name string) *messages.AccessRow {
+		issuer := &messages.IssuerRow{Mappings: []*messages.ClaimMapping{{Tenant: tenant, Principal: name}}}
+		return &messages.AccessRow{Id: 5, Name: "corp", Kind: &messages.AccessRow_Issuer{Issuer: issuer}}
+	}
+	for name, c := range map[string]struct {
+		lasting *messages.AccessRow
+		want    string
+	}{
+		"its token":                   {team.token, "outlives"},
+		"the token of another name":   {newParty(30, &model.Principal{Tenant: "acme"}).token, ""},
+		"the token of another tenant": {newParty(20, &model.Principal{Tenant: "other"}).token, ""},
+		"a mapping to it":             {mapping("acme", team.Name), "outlives"},
+		"a mapping to another name":   {mapping("acme", "other"), ""},
+		"a mapping to another tenant": {mapping("other", team.Name), ""},
+	} {
+		admin := &model.Principal{Role: model.RoleAdmin, Expires: time.Unix(1e9, 0)}
+		d := &Delegator{table: TableOf(team.row, c.lasting), who: admin}
+		_, err := d.SetPrincipal(&model.Principal{Name: team.Name, Tenant: "acme", Role: model.RoleReadOnly})
+		assertOutcome(t, c.want, err, name)
+	}
+}
+
+func TestDelegator_ResumesRowsTogetherUnlessTheyAreLarge(t *testing.T) {
+	d := &Delegator{table: TableOf(), who: &model.Principal{Role: model.RoleAdmin}}
+	for bytes, want := range map[int]int{1: 1, MaxRowBytes: 2} {
+		row := &messages.AccessRow{CreatedBy: []string{strings.Repeat("x", bytes)}}
+		changes, err := d.Resume([]*messages.AccessRow{row, row, row})
+		require.NoError(t, err)
+		assert.Len(t, changes, want)
 	}
 }

@@ -2,6 +2,8 @@ package access
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -103,6 +105,12 @@ func TestSetIssuer_WithdrawingChangesTheIDAndWideningNeedsALastingAdmin(t *testi
 		"1 to 8 claims":    func(r *row) { r.Mappings[1].Claims = nil },
 		"the client id":    func(r *row) { r.ClientId = "c" },
 		"has no principal": func(r *row) { r.Mappings[1].Tenant = "other" },
+		"needs 1 to 8":     func(r *row) { r.Mappings[1] = mappingOf(strings.Repeat("a=b ", maxMappingClaims+1)) },
+		"16 audiences":     func(r *row) { r.Audiences = slices.Repeat([]string{"a"}, maxIssuerTexts+1) },
+		"as many scopes":   func(r *row) { r.Scopes = slices.Repeat([]string{"a"}, maxIssuerTexts+1) },
+		"needs 1 to 200":   func(r *row) { r.Mappings = nil },
+		"200 mappings":     func(r *row) { r.Mappings = slices.Repeat(r.Mappings[:1], maxMappings+1) },
+		"512 bytes":        func(r *row) { r.Url = strings.Repeat("a", maxIssuerText+1) },
 	} {
 		_, err := set(admin, edit)
 		assert.ErrorContains(t, err, want)
@@ -256,4 +264,60 @@ func TestHasAdminEntry_CountsOnlyAnUnexpiredAdminOfTheCluster(t *testing.T) {
 		require.Empty(t, problems)
 		assert.Equal(t, c.want, withKey.HasAdminEntry(now), name)
 	}
+}
+
+func TestSetIssuer_ANewOneEndsWithItsCreatorAndTheirNumberIsLimited(t *testing.T) {
+	o := newOffice(t)
+	for i := 1; i < maxIssuers; i++ {
+		d := o.admin()
+		d.who.Expires = o.now.Add(day)
+		change, err := d.SetIssuer(fmt.Sprint("idp", i), o.issuer().GetIssuer())
+		o.apply(change, err)
+		require.Len(t, change.Put, 1, "an explicit principal is not stored again")
+		require.Equal(t, d.who.Expires.UnixMilli(), change.Put[0].ExpiresUnixMs)
+	}
+	_, err := o.admin().SetIssuer("more", o.issuer().GetIssuer())
+	assert.ErrorContains(t, err, "at most 32 issuers")
+}
+
+func TestSetIssuer_ContinuesTrustOnlyInAnUnsuspendedIssuerAndTheSamePrincipals(t *testing.T) {
+	other := newParty(30, &model.Principal{Tenant: "acme"})
+	remap := func(r *messages.IssuerRow) {
+		for _, m := range r.Mappings {
+			m.Principal = other.Name
+		}
+	}
+	for name, c := range map[string]struct {
+		before               func(*office)
+		edit                 func(*messages.IssuerRow)
+		keepsID, keepsOrigin bool
+	}{
+		"nothing changes":   {func(*office) {}, func(*messages.IssuerRow) {}, true, true},
+		"it was suspended":  {func(o *office) { o.suspend(o.issuer()) }, func(*messages.IssuerRow) {}, false, false},
+		"another principal": {func(*office) {}, remap, false, false},
+		"its principal was deleted": {
+			func(o *office) { o.apply(o.admin().Delete(o.table.ByID(o.team.ID))) }, remap, true, false,
+		},
+	} {
+		o := newOffice(t)
+		o.apply(&messages.ChangeAccess{Put: []*messages.AccessRow{other.row}}, nil)
+		old := o.issuer()
+		c.before(o)
+		o.editIssuer(c.edit)
+		assert.Equal(t, c.keepsID, o.issuer().Id == old.Id, name)
+		assert.Equal(t, c.keepsOrigin, o.issuer().GetIssuer().Mappings[0].TrustedSince == old.Id, name)
+	}
+}
+
+func TestSetIssuer_RecordsTheAdminWhoLetsItAcceptMoreTokens(t *testing.T) {
+	o := newOffice(t)
+	d, issuer := o.admin(), proto.CloneOf(o.issuer().GetIssuer())
+	d.who.Name = "second"
+	issuer.Audiences = append(issuer.Audiences, "c")
+	o.apply(d.SetIssuer("corp", issuer))
+	assert.Equal(t, []string{"/root", "/second"}, o.issuer().CreatedBy)
+}
+
+func TestHasAllKeys_IsNotCertainOfKeysThatComeFromDiscovery(t *testing.T) {
+	assert.False(t, hasAllKeys("", `{"keys":[]}`))
 }

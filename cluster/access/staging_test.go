@@ -30,3 +30,30 @@ func TestStaging_EachPersonOfAPrincipalIsAnotherOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestStaging_AdmitsReadersAndLetsItsOwnerResumeWithOnlyTheActionWrite(t *testing.T) {
+	writer, reader := ann(model.ActionWrite), ann(model.ActionRead)
+	admin := &model.Principal{Role: model.RoleAdmin}
+	own, private := model.StagingAddress("/m/", 1, StagingOwner(writer)), model.PrivateStaging("/m/", 1)
+	foreign := model.StagingAddress("/m/", 1, model.StagingWriter("bob"))
+	for name, c := range map[string]struct {
+		who  *model.Principal
+		op   *Operation
+		area string
+		want bool
+	}{
+		"the owner lists":                {writer, List, own, true},
+		"the owner describes":            {writer, Describe, own, true},
+		"the owner deletes":              {writer, Delete, own, true},
+		"the owner reads content":        {writer, Read, own, false},
+		"the owner has lost write":       {reader, Delete, own, false},
+		"another writer lists":           {writer, List, foreign, false},
+		"a reader reads":                 {reader, Read, foreign, true},
+		"an admin reads a private area":  {admin, Read, private, false},
+		"an admin discards":              {admin, Stage, foreign, true},
+		"an unsigned request for a file": {nil, Write, foreign, false},
+	} {
+		r := &Request{Who: c.who, Actions: c.op.Actions, Like: &c.op.Like, Path: c.area + "f"}
+		assert.Equal(t, c.want, Decide(r).Allowed, name)
+	}
+}

@@ -35,6 +35,9 @@ func TestGap_OnlyWhatHasNotChangedSinceIsReplacedOrDeletedAgain(t *testing.T) {
 		{"an old file that is gone: a client has deleted it", row(90, 1), nil, 130, false, archive.Leave},
 		{"an old file that a client has replaced", row(90, 1), row(130, 2), 130, false, archive.Leave},
 		{"the same content with other attributes", row(120, 1), renamed, 99, false, archive.Replace},
+		{"the same, but the write is uncertain", row(120, 1), renamed, 99, true, archive.Leave},
+		{"the same content with equal attributes", row(120, 1), row(90, 1), 99, false, archive.Leave},
+		{"a client's version with a higher index", row(120, 1), row(130, 2), 99, false, archive.Aside},
 	} {
 		gap := archive.Gap{From: 100, Common: 100, RemovedAt: c.removedAt}
 		assert.Equal(t, c.want, gap.Store(c.kept, c.now, !c.unsure), c.name)
@@ -66,4 +69,17 @@ func TestGap_ReplaysWritesThatTheFirstEntriesOfANewMasterReplaced(t *testing.T) 
 	assert.Equal(t, archive.Leave, gap.Store(kept, &messages.FileRow{Version: 50}, true))
 	gap.RemovedAt = 50
 	assert.Equal(t, archive.Aside, gap.Store(kept, nil, true), "a client may have deleted it")
+}
+
+func TestGap_ReplaysAChangeOfAnyAttributeUnlessAClientHasWrittenSince(t *testing.T) {
+	gap := archive.Gap{From: 100, Common: 100}
+	for name, kept := range map[string]*messages.FileRow{ // Empty files have equal content.
+		"the tier":     {Version: 120, TierAsked: 1},
+		"the ACL":      {Version: 120, Public: true},
+		"the metadata": {Version: 120, Meta: map[string]string{"a": "b"}},
+		"the digests":  {Version: 120, Digests: &messages.Digests{Md5: []byte{1}}},
+	} {
+		assert.Equal(t, archive.Replace, gap.Store(kept, &messages.FileRow{Version: 90}, true), name)
+		assert.Equal(t, archive.Leave, gap.Store(kept, &messages.FileRow{Version: 110}, true), name)
+	}
 }

@@ -38,3 +38,11 @@ func TestIdentical_NeedsMoreThanSizeAndCRC(t *testing.T) {
 	}
 	assert.False(t, archive.Identical(nil, kept))
 }
+
+func TestExtends_OnlyANewerGenerationOrALongerCopyOfTheSameOne(t *testing.T) {
+	row := &messages.VolumeRow{Generation: 2, SealedEnd: 100}
+	assert.True(t, archive.Extends(row, 3, 50))
+	assert.True(t, archive.Extends(row, 2, 101))
+	assert.False(t, archive.Extends(row, 2, 100))
+	assert.False(t, archive.Extends(row, 1, 101))
+}

@@ -32,6 +32,7 @@ func TestPlan_MergesTheSmallSegmentsAtTheEnd(t *testing.T) {
 		"too large":                    {Input{Items: sized(slices.Repeat([]uint64{70 << 10}, 20)...)}, 1 << 30, 0},
 		"the log lacks the first":      {Input{Items: after(100), MergeAfter: 101}, 1 << 30, 16},
 		"during a checkpoint":          {Input{Items: sized(tiny...), Under: 116}, 1 << 30, 0},
+		"a checkpoint is due":          {Input{Items: sized(tiny...), FinalizedAt: 101}, 1 << 30, 0},
 		"a checkpoint would cost less": {Input{Items: sized(tiny...)}, 1600, 0},
 	} {
 		segments := c.in.Items

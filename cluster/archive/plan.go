@@ -173,7 +173,7 @@ func retire(in Input, kept []Item) (out []Item) {
 	replaced := merged(in.Items, in.Unreadable)
 	for _, i := range in.Items {
 		switch {
-		case i.Kind == Checkpoint && slices.Contains(kept, i.whole()):
+		case slices.Contains(kept, i.whole()):
 		case i.Kind == Checkpoint && i.Generation == in.Generation && i.Index == in.Under && in.Under != 0:
 		case i.Kind == Checkpoint && compareCheckpoints(i, kept[0]) > 0 && in.Under != 0:
 			// Newer than the newest complete one, and not being written by this node. It is left for the next pass,

@@ -49,6 +49,7 @@ func TestPath_IsReadBackAndNothingElseIs(t *testing.T) {
 		"/journal/0000000000000001-0000000000000000-0000000000000008",
 		"/checkpoint/0000000000000001-000000000000004d/00000001-00000001",
 		"/checkpoint/0000000000000001-000000000000004D/00000000-00000001",
+		"/checkpoint/0000000000000001-000000000000004d/00000000-00010001",
 		"/other/0000000000000001-0000000000000001-0000000000000008",
 	} {
 		_, ok := Parse(path)
@@ -97,6 +98,16 @@ func TestPlan_SaysWhatIsDue(t *testing.T) {
 			Output{Newest: 121, Bytes: 100, Journaled: 120}},
 		{"the log is gone", Input{Items: whole, Gone: 101},
 			Output{Newest: 100, Bytes: 200, Journaled: 100, Checkpoint: true}},
+		{"and a checkpoint is being written", Input{Items: whole, Gone: 101, Under: 120},
+			Output{Newest: 100, Bytes: 200, Journaled: 100}},
+		{"an upgrade was finalized since", Input{Items: whole, FinalizedAt: 101},
+			Output{Newest: 100, Bytes: 200, Journaled: 100, Checkpoint: true}},
+		{"a part has a single copy", Input{Items: whole, SingleCopy: whole[1:]},
+			Output{Newest: 100, Bytes: 200, Journaled: 100, Checkpoint: true, SingleCopy: true}},
+		{"a segment has a single copy", Input{Items: together(whole, short), SingleCopy: short},
+			Output{Newest: 100, Bytes: 200, Journaled: 120, Checkpoint: true, SingleCopy: true}},
+		{"the spare is of an older generation", Input{Items: together(whole, checkpoint(0, 50, 1, 0))},
+			Output{Newest: 100, Bytes: 200, Journaled: 100}},
 		{"the older checkpoint's journal ends before the newer one",
 			Input{Items: together(whole, []Item{journal(1, 101, 120)}, checkpoint(1, 150, 1, 0))},
 			Output{Newest: 150, Bytes: 100, Journaled: 120}},
@@ -157,6 +168,30 @@ func TestPlan_RetiresWhatTheNewestTwoCheckpointsDoNotNeed(t *testing.T) {
 	two := together(one, checkpoint(2, 380, 1, 0))
 	assert.Equal(t, together(segments[:1], second, segments[1:2], third, segments[2:3]),
 		Plan(Input{Generation: 2, Items: two}).Retire)
+}
+
+func TestPlan_KeepsAnIncompleteCheckpointOnlyWhileItMayBeWritten(t *testing.T) {
+	for name, c := range map[string]struct {
+		generation, index, under uint64
+		retired                  bool
+	}{
+		"it is being written":                 {2, 90, 90, false},
+		"it is newer, and another is written": {2, 110, 120, false},
+		"it is older, and another is written": {2, 90, 120, true},
+		"only its index is being written":     {1, 90, 90, true},
+		"its index is 0, and none is written": {2, 0, 0, true},
+		"its generation has no complete one":  {3, 110, 0, true},
+	} {
+		part := checkpoint(c.generation, c.index, 2, 0)
+		in := Input{Generation: 2, Items: together(checkpoint(2, 100, 1, 0), part), Under: c.under}
+		assert.Equal(t, c.retired, len(Plan(in).Retire) > 0, name)
+	}
+}
+
+func TestPlan_RetiresSegmentsOfOtherGenerationsThatNoRecoveryReads(t *testing.T) {
+	unused := []Item{journal(1, 101, 200), journal(3, 101, 110)}
+	items := together(checkpoint(2, 100, 1, 0), unused, []Item{journal(3, 101, 120)})
+	assert.Equal(t, unused, Plan(Input{Generation: 3, Items: items, Under: 120}).Retire)
 }
 
 func TestCandidates_TheHighestGenerationThatGoesFurthestComesFirst(t *testing.T) {

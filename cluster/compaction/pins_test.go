@@ -43,3 +43,45 @@ func TestHolds_NoEmptyVolumeThatWasDroppedBeforeTheRestore(t *testing.T) {
 	row.EmptiedAt = 12
 	assert.True(t, compaction.Holds(restored, row))
 }
+
+func TestHolds_OnlyVolumesThatTheBackupMayReferTo(t *testing.T) {
+	type pin = messages.BackupPin
+	type row = messages.VolumeRow
+	damaged := []*messages.VolumeMember{{Damaged: true}}
+	for name, c := range map[string]struct {
+		pin  *pin
+		row  *row
+		want bool
+	}{
+		"it is older than the snapshot":  {&pin{Id: 10, Snapshot: 11}, &row{CreatedAt: 11, LiveBytes: 1}, true},
+		"it is newer than the snapshot":  {&pin{Id: 10, Snapshot: 11}, &row{CreatedAt: 12, LiveBytes: 1}, false},
+		"the snapshot is not taken yet":  {&pin{Id: 10}, &row{CreatedAt: 12, LiveBytes: 1}, true},
+		"files were evicted since":       {&pin{Id: 10, Snapshot: 11}, &row{LiveBytes: 1, EvictedAt: 12}, false},
+		"restored, and without a member": {&pin{Id: 10, Snapshot: 11, VolumesBelow: 5}, &row{Id: 1}, true},
+		"damaged, but found after the restore": {
+			&pin{Id: 10, Snapshot: 11, VolumesBelow: 5}, &row{Id: 1, CreatedAt: 12, Members: damaged}, true,
+		},
+	} {
+		assert.Equal(t, c.want, compaction.Holds(c.pin, c.row), name)
+	}
+}
+
+func TestOpenAtBackup_OnlyAnOpenVolumeThatIsOlderThanASnapshot(t *testing.T) {
+	pins := []*messages.BackupPin{{Id: 10, Snapshot: 11}}
+	const open, sealed = messages.VolumeState_OPEN, messages.VolumeState_SEALED
+	assert.True(t, compaction.OpenAtBackup(pins, &messages.VolumeRow{State: open, CreatedAt: 11}))
+	assert.False(t, compaction.OpenAtBackup(pins, &messages.VolumeRow{State: open, CreatedAt: 12}))
+	assert.False(t, compaction.OpenAtBackup(pins, &messages.VolumeRow{State: sealed, CreatedAt: 11}))
+}
+
+func TestEmptied_OnlyAVolumeThatCanGetNoNewData(t *testing.T) {
+	assert.True(t, compaction.Emptied(&messages.VolumeRow{State: messages.VolumeState_RETIRING}))
+	assert.False(t, compaction.Emptied(&messages.VolumeRow{State: messages.VolumeState_SEALED}))
+}
+
+func TestHonored_OmitsAPinThatHoldsNoVolumeOfTheRequest(t *testing.T) {
+	pins := []*messages.ReaderPin{{Kind: messages.PinKind_PIN_DOWNLOAD, Tenant: "a", Volumes: []uint64{9}}}
+	honored, tenants := compaction.Honored(pins, &messages.ListPins{Volumes: []uint64{1}})
+	assert.Empty(t, honored)
+	assert.Empty(t, tenants)
+}

@@ -62,3 +62,61 @@ func TestHistory_FollowsParentsAndSkipsDeletedOnes(t *testing.T) {
 		assert.Equal(t, want, got)
 	}
 }
+
+func TestHistory_ContinuesOnlyWhereAParentWasDeleted(t *testing.T) {
+	a, b := &rel{Order: 1, Id: "a"}, &rel{Order: 2, Id: "b", PushedTo: "dev"}
+	for name, c := range map[string]struct {
+		head *rel
+		want *rel // the release after the head
+	}{
+		"it has no parent":                {&rel{Order: 3}, nil},
+		"the parent was published again":  {&rel{Order: 3, Parent: "p"}, a},
+		"its branch has an older release": {&rel{Order: 3, Parent: "x", PushedTo: "dev"}, b},
+		"its branch has no older release": {&rel{Order: 3, Parent: "x", PushedTo: "other"}, a},
+	} {
+		history := append(History(c.head, []*rel{{Order: 4, Id: "p"}, c.head, b, a}), nil)
+		assert.Same(t, c.want, history[1], name)
+	}
+}
+
+func TestUserPath_ChangesOnlyThePathOfAFileOfARelease(t *testing.T) {
+	lookalike := "/" + strings.Repeat("d", len(model.ReleasesDir)) + "/.@/files/k/a"
+	for _, path := range []string{"/a", lookalike, model.ReleasesDir + "m/", NamePath("/m/", "a")} {
+		assert.Equal(t, path, UserPath(path))
+	}
+}
+
+func TestAddresses_AreTheFirstDirectoriesWithAValidRef(t *testing.T) {
+	for path, want := range map[string][]Address{
+		"/a/m@v1/f":   {{"/a/m/", "v1"}},
+		"/a/m@main/f": {{"/a/m/", "main"}},
+		"/a/m/f":      nil,
+		"/a/m@v1":     nil,
+		"/a/m@v 1/f":  nil,
+		"/.@/m@v1/f":  nil,
+	} {
+		assert.Equal(t, want, Addresses(path), path)
+	}
+	assert.Len(t, Addresses("/"+strings.Repeat("m@v1/", maxAddresses+1)), maxAddresses)
+}
+
+func TestReserved_AreTheRefsOfTheCurrentReleaseAndAllIDs(t *testing.T) {
+	for ref, want := range map[string]bool{model.LatestRelease: true, Main: true, idA: true, short: false, "v1": false} {
+		assert.Equal(t, want, Reserved(ref), ref)
+	}
+}
+
+func TestLabel_ReplacesOnlyAGeneratedNameAndOnlyWithAnID(t *testing.T) {
+	assert.Equal(t, idA[:8], Label(GeneratedName("a"), idA))
+	assert.Equal(t, GeneratedName("a"), Label(GeneratedName("a"), ""))
+	assert.Equal(t, "v1", Label("v1", idA))
+}
+
+func TestIntact_NeedsFilesAndEqualTotalsAndDigests(t *testing.T) {
+	r := &rel{Files: 1, SizeBytes: 2, Digest: "d"}
+	assert.True(t, Intact(r, r))
+	assert.False(t, Intact(r, &rel{Files: 2, SizeBytes: 2, Digest: "d"}))
+	assert.False(t, Intact(r, &rel{Files: 1, SizeBytes: 3, Digest: "d"}))
+	assert.False(t, Intact(r, &rel{Files: 1, SizeBytes: 2, Digest: "e"}))
+	assert.False(t, Intact(&rel{}, &rel{}))
+}

@@ -20,7 +20,7 @@ const (
 // directory is the history of one directory.
 type directory struct {
 	mirrored bool
-	releases []*messages.Release // newest first. Each has the file "w" of inner
+	releases []*messages.Release // newest first. Each has the file "w" of inner, unless it is named "empty"
 	ended    []string            // ids, names, tags and branches
 }
 
@@ -78,7 +78,9 @@ func (c fakeCatalog) Newest(dir string) *messages.Release {
 
 func (c fakeCatalog) HadCurrent(dir string) bool { return len(c[dir].ended) > 0 }
 
-func (fakeCatalog) HasPath(_ *messages.Release, path string) bool { return path == inner+"w" }
+func (fakeCatalog) HasPath(r *messages.Release, path string) bool {
+	return r.Name != "empty" && (path == inner || path == inner+"w")
+}
 
 type rel = messages.Release
 
@@ -174,6 +176,16 @@ func TestResolvePath_ARefChangesItsDirectoryOnlyByTheRightToDelete(t *testing.T)
 		{"the inner current release was deleted", current(), named(""), file, "latest", "gone"},
 		{"the outer publisher may publish in both", current(), had("x"), file, "latest", "/m/x"},
 		{"but not in a mirrored directory", current(), mirror(), file, "latest", "upstream"},
+		{"neither has had it", had("y"), had("y"), file, "x", "unknown"},
+		{"an outer mirror has no claim", mirror(), named(inner), file, "x", "/m/llm/x"},
+		{"a full id is never contested", withID(idA), withID(idA), file, idA, "/m/llm/x"},
+		{"a name does not hide an outer short id", withID(idA), has(&rel{Name: short}), inner, short, "contested"},
+		{"an ambiguous short id stays so", had(idA), withID(idB).had(idA), file, short, "ambiguous"},
+		{"the client names the directory of latest", current(), current(), inner, "latest", "/m/llm/x"},
+		{
+			"the outer current release counts, not the newest",
+			has(&rel{Name: "empty"}, &rel{Name: "x", Current: true}).had("y"), current(), file, "latest", "contested",
+		},
 	} {
 		assert.Equal(t, c.want, ResolvePath(fakeCatalog{outer: c.outer, inner: c.inner}, c.path, c.ref).text(), c.why)
 	}
@@ -192,4 +204,19 @@ func TestRevision_AQualifiedOneMeansOnlyItsKind(t *testing.T) {
 	assert.True(t, Revision("refs/heads/t").Admits(&rel{Name: idB, Tags: []string{"t"}}), "a branch of an upstream")
 	assert.False(t, Revision("refs/tags/t").Admits(&rel{Name: idB, Tags: []string{"t"}, UpstreamFiles: 1}))
 	assert.Equal(t, model.LatestRelease, Revision("refs/heads/main").Ref())
+	assert.Equal(t, model.LatestRelease, Revision("HEAD").Ref())
+	assert.False(t, Revision("refs/heads/"+idB).Admits(&rel{Name: idB}), "a commit is no branch")
+	assert.False(t, Revision("refs/tags/"+idB).Admits(&rel{Name: idB}), "a commit is no tag")
+}
+
+func TestMeaning_IsLiveWhileAReleaseMatches(t *testing.T) {
+	for status, want := range map[Status]bool{
+		Found: true, Ambiguous: true, Contested: true, Unknown: false, Gone: false, Upstream: false,
+	} {
+		assert.Equal(t, want, Meaning{Status: status}.Live(), status)
+	}
+}
+
+func TestResolvePath_NeverSearchesTheRoot(t *testing.T) {
+	assert.Equal(t, Unknown, ResolvePath(fakeCatalog{"/": has(&rel{Name: "x"})}, inner, "x").Status)
 }

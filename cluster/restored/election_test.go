@@ -104,8 +104,46 @@ func TestMissing_EntriesAreSentOnlyIfTheyContinueTheVotersLog(t *testing.T) {
 		lacks, contradicts bool
 	}{
 		{2, 10, false, false}, {2, 9, true, false}, {1, 9, true, true}, {3, 9, false, false},
+		{1, 11, true, false}, // This log has no entry 11 to compare.
 	} {
 		lacks, contradicts := Missing(&frame{LastTerm: c.term, Last: c.last}, logOf(10))
 		assert.Equal(t, []bool{c.lacks, c.contradicts}, []bool{lacks, contradicts}, "%v", c)
 	}
+}
+
+func TestSkipBeforeVote_SkipsATermThatAThirdVoterHasReachedUnlessTheRequestIsStale(t *testing.T) {
+	request := &raftpb.Message{From: new(uint64(2)), Term: new(uint64(3))}
+	assert.True(t, started("", &frame{From: 3, Term: 3}).SkipBeforeVote(request, 2, three))
+	assert.False(t, started("").SkipBeforeVote(request, 4, three))
+}
+
+func TestSkipBeforeVote_DoesNotForgetThatThereWasALeader(t *testing.T) {
+	h := started("")
+	h.SawLeader(2)
+	for range 2 {
+		assert.False(t, h.SkipBeforeVote(&raftpb.Message{From: new(uint64(2)), Term: new(uint64(3))}, 2, three))
+	}
+}
+
+func TestSkipBeforeCampaign_NamesAnotherMember(t *testing.T) {
+	_, member := started("").SkipBeforeCampaign(2, three)
+	assert.EqualValues(t, 2, member)
+}
+
+func TestLoneVoter_SaysWhyItWaitsAndRefusesToLeadWithoutMarkedEntries(t *testing.T) {
+	conf := &raftpb.ConfState{Voters: []uint64{1}, Learners: []uint64{4}}
+	var a LoneVoter
+	a.Begin(at(0), time.Second, 11)
+	assert.Contains(t, a.Reason(conf, nodes), "start d, or wait")
+	a.Learn(&frame{From: 4, Node: "d", Alone: true, Last: 11, LastTerm: 2}, logOf(10), at(0))
+	assert.Contains(t, a.Reason(conf, nodes), "its standby d has confirmed")
+	assert.NoError(t, a.CheckEnd(11))
+
+	a.Finish(conf, nodes, at(99))
+	a.Learn(&frame{From: 4}, logOf(10), at(99)) // An answer after the wait does not count.
+	assert.ErrorContains(t, a.CheckEnd(10), "the standby does not answer")
+
+	a.Begin(at(0), time.Second, 11)
+	a.Learn(&frame{From: 4}, logOf(10), at(0))
+	assert.ErrorContains(t, a.CheckEnd(10), "the standby lacks them, too")
 }

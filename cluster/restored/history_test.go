@@ -95,6 +95,7 @@ func TestFollow_GivesUpALogOnlyWhenTheLeaderAllowsIt(t *testing.T) {
 		"a former leader":       {"", &frame{Leads: true, Term: 1, Remembered: 11, Spare: true}, 0, Accept},
 		"not a leader":          {"", &frame{Term: 2, Remembered: 11, Spare: true}, 0, Accept},
 		"restored and released": {"x", &frame{Leads: true, Term: 2, Confirmed: 10, Spare: true}, 0, GiveUp},
+		"lost, not compared":    {"", &frame{Leads: true, Term: 2, Remembered: 11, Spare: true}, 0, GiveUp},
 		"not compared yet":      {"x", &frame{Leads: true, Term: 2, Confirmed: 9, Spare: true}, 0, Accept},
 	} {
 		assert.Equal(t, c.want, started(c.restored, c.m).Follow(c.m, logOf(10), at(c.now)).Action, name)
@@ -197,5 +198,94 @@ func TestCommitAdvanced_EndsTheWishToLeaveOfAContradictedLogOnly(t *testing.T) {
 		h.CommitAdvanced()
 		h.Describe(m, logOf(11), true)
 		assert.Equal(t, leaving, m.Leaving, restored)
+	}
+}
+
+func TestLearn_OnlyTheFirstMessageOfAMemberShowsANewRestore(t *testing.T) {
+	remembers := &frame{From: 2, Remembered: 11}
+	assert.False(t, started("", &frame{From: 2}).Learn(remembers, logOf(20), three), "a later message")
+	assert.False(t, started("x").Learn(remembers, logOf(20), three), "the restore is known")
+}
+
+func TestDescribe_AFollowerReportsItsCommitOnlyToMembersThatItHasHeard(t *testing.T) {
+	unknownTerm := logOf(10)
+	unknownTerm.Committed.Term = 0
+	for name, c := range map[string]struct {
+		own      logconf.Own
+		to, want uint64
+	}{
+		"the member was heard":             {logOf(10), 2, 10},
+		"the member was not heard":         {logOf(10), 3, 0},
+		"the term of the entry is unknown": {unknownTerm, 2, 0},
+	} {
+		m := &frame{To: c.to}
+		started("", &frame{From: 2}).Describe(m, c.own, true)
+		assert.Equal(t, c.want, m.Committed, name)
+	}
+}
+
+func TestDescribe_AContradictedLogAsksToLeave(t *testing.T) {
+	h, m := started(""), &frame{To: 2}
+	h.Replaced()
+	h.Describe(m, logOf(10), true)
+	assert.True(t, m.Leaving)
+}
+
+func TestLeadsAlone_DoesNotExcuseEntriesThatAreStillLost(t *testing.T) {
+	h, m := started("", &frame{From: 2, Remembered: 11}), &frame{To: 2}
+	h.LeadsAlone()
+	h.Describe(m, logOf(10), true)
+	assert.True(t, m.Leaving)
+	assert.False(t, h.Supports(logOf(10).End(), at(0)))
+}
+
+func TestRelease_PassesToTheNextMemberWhenARequestIsWithdrawn(t *testing.T) {
+	h := started("", &frame{From: 2, Leaving: true}, &frame{From: 3, Leaving: true})
+	assert.True(t, h.Release(2, three, progressOf(10, true)))
+	h.Learn(&frame{From: 2}, logOf(10), three)
+	assert.True(t, h.Release(3, three, progressOf(10, true)))
+}
+
+func TestResign_ALeaderWithAnIntactDiskStays(t *testing.T) {
+	h := started("")
+	for _, heard := range []uint64{2, 3, 2} {
+		h.Learn(&frame{From: heard}, logOf(10), three)
+		assert.False(t, h.Resign(2, 10, three, progressOf(10, true), at(0)))
+	}
+}
+
+func TestOverlaps_OnlyEntriesOfANewLeader(t *testing.T) {
+	own := logOf(10)
+	own.Term = 4
+	for name, c := range map[string]struct {
+		kind raftpb.MessageType
+		term uint64
+		own  logconf.Own
+		want bool
+	}{
+		"a new leader":                  {raftpb.MessageType_MsgApp, 4, own, true},
+		"a former leader":               {raftpb.MessageType_MsgApp, 3, own, false},
+		"the leader of the last commit": {raftpb.MessageType_MsgApp, 2, logOf(10), false},
+		"a heartbeat":                   {raftpb.MessageType_MsgHeartbeat, 4, own, false},
+	} {
+		m := &raftpb.Message{Type: &c.kind, Term: &c.term, Index: new(uint64(8))}
+		assert.Equal(t, c.want, Overlaps(m, c.own), name)
+	}
+}
+
+func TestCompareEntries_HintsAtTheLastEntryThatTheLeaderMayHave(t *testing.T) {
+	compacted := logOf(10)
+	compacted.TermAt = func(index uint64) uint64 { return map[uint64]uint64{10: 2}[index] }
+	for name, c := range map[string]struct {
+		own              logconf.Own
+		leaderTerm, hint uint64 // leaderTerm is that of the leader's entry 8
+	}{
+		"the leader's entry is newer": {logOf(10), 3, 8},
+		"it is older than all here":   {logOf(10), 1, 1},
+		"the entry was compacted":     {compacted, 3, 8},
+	} {
+		m := &raftpb.Message{Index: new(uint64(8)), LogTerm: &c.leaderTerm}
+		reply := started("").CompareEntries(m, c.own, false).Reply
+		assert.Equal(t, []uint64{c.hint, 2}, []uint64{reply.GetRejectHint(), reply.GetLogTerm()}, name)
 	}
 }

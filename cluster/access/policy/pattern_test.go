@@ -35,6 +35,14 @@ func TestShortPatternsMatchLikeARegexp(t *testing.T) {
 	}
 }
 
+func TestAdjacentStarsCostNoPass(t *testing.T) {
+	require.Zero(t, compile("a**b").passes)
+}
+
+func TestSuffixDoesNotMatchTheFirstByteOfACharacter(t *testing.T) {
+	require.False(t, Matcher("*"+"é"[:1])("é"))
+}
+
 func FuzzPattern(f *testing.F) {
 	f.Add("a*b?c*?d", "a*bbécxd")
 	f.Add(`*\?*€`, "\n\\x€")

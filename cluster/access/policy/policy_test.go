@@ -161,9 +161,11 @@ func TestUnenforceablePolicyIsRejected(t *testing.T) {
 		"Invalid principal in policy": {
 			edit(`"*"`, `""`), edit(`"*"`, `[]`), edit(`"*"`, `["*","ann"]`), edit(`"*"`, `["ann","eve"]`),
 		},
-		"Policy has invalid resource": {deny("*", "2/*"), edit("s3:::", "iam:::"), edit("s3:::", "*")},
-		"Policy has invalid action":   {deny("", ""), deny("*GetObject", "/*"), edit(`"Action":"*"`, `"Action":[]`)},
-		`action: "s3:GetThing"`:       {edit(`"Action":"*"`, `"Action":["s3:GetObject","s3:GetThing"]`)},
+		"Policy has invalid resource": {
+			deny("*", "2/*"), edit("s3:::", "iam:::"), edit("s3:::", "*"), edit(`"`+ARNPrefix+`pail/*"`, "[]"),
+		},
+		"Policy has invalid action": {deny("", ""), deny("*GetObject", "/*"), edit(`"Action":"*"`, `"Action":[]`)},
+		`action: "s3:GetThing"`:     {edit(`"Action":"*"`, `"Action":["s3:GetObject","s3:GetThing"]`)},
 		"Action does not apply": {
 			deny("s3:GetObjec?", ""), deny("s3:*Multipart*", ""), deny("s3:ListBucket", "/*"),
 		},
@@ -171,6 +173,7 @@ func TestUnenforceablePolicyIsRejected(t *testing.T) {
 		"invalid condition key": {
 			deny("*", "", `"StringEquals":{"aws:username":"a"}`), deny("*", "", `"Null":{"aws:Referer/a":true}`),
 			deny("*", "", `"Null":{"s3:RequestObjectTag/":true}`),
+			deny("*", "", `"Null":{"s3:RequestObjectTag/${a}":true}`),
 		},
 		"Invalid IP address in Conditions": {
 			deny("*", "", `"IpAddress":{"aws:SourceIp":"::ffff:1.2.3.4"}`),
@@ -201,6 +204,70 @@ func TestUnenforceablePolicyIsRejected(t *testing.T) {
 		}
 	}
 	assert.NoError(t, parse(t, deny("s3:List*", "")).Check(vocabulary))
+}
+
+func TestPolicyWhoseEveryPartHasAnEffectIsAccepted(t *testing.T) {
+	both := func(first, second string) string {
+		return fmt.Sprintf(`{"Effect":"Deny","Principal":["ann","bob"],"Action":["s3:ListBucket","s3:GetObject"],
+			"Resource":[%q,%q]}`, ARNPrefix+first, ARNPrefix+second)
+	}
+	for _, statement := range []string{
+		both("pail", "pail/a"), both("pail/a", "pail"), says(Deny, "*", "s3:*", ""), says(Deny, "*", "s3:*Bucket", ""),
+		says(Deny, "*", "s3:GetObject", "/*", `"Null":{"aws:Referer":true}`),
+	} {
+		assert.NoError(t, parse(t, `{"Version":"2008-10-17","Statement":`+statement+`}`).Check(vocabulary), statement)
+	}
+}
+
+func TestParseRejectsAnARNThatNamesNoSingleUser(t *testing.T) {
+	for _, principal := range []string{UserARN("", "ann"), UserARN("acme", "a*"), iamPrefix + "acme:root"} {
+		_, err := Parse([]byte(document(says(Deny, principal, "*", ""))), "pail")
+		assert.Equal(t, errPrincipal, err, principal)
+	}
+}
+
+func TestSessionPolicyHasNoPrincipalsAndOnlyItsDeniesAreChecked(t *testing.T) {
+	for statement, valid := range map[string]bool{
+		`"Effect":"Allow","Action":"ec2:Run","Resource":"*"`:                     true,
+		`"Effect":"Deny","Action":"ec2:Run","Resource":"*"`:                      false,
+		`"Effect":"Deny","Action":"s3:ListBucket","Resource":"arn:aws:s3:::a"`:   true,
+		`"Effect":"Deny","Action":"s3:ListBucket","Resource":"arn:aws:s3:::a/b"`: false,
+		`"Effect":"Allow","Action":"*","Resource":"*","Principal":"ann"`:         false,
+	} {
+		p, err := ParseSession(document("{" + statement + "}"))
+		if err == nil {
+			err = p.Check(vocabulary)
+		}
+		assert.Equal(t, valid, err == nil, "%s: %v", statement, err)
+	}
+	assert.Error(t, parse(t, document(says(Allow, "*", "ec2:Run", ""))).Check(vocabulary), "in a bucket policy")
+}
+
+func TestNumberWithTooManyDigitsFailsClosed(t *testing.T) {
+	padded := map[string]string{KeyMaxKeys: strings.Repeat("0", 20) + "1"}
+	assertCondition(t, unknown, `"NumericEquals":{"s3:max-keys":1}`, padded)
+}
+
+func TestDecisionRequestsEachFactAtMostOnce(t *testing.T) {
+	statement := says(Allow, "*", "*", "/*", `"Null":{"aws:Referer":true}`)
+	p, attempt := parse(t, document(statement, statement)), get("", "/a", nil)
+	calls := 0
+	attempt.Fact = func(string) (string, bool) {
+		calls++
+		return "", false
+	}
+	assert.Equal(t, Allow, p.Decide(attempt))
+	assert.Equal(t, 1, calls)
+	parse(t, document(says(Allow, "*", "s3:PutObject", "/*", `"Null":{"aws:Referer":true}`))).Decide(attempt)
+	assert.Equal(t, 1, calls, "a statement about another action needs no fact")
+	attempt.Fact = nil
+	assert.Equal(t, Allow, p.Decide(attempt))
+}
+
+func TestStatementAboutAnotherActionUsesNoBudget(t *testing.T) {
+	costly := "/*" + strings.Repeat("?", maxPasses) + "*"
+	p := parse(t, document(says(Deny, "*", "s3:PutObject", costly), says(Allow, "*", "s3:GetObject", costly)))
+	assert.Equal(t, Allow, p.Decide(get("", "/"+strings.Repeat("a", exactBytes*3/4), nil)))
 }
 
 func FuzzParse(f *testing.F) {
