@@ -106,11 +106,22 @@ commands:
 planted: commands
 	go test -count=1 -v -timeout 180m -run TestPlantedBugsAreCaught ./tools/planted
 
-# Disables each clause of the packages PKG in turn, and lists those that no test depends on: docs/howto/mutation.md.
-.PHONY: mutate
-mutate:
+# Changes the packages PKG in small ways, and lists the changes that no test notices: docs/howto/mutation.md.
+# Gremlins can only run a package's own tests, so TESTS leaves it out.
+.PHONY: mutate mutate-clauses mutate-operators
+mutate: mutate-clauses $(if $(TESTS),,mutate-operators)
+
+mutate-clauses:
 	@go run ./tools/mutate -files '$(FILES)' -tests '$(TESTS)' -run '$(value RUN)' -skip '$(value SKIP)' \
 		-only '$(ONLY)' $(PKG)
+
+# The time limit is a multiple of the first run of the tests, which may come from the cache, and it includes compiling.
+mutate-operators: bin/gremlins
+	@for package in $(or $(PKG),$(error set PKG, such as PKG=./cluster/durability)); do \
+		bin/gremlins unleash --workers 1 --timeout-coefficient 200 --output-statuses lct $$package || exit; done
+
+bin/gremlins: .ci/gremlins/go.mod
+	go -C .ci/gremlins build -o ../../bin/gremlins github.com/go-gremlins/gremlins/cmd/gremlins
 
 ci:
 	@.ci/run

@@ -45,7 +45,8 @@ func main() {
 	os.Exit(status)
 }
 
-// mutate tries the mutants of packages that share their tests. It prints the survivors, and returns their number.
+// mutate tries the mutants of packages that share their tests. It prints those that survive or are undecided, and
+// returns their number.
 func mutate(packages []string) (int, error) {
 	scratch, err := os.MkdirTemp("", "mutate")
 	if err != nil {
@@ -90,15 +91,18 @@ func mutate(packages []string) (int, error) {
 			excused[key(m.String())]--
 			result = equivalent
 		}
-		if result == survived {
+		if result == undecided {
+			fmt.Println("# The tests did not finish with the next mutant.")
+		}
+		if result == survived || result == undecided {
 			fmt.Println(m)
 		}
 		counts[result]++
 		total++
 	}
-	fmt.Printf("%s: %d mutants, %d killed, %d timed out, %d equivalent, %d survived\n", strings.Join(packages, " "),
-		total, counts[killed], counts[timedOut], counts[equivalent], counts[survived])
-	return counts[survived], nil
+	fmt.Printf("%s: %d mutants, %d killed, %d equivalent, %d survived, %d undecided\n", strings.Join(packages, " "),
+		total, counts[killed], counts[equivalent], counts[survived], counts[undecided])
+	return counts[survived] + counts[undecided], nil
 }
 
 var notInKey = regexp.MustCompile(`^([^:]*):\d+|[\s()]`)

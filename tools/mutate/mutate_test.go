@@ -35,6 +35,24 @@ func f() {
 	assert.Contains(t, source, "if ((((a) || mutantActive(8)) && (b || c)) && !mutantActive(7)) {}")
 }
 
+func TestClassify_ABusyMachineKillsNoMutant(t *testing.T) {
+	for name, c := range map[string]struct {
+		exitCode int
+		output   string
+		looped   bool
+		want     outcome
+	}{
+		"the tests pass":             {0, "PASS", false, survived},
+		"a test fails":               {1, "--- FAIL: TestA", false, killed},
+		"a test panics":              {2, "panic: runtime error", false, killed},
+		"a test loops":               {-1, "", true, killed},
+		"a test is blocked, or slow": {2, "panic: test timed out after 1m0s", false, undecided},
+		"another process ends it":    {-1, "", false, undecided},
+	} {
+		assert.Equal(t, c.want, classify(c.exitCode, c.output, c.looped), name)
+	}
+}
+
 func TestKey_IgnoresTheLineSpacesAndParentheses(t *testing.T) {
 	assert.Equal(t, key("p.go: f: a&&b || c -> true"), key("p.go:12: f: (a && b) || c -> true\n"))
 	assert.NotEqual(t, key("p.go: f: a -> true"), key("p.go: g: a -> true"))

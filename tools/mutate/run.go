@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -116,13 +115,13 @@ func measure(binary, dir, run, skip string) (map[int][]test, error) {
 	return reaching, nil
 }
 
-type outcome string
+type outcome int
 
 const (
-	killed     outcome = "killed"
-	timedOut   outcome = "timed out"
-	survived   outcome = "survived"
-	equivalent outcome = "equivalent"
+	killed     outcome = iota // a test failed, or exceeded its limit on processor time or memory
+	undecided                 // the tests did not finish: either they are blocked, or the machine is too busy
+	survived                  // all tests passed
+	equivalent                // it survived, and equivalent.txt says why
 )
 
 // try runs the tests with one mutant, until one of them fails. Most mutants fail the cheapest test, and starting a
@@ -148,20 +147,30 @@ func tryBatch(id int, tests []test) (outcome, error) {
 	}
 	// A mutant may loop, allocate or block forever. The limit on processor time ends a loop early even on a busy
 	// machine, where the limit on elapsed time must be generous.
-	limits := fmt.Sprintf(`ulimit -t %d; ulimit -d 4000000; exec "$@"`, 2+int(5*cpu.Seconds()))
+	cpuLimit := (2*time.Second + 5*cpu).Truncate(time.Second)
+	limits := fmt.Sprintf(`ulimit -t %.0f; ulimit -d 4000000; exec "$@"`, cpuLimit.Seconds())
 	command := exec.Command("sh", "-c", limits, "sh", tests[0].binary, "-test.failfast",
 		"-test.run", "^("+strings.Join(names, "|")+")$", "-test.timeout", (time.Minute + 10*elapsed).String())
 	command.Dir = tests[0].dir
 	command.Env = append(os.Environ(), "MUTANT="+strconv.Itoa(id), "GOMAXPROCS=1", "GOGC=400")
 	output, err := command.CombinedOutput()
-	var exit *exec.ExitError
-	switch {
-	case err == nil:
-		return survived, nil
-	case !errors.As(err, &exit):
-		return "", err
-	case !exit.Exited() || strings.Contains(string(output), "panic: test timed out"):
-		return timedOut, nil
+	state := command.ProcessState
+	if state == nil {
+		return undecided, err
 	}
-	return killed, nil
+	// The kernel's account of the processor time is not exact.
+	looped := state.UserTime()+state.SystemTime() > cpuLimit*3/4
+	return classify(state.ExitCode(), string(output), looped), nil
+}
+
+// classify interprets the end of a test process. The exit code is -1 if a signal ended it. Elapsed time never kills a
+// mutant, because it depends on the load of the machine.
+func classify(exitCode int, output string, looped bool) outcome {
+	switch {
+	case exitCode == 0:
+		return survived
+	case exitCode == -1 && !looped, strings.Contains(output, "panic: test timed out"):
+		return undecided
+	}
+	return killed
 }
