@@ -13,15 +13,15 @@ import (
 
 func TestNarrow_RejectsASessionWithAPolicyOrTooManyCreators(t *testing.T) {
 	until := time.Unix(1e9, 0)
-	_, err := Session{Policy: "{}"}.Narrow("", "", until)
+	_, err := STSSession{Policy: "{}"}.Narrow("", "", until)
 	assert.ErrorContains(t, err, "a session with a policy")
-	_, err = Session{CreatedBy: make([]string, maxSessionCreators)}.Narrow("", "", until)
+	_, err = STSSession{CreatedBy: make([]string, maxSessionCreators)}.Narrow("", "", until)
 	assert.ErrorContains(t, err, "delegated too often")
 }
 
 func TestNarrow_MarksASubjectThatTheCallerHasChosen(t *testing.T) {
 	for name, want := range map[string]string{"job": chosenSubject + "job", "": ""} {
-		s, err := Session{}.Narrow(name, "", time.Unix(1e9, 0))
+		s, err := STSSession{}.Narrow(name, "", time.Unix(1e9, 0))
 		require.NoError(t, err)
 		assert.Equal(t, want, s.Subject)
 	}
@@ -54,12 +54,12 @@ func TestSession_EndsWhenItsKeyIsReplaced(t *testing.T) {
 func TestSession_OfASignInNeedsTheRowsOfAnIssuerAndAPrincipal(t *testing.T) {
 	o := newOffice(t)
 	for name, c := range map[string]struct {
-		session Session
+		session STSSession
 		want    string
 	}{
-		"both exist":               {Session{CredentialID: o.issuer().Id, PrincipalID: o.team.ID}, ""},
-		"the issuer is a token":    {Session{CredentialID: o.team.token.Id, PrincipalID: o.team.ID}, "or replaced"},
-		"the principal is a token": {Session{CredentialID: o.issuer().Id, PrincipalID: o.team.token.Id}, "or replaced"},
+		"both exist":               {STSSession{CredentialID: o.issuer().Id, PrincipalID: o.team.ID}, ""},
+		"the issuer is a token":    {STSSession{CredentialID: o.team.token.Id, PrincipalID: o.team.ID}, "or replaced"},
+		"the principal is a token": {STSSession{CredentialID: o.issuer().Id, PrincipalID: o.team.token.Id}, "or replaced"},
 	} {
 		_, err := c.session.Principal(o.table, nil, o.now)
 		assertOutcome(t, c.want, err, name)

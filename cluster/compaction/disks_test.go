@@ -43,7 +43,7 @@ func TestSpace_ABrokenDiskCausesNoEvictionAndNoWaiting(t *testing.T) {
 
 func TestRetirements_SalvageDoesNotWaitForUnreadableFiles(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 0), bad(2, 100, "!")}
-	for id := range uint64(compaction.MaxSalvage) {
+	for id := range uint64(compaction.MaxSalvagePerRound) {
 		row := bad(10+id, 100, "!")
 		row.State, rows = retiring, append(rows, row)
 	}

@@ -19,9 +19,9 @@ const (
 	MaxRetiringBytes = 4 << 30
 	// MaxDead limits how many volumes without content are retired at a time.
 	MaxDead = 64
-	// MaxSalvage limits how many damaged volumes retire in one round. They count for no other limit, because each stays
-	// until its unreadable files are deleted.
-	MaxSalvage = 16
+	// MaxSalvagePerRound limits how many damaged volumes retire in one round. They count for no other limit, because
+	// each stays until its unreadable files are deleted.
+	MaxSalvagePerRound = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.
 	DefaultDeadShare = 0.3
 	// ShortDeadShare caps the dead share setting for volumes on a disk under HighPressure.

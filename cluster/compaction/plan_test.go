@@ -135,10 +135,10 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 
 func TestPlan_RetiresABoundedNumberOfDamagedVolumesInOneRound(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 5), with(bad(2, 9, "!"), away)}
-	for id := range uint64(2 * compaction.MaxSalvage) {
+	for id := range uint64(2 * compaction.MaxSalvagePerRound) {
 		rows = append(rows, bad(id+10, 9, "!"))
 	}
-	assert.Len(t, (&compaction.Space{}).Retirements(rows), compaction.MaxSalvage)
+	assert.Len(t, (&compaction.Space{}).Retirements(rows), compaction.MaxSalvagePerRound)
 }
 
 func TestPlan_GivesUpABoundedNumberOfEmptyVolumes(t *testing.T) {

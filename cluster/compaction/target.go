@@ -168,7 +168,7 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 		case s.NeedsSalvage(row):
 			// After a recovery, a volume that awaits its scan may hold records that the catalog does not know yet.
 			mayRetire := row.State == messages.VolumeState_SEALED && !row.AwaitsScan()
-			if mayRetire && len(salvage) < MaxSalvage && hasOpenVolume(movable, row.Tier) {
+			if mayRetire && len(salvage) < MaxSalvagePerRound && hasOpenVolume(movable, row.Tier) {
 				salvage = append(salvage, choice(row, salvageCause))
 			}
 		case row.State == messages.VolumeState_OPEN:

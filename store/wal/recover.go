@@ -81,7 +81,7 @@ func (r *recoverer) run() error {
 		err := r.beginSegment(s, i == 0)
 		switch newest := i == len(live)-1; {
 		case err != nil:
-		case newest || r.w.opt.Verify || !live[i+1].follows(s):
+		case newest || r.w.opt.Verify || !live[i+1].isNextFileAfter(s):
 			err = r.readSegment(s, newest)
 		default:
 			r.w.index.addUnread(s, live[i+1])

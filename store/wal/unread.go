@@ -8,8 +8,10 @@ import (
 	"sort"
 )
 
-// follows reports whether no segment is missing between prev and h.
-func (h *header) follows(prev *segment) bool { return cmp.Or(h.supersedes, h.seq) == prev.seq+1 }
+// isNextFileAfter reports whether no segment file is missing between prev and h.
+func (h *header) isNextFileAfter(prev *segment) bool {
+	return cmp.Or(h.supersedes, h.seq) == prev.seq+1
+}
 
 // addUnread appends the entries of a segment by what the header of the next one says about them. Terms never decrease,
 // so all its entries have one term if the two headers have the same.

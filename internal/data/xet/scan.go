@@ -55,7 +55,7 @@ func (x Index) read(ctx context.Context, e *entry, file commit.File, reserve fun
 		return err
 	}
 	if stored.row.VersionID() != file.Row.VersionID() {
-		return moved(ErrUnknownChunk)
+		return retryIfGone(ErrUnknownChunk)
 	}
 	if err := reserve(scanBufferBytes + extentBytes*int64(len(stored.extents))); err != nil {
 		return err

@@ -125,7 +125,7 @@ func shareBase(ctx context.Context, area pending.Objects, name string, from Base
 	}
 	row := original.row
 	if row.VersionID() != from.file.Row.VersionID() {
-		return moved(ErrUnknownChunk)
+		return retryIfGone(ErrUnknownChunk)
 	}
 	req := &model.PutRequest{
 		MustNotExist: true, CopyOf: &model.Source{Path: original.path, VersionID: row.VersionID()},

@@ -67,7 +67,7 @@ func (s *Session) PutShard(ctx context.Context, size int64, body io.Reader) (nam
 	}
 	name = hex.EncodeToString(sum.Sum(nil))
 	_, err := s.objects.Store.Move(ctx, s.objects.Tenant, s.path(temporary), s.path(shardsDir+name), true)
-	return name, moved(err)
+	return name, retryIfGone(err)
 }
 
 // StoreFiles makes pending objects of the files of a shard. A repeat skips those that are stored. The session ends with

@@ -34,7 +34,7 @@ func openSource(ctx context.Context, store pending.Objects, path string) (*sourc
 func sourceOf(ctx context.Context, store pending.Objects, path string, row *messages.FileRow) (_ *source, err error) {
 	s := &source{store: store, path: path, row: row, bounds: []int64{0}}
 	if s.extents, err = store.Store.Extents(ctx, store.Tenant, path, s.row); err != nil {
-		return nil, moved(err)
+		return nil, retryIfGone(err)
 	}
 	for i, e := range s.extents {
 		s.bounds = append(s.bounds, s.bounds[i]+int64(e.ContentBytes()))
@@ -42,8 +42,8 @@ func sourceOf(ctx context.Context, store pending.Objects, path string, row *mess
 	return s, nil
 }
 
-// moved makes a client repeat a request whose source was replaced, or moved by compaction.
-func moved(err error) error {
+// retryIfGone makes a client repeat a request whose source was replaced, or moved by compaction.
+func retryIfGone(err error) error {
 	if model.CodeOf(err) == model.CodeNotFound {
 		return model.Errorf(model.CodeUnavailable, "push", "the uploaded content is being moved; try again")
 	}
@@ -102,7 +102,7 @@ func (r *spanReader) Read(p []byte) (int, error) {
 		r.current.source = now
 		n, err = r.read(p)
 	}
-	return n, moved(err)
+	return n, retryIfGone(err)
 }
 
 func (r *spanReader) read(p []byte) (int, error) {

@@ -30,8 +30,8 @@ func acted(c *cli.Call, dir string, node model.NodeID, subcommand, detail string
 	log.Close()
 }
 
-// actedOn calls acted for each directory that a recovery changed, even if the recovery then failed.
-func actedOn(c *cli.Call, r *recovery.Report, subcommand string, failed error) {
+// auditChangedDirs calls acted for each directory that a recovery changed, even if the recovery then failed.
+func auditChangedDirs(c *cli.Call, r *recovery.Report, subcommand string, failed error) {
 	for _, d := range r.Dirs {
 		if !r.Done && d.Aside == "" {
 			continue // nothing here was changed

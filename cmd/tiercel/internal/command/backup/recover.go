@@ -226,7 +226,7 @@ func runRecovery(
 
 	// A report can come with an error, if the recovery has failed after it changed some directories. Their audit logs
 	// and the operator must learn of those changes, too.
-	actedOn(c, report, command, runErr)
+	auditChangedDirs(c, report, command, runErr)
 	succeeded := runErr == nil
 	if err := reportRecovery(c, report, succeeded); err != nil {
 		return err
