@@ -60,6 +60,8 @@ func OpenDataWithDisks(
 		return nil, err
 	}
 	d := &Data{Dir: dir, random: random}
+	// An earlier run has marked the log as one that this node must no longer follow. The log is set aside before any
+	// actor can open it, and the node gets a new Raft id.
 	if dir.Identity().GaveUpLog != "" {
 		d.GaveUp, err = recovery.GiveUpLog(dir, open, random)
 	}
@@ -94,6 +96,7 @@ func (d *Data) prepare() error {
 // found bootstraps a cluster in the directory of a node that is waiting for one. The change of node.yaml is the commit
 // point: if the node crashes after it, the next start writes the first snapshot.
 func (d *Data) found(cluster model.ClusterID) error {
+	// The data directory is new, but has taken its id from disks that hold the volumes of an existing cluster.
 	if id := d.Dir.Identity(); id.Returning() {
 		return model.Errorf(model.CodeConflict, "init", "the disks of this node belong to cluster %s; see 'tiercel "+
 			"recover --help' to restore it, or erase the disks", id.DisksOf)
@@ -104,6 +107,7 @@ func (d *Data) found(cluster model.ClusterID) error {
 			n.Joined = false
 		}
 	})
+	// A node that already belongs to another cluster is left unchanged, and that is not an error here.
 	if err != nil || d.Dir.Identity().ClusterID != cluster {
 		return err
 	}
@@ -152,6 +156,7 @@ func (d *Data) openWAL() (*wal.Log, *wal.Recovery, error) {
 		// installing it. The log actor handles both cases.
 		return w, rec, nil
 	}
+	// The log is empty and this node has bootstrapped the cluster, so the log continues after the first snapshot.
 	if err := w.Reset(snapshot.FirstIndex, firstTerm); err != nil {
 		return nil, nil, err
 	}

@@ -22,7 +22,8 @@ import (
 	"tiercel/messages"
 )
 
-// master makes the tree of one epoch.
+// master returns the producer of the master's actors for one Raft term. The node spawns them when it becomes the
+// leader, so none of their state survives a change of the master.
 func (t *tree) master(term uint64, election *messages.Election) runtime.Producer {
 	return func() runtime.Actor {
 		generation := t.data.Dir.Identity().Generation

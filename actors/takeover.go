@@ -77,6 +77,8 @@ func TakeOver(fs vfs.FS, open recovery.OpenPath, random io.Reader, mode Takeover
 	if t.Fork, err = recovery.NewFork("take over", datadir.ForkOfTakeover, random); err != nil {
 		return nil, err
 	}
+	// This update is the commit point; no entry is appended. From the next start, the log and the catalog take this
+	// node for the only voter after the entry TakenOverAt (logconf.Takeover).
 	return t, dir.UpdateNode(func(n *datadir.NodeFile) {
 		n.Generation = t.Generation
 		n.Fork = t.Fork
@@ -147,7 +149,8 @@ func (d *Data) Generation() *messages.Superseded {
 	return &messages.Superseded{ClusterId: string(id.ClusterID), Generation: id.Generation, Fork: id.Fork}
 }
 
-// Supersede implements live.Fence.
+// Supersede implements live.Fence. On a node that holds a log, it durably records the newer generation, and returns the
+// error with which the node exits. Any other node has no log that could diverge, and gets nil.
 func (d *Data) Supersede(by *messages.Superseded) error {
 	if holder, err := d.holdsLog(); err != nil || !holder {
 		return err

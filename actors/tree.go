@@ -120,9 +120,12 @@ func DefaultOptions() Options {
 // those of data.
 func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	t := tree{rt: rt, data: data, opt: opt, boot: 1, metadataOnly: data.metadataOnly(opt.Disks)}
+	// The boot id tells this process from another one with the same node id and incarnation, such as one that runs on a
+	// cloned data directory. It is never 0.
 	if host, ok := rt.(runtime.Host); ok {
 		t.boot = host.Rand() | 1
 	}
+	// Local reads find the volumes of the data directory under the node id, which is also the id of that disk.
 	data.Disks.Attach(string(rt.Node()), &volume.Disk{Store: data.Volumes, Progress: rt.DiskProgress})
 	return rt.SpawnRoot(messages.NodePath, func() runtime.Actor {
 		return node.New(node.Config{
@@ -229,6 +232,7 @@ func (t *tree) children() []node.Child {
 			t.gatewayStarts++
 			return gateway.New(gateway.Config{
 				ShownDirectly: data.Lookups.Shown, Pins: &t.pins, HeldKeys: opt.HeldKeys, Added: opt.Added,
+				// The number must grow with each start of the process (high bits) and of the actor (low bits).
 				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})

@@ -15,8 +15,9 @@ import (
 // contentReserveBytes is the most that a disk without metadata keeps free, for seals, deletions and compaction.
 const contentReserveBytes = 16 << 20
 
-// metadataOnly reports whether the data directory takes no volumes. Disks of earlier starts count, so that a start
-// without --disk does not make repair fill the data directory.
+// metadataOnly reports whether the data directory takes no volumes: the node is configured with other disks, and the
+// data directory has no volume yet. Disks of earlier starts count, so that a start without --disk does not make repair
+// fill the data directory. Disks that were added to the running node do not count.
 func (d *Data) metadataOnly(given []worker.Mount) bool {
 	had := slices.ContainsFunc(d.Dir.Identity().Mounts, func(m datadir.Mount) bool { return !m.Added })
 	return (had || len(given) > 0) && len(d.Volumes.States()) == 0
@@ -42,6 +43,8 @@ func (t *tree) diskConfig() disk.Config {
 	}
 }
 
+// dataDir returns the disk actor of the data directory. It exists even if that takes no volumes, because its reports
+// carry the room for metadata and the notices of the node.
 func (t *tree) dataDir() runtime.Actor {
 	c := t.diskConfig()
 	dir := t.data.Dir
@@ -67,6 +70,7 @@ func (t *tree) dataDir() runtime.Actor {
 	return disk.New(c)
 }
 
+// contentDisk returns the actor of a disk other than the data directory.
 func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c := t.diskConfig()
 	file := o.Disk.Identity()
@@ -88,6 +92,8 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	}
 	c.RaiseEpoch = o.Disk.RaiseEpoch
 	c.RaiseNodeEpoch = t.data.Dir.RaiseEpoch
+	// The higher of the node's and the disk's epoch applies. A failing disk stores new epochs only in the data
+	// directory, and a new data directory lacks those that its disks have seen.
 	if c.Epoch.Less(file.HighestEpoch) {
 		c.Epoch = file.HighestEpoch
 	}

@@ -17,7 +17,8 @@ type backlog struct {
 	turn    int // entries of the current turn; from turnEntries on, an empty ApplyEntries from this actor is due
 }
 
-// take removes the first entries, until they have that weight.
+// take removes and returns the first entries, until their weight reaches most. An entry weighs 1, plus 1 for each
+// entryBytes of its data.
 func (b *backlog) take(most int) (batch []*messages.LogEntry, weight int) {
 	n := 0
 	for ; n < len(b.entries) && weight < most; n++ {
@@ -28,6 +29,9 @@ func (b *backlog) take(most int) (batch []*messages.LogEntry, weight int) {
 	return batch, weight
 }
 
+// onApply queues entries, and applies as many as the current turn allows. A turn is the work between two pauses for
+// other messages. When it is used up, the actor sends itself an empty ApplyEntries, which queues behind those messages
+// and starts the next turn.
 func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 	b := &c.backlog
 	if len(m.Entries) == 0 {
@@ -61,6 +65,8 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 	c.cat.Begin()
 	for _, e := range entries {
 		next := c.cat.Applied() + 1
+		// Right after a load (syncing), entries that were sent for the previous state may leave a gap. At any other
+		// time a gap is a bug, and applying past it would make this catalog differ from the others.
 		if e.Index < next || (e.Index > next && c.syncing) { // the log resends from the applied index that we reported
 			continue
 		}

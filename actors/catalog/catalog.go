@@ -85,6 +85,7 @@ func New(cfg Config) *Catalog {
 
 // Receive handles one message.
 func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
+	// If the handler panics, the actor restarts. Direct lookups run outside of it, so their view is withdrawn first.
 	returned := false
 	defer func() {
 		if !returned { // a batch may be open
@@ -92,6 +93,7 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 			c.cfg.Direct.publish(nil)
 		}
 	}()
+	// The index reports a failed read by a panic, which Try turns into an error.
 	err := kv.Try(func() { c.handle(ctx, msg) })
 	returned = true
 	if err == nil && c.ix != nil {

@@ -55,6 +55,7 @@ func (d *Direct) acquire() *sharedView {
 		if v == nil {
 			return nil
 		}
+		// A view without users was replaced and is being closed. It must not be revived, so load its successor.
 		if n := v.users.Load(); n > 0 && v.users.CompareAndSwap(n, n+1) {
 			return v
 		}
@@ -95,12 +96,15 @@ func (d *Direct) Stat(m *messages.Stat) (reply *messages.StatReply) {
 	}
 	v := d.acquire()
 	defer v.release()
+	// The view must include the read index, and all that an earlier view has shown. After a restart of the actor it may
+	// not, and a reader would see the state go back.
 	if v == nil || v.Applied() < max(index, newest) {
 		return nil
 	}
 	if v.Read(func(r *rules.ViewReader) { reply = files{r}.stat(m) }) != nil {
 		return nil // the actor meets the same failure, and handles it
 	}
+	// If the master is lost later, the gateway must not answer from an older index than this reply has.
 	raise(&d.shown, reply.Applied)
 	return reply
 }

@@ -127,6 +127,8 @@ func (c *Catalog) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 	}))
 }
 
+// onPieceWritten requests the next piece. After the last one it builds a second index from the download, which verifies
+// the snapshot while the current index stays in use.
 func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	f := c.fetch
 	if f == nil || m.number != f.number {
@@ -160,10 +162,12 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	})
 }
 
-// onInstalled adopts a verified snapshot, and then replaces the catalog's state with it. A snapshot that contradicts
-// the entries applied here is never adopted: recovery.GiveUpLog finds the replaced changes by the newest snapshot.
+// onInstalled runs twice for a verified snapshot. The first call adopts it, which moves the file into snapshots/, and
+// the second replaces the catalog's state with it. A snapshot that contradicts the entries applied here is never
+// adopted: recovery.GiveUpLog finds the replaced changes by the newest snapshot.
 func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 	f := c.fetch
+	// The new index is removed on return, unless a branch passes it on and sets unused to nil.
 	unused := m.state.ix
 	defer func() { discard(ctx, unused) }()
 	if f == nil || m.number != f.number {
@@ -202,7 +206,7 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 }
 
 // replacedFrom returns the index from which the snapshot's history differs from the entries applied here, or 0 if they
-// agree.
+// agree. It also returns 0 if nothing is loaded or the cluster generations differ, in which case it does not compare.
 func (c *Catalog) replacedFrom(l *loaded) uint64 {
 	if c.cat == nil || c.cat.Cluster().GetGeneration() != l.cat.Cluster().GetGeneration() {
 		return 0

@@ -81,6 +81,7 @@ func (l loader) newest(rebuild error) *loaded {
 		return &loaded{err: err}
 	}
 	var state *loaded
+	// An error from this function rejects the stored index, and leads to the rebuild below.
 	err = l.indexes.Open(func(ix kv.Stored, stored []byte) (err error) {
 		if rebuild != nil || len(snapshots) == 0 {
 			if rebuild != nil {
@@ -94,6 +95,7 @@ func (l loader) newest(rebuild error) *loaded {
 	switch {
 	case err == nil:
 		return state
+	// A newer load, or the end of the actor, has ended this loader's use of the store.
 	case errors.Is(err, kv.ErrClosed):
 		return &loaded{err: err}
 	case !errors.Is(err, kv.ErrNoIndex):
@@ -126,6 +128,7 @@ func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, err
 	if err := messages.DecodeStored(stored, saved); err != nil {
 		return nil, err
 	}
+	// Takeover.Self is the node's current Raft id, even if there was no takeover.
 	if saved.RaftId != l.cfg.Takeover.Self {
 		return nil, errors.New("it belongs to an earlier log of this node")
 	}
@@ -143,6 +146,7 @@ func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, err
 	if cat.Applied() < meta.Index {
 		return nil, fmt.Errorf("it ends at entry %d, before the snapshot at %d", cat.Applied(), meta.Index)
 	}
+	// Only at the snapshot's own index is there a state hash with which Resume can compare the rows.
 	if cat.Applied() == meta.Index {
 		err = cat.Resume(meta.Index, meta.StateHash)
 	}
@@ -198,7 +202,8 @@ func (c *Catalog) onLoaded(ctx *runtime.Context, l *loaded) {
 	}
 }
 
-// takeOver makes a verified state the current one, and discards the previous index.
+// takeOver makes a verified state the current one, and discards the previous index. It is unrelated to an operator's
+// takeover of the cluster (Config.Takeover).
 func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 	if c.snap != nil {
 		c.snap.walk.Close() // its next step fails

@@ -42,6 +42,7 @@ func addLogMember(ctx *runtime.Context, out *messages.LogMembers, node string, r
 	out.Peers = append(out.Peers, &messages.Peer{
 		Node: node, Address: row.Address, Incarnation: row.Incarnation, RaftId: row.RaftId,
 	})
+	// LEFT is permanent. Such a node keeps its row, but its address is no longer given to the runtime.
 	if row.State != messages.WorkerState_LEFT {
 		ctx.Runtime().SetPeer(model.NodeID(node), runtime.Place{Address: row.Address, Incarnation: row.Incarnation})
 	}

@@ -27,14 +27,18 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		c.answer(ctx, ctx.Sender(), m)
 		return
 	}
+	// Without voters, this node has never received the log. It applies no entries, so the lookup would wait in vain.
 	if c.cat != nil && len(c.conf.GetVoters()) == 0 {
 		c.refuse(ctx, m, model.Errorf(model.CodeUnavailable, "lookup", "this node holds no catalog"))
 		return
 	}
 	if m.ConfirmedBy != nil && len(m.Items) == 0 && ctx.Sender().GetAddress() == ctx.Self().GetAddress() {
-		// The local gateway probes a catalog that was too slow. Gateways take such lookups to the master.
+		// A lookup without items is a probe. The local gateway sends one after this catalog was too slow for it.
+		// Gateways repeat lookups with ConfirmedBy at the master after a short timeout, so the queued ones are no
+		// longer needed.
 		c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool { return w.req.ConfirmedBy != nil })
 	}
+	// Listings are shed at half the limit of other lookups, so that they cannot crowd those out.
 	if len(c.waiting) >= maxWaiting.Get(ctx) && slices.ContainsFunc(m.Items, isListing) {
 		return // the gateway repeats it
 	}
@@ -65,12 +69,14 @@ func (c *Catalog) refuse(ctx *runtime.Context, m *messages.Lookup, err error) {
 	ctx.ReplyBulk(reply)
 }
 
-// follows reports whether the index of a lookup belongs to this catalog's log.
+// follows reports whether the index of a lookup belongs to this catalog's log. ConfirmedBy identifies the master that
+// gave the index. After a takeover, or with restored disks, the same index can name different entries.
 func (c *Catalog) follows(m *messages.Lookup) bool {
 	return m.ConfirmedBy == nil || rules.Follows(c.cat.Cluster(), c.term, m.ConfirmedBy)
 }
 
 func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) {
+	// An empty reply, whose Applied is 0, makes the gateway ask the master's catalog instead.
 	if !c.follows(m) {
 		ctx.Send(to, &messages.LookupReply{Header: messages.ReplyHeader(m.Header)})
 		return

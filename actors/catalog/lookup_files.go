@@ -55,6 +55,7 @@ func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 	return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Manifest{Manifest: c.manifest(item.GetManifest())}}
 }
 
+// wantsOneCopy reports whether a volume is meant to have only one copy, so that repair will not add another.
 func (c files) wantsOneCopy(v *messages.VolumeRow) bool {
 	cluster := c.cat.Cluster()
 	return tier.WantedOf(v, cluster.GetTiers(), int(cluster.GetReplicationFactor())) == 1
@@ -68,6 +69,8 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 		return reply
 	}
 	reply.Row = row
+	// A file with many extents has them in a manifest, which readers page through with ReadManifest. The whole manifest
+	// is read here only on request.
 	if row.Manifest == 0 || c.lost(row.Extents) || m.WithVolumes {
 		// A reader needs to know who holds the extents it is given.
 		extents := row.Extents
@@ -90,7 +93,8 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 	return reply
 }
 
-// missing returns the error of a Stat that found nothing, or a delete marker.
+// missing returns the error of a Stat that found nothing, or a delete marker. marker is the row that it found, or nil.
+// If the requested version is a delete marker, or the path was deleted by one, the error names that marker.
 func (c files) missing(m *messages.Stat, marker *messages.FileRow) error {
 	err := model.Errorf(model.CodeNotFound, "stat", "there is no file %s", m.Path)
 	switch {
@@ -203,6 +207,7 @@ func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 			m.Version, m.Path))
 		return reply
 	}
+	// The caller wants the extents of a range of bytes. Otherwise it pages through all of them by their number.
 	if m.To > 0 {
 		reply.Extents, reply.Start = c.cat.ManifestRange(row, m.From, m.To, manifestPage)
 	} else {

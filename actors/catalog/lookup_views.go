@@ -16,6 +16,8 @@ type lookedUp struct {
 	reply *messages.LookupReply
 }
 
+// isListing reports whether an item is a List or a Query that a view can answer. Other ones are answered in the
+// mailbox.
 func isListing(item *messages.LookupItem) bool {
 	return (item.GetList() != nil && rules.ViewCanList(item.GetList())) ||
 		(item.GetQuery() != nil && rules.ViewCanAnswer(item.GetQuery()))
@@ -25,7 +27,8 @@ func readsView(item *messages.LookupItem) bool {
 	return item.GetStat() != nil || item.GetManifest() != nil || isListing(item)
 }
 
-// canAnswer reports whether a lookup need not wait for its index, nor, if it has a listing, for an offloaded lookup.
+// canAnswer reports whether a lookup can be answered now. The catalog must have applied its index. A lookup with a
+// listing also needs one of the maxOffloaded slots, whereas others are answered in the mailbox if there is none.
 func (c *Catalog) canAnswer(ctx *runtime.Context, m *messages.Lookup) bool {
 	return c.hasApplied(m) && (c.offloaded < maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, isListing))
 }
@@ -46,6 +49,7 @@ func (c *Catalog) offload(ctx *runtime.Context, to *actor.PID, m *messages.Looku
 		Header: messages.ReplyHeader(m.Header), Answers: make([]*messages.LookupAnswer, len(m.Items)),
 	}
 	for i, item := range m.Items {
+		// These items need the catalog itself, which only the mailbox may use. The view has the same applied index.
 		if !readsView(item) {
 			reply.Answers[i] = c.answerItem(ctx, item)
 		}

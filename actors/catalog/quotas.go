@@ -20,6 +20,7 @@ func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 	r := &messages.QuotaStandReply{Header: messages.ReplyHeader(m.Header)}
 	for _, w := range m.Writes {
 		row, more := c.cat.Raises(w.Tenant, w.Path, w.Tier, w.Bytes)
+		// A part that is uploaded again replaces the stored one, whose charge is freed.
 		if w.Part != nil {
 			more -= quota.Charged(c.cat.Part(w.Tenant, w.Part)).Bytes
 		}
@@ -33,6 +34,7 @@ func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 		r.Limited = c.cat.Limited()
 		r.Staged = c.cat.StagedByLimited()
 	}
+	// The master releases the reservations of gateway sessions and uploads that have ended.
 	for _, id := range m.Sessions {
 		if !c.cat.HasSession(id) {
 			r.GoneSessions = append(r.GoneSessions, id)

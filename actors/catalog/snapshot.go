@@ -111,7 +111,8 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 	})
 }
 
-// advance writes a chunk of about that many bytes, or verifies one.
+// advance does the next unit of work: it creates the file, writes a chunk of about that many bytes, completes the file,
+// or reads back a chunk. If a file of this index exists, it reads that first, and writes a new one only if it is bad.
 func (s *snapshotting) advance(fs vfs.FS, bytes int) (err error) {
 	if s.existing != nil {
 		if s.verified, err = s.existing.Next(); err != nil {
@@ -148,6 +149,7 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 	switch {
 	case s != c.snap:
 		return
+	// If a newer snapshot was installed meanwhile, the result of the step does not count, and nextStep ends this one.
 	case c.meta.Index <= s.meta.Index && (m.err != nil || s.verified):
 		c.finish(ctx, m.err)
 		return
@@ -169,7 +171,8 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 	c.nextStep(ctx, s)
 }
 
-// finish reports to the log and keeps the newest two snapshots.
+// finish ends the snapshot and reports to the log. After a success it removes all but the newest two snapshots and
+// those that are being fetched. After a failure it removes the unfinished file.
 func (c *Catalog) finish(ctx *runtime.Context, err error) {
 	s := c.snap
 	previous := c.meta.Index

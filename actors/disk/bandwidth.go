@@ -25,6 +25,7 @@ func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Durat
 	if t.node != nil {
 		wait = max(wait, t.node.take(now, rate, bytes))
 	}
+	// A rate of 0 means no limit. There is then no rate to lower, so a fixed pause yields to the users.
 	if rate == 0 && load > pace.BusyLoad {
 		wait = busyPause
 	}
@@ -41,6 +42,7 @@ func (d *Disk) requestBandwidth(ctx *runtime.Context, s *settling) {
 	ctx.After(grantTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
 
+// onBandwidthSilent handles the timeout of a request for bandwidth. It asks again, and in the end fails the order.
 func (d *Disk) onBandwidthSilent(ctx *runtime.Context, s *settling) {
 	s.unanswered++
 	if s.unanswered < maxUnanswered {
@@ -65,6 +67,7 @@ func (d *Disk) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
 		d.endSettle(ctx, s, &settled{req: s.req, end: s.end, err: err})
 		return
 	}
+	// The master may grant less than was requested.
 	if m.Bytes != 0 {
 		s.pieceBytes = min(s.pieceBytes, m.Bytes)
 	}

@@ -46,6 +46,7 @@ type claim struct {
 }
 
 func (c *claim) update(b *Budget, msg any, held [resources]int64) {
+	// An actor that ends gives its whole part back, and claims nothing for the messages that it still handles.
 	switch msg.(type) {
 	case *actor.Stopping, *actor.Restarting:
 		c.ended = true
@@ -61,7 +62,8 @@ func (c *claim) update(b *Budget, msg any, held [resources]int64) {
 	c.held = held
 }
 
-// untilRound returns the time to the next regular round. All disks share its phase, so an idle process wakes once.
+// untilRound returns the time to the next regular round. All disks share its phase, so an idle process wakes once. The
+// result is between half an interval and one and a half, so that a timer that fires early does not cause two rounds.
 func (b *Budget) untilRound(now time.Time, every time.Duration) time.Duration {
 	b.firstRound.CompareAndSwap(nil, &now)
 	return every + every/2 - (now.Sub(*b.firstRound.Load())+every/2)%every

@@ -49,6 +49,7 @@ func (v *Volume) onCoded(ctx *runtime.Context, m *coded) {
 	if m.err != nil {
 		v.fail(ctx, "erasure coding failed: "+m.err.Error(), v.self)
 	}
+	// fail did not see these items, because they were outside of v.pending while they were encoded.
 	if v.stopped != "" {
 		v.answer(ctx, &batch{items: m.items, err: v.stoppedError()})
 		return

@@ -68,6 +68,7 @@ func (d *Disk) gatherRecord(ctx *runtime.Context, number uint64) {
 			Header: &messages.Header{Request: number}, Tenant: g.named.GetTenant(), Path: g.named.GetPath(),
 			Part: g.named.GetPart(), CopyOf: g.named.GetCopyOf(),
 		}
+		// The decoded record arrives as a ReadExtentReply, so onRecordRead continues as for a replicated source.
 		ctx.OffloadTo(d.cfg.Device, func() any {
 			if r.Error = messages.FromError(read.Finish()); r.Error == nil {
 				r.Body = read.Append(nil, 0, bytes)
@@ -78,7 +79,8 @@ func (d *Disk) gatherRecord(ctx *runtime.Context, number uint64) {
 	d.gather(ctx, g)
 }
 
-// onRecordRead appends the content. The new record becomes live only through the log.
+// onRecordRead appends a record that was read to the target volume, whose primary is on this disk. The new record
+// becomes live only through the log. The replies with fragments for a gathering arrive here, too.
 func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	number := r.Header.GetRequest()
 	if d.fragments[number] != nil {
@@ -102,6 +104,8 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	}
 	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body,
 		Encoding: m.Extent.Encoding}
+	// The header of the new record names the record from which it descends, so that the scan after a recovery knows it
+	// as a copy. That is the source, or with KeepOriginal the record of which the source is itself a copy.
 	if m.KeepOriginal && r.CopyOf != nil {
 		original := proto.CloneOf(r.CopyOf)
 		original.Indirect = m.MarkIndirect

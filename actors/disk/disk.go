@@ -261,7 +261,7 @@ func (d *Disk) onCheck(ctx *runtime.Context, msg any) {
 	}
 }
 
-// reportVolumes replies with one page of the states of the local copies.
+// reportVolumes replies with the states of the local copies: those that m names, or else one page of all after m.After.
 func (d *Disk) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.ReportVolumes) {
 	reply := &messages.ReportVolumesReply{
 		Header: messages.ReplyHeader(m.Header), Disk: d.cfg.ID,
@@ -308,6 +308,7 @@ func (d *Disk) report(s *volume.State) *messages.VolumeReport {
 
 // fenceVolume blocks further appends of this generation, and replies with the copy's watermark and digest.
 func (d *Disk) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.FenceVolume) {
+	// The Volume actor fails its appends now. onFenced stops it after the disk step.
 	if o := d.open[m.Volume]; o != nil && o.generation == m.Generation {
 		o.writable = false
 		ctx.Send(o.pid, m)
@@ -325,6 +326,8 @@ func (d *Disk) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fenc
 		f := &volumeFenced{number: number, to: to, req: m, watermark: watermark, err: err}
 		// A copy that is still being received has no digest yet.
 		if state, _ := volumes.State(id); err == nil && !state.Partial {
+			// This seals only the local copy, at its own length. The master chooses the length of the volume from all
+			// replies.
 			f.digest, f.err = volumes.Seal(id, watermark)
 		}
 		return f

@@ -11,6 +11,9 @@
 // a volume is reopened. The replica generation (ReplicaGen) is the number that the log gave one member, and is never
 // reused, so it tells a copy from an earlier one of the same volume on the same disk.
 //
+// A round is the periodic measurement and report of a disk. A check reads one copy and compares it with its checksums;
+// the routine is the automatic scrub that checks all copies in turn. A content disk is any but the data directory.
+//
 // # States
 //
 // A copy is writable from OpenVolume, and has a Volume actor. It becomes stopped if its disk or another member fails,

@@ -20,6 +20,7 @@ type dropped struct {
 // replica generation. A copy that still accepts appends has missed its volume's seal, because the process was paused or
 // cut off. Replica generations are never reused, so it is safe to fence and drop that copy too.
 func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCopy) {
+	// A settling of an older replica generation is not affected, because the order names another copy.
 	switch s := d.settling[m.Volume]; {
 	case s == nil:
 	case s.req.ReplicaGen > m.ReplicaGen:
@@ -39,8 +40,8 @@ func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCop
 	}
 	volumes := d.cfg.Volumes
 	fence := named && !state.Fenced && !state.Broken
-	// An inherited copy may be the only one of some records, unless the master has ruled that out. One of 0.1.0 never
-	// does.
+	// A copy on an adopted disk may be the only one of some records, so it is quarantined unless the master has ruled
+	// that out (Checked). A master of release 0.1.0 never sets that field.
 	setAside := m.SetAside || (d.cfg.Inherited && !m.Checked)
 	d.changeCopy(ctx, m.Volume, func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence, setAside)} })
 }

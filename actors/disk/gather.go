@@ -51,6 +51,7 @@ func (d *Disk) gather(ctx *runtime.Context, g *gathering) {
 	trusted := func(i int) bool { return d.answers(ctx, g.holders[i].Node) }
 	from, to := g.read.Range()
 	for next := g.read.Candidates(trusted); len(next) > 0; next = g.read.Candidates(trusted) {
+		// Take the first candidate that has not been silent recently, or else the first of all.
 		i := next[max(0, slices.IndexFunc(next, trusted))]
 		number := ctx.Rand()
 		g.read.Ask(i)
@@ -63,7 +64,7 @@ func (d *Disk) gather(ctx *runtime.Context, g *gathering) {
 	}
 }
 
-// stopGathering cancels the requests of g, which may be nil.
+// stopGathering cancels the requests of g, which may be nil. The order is sorted to keep simulations deterministic.
 func (d *Disk) stopGathering(ctx *runtime.Context, g *gathering) {
 	for _, number := range slices.Sorted(maps.Keys(d.fragments)) {
 		if r := d.fragments[number]; r.of == g {
@@ -111,6 +112,7 @@ func (d *Disk) onSilent(ctx *runtime.Context, disk string, request uint64) {
 	d.silentAt[disk] = ctx.Now()
 }
 
+// answers reports whether no request to a disk has timed out within avoidSilentFor.
 func (d *Disk) answers(ctx *runtime.Context, disk string) bool {
 	return ctx.Now().Sub(d.silentAt[disk]) >= avoidSilentFor
 }

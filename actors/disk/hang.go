@@ -120,6 +120,7 @@ func (d *Disk) onDiskDue(ctx *runtime.Context) {
 	now := ctx.Now()
 	progress := d.cfg.Device.Progress()
 	readHangs := d.probes.reading && progress.ReadStall(d.probes.readAt, now) > d.hangTimeout(ctx)
+	// A test read that hangs makes the disk unreadable immediately. This count reaches both limits of unreadable.
 	if readHangs {
 		d.health.failedReads = unreadableAgainAfter
 	}
@@ -135,6 +136,7 @@ func (d *Disk) reportProgress(ctx *runtime.Context) {
 	now := ctx.Now()
 	disk := d.cfg.Device.Progress()
 	tolerated := d.cfg.AppendTimeout / 3
+	// An operation advances if the disk has made progress since it began, and that progress is recent.
 	advances := func(began time.Time, stall func(began, now time.Time) time.Duration) bool {
 		return stall(began, now) < min(now.Sub(began), checkEvery.Get(ctx)+tolerated)
 	}
@@ -166,6 +168,7 @@ func (d *Disk) diskHangs(ctx *runtime.Context) {
 	if h := &d.health; h.hung == "" {
 		h.hung = fmt.Sprintf("it has not answered since %s", ctx.Now().UTC().Format(time.RFC3339))
 		ctx.Log().Error("the disk does not answer; it accepts no new data until it does", "path", d.cfg.Path)
+		// A new epoch that is stuck on this disk would block all orders, so the data directory stores it instead.
 		d.raiseOnNode(ctx)
 		d.probeRead(ctx)
 	}

@@ -102,6 +102,7 @@ func (d *Disk) noteError(ctx *runtime.Context, kind errorKind, key uint64, cause
 	if d.health.count(ctx.Now(), kind, key, cause) {
 		ctx.Log().Error("the disk is failing; it accepts no new data", "path", d.cfg.Path, "cause", d.health.broken)
 	}
+	// Further probes soon show whether this error was an isolated one.
 	if d.health.broken == "" {
 		d.probeSoon(ctx)
 	}
@@ -128,6 +129,7 @@ func (d *Disk) noteProbe(ctx *runtime.Context, err error) {
 		ctx.Log().Info("the disk takes new content again", "path", d.cfg.Path, "cause", "it has answered a probe")
 		h.flaky = false
 		d.readCapacity(ctx, true)
+		// While the disk was failing, only the data directory has stored the epoch. Store it on the disk, too.
 		if d.lastRaise != nil && d.lastRaise.onNode {
 			d.raise(ctx, d.epoch)
 		}

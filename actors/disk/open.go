@@ -57,6 +57,7 @@ func openWriter(volumes *volume.Store, m *messages.OpenVolume, disk string) (*vo
 				"volume %d has %d members for the scheme %s", id, len(m.Members), fragment.Scheme)
 		}
 	}
+	// The order is for a new volume (Start is 0), but another copy with records already has its id.
 	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation &&
 		m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
 		// A log never reuses a volume id, so the local copy belongs to a log that the cluster has lost.
@@ -147,6 +148,8 @@ func (d *Disk) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 				pipeline: rt.Local(path + "/" + pipelineName(other)), watermark: vol.next,
 			})
 		}
+		// The producer runs again when the actor restarts. The outcome of its writes in flight is unknown then, so the
+		// new instance takes no appends.
 		if lives > 1 {
 			vol.stopped = "the volume actor failed"
 		}

@@ -39,7 +39,7 @@ func (d *Disk) followNodeEpoch() {
 }
 
 // onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
-// still refused after a restart.
+// still refused after a restart. Meanwhile even orders of the current epoch wait, and are checked again afterwards.
 func (d *Disk) onOrder(ctx *runtime.Context, o order) {
 	d.followNodeEpoch()
 	epoch := epochOf(o.m)
@@ -92,6 +92,7 @@ func (d *Disk) raiseOnNode(ctx *runtime.Context) bool {
 }
 
 func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
+	// Ignore an attempt that raiseOnNode has replaced. If the disk has failed, try the data directory before giving up.
 	if m.raiseAttempt != d.lastRaise || (m.err != nil && d.raiseOnNode(ctx)) {
 		return
 	}
@@ -111,6 +112,7 @@ func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
 	}
 	for _, o := range orders {
 		d.onOrder(ctx, o) // checks again: an even higher epoch may have arrived meanwhile
+		// The limits of the node must count this order before the next one is checked against them.
 		d.account(o.m)
 	}
 }
@@ -118,6 +120,8 @@ func (d *Disk) onRaised(ctx *runtime.Context, m *raised) {
 // rejection returns why the disk cannot execute an order now, or nil.
 func (d *Disk) rejection(m messages.Headed) error {
 	switch m.(type) {
+	// A hang does not reject these here. The first two are answered from memory, and fenceVolume stops the appends
+	// before it checks for a hang itself.
 	case *messages.ReportVolumes, *messages.ScrubCopies, *messages.FenceVolume:
 		return nil
 	case *messages.OpenVolume, *messages.SettleVolume:

@@ -33,6 +33,8 @@ func (d *Disk) reconcilePipelines(ctx *runtime.Context) {
 	}
 	for _, disk := range slices.Sorted(maps.Keys(d.peers)) {
 		if !slices.Contains(wanted, disk) {
+			// The entry stays until onTerminated, because no new pipeline can be spawned under the same name before
+			// that.
 			ctx.Stop(d.peers[disk].pid)
 		}
 	}

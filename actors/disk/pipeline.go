@@ -119,6 +119,7 @@ func (p *pipeline) dequeue(t *transfer, mostBytes uint64) *transfer {
 	})
 	if len(parts) > len(t.records.Parts) {
 		// Concatenated protobuf messages decode as one, with all their items and the last value of each other field.
+		// That is right for End, but Offset must be that of the first batch, so it is appended once more.
 		offset, _ := proto.Marshal(&messages.ReplicateRecords{Offset: t.offset}) // a number always encodes
 		t.records = t.records.Share()
 		t.records.Parts = append(parts, offset)
@@ -177,6 +178,7 @@ func (p *pipeline) onProgress(ctx *runtime.Context, m *messages.Progress) {
 // onReply frees the window and forwards the reply. It also forwards replies to batches from before a restart.
 func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsReply) {
 	s := stream{m.Volume, m.Generation}
+	// The primary does not hear of a gap that the pipeline can fill. Any other gap stops the volume.
 	if m.Disk != p.peer || (isGap(m) && p.resend(ctx, s, m.End)) {
 		return
 	}
@@ -238,12 +240,16 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 		l := lags[s]
 		switch idle := min(l.age, ctx.Now().Sub(p.progressAt[s.volume])); {
 		case idle > timeout:
+			// Act as if the peer had replied with an error: the batches are discarded, and the primary stops the
+			// volume.
 			p.onReply(ctx, &messages.ReplicateRecordsReply{
 				Volume: s.volume, Generation: s.generation, Disk: p.peer, Error: messages.FromError(
 					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no progress in %v",
 						timeout.Round(time.Millisecond))),
 			})
 		case idle > p.ackTimeout/3:
+			// The stream is idle, so nothing that was resent is still in transit. The next gap may cause another
+			// resend.
 			for _, t := range p.flight {
 				t.resent = t.resent && t.stream != s
 			}
@@ -252,6 +258,7 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 			})
 			fallthrough
 		default:
+			// This tells the primary that its pipeline is alive and still has its batches; see pipelineSilent.
 			ctx.Request(ctx.Runtime().Local(p.diskPath+"/"+s.name()), &messages.Progress{})
 		}
 	}

@@ -39,8 +39,10 @@ type writeProbed struct {
 	readErr, err error
 }
 
-// probeIfDue is called in each round. The log watches a data directory without volumes, so that is only timed.
+// probeIfDue is called in each round. The writes of the log already test a data directory without volumes, so that is
+// probed only to measure its syncs, or while it is failing.
 func (d *Disk) probeIfDue(ctx *runtime.Context) {
+	// Half a round is subtracted, so that jitter does not postpone the probe by a whole round.
 	due := ctx.Now().Sub(d.probes.readAt) > min(probeEvery, d.cfg.HeartbeatInterval)-d.cfg.ReportEvery/2
 	if d.probes.timed || (due && (!d.cfg.MetadataOnly || d.health.failing() != "")) {
 		d.probeRead(ctx)
@@ -98,6 +100,8 @@ func (d *Disk) onReadProbed(ctx *runtime.Context, m *readProbed) {
 		h.failedReads++
 	}
 	d.reportHealth(ctx)
+	// The write follows the read. A disk in doubt gets the full write test, which is not timed. On a healthy one, a
+	// recent sync of a volume replaces the write, unless a measurement is needed.
 	thorough := m.err != nil || h.inDoubt || h.failing() != "" || h.suspect(ctx.Now())
 	if synced := d.syncs.byVolume.Swap(false); p.writing || (synced && !thorough && !p.timed) {
 		return

@@ -52,6 +52,7 @@ func (d *Disk) readsHang(ctx *runtime.Context) error {
 	case len(d.reads.pending) == 0, now.Sub(d.readEnded) < readPause,
 		d.cfg.Device.Progress().ReadStall(d.reads.oldest(now), now) <= d.hangTimeout(ctx):
 		return nil
+	// One read is let through now and then, so that a single stuck read does not block a disk that works.
 	case now.Sub(d.readTried) >= readPause:
 		d.readTried = now
 		return nil
@@ -85,11 +86,13 @@ func (d *Disk) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 	})
 }
 
+// readPiece reads a range of a record's body or fragment. With m.Aside, a quarantined copy may provide it.
 func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, err error) {
 	e := m.Extent
 	id := model.VolumeID(m.Extent.GetVolume())
 	at := volume.Placed{Offset: e.GetOffset(), RecordBytes: e.GetRecordBytes(), HeaderCRC: e.GetHeaderCrc32C()}
 	var buf []byte
+	// The range comes from another node and is not validated yet, so an impossible one gets no buffer.
 	if m.To-m.From <= model.MaxBodyBytes { // the transport or a local requester releases it
 		buf = runtime.PooledPayload(int(m.To - m.From))
 	}
@@ -110,6 +113,7 @@ func readPiece(volumes *volume.Store, m *messages.ReadExtent) (p erasure.Piece, 
 func (d *Disk) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 	volumes := d.cfg.Volumes
 	readRaw := d.cfg.Volumes.ReadRaw
+	// A failing disk may be unable to sync, so its watermark stays behind its records. Salvage reads those, too.
 	if d.health.failing() != "" {
 		readRaw = volumes.Salvage
 	}

@@ -55,6 +55,8 @@ func (d *Disk) planRebuild(ctx *runtime.Context, s *settling) bool {
 		d.requestHeader(ctx, s)
 		return false
 	}
+	// Plan a new piece of whole blocks. Each of its bytes is computed from k fetched bytes, which is what the bandwidth
+	// is charged for, plus the part of the header that the copy lacks.
 	if r.owed == 0 {
 		header, from := s.within()
 		from -= from % erasure.BlockBytes
@@ -80,6 +82,8 @@ func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
 		d.failIfOutOfSources(ctx, s)
 		return
 	}
+	// The holder finds the record by walking the headers, from an offset at which a record begins. If the copy ends
+	// within an unknown record, that is the start of the volume.
 	from := uint64(volume.DataStart)
 	if s.nextOffset() == r.record.Offset+r.record.RecordBytes {
 		from = s.nextOffset()
@@ -97,6 +101,7 @@ func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
 func (d *Disk) onHeader(ctx *runtime.Context, s *settling, m *messages.ReadVolumeReply) {
 	header, record, err := volume.HeaderFor(fragmentOf(s.req), m.Data, m.Offset)
 	end := record.Offset + record.RecordBytes
+	// The record must contain the next offset and end within the volume. An error reply has no valid header either.
 	if err != nil || record.Offset > s.nextOffset() || end <= s.nextOffset() || end > s.req.SealedEnd {
 		d.requestHeader(ctx, s)
 		return
@@ -125,6 +130,8 @@ func (d *Disk) fetchFragments(ctx *runtime.Context, s *settling) {
 				if err := read.Finish(); err != nil {
 					return &rebuilt{of: s, err: err}
 				}
+				// The rebuild begins at a block boundary, so cut off what the copy already has of the first block. If
+				// any of the header is missing, from is 0 and nothing is cut.
 				return &rebuilt{of: s, data: read.AppendFragment(header)[from%erasure.BlockBytes:]}
 			})
 		},

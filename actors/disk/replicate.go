@@ -58,6 +58,8 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 	}
 	var ship *messages.ShipBatch
 	for i, f := range v.followers {
+		// Replicas all get the same bytes, which are encoded once. Each member of a coded volume gets its own
+		// fragments.
 		if ship == nil || v.scheme.Coded() {
 			var err error
 			if ship, err = v.shipment(ctx, b, 1+i); err != nil {
@@ -65,6 +67,7 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 				return
 			}
 		}
+		// The follower had nothing outstanding, so the timeout of its pipeline begins with this batch.
 		if f.watermark >= v.next {
 			f.activeAt = ctx.Now()
 		}
@@ -106,6 +109,7 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 	case v.stopped != "":
 	case v.diskOverdue(ctx):
 		v.fail(ctx, "the disk of "+v.self+" does not answer", v.self)
+		// On a follower, this tells the primary, which would otherwise wait for the batch that is stuck.
 		v.acknowledge(ctx, v.upstream, v.stoppedError())
 	case v.pipelineSilent(ctx):
 		v.fail(ctx, "a replication pipeline did not respond", "")
@@ -254,7 +258,8 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 	v.write(ctx)
 }
 
-// write appends all queued batches with one fsync.
+// write appends all batches that a follower has queued, with one fsync. The records must get the same offsets as on the
+// primary, because an extent has only one offset for all members.
 func (v *Volume) write(ctx *runtime.Context) {
 	if v.busy || len(v.replicas) == 0 || v.stopped != "" {
 		return
@@ -306,6 +311,7 @@ func (v *Volume) acknowledge(ctx *runtime.Context, to *actor.PID, err error) {
 		Header: &messages.Header{}, Volume: v.id, Generation: v.generation, Disk: v.self,
 		End: v.writer.End(), Watermark: v.writer.Watermark(), Error: messages.FromError(err),
 	}
+	// The pipeline resends from End. Batches that are queued here but not written yet need not be sent again.
 	if isGap(reply) {
 		reply.End = v.next
 	}

@@ -53,6 +53,7 @@ func (d *Disk) onRoundDue(ctx *runtime.Context) {
 	if d.hasPendingWork() {
 		d.watchDisk(ctx)
 	}
+	// regular is still set if the measurement of the previous round has not returned.
 	if d.rounds.regular && d.capacity != nil {
 		d.reportCapacity(ctx, false)
 		d.probeIfDue(ctx)
@@ -72,10 +73,12 @@ func (d *Disk) planFileChecks() int {
 	cfg := &d.cfg
 	copies := d.cfg.Volumes.Summary()
 	r.brief++
+	// The store returns the same Summary until a copy changes.
 	idle := copies == r.copies && d.load.whole < idleLoad
 	if idle && r.brief < int(min(probeEvery, cfg.HeartbeatInterval)/cfg.ReportEvery) {
 		return 0
 	}
+	// The share of the copies that is due for the rounds since the last full measurement.
 	checks := 1 + r.brief*len(copies.States)/int(2*cfg.HeartbeatInterval/cfg.ReportEvery)
 	r.copies = copies
 	r.brief = 0
@@ -138,6 +141,7 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	case m.gone != nil:
 		d.health.missing = m.gone.Error()
 	case m.err != nil:
+		// Errors with the same key count once, so a random key makes each of these count.
 		d.noteError(ctx, probeErrors, ctx.Rand(), "its capacity cannot be read: "+m.err.Error())
 	default:
 		d.rounds.total = uint64(max(m.total, 0))
@@ -228,6 +232,8 @@ func (d *Disk) capacityReport(ctx *runtime.Context) *messages.CapacityReport {
 	share := d.settings.GetReadOnlyUsedShare()
 	wholeWritable := writableBytes(total, free, d.reserve.OfFileSystem(), share)
 	writable := wholeWritable
+	// With --capacity, the disk is reported as one of that size, of which only its volumes are used. The read-only
+	// share applies to that size; of the real file system, only the reserve must stay free.
 	if cap := d.cfg.CapacityBytes; cap != 0 && cap < total {
 		total = cap
 		free = min(free, cap-min(cap, copies.Bytes))
@@ -250,6 +256,7 @@ func (d *Disk) capacityReport(ctx *runtime.Context) *messages.CapacityReport {
 		OldestCheckSeconds: uint64(d.routine.OldestAge.Seconds()),
 	}
 	warning.AddTo(report, d.quarantineWarnings(report))
+	// The remaining fields describe the node, so only its data directory reports them.
 	if !d.isDataDir() {
 		return report
 	}

@@ -14,7 +14,9 @@ import (
 // that a process that keeps restarting still advances.
 const saveCursorEvery = time.Minute
 
-// routine is the state of the automatic scrub. Between two passes it checks the copies of new volumes.
+// routine is the state of the automatic scrub. A pass checks the copies in the order of their ids, up to the one that
+// was the newest when it began (Last, which is 0 between two passes). Between two passes it checks the copies of new
+// volumes.
 type routine struct {
 	volume.ScrubCursor
 	at                time.Time // to which the ages refer; zero until the cursor is loaded
@@ -101,6 +103,7 @@ func (r *routine) next(copies *volume.Summary) bool {
 	for len(rest) > 0 && !scrubbed(&rest[0]) {
 		rest = rest[1:]
 	}
+	// The pass has ended. If it has skipped nothing, no copy was last checked before it began.
 	if r.Last != 0 && (len(rest) == 0 || rest[0].ID > r.Last) {
 		r.Last = 0
 		r.dirty = true

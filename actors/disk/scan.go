@@ -34,10 +34,12 @@ func (d *Disk) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
 	})
 }
 
-// scan adds records to r. It reads their content, because a file needs its checksum.
+// scan adds the records between m.From and m.Below to r, for the scan after a recovery. It reads their content, because
+// a file needs its checksum. errPageFull only ends the walk; r.Below is lowered if the range has further records.
 func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeReply, records int) error {
 	id := model.VolumeID(m.Volume)
 	state, _ := volumes.State(id)
+	// A short copy would omit records unnoticed. SkipDamaged means that there is no intact copy to ask instead.
 	if state.End < m.Below && !m.SkipDamaged {
 		return model.Errorf(model.CodeUnavailable, "scan volume", "the copy of volume %d ends at %d", id, state.End)
 	}
@@ -49,6 +51,7 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 			r.Below = at.Offset
 			return errPageFull
 		}
+		// These are the cluster's own records, such as the archive of the catalog, and no files of users.
 		if rec.Tenant == model.SystemTenant {
 			return nil
 		}

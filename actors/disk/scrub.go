@@ -116,6 +116,7 @@ func (d *Disk) checkSuspects(ctx *runtime.Context) {
 func (d *Disk) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.ScrubCopies) {
 	s := &d.scrub
 	if s.job == nil || s.job.id != m.Job {
+		// A new job replaces the old one. Pausing that makes its running check stop after the current step.
 		if s.job != nil {
 			s.job.paused = true
 		}
@@ -229,6 +230,8 @@ func (d *Disk) nextStep(ctx *runtime.Context, c *check) {
 	if c.by == bySelf { // paying for more than is left would delay the pass
 		c.paid = min(c.paid, c.copy.TotalBytes()-c.copy.ReadBytes())
 	}
+	// A job also counts against the limit of the cluster, so the master must grant the step first. Only a check of a
+	// job has a shared rate.
 	if d.sharedRate(c) != 0 && c.job.credit < int64(c.paid) {
 		c.grant = scrubGrant{request: ctx.Rand() | 1}
 		d.requestScrubGrant(ctx, c)
@@ -329,6 +332,7 @@ func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 	if j := c.job; c.by == byJob {
 		j.checked++
 		j.skipped = j.skipped || skipped
+		// The job has checked every copy, so it counts like a complete pass of the routine.
 		if len(j.left) == 0 && !j.skipped {
 			r.OldestAge = min(r.OldestAge, ctx.Now().Sub(j.began))
 			r.dirty = true

@@ -32,6 +32,8 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		return &settled{req: m, err: err}
 	}
 	adopted := false
+	// The copy is longer than the sealed volume, and the master has asked not to trim such a copy. Its tail may have
+	// records that the catalog counts as lost.
 	keepsTail := state.ReplicaGen < m.KeepTailBelow && state.Generation >= m.Generation && state.End > m.SealedEnd
 	switch {
 	case state.Broken:
@@ -45,6 +47,7 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 			m.Volume, state.Generation, state.ReplicaGen, m.Generation, m.ReplicaGen)}
 	case state.Fragment != fragmentOf(m):
 		return &settled{req: m, absent: true, why: "it has another fragment than its member"}
+	// This is the ordered copy, but it has missed a reopening of the volume.
 	case state.ReplicaGen == m.ReplicaGen && state.Generation < m.Generation:
 		if err := followReopening(volumes, m); err != nil {
 			return &settled{req: m, err: err}
@@ -64,6 +67,7 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 			req: m, absent: true,
 			why: fmt.Sprintf("it is of generation %d, and the volume was sealed at %d", state.Generation, m.Generation),
 		}
+	// A copy from an earlier membership of this disk is reused under the new number, and verified below.
 	case state.ReplicaGen < m.ReplicaGen:
 		if err := volumes.Adopt(id, m.Generation, m.ReplicaGen); err != nil {
 			return &settled{req: m, err: err}

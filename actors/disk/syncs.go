@@ -51,6 +51,7 @@ func (s *syncs) report() (median time.Duration, probe bool) {
 	} else {
 		s.idle++
 	}
+	// An idle disk is probed in each round until there are enough samples.
 	if len(s.recent) < syncReports {
 		return 0, s.idle > 0
 	}

@@ -76,6 +76,7 @@ func (d *Disk) endVerify(ctx *runtime.Context, m *checkEnded) {
 	d.verified(ctx, req, err)
 }
 
+// verified replies to a VerifyCopy order. err is nil if the copy is intact.
 func (d *Disk) verified(ctx *runtime.Context, req *verifyRequest, err error) {
 	ctx.Send(req.to, &messages.VerifyCopyReply{
 		Header: messages.ReplyHeader(req.m.Header), Volume: req.m.Volume, ReplicaGen: req.m.ReplicaGen,

@@ -146,6 +146,7 @@ func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 		v.pendingBytes += len(it.Body)
 		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it})
 	}
+	// The items leave the queue until onCoded returns them with their fragments. They still count in pendingBytes.
 	if v.scheme.Coded() {
 		v.encode(ctx, slices.Clone(v.pending[queued:]))
 		v.pending = slices.Delete(v.pending, queued, len(v.pending))
@@ -186,6 +187,8 @@ func extentOf(id, generation uint64, at volume.Placed, encoding *messages.Encodi
 // waitsForAll reports whether an append is acknowledged only when every member has synced it.
 func (v *Volume) waitsForAll() bool { return v.tier == model.TierCritical || v.scheme.Coded() }
 
+// refuse returns why the volume cannot take an append, or nil. The code volume_sealed makes the gateway retry on
+// another volume, so it is also used for a volume that is not literally sealed.
 func (v *Volume) refuse(m *messages.AppendRecords) error {
 	switch {
 	case m.Generation != v.generation:
@@ -216,6 +219,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	if v.busy || len(v.pending) == 0 || v.stopped != "" || v.lagBytes() > maxLagBytes.Get(ctx) {
 		return
 	}
+	// Unacknowledged batches stay in memory. If the node has too many, wait until the followers have caught up.
 	if v.lagBytes() > 0 && v.budget.used[usedLagBytes].Load() > nodeLagBytes {
 		return
 	}
@@ -255,6 +259,8 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	b.placed = m.placed
 	b.end = m.end
 	b.err = m.err
+	// A volume with one member survives an error that leaves its writer usable, such as a full disk: only this batch
+	// fails.
 	if m.err != nil && (len(v.followers) > 0 || m.fatal) {
 		// The followers may hold bytes that this disk lacks, so the copies can differ from here on.
 		v.stopForDisk(ctx, m.err)

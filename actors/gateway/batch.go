@@ -38,6 +38,7 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 	for i, item := range m.Items {
 		o, err := newPut(item)
 		o.batch = number
+		// The size of the whole batch decides, so that all its items use the same flow and the same kind of volume.
 		o.large = bytes > largeBytes.Get(ctx)
 		o.reply = func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 			b.recordOutcome(ctx, i, g.outcomeOfPut(o, result, err))

@@ -17,6 +17,7 @@ const maxBulkWait = 10 * time.Second
 
 type pauseEnded struct{ queueKey string }
 
+// bulkQueue returns the key of a tenant's bulk queue. The NUL byte keeps it apart from the queue of any path.
 func bulkQueue(tenant string) string { return pathQueue(tenant, "\x00bulk") }
 
 // joinBulkQueue queues a bulk command once it is first at all its paths. If it were queued earlier, a slow write to one
@@ -42,6 +43,7 @@ func fairPosition(queue []*op, principal string) int {
 	}
 	earlier := map[string]int{}
 	for i, o := range queue {
+		// The new command has own predecessors of its principal. It goes before the first one that has more than that.
 		if i >= afterOwn && earlier[o.principal] > own {
 			return i
 		}

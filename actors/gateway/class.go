@@ -7,7 +7,8 @@ import (
 	"tiercel/messages"
 )
 
-// resolveTier sets the tier of o: the requested one, or else the tier of its path.
+// resolveTier sets the tier of o: the requested one, or else the tier of its path. The first result is kept with the
+// file, so that all parts of an upload get the same tier even if the table of tiers changes meanwhile.
 func (g *Gateway) resolveTier(o *op) {
 	file := o.wholeFile()
 	if file.Tier == 0 {
@@ -34,9 +35,12 @@ func (g *Gateway) schemeFor(o *op) model.Scheme {
 	}
 	body := uint64(len(o.body))
 	fileBytes := o.writeBytes
+	// The opening of an upload has no body, so the declared size of the file stands in for it.
 	if o.opensUpload {
 		body = o.writeBytes
 	}
+	// A part of a multipart upload belongs to a file of unknown size, which counts as large. A rewritten record that
+	// must stay coded is treated in the same way.
 	if file.Part != nil || o.staysCoded {
 		fileBytes = encoding.UnknownSize
 	}
@@ -63,6 +67,7 @@ func (g *Gateway) tierOf(f *messages.FileAttributes) model.Tier {
 	if t := model.Tier(f.TierAsked); t.Valid() {
 		return t
 	}
+	// No master has announced the table of tiers yet. Tier 1 is also the default for paths that it does not name.
 	if g.tiers == nil {
 		return model.TierCritical
 	}

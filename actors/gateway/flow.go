@@ -31,11 +31,13 @@ func (g *Gateway) flowOf(o *op) *flow {
 
 // enterFlow reports whether o may ask for a volume. If not, o waits in its flow.
 func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
+	// The write already counts as in flight, as on a retry, or it has no content to count.
 	if o.flow != nil || !o.hasContent {
 		return true
 	}
 	f := g.flowOf(o)
 	tenant := o.file.Tenant
+	// A new write does not overtake those that wait, even if there is room now.
 	if len(f.turns) == 0 && f.admit(ctx, o) {
 		return true
 	}
@@ -50,7 +52,8 @@ func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
 	return false
 }
 
-// admit adds o to the content in flight, and reports whether there was room.
+// admit adds o to the content in flight, and reports whether there was room. The rest of a batch is admitted even
+// beyond the limit, so that its items stay together.
 func (f *flow) admit(ctx *runtime.Context, o *op) bool {
 	if f.full(flowBytes.Get(ctx)) && !f.continuesBatch(o) {
 		return false
@@ -112,6 +115,7 @@ func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
 			tenant := f.turns[0]
 			o := f.waiting[tenant][0]
 			rest := f.waiting[tenant][1:]
+			// A write that was answered while it waited is only removed.
 			if g.ops[o.id] == o {
 				if !f.admit(ctx, o) {
 					break
@@ -139,6 +143,7 @@ func (g *Gateway) reportUse(ctx *runtime.Context) {
 	g.reportedUse = g.now
 	writes := make(map[uint64]uint32)
 	for _, o := range g.ops {
+		// A write is slow if it has not reached its commit one interval after it asked for the volume.
 		if o.volume != 0 && o.state != committing && g.now.Sub(o.began) >= every {
 			writes[o.volume]++
 		}

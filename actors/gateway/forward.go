@@ -54,6 +54,7 @@ func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messa
 	switch kind.Patience {
 	case messages.RequestPatience_BRIEF:
 		f.sendBy = now.Add(min(budget, queryTimeout))
+	// BRIEF above limits only the wait for a master. This also limits the wait for its reply.
 	case messages.RequestPatience_BRIEF_IN_ALL:
 		f.deadline = now.Add(min(budget, queryTimeout))
 	}
@@ -74,6 +75,8 @@ func (g *Gateway) sendForward(ctx *runtime.Context, id uint64, f *forward) {
 	if !g.master.GetReady() || f.sent != nil {
 		return
 	}
+	// A request that needs a newer cluster version is rejected here, because an older master would ignore the fields
+	// that it does not know.
 	request, err := upgrade.Fit(g.cfg.Added, f.msg, g.clusterVersion())
 	if err != nil {
 		delete(g.forwards, id)
@@ -130,6 +133,8 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 		f := g.forwards[id]
 		lost := g.answerLost(ctx, f)
 		switch {
+		// The master may have executed the request. That is reported if it must not be repeated at the new master, or
+		// if it changes something and its time is up. Any other request whose reply was lost is sent again.
 		case f.sent != nil && ((lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY) ||
 			(now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING)):
 			delete(g.forwards, id)
@@ -148,7 +153,8 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 	}
 }
 
-// answerLost reports whether the master that received f was replaced at least blockingStepTimeout ago.
+// answerLost reports whether the master that received f was replaced at least blockingStepTimeout ago. Until then its
+// reply may still arrive. The first call that sees the new master starts that time.
 func (g *Gateway) answerLost(ctx *runtime.Context, f *forward) bool {
 	if f.sent == nil || !g.master.GetReady() ||
 		(g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration) {

@@ -195,6 +195,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		switch {
 		case old == nil:
 			g.announce(m.Reason)
+		// A notice from an older term is outdated, and is ignored.
 		case m.EpochTerm >= old.EpochTerm:
 			g.master = without(old, m.Reason)
 			g.announce(m.Reason)
@@ -204,6 +205,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		}
 		return
 	}
+	// Ignore a delayed announcement of an earlier master. A higher cluster generation counts even with a lower term.
 	if old != nil && m.EpochTerm < old.EpochTerm && m.EpochGeneration <= old.EpochGeneration {
 		return
 	}
@@ -216,6 +218,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		return
 	}
 	if old == nil || !old.Ready || old.EpochTerm != m.EpochTerm {
+		// A pending OpenSession went to the previous master, so the next one need not wait for its backoff.
 		g.opening = time.Time{}
 		g.requeueReads()
 		g.resendAll(ctx)
@@ -283,6 +286,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 		if err != nil {
 			ctx.Log().Error("the session of this gateway was refused", "error", err)
 		}
+		// The sweep tries again after this wait.
 		g.opening = ctx.Now()
 		g.openWait = blockingStepTimeout.Get(ctx)
 		return

@@ -18,6 +18,8 @@ func (g *Gateway) onListKeys(ctx *runtime.Context, m *messages.ListKeys) {
 	ctx.Reply(reply)
 }
 
+// onEditKeys proposes a change of a key, a mark of encrypted content or, despite its name, a change of the access
+// table. None of them has a path, so it waits for no other write.
 func (g *Gateway) onEditKeys(ctx *runtime.Context, m *messages.EditKeys) {
 	cmd := &messages.Command{Kind: &messages.Command_ChangeKey{ChangeKey: m.GetKey()}}
 	if mark := m.GetMark(); mark != nil {

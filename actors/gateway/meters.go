@@ -60,6 +60,7 @@ func (g *Gateway) waitsFor(o *op) pace.Resource {
 // meterStep tells metrics and traces that a write is about to enter the state s.
 func meterStep(ctx *runtime.Context, o *op, s state) {
 	ctx.Renumbered(o.from, o.request, o.id)
+	// A write that returns to an earlier state, or sends its command again, is being retried.
 	if s < o.state || o.state == committing {
 		ctx.Meters().Retries.Inc()
 	}

@@ -115,6 +115,7 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	}
 	g.nextID++
 	o.id = g.nextID
+	// A put is a write by itself. The steps of an upload already have the number and the size of their upload.
 	if o.write == 0 {
 		o.write = o.id
 		o.writeBytes = o.contentBytes()
@@ -142,6 +143,7 @@ func (g *Gateway) hasRoom(o *op) bool {
 	return len(g.ops) < maxOps && g.held+int64(len(o.body)) <= g.cfg.QueueBytes
 }
 
+// budget returns the time that a request may spend without progress: its own, up to ten times the default.
 func (g *Gateway) budget(h *messages.Header) time.Duration {
 	if ms := h.GetBudgetMs(); ms > 0 {
 		return min(time.Duration(ms)*time.Millisecond, 10*g.cfg.DefaultBudget)
@@ -217,6 +219,7 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 		g.joinBulkQueue(n)
 	}
 	o.reply(g, ctx, o, result, err)
+	// The turns are checked only after the reply, which may change them. That of a part advances or fails its upload.
 	next = slices.DeleteFunc(next, func(n *op) bool { return g.ops[n.id] != n || !g.mayCommit(n) })
 	g.commit(ctx, next)
 }
@@ -268,6 +271,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 			g.fail(ctx, o, g.late(o))
 		case g.missedTurn(o):
 			g.fail(ctx, o, tooManyBulkCommands())
+		// Its step has not timed out yet.
 		case g.idle(o) < timeoutOf(ctx, o.state):
 		case o.state == committing:
 			again = append(again, o)
@@ -279,6 +283,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 		}
 	}
 	g.commit(ctx, again)
+	// Only one Begin is in flight at a time, so a lost reply would block all writes. Stop waiting for it.
 	if now.Sub(g.beginAt) >= 2*blockingStepTimeout.Get(ctx) {
 		g.beginRequest = 0
 	}
@@ -318,6 +323,7 @@ func (g *Gateway) resendAll(ctx *runtime.Context) {
 	var again []*op
 	for _, o := range g.opsByID() {
 		switch {
+		// An append does not go through the master, so it starts over only if it has stalled for a while.
 		case o.state == beginning, o.state == appending && g.idle(o) >= appendTimeout.Get(ctx)/2:
 			g.queueBegin(ctx, o)
 		case o.state == committing, o.state == inQueue && g.mayCommit(o):

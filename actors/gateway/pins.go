@@ -51,6 +51,7 @@ func (p *Pins) expire(now time.Time, short bool) {
 
 func (g *Gateway) onUpdatePin(ctx *runtime.Context, m *messages.UpdatePin) {
 	var err error
+	// A pin without a lease is a request to release it.
 	if m.Pin.GetLeaseMs() == 0 {
 		delete(g.cfg.Pins.byID, m.Pin.GetId())
 	} else {
@@ -68,8 +69,10 @@ func (g *Gateway) onListPins(ctx *runtime.Context, m *messages.ListPins) {
 		held = append(held, pins.byID[id].ReaderPin)
 	}
 	reply := &messages.ListPinsReply{Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node())}
+	// This also leaves out the downloads that exceed their tenant's allowance, which lose their protection.
 	held, reply.Tenants = compaction.Honored(held, m)
 	for _, named := range held {
+		// To bound the reply, the last pin takes the volumes of all further ones. No pinned volume may be left out.
 		if n := len(reply.Pins); n == maxNamedPins.Get(ctx) {
 			reply.Pins[n-1].Volumes = append(reply.Pins[n-1].Volumes, named.Volumes...)
 		} else {

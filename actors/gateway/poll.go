@@ -51,6 +51,7 @@ func (g *Gateway) onPolled(ctx *runtime.Context, m *messages.PollLeaderReply) {
 	p := &b.poll
 	p.replies = append(p.replies, m)
 	if m.Node == string(b.master) && p.leader == nil {
+		// The master does not serve reads by polls at the moment. Ask it for an index that it confirms itself.
 		if m.Index == 0 {
 			g.requestReadIndex(ctx, b)
 			return
@@ -64,6 +65,7 @@ func (g *Gateway) onPolled(ctx *runtime.Context, m *messages.PollLeaderReply) {
 			p.due.Stop()
 		}
 		g.route(ctx, b, p.leader.Index, p.leader.Term)
+	// The master has just replied, and there is no majority yet. It may have named voters that were not asked.
 	case p.leader == m:
 		g.pollVoters(ctx, b, m.Voters)
 		p.due = ctx.After(pollTimeout.Get(ctx), pollDue{b.id})

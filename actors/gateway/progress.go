@@ -54,6 +54,7 @@ func (g *Gateway) endTransfer(ctx *runtime.Context, o *op) {
 	t.waiting--
 	if t.waiting == 0 {
 		delete(g.transfers, t.request)
+		// Withdraw the content from the transport's queue and from that of the primary, whichever has it.
 		if !t.arrived {
 			ctx.Cancel(t.primary, t.request)
 			ctx.Request(t.primary, &messages.Abandon{Request: t.request})
@@ -92,6 +93,7 @@ func (g *Gateway) extendAtMaster(ctx *runtime.Context, o *op) {
 // extendReads is like progressed. A status request keeps its deadline, because operators need a quick response.
 func (g *Gateway) extendReads(ctx *runtime.Context, reads []*read) {
 	for _, r := range reads {
+		// As in progressed, a deadline is renewed only after a quarter of the budget, which limits the messages.
 		if r.item.GetStatus() == nil && r.deadline.Sub(g.now) < r.budget*3/4 && g.now.Sub(r.arrived) <= maxMasterDelay {
 			r.deadline = g.now.Add(r.budget)
 			ctx.Progress(r.from, r.request)
@@ -123,6 +125,7 @@ func (g *Gateway) extend(ctx *runtime.Context, o *op) {
 		o.flow.progressAt = g.now
 		g.progressed(ctx, o)
 	}
+	// It waits for room in a flow in which other writes have advanced since it began to wait.
 	if o.waitsIn != nil && o.waitsIn.progressAt.After(o.progressAt) && o.waitsIn.progressAt.After(o.since) {
 		g.progressed(ctx, o)
 	}

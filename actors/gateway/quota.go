@@ -28,6 +28,7 @@ func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o
 	reserved := grant.Reserved
 	switch u := g.uploads[grant.Write]; {
 	case !reserved:
+	// The write is still in progress, and releases the reservation when it ends. So does an upload.
 	case o != nil:
 		g.noteReserved(o, true)
 	case u != nil:

@@ -84,6 +84,8 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	case *messages.DescribeVolumes:
 		h = m.Header
 		r.item.Kind = &messages.LookupItem_DescribeVolumes{DescribeVolumes: m}
+		// The pin is made before the lookup. Then either the compactor sees it, or the reader sees that its volume was
+		// emptied. The pin stays on this node, so the lookup does not carry it.
 		if m.Pin != nil {
 			err = g.cfg.Pins.hold(m.Pin, g.now)
 			r.item.Kind = &messages.LookupItem_DescribeVolumes{
@@ -106,6 +108,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	if err == nil && g.reads.count >= maxReads && !r.urgent() {
 		err = model.Errorf(model.CodeOverloaded, "read", "%d reads are in flight; try again", g.reads.count)
 	}
+	// A refused read is counted, too, because answerRead subtracts it.
 	g.reads.count++
 	if err != nil {
 		g.answerRead(ctx, r, messages.RefusedAnswer(r.item, messages.FromError(err)))
@@ -144,7 +147,7 @@ func (g *Gateway) checkMaster(ctx *runtime.Context, masterOnly bool) error {
 // batchSize returns how many of the waiting reads fit into one message.
 func batchSize(ctx *runtime.Context, waiting []*read) int {
 	waiting = waiting[:min(len(waiting), maxReadsBatch.Get(ctx))]
-	// it may be large, and goes alone
+	// A read whose answer may be large gets its own batch, so the batch ends before the first such read.
 	at := slices.IndexFunc(waiting, func(r *read) bool {
 		return r.item.GetLink() != nil || r.item.GetList().GetOf() == messages.List_RELEASE_FILES ||
 			(r.item.GetQuery() != nil && !r.item.GetQuery().Traits().GetSmall())
@@ -188,6 +191,8 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	if g.cfg.ShownDirectly != nil {
 		g.reads.shown = max(g.reads.shown, g.cfg.ShownDirectly())
 	}
+	// Nothing is answered unchecked before this gateway has seen a master or a reply, or during a brief loss of the
+	// master.
 	if (g.reads.shown == 0 && g.master == nil) || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter.Get(ctx) {
 		return
 	}
@@ -204,6 +209,7 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	}
 	g.nextID++
 	b := &readBatch{id: g.nextID, items: items, since: ctx.Now(), unchecked: true}
+	// At least 1, so that an empty catalog does not answer.
 	b.index = max(1, g.reads.shown)
 	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), nil)
 }
@@ -263,10 +269,12 @@ func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) 
 
 func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if b := g.reads.batch; b != nil && b.id == m.Header.GetRequest() {
+		// The master has answered the reads together with the poll. route uses that once the index is confirmed.
 		b.poll.answers = m
 		return
 	}
 	b, ok := g.reads.lookups[m.Header.GetRequest()]
+	// Only a lookup at a follower has a timer. Applied is 0 if that catalog has refused it.
 	if ok && b.due != nil && m.Applied == 0 {
 		g.onFollowerFailed(ctx, b.id)
 		return
@@ -277,6 +285,7 @@ func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	if b.due != nil {
 		b.due.Stop()
+		// A batch without reads is a probe; see probeCatalogs.
 		if len(b.items) == 0 {
 			g.onProbePassed(ctx, b.follower)
 		}

@@ -22,6 +22,8 @@ type followerDue struct{ batch uint64 }
 func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) {
 	g.reads.batch = nil
 	b.index = index
+	// A follower checks the announced cluster row against its log, so it is asked only if that row is of the term in
+	// which the index was confirmed.
 	announced := g.master.GetCluster() != nil && g.master.Cluster.Term == term
 	switch {
 	case b.poll.withLookup:
@@ -41,7 +43,8 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) 
 	g.flushReads(ctx)
 }
 
-// readsAtMaster reports whether the master's catalog must answer a batch, whatever its index.
+// readsAtMaster reports whether the master's catalog must answer a batch, whatever its index: this node is the master,
+// or its own catalog has failed and no other follower replaces it, or a read needs the master.
 func (g *Gateway) readsAtMaster(ctx *runtime.Context, b *readBatch) bool {
 	return b.master == ctx.Runtime().Node() || (!g.reads.probeAt.IsZero() && g.reads.remote == "") ||
 		slices.ContainsFunc(b.items, needsMaster)
@@ -99,6 +102,7 @@ func (g *Gateway) onFollowerFailed(ctx *runtime.Context, id uint64) {
 	}
 	b.due.Stop()
 	delete(g.reads.lookups, id)
+	// A probeAt that is set keeps reads away from the local catalog until it passes a probe.
 	if b.follower == ctx.Runtime().Node() {
 		g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
 	}

@@ -26,6 +26,7 @@ func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 
 // newPut creates the op for a Put and validates it. The caller sets op.reply.
 func newPut(m *messages.Put) (*op, error) {
+	// A put with Shares refers to records that are already stored, so it has no content to append.
 	key := m.GetIdempotencyKey()
 	shares := m.GetShares()
 	o := &op{
@@ -74,6 +75,8 @@ func replyPut(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandR
 }
 
 func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error) *messages.PutReply {
+	// After a retry or a failure, a volume may still be reading the body. BodyHeld then keeps the caller from reusing
+	// its buffer.
 	r := &messages.PutReply{
 		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result,
 		BodyHeld: o.appends > 1 || (err != nil && o.appends > 0),
@@ -93,6 +96,8 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 			r.ErasureWanted = o.upload.missedScheme
 			r.Row.Extents = o.upload.extents
 		}
+		// A file's version is the index of its log entry plus the offset. If this entry did not create it, the result
+		// is that of an earlier request, such as one with the same Idempotency-Key.
 		r.Earlier = result.Version != o.index+result.VersionOffset
 		r.Faults = g.faults()
 		r.EpochGeneration = g.master.EpochGeneration
@@ -140,6 +145,7 @@ type describedVolume struct {
 // mutation returns the op of a command without content, which is ordered among the other writes to its paths.
 func mutation(cmd *messages.Command, tenant string, paths ...string) *op {
 	o := &op{reply: replyMutation, build: func(*op) *messages.Command { return cmd }}
+	// An op must be in each queue only once. Equal paths are adjacent here: there are two at most, or they are sorted.
 	for _, path := range slices.Compact(paths) {
 		o.queueKeys = append(o.queueKeys, pathQueue(tenant, path))
 	}
@@ -178,7 +184,8 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	g.admitChecked(ctx, m.Header, mutation(cmd, file.GetTenant(), file.GetPath()), err)
 }
 
-// onEditVersions changes rules, releases, a directory's name, or one version of a file.
+// onEditVersions proposes the command that m carries. Despite the name, that may be one of many kinds without content:
+// a change of rules, releases, buckets or multipart uploads, a directory's name, or one version of a file.
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
 	if change := m.GetRelease(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: change}}
@@ -259,6 +266,7 @@ func (g *Gateway) onEditLink(ctx *runtime.Context, m *messages.EditLink) {
 	g.admitChecked(ctx, m.Header, mutation(cmd, ""))
 }
 
+// admitChecked replies with the first of problems that is not nil. If there is none, it admits o.
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {
 	if err := cmp.Or(problems...); err != nil {
 		o.from = ctx.Sender()

@@ -69,6 +69,7 @@ func (h *History) onTick(ctx *runtime.Context) {
 
 // onMaster reports to the master. On the master's node it ends the step if that is due.
 func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
+	// The counts are taken in every case, so that those of a time without a master do not inflate a later step.
 	traffic := h.cfg.Traffic()
 	step := rules.Hour.Start(ctx.WallClock())
 	switch master := model.NodeID(m.Node); {
@@ -78,6 +79,7 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	case step == h.step:
 		h.traffic = rules.AddTraffic(h.traffic, traffic)
 		return
+	// This is the first tick, and the counts cover the interval before it.
 	case h.began.IsZero():
 		h.step = step
 		h.began = ctx.Now().Add(-reportEvery)
@@ -91,6 +93,7 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		ctx.Request(ctx.Runtime().Local(messages.GatewayPath),
 			&messages.DescribeReplication{Header: &messages.Header{}})
 	}
+	// A new step begins. A node that is not the master also gets here, and so has a current step when it takes over.
 	h.step = step
 	h.began = ctx.Now()
 	h.traffic = nil
@@ -101,6 +104,7 @@ func (h *History) onDebt(ctx *runtime.Context, m *messages.DescribeReplicationRe
 		return
 	}
 	h.debt = m.Tiers
+	// The empty selection leaves the volume rows out of the status.
 	question := &messages.ClusterStatus{
 		Header: &messages.Header{}, Select: &messages.VolumeSelection{},
 	}

@@ -29,7 +29,8 @@ const (
 	backupAgain   = 2 * time.Second  // retry interval
 )
 
-// onPrepareBackup logs a pin first, so that the backup includes every write acknowledged before the request.
+// onPrepareBackup logs a pin first, so that the backup includes every write acknowledged before the request. A backup
+// takes several requests: a reply with Pending makes the sender ask again with that pin.
 func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBackup) {
 	if len(a.backups) >= maxBackups {
 		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil,
@@ -41,6 +42,7 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 	b.index = m.Pending
 	a.backups = append(a.backups, b)
 	if b.index != 0 {
+		// This renews the pin, which would otherwise end for lack of progress or after a change of the master.
 		a.setPin(ctx, &messages.SetPin{Id: b.index}, func(*runtime.Context, *messages.CommitOutcome) {})
 	}
 	a.advanceBackup(ctx, b)
@@ -74,6 +76,7 @@ func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.Comm
 		a.endBackup(ctx, b, &messages.PrepareBackupReply{Pending: o.Index})
 		return
 	default:
+		// No pin was made. The snapshot must still include this entry.
 		b.index = o.Index
 	}
 	a.advanceBackup(ctx, b)
@@ -136,6 +139,7 @@ func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 		switch {
 		case b.index == 0 || b.taken != nil:
 			continue
+		// This snapshot began before the pin, so advanceBackup asks for another one.
 		case m.Index < b.index:
 		case m.Error != nil:
 			a.answerBackup(ctx, b, nil, m.Error.Err("backup"))

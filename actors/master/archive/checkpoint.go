@@ -91,6 +91,7 @@ func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
 // onPiece collects pieces of the snapshot, and writes each complete part.
 func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
 	c := a.checkpoint
+	// The snapshot cannot be read, for example because newer ones have replaced it. A retry of this part cannot help.
 	if m.Error != nil || len(m.Data) == 0 || m.TotalBytes == 0 {
 		c.failures = maxPartFailures // the next one takes a new snapshot
 		a.fail(ctx, &c.operation, "snapshot "+m.Error.GetMessage())
@@ -122,6 +123,7 @@ func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules
 	a.checkpoint = nil
 	a.checkpointFailure = ""
 	a.checkpointAt = ctx.Now()
+	// Entries were applied while the checkpoint was written, so it does not reset the lag.
 	a.markCovered(ctx, c.index, a.upToDateAt)
 	ctx.Log().Info("a checkpoint of the catalog is complete", "index", c.index, "bytes", c.total)
 	if a.journalOp == nil && a.listed {

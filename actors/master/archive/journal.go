@@ -31,6 +31,7 @@ func (a *Archive) readLog(ctx *runtime.Context, from uint64, then func(*runtime.
 // onLogRead writes the entries as a journal segment, if they are worth archiving. at is the time of the request.
 func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply, from uint64, at time.Time) {
 	switch err := m.Error.Err("read the log"); {
+	// The log was truncated beyond the end of the journal, which can never be continued from there.
 	case model.CodeOf(err) == model.CodeNotFound:
 		a.truncatedTo = max(a.truncatedTo, from)
 		a.journalOp = nil // a new checkpoint makes up for it
@@ -43,9 +44,12 @@ func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply, from
 	a.journalOp = nil
 	a.applied = m.Applied
 	entries := m.Entries
+	// A segment must continue the journal without a gap.
 	if len(entries) > 0 && entries[0].Index != from {
 		entries = nil
 	}
+	// whole means that the entries reach the applied index. If none of them is worth archiving, the archive is then up
+	// to date without a write. That matters because each segment adds an entry to the log itself.
 	whole := from+uint64(len(entries)) > m.Applied
 	if a.worth(entries) {
 		a.extendJournal(ctx, entries, whole, at)

@@ -23,6 +23,8 @@ func (a *Archive) writeFile(
 	header := expectReply(a, ctx, op, func(ctx *runtime.Context, m *messages.BeginReply) {
 		a.appendFile(ctx, op, m.Grants[0], item, body, then)
 	})
+	// Reserved and Archive let the write use space that is closed to clients. No volume can be dropped until the
+	// archive covers its moves, so a full cluster depends on this write to free space.
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
 		Header: header,
 		Items: []*messages.BeginItem{{

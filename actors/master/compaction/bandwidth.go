@@ -16,6 +16,7 @@ func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 		c.endMove(ctx, m)
 		return
 	}
+	// RecordBytes is the size on one member. A coded record is read from as many members as it has data fragments.
 	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: m.id}, Job: m.pass.job.Id, Volume: m.record.Extent.Volume,
 		Bytes: m.record.Extent.RecordBytes * uint64(m.from.Scheme().Data()),
@@ -52,6 +53,7 @@ func (c *Compactor) awaitMembers(ctx *runtime.Context, m *move, g *messages.Begi
 	for _, disk := range g.Members {
 		bytes[disk] = model.Scheme(g.Erasure).MemberBytes(m.record.Extent.BodyBytes)
 	}
+	// The primary receives the whole record, even if it stores only a fragment.
 	bytes[g.Primary] = m.record.Extent.BodyBytes
 	c.enterStep(ctx, m, moveAwaitsMembers)
 	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
@@ -71,7 +73,8 @@ func (c *Compactor) onMembersReady(ctx *runtime.Context, m *move, b *messages.Ba
 	c.orderCopy(ctx, m)
 }
 
-// measure adapts the pace to the duration of a copy, once.
+// measure adapts the window of the pass, and the pauses for clients, to the duration of a copy. Only its first call for
+// a copy counts.
 func (c *Compactor) measure(ctx *runtime.Context, m *move) {
 	if !m.orderedAt.IsZero() {
 		took := ctx.Now().Sub(m.orderedAt)

@@ -26,9 +26,12 @@ func (c *Compactor) planConversion(ctx *runtime.Context, reviewing bool) (conver
 		return nil
 	}
 	due, reserved := c.space.Conversions(func(id uint64) bool { return ctx.Now().Before(w.backoffs[id].until) })
+	// reserved means that the disks are full, and the conversion uses the room that is kept for compaction. It then
+	// takes one volume at a time.
 	if w.job != nil && len(due) > 0 && (!reserved || len(c.runningPasses(w)) == 0) {
 		next := due[:min(len(due), rules.MaxPasses)]
 		for _, row := range next {
+			// A pass skips volumes without an entry; see activity.backoffs.
 			if _, known := w.backoffs[row.Id]; !known {
 				w.backoffs[row.Id] = backoff{}
 			}
@@ -37,6 +40,7 @@ func (c *Compactor) planConversion(ctx *runtime.Context, reviewing bool) (conver
 	}
 	converting = make(map[uint64]bool)
 	for _, row := range due {
+		// A volume that is at risk or on a full disk is compacted without waiting for its conversion.
 		converting[row.Id] = !c.space.Urgent(row)
 	}
 	for _, p := range c.passes {
@@ -59,6 +63,7 @@ func (c *Compactor) reportConversion(ctx *runtime.Context, reviewing bool) {
 		report.Blockers = []string{fmt.Sprintf(
 			"records of %d volumes could not be read, or no volume took them; see 'tiercel status'", failing)}
 	}
+	// The job must not end while the catalog may still mark further records.
 	if reviewing && c.conversion.job != nil {
 		report.RemainingVolumes = max(report.RemainingVolumes, 1)
 	}

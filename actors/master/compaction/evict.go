@@ -30,6 +30,8 @@ func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bo
 		}
 		return false
 	}
+	// Wait while a command is in flight, or the status does not include it yet. rest is also the pause after a futile
+	// search.
 	if c.applied < e.index || ctx.Now().Before(e.rest) {
 		return !e.futile
 	}

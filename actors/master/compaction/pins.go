@@ -65,6 +65,8 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		req.Volumes = append(req.Volumes, row.Id)
 		req.VolumeBytes = append(req.VolumeBytes, row.SealedEnd)
 		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
+			// Only answers to this request or a later one prove that the volume has no pin. An earlier answer may
+			// precede a pin that was made before the volume was emptied.
 			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
 				first[row.Id] = c.lastRequest
 				r.news = c.lastRequest
@@ -88,6 +90,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		case n == nil:
 			n = &pinsOf{}
 			r.nodes[node] = n
+		// The reported pins of a silent node still count until the log has it as unreachable.
 		case len(req.Volumes) == 0 || (n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE):
 			n.pins = nil
 			n.tenants = nil
@@ -123,6 +126,7 @@ func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
 	r.lookup = c.lastRequest
 	r.tenants = tenants[:min(len(tenants), maxAllowances)]
 	usage := &messages.QuotaStand{}
+	// A write of no bytes serves to read the tenant's limit and usage.
 	for _, tenant := range r.tenants {
 		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{Tenant: tenant, Tier: uint32(model.TierCritical)})
 	}
@@ -156,6 +160,7 @@ func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
 	r := &c.readers
 	request := m.Header.GetRequest()
 	n := r.nodes[m.Node]
+	// Ignore answers that are outdated, or whose number this instance of the actor has not issued.
 	if n == nil || request <= n.request || request > c.lastRequest {
 		return
 	}
@@ -172,6 +177,7 @@ func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
 
 // dropUnpinned drops the emptied volumes for which every node has answered without a pin, or is silent.
 func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
+	// answered becomes the newest request that all nodes have answered, except for the silent ones.
 	answered := c.lastRequest
 	pinned := make(map[uint64]bool)
 	for _, id := range c.readers.forReplays {
