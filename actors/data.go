@@ -60,7 +60,7 @@ func OpenDataWithDisks(
 		return nil, err
 	}
 	d := &Data{Dir: dir, random: random}
-	// An earlier run has marked the log as one that this node must no longer follow. The log is set aside before any
+	// An earlier run has marked the log as one that this node must no longer follow. The log is quarantined before any
 	// actor can open it, and the node gets a new Raft id.
 	if dir.Identity().GaveUpLog != "" {
 		d.GaveUp, err = recovery.GiveUpLog(dir, open, random)

@@ -30,7 +30,7 @@ const (
 )
 
 // onPrepareBackup logs a pin first, so that the backup includes every write acknowledged before the request. A backup
-// takes several requests: a reply with Pending makes the sender ask again with that pin.
+// takes several requests: after a reply with Pending, the sender repeats its request with that pin.
 func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBackup) {
 	if len(a.backups) >= maxBackups {
 		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil,

@@ -43,6 +43,7 @@ func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bo
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			e.index = o.Index
 			e.after = o.Result.GetDetails()["next"]
+			// Id is the number of evicted files. An empty "next" means that the search has reached the last file.
 			if e.futile = !o.Dropped && o.Result.GetId() == 0 && e.after == ""; !e.futile {
 				e.rest = ctx.Now()
 			}

@@ -75,6 +75,7 @@ func (c *Coordinator) applyQuotaOutcome(p *pending, o *messages.CommitOutcome) {
 		return
 	}
 	p.effect = effect{}
+	// The reservation ends even if the command was refused. The other effects need its success.
 	if e.key.Write != 0 {
 		c.quotas.ledger.Release(e.key)
 	}
@@ -103,6 +104,7 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 	given := batchVolumes{}
 	for _, item := range m.Items {
 		switch {
+		// The master's own writes, those of compaction and the archive, reserve no quota.
 		case m.Session == 0:
 			reply.Grants = append(reply.Grants, c.room(ctx, m.Session, item, given))
 		case c.quotas.limited == nil:
@@ -122,6 +124,7 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 			})
 		}
 	}
+	// A Begin may be answered in several replies. admitWrites sends the grants of the items that wait.
 	if len(reply.Grants) > 0 || !waits {
 		c.replyBegin(ctx, ctx.Sender(), reply)
 	}
@@ -200,6 +203,7 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 	var askers []*actor.PID
 	given := batchVolumes{}
 	for i, a := range judged {
+		// The writes of one Begin are adjacent, and share a reply.
 		if last == nil || last.Header.Request != a.header.GetRequest() || !askers[len(askers)-1].Equal(a.to) {
 			last = &messages.BeginReply{Header: messages.ReplyHeader(a.header)}
 			replies = append(replies, last)
@@ -229,6 +233,7 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 			continue
 		}
 		g := c.room(ctx, a.session, a.item, given)
+		// The reservation stays even if the grant is an error, so the gateway must learn of it in order to release it.
 		if g.Reserved = held; held {
 			g.Write = a.item.Write
 		}

@@ -47,6 +47,7 @@ func (c *Coordinator) choose(
 	c.weigh(open, item)
 	i, ok := placement.Choose(open, c.avoid(open, item.Avoid))
 	if !ok {
+		// All primaries are on the suspected nodes, so avoid only the volumes that have failed.
 		i, ok = placement.Choose(open, item.Avoid)
 	}
 	if !ok {
@@ -99,11 +100,13 @@ const (
 // one.
 func (c *Coordinator) awaitCopies(now time.Time, volume uint64) bool {
 	copies := len(c.usableByID[volume].replicas)
+	// A worker has just joined that no round has seen, so a replacement may follow that is not planned yet.
 	mayGrow := len(c.joined) > 0 &&
 		copies < tier.Wanted(c.Cluster.GetTiers(), model.TierCritical, int(c.Cluster.GetReplicationFactor()))
 	if !mayGrow && !c.usableByID[volume].replacementPending {
 		return false
 	}
+	// All writes share one wait. A new one begins only if the previous one has gained a copy, or after copiesRest.
 	if copies > c.copiesAtWait || now.Sub(c.copiesAwaitedAt) >= copiesRest {
 		c.copiesAwaitedAt = now
 		c.copiesAtWait = copies

@@ -73,6 +73,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			c.reject(ctx, m.Header, cmd, rejection(err))
 			continue
 		}
+		// These obstacles pass. Dropped is no rejection: it makes the sender repeat the command.
 		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) || !c.metadata.spend(cmd) {
 			c.reject(ctx, m.Header, cmd, &messages.CommitOutcome{Dropped: true})
 			continue
@@ -220,6 +221,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			c.repeats.applied = o.Proposal
 			c.repeats.activeAt = now
 		}
+		// An outcome that waits for the standby passes through here again, so the steps up to mustWait may be repeated.
 		c.applyQuotaOutcome(p, o)
 		if p.worker != "" && !o.Dropped && o.Result.GetCode() == "" && !slices.Contains(c.Nodes, p.worker) {
 			c.joined[p.worker] = now
@@ -227,6 +229,8 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		if p.disks && !o.Dropped && o.Result.GetCode() == "" {
 			c.volumes.Reconcile(ctx)
 		}
+		// A client's command that has created no file may have deleted or replaced one. Writes without room then wait
+		// until the compactor has seen this index; see noRoom.
 		if p.frees && o.Result.GetCode() == "" && !o.Result.GetCreated() {
 			c.freedAt = max(c.freedAt, o.Index)
 		}

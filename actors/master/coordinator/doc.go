@@ -7,6 +7,10 @@
 // Its keeper (the package volumes below this one) creates, opens and seals the volumes. The keeper works in rounds,
 // each of which reads the catalog and the reports of the disks.
 //
+// A route is the large or coded writes that enter through one node, in one tier and scheme; it gets its own volumes.
+// Ordinary volumes take all other writes. A widest volume takes only records that a job moves, and that would survive
+// fewer losses in any other. The home of a file with one copy is the disk that has its other parts.
+//
 // # States
 //
 //  1. Starting. The coordinator logs the start of this master, preceded by the bootstrap of a new cluster or by a

@@ -24,6 +24,8 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 			return foreign || g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
 		})
 	}
+	// The requested scheme comes first, and replicas are the fallback. Within each, all volumes of the tier are tried
+	// if no preferred one is safe enough.
 	for _, s := range slices.Compact([]model.Scheme{scheme, model.Replicated}) {
 		if fit = among(preferred, s); len(fit) > 0 {
 			return fit, false
@@ -37,7 +39,8 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 	return nil, full
 }
 
-// owed returns what an item that a job moves must survive in its new volume.
+// owed returns what an item that a job moves must survive in its new volume: as much as now, or as much as its tier and
+// scheme can on the disks that stay in the cluster.
 func (c *Coordinator) owed(item *messages.BeginItem) rules.Owed {
 	now := durability.FromMessage(item.Keeps)
 	shape := durability.ShapeIn(c.Cluster, model.Tier(item.Tier), model.Scheme(item.Erasure))
@@ -48,6 +51,7 @@ func (c *Coordinator) owed(item *messages.BeginItem) rules.Owed {
 // keepWidest keeps a widest volume open for items like this one, and returns its class.
 func (c *Coordinator) keepWidest(ctx *runtime.Context, item *messages.BeginItem) rules.Class {
 	class := rules.Class{Tier: model.Tier(item.Tier), Scheme: model.Scheme(item.Erasure), Widest: true}
+	// The scheme comes from the request. A coded one that is not valid gets no volume.
 	if class.Scheme.Valid() || !class.Scheme.Coded() {
 		c.volumes.KeepRoute(ctx, rules.Route{Class: class})
 	}

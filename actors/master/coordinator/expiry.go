@@ -35,6 +35,7 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 	x := &c.expiry
 	now := ctx.Now()
 	logged := status.Expiry.GetRunningMs()
+	// The clock continues from the logged time, so the time without a master does not count. It never goes back.
 	if x.zero.IsZero() || logged > x.runningMs(now) {
 		x.zero = now.Add(-time.Duration(logged) * time.Millisecond)
 	}
@@ -62,11 +63,14 @@ func (c *Coordinator) onExpiryDue(ctx *runtime.Context) {
 		}
 		return
 	}
+	// No further Expire is proposed while this one is in flight, unless its outcome is lost.
 	x.rest = now.Add(expiryTimeout.Get(ctx))
 	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			x.applied = max(x.applied, o.Index)
 			x.rest = ctx.Now().Add(expiryPause)
+			// Id is not 0 if the catalog has more work, and the next Expire then follows after expiryPause. Otherwise
+			// the next status says when one is due.
 			if o.Result.GetId() == 0 {
 				x.dueMs = 0
 			}

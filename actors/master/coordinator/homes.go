@@ -10,7 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// fileOf returns the file of an item that may be one of several parts.
+// fileOf returns the file of an item, and whether the item may be one of several parts of it. That is true for the
+// parts of a multipart upload, and for the large writes of gateways.
 func fileOf(session uint64, item *messages.BeginItem) (placement.File, bool) {
 	if part := item.Part; part != nil {
 		return placement.File{Tenant: item.Tenant, Bucket: part.Bucket, Upload: part.Name}, true
@@ -32,6 +33,7 @@ func (c *Coordinator) atHome(
 		home = c.homes.Of(file)
 	}
 	replicated := func(o placement.Open) bool { return len(c.usableByID[o.Volume].replicas) > 1 }
+	// A home matters only with one copy: a file that is spread over several disks is then lost with any of them.
 	if home == "" || slices.ContainsFunc(open, replicated) {
 		return open, ""
 	}

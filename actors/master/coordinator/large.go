@@ -88,12 +88,15 @@ func (c *Coordinator) ordinary(tier model.Tier) []placement.Open {
 // item should wait for them. A retry after a failure does not wait. A single node needs only coded routes.
 func (c *Coordinator) requestRoute(ctx *runtime.Context, item *messages.BeginItem, scheme model.Scheme) (wait bool) {
 	r := routeOf(item, scheme)
+	// Entry, scheme and tier come from the request, and each new route opens volumes. So the entry must be a known
+	// worker. It is empty for the coded writes of compaction.
 	_, known := slices.BinarySearch(c.Nodes, r.Entry)
 	nodes := len(c.Nodes)
 	if scheme.Coded() { // also workers that no round has seen yet, so that a new cluster codes its first write
 		known = scheme.Valid() && (known || r.Entry == "" || !c.joined[r.Entry].IsZero())
 		nodes += len(c.joined)
 	}
+	// A single host can place the fragments on its separate disks.
 	codedOnDisks := scheme.Coded() && c.Cluster.GetSingleHost()
 	if !known || (nodes == 1 && !codedOnDisks) || !r.Tier.Valid() {
 		return false

@@ -50,9 +50,11 @@ func (c *Coordinator) measureMetadata(now time.Time) {
 // spend charges a client's command to the budget. It reports false if the command must wait for the next measurement,
 // because clients could fill a disk between two reports.
 func (m *metadata) spend(cmd *messages.Command) bool {
+	// The master's own commands are not charged. While there is no room at all, restrict applies instead.
 	if cmd.Session == 0 || m.full {
 		return true
 	}
+	// A delete never waits, because it is how room is freed.
 	if m.spentBytes >= max(m.roomBytes, minMetadataBudget) && cmd.GetDeleteFile() == nil {
 		return false
 	}

@@ -39,7 +39,8 @@ func (c *Coordinator) onProgress(ctx *runtime.Context, m *messages.Progress) {
 	gateways.Progress(ctx)
 }
 
-// awaitsLog reports whether a proposal gets its outcome if the log advances.
+// awaitsLog reports whether a proposal gets its outcome if the log advances. Outcomes arrive in order, so one whose
+// number was passed is either lost, or held for the standby.
 func (c *Coordinator) awaitsLog(number uint64) bool {
 	return number > c.repeats.applied || (c.proposals[number].held && c.standby.GetInContact())
 }

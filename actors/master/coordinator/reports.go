@@ -20,6 +20,7 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 	if m.DataDir == nil {
 		return
 	}
+	// The id of a data directory is that of its node.
 	node := m.DataDir.Disk
 	before := c.reports[node]
 	c.reports[node] = m
@@ -54,6 +55,8 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), r)
 	}
 	c.carryOutstanding(renewed)
+	// A new disk starts a round immediately only if writes may be waiting for it. Otherwise the round is delayed, so
+	// that it covers all workers that join together.
 	if changed || (first && (!c.ready || len(c.short) > 0)) {
 		c.volumes.Reconcile(ctx)
 	} else if first && !c.newcomersPending {
@@ -103,10 +106,14 @@ func (c *Coordinator) findOpening(ctx *runtime.Context) {
 // opensDisks reports whether a worker has disks that are not open yet, or not yet in the log.
 func (c *Coordinator) opensDisks(ctx *runtime.Context, node string, row *messages.WorkerRow) bool {
 	r := c.reports[node]
+	// Without a report, a worker whose data directory takes no volumes is expected to bring disks if the log has none
+	// for it yet, or if it is the master's own.
 	if r == nil {
 		return row.MetadataOnly && row.State == messages.WorkerState_HEALTHY &&
 			(len(row.Disks) == 0 || node == string(ctx.Runtime().Node()))
 	}
+	// A working disk is unseen if its logged state is not yet that of its worker, or the newest round has not reached
+	// it.
 	unseen := func(d *messages.CapacityReport) bool {
 		state := c.DiskRow(d.Disk).GetState()
 		return d.Failing == "" && state != messages.WorkerState_LEFT &&

@@ -26,6 +26,7 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 		case c.hasRoom(o.Volume, item):
 			fit = append(fit, o)
 			full = false
+		// A failing disk reports no room, but that is no lack of space.
 		case slices.ContainsFunc(c.usableByID[o.Volume].replicas, c.Failing):
 			full = false
 		}
@@ -37,11 +38,13 @@ func (c *Coordinator) withRoom(open []placement.Open, item *messages.BeginItem) 
 func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 	g := c.usableByID[volume]
 	fullShare := c.Cluster.GetSettings().GetFullUsedShare()
+	// After the failure of another disk, clients may write beyond disk.full_used_share. 0 turns that limit off.
 	if g.headroom && !item.ForJob {
 		fullShare = 0
 	}
 	for _, disk := range g.replicas {
 		s := c.Space[disk]
+		// A disk that has not reported to this master yet is assumed to have room.
 		if s == nil {
 			continue
 		}
@@ -51,6 +54,8 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 		}
 		if item.Reserved {
 			room = int64(placement.CompactionRoom(s.Report))
+			// Compaction must leave the last part to the archive, because no volume is dropped before that has its
+			// moves.
 			if !item.Archive {
 				room = min(room, int64(s.Report.FreeBytes)-int64(placement.ArchiveRoom(s.Report.TotalBytes)))
 			}
@@ -170,6 +175,7 @@ func (c *Coordinator) chargeGrant(tier model.Tier, volume, body uint64) {
 func (c *Coordinator) onSpace(m *messages.SpaceReport) {
 	c.volumes.HighPressure = m.Squeezed
 	c.space = proto.CloneOf(m)
+	// c.space is announced to all nodes, which do not need the list of disks under pressure.
 	if c.space.Squeezed = nil; c.reclaiming() {
 		clear(c.fullSince)
 	}

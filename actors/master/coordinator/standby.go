@@ -120,6 +120,7 @@ func (c *Coordinator) mustWait(p *pending, o *messages.CommitOutcome) bool {
 	switch {
 	case s == nil:
 		return true
+	// There is no standby, or it has stored the entry.
 	case !s.Standing || o.Index <= s.Match:
 		return false
 	}
@@ -141,5 +142,6 @@ func (c *Coordinator) tooSoon(cmd *messages.Command) bool {
 		return false
 	}
 	s := c.standby
+	// The drop also waits while it is not known yet whether there is a standby, or how far the log is applied.
 	return s == nil || c.applied == 0 || (s.Standing && (!s.InContact || s.Match < c.applied))
 }

@@ -82,12 +82,15 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 			},
 		}}
 	case c.Cluster.Term != c.cfg.Term || c.Cluster.Master != node:
+		// The previous master has gone silent and is probably down, so the first round does not wait long for it.
 		if c.cfg.Election.GetCause() == messages.Election_SILENCE && c.Cluster.Master != node {
 			c.volumes.Doubt(ctx, c.Cluster.Master)
 		}
 		c.Propose(ctx, &messages.Command{Kind: &messages.Command_RegisterWorker{
 			RegisterWorker: &messages.RegisterWorker{Node: node, Worker: c.cfg.Worker},
 		}}, func(*runtime.Context, *messages.CommitOutcome) {})
+		// The master skips a random number of volume ids and replica generations. If the cluster has lost log entries,
+		// it is then unlikely to assign a number that a copy on some disk already has.
 		cmd = &messages.Command{Kind: &messages.Command_MasterStarted{
 			MasterStarted: &messages.MasterStarted{
 				Node: node, Term: c.cfg.Term, Generation: c.Cluster.Generation, Skip: 1 + ctx.Rand()%storage.MaxSkip,

@@ -48,6 +48,8 @@ func (l *Links) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
+// reconcile stops the children whose link is gone, and starts the missing ones. A child that is stopping keeps its
+// entry until it has terminated, because its name is taken until then.
 func (l *Links) reconcile(ctx *runtime.Context, names []string) {
 	for _, name := range slices.Sorted(maps.Keys(l.children)) {
 		if !slices.Contains(names, name) {

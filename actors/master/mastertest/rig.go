@@ -64,6 +64,7 @@ func New(t *testing.T, workers int) *Rig {
 	}
 	r.World.Client("m")
 	r.Lookups = r.Catalog
+	// The closure reads r.Lookups for each message, so that a test can replace it later.
 	r.Spawn("m", messages.CatalogPath, func(ctx *runtime.Context, msg any) { r.Lookups(ctx, msg) })
 	r.Spawn("m", messages.LogPath, r.Log)
 	return r

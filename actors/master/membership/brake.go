@@ -21,6 +21,7 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 		case messages.WorkerState_LEFT:
 			continue
 		case messages.WorkerState_HEALTHY:
+			// A worker whose disks are mostly missing counts as missing itself, although it sends heartbeats.
 			if since, ok := health.Unmounted(ms.rows[i]); ok && !ms.cluster.InMaintenance(node, ms.rows[i]) {
 				missing = append(missing, node)
 				ms.brake.Seed(node, since, now)
@@ -35,6 +36,8 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 				break // a planned absence is no sign of a storm
 			}
 			missing = append(missing, node)
+			// The brake counts the workers that went missing within one window. A new master has that time only from
+			// the log.
 			if t := ms.rows[i].Transitions; len(t) > 0 {
 				ms.brake.Seed(node, time.UnixMilli(t[len(t)-1].AtUnixMs), now)
 			}

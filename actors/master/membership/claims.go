@@ -69,6 +69,7 @@ func (ms *Membership) onIAmHere(ctx *runtime.Context, m *messages.IAmHere) {
 	}
 	known := ms.knownProcess(m.Node)
 	err := idInUseError(m.Node, known.Address)
+	// The claimant itself has answered. If its claim is outdated (Confirm), its disk has gone back in time.
 	if m.Boot == who.claim.Boot {
 		if health.CheckClaim(known, who.claim) != health.Confirm {
 			ms.admit(ctx, m.Node)
@@ -98,6 +99,7 @@ func (ms *Membership) onClaimDue(ctx *runtime.Context, d claimDue) {
 	}
 }
 
+// admit ends the probe of a claim, and accepts the claimant unless its claim is outdated.
 func (ms *Membership) admit(ctx *runtime.Context, node string) {
 	who := ms.claims[node]
 	delete(ms.claims, node)

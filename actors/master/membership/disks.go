@@ -34,11 +34,13 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 	w := ms.disks[node]
 	row := ms.row(node)
 	switch {
+	// The report is from an earlier process, or too many unregistered nodes have reports here already.
 	case m.Incarnation < row.GetIncarnation(), w == nil && row == nil && len(ms.disks) >= maxGreets:
 		return
 	case w == nil:
 		w = &workerDisks{}
 		ms.disks[node] = w
+	// A heartbeat does not replace a recent report of the worker itself; see reportOverdue.
 	case !direct && w.direct && w.report.Incarnation == m.Incarnation && ctx.Now().Sub(w.at) < reportOverdue:
 		return
 	}
@@ -60,6 +62,7 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 func (ms *Membership) updateDisks(ctx *runtime.Context, node string, row *messages.WorkerRow) {
 	w := ms.disks[node]
 	key := "disks " + node
+	// The row must include this actor's previous change, or that would be proposed again.
 	if w == nil || row == nil || !ms.catalogIsCurrent() || ms.answeredLookup <= w.outdated ||
 		ms.awaitsOutcome(key, ctx.Now()) {
 		return

@@ -31,6 +31,8 @@ func (ms *Membership) denyPromotion(row *messages.WorkerRow) error {
 func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 	const key = "license"
 	row := ms.cluster.GetLicense()
+	// The time is the median of the workers' clocks, so one wrong clock does not end a licence. Nothing is logged
+	// unless the clocks of most healthy workers are known.
 	clock, agreed := license.AgreedTime(ms.clocks(ctx, now))
 	clock = license.TimeToNote(row, clock)
 	if !agreed || !license.NoteDue(row, clock) || ms.awaitsOutcome(key, now) {
@@ -76,6 +78,7 @@ func (ms *Membership) clocks(ctx *runtime.Context, now time.Time) (clocks []lice
 func (ms *Membership) reportWrongClocks(ctx *runtime.Context, now time.Time) {
 	clocks, _ := ms.clocks(ctx, now)
 	warnings := license.WrongClocks(clocks)
+	// The coordinator keeps the last list, so it gets an empty one when the clocks are right again.
 	if len(warnings) > 0 || ms.clocksWrong {
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), &messages.WrongClocks{Warnings: warnings})
 	}
@@ -129,6 +132,7 @@ func (ms *Membership) installLicenses(ctx *runtime.Context) {
 	}
 }
 
+// answer replies to the request. kept means that the present licence stays in place.
 func (w installing) answer(ctx *runtime.Context, kept bool, err error) {
 	ctx.Send(w.to, &messages.InstallLicenseReply{
 		Header: messages.ReplyHeader(w.m.Header), Kept: kept, Error: messages.FromError(err),

@@ -24,6 +24,7 @@ func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.Describ
 		return
 	}
 	ms.describeRequests = append(ms.describeRequests, request[*messages.DescribeMaster]{to: ctx.Sender(), m: m})
+	// Further requests share this read. A new read would void it, so a stream of requests could starve them all.
 	if len(ms.describeRequests) == 1 {
 		ms.readCatalog(ctx)
 	}
@@ -86,6 +87,7 @@ func (ms *Membership) onKept(ctx *runtime.Context, h *handOver, err error) {
 		ms.transfer(ctx, h.node)
 		return
 	}
+	// The command has failed, or this node is already the requested master.
 	ms.handOver = nil
 	ctx.Send(h.to, &messages.PromoteWorkerReply{
 		Header: messages.ReplyHeader(h.m.Header), Error: messages.FromError(err), Node: h.node,
@@ -176,6 +178,7 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	}
 	ms.betterReads = 0
 	ms.noHandOverBefore = now.Add(2 * window)
+	// The newest attempt comes last. A master in maintenance uses this order to try the candidates in turn.
 	others := slices.DeleteFunc(ms.triedSuccessors, func(node string) bool { return node == best.Node })
 	ms.triedSuccessors = append(others, best.Node)
 	ctx.Log().Info("transferring leadership to a better candidate", "worker", best.Node)

@@ -24,6 +24,8 @@ func (ms *Membership) removalsKnown() bool {
 // ackWithRole returns the acknowledgement of an accepted heartbeat, which tells the node whether it follows the log.
 func (ms *Membership) ackWithRole(ctx *runtime.Context, m *messages.Heartbeat) *messages.HeartbeatAck {
 	ack := ms.newAck(ctx, m)
+	// A node is told that it is not in the log only if neither its registered nor its reported Raft id is a member. The
+	// two differ while a new id is not registered yet.
 	if logconf.Contains(ms.conf, ms.row(m.Node).GetRaftId()) {
 		ack.Candidates = ms.candidates // other nodes never campaign
 	} else if ms.logStatus.GetLeading() && !logconf.Contains(ms.conf, m.Worker.GetRaftId()) && ms.removalsKnown() {
@@ -40,6 +42,7 @@ func (ms *Membership) noteRemovals(ctx *runtime.Context, old *raftpb.ConfState) 
 	if !removed && ms.removedBefore != 0 {
 		return
 	}
+	// last is the highest index that any member has stored, so the entry after it is appended later than now.
 	last := ms.logStatus.Committed
 	for _, p := range ms.logStatus.Progress {
 		last = max(last, p.Match)

@@ -7,6 +7,9 @@
 // seal is planned if the volume still works. Only a volume with one member is reopened after a restart, under a higher
 // volume generation.
 //
+// A route is the large or coded writes that enter through one node, in one tier and scheme; it gets its own volumes. A
+// widest volume takes only records that a job moves, and that would survive fewer losses in any other.
+//
 // # States
 //
 // The keeper works in rounds, one at a time. Reconcile starts one, or notes that another must follow. A round:

@@ -43,6 +43,8 @@ func (k *Keeper) addLoad(ctx *runtime.Context, now time.Time, w *Write) {
 		k.pools = append(k.pools, w.Pool)
 	}
 	meter.Add(1, now)
+	// The demand of clients has just risen, so that more disks should become primaries. That can change the plan only
+	// if there are more disks than nodes.
 	if !w.Internal && meter.Begin(now, demandHold.Get(ctx)) && len(k.Disks) > len(k.Nodes) {
 		k.Reconcile(ctx)
 	}
@@ -57,6 +59,7 @@ func (k *Keeper) removeLoad(now time.Time, volume uint64, writes int) {
 	bytes := f.bytes * int64(writes) / int64(f.writes)
 	local := f.local * int64(writes) / int64(f.writes)
 	k.Traffic.Add(f.replicas, -bytes, -local)
+	// Such a write is acknowledged without its followers, which may still have to receive it.
 	if f.pool.Tier == model.TierImportant && !f.pool.Scheme.Coded() {
 		for _, follower := range f.replicas[1:] {
 			k.Traffic.AddBacklog(follower, bytes)

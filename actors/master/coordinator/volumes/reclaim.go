@@ -11,8 +11,9 @@ import (
 	"tiercel/messages"
 )
 
-// reclaim seals open volumes with much dead content, so that the compactor can free it. before is the previous round:
-// what was appended since then is not dead, but on its way into the log.
+// reclaim seals open volumes with much dead content, so that the compactor can free it. It also seals those that were
+// open at a backup or a purge. It takes the ends of the copies from before, the previous round: what was appended since
+// then is not dead, but on its way into the log.
 func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 	dueSince := make(map[uint64]time.Time)
 	sealing := make(map[uint32]bool)
@@ -34,6 +35,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 				pressure = compaction.HighPressure
 			}
 		}
+		// If the volume stayed open, the backup's pin would also hold all that is written to it later.
 		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) && !sealing[row.Tier] {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "a backup holds it")

@@ -58,6 +58,8 @@ func (k *Keeper) suspect(ctx *runtime.Context, disk, by, reason string) {
 
 // Reconcile starts a round. If one is in progress, another follows it.
 func (k *Keeper) Reconcile(ctx *runtime.Context) {
+	// A round that waits for disks ends by its own timers. One whose reply from the catalog or from placement is
+	// overdue is abandoned.
 	if k.round != nil && (len(k.round.expected) > 0 || k.withinTimeout(ctx, k.round.since)) {
 		k.anotherRound = true
 		return
@@ -99,9 +101,12 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			k.round.skipped[disk] = true
 			continue
 		}
+		// The round waits only briefly for a failing disk, or for one that is not healthy in the log and is new to this
+		// master.
 		if (k.contacts[disk] == nil && !healthy) || k.Failing(disk) {
 			k.doubtDisk(ctx, disk)
 		}
+		// A silent disk is asked, so that it can return, but the round does not wait for it.
 		if !k.contact(disk).silent {
 			k.round.expected[disk] = true
 		}
@@ -227,6 +232,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 	k.short = len(short) > 0
 	k.lastRound = r
 	k.Newest = r.collected
+	// The plan may rest on reports from before a step began, so a volume with a step gets no grants.
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })
 	k.host.SetUsable(usable, short)
 	for i := range actions {
@@ -242,7 +248,8 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreDisksRe
 	}
 }
 
-// opening returns the volumes that are being opened, or were opened after this round had its reports.
+// opening returns the volumes that are being opened, or were opened after this round had its reports. The reports do
+// not show these as writable, and the plan must not take that for a failure.
 func (k *Keeper) opening(ctx *runtime.Context, r *round) map[uint64]bool {
 	out := make(map[uint64]bool)
 	for volume, step := range k.steps {

@@ -38,6 +38,7 @@ func (k *Keeper) contact(disk string) *contact {
 func (k *Keeper) responded(ctx *runtime.Context, disk string, round uint64) {
 	c := contact{}
 	kept := uint64(len(k.askedAt))
+	// askedAt has the times of only the newest rounds. A reply to an older one is not measured.
 	if k.number-round < kept {
 		c.roundTrip = ctx.Now().Sub(k.askedAt[round%kept])
 	}
@@ -56,6 +57,8 @@ func (k *Keeper) slack(ctx *runtime.Context, disks ...string) (slack time.Durati
 // onProgress restarts the timeouts of the round and the steps that wait for a busy disk or link.
 func (k *Keeper) onProgress(ctx *runtime.Context, m *messages.Progress) {
 	for _, request := range m.Requests {
+		// The number of a step's request is its volume id with the bit stepRequest set. A round's number lacks that
+		// bit.
 		if s := k.steps[request^stepRequest]; s != nil {
 			s.since = ctx.Now()
 		} else if k.round != nil && k.round.number == request {
@@ -138,6 +141,7 @@ func (k *Keeper) awaited(round uint64) []string {
 // giveUp continues the round without an awaited disk.
 func (k *Keeper) giveUp(ctx *runtime.Context, disk string) {
 	k.contact(disk).silent = true
+	// If no disk of the node has answered, and nothing else explains this one's silence, the whole node may be down.
 	if node := messages.NodeOf(disk); !k.round.answered[node] && !k.contact(disk).doubted {
 		k.doubts[node] = disk
 	}

@@ -35,6 +35,7 @@ func (k *Keeper) Arrived(ctx *runtime.Context, volume uint64) {
 		return
 	}
 	delete(k.uses, volume)
+	// This was the last write for which a planned seal has waited.
 	if found && k.closing[volume] != "" {
 		k.Reconcile(ctx)
 	}
@@ -51,6 +52,7 @@ func (k *Keeper) onVolumesInUse(ctx *runtime.Context, m *messages.VolumesInUse) 
 // volume gets no more grants, and the next round plans the seal again.
 func (k *Keeper) postpone(a *rules.Action) bool {
 	_, busy := k.uses[a.Volume]
+	// A follower lags if its copy has another length than the primary's. One that has not reported is not awaited.
 	for _, disk := range a.Replicas[1:] {
 		r := k.lastRound.reports[disk][a.Volume]
 		busy = busy || (r != nil && r.End != k.lastRound.reports[a.Replicas[0]][a.Volume].GetEnd())
