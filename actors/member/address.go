@@ -49,6 +49,7 @@ func (m *Member) checkAddress(ctx *runtime.Context) {
 	if caller := ctx.TakeMisdirected(); caller != "" && !m.cfg.RandomPort {
 		g := m.newGreeting(ctx)
 		g.Header.Request = addressRequest
+		// Request the roster from its beginning. This node's position is an index of another cluster's log.
 		g.Roster = 0
 		ctx.Request(ctx.Runtime().PeerAt(caller, messages.MemberPath), g)
 	}
@@ -72,7 +73,9 @@ func (m *Member) onCallerRoster(ctx *runtime.Context, r *messages.GreetReply) {
 	}
 }
 
-// onExpectedWorker ends the check if the expected node was removed, which the rosters of running nodes do not show.
+// onExpectedWorker ends the check if the expected node was removed, which the rosters of running nodes do not show. Any
+// other error, such as a timeout because the caller has no master, leaves the roster as the evidence. The check then
+// continues with the status of this node's own cluster, without volume rows (onOwnStatus).
 func (m *Member) onExpectedWorker(ctx *runtime.Context, r *messages.ListWorkersReply) {
 	left := func(w *messages.WorkerInfo) bool { return w.Row.GetState() == messages.WorkerState_LEFT }
 	if r.Error.GetCode() == string(model.CodeNotFound) || slices.ContainsFunc(r.Workers, left) {
@@ -110,6 +113,7 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 			"from the other cluster, or give this node another --rpc", id.NodeID, conflict))
 		return
 	}
+	// onStaleNoted halts the node after the write.
 	update := m.cfg.UpdateNode
 	ctx.Offload(func() any {
 		err := update(func(n *datadir.NodeFile) { n.RefusedAddress = address })

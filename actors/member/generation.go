@@ -6,16 +6,16 @@ import (
 	"tiercel/store/datadir"
 )
 
-// adopted is the outcome of adoptIfNewer: what node.yaml says about a higher generation now.
+// adopted is the result of recording a higher cluster generation in node.yaml.
 type adopted struct {
 	generation uint64
 	holder     bool // this node has a log of the older generation
 	err        error
 }
 
-// adoptIfNewer reports whether another node runs in a higher generation than this one, and starts to adopt that
-// generation. A node with a log halts, because its log may be a fork. A node that only stores volumes continues in the
-// new generation.
+// adoptIfNewer reports whether another node runs in a higher cluster generation than this one, and starts to record
+// that generation. The caller must then ignore the message. A node with a log halts, because its log may have diverged
+// from that of the new generation. A node that only stores volumes continues. fork is the id of the new generation.
 func (m *Member) adoptIfNewer(ctx *runtime.Context, generation uint64, fork string) bool {
 	if generation <= m.cfg.Identity().Generation {
 		return false
@@ -54,6 +54,7 @@ func (m *Member) onAdopted(ctx *runtime.Context, a *adopted) {
 		m.adoptingGeneration = 0
 		ctx.Log().Warn("the cluster was taken over by hand; this node continues in the new generation",
 			"generation", a.generation)
+		// The replies from the higher generation were ignored, so request them again.
 		if m.phase != serving {
 			m.greetAll(ctx)
 		}

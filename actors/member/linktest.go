@@ -29,6 +29,8 @@ func (m *Member) onTestLink(ctx *runtime.Context, order *messages.TestLink) {
 	ctx.After(network.TestLimit, linkTestDue{request})
 }
 
+// onProgress records that a test's transfer is advancing. If the test then times out, the master can tell a slow link
+// from an unreachable peer.
 func (m *Member) onProgress(p *messages.Progress) {
 	for _, request := range p.Requests {
 		if t := m.linkTests[request]; t != nil {
@@ -37,6 +39,8 @@ func (m *Member) onProgress(p *messages.Progress) {
 	}
 }
 
+// endLinkTest reports a test to the master, when the peer has replied or the time is over, whichever comes first. A
+// test that has timed out has no rate, and its transfer is cancelled so that it stops loading the link.
 func (m *Member) endLinkTest(ctx *runtime.Context, request uint64, arrived bool) {
 	t := m.linkTests[request]
 	if t == nil {

@@ -220,12 +220,15 @@ func (m *Member) recordPeer(ctx *runtime.Context, node, address string, incarnat
 		p = &peer{}
 		m.peers[node] = p
 	}
+	// News about an earlier process of the node may arrive late, and must not replace its address.
 	if incarnation >= p.incarnation && address != "" && address != p.address {
 		p.address = address
 		ctx.Runtime().SetPeer(model.NodeID(node), runtime.Place{Address: address, Incarnation: incarnation})
 	}
 	if incarnation > p.incarnation {
 		p.incarnation = incarnation
+		// The boot id of the new process is unknown until it greets. The node counts as moved until the roster has that
+		// process (recordPeers).
 		p.boot = 0
 		m.moved[node] = true
 	}
@@ -235,6 +238,8 @@ func (m *Member) recordPeer(ctx *runtime.Context, node, address string, incarnat
 	return p
 }
 
+// recordPeers records peers from the roster or from another node's memory. Only the former have a log index, enter this
+// node's roster, and end the state "moved".
 func (m *Member) recordPeers(ctx *runtime.Context, peers []*messages.Peer) {
 	for _, p := range peers {
 		logged := m.rosterSync.roster.Put(p)

@@ -21,7 +21,7 @@ type probing struct {
 }
 
 // probeNumber returns the request number of a probe that is sent now. It counts nanoseconds, so a reply gives the round
-// trip however late it is.
+// trip however late it is. The random boot id makes the numbers differ from those of earlier processes.
 func (m *Member) probeNumber(ctx *runtime.Context) uint64 {
 	return m.cfg.Boot + uint64(ctx.Now().Sub(m.probing.since))
 }
@@ -35,7 +35,9 @@ func (m *Member) probe(ctx *runtime.Context) {
 	silent := m.master.GetSilent()
 	sent, waiting := m.transfers(ctx, nodes)
 
-	skip := silent // otherwise every node would report a dead worker
+	// silent has the workers whose reports to the master are overdue. Only the master's node reports problems with
+	// them, because otherwise every node would report a dead worker.
+	skip := silent
 	if m.master.GetNode() == self {
 		skip = nil
 	}
@@ -44,6 +46,7 @@ func (m *Member) probe(ctx *runtime.Context) {
 		Problems: slices.Concat(p.prober.Problems(skip), p.backlogs.Update(sent, ctx.Now())),
 	}
 	found := len(report.Problems)+len(report.Reached)+len(waiting) > 0
+	// A report replaces the previous one, so one empty report follows when the problems have ended.
 	if m.master != nil && (found || p.reported) {
 		ctx.Send(ctx.Runtime().Master(messages.CoordinatorPath), report)
 	}
@@ -74,6 +77,8 @@ func (m *Member) transfers(ctx *runtime.Context, nodes []string) (sent []network
 
 func (m *Member) onProbeReply(ctx *runtime.Context, i *messages.IAmHere) {
 	roundTrip := time.Duration(m.probeNumber(ctx) - i.Header.GetRequest())
+	// A round trip outside this range belongs to no probe of this actor. It comes from a reply to an earlier process,
+	// or from a late answer to an identity check, whose number is random.
 	if p := m.peers[i.Node]; p != nil && roundTrip >= 0 && roundTrip <= ctx.Now().Sub(m.probing.since) {
 		p.latency = roundTrip
 		p.lastSeen = ctx.Now()

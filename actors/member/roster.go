@@ -45,6 +45,8 @@ func (m *Member) applyRoster(ctx *runtime.Context, r *messages.MasterReady) {
 	p := &m.rosterSync
 	m.recordPeers(ctx, r.Peers)
 	p.newest = max(p.newest, r.Roster)
+	// The announcement has only the changes after RosterAfter. If this node lacks earlier ones, known must not skip
+	// them.
 	if r.RosterAfter <= p.known && r.Roster > p.known {
 		p.known = r.Roster
 		p.emptyReplies = 0
@@ -58,7 +60,9 @@ func (m *Member) catchUp(ctx *runtime.Context) {
 	if p.known >= p.newest || (p.requestID != 0 && ctx.Now().Sub(p.requestedAt) < m.cfg.MasterInterval) {
 		return
 	}
+	// The request counts as empty until a reply brings a change. So pickPeer sees 1 for the first attempt.
 	p.emptyReplies++
+	// The master's own member asks the coordinator, which answers with an announcement.
 	if m.master.GetNode() == string(ctx.Runtime().Node()) {
 		p.requestID = 0
 		p.requestedAt = ctx.Now()
@@ -85,6 +89,7 @@ func (m *Member) pickPeer(ctx *runtime.Context) string {
 		return master
 	}
 	known := m.rosterSync.roster.All()
+	// Try a few random peers, so that the requests of all nodes spread over the cluster. Then take any.
 	for range min(8, len(known)) {
 		if node := known[ctx.Rand()%uint64(len(known))].Node; node != master && m.peers[node] != nil {
 			return node
@@ -121,6 +126,7 @@ func (m *Member) onRosterReply(ctx *runtime.Context, r *messages.GreetReply) {
 func (m *Member) rosterPage(ctx *runtime.Context, g *messages.Greet) (peers []*messages.Peer, upTo uint64) {
 	p := &m.rosterSync
 	peers, upTo = p.roster.After(g.Roster, greetPage)
+	// This is the last page, so it covers everything that this node knows.
 	if len(peers) < greetPage {
 		upTo = max(upTo, p.known)
 	}
@@ -137,6 +143,7 @@ func (m *Member) rosterPage(ctx *runtime.Context, g *messages.Greet) (peers []*m
 	if p.newest == 0 {
 		return peers, 0 // no master has been heard yet
 	}
+	// This node may have later changes than known, but with gaps between them. The receiver must not skip those.
 	return peers, min(upTo, p.known)
 }
 

@@ -12,7 +12,8 @@ import (
 	"tiercel/store/datadir"
 )
 
-// staleNoted is the result of recording a refusal in node.yaml.
+// staleNoted is the result of recording a refusal in node.yaml. The node then halts with reason, even if the write has
+// failed.
 type staleNoted struct{ reason, err error }
 
 // noteStale records in node.yaml that this directory was refused as a copy or an old backup, and ends the process. Each
@@ -48,6 +49,7 @@ func (m *Member) restartIfRestored(ctx *runtime.Context, refusal error) bool {
 	if !errors.As(refusal, &e) {
 		return false
 	}
+	// Only that kind of refusal has this detail: the start count that the next process must exceed.
 	above, _ := strconv.ParseUint(e.Details[health.StartAbove], 10, 64)
 	if above == 0 {
 		return false
@@ -58,6 +60,7 @@ func (m *Member) restartIfRestored(ctx *runtime.Context, refusal error) bool {
 	ctx.Offload(func() any {
 		err := update(func(n *datadir.NodeFile) {
 			n.Incarnation = max(n.Incarnation, above)
+			// The log may have lost entries and votes. The next log actor learns that from this field.
 			if n.HeldLog {
 				n.RestoredDisk = e.Message
 			}
@@ -71,6 +74,8 @@ func (m *Member) restartIfRestored(ctx *runtime.Context, refusal error) bool {
 // directory, would not help it.
 func (m *Member) explainReturn(r *messages.GreetReply, refusal error) error {
 	id := m.cfg.Identity()
+	// Returning means that the data directory was new, and the id came from a disk of content. The refusal of a removed
+	// node keeps its text.
 	switch {
 	case !id.Returning() || model.CodeOf(refusal) != model.CodeConflict, model.ReasonOf(refusal) == model.ReasonRemoved:
 		return refusal

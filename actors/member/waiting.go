@@ -103,6 +103,8 @@ const licenseTimeout = 10 * time.Second
 // awaitsLicense reports whether a refusal may pass by itself. The nodes of one --join list have the same --license, and
 // a single node that grows into a cluster answers them a moment before it has installed that.
 func (m *Member) awaitsLicense(ctx *runtime.Context, refusal error) bool {
+	// Only a node with a licence that finds itself in its own --join list can expect that. For all others the refusal
+	// is final.
 	listed := slices.Contains(m.cfg.Join, ctx.Runtime().Address())
 	if model.CodeOf(refusal) != model.CodeLicenseDenied || m.phase != joining || m.cfg.License == nil || !listed {
 		return false

@@ -21,6 +21,7 @@ type leaving struct {
 // logLeft is the result of Config.LeaveLog.
 type logLeft struct{ err error }
 
+// onLogLeft begins the sequence when the log actor reports that this node was removed from the group.
 func (n *Node) onLogLeft(ctx *runtime.Context) {
 	if n.leaving.active {
 		return
@@ -44,6 +45,7 @@ func (n *Node) noteStopped(ctx *runtime.Context, who *actor.PID) {
 	}
 }
 
+// onFilesMoved ends the sequence. After an error the files may have moved only in part, so the process starts again.
 func (n *Node) onFilesMoved(ctx *runtime.Context, m logLeft) {
 	n.leaving = leaving{}
 	if m.err != nil {

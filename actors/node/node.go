@@ -126,6 +126,8 @@ func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged)
 		n.election = m.Election
 	}
 	ctx.Meters().MasterTerm.Store(n.wanted)
+	// The log names this node as leader without Leading while it has no contact with a quorum. In both cases there is
+	// no master, and the member tells the gateway.
 	if m.Leader == "" || (m.Leader == string(ctx.Runtime().Node()) && !m.Leading) {
 		ctx.Send(ctx.Runtime().Local(messages.MemberPath), &messages.MasterReady{
 			EpochTerm: m.Term, Reason: "a master is being elected",

@@ -38,7 +38,8 @@ func (p *Scorer) latencyBetween(from, to string) (time.Duration, bool) {
 	return 0, from == to
 }
 
-// onExplain answers how the disks score. If no volume takes the write, it also answers where a new volume would be
+// onExplain answers how the disks score for a write. If an open volume would take the write, the coordinator has put
+// its members in e.Chosen, and the scores explain those. Otherwise the answer shows where a new volume would be
 // created.
 func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	m := e.Request
@@ -64,6 +65,8 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		for _, member := range row.Members {
 			open[member.Disk]++
 		}
+		// Widest volumes take only moved records, and archive volumes only the catalog's archive, so a client's write
+		// goes to neither.
 		if slices.Contains(e.Usable, row.Id) && !row.Widest && !row.Archive {
 			r.Volumes = append(r.Volumes, row)
 		}
@@ -71,6 +74,8 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	var disks []rules.Disk
 	for i, disk := range p.Disks {
 		d := rules.DiskOf(disk, p.DiskRows[i], views[disk], cluster)
+		// From is the worker at which the write would enter. Its latency to the disk then replaces the usual term, the
+		// median latency of the disk's worker to its peers.
 		if d.Open = open[disk]; m.From != "" {
 			d.Latency, d.HasLatency = p.latencyBetween(m.From, messages.NodeOf(disk))
 		}
@@ -80,6 +85,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
 	req.Goal = rules.GoalFor(model.Replicated, durability.DomainIn(cluster), disks)
 	ranking := rules.RankingOf(rules.Rank(disks, cluster.GetTiers(), weights))
+	// A write that cannot be coded now is stored as replicas, so the request above stays valid after a fallback.
 	if scheme := model.Scheme(m.Erasure); scheme.Coded() {
 		members, fallback := explainCoded(r.Volumes, m, cluster, disks, ranking)
 		if r.Fallback = fallback; fallback == "" {
@@ -129,6 +135,7 @@ func explainCoded(
 	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
 	req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), fast)
+	// If too few disks qualify, the reason counts failure domains, because several disks may share one.
 	if members, _ = rules.Pick(req, fast, ranking); len(members) < req.Copies {
 		var found durability.Topology
 		for i := range fast {

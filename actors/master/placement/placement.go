@@ -87,6 +87,7 @@ func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
 			p.Space[disk] = &rules.Space{Report: report, At: ctx.Now()}
 		}
 	}
+	// The id of a data directory is that of its node. It has no disk row if it takes no volumes, so it is exempt.
 	maps.DeleteFunc(p.Space, func(disk string, s *rules.Space) bool { // disks that the log has forgotten
 		return !s.Present(ctx.Now()) && disk != messages.NodeOf(disk) && p.DiskRow(disk) == nil
 	})
@@ -114,7 +115,9 @@ func (p *Scorer) scores(now time.Time, m *messages.ScoreDisks) *messages.ScoreDi
 	return r
 }
 
-// views returns what is known of each disk and data directory. round is the newest one, or nil.
+// views returns what is known of each disk and data directory. round is nil for repair and compaction: a disk then
+// counts as reached if its report is recent, and the fields that concern only client writes (suspicion, granted bytes,
+// busy) stay unset. With a round, a disk is reached if it has answered in that round.
 func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*messages.DiskView {
 	views := make(map[string]*messages.DiskView, len(p.Space))
 	if round == nil {
@@ -136,7 +139,8 @@ func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*m
 		v.GrantedBytes = seen.GetGrantedBytes()
 		v.Suspect = p.suspects.Reason(disk)
 		v.Busy = seen.GetBusy()
-		// If a second disk fails or is silent, the fault is probably in the node or its network.
+		// A suspicion extends to all disks of a node if two of them are suspected. If only one is, it extends to those
+		// that have not answered the round. The fault is then probably in the node or its network.
 		if others := suspects[messages.NodeOf(disk)]; len(others) > 1 || (len(others) == 1 && !v.Reached) {
 			v.Suspect = cmp.Or(v.Suspect, others[0])
 		}

@@ -47,7 +47,8 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	ctx.Send(ctx.Runtime().Local(messages.MembershipPath), m)
 }
 
-// speeds returns the measurements of those disks that are in use. rows belongs to disks.
+// speeds returns the measurements of the disks that have reported, are not missing, and whose worker is neither
+// decommissioned nor removed. rows[i] is the row of disks[i]. DiskSpeed.Node is only a key, and holds the disk's id.
 func (p *Scorer) speeds(now time.Time, disks []string, rows []*messages.WorkerRow) (out []health.DiskSpeed) {
 	for i, disk := range disks {
 		if s := p.Space[disk]; s != nil && !s.Report.Missing && rows[i].State < messages.WorkerState_DECOMMISSIONED {

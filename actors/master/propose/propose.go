@@ -87,6 +87,7 @@ func TookEffect(ctx *runtime.Context, what string, o *messages.CommitOutcome) bo
 		ctx.Log().Error("a command of the master was refused", "error", err)
 		return false
 	}
+	// A dropped command never entered the log. It has no result, and so no error either.
 	return !o.Dropped
 }
 

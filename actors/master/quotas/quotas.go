@@ -69,6 +69,7 @@ func (q *Quotas) Receive(ctx *runtime.Context, msg any) {
 }
 
 func (q *Quotas) onStarted(ctx *runtime.Context) {
+	// Start returns a random number, so that replies to requests from before a restart match no callback.
 	q.next = q.Start(ctx)
 	q.onDue(ctx)
 }
@@ -89,6 +90,7 @@ func (q *Quotas) sample(ctx *runtime.Context, after string, met map[string]bool)
 		ListTenants: &messages.ListTenants{After: after, Limit: samplePage, LimitedOnly: true},
 	}}, func(ctx *runtime.Context, a *messages.LookupAnswer) {
 		page := a.GetListTenants()
+		// The next onDue starts over. met is incomplete, so no history may be forgotten now.
 		if page.GetError() != nil {
 			return
 		}
@@ -200,6 +202,7 @@ func (q *Quotas) onChange(ctx *runtime.Context, m *messages.ChangeQuota) {
 	cmd := &messages.Command{
 		Kind: &messages.Command_SetQuota{SetQuota: &messages.SetQuota{Tenant: m.Tenant, LimitBytes: m.LimitBytes}},
 	}
+	// A request changes one thing. With a limit on the number of files, its fields about bytes are ignored.
 	if m.Files != nil {
 		cmd.Kind = &messages.Command_SetFileLimit{SetFileLimit: m.Files}
 	} else if m.Remove {

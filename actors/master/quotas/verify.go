@@ -33,6 +33,8 @@ func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 		return
 	}
 	q.verifying = append(q.verifying, verifying{to: ctx.Sender(), header: messages.ReplyHeader(m.Header)})
+	// The first request starts the survey. No timer watches it: if a reply of the catalog was lost, only a later
+	// request starts it over.
 	if len(q.verifying) == 1 || ctx.Now().Sub(q.surveyed) > surveyTimeout {
 		q.survey(ctx, true)
 	}

@@ -34,6 +34,8 @@ func (r *Repair) resolveUnlisted(
 		r.proposeAdoption(ctx, disk, row, report)
 	case replication.Delete:
 		const cause = "the catalog does not list it as a replica of its volume"
+		// The verdict covers only the bytes that the catalog knows. For a longer copy, the disk decides whether to
+		// quarantine it.
 		if report.End > row.SealedEnd {
 			r.dropUnchecked(ctx, disk, row.Id, report.ReplicaGen, cause)
 		} else {
@@ -62,7 +64,8 @@ func (r *Repair) proposeAdoption(
 	})
 }
 
-// extend proposes to withdraw a loss. If the volume is busy, the next sweep finds the copy again.
+// extend proposes to restore the end of a volume that was truncated (recordLoss), because a disk has returned with the
+// bytes that counted as lost. If another change of the volume is in flight, the next sweep finds the copy again.
 func (r *Repair) extend(ctx *runtime.Context, disk string, row *messages.VolumeRow, end uint64) {
 	r.edit(ctx, row.Id, "extend a volume", &messages.Command{Kind: &messages.Command_ExtendVolume{
 		ExtendVolume: &messages.ExtendVolume{Volume: row.Id, Generation: row.Generation, Disk: disk, End: end},

@@ -12,7 +12,8 @@ import (
 	"tiercel/messages"
 )
 
-// assignment is a step that orders a disk. It counts against the limits of the plan until its job reports its end.
+// assignment is a step that the planner has given to a job. Only Settle and Check steps, which make a disk work, get an
+// id and are kept in Repair.copies. They count against the limits of the plan until the job reports their end.
 type assignment struct {
 	replication.Step
 	id, replicaGen uint64
@@ -37,8 +38,10 @@ func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 	for _, s := range r.output.Steps {
 		key := replication.Copy{Volume: s.Volume, Disk: s.Disk}
 		if s.Kind == replication.RemoveReplica {
+			// The disk's report of free space is about to be outdated; see onScores.
 			r.usageChangedAt[s.Disk] = now
 		}
+		// A change of members is sent once and not tracked. If it fails, a later plan has it again.
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
 			add(&assignment{Step: s})
 		} else if r.copies[key] == nil {
@@ -67,9 +70,12 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 	if m.UsageChanged {
 		r.usageChangedAt[m.Disk] = ctx.Now()
 	}
+	// The id keeps a late report from ending a newer attempt at the same copy.
 	if a := r.copies[key]; a != nil && a.id == m.EndedStep {
 		delete(r.copies, key)
 		check := a.Kind == replication.Check
+		// A Settle step of a suspended job ends with an error because it gets no more bandwidth. That is no fault of
+		// the copy, and must not delay it when the job resumes.
 		if m.Error != nil && (check || !r.isSuspended(a.JobID)) {
 			r.fail(ctx, key, check, m.Error.Err(a.Kind.String()))
 		}
@@ -80,8 +86,8 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 	}
 }
 
-// fail notes that a copy could not be made. It is tried again after a pause that doubles each time. An overloaded
-// disk does not count as a failure.
+// fail records that a copy could not be settled or checked. It is tried again after a pause that doubles each time. An
+// overloaded disk, or one that follows a newer master, says nothing about the copy, and causes no pause.
 func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, err error) {
 	switch model.CodeOf(err) {
 	case model.CodeOverloaded:

@@ -40,6 +40,7 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 		a.copied = m.CopiedBytes
 	}
 	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
+	// If the job was suspended meanwhile, a repeated request is refused now, and does not wait for its scheduled reply.
 	if r.waiting[key] && !r.isSuspended(m.Job) {
 		return // a duplicate; the reply is already scheduled
 	}
@@ -68,11 +69,14 @@ func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
 		Cluster: settings.GetBackgroundBytesPerSecond(), Job: j.GetBytesPerSecond(),
 		Node: settings.GetNodeBackgroundBytesPerSecond(),
 	}
+	// The receivers are not chosen yet, so the grant counts against the limit of every node, and is kept small.
 	if m.AnyNode {
 		bytes = min(bytes, pace.Piece(rates.Cluster, rates.Job, rates.Node))
 	}
 	kind := j.GetKind()
 	movesRecords := kind == messages.JobKind_COMPACTION || kind == messages.JobKind_CONVERSION
+	// While a repair waits for bandwidth, compaction and conversion get only a share of it. A request for 0 bytes is
+	// exempt: it only names the receivers of bytes that were granted earlier.
 	if movesRecords && bytes > 0 && r.precedence.HoldsRecords(ctx.Now(), rates) {
 		r.yieldToRepair(ctx, q)
 		return

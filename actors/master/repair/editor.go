@@ -69,7 +69,7 @@ func (e *editor) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *m
 	})
 }
 
-// recordLoss ends a volume where the copy of its only holder ends.
+// recordLoss truncates a volume to end, the length of its only copy. The catalog records the missing range as lost.
 func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, end uint64) {
 	e.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
 		TruncateVolume: &messages.TruncateVolume{
@@ -81,6 +81,7 @@ func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *me
 			ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
 				"disk", m.Disk, "from", end, "to", row.CommittedEnd)
 		}
+		// The copy is complete now, so the planner forgets its failures and need not pause.
 		e.report(ctx, &messages.StepReport{Volume: row.Id, Disk: m.Disk, Succeeded: true})
 	})
 }
@@ -88,7 +89,8 @@ func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *me
 // clipText shortens a text to fit into a row.
 func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
 
-// drop orders a disk to delete a copy that no row has.
+// drop orders a disk to delete a copy that no row lists, or to quarantine it if setAside is true. The caller has
+// checked that no content depends on a copy that is deleted.
 func (e *editor) drop(ctx *runtime.Context, disk string, volume, replicaGen uint64, setAside bool, cause string) {
 	ctx.Request(e.diskActor(ctx, disk), &messages.DropCopy{
 		Header: e.header(), Volume: volume, ReplicaGen: replicaGen, SetAside: setAside, Cause: clipText(cause),
@@ -117,7 +119,8 @@ func (e *editor) report(ctx *runtime.Context, m *messages.StepReport) {
 	ctx.Request(ctx.Runtime().Local(messages.RepairPath), m)
 }
 
-// remote reports whether a message lacks a sender on this node. The messages of jobs.proto are ignored then.
+// remote reports whether the current message has no sender, or one on another node. The messages of jobs.proto are
+// valid only within the master's node, but the transport would deliver them, so each handler checks this.
 func remote(ctx *runtime.Context) bool { return ctx.Sender().GetAddress() != ctx.Self().Address }
 
 func (e *editor) diskActor(ctx *runtime.Context, disk string) *actor.PID {

@@ -47,6 +47,7 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 		if !m.Cancel {
 			cmd = operatorJob(&messages.CreateJob{Kind: key.Kind, Subject: key.Subject})
 		}
+		// A cancellation returns no job id, and the job is no longer active afterwards, so look it up now.
 		active := r.jobID(key)
 		r.change(ctx, "drain", cmd, func(ctx *runtime.Context, id uint64, err error) {
 			if reply.Error == nil {
@@ -80,6 +81,7 @@ func (r *Repair) readLog(ctx *runtime.Context) {
 }
 
 func (r *Repair) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
+	// If requests wait already, a round is in progress, or the next tick starts one.
 	reading := len(r.operatorRequests) > 0
 	r.log = m
 	r.operatorRequests = append(r.operatorRequests, r.awaitLog...)
@@ -102,6 +104,7 @@ func (r *Repair) whatIfInput() whatif.Input {
 			return r.reached(node) && age < silentTicks*r.cfg.ReconcileTick.Microseconds()
 		},
 	}
+	// During a change of the voters there are two sets, and each needs a majority.
 	if sets := logconf.VoterSets(r.log.GetConfState()); len(sets) > 1 {
 		in.Joint = sets
 	}
@@ -134,8 +137,12 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 		return
 	}
 	var start maintenanceStart
+	// Only a start is checked for safety. A duration of 0 ends a maintenance, and a host that is in one only gets a new
+	// period.
 	if m.DurationMs != 0 && r.cluster().MaintenanceOf(host.ID) == nil {
 		other := r.startingMaintenance
+		// Another start was proposed, and the rows do not show it yet. Both checks could pass, although the cluster
+		// cannot spare both hosts. So try again after the next plan.
 		if ctx.Now().Before(other.deadline) && r.cluster().MaintenanceOf(other.host) == nil {
 			retry := func(ctx *runtime.Context) { r.onChangeMaintenance(ctx, to, m) }
 			r.operatorRequests = append(r.operatorRequests, retry)
@@ -152,6 +159,7 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 	r.change(ctx, op, &messages.Command{Kind: &messages.Command_SetMaintenance{
 		SetMaintenance: &messages.SetMaintenance{Host: host.ID, Name: host.Name, DurationMs: m.DurationMs},
 	}}, func(ctx *runtime.Context, _ uint64, err error) {
+		// A later start may have replaced this one meanwhile.
 		if r.startingMaintenance == start {
 			r.startingMaintenance = maintenanceStart{}
 		}

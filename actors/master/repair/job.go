@@ -64,6 +64,8 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		return
 	}
 	if row := w.Job; j.work == nil && row != nil {
+		// The row's DoneBytes includes unfinished copies. doneBytes counts each copy in full when it ends, so they
+		// would count twice.
 		j.doneBytes = row.DoneBytes - row.PartialBytes
 		j.doneItems = row.DoneItems
 		j.totalBytes = row.TotalBytes
@@ -113,9 +115,13 @@ func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
 		Blockers: blockers, Quarantined: firstOf(j.work.Quarantined, 16), PartialBytes: partial,
 		TotalBytes: j.totalBytes, DoneBytes: j.doneBytes + partial, TotalItems: j.totalItems, DoneItems: j.doneItems,
 	}
+	// A row from an earlier term counts as changed, so that the catalog learns the new owner and rejects the updates of
+	// the old one.
 	same := row.TotalBytes == j.totalBytes && row.DoneBytes == update.DoneBytes && row.TotalItems == j.totalItems &&
 		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) && proto.Equal(row.Walk, update.Walk) &&
 		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term
+	// After the end was proposed, nothing is logged until its outcome is overdue. The last update of a job is never
+	// skipped or delayed.
 	if now.Sub(j.ending) < decisionTimeout.Get(ctx) || (!done && (same || now.Sub(j.reported) < reportJobEvery)) {
 		return
 	}

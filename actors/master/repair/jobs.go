@@ -41,6 +41,7 @@ func (r *Repair) job(id uint64) *messages.JobRow {
 
 // driveJobs creates the jobs that the plan needs, and sends the work of all active jobs to the master.
 func (r *Repair) driveJobs(ctx *runtime.Context) {
+	// The first entry has no row. It collects the steps with job id 0, which the actor named settle executes.
 	run := &messages.RunJobs{Jobs: []*messages.JobWork{{Cluster: r.cluster()}}}
 	work := map[uint64]*messages.JobWork{0: run.Jobs[0]}
 	for _, j := range r.status.Jobs {
@@ -55,6 +56,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		work[j.Id] = w
 	}
 	for _, v := range slices.Concat(r.output.Jobs, r.compaction(), r.conversion()) {
+		// A view without an id is work for which no job exists yet.
 		if w := work[v.ID]; v.ID != 0 {
 			w.RemainingBytes = v.RemainingBytes
 			w.RemainingItems = v.RemainingItems
@@ -109,6 +111,7 @@ func (r *Repair) startRebalance(ctx *runtime.Context) {
 
 // createJob proposes a job, unless one with this key is being created or has failed within retryFailedAfter.
 func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause string, bytes, items uint64) {
+	// Abs keeps an end in the far future, from a wrong clock, from blocking the job until then.
 	failed := slices.ContainsFunc(r.status.Jobs, func(j *messages.JobRow) bool {
 		return j.State == messages.JobState_FAILED && replication.KeyOf(j) == key &&
 			ctx.WallClock().Sub(time.UnixMilli(j.EndedUnixMs)).Abs() < retryFailedAfter
@@ -162,6 +165,7 @@ func (r *Repair) onConversionReport(ctx *runtime.Context, m *messages.Conversion
 		return
 	}
 	if r.unconverted = m; m.RemainingBytes > 0 {
+		// The report is no log entry, so an idle planner would not notice that a job is needed.
 		r.idleUntil = ctx.Now()
 	}
 }
@@ -175,6 +179,7 @@ func (r *Repair) conversion() []replication.JobView {
 	case j == nil && left.GetRemainingBytes() == 0:
 		return nil
 	case left == nil: // the compactor of this master has not reported yet
+		// Use the job's row. At least one volume must remain, because driveJobs ends a job without items.
 		left = &messages.ConversionReport{
 			RemainingBytes: j.TotalBytes - j.DoneBytes, RemainingVolumes: max(1, j.TotalItems-j.DoneItems),
 			Blockers: j.Blockers,

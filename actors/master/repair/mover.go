@@ -22,18 +22,22 @@ type SpawnMover func(
 // superviseMover keeps a mover running unless the job is paused. It returns the blockers, and whether the job is done.
 func (j *job) superviseMover(ctx *runtime.Context) (blockers []string, done bool) {
 	row := j.work.Job
+	// This actor has just started, so it continues from the position in the row.
 	if j.moved == nil {
 		j.moved = &messages.MoverReport{
 			Walk: row.Walk, Blockers: row.Blockers,
 			TotalBytes: row.TotalBytes, DoneBytes: row.DoneBytes, TotalItems: row.TotalItems, DoneItems: row.DoneItems,
 		}
 	}
+	// The catalog increments Restarts when an operator requests a rewrite again. Keys or rules may have changed for the
+	// files that the walk has passed, so it starts over.
 	restarted := j.moved.Walk.GetRestarts() != row.Restarts
 	if restarted {
 		j.moved = &messages.MoverReport{Walk: &messages.JobWalk{Restarts: row.Restarts}}
 	}
 	switch running := row.State == messages.JobState_RUNNING; {
 	case j.mover != nil && (restarted || !running):
+		// j.mover stays set until Terminated arrives, so two movers never run concurrently.
 		ctx.Stop(j.mover)
 	case j.mover == nil && running && !j.moved.Done && j.cfg.SpawnMover != nil:
 		notify := ctx.Callback()
@@ -71,8 +75,8 @@ const searchEvery = 2 * time.Second
 
 var tierMoveKey = replication.JobKey{Kind: messages.JobKind_TIER_MOVE}
 
-// searchDueMoves begins a search if a deadline has passed. That alone starts no job, because a locked file may be
-// overdue for years.
+// searchDueMoves searches for a movable file if the catalog says that a tier move is due. That alone starts no job,
+// because a locked file may be overdue for years.
 func (r *Repair) searchDueMoves(ctx *runtime.Context) {
 	if r.status.MovesDue && r.jobID(tierMoveKey) == 0 && ctx.Now().Sub(r.search.at) >= searchEvery {
 		r.requestDueMoves(ctx, "")

@@ -76,6 +76,8 @@ func later[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Con
 	}
 	to := ctx.Sender()
 	r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) { handle(ctx, to, m) })
+	// Only the first request starts a round. A new round supersedes the previous one, so a stream of requests could
+	// otherwise keep any from finishing.
 	if len(r.operatorRequests) == 1 {
 		r.startRound(ctx)
 	}
@@ -121,6 +123,7 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 func (r *Repair) draft(
 	ctx *runtime.Context, to *actor.PID, h *messages.Header, bytesPerSecond uint64, jobs ...replication.JobKey,
 ) {
+	// Draining a host can leave a single one, and then disks become the failure domain of the plan.
 	cluster, _ := r.whileDraining(jobs)
 	in := r.input(ctx)
 	in.SingleHost = cluster.SingleHost
@@ -134,6 +137,7 @@ func (r *Repair) draft(
 			Volume: mv.Volume, From: mv.From, To: mv.To, Bytes: mv.Bytes, Why: mv.Why,
 		})
 	}
+	// The lower of the two limits applies, and 0 means none. Without any limit there is no estimate.
 	limit := r.cluster().GetSettings().GetBackgroundBytesPerSecond()
 	if bytesPerSecond > 0 && (limit == 0 || bytesPerSecond < limit) {
 		limit = bytesPerSecond
@@ -144,7 +148,8 @@ func (r *Repair) draft(
 	ctx.SendBulk(to, reply)
 }
 
-// lacksWithout returns the additional shortages that drains would cause.
+// lacksWithout returns the warnings for some drains: the shortages of workers that they would add, the warnings of
+// their plan, and a lack of space for their copies.
 func (r *Repair) lacksWithout(ctx *runtime.Context, drains ...replication.JobKey) []string {
 	cluster, workers := r.whileDraining(drains)
 	after := warning.Texts(shortage.Of(cluster, r.status.WorkerNodes, workers))
@@ -162,6 +167,7 @@ func (r *Repair) whileDraining(drains []replication.JobKey) (*messages.ClusterRo
 		if i := slices.Index(r.status.WorkerNodes, node); i >= 0 {
 			w := proto.CloneOf(workers[i])
 			workers[i] = w
+			// This adds a row for the data directory if it takes volumes and has none, so that it can be marked.
 			w.Disks = w.ContentDisks(node)
 			w.Draining = w.Draining || !key.OneDisk
 			for _, d := range w.Disks {
@@ -207,6 +213,7 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 	case m.Cancel && !draining:
 		refuse(model.CodeConflict, "%s is not being drained", key.Subject)
 	case m.Cancel:
+		// A cancellation returns no job id, and the job is no longer active afterwards, so look it up now.
 		id := r.jobID(key)
 		r.change(ctx, "start a job", cancelDrain(key),
 			func(ctx *runtime.Context, _ uint64, err error) { r.replyJob(ctx, to, m.Header, id, nil, err) })

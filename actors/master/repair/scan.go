@@ -15,7 +15,7 @@ import (
 // This file is the last stage of a recovery or restore: it stores the records that are newer than the recovered catalog
 // under /lost+found. The progress is in the volume rows, so a new master continues it.
 
-// scan is one page of a volume that is being read or stored. It starts over after orderAgain.
+// scan is one page of a volume that is being read or stored. If it has not ended after orderAgain, it starts over.
 type scan struct {
 	request, from, below uint64
 	since                time.Time
@@ -39,20 +39,28 @@ func (r *Repair) adoptRecovered(
 	case !storage.MayAdoptVolume(cluster, report.Volume) || (row != nil && !row.Recovered):
 		return false
 	case !r.predatesRecovery(report):
+		// This cluster made the copy after the recovery, so it has no unknown records. If its volume was adopted,
+		// scanned and dropped since, delete it here: reconcileSweep would quarantine it, because the volume's id looks
+		// foreign.
 		if row != nil || unknown || report.ReplicaGen == 0 || !storage.MayBeData(cluster, report.Volume) {
 			return false
 		}
 		r.drop(ctx, disk, report.Volume, report.ReplicaGen, false, "its volume was scanned and dropped")
 		return true
 	case row == nil:
+		// The volume is newer than the recovered catalog, or was dropped. The catalog decides whether to scan it.
 	case row.Scheme().Coded() && m != nil:
+		// Fenced means that the length of this fragment is recorded. It stays Unreported while it has records of which
+		// too few fragments were found.
 		if m.Fenced && m.ReplicaGen == report.ReplicaGen {
 			return m.Unreported && r.giveUpTail(ctx, row, m, report)
 		}
+		// The member was replaced since the recovery, or compaction is emptying the volume.
 		if !storage.PredatesRecovery(cluster, m.ReplicaGen) || row.State == messages.VolumeState_RETIRING {
 			return false
 		}
 	case row.State == messages.VolumeState_RETIRING:
+		// Only a longer copy matters. Its adoption makes the volume a sealed one again.
 		if !archive.Extends(row, report.Generation, report.End) {
 			return false
 		}
@@ -60,9 +68,11 @@ func (r *Repair) adoptRecovered(
 			return true // it is adopted once the row is dropped
 		}
 	case m != nil && !m.Unreported && !archive.Extends(row, report.Generation, report.End):
+		// The member has reported before, and has nothing new.
 		return false
 	}
 	r.Propose(ctx, adoption(disk, report, report.End), func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		// Not Created means that the volume has no row, and the copy has nothing to scan.
 		if tookEffect(ctx, "adopt a volume", o) && !o.Result.Created {
 			r.drop(ctx, disk, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
 		}
@@ -93,11 +103,13 @@ func (r *Repair) giveUpTail(
 	}
 	switch {
 	case storage.FencedEnd(row) > 0 || row.LiveBytes > 0:
+		// The volume has readable content. Reporting its end as the member's length ends the catalog's wait.
 		r.Propose(ctx, adoption(m.Disk, report, row.SealedEnd),
 			func(ctx *runtime.Context, o *messages.CommitOutcome) {
 				tookEffect(ctx, "give up incomplete records", o)
 			})
 	case ctx.WallClock().Sub(time.UnixMilli(row.SealedUnixMs)) > awaitFragments:
+		// Nothing of the volume can be decoded, and no file refers to it. The fragment is quarantined.
 		r.drop(ctx, m.Disk, row.Id, m.ReplicaGen, true, "too few fragments of its volume were found after a recovery")
 	default:
 		return false
@@ -107,7 +119,8 @@ func (r *Repair) giveUpTail(
 	return true
 }
 
-// reportAbsent records which of the copies that a recovered catalog expects on a disk are not there.
+// reportAbsent records which of the copies that a recovered catalog expects on a disk are not there. An AdoptVolume
+// without a replica generation says that.
 func (r *Repair) reportAbsent(ctx *runtime.Context, disk string, s *sweep) {
 	for _, row := range r.view.On(disk) {
 		if row.MemberOn(disk).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
@@ -118,7 +131,8 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, disk string, s *sweep) {
 	}
 }
 
-// undecided reports whether a member may still turn out to be whole.
+// undecided reports whether an unverified member may still turn out to be complete: its disk has not reported since the
+// recovery, or it is not known to be damaged or absent. A member that a job has added starts empty, and does not count.
 func undecided(m *messages.VolumeMember) bool {
 	return !m.Verified && (m.Unreported || (!m.Damaged && m.Job == 0 && !m.Absent))
 }
@@ -142,10 +156,11 @@ func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent)
 		return (m.Verified || undecided(m)) && (r.reached(m.Disk) || mayJoin)
 	}
 	unverified := row.LiveBytes > 0 && row.Tolerates((*messages.VolumeMember).GetVerified) < 0
+	// Waiting helps only if the members that can still be expected are enough to read the original.
 	return (unverified || storage.Unscanned(row, original.Offset)) && row.Tolerates(expected) >= 0
 }
 
-// givenUp reports whether the scan no longer waits for a disk's worker. From cluster version 31 on, a copy can replace
+// givenUp reports whether the scan no longer waits for a disk's worker. From model.Version02 on, a copy can replace
 // its original, so little is lost if a decommissioned worker returns after all.
 func (r *Repair) givenUp(disk string) bool {
 	return r.cluster().GetClusterVersion() >= model.Version02 &&
@@ -157,6 +172,8 @@ func (r *Repair) givenUp(disk string) bool {
 func (r *Repair) scanVolumes(ctx *runtime.Context) {
 	now := ctx.Now()
 	waiting := 0
+	// A scan that waits for an original does not time out, and does not count against maxScans: the original may need a
+	// slot for its own scan. When the wait is over, the scan is forgotten, and so starts again below.
 	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool {
 		if r.awaitsOriginal(ctx, s.original) {
 			waiting++
@@ -174,6 +191,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		if row.Tolerates((*messages.VolumeMember).GetVerified) < 0 && slices.ContainsFunc(row.Members, undecided) {
 			continue
 		}
+		// Read a verified member. If there is none, read a damaged one that has a file, and skip its bad records.
 		sources := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
 			return !r.reached(m.Disk) || (!m.Verified && (!damaged || !m.Damaged || m.Absent))
 		})
@@ -205,10 +223,12 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 	if m.Skipped > 0 {
 		ctx.Log().Error("damaged records cannot be stored under /lost+found", "volume", m.Volume, "records", m.Skipped)
 	}
+	// No request has the number 0, so a duplicate of this reply is ignored.
 	s.request = 0
 	s.since = ctx.Now()
 	s.below = m.Below
 	records := m.Records
+	// The page ends before the first record that must wait for its original.
 	switch i := slices.IndexFunc(records, func(rec *messages.ScanVolumeReply_Record) bool {
 		return r.awaitsOriginal(ctx, rec.CopyOf)
 	}); {

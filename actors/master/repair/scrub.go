@@ -7,7 +7,9 @@ import (
 	"tiercel/messages"
 )
 
-// scrub orders all reachable disks to check their copies. It returns the findings so far, and whether all are done.
+// scrub orders all reachable disks to check their copies. It returns the findings so far, and whether all are done. It
+// runs for each JobWork. A disk continues its scrub when the order is repeated, so the order also polls the progress,
+// and carries a pause or a new limit.
 func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 	var total, done, waiting uint64
 	for _, w := range j.work.Targets {

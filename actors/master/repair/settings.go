@@ -37,13 +37,14 @@ func (r *Repair) onChangeSettings(ctx *runtime.Context, to *actor.PID, m *messag
 		func(ctx *runtime.Context, reply *messages.ChangeClusterReply) { ctx.Send(to, reply) })
 }
 
-// readsForJob is how many reads of the catalog the reply to ChangeTier waits for the job that adapts the copies.
+// readsForJob is for how many ticks the reply to ChangeTier waits for the job that adapts the copies.
 const readsForJob = 3
 
 // onChangeTier changes a tier and answers with the job that adapts the copies. The plan creates it with the first read
 // of the catalog after the change, and the second one has it.
 func (r *Repair) onChangeTier(ctx *runtime.Context, to *actor.PID, m *messages.ChangeTier) {
 	key := replication.JobKey{Kind: messages.JobKind_ADAPT, Tier: m.Tier.GetTier()}
+	// A short job may have ended by the time of the reply. Its id then tells it from earlier jobs of the same tier.
 	newest := uint64(0)
 	for _, j := range r.status.Jobs {
 		newest = max(newest, j.Id)
@@ -67,6 +68,7 @@ func (r *Repair) withJob(
 		}
 	}
 	wanted := slices.ContainsFunc(r.output.Jobs, func(v replication.JobView) bool { return v.Key == key })
+	// If the plan wants a job that has no row yet, its creation is in flight, and the reply waits for the next plan.
 	if reply.Job != 0 || !wanted || ctx.Now().Sub(since) >= readsForJob*r.cfg.ReconcileTick {
 		ctx.Send(to, reply)
 		return

@@ -60,6 +60,8 @@ func (s *Supervisor) onRunJobs(ctx *runtime.Context, m *messages.RunJobs) {
 		}
 		path := ctx.Self().Id + "/" + name
 		delete(unlisted, path)
+		// This is repeated for each RunJobs until the planner has logged the failure. The actor named settle has no row
+		// that could fail, and starts again when its entry expires.
 		if c, ok := s.crashed[path]; ok {
 			ctx.Request(ctx.Sender(), &messages.JobCrashed{Job: w.Job.GetId(), Reason: c.reason})
 			continue

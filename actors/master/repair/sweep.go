@@ -15,7 +15,7 @@ import (
 
 // sweep compares all copies on one disk with the catalog.
 type sweep struct {
-	attachment  uint64 // of the disk
+	attachment  uint64 // from the disk's report; it changes when the disk is opened again
 	requestedAt time.Time
 	request     uint64                            // of the page in flight; 0: none
 	reports     map[uint64]*messages.VolumeReport // so far
@@ -43,6 +43,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 	now := ctx.Now()
 	turn := &r.sweepTurn
 	disks := r.disks
+	// An idle period saves up at most one tick's share of sweptPerTick.
 	if earliest := now.Add(-r.cfg.ReconcileTick); turn.at.Before(earliest) {
 		turn.at = earliest
 	}
@@ -63,6 +64,8 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		}
 		switch {
 		case s.whole && r.round > s.after:
+			// The rows of this round were requested after the last page had arrived, so they are newer than the
+			// reports.
 			pause := time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick
 			if r.reconcileSweep(ctx, disk, s) {
 				pause = min(pause, orderAgain.Get(ctx)) // in case the proposal fails
@@ -75,6 +78,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
 		case now.Before(s.next), waits:
 		case now.Before(turn.at):
+			// This tick's share is used up. No later disk may overtake this one, which is first in the next round.
 			turn.first = i
 			waits = true
 		default:
@@ -166,6 +170,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 		report := s.reports[id]
 		row := r.rows[id]
 		m := row.MemberOn(disk)
+		// The copy is unknown if this log never issued its replica generation, and has not adopted it either.
 		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
@@ -183,7 +188,9 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 		case row == nil:
 			r.dropUnchecked(ctx, disk, id, report.ReplicaGen, "its volume was dropped")
 		case row.State == messages.VolumeState_OPEN:
+			// The copies of an open volume still change, and are not repair's concern until the seal.
 		case unknown && !m.GetVerified():
+			// The copy may be the only one with the content, so it stays until the other members are confirmed.
 			if r.seenElsewhere(row, disk, s.requestedAt) {
 				r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
 			}
@@ -192,6 +199,8 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 				needed = true
 			}
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
+			// Only a member that was verified before the sweep began can be judged. The report of any other may show a
+			// copy that was still being filled.
 			if replication.Outdated(row, report) {
 				r.recordLoss(ctx, row, m, report.End)
 			} else if why := wrongCopy(row, m, report); why != "" {
@@ -199,6 +208,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 			}
 		}
 	}
+	// What remains are the members that were verified before the sweep began, and that the disk has not reported.
 	maps.DeleteFunc(s.before, func(id uint64, _ *messages.VolumeMember) bool { return s.reports[id] != nil })
 	for _, id := range slices.Sorted(maps.Keys(s.before)) {
 		row := r.rows[id]

@@ -38,6 +38,7 @@ func (r *Repair) onFileUnread(ctx *runtime.Context, m *messages.FileUnread) {
 			"'tiercel cluster replication files --state damaged' lists the files in question"
 	}
 	list := r.unread[m.Volume]
+	// The list holds one file more than maxUnread, from which unreadIn knows that there are others.
 	if i := slices.IndexFunc(list, func(u unreadFile) bool { return u.version == m.Version }); i >= 0 {
 		list[i] = found
 	} else if len(list) <= maxUnread {

@@ -53,6 +53,7 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 		answer(ctx, model.Errorf(model.CodeConflict, op, "%s is the master; promote another worker first", m.Node))
 		return
 	}
+	// Without any loss, the scenario is the present state, including the faults that only reports show.
 	now := whatif.Without(r.whatIfInput(), whatif.Loss{})
 	if err := r.checkRemoval(now.Input, m); err != nil {
 		answer(ctx, err)
@@ -62,6 +63,7 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 		Node: cmp.Or(m.Node, messages.NodeOf(m.Disk)), Disk: m.Disk, Forced: m.Forced, Cause: "removed by an operator",
 	}
 	for i, disk := range r.disks {
+		// The catalog would count this disk as a holder, although it is silent, failing or in maintenance.
 		if _, up := now.Locate(disk); !up && durability.Works(disk, r.diskRows[i]) {
 			remove.Down = append(remove.Down, disk)
 		}
@@ -70,8 +72,9 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 		func(ctx *runtime.Context, o *messages.CommitOutcome) { answer(ctx, propose.Failure(op, o)) })
 }
 
-// checkRemoval refuses what the catalog cannot judge: a removal that ends the quorum, and that of a working disk whose
-// content nobody has read from the other copies.
+// checkRemoval refuses what the catalog cannot judge: the removal of a node that the quorum needs, and that of a
+// working disk with content. The other copies of that content may be damaged unnoticed, and only a drain reads them
+// first.
 func (r *Repair) checkRemoval(in whatif.Input, m *messages.RemoveNode) error {
 	if m.Disk != "" {
 		if m.Forced || !in.NeedsDrain(m.Disk) {
