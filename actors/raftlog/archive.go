@@ -52,6 +52,7 @@ func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
 	if l.node == nil || m.Index > l.committed { // the index may come from a client
 		return // the sender repeats its request
 	}
+	// An index of 0 stands for everything that is applied now. The 1 keeps a node without any snapshot from replying.
 	if newest := l.storage.newest; newest.GetIndex() >= cmp.Or(m.Index, l.applied, 1) {
 		ctx.Reply(&messages.SnapshotTaken{Index: newest.GetIndex(), Term: newest.GetTerm()})
 		return

@@ -26,6 +26,8 @@ func (l *Log) keepContact(ctx *runtime.Context) {
 	status := l.node.BasicStatus()
 	stall := ctx.Runtime().DiskProgress().WriteStall(l.ready.since, now)
 	quiet := now.Sub(l.ready.contactAt)
+	// With stall >= quiet, the disk has completed nothing since the last messages. If the terms differ, Raft has
+	// adopted one that is not even in the pending Ready.
 	if quiet < l.heartbeatInterval()/2 || stall >= quiet || status.GetTerm() != l.state.GetTerm() {
 		return
 	}
@@ -40,13 +42,15 @@ func (l *Log) keepContact(ctx *runtime.Context) {
 			add(raftpb.MessageType_MsgHeartbeat, id)
 		})
 	case status.Lead != raft.None && now.Sub(l.silence.leaderSeenAt) < l.heartbeatInterval():
+		// Only a follower that still hears its leader responds. Otherwise it would hide a broken link from that leader.
 		add(raftpb.MessageType_MsgHeartbeatResp, status.Lead)
 	}
 	l.send(ctx, out)
 	l.reportBusy(ctx)
 }
 
-// syncing reports whether keepContact has just found an append waiting for a working disk.
+// syncing reports whether keepContact has found, within the last tick, that an append waits for a working disk.
+// contactAt equals since until keepContact has sent messages for this append.
 func (l *Log) syncing(ctx *runtime.Context) bool {
 	r := l.ready
 	return r != nil && r.contactAt.After(r.since) && ctx.Now().Sub(r.contactAt) < l.cfg.Tick
@@ -60,6 +64,8 @@ func (l *Log) onPeerSyncing(ctx *runtime.Context, id uint64) {
 }
 
 // reportBusy sends Progress for the waiting reads. The coordinator gets one without requests, for all its proposals.
+// Progress extends their timeouts, so none is sent if something other than a busy disk keeps this node from serving
+// them.
 func (l *Log) reportBusy(ctx *runtime.Context) {
 	if l.refuseProposal() != nil || l.catalogLags() {
 		return

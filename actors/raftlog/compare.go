@@ -26,6 +26,7 @@ func (l *Log) interceptOverlap(ctx *runtime.Context, frame *messages.RaftMessage
 	if !restored.Overlaps(m, own) {
 		return false
 	}
+	// The comparison needs terms from older segments of the log. This call has them loaded.
 	if l.storage.awaitsTerms(m.GetIndex()) {
 		return true // the leader repeats its message
 	}
@@ -48,6 +49,7 @@ func (l *Log) overlapsPendingCommit(m *raftpb.Message) bool {
 	} else if m.GetType() != raftpb.MessageType_MsgApp {
 		return false
 	}
+	// The leader that wrote the newest committed entry, or an earlier one, is not new.
 	if m.GetTerm() <= l.termAt(l.committed) {
 		return false
 	}
@@ -63,6 +65,7 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 	}
 	leader := model.NodeID(frame.Node)
 	index := m.GetSnapshot().GetMetadata().GetIndex()
+	// Spare means that the leader has a quorum without this node, which may therefore give up its log.
 	if frame.Spare {
 		ctx.Request(ctx.Runtime().Peer(leader, messages.CatalogPath),
 			messages.StatusLookup(index, &messages.ClusterStatus{}))
@@ -77,11 +80,13 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
 	snapshot := m.Header.GetRequest()
 	leader := l.history.ReleasedBy()
+	// A catalog that has not applied the snapshot's entries may not know the term in which the logs part.
 	if leader == "" || m.Applied < snapshot || len(m.Answers) != 1 {
 		return // the leader repeats its snapshot
 	}
 	own := l.ownLog().Committed
 	from := catalog.ReplacedFrom(m.Answers[0].GetStatus().GetCluster(), own.Term, own.Index)
+	// The logs differ at the snapshot's last entry at the latest, even if the catalog shows no difference.
 	from = min(cmp.Or(from, snapshot), snapshot)
 	l.giveUp(ctx, leader, fmt.Sprintf(
 		"the master's log continues at entry %d without the entries committed here, up to entry %d of term %d",

@@ -38,7 +38,8 @@ func (l *Log) updateWindow(ctx *runtime.Context) {
 	w.overrun = w.full(ctx) || (w.overrun && l.delivered < l.committed)
 }
 
-// deliver sends the catalog the entries that follow l.delivered, in bounded batches, until the window is full.
+// deliver sends the catalog the entries that follow l.delivered, in bounded batches, until the window is full. It
+// discards the rest, which deliverFromDisk reads again later.
 func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
 	for len(entries) > 0 && !l.window.full(ctx) {
 		n := 0
@@ -55,8 +56,9 @@ func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
 	}
 }
 
-// deliverReady sends committed entries to the catalog from memory. If earlier ones are missing there, deliverFromDisk
-// delivers them all.
+// deliverReady advances l.committed over durable entries, applies their changes of the voters, and sends them to the
+// catalog from memory. If the catalog lacks earlier ones, deliverFromDisk delivers them all. It is called before and
+// after the append of a Ready, and skips the entries that it has seen.
 func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 	direct := l.attached && l.delivered == l.committed
 	before := l.committed
@@ -66,6 +68,7 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		if index <= l.committed {
 			continue
 		}
+		// One time is recorded for the whole batch, at its first new entry.
 		if l.committed == before {
 			l.commitTimes.record(ctx.Now(), l.contactWindow(), index)
 		}
@@ -75,6 +78,7 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
 			l.ownTermIndex = index
 		}
+		// The queue follows the order of the log, so it must advance even if the entry is not delivered from memory.
 		decoded := l.encodedPuts.take(e.Data)
 		if direct && index == l.delivered+uint64(len(out))+1 {
 			out = append(out, &messages.LogEntry{
@@ -118,7 +122,9 @@ func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
 		l.deliver(ctx, toMessages(m.entries))
 		l.reportReplay(ctx)
 	case l.incomingSnapshot != nil:
+		// The error does not matter, because the leader's snapshot is about to replace these entries.
 	case errors.Is(m.err, wal.ErrCompacted) && l.snapshotIndex >= m.from:
+		// The local snapshot includes the truncated entry, so an index that is rebuilt from it gets past the gap.
 		l.rebuildIndex(ctx, "the log no longer has the entries after those in the index")
 	default:
 		ctx.Runtime().Halt(m.err)

@@ -96,6 +96,8 @@ func (l *Log) retainForFollowers(ctx *runtime.Context, below uint64) uint64 {
 	}
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		has := max(p.Match, l.peers.fetching[id])
+		// Nothing is kept for a follower whose next entry is gone already, or that is silent. The limit on bytes keeps
+		// a slow follower from filling this node's disk.
 		if has < below && has+1 >= l.wal.First() && ctx.Now().Sub(l.peers.lastSeen[id]) < retainFor.Get(ctx) &&
 			l.wal.BytesAfter(has) <= retainDistances*l.snapshotEvery() {
 			below = has
@@ -108,6 +110,7 @@ func (l *Log) retainForFollowers(ctx *runtime.Context, below uint64) uint64 {
 // ignores newer ones meanwhile.
 func (l *Log) noteSnapshotSent(ctx *runtime.Context, to, index uint64) {
 	l.peers.snapshotSentAt[to] = ctx.Now()
+	// Keep the recorded snapshot for as long as the log continues after it.
 	if l.peers.fetching[to]+1 < l.wal.First() {
 		l.peers.fetching[to] = index
 	}

@@ -25,6 +25,8 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 	l.history.Describe(m, l.ownLog(), !l.leading && l.leader != raft.None)
 	if l.leading {
 		m.Leads = true
+		// Spare allows a member with a restored disk to give up its log: the others are a quorum without it. Confirmed
+		// lets a member notice that it has lost entries which it had acknowledged.
 		m.Spare = l.history.Leaving(to) && l.history.Release(to, l.conf, l.progress(ctx))
 		l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			if id == to {
@@ -42,6 +44,7 @@ func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 		return
 	}
 	if l.isSoleVoter() && l.ownTermApplied {
+		// Forgotten votes do no harm without other voters, so the disk no longer counts as restored.
 		l.history.LeadsAlone()
 		l.noteRestored(ctx)
 	}
@@ -118,6 +121,7 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	}
 	if m.Hello {
 		reply := l.newFrame(ctx, m.From)
+		// The sender is a sole voter that asks for the entries that its log lacks (lone_voter.go).
 		if m.Alone {
 			l.sendMissing(ctx, m, reply)
 		}
@@ -130,9 +134,12 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	case restored.GiveUp:
 		l.giveUp(ctx, m.Node, v.Reason, 0)
 	case restored.ResetProgress:
+		// The leader assumes that this node still has the lost entries, and would never send them. A higher term forces
+		// an election, which ends that assumption.
 		l.seeTerm(m.From, m.Term+1)
 		l.advanceAll(ctx)
 	case restored.AskToLeave:
+		// Every frame of this node says that it wants to give up its log, so an empty one is the request.
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), messages.LogPath), l.newFrame(ctx, m.From))
 	}
 	return v.Action == restored.Accept

@@ -22,7 +22,8 @@ type commitTime struct {
 	first uint64
 }
 
-// record notes that the entries from first on are committed now. It keeps a few items for each window.
+// record notes that the entries from first on are committed now. It keeps about eight items for each window, so entries
+// that follow within an eighth of it share the time of the previous item.
 func (c *commitTimes) record(now time.Time, window time.Duration, first uint64) {
 	if n := len(*c); n > 0 && now.Sub((*c)[n-1].at) < window/8 {
 		return
@@ -53,6 +54,7 @@ type voterFault struct {
 
 // reportStalls tells the coordinator when the set of stalled voters changes.
 func (l *Log) reportStalls(ctx *runtime.Context) {
+	// No other voter can stall here. Continue only to clear a set that was reported earlier.
 	if !l.leading || len(l.conf.Voters) < 2 {
 		if l.faults = nil; len(l.stalledVoters) == 0 {
 			return
@@ -78,6 +80,7 @@ func (l *Log) reportStalls(ctx *runtime.Context) {
 	l.faults = faults
 	if !slices.Equal(stalled, l.stalledVoters) {
 		l.stalledVoters = stalled
+		// The message about the standby also carries the stalled voters.
 		l.sendStandby(ctx)
 	}
 }

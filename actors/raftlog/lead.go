@@ -82,6 +82,8 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 		return // meant for this actor before its restart; the catalog reports its position again
 	}
 	l.applied = m.Applied
+	// While a rebuild is pending, a confirmation comes from the old index, and does not show that the rebuild has
+	// helped.
 	if l.attached {
 		l.rebuilds = 0
 	}
@@ -98,12 +100,15 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 	l.advanceAll(ctx)
 }
 
+// startRead asks Raft to confirm with a quorum that this node leads. Raft returns the read's id, as 8 bytes, with the
+// result.
 func (l *Log) startRead(r readRequest) {
 	l.lastReadID++
 	l.pendingReads[l.lastReadID] = r
 	l.node.ReadIndex(binary.BigEndian.AppendUint64(nil, l.lastReadID))
 }
 
+// finishReads answers the reads that a quorum has confirmed. It skips those that dropReads has refused meanwhile.
 func (l *Log) finishReads(ctx *runtime.Context, states []raft.ReadState) {
 	for _, s := range states {
 		if len(s.RequestCtx) != 8 {

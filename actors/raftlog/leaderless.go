@@ -42,6 +42,7 @@ func (l *Log) reportLeaderless(ctx *runtime.Context) {
 		return
 	}
 	s.reported = reported
+	// An obstacle was reported earlier and has ended, so replace its text.
 	if reported == "" {
 		reported = "a master is being elected"
 	} else {
@@ -71,8 +72,8 @@ func (l *Log) leaderlessWindow() time.Duration {
 	return max(leaderlessAfter, 2*silentIntervals*l.heartbeatInterval())
 }
 
-// leaderlessReason returns what keeps the voters from electing a leader, for people. It returns "" if enough voters are
-// in contact, so that one will be elected.
+// leaderlessReason returns what keeps the voters from electing a leader, for people. It returns "" if nothing does:
+// enough voters are in contact, and they do not wait for a committed entry that none of them has.
 func (l *Log) leaderlessReason(now time.Time) string {
 	if l.loneVoter.Waiting() {
 		return l.loneVoter.Reason(l.conf, l.peers.nodes)

@@ -11,13 +11,15 @@ import (
 	"tiercel/messages"
 )
 
-// catchUpWithLearners is called every tick. It returns true while this node must not campaign. It campaigns when all
-// learners have answered, or when the wait is over.
+// catchUpWithLearners is called every tick. After its start, a sole voter with learners (a "lone voter") fetches the
+// entries that only they have, in case its own disk was restored from an older state. The function returns true while
+// this node must not campaign. It campaigns when all learners have answered, or when the wait is over.
 func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 	if !l.loneVoter.Waiting() || !l.isSoleVoter() { // the fetched entries may have changed the voters
 		l.loneVoter = restored.LoneVoter{}
 		return false
 	}
+	// What was fetched is not durable yet, so the log would look shorter than it is about to be.
 	if l.incomingSnapshot != nil || l.ready != nil {
 		return true
 	}
@@ -25,6 +27,8 @@ func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 	if l.loneVoter.Waiting() {
 		return true
 	}
+	// If the log still ends before its log mark, acknowledged entries are lost. A master with that log would discard
+	// their content, which a recovery can save.
 	if err := l.loneVoter.CheckEnd(l.ownLog().Last); err != nil {
 		ctx.Runtime().Halt(err)
 		return true
@@ -63,6 +67,7 @@ func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessage
 		return
 	}
 	kind := raftpb.MessageType_MsgApp
+	// The voter's Raft would ignore a message with a lower term than its own.
 	term := max(reply.Term, req.Term)
 	m := &raftpb.Message{Type: &kind, From: &l.cfg.RaftID, To: &req.From, Term: &term}
 	entries, err := l.storage.Entries(req.Last+1, reply.Last+1, maxMessageBytes.Get(ctx))
@@ -75,6 +80,7 @@ func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessage
 		m.Commit = &l.committed
 		m.Entries = entries
 	} else {
+		// The entries are truncated, so the voter needs a snapshot. m.Type points to kind.
 		kind = raftpb.MessageType_MsgSnap
 		if m.Snapshot, err = l.storage.Snapshot(); err != nil {
 			l.maybeSnapshot(ctx)

@@ -14,7 +14,9 @@ import (
 	"tiercel/messages"
 )
 
-// progress returns what the leader knows of the other members, by Raft id.
+// progress returns what the leader knows of the other members, by Raft id. The result includes the leader itself, and
+// is empty on other nodes. CaughtUp counts entries, and decides who may vote or lead. Behind measures time (lag.go),
+// and decides who counts as working.
 func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 	out := make(map[uint64]*messages.LogProgress)
 	if l.node == nil || !l.leading {
@@ -59,6 +61,8 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is in progress")
 	}
 	match := func(id uint64) uint64 { return progress[id].GetMatch() }
+	// A standby is removed only after its successor has every acknowledged write. Until then this fails, and the master
+	// repeats the change.
 	if err := l.replacement.Prepare(ctx.Now(), l.conf, slices.Concat(m.Voters, m.Learners), match); err != nil {
 		return err
 	}
@@ -75,8 +79,8 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 // changePending reports whether a change that this node has proposed may still be applied.
 func (l *Log) changePending() bool { return l.confChangeIndex > l.applied }
 
-// checkVoterChange checks a change against docs/design.md "Voters": there are never fewer voters, new ones are learners
-// that have caught up, and the remaining ones in contact are a majority of the new set.
+// checkVoterChange checks a change against docs/design.md "Voters": there are no fewer voters unless AllowFewer is set,
+// new ones are learners that have caught up, and the voters in contact are a majority of the new set.
 func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*messages.LogProgress) error {
 	const op = "change voters"
 	if len(m.Voters) == 0 || (len(m.Voters) < len(l.conf.Voters) && !m.AllowFewer) {
@@ -98,7 +102,7 @@ func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*me
 		}
 	}
 	// From one voter to several there is no majority without the new ones, so these count as live: they have just been
-	// checked.
+	// checked. If more than one voter stays, a majority of those must be live as well.
 	if added := len(m.Voters) - stay; live+added <= len(m.Voters)/2 || (stay > 1 && live <= stay/2) {
 		return model.Errorf(model.CodeConflict, op, "only %d of the %d voters that stay are live", live, stay)
 	}

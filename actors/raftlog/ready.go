@@ -40,6 +40,7 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		l.updateLeader(ctx, rd.SoftState)
 		l.finishReads(ctx, rd.ReadStates)
 		if n := len(rd.Entries); n > 0 {
+			// proposeVoters has set the index to the maximum. Its change is among these entries, or before them.
 			l.confChangeIndex = min(l.confChangeIndex, rd.Entries[n-1].GetIndex())
 		}
 		if rd.HardState != nil {
@@ -128,6 +129,7 @@ func (l *Log) persist(ctx *runtime.Context) {
 				return &persisted{err: err}
 			}
 		}
+		// The leader's snapshot ends beyond this log or contradicts it, so the log must continue after the snapshot.
 		if received.GetIndex() > w.Last() || (received.GetIndex() > 0 && !holds(w, received)) {
 			if err := w.Reset(received.GetIndex(), received.GetTerm()); err != nil {
 				return &persisted{err: err}
@@ -137,6 +139,7 @@ func (l *Log) persist(ctx *runtime.Context) {
 		err := w.Append(state, entries, true)
 		meters.LogSync.Observe(clock.Now().Sub(began).Seconds())
 		meters.LogBatch.Observe(float64(len(entries)))
+		// The log mark lets the next start of a sole voter detect that the log has lost its end.
 		if err == nil && alone {
 			_ = mark(raftID, w.Last()) // a full disk must not stop the log; the next append tries again
 		}
@@ -204,6 +207,7 @@ func (l *Log) onRetryDisk(ctx *runtime.Context) {
 	l.advanceAll(ctx)
 }
 
+// entryOverheadBytes is what an entry counts in addition to its data, in the log and in a message.
 const entryOverheadBytes = 32
 
 // stored gives Raft's storage what is on disk now.
@@ -250,6 +254,7 @@ func (l *Log) changeVoters(ctx *runtime.Context, e *raftpb.Entry) {
 		ctx.Runtime().Halt(err)
 		return
 	}
+	// A takeover has made this node the only voter, and overrides the changes before it. Fold skips them, too.
 	if l.cfg.Takeover.At == 0 || e.GetIndex() > l.cfg.Takeover.At {
 		l.node.ApplyConfChange(change)
 	}

@@ -29,6 +29,7 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	if l.snapshotting || !l.attached || l.node == nil || (l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted) {
 		return
 	}
+	// Without newer entries, a snapshot would equal the newest one. That helps only if its file may be damaged.
 	if l.applied <= l.storage.newest.GetIndex() && !l.snapshotSuspect {
 		return
 	}
@@ -59,6 +60,7 @@ const (
 	trimBytesPerPause = 32 << 20
 )
 
+// onTrim takes a snapshot early, so that the log can be truncated. The leader also passes the request to the archive.
 func (l *Log) onTrim(ctx *runtime.Context, m *messages.TrimMetadata) {
 	rested := ctx.Now().Sub(l.snapshotAt) >= trimPause*time.Duration(1+m.CatalogBytes/trimBytesPerPause)
 	// A snapshot that cannot fit would only take the last space from the log.
@@ -112,6 +114,7 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	if m.Index > l.storage.newest.GetIndex() {
 		l.storage.newest = &raftpb.SnapshotMetadata{ConfState: conf, Index: &m.Index, Term: &m.Term}
 	}
+	// There is no previous snapshot, or a follower needs the whole log.
 	if below == 0 {
 		return
 	}
@@ -130,6 +133,7 @@ func (l *Log) onTruncated(ctx *runtime.Context, m *truncated) {
 // no time limit: the catalog reports a download that stalls.
 func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 	meta := m.GetSnapshot().GetMetadata()
+	// Raft installs nothing from a deposed leader, and nothing that is committed here already.
 	if m.GetTerm() < l.term || meta.GetIndex() <= l.committed {
 		return false
 	}
@@ -153,6 +157,8 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 		return
 	}
 	if err := m.Error.Err("install snapshot"); err != nil {
+		// The catalog has found that the cluster's log lacks entries that are committed here. Replaced records that,
+		// and reports whether the leader can spare this node. If not, the leader sends the snapshot again.
 		if m.ReplacedFrom != 0 && l.history.Replaced() {
 			l.giveUp(ctx, string(l.peers.nodes[l.incomingSnapshot.GetFrom()]), err.Error(), m.ReplacedFrom)
 			return

@@ -9,7 +9,8 @@ import (
 	"tiercel/messages"
 )
 
-// standbyState is how far the log of the standby reaches.
+// standbyState is how far the log of the standby reaches. isStandby does not describe this node: it is true if commits
+// of tier 1 must wait for a standby.
 type standbyState struct {
 	isStandby, inContact bool
 	match                uint64
@@ -34,6 +35,8 @@ func (l *Log) sendStandby(ctx *runtime.Context) {
 func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
 	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
 	if l.leading && l.ownTermApplied && now.isStandby {
+		// A standby that is being replaced confirms no more writes. That must not expire while its removal can still be
+		// applied, or a write could be acknowledged that only the removed standby has.
 		if !l.changePending() {
 			l.replacement.Expire(ctx.Now())
 		}

@@ -47,6 +47,7 @@ func (s *storage) FirstIndex() (uint64, error) {
 
 // Term implements raft.Storage.
 func (s *storage) Term(index uint64) (uint64, error) {
+	// MemoryStorage also knows the term of the entry before its first.
 	if index+1 >= s.firstInMemory() {
 		return s.MemoryStorage.Term(index)
 	}
@@ -61,6 +62,7 @@ func (s *storage) Term(index uint64) (uint64, error) {
 // awaitsTerms reports whether the log may have terms from index on that are not loaded, and requests them if so.
 func (s *storage) awaitsTerms(index uint64) bool {
 	from, complete := s.wal.TermsFrom()
+	// After a failed read, the older entries count as truncated, and their terms are not requested again.
 	awaits := !complete && index < from && from > s.unreadable
 	s.missedTerms = s.missedTerms || awaits
 	return awaits
@@ -90,6 +92,7 @@ func (s *storage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 			break
 		}
 	}
+	// The piece is used up. Another follower that needs it has it read again.
 	if n == len(rest) {
 		s.pieces = slices.Delete(s.pieces, i, i+1)
 	}

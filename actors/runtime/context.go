@@ -135,6 +135,7 @@ func (c *Context) After(d time.Duration, msg any) Timer {
 	due := c.Now().Add(max(0, d))
 	t.cancel = host.StartTimer(d, func() {
 		now := host.Now()
+		// A timer that fires late shows that the process lacks processor time; see Slack.
 		host.Counters().starvation.observe(now.Sub(due), now)
 		host.System().Root.Send(self, t)
 	})

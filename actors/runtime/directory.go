@@ -65,6 +65,7 @@ func (d *Directory) Start(config *remote.Config, started func(*remote.Remote)) {
 		// list without a lock and rejects connections by it, so the two must not share one.
 		listening := c.Remote
 		c.Remote = idle
+		// With the highest incarnation, no report of a peer can replace this node's own address.
 		d.provider.set(d.lookup.self, Place{Address: c.ActorSystem.Address(), Incarnation: math.MaxUint64})
 		d.provider.publish()
 		started(listening)
@@ -140,6 +141,7 @@ func (p *provider) set(node model.NodeID, place Place) {
 		m.Member = &cluster.Member{
 			Id: strconv.Itoa(p.joins) + "/" + string(node), Host: place.Address, Kinds: kinds,
 		}
+		// A simulated address may have no port, and then stays in Host as a whole.
 		if at := strings.LastIndexByte(place.Address, ':'); at >= 0 {
 			if port, err := strconv.ParseUint(place.Address[at+1:], 10, 16); err == nil && port > 0 {
 				m.Host = place.Address[:at]

@@ -48,7 +48,7 @@ type Requesters struct {
 	requests [][]uint64
 }
 
-// Add adds a request.
+// Add adds a request, unless it has no sender or equals the one that was last added for that sender.
 func (r *Requesters) Add(from *actor.PID, request uint64) {
 	if from == nil {
 		return

@@ -57,6 +57,7 @@ func (s *Shell) Receive(inner actor.Context) {
 			defer func() { s.ctx.payload = nil }()
 			s.deliver(opened)
 		} else if from := s.ctx.Sender(); from != nil && misdirected(s.host, m) {
+			// The member actor asks this sender whether its cluster still expects a node here (TakeMisdirected).
 			s.host.Counters().misdirectedFrom.Store(new(from.Address))
 		}
 	case *actor.Started:

@@ -72,6 +72,7 @@ func (c *supervised) fail(now time.Time) (time.Duration, bool) {
 	if n > c.policy.max {
 		return 0, false
 	}
+	// The limit on the shift only prevents an overflow.
 	backoff := firstBackoff << min(n-1, 16)
 	return min(backoff, longestBackoff), true
 }
@@ -116,6 +117,8 @@ func (s *Shell) HandleFailure(
 }
 
 func (s *Shell) onRestartChild(m *restartChild) {
+	// During the back-off, this actor may have restarted, or the child may have been stopped or replaced by another of
+	// the same name.
 	if m.shell != s || m.child.stopped || s.children[m.child.pid.Id] != m.child {
 		return
 	}

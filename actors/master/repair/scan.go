@@ -60,7 +60,7 @@ func (r *Repair) adoptRecovered(
 			return false
 		}
 	case row.State == messages.VolumeState_RETIRING:
-		// Only a longer copy matters. Its adoption makes the volume a sealed one again.
+		// Only a longer copy matters. Its adoption returns the volume to the state SEALED.
 		if !archive.Extends(row, report.Generation, report.End) {
 			return false
 		}

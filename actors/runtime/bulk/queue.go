@@ -79,10 +79,14 @@ func (q *queue) pop(frameBytes int) (f *messages.BulkFrame, m *message, bytes in
 		q[i].spent = max(0, q[i].spent-least) // an idle class saves nothing up
 	}
 	f, m, bytes = q[next].pop(frameBytes)
+	// The overhead keeps a flood of tiny messages from being free.
 	q[next].spent += (bytes + messageOverhead) * frameCost[next]
 	return f, m, bytes
 }
 
+// pop cuts a frame from the first stream that may send, and moves that stream to the end. With maxPartial messages in
+// progress, a stream may only continue its message, or send one that fits into a single frame. Such a stream always
+// exists, because each message in progress is the head of one.
 func (c *class) pop(frameBytes int) (f *messages.BulkFrame, m *message, bytes int) {
 	i := slices.IndexFunc(c.streams, func(s *stream) bool {
 		return s.messages[0].first == nil || s.messages[0].left <= frameBytes || c.partial < maxPartial
@@ -152,6 +156,7 @@ func (q *queue) remove(requests map[request]bool) (removed []*message) {
 				if !requests[m.request] {
 					return false
 				}
+				// The message was partly sent, so it counted against maxPartial.
 				if removed = append(removed, m); m.first == nil {
 					c.partial--
 				}

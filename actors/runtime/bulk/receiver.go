@@ -30,6 +30,7 @@ func (r *Receiver) ReceiveFrom(
 ) (complete *messages.BulkFrame, ack *messages.BulkAck, err error) {
 	const op = "receive a frame"
 	r.frames++
+	// Only pings are acknowledged. The count confirms all earlier frames as well.
 	if f.Ping != nil {
 		ack = &messages.BulkAck{Frames: r.frames}
 		for _, number := range f.Ping.Aborted {
@@ -40,14 +41,18 @@ func (r *Receiver) ReceiveFrom(
 		return nil, ack, nil
 	}
 	m := r.partial[f.Message]
+	// The peer's numbers decide how much memory is allocated, so they are checked first. The sum can overflow, which is
+	// why RemainingBytes is also compared alone.
 	missing := uint64(size) + f.RemainingBytes
 	switch {
 	case f.Envelope == nil, max(missing, f.RemainingBytes) > runtime.MaxBulkBytes || (m != nil &&
 		m.RemainingBytes != missing):
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "message %d has an invalid length", f.Message)
 	case m == nil && f.RemainingBytes > 0 && len(r.partial) >= maxPartial*len(frameCost):
+		// A Sender has at most maxPartial incomplete messages for each priority.
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "more than %d messages are incomplete", len(r.partial))
 	case m == nil:
+		// The first frame has the addresses, and becomes the message. Its buffer has room for the whole payload.
 		m = f
 		m.Envelope.Payload = runtime.NewPayload(m.Envelope, int(missing))
 		m.Envelope.Parts = nil

@@ -83,12 +83,14 @@ func (s *Sender) PushOwned(f *messages.BulkFrame, owned runtime.Payload, now tim
 		request: request{actor: f.SenderPath, id: e.Request}, number: s.messages, since: now, first: f,
 		parts: slices.Clone(e.Parts), left: e.PayloadBytes(), owned: owned,
 	}
+	// A message without a sender counts as a reply, so its target is the requester.
 	if f.SenderPath == "" {
 		m.actor = f.Target
 		m.reply = true
 	}
 	e.Parts = nil
 	on := Content
+	// An ordered message stays on the Content lane however small it is, because the lanes overtake each other.
 	if m.left <= expressFrames*s.frameBytes && !e.Ordered && e.Priority != messages.Priority_PRIORITY_BACKGROUND {
 		on = Express
 	}
@@ -138,6 +140,7 @@ func (s *Sender) TakeSpent(on Lane) (spent []runtime.Payload) {
 // Acknowledged handles an acknowledgement. It returns the local requests that have made progress.
 func (s *Sender) Acknowledged(on Lane, ack *messages.BulkAck) (progressed []*messages.Requests) {
 	l := &s.lanes[on]
+	// Ignore an acknowledgement that confirms nothing new, or frames that were never sent.
 	if ack.Frames <= l.acked || ack.Frames > l.frames {
 		return nil
 	}
@@ -147,6 +150,7 @@ func (s *Sender) Acknowledged(on Lane, ack *messages.BulkAck) (progressed []*mes
 		l.sent[0] = nil
 		l.sent = l.sent[1:]
 	}
+	// An acknowledgement on either lane shows that the peer is alive, and counts for all requests that Tick has listed.
 	progressed = s.waiting
 	s.waiting = nil
 	return progressed
@@ -167,7 +171,9 @@ func (s *Sender) Tick(now time.Time) (stalled []Lane) {
 		backlog = backlog || (m.left > 0 && age >= TickEvery)
 		switch {
 		case m.id == 0 || age < TickEvery:
+			// Nobody waits for progress, or the message is too young to need a report.
 		case m.reply:
+			// The requester is on the peer, which passes the ping's list on as Progress.
 			replies = addRequest(replies, m.request)
 		default:
 			s.waiting = addRequest(s.waiting, m.request)
@@ -232,6 +238,7 @@ func (s *Sender) drop(requests map[request]bool) {
 		l := &s.lanes[i]
 		for _, m := range l.queue.remove(requests) {
 			l.queued -= m.left + messageOverhead
+			// The peer has the beginning of this message, and would keep it until the connection ends.
 			if m.first == nil {
 				ping := l.nextPing()
 				ping.Aborted = append(ping.Aborted, m.number)

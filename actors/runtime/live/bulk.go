@@ -53,6 +53,7 @@ func (n *Node) SendBulk(to, sender *actor.PID, msg proto.Message) {
 		runtime.Refuse(n, to, err)
 		return
 	}
+	// For any other message the body is nil, and nothing is released.
 	read, _ := msg.(*messages.ReadExtentReply)
 	p.mu.Lock()
 	on, queued := p.sender.PushOwned(bulk.Message(to, sender, envelope), read.GetBody(), time.Now())
@@ -181,6 +182,7 @@ func (n *Node) stopBulk() {
 }
 
 // acceptLane serves the lane of a peer in the background, until it fails or the node stops. conn is raw, or TLS on it.
+// bound is the node that the peer's certificate names, or "".
 func (n *Node) acceptLane(raw, conn net.Conn, bound model.NodeID) {
 	b := &n.bulks
 	b.mu.Lock()
@@ -204,7 +206,9 @@ func (n *Node) acceptLane(raw, conn net.Conn, bound model.NodeID) {
 	})
 }
 
+// carry greets the peer of an accepted lane, and then receives its frames until an error occurs.
 func (n *Node) carry(raw net.Conn, w *wire, bound model.NodeID) error {
+	// The port accepts connections before startMember has returned.
 	<-n.started
 	handshake := time.AfterFunc(handshakeTimeout, func() { _ = raw.Close() })
 	from, err := w.greet(n.Address())
@@ -221,6 +225,7 @@ func (n *Node) receiveFrame(from string, bound model.NodeID, w *wire, receiver *
 	if err != nil {
 		return err
 	}
+	// This is checked for each frame, because the peer may be removed while the connection lasts.
 	if err := n.checkMember(bound); err != nil {
 		return err
 	}
@@ -239,6 +244,8 @@ func (n *Node) receiveFrame(from string, bound model.NodeID, w *wire, receiver *
 	return errors.Join(w.add(ack, nil), w.flush())
 }
 
+// onPing tells local requesters that the peer is still sending their replies, and drops the replies that the peer has
+// cancelled. The peer chooses the paths, so protoactor's own actors are filtered out.
 func (n *Node) onPing(from string, ping *messages.BulkPing) {
 	bulk.Notify(n.system, slices.DeleteFunc(ping.Replying, func(r *messages.Requests) bool {
 		return infrastructure(r.Actor)
@@ -248,6 +255,8 @@ func (n *Node) onPing(from string, ping *messages.BulkPing) {
 	}
 }
 
+// deliverBulk passes a complete message to its actor. Like screen, it refuses messages to protoactor's own actors, and
+// those that name this node as their sender.
 func (n *Node) deliverBulk(f *messages.BulkFrame) {
 	if infrastructure(f.Target) || f.SenderAddress == n.system.Address() {
 		n.countDrop(&n.counters.RefusedFrames, f.SenderAddress, "bulk frame to "+f.Target)

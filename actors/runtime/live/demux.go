@@ -33,6 +33,7 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	if s.node.config.WrapAccepted != nil {
 		conn = s.node.config.WrapAccepted(raw)
 	}
+	// Until the handshake ends, the peer may be anybody, so its connections and bytes are limited.
 	limited := s.node.unverified.add(conn)
 	peeked := peek(limited)
 	// A node always sends at least four bytes first, with or without TLS.
@@ -49,6 +50,7 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	peeked = peek(secured)
 	if begin, err := peeked.r.Peek(len(laneMagic)); err == nil && string(begin) == laneMagic {
 		s.node.acceptLane(conn, peeked, s.node.boundTo(info))
+		// With this error, gRPC leaves the connection open.
 		return nil, nil, credentials.ErrConnDispatched
 	}
 	return peeked, info, nil

@@ -36,6 +36,7 @@ func (n *Node) dialOptions() []grpc.DialOption {
 			},
 			MinConnectTimeout: connectTimeout,
 		}),
+		// Messages flow only towards the server. It sends back nothing but protoactor's small connection messages.
 		grpc.WithDefaultCallOptions(grpc.MaxCallSendMsgSize(maxFrameBytes), grpc.MaxCallRecvMsgSize(frameOverhead)),
 	}
 }
@@ -70,7 +71,8 @@ type outStream struct {
 	greeted  bool
 }
 
-// RecvMsg implements grpc.ClientStream.
+// RecvMsg implements grpc.ClientStream. The first call is protoactor's wait for the ConnectResponse, and always
+// succeeds. The later calls come from the goroutine that watches the connection, and report any failure.
 func (s *outStream) RecvMsg(m any) error {
 	if !s.greeted {
 		s.greeted = true
@@ -83,6 +85,7 @@ func (s *outStream) RecvMsg(m any) error {
 			return nil
 		}
 	}
+	// After io.EOF, protoactor would keep using the dead connection.
 	if errors.Is(err, io.EOF) {
 		err = model.Errorf(model.CodeUnavailable, "receive", "the peer %s closed the connection", s.link.address)
 	}
@@ -107,6 +110,7 @@ func (s *outStream) greet(m any) {
 	if s.broken == nil {
 		s.broken = s.stream.RecvMsg(m)
 	}
+	// The watchdog may have cancelled the stream just after the response arrived.
 	if s.broken == nil && !s.watchdog.Stop() {
 		s.broken = context.DeadlineExceeded
 	}
@@ -114,6 +118,7 @@ func (s *outStream) greet(m any) {
 		s.node.linkUp(s.link)
 		return
 	}
+	// If the watchdog has fired, the error may only say that the stream was cancelled.
 	if !s.watchdog.Stop() {
 		s.broken = model.Errorf(model.CodeUnavailable, "connect",
 			"nothing answered within %s (%w)", connectTimeout, s.broken)

@@ -25,7 +25,7 @@ type Edge struct {
 	pid    *actor.PID
 	last   atomic.Uint64 // request id
 	shards [edgeShards]edgeShard
-	idle   sync.Pool // of *question
+	idle   sync.Pool // of *pendingAsk
 	late   atomic.Uint64
 	outbox outbox
 }
@@ -132,6 +132,7 @@ func (e *Edge) AskOwned(
 		a := <-q.answer
 		return a.reply, a.memory, a.err
 	}
+	// Tell the receiver that nobody waits any more, so that it can drop the work or the transfer.
 	if local {
 		e.node.system.Root.RequestWithCustomSender(to, &messages.Abandon{Request: id}, e.pid)
 	} else {
@@ -169,6 +170,7 @@ func (e *Edge) post(to *actor.PID, envelope *actor.MessageEnvelope) {
 	o.letters = append(o.letters, letter{to, envelope})
 	first := len(o.letters) == 1
 	o.mu.Unlock()
+	// The goroutine that has added the first letter sends them all.
 	if !first {
 		return
 	}
@@ -197,6 +199,8 @@ func (e *Edge) take(id uint64) *pendingAsk {
 // SendUserMessage implements actor.Process: a reply arrives.
 func (e *Edge) SendUserMessage(_ *actor.PID, message any) {
 	_, msg, _ := actor.UnwrapEnvelope(message)
+	// The memory that the caller of AskOwned may release is the body of a local read, or the whole payload of a reply
+	// from another node. For other local replies it is nil.
 	local, _ := msg.(*messages.ReadExtentReply)
 	memory := local.GetBody()
 	if envelope, ok := msg.(*messages.Envelope); ok {

@@ -43,6 +43,7 @@ func checkServerFormat(stream grpc.ClientStream, address string) error {
 
 // accept implements grpc.StreamServerInterceptor. It rejects a peer without a shared version, and screens the rest.
 func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	// The header goes out before the check, so that a rejected peer can report the mismatch, too.
 	if err := stream.SendHeader(ownFormat()); err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ func (n *Node) startMember() error {
 		host = "[" + host + "]" // protoactor joins host and port by a colon
 	}
 	config := remote.Configure(host, port, options...)
+	// This counts attempts, not retries. The back-off of the link decides when to connect again (links.go).
 	config.MaxRetryCount = 1
 	started := make(chan error, 1)
 	go func() { // the node does not wait for the sleep at the end of Start
@@ -126,6 +127,7 @@ func (n *Node) screen(b *remote.MessageBatch) {
 		return
 	}
 	for _, target := range b.Targets {
+		// Protoactor would forward a message whose target has another address.
 		target.Address = n.system.Address()
 	}
 	for _, sender := range b.Senders {
@@ -148,6 +150,7 @@ func (n *Node) screen(b *remote.MessageBatch) {
 // screenOne reports whether protoactor shall deliver e; an error says why it is refused.
 func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (deliver bool, err error) {
 	within := func(i int32, length int) bool { return i >= 0 && int(i) < length }
+	// Senders are numbered from 1, and 0 means none. Serializer 0 is protobuf.
 	if !within(e.TypeId, len(b.TypeNames)) || !within(e.Target, len(b.Targets)) ||
 		!within(e.Sender, len(b.Senders)+1) || e.SerializerId != 0 {
 		return false, fmt.Errorf("malformed frame")
@@ -175,6 +178,7 @@ func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (del
 		if err := frameLimits.Decode(e.MessageData, &m); err != nil || m.Who == nil {
 			return false, fmt.Errorf("malformed end of watch")
 		}
+		// This node keeps its own table of watches (watch.go), so protoactor does not get the message.
 		n.watchAnswered(target, &m)
 		return false, nil
 	default:

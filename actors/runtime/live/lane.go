@@ -56,6 +56,7 @@ func (l *bulkLane) run(ctx context.Context) {
 				"its bulk connection broke: "+err.Error())
 		}
 		l.up.Store(false)
+		// Only failures in quick succession increase the back-off.
 		if time.Since(began) > longestRetry {
 			backoff = firstRetry
 		}
@@ -65,6 +66,8 @@ func (l *bulkLane) run(ctx context.Context) {
 			backoff = min(2*backoff, longestRetry)
 		case <-l.back:
 			backoff = firstRetry
+			// If only this direction is broken, each message from the peer ends the back-off. So keep a minimum
+			// interval between two attempts.
 			time.Sleep(max(0, firstRetry-time.Since(began)))
 		case <-ctx.Done():
 		}
@@ -84,6 +87,7 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	l.update(func() { l.sever = cancel })
 	w, err := l.dial(ctx)
 	if err != nil {
+		// If the lane was severed, err only says that the attempt was cancelled.
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	l.up.Store(true)

@@ -130,6 +130,7 @@ func (n *Node) linkLost(l *link, cause error) time.Duration {
 	l.lostAt.Store(now.UnixNano())
 	l.retryAt.Store(now.Add(backoff).UnixNano())
 	l.up.Store(false)
+	// The messages that protoactor had queued are lost with the connection.
 	l.queued.Store(0)
 	l.lost.Add(1)
 	if first && !n.silent.Load() {

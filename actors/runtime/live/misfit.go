@@ -30,6 +30,8 @@ func (n *Node) tlsMismatch(address string, cause error) error {
 				"give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca, or a "+
 				"--join-token if the cluster runs with --secure", address)
 	case n.config.Joins != nil && has("tls: ", "x509: "):
+		// Joins is set only with --secure, where the cluster issues the certificates. The advice below about the
+		// --tls-* flags would be wrong there.
 		return model.Errorf(model.CodeUnauthenticated, op,
 			"%s and this node do not trust each other: %s. Check their clocks. A member without a certificate of a "+
 				"current CA needs 'tiercel access join-token create --rejoin'", address, lastOf(text))
@@ -56,6 +58,7 @@ func (n *Node) logMismatch(l *link, cause error) {
 		why = cause
 		n.mismatches.outbound.Store(newMismatch(cause))
 	}
+	// A silent node is stopping or has halted, and breaks its connections itself.
 	if why == nil || n.silent.Load() {
 		return
 	}

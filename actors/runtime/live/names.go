@@ -49,6 +49,7 @@ func (n *Node) refresh(name *dnsName, address string) {
 		return
 	}
 	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
+	// The name often includes this node. Each other address is returned in the form that pinned resolves.
 	own := n.lookUp(n.Address())
 	var addresses []string
 	for _, at := range found {

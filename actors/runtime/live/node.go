@@ -49,7 +49,7 @@ type Node struct {
 	mismatches formatMismatches
 	excluded   sync.Map    // its keys are the model.NodeID of removed nodes
 	excludes   atomic.Bool // excluded is not empty
-	silent     atomic.Bool // nothing is sent any more
+	silent     atomic.Bool // the node has halted or is closing its network, and sends nothing any more
 	halted     atomic.Bool
 	closing    atomic.Bool // the edge refuses new requests
 	haltOnce   sync.Once
@@ -199,6 +199,7 @@ func (n *Node) StartTimer(d time.Duration, fire func()) (cancel func()) {
 
 // Admit implements runtime.Host.
 func (n *Node) Admit(origin model.NodeID, incarnation uint64) bool {
+	// Admit sees almost every message from another node, so it also ends the back-off towards the sender.
 	if address := n.AddressOf(origin); address != "" {
 		n.isBack(address)
 	}

@@ -29,6 +29,7 @@ func (n *Node) noteInbound(address string) {
 // some of them. l.mu is held.
 func (n *Node) countOneWay(l *link, now time.Time) {
 	spoke := l.lastInbound.Load()
+	// lostAt is still the time of the previous attempt. A peer that was silent since then may simply be down.
 	if spoke <= l.lostAt.Load() {
 		if now.UnixNano()-spoke >= int64(oneWayFor) {
 			l.unreached = 0
@@ -36,6 +37,7 @@ func (n *Node) countOneWay(l *link, now time.Time) {
 		return
 	}
 	l.unreached++
+	// Log only when the count is a power of two.
 	if l.unreached >= oneWayAfter && l.unreached&(l.unreached-1) == 0 && !n.silent.Load() {
 		n.log.Warn("a node speaks to this one, and this one cannot connect to it; "+
 			"open its port to this machine in the firewall, or correct --advertise on that node",

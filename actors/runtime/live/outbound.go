@@ -20,6 +20,8 @@ func (n *Node) resolve(*actor.PID) (actor.Process, bool) { return &outbound{n}, 
 func (o *outbound) SendUserMessage(pid *actor.PID, message any) {
 	n := o.node
 	_, msg, sender := actor.UnwrapEnvelope(message)
+	// linkLost resets the count of queued bytes. If that happens before reserve, the bytes of a message that is never
+	// written would stay counted, so the number of losses is compared afterwards.
 	lost := n.link(pid.Address).lost.Load()
 	l := n.reach(pid)
 	if l == nil {

@@ -57,6 +57,7 @@ func (n *Node) generation() *messages.Superseded {
 // generation is ignored: the removal is not part of this node's history.
 func (n *Node) haltIfRemoved(cause error) {
 	rejection := status.Convert(cause)
+	// Without TLS, any host could halt this node with such an error.
 	if n.config.TLS == nil || rejection.Code() != codeRemoved || len(rejection.Details()) != 1 {
 		return
 	}
@@ -69,8 +70,11 @@ func (n *Node) haltIfRemoved(cause error) {
 	if n.closing.Swap(true) { // no request is served while the fence is written
 		return
 	}
+	// Halt never returns, and the caller still has to handle the lost connection.
 	go func() {
 		var reason error = model.NodeRemoved(model.CodeConflict, "connect to a peer", n.config.Node)
+		// The cluster has continued without this node's log. That is recorded, so that the node cannot start with it
+		// again.
 		if member && peer.Generation > own.Generation {
 			reason = cmp.Or(n.config.Fence.Supersede(peer), reason)
 		}
@@ -89,6 +93,7 @@ func (n *Node) boundTo(info credentials.AuthInfo) model.NodeID {
 
 // checkBatch applies checkOrigin to a batch that has passed screen.
 func (n *Node) checkBatch(bound model.NodeID, b *remote.MessageBatch) error {
+	// No check can fail then, so the envelopes need not be decoded twice.
 	if bound == "" && !n.excludes.Load() {
 		return nil
 	}

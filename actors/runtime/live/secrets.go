@@ -51,6 +51,7 @@ func (c currentTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInf
 	if err != nil {
 		return nil, nil, err
 	}
+	// This client has shown no certificate, so gRPC must not get its connection. The error makes gRPC close it.
 	if joining != nil {
 		c.node.config.Joins.ServeJoin(conn)
 		return nil, nil, errStray

@@ -51,6 +51,7 @@ func (n *Node) stopActor(ctx context.Context, number int, pid *actor.PID) error 
 		return nil
 	}
 	waiter := &endWaiter{ended: make(chan struct{}, 1)}
+	// Peers cannot send to a name that begins with "$" (infrastructure).
 	self, ok := n.system.ProcessRegistry.Add(waiter, "$stop/"+strconv.Itoa(number))
 	if !ok {
 		return model.Errorf(model.CodeInternal, "stop node", "the actor %s is being stopped already", pid.Id)

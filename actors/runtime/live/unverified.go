@@ -56,6 +56,7 @@ func (u *unverified) add(conn net.Conn) *unverifiedConn {
 	u.conns = append(u.conns, c)
 	u.bySource[c.source]++
 	if len(u.conns) > maxUnverified {
+		// MaxFunc returns the first of equal elements, which is the oldest.
 		evicted := slices.MaxFunc(u.conns, func(a, b *unverifiedConn) int {
 			return u.bySource[a.source] - u.bySource[b.source]
 		})

@@ -37,6 +37,7 @@ func (n *Node) watch(watchee, watcher *actor.PID) {
 		return
 	}
 	n.remote.SendMessage(watchee, nil, &actor.Watch{Watcher: watcher}, nil, protobufSerializer)
+	// The connection was lost meanwhile, and endWatches may have run before this watch was registered.
 	if l.lost.Load() != lost {
 		n.endWatch(address, key)
 	}

@@ -45,6 +45,7 @@ type wire struct {
 
 func newWire(conn net.Conn) *wire {
 	w := &wire{r: bufio.NewReaderSize(conn, wireBufferBytes), conn: conn}
+	// Only a bare TCP connection writes net.Buffers with writev. Any other would write each small head separately.
 	if _, plain := conn.(*net.TCPConn); !plain {
 		w.buffered = bufio.NewWriterSize(conn, wireBufferBytes)
 	}
@@ -87,6 +88,7 @@ func (w *wire) add(m proto.Message, payload [][]byte) (err error) {
 
 // flush writes what was queued. Afterwards it refers to no payload.
 func (w *wire) flush() (err error) {
+	// WriteTo consumes its slice, so it gets a copy, and w.out keeps its capacity.
 	if rest := w.out; w.buffered == nil {
 		_, err = rest.WriteTo(w.conn)
 	} else if _, err = rest.WriteTo(w.buffered); err == nil {

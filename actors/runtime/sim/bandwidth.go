@@ -65,7 +65,8 @@ type connection struct {
 	ticking   bool
 }
 
-// connect returns the connection to a node, or nil if the node is unreachable or no link has been limited.
+// connect returns the connection to a node, and creates it if the node runs, the link is not cut, and either node has a
+// limited bandwidth. Otherwise it may return nil, and bulk messages then travel like control messages.
 func (p *process) connect(there *Node) *connection {
 	if there == nil || there.proc == nil || p.dead {
 		return nil
@@ -133,6 +134,7 @@ func (c *connection) flush() {
 }
 
 func (c *connection) tick() {
+	// A stalled lane ends the whole connection, with its queued messages. The next message creates a new one.
 	if c.ticking = false; len(c.sender.Tick(c.from.Now())) > 0 {
 		c.link.bulk = nil
 		return
@@ -161,6 +163,7 @@ func (c *connection) receive(on bulk.Lane, f *messages.BulkFrame) {
 			if back.bulk != nil && len(f.Ping.Cancelled) > 0 {
 				back.bulk.sender.DropReplies(f.Ping.Cancelled)
 			}
+			// The acknowledgement travels in the other direction, so a cut there stalls this connection, too.
 			if !back.cut {
 				c.after(c.from, w.occupy(c.to.node, c.from.node, proto.Size(ack))+w.draw(w.delayOf(back)), func() {
 					bulk.Notify(c.from.system, c.sender.Acknowledged(on, ack))

@@ -134,6 +134,7 @@ func (u *diskUse) enqueue(bytes int64) time.Duration {
 // thus happen before it, after it, or (with CrashAfter) during it.
 func (p *process) offloadTo(u *diskUse, work func() any, done func(any, *runtime.WorkPanic)) {
 	p.push(p.world.draw(p.world.options.Disk)+u.disk.wait(), func() {
+		// The bytes that the work transfers are known only afterwards, so the disk's bandwidth delays its result.
 		before := u.fs.Transferred()
 		result, failure := runtime.RunWork(work)
 		p.world.record(p, "", "offload", "", nil)
@@ -145,6 +146,7 @@ func (p *process) offloadTo(u *diskUse, work func() any, done func(any, *runtime
 // progressOf returns the progress of a disk. It makes progress for as long as its queue is not empty.
 func (p *process) progressOf(u *diskUse) vfs.Progress {
 	idle := max(0, p.world.now-u.busyUntil)
+	// idle is in world time, and the result must be on the node's clock.
 	at := p.Now().Add(-time.Duration(float64(idle) * p.node.rate))
 	queued := max(0, u.busyUntil-p.world.now).Seconds() * float64(u.disk.bandwidth)
 	return vfs.Progress{Read: at, Wrote: at, Bytes: u.bytes - int64(queued)}

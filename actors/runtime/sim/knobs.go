@@ -32,6 +32,8 @@ type knob struct{ value, usual int64 }
 // drawKnob varies one to five eighths of the knobs of a seed, because one tiny limit can hide another. Half of the
 // varied knobs get their least value. For the others, each power of two is equally likely.
 func drawKnob(seed uint64, name string, usual, least int64) int64 {
+	// The share comes from a fixed stream ("knob" in ASCII), so it is the same for all knobs of a seed. Neither
+	// generator is the world's, whose sequence a new knob must not shift.
 	eighths := 1 + rand.New(rand.NewPCG(seed, 0x6b6e6f62)).IntN(5)
 	random := rand.New(rand.NewPCG(seed, xxhash.Sum64String(name)))
 	switch {

@@ -84,6 +84,7 @@ func (m *mailbox) schedule() {
 
 // run handles one message.
 func (m *mailbox) run() {
+	// Node.Stall holds this actor back. scheduled stays set, so new messages add no second turn.
 	if left := m.proc.stalledUntil[m.name] - m.proc.world.now; left > 0 {
 		m.proc.push(left, m.run)
 		return
@@ -127,7 +128,8 @@ func (m *mailbox) turn(l letter, msg any, system bool) {
 	}
 }
 
-// recovered passes a panic to the supervisor, unless the process has died.
+// recovered passes a panic to the supervisor, unless the process has died. That also swallows the runtime.Unwind with
+// which a Halt or a crash aborts the actor.
 func (m *mailbox) recovered(msg any) {
 	r := recover()
 	if r == nil || m.proc.dead {

@@ -91,7 +91,8 @@ func (d *device) Open() (vfs.FS, error) {
 	return d.opened.faults, nil
 }
 
-// target returns the disk that the work waits for.
+// target returns the disk that the work waits for. That is the opened one, even if it was unmounted since. Before Open
+// it is the one at the path, or the data directory's if the path does not exist.
 func (d *device) target() *diskUse {
 	if d.opened != nil {
 		return d.opened

@@ -111,7 +111,8 @@ func (r *remote) SendSystemMessage(pid *actor.PID, message any) {
 // Stop implements actor.Process: an actor of another node cannot be stopped.
 func (r *remote) Stop(*actor.PID) { r.proc.counters.RefusedFrames.Add(1) }
 
-// transmit sends a frame to the node that currently has the address, subject to the Chaos settings.
+// transmit sends a frame to the node that currently has the address, subject to the Chaos settings. Those spare system
+// frames: no timeout repeats a Watch or a Terminated, so they may be lost only with the connection.
 func (p *process) transmit(address string, f *frame) {
 	w := p.world
 	if p.dead {
@@ -163,6 +164,7 @@ func (p *process) schedule(l *link, to model.NodeID, f *frame, queued time.Durat
 	if f.system == nil && w.chaos.Reorder > 0 && w.random.Float64() < w.chaos.Reorder {
 		due += w.draw(Span{0, 10 * delay.Max})
 	} else {
+		// Arrive strictly after the previous frame, so that the link keeps its order.
 		due = max(due, l.last+1)
 		l.last = due
 	}
@@ -171,6 +173,7 @@ func (p *process) schedule(l *link, to model.NodeID, f *frame, queued time.Durat
 	}
 	breaks := l.breaks
 	w.push(nil, due-w.now, func() {
+		// The frame arrives if the link has not broken since, or only once and with enough grace. See nodeLost.
 		if l.breaks == breaks || (l.breaks == breaks+1 && due <= l.grace) {
 			w.deliver(to, f)
 		}

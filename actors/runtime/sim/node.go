@@ -67,6 +67,7 @@ func (n *Node) start() {
 	n.proc = p
 	n.latest = p
 	n.world.record(p, "", "boot", "", nil)
+	// A node may be started from within an event, and execute clears running.
 	outer := n.world.running
 	boot := &event{proc: p, fn: func() {
 		if err := n.boot(p); err != nil && !p.dead {
@@ -216,6 +217,7 @@ func (n *Node) down(powerLoss bool) {
 	n.parked = nil
 	n.DataDisk().hangsUntil = 0
 	for _, d := range n.disks {
+		// The next process gets a new file system with what has survived, so the dead one cannot change it.
 		d.load(d.FS().Crash(w.random, powerLoss))
 	}
 	w.nodeLost(n)

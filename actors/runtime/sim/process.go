@@ -104,6 +104,7 @@ func (p *process) Halt(reason error) {
 		p.node.halted = reason
 		p.node.down(false)
 	}
+	// Only code that runs in an event of this process is aborted. A test that calls Halt continues.
 	if p.world.running == p {
 		panic(runtime.Unwind{Node: p.node.id})
 	}

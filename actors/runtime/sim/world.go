@@ -206,6 +206,8 @@ func (w *World) execute(e *event) {
 func (w *World) push(p *process, d time.Duration, fn func()) *event {
 	w.seq++
 	e := &event{at: w.now + max(0, d), seq: w.seq, proc: p, fn: fn}
+	// The events of processes at one instant run in random order. Those of the world have no tie, and so run first, in
+	// the order in which they were scheduled.
 	if p != nil {
 		e.tie = w.random.Uint64()
 	}
@@ -214,6 +216,7 @@ func (w *World) push(p *process, d time.Duration, fn func()) *event {
 }
 
 func (w *World) cancel(e *event) {
+	// An event of a paused node is parked outside the queue, and resume checks this flag.
 	e.cancelled = true
 	if e.index != notQueued {
 		heap.Remove(&w.queue, e.index)

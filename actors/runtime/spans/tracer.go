@@ -132,6 +132,7 @@ func (t *Tracer) Renumbered(self, from *actor.PID, old, number uint64) {
 	}
 }
 
+// follow makes s the parent of the requests that its actor sends for w. The zero work stands for none.
 func (t *Tracer) follow(s *span, w work) {
 	if key := (actorWork{s.path, w}); w != (work{}) && !slices.Contains(t.byWork[key], s) {
 		t.byWork[key] = append(t.byWork[key], s)
@@ -142,6 +143,8 @@ func (t *Tracer) follow(s *span, w work) {
 // Requesting marks the items of a request that belong to open spans. Of several items of one span it marks the last.
 func (t *Tracer) Requesting(self *actor.PID, msg proto.Message) {
 	m, ok := msg.(messages.Headed)
+	// A header that has marks already is left alone: the request was sent before or is passed on, and a message must
+	// not change after it was sent.
 	if t.open.Load() == 0 || !ok || m.GetHeader() == nil || m.GetHeader().Traces != nil {
 		return
 	}
@@ -184,6 +187,7 @@ func (t *Tracer) Sending(self, to *actor.PID, msg proto.Message) {
 		if s.answer != nil {
 			return s.answer(msg)
 		}
+		// A requester may use one number with several actors, so only the span of the replying actor ends.
 		return code, s.path == self.Id
 	})
 }

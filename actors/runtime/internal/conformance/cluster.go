@@ -94,7 +94,7 @@ func (n *notes) count(s string) (found int) {
 	return found
 }
 
-// textMessage returns a test message that carries word.
+// textMessage returns a test message that carries text. Stat is only a convenient type that may travel between nodes.
 func textMessage(text string) *messages.Stat { return &messages.Stat{Path: text} }
 
 func spawn(t *testing.T, on runtime.Host, name string, p runtime.Producer) *actor.PID {
@@ -136,7 +136,7 @@ func connected(t *testing.T, c Cluster) {
 	c.Until(both)
 }
 
-// sendText sends a word to a local actor from outside.
+// sendText sends a textMessage to a local actor, without a sender.
 func sendText(on runtime.Host, path, text string) {
 	on.System().Root.Send(on.Local(path), textMessage(text))
 }

@@ -183,6 +183,7 @@ func unknownEnvelope(t *testing.T, c Cluster) {
 		}
 	}))
 	name := "tiercel.v1.Stat"
+	// An unknown type, a payload that cannot be decoded, a message of protoactor, and no type at all.
 	for _, e := range []*messages.Envelope{
 		{Type: "tiercel.v9.FromTheFuture", Payload: []byte("x")},
 		{Type: name, Payload: []byte("\xff\xff\xff")},
@@ -209,6 +210,7 @@ func oversize(t *testing.T, c Cluster) {
 	spawn(t, c.A(), "source", always(func(ctx *runtime.Context, msg any) {
 		if _, ok := msg.(*actor.Started); ok {
 			to := ctx.Runtime().Peer(c.B().Node(), "sink")
+			// Its encoding puts the first message above the limit. The second leaves room for that, and must arrive.
 			ctx.Send(to, textMessage(strings.Repeat("x", runtime.MaxMessageBytes)))
 			ctx.Send(to, textMessage(strings.Repeat("x", runtime.MaxMessageBytes-16)))
 			ctx.Send(to, textMessage("."))
@@ -241,6 +243,7 @@ func bulkLane(t *testing.T, c Cluster) {
 		}
 		switch m := msg.(type) {
 		case *actor.Started:
+			// Its encoding puts this message above the limit, so the sender refuses it.
 			ctx.RequestBulk(ctx.Runtime().Peer(c.B().Node(), "echo"),
 				&messages.Put{Body: make([]byte, runtime.MaxBulkBytes)})
 			begin(0)
@@ -251,6 +254,7 @@ func bulkLane(t *testing.T, c Cluster) {
 		case *messages.Put:
 			round := int(m.Header.Request) / parts
 			part := int(m.Header.Request) % parts
+			// Part i has i extra bytes, so an intact part is recorded as 1001*i.
 			rounds[round].add(strconv.Itoa(part*1000 + len(m.Body) - size))
 		}
 	}))
