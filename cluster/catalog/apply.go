@@ -50,6 +50,8 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	c.state.Principal = cmd.Principal
 	c.state.Tick(cmd)
 	c.state.NoRoom = cmd.NoRoom
+	// Admit answers a repeated command from its session. A new one goes to DispatchLinked, which adds the rules of
+	// links and calls dispatch.
 	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd, Author: cmd.Author}, c.state.DispatchLinked)
 	c.state.RecordObserved()
 	c.state.NoteSingleHost()
@@ -88,8 +90,8 @@ func (c *Catalog) Resume(index uint64, hash []byte) error {
 	return nil
 }
 
-// checkIndex returns an error if an entry was applied before, if this program lacks its rules, or if the catalog has
-// stopped.
+// checkIndex begins an entry, and resets what is counted for each one. It returns an error if the entry was applied
+// before, if this program lacks its rules, or if the catalog has stopped.
 func (c *Catalog) checkIndex(index uint64) error {
 	if c.state.Halted == nil && index <= c.state.AppliedIndex {
 		c.state.Halt(model.CodeInternal, "entry %d was given to the catalog, which is at %d already", index,
@@ -104,7 +106,7 @@ func (c *Catalog) checkIndex(index uint64) error {
 	return c.state.Halted
 }
 
-// finishEntry completes an entry.
+// finishEntry records an entry as applied. Each entry, even one without a command, also frees some manifest garbage.
 func (c *Catalog) finishEntry(index uint64) error {
 	c.state.AppliedIndex = index
 	c.state.NewestCharge = 0
@@ -157,6 +159,7 @@ func (c *Catalog) flush() {
 		c.state.ClockChanged = false
 		c.state.SetRow(table.KeyExpiry, c.state.Clock)
 	}
+	// Outside of a batch, the End of the last one has stored the index already.
 	if c.batch && c.state.AppliedIndex > 0 {
 		c.state.Set(table.KeyApplied, table.Hex(c.state.AppliedIndex, 16))
 	}

@@ -48,6 +48,7 @@ func (c *Catalog) setLicense(e core.Entry, set *messages.SetLicense) *messages.C
 		row.License = next
 		c.state.SetCluster(row)
 		c.state.RecordEvent(e, messages.EventRow_LICENSE_INSTALLED, &core.Event{Subject: next.Id})
+		// The new licence may allow copies and datacenter labels that the old one has denied.
 		c.state.NotePeakWorkers()
 		c.state.LiftCopies()
 		c.state.Relabel()
@@ -84,6 +85,7 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 			old = row
 		}
 	}
+	// more reports whether a number of copies needs the licence: it is above one, and is changed or named explicitly.
 	more := func(now, before uint32) bool { return now > 1 && (set.CopiesAsked || now != before) }
 	if more(t.Copies, old.Copies) || more(t.MinCopies, old.MinCopies) {
 		if d := c.state.Grant().DenyCopies(model.Tier(t.Tier)); d != nil && !c.withinKeptCopies(t) {

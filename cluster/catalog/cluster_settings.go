@@ -37,6 +37,8 @@ func (c *Catalog) setSettings(e core.Entry, set *messages.SetSettings) *messages
 	row.Settings.Version = e.Index
 	c.state.RecordEvent(e, messages.EventRow_SETTINGS_CHANGED,
 		&core.Event{OldSettings: c.state.ClusterRow.Settings, NewSettings: row.Settings})
+	// Stored files depend on two settings: this one decides which records are erasure-coded, and the next one their
+	// deadlines. Later Expire commands do the scans that are started here.
 	if row.Settings.ErasureMinBytes != c.state.ClusterRow.Settings.GetErasureMinBytes() {
 		c.state.ReviewAll()
 	}
@@ -61,6 +63,7 @@ func wrongSetting(s *messages.Settings) string {
 		}
 		sum += w
 	}
+	// The weights must add up to 1, within rounding.
 	if sum < 0.999 || sum > 1.001 {
 		return "placement weights"
 	}
@@ -112,6 +115,7 @@ func (c *Catalog) setTier(e core.Entry, set *messages.SetTier) *messages.Command
 	copies := func(r *messages.ClusterRow) int {
 		return tier.Wanted(r.Tiers, model.Tier(t.Tier), int(r.ReplicationFactor))
 	}
+	// The number of copies decides which erasure schemes the tier allows, so records may need another scheme.
 	if copies(row) != copies(c.state.ClusterRow) {
 		c.state.ReviewAll()
 	}

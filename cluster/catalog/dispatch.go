@@ -126,6 +126,7 @@ func kindType(kind protoreflect.MessageDescriptor) reflect.Type {
 	fields := cmd.ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
 	for i := range fields.Len() {
 		if fields.Get(i).Message() == kind {
+			// Mutable allocates the field, which sets cmd.Kind to its wrapper type.
 			cmd.ProtoReflect().Mutable(fields.Get(i))
 		}
 	}
@@ -138,6 +139,8 @@ func (all rules) find(cmd *command) (rule, bool) {
 	return r, found
 }
 
+// on returns the rule that calls apply with the message that get takes from a command. get(nil) returns a nil message,
+// which still has its descriptor.
 func on[M proto.Message](get func(*command) M, apply func(core.Entry, M) *result) rule {
 	return rule{
 		kind:  get(nil).ProtoReflect().Descriptor(),

@@ -48,6 +48,7 @@ func (c *Catalog) Summary() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(out, c.state.LastRemoval), c.state.DamagedAt)
 }
 
+// summaryBytes counts the state hash, four 8-byte sums for each tier, and the two log indexes.
 const summaryBytes = 16 + 32*len(namespace.TierUse{}) + 16
 
 // Reopen is NewAs for an index whose Summary is known. It reads no row of LargeTables but the first.
@@ -67,6 +68,7 @@ func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
 	}
 	kv.AscendOutside(ix, LargeTables, c.load)
 	c.loaded()
+	// This must follow loaded, which sets LastRemoval to the applied index.
 	c.state.LastRemoval = word(summaryBytes/8 - 2)
 	c.state.DamagedAt = word(summaryBytes/8 - 1)
 	return c
@@ -92,6 +94,8 @@ func (c *Catalog) loaded() *Catalog {
 	for _, u := range c.state.Uploads {
 		c.state.DeriveUpload(u)
 	}
+	// The rows do not say when a file was last removed, or which volumes have changed lately. Assume a removal at the
+	// newest entry, and begin the feed of volume changes there.
 	c.state.LastRemoval = c.state.AppliedIndex
 	c.state.Feed.Floor = c.state.AppliedIndex
 	return c

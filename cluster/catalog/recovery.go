@@ -69,6 +69,7 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 // these numbers are adopted and scanned when their disks report them.
 func setAside(row *messages.ClusterRow, gap uint64) {
 	if len(row.SetAside) >= MaxRecoveries { // only a takeover gets here, because it must not be rejected
+		// Merge the two oldest ranges to make room.
 		row.SetAside[1].From = row.SetAside[0].From
 		row.SetAside = row.SetAside[1:]
 	}
@@ -88,6 +89,7 @@ func (c *Catalog) GapBefore(generation uint64) uint64 {
 // referred: open and recently sealed ones, and those with parts of unfinished uploads. No copy counts as verified any
 // more: it may have been deleted since, and the scan must not skip a record because of it.
 func (c *Catalog) awaitScan(e core.Entry) {
+	// "Recently" is measured from the newest seal in the catalog, because the recovery may run much later.
 	newest := int64(0)
 	for _, id := range c.state.VolumeIDs {
 		newest = max(newest, c.state.VolumeByID[id].Row.SealedUnixMs)
@@ -99,6 +101,7 @@ func (c *Catalog) awaitScan(e core.Entry) {
 		if row.Recovered || (!open && !recent) {
 			continue
 		}
+		// A lost commit can refer to any bytes that no known commit has: the gaps, and all after the committed end.
 		row.Unscanned = row.Gaps
 		row.Gaps = nil
 		storage.AddUnscanned(row, row.CommittedEnd, row.SealedEnd)
@@ -130,6 +133,7 @@ func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messa
 	before := c.state.ClusterRow.Generation
 	gap := c.GapBefore(raise.GetGeneration())
 	res := c.state.RaiseGeneration(e, raise)
+	// The command was refused, or repeats the takeover that has begun this generation.
 	if c.state.ClusterRow.Generation == before {
 		return res
 	}

@@ -27,6 +27,7 @@ const maxProblems = 100
 func (c *Catalog) Verify() []string {
 	c.flush()
 	a := c.auditRows(tally{sums: map[uint16]uint64{}})
+	// Some rows do not match. The sums do not say which, so a second pass finds them.
 	if len(a.tally.sums) > 0 {
 		a.tally.narrow()
 		a = c.auditRows(a.tally)
@@ -96,7 +97,8 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 	return held
 }
 
-// reference counts a reference of a row to a record. earlier are the row's extents before it.
+// reference counts a reference of a row to a record. earlier are the row's extents before it: a row that uses a record
+// several times has only one reference row for it.
 func (a *audit) reference(key string, extent *messages.Extent, earlier []*messages.Extent) {
 	r := storage.RecordAt(extent)
 	if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return storage.RecordAt(e) == r }) {
@@ -233,7 +235,7 @@ func (a *audit) sessions() {
 	}
 }
 
-// withoutSentences removes the sentences that explain has added.
+// withoutSentences removes the messages that refusal.Explain has added. They are not stored.
 func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 	for _, r := range row.Results {
 		r.Result.Message = ""

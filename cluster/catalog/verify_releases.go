@@ -14,7 +14,8 @@ import (
 	"tiercel/messages"
 )
 
-// releaseFile checks that a file of a release has an owner.
+// releaseFile checks that a file of a release has an owner. It may lack the release's key row only while the release is
+// being dropped, arrives over a link, or is being built by an activation.
 func (a *audit) releaseFile(key, tenant, path string) {
 	place, _ := release.Parse(path)
 	c := &a.c.state
@@ -133,6 +134,7 @@ func (a *audit) releaseDirRow(key, value string) {
 // chargeRow adds a shared charge to its tenant's usage.
 func (a *audit) chargeRow(key, rest, value string) {
 	row := &messages.SharedChargeRow{}
+	// rest is the id in 16 hex digits, followed by the tenant.
 	if !a.decode(key, value, row) || len(rest) <= 16 || row.Rows == 0 {
 		a.problem("row %q is not that of a shared charge", key)
 		return

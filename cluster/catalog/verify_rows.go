@@ -164,6 +164,7 @@ func (a *audit) chunks(id uint64) {
 		return true
 	})
 	if !garbage {
+		// The manifest offsets the counts of its first owner and of each sharer. Garbage has no owner.
 		a.owners(id, extents, size, -1-int64(a.c.state.Sharers(id)))
 	}
 }
@@ -213,6 +214,7 @@ func (a *audit) content(key string, row *messages.FileRow) {
 	if row.Manifest != 0 {
 		a.owners(row.Manifest, row.ManifestExtents, row.SizeBytes, 1)
 		a.tally.add(pairOwner, namespace.OwnerKey(row.Manifest, key), 1)
+		// A file has a manifest only if its extents do not fit into its row, and then has none inline.
 		if len(row.Extents) > 0 || row.ManifestExtents <= core.MaxInlineExtents {
 			a.problem("file %q has a manifest of %d extents and %d inline", key, row.ManifestExtents, len(row.Extents))
 		}
@@ -229,7 +231,8 @@ func (a *audit) content(key string, row *messages.FileRow) {
 	}
 }
 
-// planned checks that a file row has the deadlines of its plan, unless a scan may still give them to it.
+// planned checks that a row has the deadlines of its plan, unless a scan may still give them to it. Further deadlines
+// are no error, because they are only hints.
 func (a *audit) planned(key, want string) {
 	for ; want != "" && a.c.state.Scans == 0; want = want[expiry.DeadlineBytes:] {
 		if have, _ := a.c.state.Value(table.PrefixSchedule + key); !strings.Contains(have,

@@ -40,6 +40,7 @@ type tally struct {
 
 // add counts a fact n times. n is positive where it is called for, and negative where it is supplied.
 func (t *tally) add(kind *pairing, subject string, n int64) {
+	// The text only tells the kinds apart. The sum wraps around, so a negative n cancels a positive one.
 	hash, other := table.RowHash(subject, kind.missing)
 	bucket := uint16(other)
 	if t.counts == nil {

@@ -30,6 +30,7 @@ func (a *audit) multipartRow(key, name, value string) {
 		a.problem("upload %q is not listed under its staging area", key)
 	}
 	a.planned(key, expiry.Deadlines(a.c.state.UploadPlan(name)))
+	// An upload that is being completed owns the manifest into which its parts are assembled.
 	if s := row.Assembly; s.GetExtents() > 0 {
 		a.owners(s.Manifest, s.Extents, s.SizeBytes, 1)
 	}

@@ -24,6 +24,7 @@ type View struct {
 
 // View returns the current state, which the caller must close. It must be called between batches.
 func (c *Catalog) View() *View {
+	// The view keeps the map of workers, so the next change of a worker must copy it.
 	c.state.WorkersShared = true
 	return &View{rows: c.state.Index.Snapshot(), applied: c.state.AppliedIndex, cluster: c.state.ClusterRow,
 		workers: c.state.WorkerByNode}
@@ -91,7 +92,8 @@ func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 // ViewCanList reports whether a view can answer a List. That of the system's files depends on the state of volumes.
 func ViewCanList(m *messages.List) bool { return m.Tenant != model.SystemTenant }
 
-// ViewCanAnswer reports whether a view can answer a Query. An urgent one must not wait behind the listings of clients.
+// ViewCanAnswer reports whether a view can answer a Query. It loads the cached rows of only one tenant, and not those
+// of workers. An urgent query must not wait behind the listings of clients.
 func ViewCanAnswer(q *messages.Query) bool {
 	t := q.Traits()
 	return !t.GetAllTenants() && !t.GetNeedsWorkers() && !t.GetUrgent()

@@ -29,7 +29,8 @@ func (c *Catalog) ExtentsInVolumes(
 	return w.found, key + "\x00" + table.Hex(uint64(chunk), 8)
 }
 
-// parseNamed splits a position of the walk into a key and the next row of its manifest.
+// parseNamed splits a position of the walk into a key and the next row of its manifest. A position is the key, a zero
+// byte and 8 hex digits. Any other text means the beginning.
 func parseNamed(after string) (key string, chunk uint32) {
 	if at := len(after) - 9; at >= 0 && after[at] == 0 {
 		if n, ok := table.ParseHex(after[at+1:], 8); ok {
@@ -48,6 +49,7 @@ func CursorAfter(f *messages.AffectedFile) string {
 	if f.Old {
 		key = namespace.OldKey(f.Tenant, f.Path, f.Version)
 	}
+	// The first zero byte makes the smallest key after the file's. The second is the separator of a position.
 	return key + "\x00\x00" + table.Hex(0, 8)
 }
 
@@ -77,6 +79,7 @@ func (w *namedWalk) step(key string, chunk uint32) (again string, at uint32, mor
 	if manifest == 0 {
 		return last, 0, last != ""
 	}
+	// The chunk number belongs to the row at key. A later row's manifest is read from its beginning.
 	if owner.key != key {
 		chunk = 0
 	}

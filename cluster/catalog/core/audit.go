@@ -59,7 +59,8 @@ func (c *State) RecordEffects(row *messages.AuditRow) {
 	}
 }
 
-// CheckAuthor returns a refusal if the audit log cannot take further effects of a request.
+// CheckAuthor returns a refusal if the audit log cannot take further effects of a request: the outbox is full, or the
+// author has used up its allowance. Lifecycle rules are exempt, because they must free space even then.
 func (c *State) CheckAuthor(e Entry) *messages.CommandResult {
 	if e.Author == nil || e.ByRule {
 		return nil
@@ -73,7 +74,8 @@ func (c *State) CheckAuthor(e Entry) *messages.CommandResult {
 	return nil
 }
 
-// AckAudit removes the oldest rows of the outbox. The budget suffices for those of one page.
+// AckAudit removes the rows that the master's node has written, and replaces the list of accounts that have used up
+// their allowance. The work budget suffices for the rows of one page.
 func (c *State) AckAudit(m *messages.AckAudit) *messages.CommandResult {
 	if len(m.GetThrottled()) > messages.MaxThrottled {
 		return refusal.BadField("throttled")

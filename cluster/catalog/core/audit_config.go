@@ -60,6 +60,7 @@ func configures(cmd *messages.Command) (can, checked bool) {
 		return true, false
 	case *messages.Command_ChangeLink:
 		m := k.ChangeLink
+		// These four are the traffic of a running link, and change no configuration.
 		return m.GetOffer() == nil && m.GetEnqueue() == nil && m.GetAck() == nil && m.GetReport() == nil, false
 	}
 	return false, false
@@ -87,6 +88,7 @@ func (c *State) ApplyAudited(e Entry, apply func(Entry) *messages.CommandResult)
 	}
 	changes := map[string]rowChange{}
 	c.storeCachedConfig()
+	// Changes of earlier entries were stored just above, before tracking begins. Those of this one are stored below.
 	c.configChanges = changes
 	res := apply(e)
 	c.storeCachedConfig()
@@ -121,6 +123,7 @@ func (c *State) TrackConfig(key, before, after string) {
 	if c.configChanges == nil || !isConfig(key) {
 		return
 	}
+	// If an entry changes a row several times, keep the value from before the first change.
 	if earlier, found := c.configChanges[key]; found {
 		before = earlier.before
 	}

@@ -22,6 +22,7 @@ func publicFields(m protoreflect.Message, only []string) object {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		field := fields.Get(i)
+		// The empty cases omit a field.
 		switch name := string(field.Name()); {
 		case !m.Has(field), only != nil && !slices.Contains(only, name):
 		case field.Kind() == protoreflect.BytesKind, field.Kind() == protoreflect.Fixed64Kind:

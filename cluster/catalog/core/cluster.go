@@ -51,7 +51,8 @@ func (c *State) Unlicensed(d *license.Denial) *messages.CommandResult {
 // VersionAt returns the version that the entry with a log index gives to files.
 func (c *State) VersionAt(index uint64) uint64 { return index + c.ClusterRow.GetVersionOffset() }
 
-// SetVersion gives a row the version of the entry with a log index.
+// SetVersion gives a row the version of the entry with a log index. The two differ only after a restore, which sets an
+// offset. Only then does the row also store the index.
 func (c *State) SetVersion(row *messages.FileRow, index uint64) {
 	row.Version = c.VersionAt(index)
 	row.LoggedAt = 0

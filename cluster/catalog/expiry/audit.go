@@ -26,6 +26,7 @@ func (c *State) summarize(
 		return row.Tenant == tenant && row.Rule == rule.GetPrefix() && row.Effects[0].Kind == kind
 	}
 	if len(*all) >= maxNamedRules && !slices.ContainsFunc(*all, matches) {
+		// matches reads this variable, so from here on it finds the summary for the whole tenant.
 		rule = nil
 	}
 	i := slices.IndexFunc(*all, matches)
@@ -36,6 +37,7 @@ func (c *State) summarize(
 		*all = append(*all, row)
 	}
 	row := (*all)[i]
+	// Widen the directory until it contains all files of the summary.
 	for !strings.HasPrefix(path, row.Directory) {
 		row.Directory = directoryOf(row.Directory[:len(row.Directory)-1])
 	}

@@ -55,11 +55,13 @@ func (c *State) plan(tenant, path string, row *messages.FileRow, amongNewest boo
 	p := c.planBy(c.Lifecycle[tenant], tenant, path, row, amongNewest)
 	l := c.LinkOver(tenant, path)
 	if l != nil && l.Row.Scope.TwoWay && p.Tier < row.Tier {
+		// In a two-way link, rules move a file only to a less durable tier, which has a higher number.
 		// Otherwise clusters with different rules would move the file to and fro.
 		p.MoveAt = 0
 		p.Tier = 0
 	}
 	switch {
+	// A marker waits for the versions that it hides, or one of them would become the newest of its path.
 	case row.DeleteMarker && p.RemoveAt != 0 && c.VersionBefore(tenant, path, row.VersionID()) != nil:
 		p.RemoveAt = 0
 	case l == nil || row.Old():
@@ -83,7 +85,8 @@ func Deadlines(p lifecycle.Plan) (keys string) {
 	return keys
 }
 
-// scheduled reports whether a file row may have deadlines, or need some.
+// scheduled reports whether a file row may have deadlines, or need some. After a tenant's last rule was removed, its
+// rows keep their deadlines until the scan has passed them.
 func (c *State) scheduled(tenant, path string) bool {
 	return (c.Scans > 0 || c.Lifecycle[tenant] != nil) && namespace.SpaceOf(path) == ""
 }
@@ -164,6 +167,8 @@ func (c *State) lastBefore(prefix, removed string) (last string) {
 // scanRows continues the scans for up to `budget` rows. They take turns, so that no tenant can hold up the others.
 func (c *State) scanRows(budget int) {
 	for x := c.Clock; budget > 0 && c.Scans > 0 && c.Halted == nil; budget-- {
+		// Take the scan after the one that had the last turn, or else the first. The key of a scan row ends with the
+		// prefix to scan, and its value is the key at which to continue.
 		scan, next := c.Seek(max(x.Scanned+"\x00", table.PrefixScan))
 		if !strings.HasPrefix(scan, table.PrefixScan) {
 			scan, next = c.Seek(table.PrefixScan)

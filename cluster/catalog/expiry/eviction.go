@@ -12,7 +12,8 @@ import (
 	"tiercel/messages"
 )
 
-// Evict deletes the oldest files that a rule allows to evict and that have bytes on a disk in need of space.
+// Evict deletes the oldest files that a rule allows to evict and that have bytes on a disk in need of space. The
+// result's id is their number. Its detail "next" is set if candidates are left, and is the next command's After.
 func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResult {
 	needs := map[string]uint64{}
 	for _, need := range evict.GetNeeds() {
@@ -37,6 +38,7 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 		if c.keptByRelease(tenant, path, row) {
 			continue
 		}
+		// A deadline is only a hint, so the plan is computed again. relieves comes last, because it changes needs.
 		if c.Plan(tenant, path, row).EvictRank != 0 && !c.keptByCopies(row) && c.relieves(e, row, needs) {
 			c.EvictFile(e, tenant, path, row)
 			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
@@ -71,6 +73,7 @@ func (c *State) relieves(e core.Entry, row *messages.FileRow, needs map[string]u
 	}
 	for _, x := range freed {
 		if v := c.VolumeByID[x.Volume]; some {
+			// Earlier backups no longer hold this volume (compaction.Holds), so that its space can be freed.
 			v.Row.EvictedAt = e.Index
 			c.VolumeChanged(v)
 		}

@@ -62,7 +62,7 @@ func (c *State) expiryBusy() bool {
 		c.Has(table.PrefixEndedParts) || c.ReviewsQueued() || c.Access().NextDue() != ""
 }
 
-// Expire does a bounded part of each kind of work that is due.
+// Expire does a bounded part of each kind of work that is due. The result's id is 1 if work is left.
 func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult {
 	c.ClockChanged = true
 	c.ContinueReleases(e) // first, because an entry gives a path only one version
@@ -85,6 +85,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 func (c *State) expireRows(e core.Entry) {
 	gaps := map[string][]*versions.Gap{}
 	var deleted summaries
+	// One row is handled even if earlier steps of this entry have used up the budget, so expiry always advances.
 	for rows := 0; rows == 0 || (rows < core.ExpiryRowsPerEntry && !c.Exhausted()); rows++ {
 		key, _ := c.Seek(dueRemove)
 		at, owner, _ := parseDeadline(key, dueRemove)
@@ -112,11 +113,14 @@ func (c *State) expireRows(e core.Entry) {
 		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		switch row := c.FileAt(owner); {
+		// The deadline is out of date.
 		case !c.Due(c.Plan(tenant, path, row).RemoveAt):
 			c.Remove(key)
 			c.Schedule(owner)
 		case row.Old():
 			if c.Purge(e, tenant, path, row) != nil {
+				// The retention has ended on the expiry clock, but its date has not come. Storing the lock with a later
+				// end moves the deadline, so the loop does not meet this row again.
 				row.Lock = lock.Recheck(row.Lock, c.Now(e))
 				c.Amend(owner, row)
 				continue

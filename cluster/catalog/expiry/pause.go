@@ -32,6 +32,7 @@ func (c *State) PauseRules(tenant, prefix string) {
 	pause := &messages.PausedRules{Tenant: tenant, Prefix: prefix}
 	if len(row.Paused) == maxPauses {
 		row.Paused = nil
+		// A pause without a tenant and a prefix covers everything.
 		pause = &messages.PausedRules{}
 	}
 	row.Paused = append(row.Paused, pause)
@@ -51,6 +52,8 @@ func (c *State) ResumeRules() int {
 	return len(ended)
 }
 
+// replan starts the scans that update the deadlines under a pause that has begun or ended: those of current files, old
+// versions and directories with releases.
 func (c *State) replan(p *messages.PausedRules) {
 	if p.Tenant == "" {
 		c.Reschedule(table.PrefixFile)

@@ -17,9 +17,11 @@ func OfReleases(key string) bool {
 	return strings.HasPrefix(key, table.ReleaseKeys.Prefix) || strings.HasPrefix(key, table.ReleaseDirs.Prefix)
 }
 
-// ReleasePlan returns when Expire acts on such a row.
+// ReleasePlan returns when Expire acts on such a row: on a directory as soon as it has a surplus release, and on a
+// deleted release when its last lease ends.
 func (c *State) ReleasePlan(key string) (p lifecycle.Plan) {
 	if tenant, dir, releaseKey := releases.SplitKey(key); releaseKey == "" && c.surplusRelease(tenant, dir) != nil {
+		// 1 is the earliest time, and so due immediately; 0 would mean never.
 		p.RemoveAt = 1
 	} else if row := c.KeyRow(tenant, dir, releaseKey); row.GetDeleted() != nil {
 		p.RemoveAt = releases.LeasedUntil(row)

@@ -28,6 +28,7 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 	if refused := c.CheckHolding(set.Tenant, table.LifecycleRules.Prefix, len(rules)-len(old)); refused != nil {
 		return refused
 	}
+	// A tenant that is above the limit already can still change or remove rules.
 	if len(rules) > max(len(old), model.MaxLifecycleRules) {
 		return refusal.New("lifecycle_full", "rules", strconv.Itoa(model.MaxLifecycleRules))
 	}
@@ -111,8 +112,8 @@ func (c *State) DueMovesPage(m *messages.DueMovesQuery) *messages.DueMovesPage {
 			return &messages.DueMovesPage{Moves: moves}
 		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
-		// A query has no date. The commit checks that of a retention.
 		row := c.FileAt(owner)
+		// A query has no wall clock, so it treats the date of each retention as passed. The commit checks the date.
 		now := lock.Now{UnixMs: model.MaxRetainUntilUnixMs, RunningMs: c.Clock.RunningMs}
 		if p := c.Plan(tenant, path, row); c.Due(p.MoveAt) && !c.WeakensLocked(row, p.Tier, now) {
 			moves = append(moves, &messages.DueMove{Tenant: tenant, Path: path, Tier: p.Tier, SizeBytes: row.SizeBytes})

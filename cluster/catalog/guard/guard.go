@@ -111,6 +111,7 @@ var exceptions = []exception{
 
 // ActionOn returns what a guard does on a route, in a cluster of a version.
 func (g Guard) ActionOn(route Route, clusterVersion uint32) Action {
+	// Until the upgrade is finalized, all nodes must decide as release 0.1 does, which lacks some of these checks.
 	if clusterVersion < model.Version02 && route&skippedInVersion30[g] != 0 {
 		return Skip
 	}

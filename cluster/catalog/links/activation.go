@@ -30,7 +30,8 @@ func newActivation(l *End, kind messages.ActivationRow_Kind, r *messages.Release
 	}
 }
 
-// AdmitActivation implements releases.Linker.
+// AdmitActivation implements releases.Linker. It marks an activation in a linked directory as LINKED. It rejects one
+// whose directory or source overlaps a link that is read-only here.
 func (c *State) AdmitActivation(a *activation) *messages.CommandResult {
 	m := a.Request
 	if c.linkOf(a) != nil {
@@ -49,7 +50,8 @@ func (c *State) AdmitActivation(a *activation) *messages.CommandResult {
 	return nil
 }
 
-// LinkPass implements releases.Linker.
+// LinkPass implements releases.Linker. It returns the work that links add to the current pass, which may be none. The
+// passes are described at messages.ActivationRow.
 func (c *State) LinkPass(e core.Entry, a *activation) releases.Pass {
 	l := c.linkOf(a)
 	dir := a.Request.Directory
@@ -80,12 +82,14 @@ func (c *State) LinkPass(e core.Entry, a *activation) releases.Pass {
 	return releases.Pass{}
 }
 
+// keepLoser keeps a file as a conflict. Its charge was reserved by the checks, and is now taken from that reservation.
 func (c *State) keepLoser(e core.Entry, a *activation, path string, row *messages.FileRow) {
 	releases.AddNeeded(a, quota.Usage{}.Minus(quota.Charged(row)))
 	c.keepConflict(e, c.linkOf(a), path, row)
 }
 
-// PlanPath implements releases.Linker.
+// PlanPath implements releases.Linker. It reports whether the activation applies to a path. A client's activation
+// always does, and collects the stamps that its own must exceed. Others apply only where their stamp wins.
 func (c *State) PlanPath(a *activation, f *releases.PlannedFile) bool {
 	if a.Kind == messages.ActivationRow_UNLINKED {
 		return true
@@ -134,6 +138,7 @@ func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandR
 			a.Offered = link.Next(l.Row, c.linkEntry(l, path).Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 		} else {
 			floor, _ := c.floorOver(l, dir)
+			// The stamp must exceed those of all paths, the floor, and the record of the same name.
 			a.Replaced = append(a.Replaced, floor, c.linkEntry(l, path).Stamp)
 			a.Stamp = link.Activation(l.Row, a.Replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 			a.Replaced = nil
@@ -175,7 +180,8 @@ func (c *State) comingStamp(l *End, state *messages.LinkEntry) *messages.LinkSta
 	return a.Stamp
 }
 
-// ReplacePath implements releases.Linker.
+// ReplacePath implements releases.Linker. It gives a path the activation's stamp and the release's file, or deletes it
+// if f.Row is nil. A path with a greater stamp stays as it is.
 func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile) {
 	l := c.linkOf(a)
 	tenant := a.Request.Tenant
@@ -194,6 +200,7 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 		}
 		f.Unchanged = f.Unchanged && !local.Lost
 		c.WritePlain(e, tenant, a.Release, f)
+	// A client's activation replaces only files from before it began. A later write stays, and is sent on its own.
 	case !releases.InPlace(a) && f.Plain.VersionID() <= a.Began:
 		c.WritePlain(e, tenant, a.Release, f)
 	case !f.Unchanged:
@@ -207,6 +214,7 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 		c.Amend(key, row)
 		c.Remove(l.tombstoneKey(local.Path))
 	}
+	// The path now travels with the release, so it leaves its queue.
 	if unsent := c.dequeue(l, local.Path); unsent != nil && a.Kind == messages.ActivationRow_LINKED {
 		c.inheritAge(l, recordOf(a), unsent)
 	}
@@ -247,7 +255,8 @@ func (c *State) ChangePath(e core.Entry, tenant, path string, change func()) {
 	}
 }
 
-// FinishActivation implements releases.Linker.
+// FinishActivation implements releases.Linker. After the last pass, it applies a received record or deletion, or stamps
+// the record of a local release.
 func (c *State) FinishActivation(e core.Entry, a *activation) {
 	switch l, path := c.linkOf(a), recordOf(a); {
 	case a.Request.Action == messages.ChangeRelease_DELETE:

@@ -23,6 +23,7 @@ func arriving(path string) *messages.MultipartRef {
 // ChangeMultipart rejects the upload of a link that begins after the link or its release has ended.
 func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *messages.CommandResult {
 	if m.GetAction() == messages.ChangeMultipart_BEGIN && m.Upload.GetName() == link.UploadID(m.Key) {
+		// A plain file needs only its link. A file of a release also needs that release to be missing still.
 		awaited := c.LinkOver(m.Tenant, m.Key) != nil
 		if place, ok := release.Parse(m.Key); ok {
 			awaited = c.ArrivesOverLink(m.Tenant, place.Directory, place.Key)

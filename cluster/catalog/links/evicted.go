@@ -21,6 +21,7 @@ func (c *State) EvictFile(e core.Entry, tenant, path string, row *messages.FileR
 }
 
 func (c *State) noteEvicted(e core.Entry, l *End, path string, stamp *messages.LinkStamp) {
+	// The time must not be 0, because it marks the tombstone as that of an eviction.
 	c.SetRow(l.tombstoneKey(path), &messages.FileRow{
 		LinkStamp: stamp, AgesFromMs: c.Clock.RunningMs, ModifiedUnixMs: max(e.Cmd.ProposedUnixMs, 1),
 	})
@@ -38,8 +39,8 @@ func (c *State) deletedEntry(l *End, path string) *messages.LinkEntry {
 	return state
 }
 
-// preventsRefetch reports whether a tombstone stands for an evicted file that the other cluster may still have. Each
-// walk renews those for which it has.
+// preventsRefetch reports whether a tombstone stands for an evicted file that the other cluster may still have. A walk
+// renews the tombstone if it finds the file there, so one that a whole walk has not renewed is no longer needed.
 func (l *End) preventsRefetch(tombstone *messages.FileRow) bool {
 	return tombstone.ModifiedUnixMs != 0 && !link.WalkedSince(l.Row.Report.GetWalk(), tombstone.ModifiedUnixMs)
 }

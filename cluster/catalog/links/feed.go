@@ -23,9 +23,11 @@ import (
 // otherwise stamped and queued. The rules of files know nothing of links.
 func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	file := cmp.Or(e.Cmd.GetPutFile().GetFile(), e.Cmd.GetCommitUpload().GetFile(), e.Cmd.GetComposeFile().GetFile())
+	// A part changes no path. Only the completion of its upload does.
 	if file.GetPart() != nil {
 		return c.ApplyLocal(e)
 	}
+	// A write with a stamp comes from the other cluster.
 	if file.GetLinkStamp() != nil {
 		return c.receiveFile(e, file)
 	}
@@ -39,6 +41,7 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 			return c.ApplyLocal(e)
 		}
 	}
+	// Read the paths that the command may change, apply it, and then queue those that differ.
 	var before []*messages.LinkEntry
 	tenant, paths := c.pathsOf(e.Cmd, file)
 	listing := c.Work() // a rename lists its directory again
@@ -136,14 +139,17 @@ func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *m
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
 	stamp := link.Next(l.Row, old.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
-	// Another tier, other tags or an expiry must not undo a write or an activation.
+	// Another tier, other tags or an expiry must not undo a write or an activation. Such a minor change gets the lowest
+	// time after the old stamp, so that it loses against a concurrent write in the other cluster.
 	minor := e.ByRule || link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs())
 	switch coming := c.comingStamp(l, old); {
+	// An activation is about to replace this path. The old stamp stays and nothing is queued, so that it still does.
 	case coming != nil && (minor || sameBytes || row.VersionID() == old.Row.VersionID()):
 		if old.Stamp != nil {
 			c.stampPath(e, l, old.Path, row, old.Stamp)
 		}
 		return
+	// A client's write follows that activation, although the activation has not reached the path yet.
 	case coming != nil:
 		stamp = link.NextAfter(l.Row, old.Stamp, coming, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 	case minor && old.Stamp != nil:
@@ -168,7 +174,8 @@ func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *m
 	c.enqueueAfter(l, old.Path, p, unsent)
 }
 
-// movedFrom returns the path from which a command moves a file to or from a path, or "" if it is no move.
+// movedFrom returns the old path of the file that a command moves, given its old or its new path. It returns "" if the
+// command is no move.
 func movedFrom(cmd *messages.Command, path string) string {
 	if move := cmd.GetMoveDirectory(); move != nil && strings.HasPrefix(path, move.To) {
 		return move.From + path[len(move.To):]
@@ -200,6 +207,7 @@ func (c *State) enqueueAfter(l *End, path string, p *messages.LinkPending, unsen
 // stampPath gives a new local stamp to the file of a path, or to its deletion if row is nil.
 func (c *State) stampPath(e core.Entry, l *End, path string, row *messages.FileRow, stamp *messages.LinkStamp) {
 	if row != nil {
+		// Content names the bytes, so that the other cluster can tell that it has them. New bytes get a new name.
 		stamp.Content = cmp.Or(row.LinkStamp.GetContent(),
 			table.Scramble(stamp.Origin+e.Index)^xxhash.Sum64String(path))
 		row.LinkStamp = stamp
@@ -241,6 +249,7 @@ func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 			return &messages.LinkEntry{Path: path, Stamp: floor}
 		}
 	} else if state.Stamp.GetLink() != l.Row.Scope.Id {
+		// A stamp of an earlier link means nothing in this one.
 		state.Stamp = nil
 	}
 	return state

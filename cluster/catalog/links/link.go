@@ -37,6 +37,7 @@ func (l *End) queuePrefix(queue messages.LinkQueue) string {
 	return l.root() + "q" + table.Hex(uint64(queue), 1)
 }
 
+// queueKey sorts a queue by the age of each path's oldest unsent change. The change numbers make it unique.
 func (l *End) queueKey(p *messages.LinkPending) string {
 	return l.queuePrefix(p.Queue) + table.Hex(uint64(p.SinceUnixMs), 16) + table.Hex(p.FirstChange,
 		16) + table.Hex(p.Change, 16)
@@ -52,6 +53,7 @@ func (c *State) findLink(matches func(*messages.LinkScope) bool) *End {
 	return nil
 }
 
+// linkNamed returns the link with a name, or nil. The id and the tenant must match, too, if ref has them.
 func (c *State) linkNamed(ref *messages.LinkRef) *End {
 	return c.findLink(func(s *messages.LinkScope) bool {
 		return s.Name == ref.GetName() && (ref.Id == 0 || ref.Id == s.Id) &&
@@ -134,6 +136,7 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 		writable := link.Writable(l.Row)
 		if l.Row.Terms = link.Merge(l.Row.Terms, k.Merge); writable != link.Writable(l.Row) {
 			c.scanLinked(l)
+			// The roles have changed, so stop receiving what the other cluster had begun to send.
 			c.CancelActivations(func(a *activation) bool {
 				return a.Kind == messages.ActivationRow_RECEIVED && c.linkOf(a) == l
 			})
@@ -148,6 +151,8 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 		if link.Verifies(k.Report.GetWalk(), c.ClusterRow.ClusterId, c.linkOrigin()) {
 			l.Row.VerifiedOrigin = c.linkOrigin()
 		}
+		// After a change of master this cluster may have forgotten changes. Until a walk has ended under the new
+		// master, keep the time up to which it was known to have all.
 		if l.Row.VerifiedOrigin == c.linkOrigin() {
 			l.Row.ReceivedUntilUnixMs = link.ReceivedUntil(l.Row.Report)
 		}
@@ -174,6 +179,7 @@ func (c *State) awaitActivation(e core.Entry, l *End, busy *messages.CommandResu
 		return busy
 	}
 	l.Row.RemovingUntilMs = c.Clock.RunningMs + removalWaitMs
+	// This is no refusal, because a refusal must change nothing.
 	return &messages.CommandResult{Version: e.Index, Verdicts: []byte{byte(messages.LinkVerdict_LINK_BUSY)}}
 }
 
@@ -219,6 +225,8 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 		return &messages.CommandResult{Version: e.Index}
 	case strings.HasPrefix(left, table.IDKey(table.PrefixLinked, scope.Id)): // its id was used before
 		return refusal.BadField("id")
+	// A link of the same name is replaced only if the same peer drives both, for the same tenant. Only the driving
+	// cluster has a Dial.
 	case old != nil && (asked.Dial != nil || old.Row.Dial != nil || old.Row.Peer != asked.Peer ||
 		old.Row.Scope.Tenant != scope.Tenant ||
 		old.Row.Terms.Role.Source == own): // only a local operator can turn a source into a target
@@ -278,7 +286,8 @@ func (c *State) scanLinked(l *End) {
 // tombstoneSweepMs is how often the tombstones of a link are checked for their age.
 const tombstoneSweepMs = 24 * 3600 * 1000
 
-// ExpireLinked is one step of Expire among the rows of links.
+// ExpireLinked is one step of Expire among the rows of links. It removes the row at key if its link is gone, or if it
+// is a tombstone that is no longer needed, and advances the cursor.
 func (c *State) ExpireLinked(e core.Entry, key string) {
 	x := c.Clock
 	x.Cursor = key + "\x00"
@@ -289,6 +298,7 @@ func (c *State) ExpireLinked(e core.Entry, key string) {
 	if l != nil {
 		path, isTombstone := strings.CutPrefix(key, l.tombstoneKey(""))
 		if !isTombstone || x.RunningMs < l.Row.SweptMs+tombstoneSweepMs {
+			// Tombstones sort first among the rows of a link, so nothing is left to do for this link.
 			x.Cursor, _ = table.Successor(l.root())
 			return
 		}

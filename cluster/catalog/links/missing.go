@@ -40,7 +40,8 @@ func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
 	old := c.missingAt(l, in.Path)
 	most := uint64(link.MaxMissing)
 	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
-	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
+	// A release cannot arrive unless it is recorded, so it has extra room. It may also replace a record with a greater
+	// stamp, because a sender that was restored no longer has the newer one.
 	if in.Release != nil {
 		most += maxMissingReleases
 		outdated = outdated && !alone
@@ -160,6 +161,7 @@ func (c *State) forgetWithdrawn(l *End, peer *messages.LinkSite) {
 	}
 	for _, path := range c.KeysBelow(l.missingKey("")) {
 		c.forgetMissing(l, path, func(in *messages.LinkEntry) bool {
+			// The peer's queues are empty. So a change that it had counted by the time of this report will never come.
 			withdrawn := in.Pending.Change <= peer.Changes
 			if !withdrawn {
 				in.Pending.Change = peer.Changes

@@ -42,6 +42,7 @@ func (c *State) dequeue(l *End, path string) *messages.LinkPending {
 	if p != nil {
 		c.Remove(l.PendingKey(path))
 		c.Remove(l.queueKey(p))
+		// Expiry and eviction wait while a file is unsent, so its deadlines may begin now.
 		c.Planner.Schedule(namespace.FileKey(l.Row.Scope.Tenant, path))
 		c.scheduleRetention(l, path)
 		l.Row.Queues[p.Queue].Files--
@@ -92,9 +93,11 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 			return stillBusy(e, res.Unfinished, len(found)-i)
 		}
 		state := c.foundState(e, l, f.Path)
+		// The other cluster still has the file. Renew the tombstone that keeps walks from fetching it.
 		if state.Evicted {
 			c.noteEvicted(e, l, state.Path, state.Stamp)
 		}
+		// Only a real deletion is sent. Mere absence, or an eviction, must not delete the other cluster's file.
 		if !state.Present() && (state.Stamp == nil || state.Evicted || state.Lost) {
 			continue
 		}
@@ -163,6 +166,7 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 				return stillBusy(e, id, len(acks.Acks)-i)
 			}
 			continue
+		// The path has changed again while it was sent, and stays queued. What is unsent now is no older than the read.
 		case ack.Sent:
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
 				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
@@ -171,6 +175,8 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 				p.Queue = messages.LinkQueue_LINK_FRESH
 			}
 			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
+		// The ack asks for another queue. If the path has changed since, it is not held for the fault of an earlier
+		// version, and it moves only if it still has content.
 		case p.Change == ack.Change || (ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0):
 			p.Queue = ack.Queue
 			p.Reason = ack.Reason

@@ -46,6 +46,7 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 	if site.Unverified = l.Row.VerifiedOrigin != site.Origin; site.Unverified {
 		site.ReceivedUntilUnixMs = l.Row.ReceivedUntilUnixMs
 	}
+	// The keys of a queue begin with the time of the oldest unsent change, so its first row is enough.
 	for queue := range site.Queues {
 		c.Ascend(l.queuePrefix(messages.LinkQueue(queue)), func(rest, _ string) bool {
 			since, _ := table.ParseHex(rest[:16], 16)
@@ -97,6 +98,7 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 		state := link.Portable(c.linkEntry(l, path))
 		state.Pending = c.pendingAt(l, path)
 		after = key[len(prefix):]
+		// This deletion, and so each one after it, must wait for earlier writes; see oldestWrite.
 		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.Row.DeletionsAfter) > writing {
 			return
 		}
@@ -116,7 +118,7 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 	}
 }
 
-// oldestWrite returns the first change of a file that is on its way. Later deletions wait for it: a client that stores
+// oldestWrite returns the change number of the oldest unsent write. Later deletions wait for it: a client that stores
 // a new checkpoint and then deletes the old one must not leave the other cluster with neither. They do not wait for
 // held files, which may need the room that they free, nor for the first copy.
 func (c *State) oldestWrite(l *End) uint64 {
@@ -170,6 +172,7 @@ func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.Li
 			break
 		}
 		state := brief(c.linkEntry(l, path))
+		// A file without a stamp gets this cluster's origin, so it never looks equal to the other cluster's.
 		digest.Add(path,
 			fmt.Sprint(state.Stamp.GetTimeUs(), cmp.Or(state.Stamp.GetOrigin(), page.Site.Origin), state.Lost))
 		page.Entries = append(page.Entries, state)
@@ -215,5 +218,5 @@ func (c *State) nextLinkedFile(scope *messages.LinkScope, from string) string {
 	return ""
 }
 
-// pastDirectory returns the first string after all paths in a directory that ends with "/".
+// pastDirectory returns the first string after all paths in a directory that ends with "/". "0" is the next character.
 func pastDirectory(dir string) string { return dir[:len(dir)-1] + "0" }

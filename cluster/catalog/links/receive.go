@@ -60,6 +60,7 @@ func validStamp(l *End, s *messages.LinkStamp) bool {
 func (c *State) checkRoom(
 	l *End, incoming, local *messages.LinkEntry, charge quota.Usage,
 ) *messages.CommandResult {
+	// A change in place replaces the row even under versioning, so all of the row's charge is freed.
 	if link.HasContent(local.Row, incoming) && c.changesInPlace(local.Row, incoming) {
 		return c.CheckQuota(l.Row.Scope.Tenant, charge.Minus(c.Charged(local.Row)))
 	}
@@ -95,6 +96,7 @@ func (c *State) received(e core.Entry, l *End, incoming, local *messages.LinkEnt
 		c.keepConflict(e, l, local.Path, local.Row)
 	}
 	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
+	// An unsent local change of the path has lost.
 	c.dequeue(l, local.Path)
 	c.EndMultipart(l.Row.Scope.Tenant, arriving(local.Path))
 }
@@ -146,6 +148,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		if from := in.Pending.GetMovedFrom(); c.LinkOver(l.Row.Scope.Tenant, from) == l {
 			moved[i] = c.linkEntry(l, from)
 		}
+		// Leave half of the budget for applying the entries. The loop below stops at the end of moved.
 		if w := c.Work(); w.Rows > table.BudgetRows/2 || w.Bytes > table.BudgetBytes/2 {
 			moved = moved[:i+1]
 			break
@@ -202,6 +205,7 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	if c.Newest(tenant, in.Path).LogIndex() == e.Index { // an entry gives a path one version
 		return messages.LinkVerdict_LINK_SEND
 	}
+	// source is the local file that may have the offered content: the one at the path, or the one before a move.
 	source := local
 	if moved != nil && !link.HasContent(local.Row, in) {
 		source = moved
@@ -226,6 +230,8 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 	if verdict != messages.LinkVerdict_LINK_DONE {
 		return c.awaitContent(l, in, local, charge, verdict)
 	}
+	// A move also deletes its old path. Apply that now, so that the quota needs no room for both files, unless the old
+	// path has changed during this offer, or its deletion would lose or cause a conflict.
 	removal := &messages.LinkEntry{Path: source.Path, Stamp: in.MovedStamp}
 	moves := in.Row != nil && source != local && source.Row.Version == c.Version(tenant, source.Path, 0).GetVersion() &&
 		validStamp(l, removal.Stamp) &&
@@ -237,7 +243,7 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 		return messages.LinkVerdict_LINK_NO_QUOTA
 	}
 	if in.Row == nil {
-		// without a file, only the tombstone is left
+		// The result is ignored: if there is no file, received still stores the tombstone.
 		c.DeleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path})
 	} else {
 		store(moves)

@@ -38,6 +38,7 @@ func (c *State) floorOver(l *End, path string) (floor *messages.LinkStamp, dir s
 	if model.InRecordsDir(path) || release.IsMarker(path) {
 		return nil, ""
 	}
+	// From the top down. Has tests for a key prefix, and so for a floor in this directory or below it.
 	for _, parent := range slices.Backward(parentsOf(path)) {
 		if !c.Has(l.floorKey(parent)) { // nor has any directory below it
 			break
@@ -50,7 +51,7 @@ func (c *State) floorOver(l *End, path string) (floor *messages.LinkStamp, dir s
 	return floor, dir
 }
 
-// parentsOf returns the directories with which a path begins, except the root.
+// parentsOf returns the directories with which a path begins, except the root, the deepest first.
 func parentsOf(path string) (dirs []string) {
 	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
 		dirs = append(dirs, path[:end+1])
@@ -69,7 +70,8 @@ func (c *State) deleteLinkedRelease(e core.Entry, l *End, m *messages.ChangeRele
 	return res
 }
 
-// NoteEditedRecord implements releases.Linker. As with the tags of a file, it must not undo an activation.
+// NoteEditedRecord implements releases.Linker. It queues a record whose attributes have changed, with the lowest time
+// after its old stamp, so that the edit loses against a concurrent activation in the other cluster.
 func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Release) {
 	l := c.LinkOver(tenant, r.Directory)
 	if l == nil {
@@ -93,6 +95,7 @@ func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
 		for _, x := range row.Extents {
 			place = table.Scramble(place ^ xxhash.Sum64String(storage.RecordAt(x).Key("")))
 		}
+		// The lowest bit keeps the name from being 0, which means none.
 		name = 1 | xxhash.Sum64(fmt.Append(nil, c.ClusterRow.ClusterId, c.ClusterRow.Generation, place))
 	}
 	if stamp := link.ReleaseFileStamp(l.Row.Scope.Id, name); !proto.Equal(stamp, row.LinkStamp) {

@@ -28,6 +28,7 @@ func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 	}
 	if c.Exists(releases.KeyRowAt(l.Row.Scope.Tenant, place.Directory, place.Key)) ||
 		c.Activation(l.Row.Scope.Tenant, place.Directory).GetRelease().GetKey() == place.Key {
+		// The release is complete, or is being checked. Its files may only be repaired, with the same content.
 		return local.Lost && hasHashedContent(local.Row, in)
 	}
 	return local.Lost || !hasHashedContent(local.Row, in)
@@ -44,6 +45,7 @@ const maxSearchedReleases = 16
 const offeredReleaseFile = guard.Offer | guard.Link | guard.InRelease
 
 // applyOfferedReleaseFile stores a file of a release if the directory or one of its releases has the same file.
+// Otherwise the verdict asks for the content. LINK_DONE also answers a file that is not wanted.
 func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkEntry) messages.LinkVerdict {
 	place, _ := release.Parse(in.Path)
 	tenant := l.Row.Scope.Tenant
@@ -51,6 +53,7 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 	if !c.wantsReleaseFile(l, in, local) {
 		return messages.LinkVerdict_LINK_DONE
 	}
+	// The candidates are the plain file, the file of the parent release, and those of some other releases.
 	paths := []string{place.Directory + place.Relative}
 	record, _ := c.Value(l.incompleteKey(release.FilesDir(place.Directory, place.Key)))
 	parent := c.FindRelease(tenant, place.Directory, c.missingAt(l, record).GetRelease().GetParent())

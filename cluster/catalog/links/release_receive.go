@@ -26,6 +26,7 @@ func (c *State) receiveRecord(
 	tenant := l.Row.Scope.Tenant
 	dir := place.Directory
 	local := c.linkEntry(l, in.Path)
+	// An equal stamp passes: a record is offered again to repair its files or the plain ones.
 	if link.Compare(in.Stamp, local.Stamp) < 0 {
 		return messages.LinkVerdict_LINK_DONE, ""
 	}
@@ -40,6 +41,8 @@ func (c *State) receiveRecord(
 	}
 	owner := c.ReleaseWithKey(tenant, dir, r.Key)
 	old := c.NamedRelease(tenant, dir, r.Name)
+	// The record cannot be applied yet if the offer has other entries, if its key belongs to another release here, or
+	// if the files under that key are still being removed.
 	if !alone || (owner != nil && (owner.Name != r.Name || owner.Id != r.Id)) || c.Dropping(tenant, dir, r.Key) {
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""
 	}
@@ -52,6 +55,7 @@ func (c *State) receiveRecord(
 	a := newActivation(l, messages.ActivationRow_RECEIVED, r)
 	a.Offered = in.Stamp
 	a.Arrived = &messages.Release{}
+	// Without a stamp, the activation stores the release and leaves the plain files as they are.
 	if link.Compare(in.Stamp.Activation, c.floorAt(l, dir)) >= 0 {
 		a.Stamp = in.Stamp.Activation
 	}
@@ -60,6 +64,7 @@ func (c *State) receiveRecord(
 		return messages.LinkVerdict_LINK_NO_QUOTA, ""
 	case old == nil:
 		a.NeededFiles = 3 // the record, the key row, and the row that names the current release
+	// Both clusters may have published under this name concurrently. The local release's files are kept.
 	case old.Key != r.Key && link.MayHaveMissed(l.Row, in.Stamp, local.Stamp):
 		a.Loser = old.Key
 	}
@@ -138,8 +143,10 @@ func (c *State) receiveDeletedRelease(
 	case c.CheckIdle(tenant, dir) != nil:
 		return messages.LinkVerdict_LINK_BUSY, ""
 	case r == nil || !link.Replaces(in.Stamp, local):
+	// The sender has activated a successor that has not arrived yet.
 	case r.Current && !in.Stamp.WasCurrent && link.Compare(in.Stamp.Activation, c.floorAt(l, dir)) > 0:
 		return messages.LinkVerdict_LINK_CURRENT, ""
+	// The sender did not know this state of the release, so an activation first keeps its files as conflicts.
 	case !link.Knew(in.Stamp, local.Stamp):
 		a := newActivation(l, messages.ActivationRow_RECEIVED, r)
 		a.Request.Action = messages.ChangeRelease_DELETE
@@ -172,6 +179,7 @@ func (c *State) applyDeletedRelease(e core.Entry, l *End, in *messages.LinkEntry
 		c.dequeue(l, in.Path)
 	}
 	switch {
+	// The sender has deleted its current release, and this cluster has no newer activation: none is current.
 	case in.Stamp.WasCurrent && in.Stamp.Activation != nil && order >= 0:
 		c.SetRow(l.floorKey(dir), in.Stamp.Activation)
 		c.SetCurrent(e, tenant, dir, "")

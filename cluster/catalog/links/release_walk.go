@@ -49,6 +49,7 @@ func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages
 			switch state := c.linkEntry(l, dir+f.Path); {
 			case state.Row.GetLock() != nil && c.carrierOf(l, state) == path:
 				c.noteChange(e, l, state, state.Row, true)
+			// Only a path with its own tombstone reaches the next case.
 			case state.Row != nil || state.Stamp == nil || state.Stamp.Published || state.Evicted || state.Lost:
 			case c.pendingAt(l, state.Path) == nil:
 				c.enqueueCopy(l, state.Path, 0, p.SinceUnixMs)
@@ -98,6 +99,8 @@ func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.C
 		dirs = []string{place.Directory}
 		ref = place.Key
 	}
+	// waits reports whether an activation was refused or needs more entries. It also clears ref if the activation is of
+	// that release, which then needs no second one at the end.
 	waits := func(a *activation, res *messages.CommandResult) bool {
 		if a.Release.Directory == path && a.Release.Name == ref {
 			ref = "" // this activation stamps its files
@@ -112,6 +115,8 @@ func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.C
 		return c.CheckIdle(tenant, a.Request.Directory)
 	}
 	for _, dir := range dirs {
+		// A current release without a floor was activated before the link existed. Its stamp has the epoch 0, so every
+		// change since then wins against it.
 		if c.CurrentName(tenant, dir) == "" || c.LinkOver(tenant, dir) != l || c.Exists(l.floorKey(dir)) {
 			continue
 		}

@@ -64,6 +64,7 @@ func (c *State) AdmitFile(e core.Entry, in Arrival) (Admission, *messages.Comman
 	out := Admission{tenant: in.Tenant, path: in.Path, public: in.Public, lock: in.Lock}
 	if in.Public && action(guard.PublicACL) != guard.Skip {
 		bucket := guard.BucketOf(release.UserPath(in.Path))
+		// With the action Adapt, a forbidden ACL is dropped and the file is stored as private.
 		out.public = !guard.ForbidsPublicACLs(table.Buckets.Get(c, in.Tenant+"\x00"+bucket))
 		if !out.public && enforces(guard.PublicACL) {
 			return Admission{}, refusal.New("public_acl_blocked", "bucket", bucket)
@@ -145,6 +146,7 @@ func (c *State) checkTarget(tenant, path string) *messages.CommandResult {
 func (c *State) checkEncrypted(
 	tenant, path string, extents []*messages.Extent, shares *messages.FileRow,
 ) *messages.CommandResult {
+	// A rule can encrypt only once the cluster has a key.
 	if len(c.ClusterRow.Keys) == 0 {
 		return nil
 	}
@@ -191,7 +193,7 @@ func (c *State) StoreMarker(e core.Entry, a Admission, tier uint32, stamp uint64
 // putVersion stores an admitted row, a delete marker, or a current file that has become an old version.
 func (c *State) putVersion(tenant, path string, row *messages.FileRow) {
 	if row.Old() {
-		// older ones expire first
+		// An old version ages from now on, but never from before an older one, so that older ones expire first.
 		row.AgesFromMs = max(c.Clock.RunningMs, c.VersionBefore(tenant, path, row.VersionID()).GetAgesFromMs())
 		if !row.Versioned {
 			c.Set(nullKey(tenant, path), table.Hex(row.VersionID(), 16))

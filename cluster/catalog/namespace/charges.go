@@ -14,6 +14,7 @@ func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResul
 		more = c.withReserved(name, more)
 	}
 	switch t := c.TenantByName[name]; {
+	// A change that lowers the number of rows passes, even if it adds bytes.
 	case c.NoRoom && (more.Files > 0 || (more.Files == 0 && more.Bytes > 0)):
 		return refusal.New("no_room")
 	case t == nil:
@@ -30,6 +31,7 @@ func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResul
 // withReserved adds to an increase what the tenant's unfinished activations were granted and have not used yet.
 func (c *State) withReserved(tenant string, more quota.Usage) quota.Usage {
 	table.Activations.Scan(c, tenant+"\x00", "", func(_ string, a *messages.ActivationRow) bool {
+		// The passes before COPY only add up what is needed. The quota is granted after them.
 		granted := a.Pass >= messages.ActivationRow_COPY && a.Repeats == ""
 		if granted && more.Bytes > 0 {
 			more.Bytes += max(a.NeededBytes, 0)
@@ -59,6 +61,7 @@ func (c *State) ChargeForCopy(row *messages.FileRow) quota.Usage {
 func (c *State) ChargeForMove(move *messages.MoveFile, source, target *messages.FileRow) quota.Usage {
 	tenant := move.Tenant
 	if c.RuleFor(tenant, move.From) == nil && c.RuleFor(tenant, move.To) == nil {
+		// Without versioning the row only gets another key, and the target is freed.
 		return quota.Usage{}.Minus(c.Charged(target))
 	}
 	freed := c.FreedBy(tenant, move.From, source).Plus(c.FreedBy(tenant, move.To, target))

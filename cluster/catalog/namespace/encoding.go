@@ -25,7 +25,7 @@ func (c *State) EncodingFor(tenant, path string) *messages.EncodingRule {
 // RulesVersion returns the version of a tenant's encoding rules.
 func (c *State) RulesVersion(tenant string) uint64 { return c.Encodings[tenant].GetVersion() }
 
-// SetEncoding sets or removes an encoding rule.
+// SetEncoding sets or removes an encoding rule. The result's id is 1 if the prefix had a rule before.
 func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.CommandResult {
 	next, refused := c.encodingsAfter(set, e.Cmd.GetRestore() != nil)
 	if refused != nil {
@@ -153,6 +153,7 @@ func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.Co
 				disks.Add(durability.LocationOf(node, w))
 			}
 			for _, d := range content {
+				// A disk that has failed or is missing still counts, like a host that is down.
 				if d.State < messages.DiskState_DISK_REPLACED && !d.Draining {
 					disks.Add(durability.LocationOf(d.Id, w))
 				}

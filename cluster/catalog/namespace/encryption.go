@@ -58,6 +58,7 @@ func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
 	from := m.After
 	first := uint64(0)
 	stamp := ""
+	// A position begins with a digit, and so sorts before the keys of all parts and files.
 	if fields := strings.SplitN(from, "\n", 3); len(fields) == 3 && from < table.PrefixPart {
 		first, _ = strconv.ParseUint(fields[0], 10, 64)
 		stamp = fields[1]
@@ -90,6 +91,7 @@ func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
 		}
 		end := f.First + uint64(len(f.Extents))
 		f.More = end < max(row.ManifestExtents, uint64(len(row.Extents)))
+		// List a row if it has records to rewrite, or at its last chunk if it only needs MarkEncrypted.
 		listed := bytes > before || (f.Unmarked && !f.More)
 		if listed {
 			reply.Records = append(reply.Records, f)
@@ -167,10 +169,13 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 	switch {
 	case !table.SameRow(old, m.From):
 		return refusal.New("record_moved")
+	// The copy must be another record with the same content. It must stay encrypted, and neither may have a customer's
+	// key, which the cluster does not have.
 	case storage.RecordAt(m.To) == from || old.ContentBytes() != m.To.ContentBytes(),
 		old.Encoding != nil && was.CRC != is.CRC,
 		was.Key != 0 && is.Key == 0, slices.Contains([]model.KeyID{was.Key, is.Key}, model.CustomerKeyID):
 		return refusal.BadField("to")
+	// The new volume needs enough members to survive as many losses as the old one, up to what the tier wants.
 	case len(target.Members) < min(wanted,
 		1+v.Row.Tolerates(func(m *messages.VolumeMember) bool { return !m.Damaged })):
 		return refusal.New("fewer_copies")
@@ -183,6 +188,7 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 }
 
 // MarkEncrypted records that a rewrite has encrypted a file or a part. It checks only the first chunk of its extents.
+// It succeeds without a change if the row was replaced, deleted or marked meanwhile.
 func (c *State) MarkEncrypted(m *messages.MarkEncrypted) *messages.CommandResult {
 	if (!strings.HasPrefix(m.GetRow(), table.PrefixFile) && !strings.HasPrefix(m.GetRow(), table.PrefixPart)) ||
 		len(m.Encryption.GetKeyName()) > core.MaxNameBytes {

@@ -15,6 +15,7 @@ func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandRe
 	if refused := c.CheckAttributes(e, file); refused != nil {
 		return refused
 	}
+	// This precedes the conditions and the quota, which a repeat could fail because of its own first attempt.
 	if known := c.Repeated(e, file); known != nil {
 		return known
 	}
@@ -186,6 +187,7 @@ func (c *State) MoveFile(e core.Entry, move *messages.MoveFile) *messages.Comman
 func (c *State) Relocate(
 	e core.Entry, a Admission, move *messages.MoveFile, row, old *messages.FileRow,
 ) *messages.CommandResult {
+	// The old row may be removed before the new one is stored. Its records must stay live in between.
 	c.moving = row.Extents
 	defer func() { c.moving = nil }()
 	if c.RuleFor(move.Tenant, move.From) != nil || c.RuleFor(move.Tenant, move.To) != nil {
@@ -267,6 +269,7 @@ func (c *State) ReplaceFile(
 		row.Meta = old.Meta
 		row.ChargedMetaBytes = old.ChargedMetaBytes
 	}
+	// The write only replaces the stored bytes, for example in another tier. To clients it stays the same version.
 	if SameContent(file, old) {
 		row.AgesFromMs = old.AgesFromMs
 		row.ModifiedUnixMs = old.ModifiedUnixMs
@@ -276,6 +279,7 @@ func (c *State) ReplaceFile(
 		row.Origin = old.Origin
 	}
 	switch {
+	// Without versioning, or for the same version, the row replaces old below. Otherwise AddVersion keeps old.
 	case c.RuleFor(file.Tenant, file.Path) == nil:
 	case SameContent(file, old):
 		row.Versioned = old.Versioned

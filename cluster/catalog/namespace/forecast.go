@@ -37,6 +37,7 @@ func (c *State) ForecastFor(tenant, dir string, linked bool) Forecast {
 	applies := func(rule *messages.LifecycleRule) bool { return release.Overlap(dir, rule.Prefix) }
 	switch rules := c.Lifecycle[tenant]; {
 	case slices.ContainsFunc(rules, applies) || c.Has(table.PrefixSchedule+FileKey(tenant, dir)):
+		// The schedule row is read and written, and there is a row for each kind of deadline.
 		f.derivedRows = 2 + deadlineKinds
 	case rules != nil || c.Scans > 0 || SpaceOf(dir) != "":
 		f.derivedRows = 1
@@ -58,6 +59,7 @@ func (f Forecast) Move(path string, current, row *messages.FileRow) table.Work {
 	gone := current
 	if f.c.RuleFor(f.tenant, path) != nil {
 		before := f.c.Work()
+		// Make the reads that the move will make, only to measure their work.
 		gone = f.c.Displaced(f.tenant, path, current)
 		if current != nil {
 			f.c.VersionBefore(f.tenant, path, current.VersionID())
@@ -104,6 +106,7 @@ func (f Forecast) outnumbering(path string, current *messages.FileRow) table.Wor
 		return table.Work{}
 	}
 	before := f.c.Work()
+	// The result is not needed. The call measures the work of one walk.
 	f.c.BeyondNewest(f.tenant, path, n+1, "")
 	walk := f.c.Work().Plus(before.Times(-1))
 	return walk.Times(walks).Plus(f.row(path, current).Plus(f.keys(path, 2)).Times(neighbors))

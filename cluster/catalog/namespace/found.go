@@ -10,8 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// putFound stores a record that the scan has found. It ignores the tenant's quota: the content is on disk already, and
-// compaction would delete it otherwise.
+// putFound stores a record that the scan of a recovery has found. It ignores the tenant's quota: the content is on disk
+// already, and compaction would delete it otherwise.
 func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandResult {
 	file := put.File
 	if len(put.Extents) != 1 || put.Extents[0].ContentBytes() != file.SizeBytes {
@@ -45,6 +45,7 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	}
 	res := c.ReplaceFile(e, admitted, file, nil, c.RowWith(e, file, put.Extents))
 	t := c.TenantOf(file.Tenant).Row
+	// Usage may exceed a limit only up to its value when the limit was set. Raise that value to keep this invariant.
 	if t.Limited && t.UsedBytes > t.LimitBytes {
 		t.UsedWhenLimitedBytes = max(t.UsedWhenLimitedBytes, t.UsedBytes)
 	}
@@ -66,6 +67,7 @@ func (c *State) putFoundCopy(original, found *messages.Extent) *messages.Command
 		return &messages.CommandResult{}
 	case live == nil, live.RecordID() != original.RecordID():
 		return nil
+	// The files keep the original if it is known to be intact, or if the copy is not, or is in another tier.
 	case c.isVerified(live), !c.isVerified(found), c.VolumeByID[live.Volume].Row.Tier != tier:
 		return nil
 	}
@@ -79,6 +81,7 @@ func (c *State) hasFound(row *messages.FileRow, found *messages.PutFile) bool {
 	if row == nil {
 		return false
 	}
+	// The record's part number is its position among the file's extents.
 	extents := c.extentsFrom(row, archive.LostPart(found.File.Meta))
 	return len(extents) > 0 && extents[0].RecordID() == found.Extents[0].RecordID() && c.isVerified(extents[0])
 }
@@ -106,6 +109,7 @@ func (c *State) liveAt(at *messages.Extent) *messages.Extent {
 	return nil
 }
 
+// isVerified reports whether an extent is not lost, and its volume has enough verified members to read it.
 func (c *State) isVerified(x *messages.Extent) bool {
 	v := c.VolumeByID[x.Volume].Row
 	return storage.ExtentState(v, x) == storage.ExtentOK && v.Tolerates((*messages.VolumeMember).GetVerified) >= 0

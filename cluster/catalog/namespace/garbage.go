@@ -32,7 +32,7 @@ func (c *State) DropSharer(manifest uint64) bool {
 	return c.Remove(table.IDKey(table.PrefixShare, manifest))
 }
 
-// DiscardManifest takes an owner from a manifest, and makes it garbage if that was the last. sweep releases its records
+// DiscardManifest takes an owner from a manifest, and makes it garbage if that was the last. Sweep releases its records
 // a few at a time, so that no single entry does work in proportion to the size of a file.
 func (c *State) DiscardManifest(manifest uint64) {
 	if c.DropSharer(manifest) {
@@ -74,6 +74,7 @@ func (c *State) firstGarbage() (id uint64, next uint32, ok bool) {
 // sweepManifest releases rows of one manifest and returns the remaining budget.
 func (c *State) sweepManifest(id uint64, next uint32, budget int) int {
 	for ; budget > 0; budget-- {
+		// Removing a manifest row releases its records (Account). The first missing row is the manifest's end.
 		if !c.Remove(ManifestKey(id, next)) {
 			c.Remove(table.IDKey(table.PrefixGarbage, id))
 			c.Garbage--

@@ -14,6 +14,7 @@ import (
 )
 
 // Limits of a page of held files.
+// A held file is one that has content in given volumes. It is unrelated to holders, and to the held files of links.
 const (
 	heldPageRows  = 2048
 	heldPageNames = 256 << 10 // bytes of keys
@@ -63,10 +64,12 @@ func (c *State) nextHeld(volume uint64, from string) (owner, next string) {
 	if !ok || r.Volume != volume {
 		return "", ""
 	}
+	// A reference from a manifest names no file. The manifest's owner rows do, and each call returns one of them.
 	name, isManifest := strings.CutPrefix(owner, table.PrefixManifest)
 	if !isManifest {
 		return owner, key + "\x00"
 	}
+	// The cursor's owner belongs to the reference at from. A later reference begins with its first owner.
 	if key != from {
 		fromOwner = ""
 	}

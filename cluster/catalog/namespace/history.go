@@ -26,6 +26,7 @@ func (c *State) Version(tenant, path string, id uint64) *messages.FileRow {
 	case id == 0 || id == row.VersionID() || id == row.GetVersion():
 		return row
 	case id != model.NullVersion:
+		// A row's version differs from its id after a change of tier, for example. Either number finds it.
 		if old := c.VersionBefore(tenant, path, id+1); old.VersionID() == id || old.GetVersion() == id {
 			return old
 		}
@@ -38,6 +39,7 @@ func (c *State) Version(tenant, path string, id uint64) *messages.FileRow {
 
 // Newest returns the current file of a path, or else its newest delete marker, or nil.
 func (c *State) Newest(tenant, path string) *messages.FileRow {
+	// NullVersion serves as an upper bound here: it is above all real ids.
 	return c.VersionBefore(tenant, path, model.NullVersion)
 }
 
@@ -138,7 +140,7 @@ func (c *State) RemoveVersion(tenant, path string, row *messages.FileRow) {
 	}
 }
 
-// DropRow permanently removes a version, and frees its content and quota. For a row that may have a lock, use purge.
+// DropRow permanently removes a version, and frees its content and quota. For a row that may have a lock, use Purge.
 func (c *State) DropRow(tenant, path string, row *messages.FileRow) {
 	c.RemoveVersion(tenant, path, row)
 	c.ReleaseFile(row)
@@ -200,9 +202,10 @@ func (c *State) moveVersioned(
 }
 
 // A row has a lock only in a directory with object lock, and versioning stays enabled there (checkLockRule). So every
-// write, move and delete keeps the row as an old version, and only purge removes it. A change of tier keeps its lock.
+// write, move and delete keeps the row as an old version, and only Purge removes it. A change of tier keeps its lock.
 
-// LockRuleFor returns the object lock of a path or a prefix, or nil. A rule without one inherits it from above.
+// LockRuleFor returns the object lock of a path or a prefix, or nil. A rule without one inherits it from above: without
+// its final slash, a rule's prefix is a path in the parent directory.
 func (c *State) LockRuleFor(tenant, path string) *messages.LockRule {
 	rule := c.RuleFor(tenant, path)
 	for rule != nil && rule.Lock == nil {
@@ -227,6 +230,7 @@ func (c *State) WeakensLocked(row *messages.FileRow, to uint32, now lock.Now) bo
 	copies := func(t uint32) int {
 		return tier.Wanted(c.ClusterRow.Tiers, model.Tier(t), int(c.ClusterRow.ReplicationFactor))
 	}
+	// A higher number is a less durable tier.
 	return lock.Protects(row.Lock, now, false) != "" && (to > row.Tier || copies(to) < copies(row.Tier))
 }
 

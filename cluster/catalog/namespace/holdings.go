@@ -107,6 +107,7 @@ func (c *State) HoldingsOf(key, value string, add func(holding string, amount in
 		if holder = c.stagingHolder(tenant, path); holder != "" {
 			pending = quota.Charged(c.DecodeFile(key, value))
 		}
+	// A link's tombstones are counted under their key prefix, without a tenant or a principal.
 	case strings.HasPrefix(key, table.PrefixLinked) && len(key) > tombstonesAt && key[tombstonesAt-1] == 'd':
 		add(HoldingKey("", key[:tombstonesAt], ""), 1)
 	}
@@ -132,6 +133,8 @@ func (c *State) TrackHoldings(key, before, after string) {
 	case limited && before != "" && after != "" && !strings.HasPrefix(key, table.PrefixMultipart):
 		return // no amount depends on its value
 	}
+	// Add before subtracting, because addHolding cuts a sum off at 0. Both calls need the holder, so it is removed
+	// last.
 	c.HoldingsOf(key, after, c.addHolding)
 	c.HoldingsOf(key, before, func(holding string, amount int64) { c.addHolding(holding, -amount) })
 	if limited && after == "" {

@@ -76,7 +76,8 @@ func (c *State) LoadKeyRow(name, value string) {
 	c.addToShare(name, key, writes)
 }
 
-// splitKey returns the part of an idempotency key that names its row, and the item within that row.
+// splitKey returns the part of an idempotency key that names its row, and the item within that row. The last byte of a
+// batch's key is its item. It must be ASCII, so that the rest is still valid UTF-8.
 func splitKey(key string) (shared string, item uint32, batch bool) {
 	if last := len(key) - 1; last > 0 && key[last] < 0x80 && strings.HasPrefix(key, model.BatchKeyMark) {
 		return key[:last], uint32(key[last]), true
@@ -99,6 +100,7 @@ func (c *State) keyRowOf(tenant, shared string) *keyRow {
 	}
 	c.closeKeyRow()
 	k := &keyRow{row: messages.IdempotencyRow{Key: shared, Tenant: tenant}}
+	// Rows are named by age, so they are found by value. The encoding of key and tenant begins the stored row.
 	if name, value, found := c.Index.FindByValue(table.PrefixIdempotency, c.Encode(&k.row)); found {
 		k.name = name
 		c.Decode(name, value, &k.row)
@@ -158,6 +160,7 @@ func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messa
 	k.name = table.IDKey(table.PrefixIdempotency+KeyQueue(file.Tenant, batch), e.Index)
 	c.SetRow(k.name, &k.row)
 	share := c.addToShare(k.name, shared, 1)
+	// Enforce the limit of the owner, then of the queue, then of the cluster. Only a new row triggers this.
 	for rows := 0; rows < trimmedRows && share.keys > most; rows++ {
 		value, _ := c.Value(share.rows[0])
 		c.forgetKeyRow(t, batch, share.rows[0], value)

@@ -43,6 +43,8 @@ const (
 )
 
 func OldPrefix(tenant, path string) string { return FileKey(tenant, OldBegin+path+OldEnd) }
+
+// OldKey returns the key of an old version. The id is inverted, so that the newest version sorts first.
 func OldKey(tenant, path string, id uint64) string {
 	return OldPrefix(tenant, path) + table.Hex(^id, 16)
 }

@@ -24,6 +24,7 @@ func (c *State) StoreRules(e core.Entry, tenant, prefix string, rules lifecycle.
 	for i, rule := range rules {
 		if before := old.At(rule.Prefix); before != rule {
 			rules[i] = proto.CloneOf(rule)
+			// Compare with the old author in place, so that a rule that is only repeated keeps it.
 			rules[i].Author = before.GetAuthor()
 			if !proto.Equal(rules[i], before) {
 				rules[i].Author = e.Author
@@ -79,6 +80,7 @@ func (c *State) Reschedule(prefix string) {
 	if !c.Exists(table.PrefixScan + prefix) {
 		c.Scans++
 	}
+	// The value is where the scan continues, so a scan in progress starts over.
 	c.Set(table.PrefixScan+prefix, prefix)
 }
 

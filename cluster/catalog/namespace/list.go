@@ -79,10 +79,11 @@ func (l *Lister) Group(path string) string {
 }
 
 // walk adds files from a path on until the page is full, no file is left, or a group begins. In the last case more is
-// true, and the walk must continue at next, after the group.
+// true, and the walk must continue at again, after the group.
 func (l *Lister) walk(from string) (again string, more bool) {
 	l.c.AscendFrom(l.root+from, func(key, value string) bool {
 		path, ok := strings.CutPrefix(key, l.root)
+		// With an empty prefix, only the slash stops the walk before staged files, releases and old versions.
 		if !ok || !strings.HasPrefix(path, l.Prefix) || !strings.HasPrefix(path, "/") {
 			return false
 		}

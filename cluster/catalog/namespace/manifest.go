@@ -13,6 +13,7 @@ import (
 
 // WriteManifest appends extents to a manifest that has `from` extents so far.
 func (c *State) WriteManifest(id, from uint64, extents []*messages.Extent) {
+	// Begin with the row of the last extent, even if it is full: the next row's Start is computed from it.
 	n := uint32((max(from, 1) - 1) / core.ManifestChunkExtents)
 	row := &messages.ManifestRow{}
 	if from > 0 && len(extents) > 0 && !c.Get(ManifestKey(id, n), row) {
@@ -69,6 +70,7 @@ func (c *State) findChunk(file *messages.FileRow, offset uint64) (uint32, *messa
 	for step := 0; low < high && offset < end; step++ {
 		guess := (low + high) / 2
 		if step < interpolations {
+			// The divisor is the average size of an extent. Adding 1 keeps it above 0, and the guess below high.
 			guess = low + (offset-start)/((end-start)/(high-low)+1)
 		}
 		n := guess / core.ManifestChunkExtents
@@ -123,6 +125,7 @@ func (c *State) LostSince(index uint64, extents []*messages.Extent, manifest uin
 // Manifest returns up to most extents of a manifest from position first on, and none at its end. It decodes whole rows
 // of ManifestChunkExtents, so callers should read in large batches.
 func (c *State) Manifest(id, first uint64, most int) []*messages.Extent {
+	// No manifest is this long, and the conversion to uint32 below could wrap around.
 	if first/core.ManifestChunkExtents > core.MaxUploadExtents/core.ManifestChunkExtents {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 
 // Origin rows let a download find a file that was renamed while it was read (docs/design.md, invariant 13).
 
+// fieldFileOrigin is the protobuf field number of FileRow.Origin.
 const fieldFileOrigin = 24
 
 // OriginKey returns the key of the row which says that a file row has an origin.
@@ -41,7 +42,7 @@ func (c *State) IndexOrigin(key, before, after string) {
 	}
 }
 
-// Renamed answers a RenamedQuery.
+// Renamed answers a RenamedQuery with a file row of the tenant that has the origin, or nil.
 func (c *State) Renamed(tenant string, m *messages.RenamedQuery) *messages.ListedFile {
 	key, _ := c.First(OriginKey(m.Origin, FileKey(tenant, "")))
 	if key == "" {

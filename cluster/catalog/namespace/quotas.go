@@ -27,6 +27,7 @@ func (c *State) SetQuota(e core.Entry, set *messages.SetQuota) *messages.Command
 	row := c.TenantOf(name).Row
 	row.Limited = true
 	row.LimitBytes = set.LimitBytes
+	// This records how far the usage may legitimately be above the new limit.
 	row.UsedWhenLimitedBytes = row.UsedBytes
 	c.LimitedTenants[name] = true
 	c.RecordEvent(e, messages.EventRow_QUOTA_SET, &core.Event{Subject: name, Number: uint64(set.LimitBytes)})
@@ -133,6 +134,7 @@ func (c *State) Tenants(after string, most int, limitedOnly bool) (tenants []*me
 			return ok && len(names) <= most
 		})
 	}
+	// One more name than requested was collected, to learn whether the list continues.
 	if len(names) > most {
 		next = names[most-1]
 		names = names[:most]

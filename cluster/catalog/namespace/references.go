@@ -93,6 +93,7 @@ func (c *State) Account(key, before, after string) {
 		}
 	}
 	for _, r := range was {
+		// Remove returns false the second time for a record that the row had twice, which is counted only once.
 		if hasRecord(is, r) || !c.Remove(r.Key(key)) || c.staysLive(r.Record) {
 			continue
 		}
@@ -118,6 +119,8 @@ func (c *State) staysLive(r storage.Record) bool {
 // addReference stores a reference row, and counts the record if that is its first.
 func (c *State) addReference(r storage.LiveRecord, owner string) {
 	v := c.VolumeByID[r.Volume]
+	// A record beyond the committed end is new, which saves the search for references. AddLive halts for an unknown
+	// volume.
 	if !c.staysLive(r.Record) && (v == nil || r.Offset >= v.Row.CommittedEnd || !c.Has(r.Key(""))) {
 		c.AddLive(r, 1)
 	}
@@ -161,6 +164,7 @@ func (c *State) recordsOf(
 			named := c.describe(r, strings.TrimPrefix(key, r.Key("")))
 			named.Erasure = uint32(c.Wanted(r))
 			found = append(found, named)
+			// Skip the other references to the same record.
 			after = r.KeyIn(prefix) + "\xff"
 		}
 		after = ""
@@ -212,6 +216,7 @@ const maxRowsPerMove = 256
 func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 	from := storage.RecordAt(move.GetFrom())
 	v := c.VolumeByID[from.Volume]
+	// Compaction moves records out of a retiring volume. A conversion to another scheme does not retire it.
 	if v == nil || (v.Row.State != messages.VolumeState_RETIRING && !c.changesScheme(move)) {
 		return refusal.New("not_retiring", "volume", refusal.Decimal(from.Volume))
 	}

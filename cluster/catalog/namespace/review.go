@@ -85,6 +85,7 @@ func (c *State) queueFor(key string, r storage.Record, records int) {
 	}
 	if strings.HasPrefix(key, table.PrefixFile) {
 		asked, _ := c.askedBy(key)
+		// If the volume has marked records, this may be one, and the new reference may change its vote.
 		if c.allowed(r, asked) == c.schemeOf(r) && len(c.VolumeByID[r.Volume].Row.ConvertBytes) == 0 {
 			return
 		}
@@ -94,6 +95,7 @@ func (c *State) queueFor(key string, r storage.Record, records int) {
 
 func (c *State) schemeOf(r storage.Record) model.Scheme { return c.VolumeByID[r.Volume].Row.Scheme() }
 
+// marked reports whether a record is waiting for the conversion to another scheme.
 func (c *State) marked(r storage.Record) bool { return c.Wanted(r) != c.schemeOf(r) }
 
 func (c *State) queue(r storage.Record) { c.Set(r.KeyIn(recordReviews), "") }
@@ -191,6 +193,7 @@ func (c *State) reviewRecord(r storage.Record) {
 		if e := c.describe(r, owners[0]).Extent; e != nil {
 			c.SetWanted(r, c.schemeFor(e, v))
 		}
+	// No reference has a final path yet, so no rule applies. Remove any mark.
 	case len(owners) > 0:
 		c.SetWanted(r, c.schemeOf(r))
 	}
@@ -221,6 +224,7 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 			id, _, _ := strings.Cut(name, "/")
 			c.poll(v, table.PrefixOwner+id)
 		} else if asked, known := c.askedBy(key); known {
+			// Rules that disagree result in replicas.
 			if v.cast && asked != v.scheme {
 				asked = model.Replicated
 			}

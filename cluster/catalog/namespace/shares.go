@@ -58,6 +58,8 @@ func (c *State) ShareCharge(e core.Entry, tenant string, row *messages.FileRow) 
 	if bytes == 0 || row.SharedCharge != 0 {
 		return false
 	}
+	// Ids come from the log index, with room for 65,536 in each entry. Further ones run into the range of later
+	// entries.
 	id := max(e.Index<<16, c.NewestCharge+1)
 	for s := c.chargeOf(id); s != nil && !s.Gone; s = c.chargeOf(id) { // an earlier entry has made very many
 		id++
@@ -73,7 +75,7 @@ func (c *State) ShareCharge(e core.Entry, tenant string, row *messages.FileRow) 
 }
 
 // countShares updates the shared charges when row replaces old, and returns the bytes that this frees. Either may be
-// nil.
+// nil. It counts row first, so that a charge which both have does not end in between.
 func (c *State) countShares(row, old *messages.FileRow) (freed int64) {
 	if id := row.GetSharedCharge(); id != 0 {
 		s := c.chargeOf(id)

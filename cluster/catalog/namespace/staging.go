@@ -57,6 +57,7 @@ func (c *State) EndStagingsBelow(tenant, dir string) bool {
 		return true
 	})
 	for i, name := range open {
+		// The first area ends even without budget, so that each call makes progress.
 		if i > 0 && c.Exhausted() {
 			return false
 		}

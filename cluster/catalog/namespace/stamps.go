@@ -24,6 +24,8 @@ const (
 
 type Span = messages.ClockSpan
 
+// StampOf returns the stamp of a time in an era. The era is in the high bits, so stamps still rise after the clock has
+// stepped back. These stamps order the versions of a tenant, and are unrelated to those of links.
 func StampOf(era int, unixMicros int64) uint64 {
 	return uint64(era)<<messages.StampTimeBits | uint64(min(max(unixMicros, 1), MaxStampMicros))
 }
@@ -80,6 +82,7 @@ func (c *State) addSpan(tenant string, ended *Span) {
 	if len(spans) > maxSpans {
 		closest := 1
 		for i := 2; i < len(spans); i++ {
+			// The distance between two eras includes their high bits, so spans of one era are joined first.
 			if spans[i].First-spans[i-1].Last < spans[closest].First-spans[closest-1].Last {
 				closest = i
 			}
@@ -91,6 +94,7 @@ func (c *State) addSpan(tenant string, ended *Span) {
 	c.SetRow(table.PrefixExpired+tenant, row)
 }
 
+// ExpiredOf returns the row with a tenant's earlier spans and the gaps in its history. It is empty if none is stored.
 func (c *State) ExpiredOf(tenant string) *messages.ExpiredRow {
 	row := &messages.ExpiredRow{}
 	c.Get(table.PrefixExpired+tenant, row)

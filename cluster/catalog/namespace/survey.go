@@ -112,6 +112,7 @@ func (c *State) SurveyResult() (tenants, files uint64, differences []*messages.U
 
 // Miscounted runs a complete survey in one call. It is used by checkers.
 func (c *State) Miscounted() []*messages.UsageDifference {
+	// Keep a survey that is in progress. No row changes during this call, so it misses nothing.
 	under := c.OpenSurvey
 	c.BeginSurvey()
 	c.Survey(math.MaxInt)
@@ -127,6 +128,7 @@ func (c *State) Surveyed(key, before, after string) {
 		c.OpenSurvey = nil
 		return
 	}
+	// The survey will read a row after s.at later, with the value that it has then.
 	if key > s.at || !table.Known(key) || !slices.Contains(chargedTables, key[:2]) {
 		return
 	}

@@ -82,5 +82,6 @@ func (c *State) AddUsage(name string, more quota.Usage) {
 	t := c.TenantOf(name).Row
 	t.UsedBytes += more.Bytes
 	t.Files += more.Files
+	// This adds nothing. It checks the sums, and removes the tenant's row if that is empty now.
 	c.Charge(name, nil, nil)
 }

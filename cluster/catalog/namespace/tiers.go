@@ -15,7 +15,7 @@ const (
 )
 
 // TierUse has the number and size of the files of each tier. It is not stored: it is derived from the rows when they
-// are loaded, and updated by charge.
+// are loaded, and updated by Charge. The index is the number of the tier, so element 0 is unused.
 type TierUse [len(model.Tiers) + 1]struct{ Files, Bytes int64 }
 
 func (u *TierUse) add(tier uint32, files, bytes int64) {
@@ -64,6 +64,7 @@ func (c *State) TierUse() []*messages.TierUse {
 func (c *State) VolumeTotals(nodes []string) *messages.VolumeTotals {
 	totals := c.State.VolumeTotals(nodes)
 	for _, use := range c.SystemUse {
+		// The first element is the unencrypted content.
 		totals.ByKey[0].ContentBytes = max(0, totals.ByKey[0].ContentBytes-use.Bytes)
 	}
 	return totals

@@ -34,6 +34,7 @@ func (c *State) checkPath(tenant, path string) *messages.CommandResult {
 func (c *State) CheckAttributes(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
 	path := file.GetPath()
 	if file.GetLinkStamp() != nil && model.CheckStoredPath(path) == nil {
+		// A link may write into a release, which CheckName rejects. So check the plain path that the file stands for.
 		path = release.UserPath(path) // receiveReleaseFile decides
 	}
 	if refused := c.CheckName(file.GetTenant(), path); refused != nil && !c.refills(e, file) {

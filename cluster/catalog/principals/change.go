@@ -49,6 +49,7 @@ func (t Table) newPlan() *plan {
 // Change applies a ChangeAccess. No limit and no full disk rejects a deletion.
 func (t Table) Change(e core.Entry, m *messages.ChangeAccess) *result {
 	switch rows := len(m.GetPut()) + len(m.GetDelete()) + len(m.GetRequire()); {
+	// A command either suspends all credentials or has rows, never both or neither.
 	case m.GetSuspendAll() == (rows > 0):
 		return refusal.BadField("rows")
 	case rows > access.MaxChangeRows || proto.Size(m) > access.MaxChangeBytes:
@@ -81,6 +82,7 @@ func (t Table) Change(e core.Entry, m *messages.ChangeAccess) *result {
 	if refused := p.check(); refused != nil {
 		return refused
 	}
+	// RestrictedAt tells a recovery that lost entries may have taken access away. A replaced row counts, too.
 	for _, row := range p.dropped {
 		if row.GetPrincipal() != nil || access.Suspendable(access.KindOf(row)) {
 			p.totals.RestrictedAt = e.Index
@@ -159,6 +161,7 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 		row.CreatedUnixMs = given.CreatedUnixMs
 	}
 	switch {
+	// Version 0 creates a row. Any other must be the version that the proposer has read.
 	case p.added[key] != nil, given.Version == 0 && old != nil:
 		return refuse("access_exists", row)
 	case given.Version != 0 && !p.unchanged(old, given):
@@ -168,6 +171,8 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 		p.drop(key, old)
 	}
 	switch {
+	// Only tokens, keys and join tokens are removed after their expiry. That time is on the expiry clock, so a wall
+	// clock that jumps ahead later removes nothing.
 	case row.ExpiresUnixMs == 0 || (access.OwnerKey(row) == "" && row.GetJoinToken() == nil):
 	case row.ExpiresUnixMs == old.GetExpiresUnixMs():
 		row.RemoveAtMs = old.RemoveAtMs
@@ -199,6 +204,7 @@ func (p *plan) dropImplicit() {
 // check rejects a plan after which the table would be inconsistent or too large.
 func (p *plan) check() *result {
 	taken := map[string]bool{}
+	// owners has the principals that were checked. "" is the owner of rows that need none.
 	owners := map[string]bool{"": true}
 	for _, key := range slices.Sorted(maps.Keys(p.added)) {
 		row := p.added[key]
@@ -226,6 +232,7 @@ func (p *plan) check() *result {
 		if account[:1] == ofTenant {
 			limit.usage = p.shareOf(account)
 		}
+		// Only growth is rejected, so an account above its limit can still shrink.
 		if used := p.usedWith(account, more); (more.rows > 0 && used.rows > limit.rows) ||
 			(more.bytes > 0 && used.bytes > limit.bytes) {
 			return refusal.New("access_full", "scope", limit.scope, "rows", refusal.Signed(limit.rows),
@@ -257,6 +264,7 @@ func (p *plan) commit() {
 			p.c.Remove(index)
 		}
 		p.totals.Digest -= access.RowDigest(row)
+		// Nodes learn of a deletion from a tombstone. A row that keeps its id is replaced by its new version instead.
 		if p.added[key].GetId() != row.Id {
 			p.c.Set(table.IDKey(byVersion, p.nextVersion(p.totals)), table.IDKey(tombstone, row.Id))
 		}

@@ -27,7 +27,8 @@ const (
 	tombstone = "-"
 )
 
-// KeptDeletions is the number of versions for which a deletion stays in the pages.
+// KeptDeletions is the number of versions for which a deletion stays in the pages. A node that has missed one gets
+// another digest than the catalog's, and reads all rows again.
 const KeptDeletions = 8192
 
 const totalsName = "totals"
@@ -119,7 +120,8 @@ func (t Table) nextVersion(totals *messages.AccessTotals) uint64 {
 	return totals.Version
 }
 
-// SuspendAll suspends all credentials and issuers, in constant time.
+// SuspendAll suspends all credentials and issuers, in constant time. It changes no row: readers treat those with a
+// version below SuspendedBelow as suspended (access.Effective).
 func (t Table) SuspendAll() {
 	if totals := t.Totals(); totals.Version > 0 {
 		totals.SuspendedBelow = t.nextVersion(totals)
@@ -182,6 +184,7 @@ func (t Table) NextDue() string {
 
 // RemoveExpired removes some of the credentials that expired long ago.
 func (t Table) RemoveExpired() {
+	// One credential is removed even if the entry's budget is used up, so that removal always advances.
 	for i := 0; i == 0 || (i < access.MaxChangeRows && !t.c.Exhausted()); i++ {
 		key := t.NextDue()
 		if key == "" {

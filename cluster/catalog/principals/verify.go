@@ -30,6 +30,7 @@ func (t Table) Verify(problem func(format string, args ...any)) {
 	oldest := table.IDKey(byVersion, totals.Version-min(totals.Version, KeptDeletions))
 	t.c.Ascend(table.PrefixAccessIndex, func(rest, value string) bool {
 		key := table.PrefixAccessIndex + rest
+		// A recent tombstone has no row, and is left out. One that should have been forgotten causes a mismatch.
 		if !strings.HasPrefix(key, byVersion) || !strings.HasPrefix(value, tombstone) || key <= oldest {
 			indexed.Add(key, value)
 		}
