@@ -71,7 +71,7 @@ type Adoption struct {
 }
 
 // CheckRepeat returns nil if the stored row of an access key is the result of the same adoption, and otherwise conflict
-// with the difference. secret is that of the row. The first expiry stays, unless it is later than the request allows.
+// with the difference. secret is that of the row. A repeat never changes the expiry.
 func (d *Delegator) CheckRepeat(a Adoption, row *messages.AccessRow, secret []byte, now time.Time) error {
 	differs := func(how string) error {
 		return model.Errorf(model.CodeConflict, opDelegate,
@@ -98,6 +98,8 @@ func (d *Delegator) CheckRepeat(a Adoption, row *messages.AccessRow, secret []by
 		return differs("and has expired")
 	case row.Suspended:
 		return differs("and is suspended until 'tiercel access resume'")
+	// A request without an expiry means "never" only if the caller's own credential never expires. With an expiry, the
+	// key may end earlier than requested, because a repeat of the same lifetime gives a later date.
 	case a.Expires.IsZero() && !ends.IsZero() && !d.outlivedBy(0),
 		!a.Expires.IsZero() && (ends.IsZero() || ends.After(a.Expires.Add(expirySlack))):
 		return differs("with another expiry")

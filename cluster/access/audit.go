@@ -68,6 +68,7 @@ func (t *Table) SetAuditRule(tenant string, operator bool, rule model.Grant) (*m
 		return nil, model.Errorf(model.CodeQuotaExceeded, op, "at most %d prefixes can be watched", model.MaxGrants)
 	case rule.Actions != 0:
 		rules = append(rules, rule)
+	// The remaining cases remove a rule. Here the prefix had none; in the next case it was the last one.
 	case len(rules) == len(before):
 		return nil, model.Errorf(model.CodeNotFound, op,
 			"you have no rule for %.200q; the operator and the tenant each remove only their own rules", rule.Prefix)

@@ -82,6 +82,7 @@ func (r *Request) sessionAllows() bool {
 	}
 	// The caller wrote this policy, so its conditions must reveal nothing about an object that the caller cannot read.
 	guarded := *r
+	// probes is set once a condition has asked for such a fact. The request is then denied, whatever its value is.
 	probes := false
 	if r.Fact != nil {
 		plain := *r // a copy keeps r off the heap
@@ -119,7 +120,8 @@ func (r *Request) principalReads(action, versionAction string) bool {
 	return effect == policy.Allow || (effect != policy.Deny && read.missing() == 0)
 }
 
-// allowedIndirectly reports whether a policy allows all that an S3 request leads to.
+// allowedIndirectly reports whether a policy allows all that an S3 request leads to: the deletion of any object of the
+// bucket for SetsExpiry, and the action under any conditions for MakesPublic.
 func (r *Request) allowedIndirectly(p *policy.Policy) bool {
 	switch r.S3.Purpose {
 	case SetsExpiry:
@@ -151,7 +153,7 @@ func (r *Request) deniedIndirectly(p *policy.Policy) string {
 	return ""
 }
 
-// s3BucketEffect applies the policy of its bucket to an S3 request.
+// s3BucketEffect applies the policy of its bucket to an S3 request. An empty effect leaves the decision to the grants.
 func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
 	p := r.Policy
 	purpose := r.S3.Purpose
@@ -160,6 +162,8 @@ func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
 		name = r.Who.Name
 	}
 	switch {
+	// No policy can lock an admin out of the policy itself. Others must not lift a Deny that binds them, or that an
+	// admin has written, and no Allow lets them change the policy.
 	case (purpose == ReadsPolicy || purpose == ChangesPolicy) && Holds(r.Who, model.ActionAdmin):
 		return "", ""
 	case purpose == ChangesPolicy && (p.Restricts(name) || (r.PolicyByAdmin && p.HasDeny())):
@@ -180,13 +184,15 @@ func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
 	if effect == policy.Allow && purpose == MakesPublic && !r.allowedIndirectly(r.Policy) {
 		return "", "" // an ACL has no conditions, so it can pass on only a right that has none
 	}
+	// An Allow for the principal must not widen a personal credential beyond the limit that its creator has chosen.
 	if effect == policy.Allow && r.exceedsLimit() {
 		return "", ""
 	}
 	return effect, action
 }
 
-// bucketEffect applies the bucket policies.
+// bucketEffect applies the bucket policies. Outside of S3 they can only deny, and are consulted only for a request that
+// the grants allow, so that a refusal reveals no policy to a caller without rights.
 func (r *Request) bucketEffect() (effect policy.Effect, bucket, action string) {
 	switch {
 	case r.S3 != nil && r.Policy != nil:
@@ -211,6 +217,8 @@ func (r *Request) deniedAnywhere() (bucket, action string) {
 	case r.Scope == File:
 		return "", ""
 	}
+	// The request is on a tree above the buckets, such as "/" or "/mod", or on lost+found. It includes each bucket
+	// whose name begins with first.
 	for _, bucket := range slices.Sorted(maps.Keys(r.Policies)) {
 		if !strings.HasPrefix(bucket, first) {
 			continue
@@ -222,7 +230,8 @@ func (r *Request) deniedAnywhere() (bucket, action string) {
 	return "", ""
 }
 
-// keyIn is KeyOf. It drops the last name of a tree's prefix if that can begin a name that stands for an empty segment.
+// keyIn is KeyOf for the path of a request. A tree's prefix may end within the name of an EmptySegment or a directory
+// marker, which S3 keys spell differently. It is then widened to its directory, so that no Deny is missed.
 func (r *Request) keyIn(bucket, path string) string {
 	end := strings.LastIndexByte(path, '/') + 1
 	if name := path[end:]; r.Scope == Tree &&
@@ -260,7 +269,8 @@ func (r *Request) deniedIn(bucket, key string, tree bool) string {
 	return ""
 }
 
-// unknown reports whether a condition key can have any value. New keys do, until they are listed here.
+// unknown reports whether a condition key must be assumed to have any value, because a request outside of S3 does not
+// determine it. That is the default, so a newly supported key fails closed.
 func (e *Equivalent) unknown(key string) bool {
 	switch key {
 	case policy.KeySourceIP, policy.KeySecureTransport, policy.KeyReferer, policy.KeyUserAgent, policy.KeyPrefix:

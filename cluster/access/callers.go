@@ -51,7 +51,8 @@ func (cache *callerCache) set(hash Hash) *[2]atomic.Pointer[caller] {
 	return &cache[int(binary.BigEndian.Uint16(hash[:]))%len(cache)]
 }
 
-// get returns nil unless the table of this generation has accepted the credential, and it has not expired since.
+// get returns nil unless the table of this generation has accepted the credential, and it has not expired since. Each
+// change of the rows makes a table with a new generation, which invalidates all entries.
 func (cache *callerCache) get(hash Hash, generation uint64, now time.Time) *caller {
 	if cache == nil {
 		return nil
@@ -76,6 +77,7 @@ func (cache *callerCache) put(c *caller, generation uint64) {
 	}
 	c.generation.Store(generation)
 	set := cache.set(c.hash)
+	// The newest entry takes the first slot and pushes the previous one to the second, unless that is the same.
 	if older := set[0].Swap(c); older != c {
 		set[1].Store(older)
 	}

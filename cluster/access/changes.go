@@ -92,7 +92,7 @@ func (e *Entry) ends() string {
 	return e.Expires.UTC().Format(time.RFC3339)
 }
 
-// changed describes how now differs from e, or returns "".
+// changed describes how now, the newer entry of the same name, differs from e. It returns "" if it does not.
 func (e *Entry) changed(now *Entry) string {
 	var out []string
 	if e.Hash != now.Hash {

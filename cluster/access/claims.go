@@ -61,6 +61,7 @@ func (c Claims) Matching(mappings []*messages.ClaimMapping) (matching []*message
 
 // value returns a claim, or nil. It omits an unverified email address, which its user may have chosen freely.
 func (c Claims) value(path string) any {
+	// The claim email_verified is accepted both as a boolean and as a string.
 	if verified := c["email_verified"]; path == "email" && verified != true && verified != "true" {
 		return nil
 	}
@@ -133,6 +134,7 @@ func (v *VerifiedJWT) Principals(t *Table, now time.Time) (all []model.Principal
 			all = append(all, p)
 		}
 	}
+	// A revocation may apply to one tenant only, so it is an error only if no other mapping is left.
 	if len(all) == 0 && err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ func Person(who *model.Principal) string {
 // A principal can contain colons. So can a subject, which stands only for itself.
 func ContainsPerson(people []string, person string) bool {
 	first, _, hasColon := strings.Cut(person, ":")
+	// person is a group if it is a bare ISSUER, or begins with TENANT/. Otherwise it is ISSUER:SUBJECT.
 	isGroup := !hasColon || strings.Contains(first, "/")
 	return slices.ContainsFunc(people, func(name string) bool {
 		rest, found := strings.CutPrefix(name, person)
@@ -91,6 +92,7 @@ func (d *Delegator) checkDepth() error {
 
 // checkRevoked returns unauthenticated if one of the people behind a JWT or a session was revoked after its issue.
 func (t *Table) checkRevoked(tenant string, people []string, issuedUnixMs int64) error {
+	// The row without a tenant has the revocations that apply to all tenants.
 	for _, owner := range [...]string{"", tenant} {
 		row := t.Row(messages.AccessKind_ACCESS_REVOCATIONS, owner, revocationsName)
 		for _, r := range row.GetRevocations().GetEntries() {
@@ -126,6 +128,7 @@ func (d *Delegator) Revoke(tenant string, aliases ...string) (changes []*message
 	if err := d.Covers(&model.Principal{Name: aliases[0], Tenant: tenant, Role: model.RoleAdmin}); err != nil {
 		return nil, err
 	}
+	// The id is 0 for the local token and for a token file. Those have no row that the revocation could remove.
 	if d.who.CredentialID != 0 && named(revocableNames(d.who)...) {
 		return nil, model.Errorf(model.CodeConflict, opDelegate,
 			"your own credential goes back to %q; use another, such as a node's local token", aliases[0])
@@ -225,6 +228,7 @@ func (d *Delegator) WithoutAddress(tenant, person string) (people []string) {
 	isAddress := func(name string) bool { return strings.HasPrefix(name, issuer+":") && strings.Contains(name, "@") }
 	for _, row := range d.rowsOf(tenant, messages.AccessKind_ACCESS_TOKEN, messages.AccessKind_ACCESS_KEY) {
 		for i, name := range row.CreatedBy {
+			// A sign-in with an address is recorded as ISSUER:SUB followed by ISSUER:ADDRESS; see creators.
 			hasAddress := isAddress(name) || (i+1 < len(row.CreatedBy) && isAddress(row.CreatedBy[i+1]))
 			if strings.HasPrefix(name, issuer+":") && !hasAddress {
 				people = append(people, name)

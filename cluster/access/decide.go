@@ -81,7 +81,7 @@ const (
 // Decision is the result of Decide. The zero value denies.
 type Decision struct {
 	Allowed bool
-	// Explicit means that the request lacks more than a grant.
+	// Explicit means that the tenant, a policy or a staging area denies the request, so a further grant would not help.
 	Explicit bool
 
 	cause          cause
@@ -117,6 +117,8 @@ func Decide(r *Request) Decision {
 		return Decision{Explicit: true, cause: bySessionPolicy}
 	case r.missing() == 0 || r.resumesStaging():
 		return Decision{Allowed: true}
+	// A policy can stand in for grants on files. It stands in for the action admin only if an admin has written it, or
+	// a read-write key could allow itself to bypass a governance retention.
 	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
 		(r.PolicyByAdmin && r.missing() == model.ActionAdmin)):
 		return Decision{Allowed: true, cause: byBucketPolicy}
@@ -127,6 +129,8 @@ func Decide(r *Request) Decision {
 }
 
 func (r *Request) reachesTenant() bool {
+	// An unsigned request is bound to no tenant. A link token of the cluster serves the links of all tenants, although
+	// TenantFor would limit it to the default one.
 	if r.Who == nil || (r.Who.Cluster() && r.Actions == model.ActionLink) {
 		return true
 	}

@@ -100,7 +100,8 @@ func (d *Delegator) CoversPolicies(tenant, name string, byBucket map[string]*pol
 	return nil
 }
 
-// outlivedBy reports whether an expiry, in which 0 means never, is after that of the caller's credential or issuer.
+// outlivedBy reports whether an expiry, in which 0 means never, is after that of the caller's credential or issuer. So
+// outlivedBy(0) reports whether the caller's access expires at all.
 func (d *Delegator) outlivedBy(unixMs int64) bool {
 	return !d.who.Expires.IsZero() && (unixMs == 0 || unixMs > d.who.Expires.UnixMilli())
 }
@@ -160,6 +161,7 @@ func (d *Delegator) Create(
 			credential.Name, Binding(tenant))
 	case existing == nil:
 		change.Put = append(change.Put, d.newPrincipal(wanted, true))
+	// Includes returns nil for "yes". Rights are equal if each side includes the other.
 	case Includes(existing, wanted) != nil || Includes(wanted, existing) != nil:
 		return nil, model.Errorf(model.CodeConflict, opDelegate,
 			"the principal %q exists with other rights; choose another name, or give it as the principal without a "+
@@ -204,6 +206,8 @@ func (d *Delegator) SetPrincipal(p *model.Principal) (*messages.ChangeAccess, er
 		if err := d.Covers(old); err != nil {
 			return nil, err
 		}
+		// The change adds rights if the old ones do not include the new ones. A caller whose access expires must not
+		// pass its rights to a credential that lasts longer.
 		if Includes(old, p) != nil && d.outlivedByCredentialOf(p) {
 			return nil, model.Errorf(model.CodePermissionDenied, opDelegate,
 				"%q has a credential or an issuer that outlives your credential, so you cannot add to its rights",
@@ -285,6 +289,7 @@ func (d *Delegator) batch(changes *[]*messages.ChangeAccess) *messages.ChangeAcc
 	const batchBytes = 128 << 10 // leaves room for a row and its principal of the largest size
 	if n := len(*changes); n > 0 {
 		last := (*changes)[n-1]
+		// A row takes up to two places: its own, and that of its principal in Require.
 		if len(last.Put)+len(last.Delete)+len(last.Require)+2 <= MaxChangeRows && proto.Size(last) <= batchBytes {
 			return last
 		}

@@ -30,9 +30,11 @@ func (f *Follower) Apply(page *messages.AccessPage) *Table {
 	case f.table == nil:
 		f.table = &Table{unseal: f.Unseal, tokenCache: new(callerCache), keyCache: new(callerCache)}
 		f.suspendedBelow = below
+	// A suspension of all credentials rewrites no row, so no page lists them. Read all rows again.
 	case f.suspendedBelow != below:
 		*f = Follower{Unseal: f.Unseal}
 		return nil
+	// Requests read the table that was handed out without locks, so a change needs a copy.
 	case f.shared && (len(page.Rows)+len(page.Deleted) > 0 || selfService != f.table.selfService):
 		f.table = f.table.clone()
 		f.shared = false
@@ -44,6 +46,7 @@ func (f *Follower) Apply(page *messages.AccessPage) *Table {
 		f.table.remove(f.table.ids.Get(id))
 	}
 	for _, row := range page.Rows {
+		// The digest is that of the stored row, without the suspension, because the catalog sums those.
 		f.table.put(Effective(row, f.suspendedBelow), RowDigest(row))
 	}
 	if f.after = page.Through; f.after < page.Totals.GetVersion() {

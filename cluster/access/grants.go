@@ -89,6 +89,7 @@ func Readable(who *model.Principal, prefix string) (parts []string) {
 	var all []string
 	for _, g := range who.Grants {
 		if g.Actions&model.ActionRead != 0 && strings.HasPrefix(g.Prefix, prefix) {
+			// A grant on "/a" covers both the file "/a" and the directory "/a/".
 			all = append(all, g.Prefix, model.AsDirectory(g.Prefix))
 		}
 	}
@@ -118,6 +119,7 @@ func (r *Request) missing() model.Actions {
 		return r.Actions
 	}
 	lacks := r.Actions &^ r.Who.Granted(r.judgedPath())
+	// Somewhere is satisfied by any one place below the prefix at which all lacking actions are granted.
 	if lacks != 0 && r.Scope == Somewhere {
 		prefix := model.Destination(r.Path)
 		for _, g := range r.Who.Grants {

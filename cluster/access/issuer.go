@@ -70,6 +70,7 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		return nil, err
 	}
 	change.Put = append(change.Put, row)
+	// If the caller's access expires, so does the issuer. Otherwise the caller could sign in through it afterwards.
 	if d.outlivedBy(0) {
 		row.ExpiresUnixMs = d.who.Expires.UnixMilli()
 	}
@@ -90,6 +91,8 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		}
 		row.ExpiresUnixMs = old.ExpiresUnixMs
 	}
+	// Sessions refer to the issuer's id. It stays only if no trust is withdrawn, and the row is not suspended: a
+	// suspended issuer may have been revoked in changes that were lost.
 	if !old.Suspended && d.trustsAllOf(issuer, old.GetIssuer()) {
 		row.Id = old.Id
 		row.Version = old.Version
@@ -160,6 +163,7 @@ func (d *Delegator) bindMappings(change *messages.ChangeAccess, mappings []*mess
 // trustsAllOf reports whether a certainly gives each token all principals that b gives it.
 func (d *Delegator) trustsAllOf(a, b *messages.IssuerRow) bool {
 	return verifiesAllOf(a, b) && containsAll(a.Mappings, b.Mappings, func(ofA, ofB *messages.ClaimMapping) bool {
+		// A mapping to a deleted principal gives nothing, so dropping it withdraws no trust.
 		return d.table.ByID(ofB.PrincipalId) == nil || sameMapping(ofA, ofB)
 	})
 }

@@ -94,6 +94,8 @@ func (t *Table) JoinToken(token JoinToken, now time.Time) (*messages.AccessRow, 
 // never joined. running says whether it responds to the cluster.
 func (t JoinToken) Admits(node model.NodeID, worker *messages.WorkerRow, running bool) error {
 	var reason string
+	// A node without a row is new, and any token admits it. The identity of a member is handed out again only for a
+	// rejoin token, and only while no process answers under that identity.
 	switch {
 	case worker == nil:
 		return nil
@@ -120,6 +122,7 @@ func (d *Delegator) CreateJoinToken(
 	}
 	row := t.Row(name, expires)
 	change := d.Change()
+	// A principal without a tenant is bound to the cluster, so this needs all rights of an admin of the cluster.
 	if err := cmp.Or(d.Covers(&model.Principal{Name: name, Role: model.RoleAdmin}), err); err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ func NewKey(random io.Reader) (access, secret string, err error) {
 	return access, base64.RawURLEncoding.EncodeToString(raw[accessKeyBytes:]), nil
 }
 
-// hashed returns the entry with the hash of both keys, by which changes are noticed.
+// hashed returns the key with Hash set to the hash of both keys, by which ChangesBetween notices a new secret.
 func (k Key) hashed() Key {
 	k.Hash = sha256.Sum256([]byte(k.Access + "\x00" + k.Secret))
 	return k

@@ -18,6 +18,7 @@ func ListWithin(list Lister, req *messages.List, parts []string) (*messages.List
 	last := req.After
 	for _, part := range parts {
 		sub := proto.CloneOf(req)
+		// group is the common prefix under which the delimiter hides this part, or "" if its files are listed.
 		group := ""
 		sub.Prefix = part
 		sub.Delimiter = ""
@@ -25,6 +26,7 @@ func ListWithin(list Lister, req *messages.List, parts []string) (*messages.List
 		if i := strings.IndexByte(part[len(req.Prefix):], '/'); i >= 0 && req.Delimiter != "" {
 			group = part[:len(req.Prefix)+i+1]
 		}
+		// Skip what has been listed already. A directory that sorts before last is kept if last is inside of it.
 		if (group != "" && group <= last) || (part < last && (sub.OnePath || !strings.HasPrefix(last, part))) {
 			continue
 		}
@@ -33,6 +35,7 @@ func ListWithin(list Lister, req *messages.List, parts []string) (*messages.List
 			out.Next = last
 			break
 		}
+		// One file is enough to show that the group exists.
 		if group != "" {
 			sub.Limit = 1
 		}
@@ -64,6 +67,7 @@ func listPart(list Lister, req *messages.List) (*messages.ListReply, error) {
 	if !req.OnePath || req.Of != messages.List_FILES {
 		return list(req)
 	}
+	// A path sorts before all longer paths that begin with it, so it is the first result if it exists.
 	req.OnePath = false
 	req.Limit = 1
 	page, err := list(req)

@@ -122,6 +122,8 @@ func (t *Table) callerOf(
 		return who, nil
 	}
 	c := it.caller.Load()
+	// Successive tables share the item of an unchanged credential, and so its cached caller. That is stale if the
+	// principal's row was replaced, which gives the principal another item.
 	if c == nil || c.expired(now) || c.owner != t.principalItem(c.Tenant, c.Name) {
 		credential := it.peek()
 		owner, _ := t.rows.Get(OwnerKey(credential))
@@ -261,5 +263,6 @@ func (t *Table) Digest() uint64 {
 	if t == nil {
 		return 1
 	}
+	// The lowest bit is given up to keep the result from being 0.
 	return t.digest | 1
 }

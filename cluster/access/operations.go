@@ -41,7 +41,8 @@ func onBucket(actions model.Actions, name string) *Operation {
 	return &Operation{actions, Equivalent{Bucket: name}}
 }
 
-// The operations. They are never modified.
+// The operations. They are never modified. Some are recognized by their address, so callers must not copy them: Read
+// and Describe, for example, differ in nothing else.
 var (
 	Inspect      = onObjects(model.ActionRead) // see that a directory, a rule or a release exists
 	Read         = onObjects(model.ActionRead, s3Get)

@@ -22,6 +22,7 @@ func deniedSelfService(format string, args ...any) error {
 
 // mappingID identifies a mapping for as long as its issuer has accepted the same tokens for it without interruption.
 func mappingID(issuer *messages.AccessRow, m *messages.ClaimMapping) uint64 {
+	// The issuer gets a new id when any mapping is removed. TrustedSince then keeps the earlier id for the others.
 	text := binary.BigEndian.AppendUint64(make([]byte, 0, 256), cmp.Or(m.TrustedSince, issuer.Id))
 	text = binary.BigEndian.AppendUint64(text, m.PrincipalId)
 	for _, c := range m.Claims {
@@ -85,7 +86,8 @@ func (t *Table) checkOrigin(o *messages.AccessOrigin, principal *model.Principal
 	return expiryOf(row), Usable(row, now)
 }
 
-// checkSelfService returns an error with a code if an admin has turned self-service off.
+// checkSelfService returns an error with the given code if an admin has turned self-service off. The setting is both
+// the longest lifetime and, at 0, the switch.
 func (t *Table) checkSelfService(code model.Code) error {
 	if t.selfService > 0 {
 		return nil

@@ -33,6 +33,7 @@ func creatorOf(row *messages.AccessRow) string {
 	switch o := row.GetPersonal().GetOrigin(); {
 	case o.GetIssuer() != "":
 		return o.Issuer + ":" + o.Sub
+	// The origin is a token. CreatedBy is that token's lineage, which ends with its holder.
 	case o != nil && len(row.CreatedBy) > 0:
 		return row.CreatedBy[len(row.CreatedBy)-1]
 	}
@@ -71,12 +72,14 @@ func (t *Table) CreatedWith(token *messages.AccessRow) []*messages.AccessRow {
 func (t *Table) CheckPersonal(row *messages.AccessRow, now time.Time) (ends time.Time, err error) {
 	owner := t.Principal(row.Tenant, OwnerName(row))
 	if owner == nil {
+		// Usable of nil is the error for a revoked credential.
 		return expiryOf(row), Usable(nil, now)
 	}
 	if err := t.checkSelfService(model.CodeUnauthenticated); err != nil {
 		return expiryOf(row), err
 	}
 	ends, err = t.checkOrigin(row.Personal.Origin, owner, now)
+	// The current setting counts, so lowering it also shortens the credentials that exist.
 	ends = earlierExpiry(earlierExpiry(ends, expiryOf(row)), time.UnixMilli(row.CreatedUnixMs).Add(t.selfService).UTC())
 	if err == nil && !now.Before(ends) {
 		err = rowExpired(row, ends)

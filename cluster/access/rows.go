@@ -30,6 +30,7 @@ var rowKinds = new(messages.AccessRow).ProtoReflect().Descriptor().Oneofs().ByNa
 // KindOf returns the kind of a row, which may be nil.
 func KindOf(row *messages.AccessRow) messages.AccessKind {
 	if field := row.ProtoReflect().WhichOneof(rowKinds); field != nil {
+		// The values of AccessKind are the field numbers of the oneof.
 		return messages.AccessKind(field.Number())
 	}
 	return messages.AccessKind_ACCESS_NONE
@@ -73,6 +74,7 @@ func NewID(random io.Reader) (uint64, error) {
 	if _, err := io.ReadFull(random, raw[:]); err != nil {
 		return 0, model.Errorf(model.CodeInternal, "make an id", "no random bytes: %w", err)
 	}
+	// 0 is not a valid id.
 	return max(1, binary.BigEndian.Uint64(raw[:])), nil
 }
 
@@ -209,6 +211,7 @@ func rowExpired(row *messages.AccessRow, at time.Time) error {
 // Retains returns unauthenticated unless a credential still has the principal and all the rights with which a request
 // in flight began.
 func Retains(current, was *model.Principal) error {
+	// Rights change only at the prefix of a grant, so it is enough to compare them there, and at "/" for the role.
 	lost := func(g model.Grant) bool { return was.Granted(g.Prefix)&^current.Granted(g.Prefix) != 0 }
 	if current != was && (current.ID != was.ID || current.Name != was.Name || current.Tenant != was.Tenant ||
 		lost(model.Grant{Prefix: "/"}) || slices.ContainsFunc(was.Grants, lost)) {

@@ -52,7 +52,8 @@ func HashOf(secret string) (Hash, error) {
 		SecretPrefix, secretDigits)
 }
 
-// notInSecret accepts all of base64url, because token files outlast formats, and have such tokens.
+// notInSecret reports whether a character cannot be part of a secret. NewSecret never uses "-" and "_", but token files
+// outlast formats, and may have tokens in base64url.
 func notInSecret(r rune) bool {
 	return (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && r != '-' && r != '_'
 }

@@ -81,6 +81,8 @@ func SessionOfIssuer(who *model.Principal, now time.Time) STSSession {
 	}
 }
 
+// parentDigest identifies the key that has started a session. A key of the token file has no id, so only this shows
+// that its secret or its principal was replaced.
 func parentDigest(secret string, who *model.Principal) []byte {
 	sum := sha256.Sum256([]byte(who.Tenant + "\x00" + who.Name + "\x00" + secret))
 	return sum[:16]
@@ -89,6 +91,7 @@ func parentDigest(secret string, who *model.Principal) []byte {
 // Narrow returns a session without keys that has the origin and subject of s, and ends no later. name and policy may be
 // empty. It returns permission_denied if s has a policy.
 func (s STSSession) Narrow(name, policy string, until time.Time) (STSSession, error) {
+	// A session has room for one policy. The new session would replace it, and so escape its limits.
 	if s.Policy != "" {
 		return STSSession{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
 			"a session with a policy cannot start another one; use the credentials that started it")
@@ -97,6 +100,7 @@ func (s STSSession) Narrow(name, policy string, until time.Time) (STSSession, er
 		return STSSession{}, model.Errorf(model.CodePermissionDenied, opAuthorize,
 			"these credentials were delegated too often to start a session; use those that created them")
 	}
+	// A caller can name only a session that has no subject yet, and so cannot hide an identity from the audit log.
 	if s.Subject == "" && name != "" {
 		s.Subject = chosenSubject + name
 	}

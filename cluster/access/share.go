@@ -51,6 +51,7 @@ func NewShareLink(t *Table, who *model.Principal, bearer string, wanted time.Dur
 	case model.SourceNode:
 		err = deniedSelfService("the local token is valid only on this machine, so it cannot share a file; use a " +
 			"token of 'tiercel access token create'")
+	// originOf rejects an STS session. After a sign-in the link may outlast the JWT, but not the issuer.
 	case model.SourceIssuer, model.SourceSession:
 		link.PrincipalID = who.ID
 		link.CreatedBy = who.CreatedBy
@@ -95,9 +96,9 @@ func (l *ShareLink) signedInCreator(t *Table, now time.Time) (*model.Principal, 
 	who.CreatedBy = l.CreatedBy
 	who.SignIn.Sub = l.Origin.GetSub()
 	_, err := t.checkOrigin(l.Origin, &who, now)
-	// The time of the sign-in counts: a node that is cut off can create a link long after the revocation.
 	if err != nil {
 		return &who, err
 	}
+	// The time of the sign-in counts: a node that is cut off can create a link long after the revocation.
 	return &who, t.checkRevoked(who.Tenant, revocableNames(&who), l.SignedIn)
 }

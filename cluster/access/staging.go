@@ -11,6 +11,7 @@ import (
 // Each subject that an issuer maps to it is another one, together with that subject's personal credentials.
 func StagingOwner(who *model.Principal) model.StagingWriters {
 	identity := []string{who.Tenant, who.Name, strconv.FormatUint(who.ID, 10)}
+	// A session's name is chosen freely by its caller, so it does not make a separate owner.
 	if who.Subject != "" && !strings.HasPrefix(who.Subject, chosenSubject) {
 		issuer := who.Credential
 		if who.Personal != nil {
@@ -44,8 +45,10 @@ func OwnsStaging(who *model.Principal, path string) bool {
 // addition. Not even an admin writes to the area of somebody else.
 func (r *Request) stagingAllows() bool {
 	switch {
+	// The operation Stage on the address of an area discards it.
 	case r.Like == &Stage.Like:
 		return OwnsStaging(r.Who, r.Path) || Holds(r.Who, model.ActionAdmin)
+	// Only the server uses such an area, for an unfinished push or fetch.
 	case model.InPrivateStaging(r.Path):
 		return false
 	case r.Actions&^model.ActionRead == 0 || OwnsStaging(r.Who, r.Path):

@@ -40,6 +40,7 @@ func (e *Entry) Check() (problems []error) {
 	if err := CheckName(e.PrincipalName); err != nil && e.PrincipalName != "" {
 		add("principal: %w", err)
 	}
+	// The role may be omitted only if there are grants.
 	if !e.Role.Valid() && (e.Role != "" || len(e.Grants) == 0) {
 		add("role: %q is not one of read-only, read-write, admin, metrics and link", e.Role)
 	}
@@ -126,6 +127,7 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 		}
 		names[e.Name] = true
 		t.tokens.Set(string(e.Hash[:]), fileItem(e.Principal()))
+		// A sum does not depend on the order of the entries.
 		t.digest += e.digest(e.Hash.String())
 	}
 	t.listed = make([]Key, len(keys))

@@ -38,6 +38,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	found, next := c.ExtentsInVolumes(named, after, rows)
 	for _, n := range found {
 		state := pieceState(volumes[n.Extent.Volume], n.Extent)
+		// An unspecified state means that the extent is readable: it is outside the lost ranges of its volume.
 		if state == messages.ContentState_CONTENT_STATE_UNSPECIFIED || n.Upload != 0 ||
 			n.Tenant == model.SystemTenant || (tenant != "" && n.Tenant != tenant) {
 			continue
@@ -49,6 +50,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 		piece.SizeBytes = row.GetSizeBytes()
 		piece.Old = row.Old()
 		piece.Tier = row.GetTier()
+		// Only the first piece of a further file shows that the last one is complete. The next page begins with it.
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
 			p.Files = p.Files[:len(p.Files)-1]
 			last := p.Files[len(p.Files)-1]
@@ -77,6 +79,7 @@ func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages
 	}
 	last.Version = f.Version
 	last.SizeBytes = max(last.SizeBytes, f.SizeBytes)
+	// The states are numbered by severity.
 	last.State = max(last.State, f.State)
 	for _, id := range f.Volumes {
 		if at, there := slices.BinarySearch(last.Volumes, id); !there {
@@ -110,6 +113,7 @@ func restState(row *messages.VolumeRow, stands replication.Availability) message
 		return messages.ContentState_CONTENT_DAMAGED
 	case stands.Stranded:
 		return messages.ContentState_CONTENT_STRANDED
+	// Lost is also set if only some ranges are lost, and pieceState checks those. Without ranges it means all.
 	case stands.Lost && len(row.Lost) == 0:
 		return messages.ContentState_CONTENT_LOST
 	}

@@ -52,6 +52,7 @@ func Warnings(totals *messages.VolumeTotals) (out []*messages.Warning) {
 			out = append(out, p.kind.Newf("files of %s %s; %s ('%s' lists them)",
 				strings.Join(valuable, " and "), p.cause, p.remedy, p.kind.Command))
 		}
+		// Tier 3 is among the affected tiers.
 		if len(valuable) < len(tiers) {
 			kind := warning.Kind{
 				Code: p.kind.Code, Severity: warning.Warning, Command: "tiercel cluster replication drop",

@@ -36,10 +36,13 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) ReplayAction {
 	switch untouched := now != nil && now.LogIndex() < g.Common; {
 	case kept.LogIndex() < min(g.Common, g.From) && !g.lostEarly(kept, now): // Common may be greater than From
 		return Leave // the cluster had this version, so any difference is a client's later change
+	// untouched means that no client has written the path since the logs diverged. If the content is the same, only
+	// other attributes are left to replay, and only where Replace would be allowed.
 	case Identical(now, kept) && (!sure || !untouched || sameAttributes(now, kept)):
 		return Leave
 	case untouched && sure:
 		return Replace
+	// The path is free, and no client can have deleted the file. Otherwise Create might undo a deletion.
 	case now == nil && g.RemovedAt < min(g.From, kept.LogIndex()):
 		return Create
 	}
@@ -51,7 +54,7 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) ReplayAction {
 const Margin = 8
 
 // lostEarly reports whether a version within the Margin may be missing from the cluster's log. If a client
-// may have deleted it instead, Store sets it aside.
+// may have deleted it instead, Store returns Aside.
 func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
 	return kept.LogIndex()+Margin >= g.From && now.LogIndex() < kept.LogIndex()
 }
@@ -59,6 +62,8 @@ func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
 // Missing returns the action for a current file that did not exist at the end of the lost part.
 func (g Gap) Missing(now *messages.FileRow) ReplayAction {
 	switch {
+	// Both logs had this version, so the lost part has removed it. Up to From that is only possible. From then on, the
+	// cluster has written the file after the logs diverged.
 	case now.LogIndex() < g.Common:
 		return Remove
 	case now.LogIndex() < g.From:

@@ -22,6 +22,7 @@ func LostPath(generation uint64, original string, volume, offset uint64, part ui
 	path := fmt.Sprintf("%s/%d%s", LostFound, generation, model.Destination(original))
 	if room := model.MaxPathBytes - len(suffix); len(path) > room {
 		path = path[:room]
+		// The cut may have split a character.
 		for !utf8.ValidString(path) {
 			path = path[:len(path)-1]
 		}

@@ -37,7 +37,8 @@ func (i Item) Path() string {
 	return fmt.Sprintf(journalPath, i.Generation, i.From, i.To)
 }
 
-// Parse is the inverse of Path. ok is false for any other path.
+// Parse is the inverse of Path. ok is false for any other path. Sscanf also accepts other spellings and trailing text,
+// so the result is formatted again and compared.
 func Parse(path string) (item Item, ok bool) {
 	c := Item{Kind: Checkpoint}
 	j := Item{Kind: Journal}

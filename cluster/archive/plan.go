@@ -62,7 +62,7 @@ func compareCheckpoints(a, b Item) int {
 	return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Of, b.Of))
 }
 
-// whole returns the checkpoint that a part belongs to.
+// whole returns the checkpoint that a part belongs to: a value that is equal for all of its parts.
 func (i Item) whole() Item {
 	i.Part = 0
 	i.Bytes = 0
@@ -128,6 +128,7 @@ func Follow(items []Item, generation, from uint64) (segments []Item, to uint64) 
 func Plan(in Input) Output {
 	points := keptCheckpoints(in)
 	out := Output{Retire: retire(in, points)}
+	// A journal continues only a checkpoint of its own generation, so each generation begins with one.
 	if len(points) == 0 || points[0].Generation != in.Generation {
 		out.Checkpoint = in.Under == 0
 		return out
@@ -144,6 +145,8 @@ func Plan(in Input) Output {
 		if p.Generation != in.Generation {
 			continue
 		}
+		// The journal of a spare checkpoint may end before the newest one. Continue it from there, so that the spare
+		// stays usable, unless the log no longer has those entries.
 		if _, older := Follow(in.Items, in.Generation, p.Index); older < out.Newest && older >= in.Gone {
 			out.Journaled = older
 		}
@@ -154,13 +157,16 @@ func Plan(in Input) Output {
 	}
 	most := cmp.Or(in.Segments, max(MaxSegments, int(out.Bytes/bytesPerSegment)))
 	needed := func(i Item) bool { return slices.Contains(points, i.whole()) || neededBy(points, i) }
+	// Only a new checkpoint helps if the log was truncated beyond the journal's end, if an upgrade was finalized after
+	// the newest checkpoint, or if a needed file cannot be read.
 	broken := to < in.Gone || out.Newest < in.FinalizedAt || slices.ContainsFunc(in.Unreadable, needed)
 	out.SingleCopy = slices.ContainsFunc(in.SingleCopy, func(i Item) bool {
 		return i.whole() == points[0] || slices.Contains(segments, i)
 	})
 	long := len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes)
 	out.Checkpoint = in.Under == 0 && (broken || out.SingleCopy || long)
-	// A journal that has outgrown its checkpoint is not merged: it has paid for the next one.
+	// A journal that has outgrown its checkpoint is not merged. A new checkpoint is due as soon as the journal reaches
+	// MinCheckpointBytes.
 	if in.Under == 0 && !out.Checkpoint && bytes < out.Bytes {
 		out.Merge = merge(segments, in.MergeAfter)
 	}
@@ -173,6 +179,7 @@ func retire(in Input, kept []Item) (out []Item) {
 	if len(kept) == 0 {
 		return nil // without a complete checkpoint, a recovery may need any file
 	}
+	// The empty cases below keep a file.
 	replaced := merged(in.Items, in.Unreadable)
 	for _, i := range in.Items {
 		switch {

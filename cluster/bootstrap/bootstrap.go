@@ -29,6 +29,7 @@ type Decision struct {
 // Errors: unavailable while a node does not answer, conflict if the nodes' clusters or settings differ, license_denied
 // if the cluster would refuse one of them.
 func Decide(own string, addresses []string, replies []*messages.AskFoundingReply) (Decision, error) {
+	// An existing cluster is reported even if other nodes have not answered: nothing is created then.
 	if cluster, err := existing(own, replies); cluster != "" || err != nil {
 		return Decision{Cluster: cluster}, err
 	}
@@ -102,6 +103,7 @@ func checkLicense(replies []*messages.AskFoundingReply) error {
 			"licence does not allow %s; start all nodes with a --license that does (`%s` prints one for development)",
 			replies[0].GetAddress(), grant.Level(), what, license.IssueCommand)
 	}
+	// DenyWorker judges one more worker, given the number that are present. So this asks about the last node.
 	if err := refuse(grant.DenyWorker(len(replies)-1), "as many data workers as --join names "+
 		"(standard has 2, professional 5, enterprise any number)"); err != nil {
 		return err

@@ -50,27 +50,29 @@ type fileSystem struct{ total, free pool }
 type pool struct {
 	has       uint64 // of the whole file system
 	requested uint64 // by all disks together
-	taken     uint64 // part of asked that take has handled
+	taken     uint64 // part of requested that take has handled
 }
 
 func (p *pool) add(asked, has uint64) {
 	p.requested += asked
+	// Each disk reports the size of the same file system, so these are not added.
 	p.has = max(p.has, has)
 }
 
-// take returns the share for the next disk. All shares add up to has exactly, or to asked if that is less.
+// take returns the share for the next disk. It is the difference of two running totals, so rounding loses nothing: all
+// shares add up to has exactly, or to requested if that is less.
 func (p *pool) take(asked uint64) uint64 {
 	before := p.share(p.taken)
 	p.taken += asked
 	return p.share(p.taken) - before
 }
 
-// share returns has × taken ÷ asked, rounded down.
+// share returns has × taken ÷ requested, rounded down, or taken if all requests fit. The product needs 128 bits.
 func (p *pool) share(taken uint64) uint64 {
 	if p.requested <= p.has {
 		return taken
 	}
 	high, low := bits.Mul64(p.has, taken)
-	share, _ := bits.Div64(high, low, p.requested) // taken ≤ asked, so high < asked
+	share, _ := bits.Div64(high, low, p.requested) // taken ≤ requested, so high < requested
 	return share
 }

@@ -19,8 +19,9 @@ type Asked struct {
 	Line, Body, IfMatch string // Line: method, path below the base, query
 }
 
-// Say makes the server answer the requests of one line, such as "GET /cluster/jobs",
-// with these in turn; the last is repeated.
+// Say registers canned responses for a method and a path below the API's base, such as "GET /cluster/jobs". The query
+// is ignored.
+// Requests get the responses in turn, and the last one is repeated.
 func (s *Server) Say(line string, answers ...Answer) {
 	s.Lock()
 	defer s.Unlock()

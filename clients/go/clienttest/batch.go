@@ -78,6 +78,7 @@ func readRecord(in *bufio.Reader, header http.Header) (path string, content []by
 	for len(record) > 0 {
 		var field byte
 		var value []byte
+		// The numbers are the protobuf fields of BatchRecord. Field 5 is one entry of the metadata map.
 		switch field, value, record = cutField(record); field {
 		case 1:
 			path = string(value)
@@ -98,7 +99,8 @@ func readRecord(in *bufio.Reader, header http.Header) (path string, content []by
 	return path, content, nil
 }
 
-// cutField returns the first field of a message. The number is 0 unless it is a whole field with a length.
+// cutField splits the first field off a protobuf message. The number is 0 unless that field is complete and
+// length-delimited (wire type 2, in the low three bits of its tag).
 func cutField(message []byte) (number byte, value, rest []byte) {
 	if len(message) == 0 || message[0]&7 != 2 {
 		return 0, nil, nil
@@ -162,6 +164,7 @@ func (s *Server) batchRead(w http.ResponseWriter, r *http.Request, tenant string
 			code = fault.Refuse(path)
 		}
 		if code != "" {
+			// As in the real API, a file that cannot be read is an empty entry with the error in its PAX header.
 			h.Size = 0
 			h.PAXRecords = map[string]string{"TIERCEL.error": code, "TIERCEL.message": "refused by the test"}
 			f.Content = nil

@@ -28,6 +28,7 @@ func (s *Server) list(w http.ResponseWriter, r *http.Request, tenant string) {
 		if !strings.HasPrefix(path, prefix) {
 			continue
 		}
+		// The fake treats any delimiter as "/".
 		if i := strings.Index(path[len(prefix):], "/"); delimiter != "" && i >= 0 {
 			names[path[:len(prefix)+i+1]] = true
 		} else {

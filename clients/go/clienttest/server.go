@@ -158,6 +158,8 @@ func (s *Server) storeOnce(tenant, path, key string, content []byte, h http.Head
 	return f
 }
 
+// fail sends an error in the API's form. Without a code it sends HTML instead, as a server other than Tiercel might.
+// Without details it sends a placeholder, whatever the code is.
 func fail(w http.ResponseWriter, status int, code, message string, details ...map[string]string) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
@@ -213,6 +215,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		tenant = "default"
 	}
 	switch route := strings.TrimPrefix(r.URL.Path, base); {
+	// A canned response overrides the fake's own routes.
 	case s.sendCanned(w, r, route):
 	case route == "/files" && r.Method == http.MethodGet:
 		s.list(w, r, tenant)
@@ -233,6 +236,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// statusAnswer is the response to /cluster/status. Its field "future" is one that no client knows.
 const statusAnswer = `{"cluster_id":"c-1","epoch":"1.2","state":"healthy","master":{"worker_id":"n-1","address":"127.0.0.1:8892"},
 "workers":{"total":1,"healthy":1},"capacity":{"total_bytes":1099511627776,"used_bytes":1048576,"free_bytes":1099510579200},
 "files":{"count":3,"logical_bytes":12,"raw_bytes":512},

@@ -44,6 +44,8 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 	if session && s.effect == Allow {
 		return nil // tools also allow actions of other services, and an Allow without an effect opens nothing
 	}
+	// Each action needs a resource of its kind: the bucket itself, or objects in it. A session's policy is for all
+	// buckets, so any resource without a slash can be one.
 	var hasBucket, hasObjects bool
 	for _, r := range s.resources {
 		if r.text != "*" && !strings.HasPrefix(r.text, ARNPrefix) {

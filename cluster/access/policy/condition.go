@@ -88,6 +88,7 @@ func (c *condition) holds(d *decision) truth {
 	case !f.present:
 		return truthOf(c.ifAbsent)
 	case c.negated:
+		// This swaps yes and no, and leaves unknown as it is.
 		return -c.compare(d, f.value)
 	}
 	return c.compare(d, f.value)
@@ -107,14 +108,17 @@ func parseCondition(operator, key string, values []string) (condition, error) {
 	if !known || (isTag && tag == "") || strings.Contains(tag, "${") {
 		return condition{}, malformed("Policy has an invalid condition key")
 	}
+	// As in AWS, a negated operator holds for a request that lacks the key.
 	c := condition{key: family + tag, actions: actions, negated: op.negated, ifAbsent: op.negated || ifExists}
 	switch {
 	case c.key == KeySourceIP && inNetwork(values) == nil:
 		return c, malformed("Invalid IP address in Conditions")
+	// The second half rejects all operators on the source address except IpAddress and NotIpAddress.
 	case op.only != "" && op.only != c.key, c.key == KeySourceIP && op.only == "":
 		return c, malformed("The condition %s on %s is not supported", operator, key)
 	case operator != "Null":
 		c.compare = op.compile(values)
+	// Null tests only the presence of the key: "true" holds if it is absent, and "false" if it is present.
 	case boolean(values) != nil:
 		c.ifAbsent = slices.Contains(values, "true")
 		ifPresent := truthOf(slices.Contains(values, "false"))
@@ -191,7 +195,8 @@ func parseInteger(text string) (int64, bool) {
 	return n, err == nil
 }
 
-// parseNetwork reads an address or a CIDR block.
+// parseNetwork reads an address or a CIDR block. It rejects the IPv4-mapped form, which netip never matches with an
+// IPv4 address.
 func parseNetwork(text string) (netip.Prefix, bool) {
 	prefix, _ := netip.ParsePrefix(text) // invalid after an error
 	if addr, err := netip.ParseAddr(text); err == nil {

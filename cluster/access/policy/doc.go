@@ -5,4 +5,7 @@
 //
 // The work of a decision is limited. A comparison that would exceed the limit has an unknown result, and a statement
 // that depends on it fails closed: a Deny applies and an Allow does not.
+//
+// A fact is the value that a request has for a condition key. The passes of a pattern are its cost: how often a match
+// may read each byte of its input. A policy without a bucket is that of an STS session.
 package policy

@@ -85,11 +85,13 @@ func (j *statementJSON) parse(bucket string) (statement, error) {
 		_, name := parsePrincipal(text)
 		s.principals = append(s.principals, name)
 	}
+	// elsewhere reports whether a resource cannot match this bucket or its objects.
 	elsewhere := func(resource string) bool {
 		name, _, _ := strings.Cut(resource, "/")
 		p := compile(name)
 		return bucket != "" && !p.matches(ARNPrefix+bucket)
 	}
+	// The policy of a session must name no principal, and applies to whichever one has the session.
 	if bucket == "" {
 		if s.principals != nil {
 			return s, errPrincipal
@@ -186,6 +188,7 @@ func checkNames(d *json.Decoder) error {
 			if err != nil {
 				return err
 			}
+			// encoding/json matches the names of fields in any case.
 			name := strings.ToLower(fmt.Sprint(token))
 			if seen[name] {
 				return fmt.Errorf("%q is given twice", token)

@@ -103,6 +103,8 @@ func cutAfter(text, segment string) (rest string, found bool) {
 	return rest, found
 }
 
+// hasSuffix reports whether a text ends with a segment. It steps back by characters, because a ? may stand for several
+// bytes.
 func hasSuffix(text, segment string) bool {
 	start := len(text)
 	for range segment {

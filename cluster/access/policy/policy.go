@@ -79,6 +79,7 @@ func (p *Policy) decide(a *Attempt, allowPublic bool) (result Effect) {
 		if !public && !slices.Contains(s.principals, a.Principal) {
 			continue
 		}
+		// An unknown result fails closed: it is enough for a Deny, but not for an Allow.
 		switch applies := d.applies(s); {
 		case s.effect == Deny && applies != no:
 			return Deny
@@ -133,6 +134,7 @@ func (d *decision) matchAny(patterns []pattern, text string) truth {
 	result := no
 	for i := range patterns {
 		cost := patterns[i].passes * len(text)
+		// A cheaper pattern after this one may still match, and so give a definite result.
 		if cost > d.budget {
 			result = unknown
 			continue

@@ -63,6 +63,7 @@ func (b *binder) walk(value any, inPrincipal bool) any {
 			v[i] = b.walk(v[i], inPrincipal)
 		}
 	default:
+		// A number or a boolean becomes "", which bind rejects.
 		if text, _ := v.(string); inPrincipal && b.err == nil {
 			value, b.err = b.bind(text)
 		}
@@ -70,6 +71,8 @@ func (b *binder) walk(value any, inPrincipal bool) any {
 	return value
 }
 
+// bind returns what to store for one principal: an ARN in place of an access key, and otherwise the text itself. It
+// rejects the ARN of another tenant, and a bare name that does not exist.
 func (b *binder) bind(text string) (string, error) {
 	switch tenant, name := parsePrincipal(text); {
 	case text == everybody || tenant == b.tenant:

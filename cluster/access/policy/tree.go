@@ -10,6 +10,8 @@ import (
 // resources that begin with its own. A key for which open reports true can have any value, or none.
 func (p *Policy) MayDeny(a *Attempt, tree bool, open func(key string) bool) bool {
 	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
+	// fails reports whether a condition certainly does not hold. A key that requests for this action never have is
+	// absent, even if it is open.
 	fails := func(c condition) bool {
 		if c.actions != nil && !slices.ContainsFunc(c.actions, func(p pattern) bool { return p.matches(d.action) }) {
 			return !c.ifAbsent
@@ -17,6 +19,7 @@ func (p *Policy) MayDeny(a *Attempt, tree bool, open func(key string) bool) bool
 		return !open(c.key) && c.holds(&d) == no
 	}
 	for i := range p.statements {
+		// Each empty case is a reason why the statement cannot apply.
 		switch s := &p.statements[i]; {
 		case s.effect != Deny || d.matchAny(s.actions, d.action) == no:
 		case !slices.Contains(s.principals, everybody) && !slices.Contains(s.principals, a.Principal):
@@ -33,6 +36,7 @@ func (p *Policy) MayDeny(a *Attempt, tree bool, open func(key string) bool) bool
 // Its arguments are those of MayDeny.
 func (p *Policy) MustAllow(a *Attempt, tree bool, open func(key string) bool) bool {
 	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
+	// A pattern that ends with * and matches a prefix also matches everything that begins with it.
 	covers := func(r pattern) bool { return (!tree || strings.HasSuffix(r.text, "*")) && r.matches(a.Resource) }
 	mayFail := func(c condition) bool { return open(c.key) || c.holds(&d) != yes }
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
