@@ -108,6 +108,8 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 		known, unknown = c.lookUp(m.Tenant, m.Directory, m.Name)
 	}
 	switch {
+	// Continues has the release key of an activation that an earlier command left unfinished, and whose row is gone
+	// now. If that did not succeed, only an ordinary publish begins again.
 	case m.Continues == "":
 	case m.Continues == known.GetKey() && (publishes || known.Current): // another entry has finished it
 		return &messages.CommandResult{Version: e.Index, Release: known}
@@ -174,12 +176,14 @@ func (c *State) run(e core.Entry, a *activation, deleted release.Deletions, paus
 		p := c.passOf(e, a, deleted, pause)
 		files, next := c.pageOf(a, p, deleted)
 		for _, f := range files {
+			// The directory markers of S3 are no files of a release. They are only removed with the source.
 			if release.IsMarker(p.Dir+f.Path) && a.Pass != messages.ActivationRow_CLEAR {
 				continue
 			}
 			if refused := p.Visit(f); refused != nil {
 				return refused
 			}
+			// The visit has paused within the file's extents, so the cursor stays on this file.
 			if a.Chunk > 0 {
 				a.Cursor = f.Path
 				return nil
@@ -202,6 +206,7 @@ func (c *State) run(e core.Entry, a *activation, deleted release.Deletions, paus
 func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *messages.CommandResult {
 	tenant := a.Request.Tenant
 	if res == nil {
+		// Other commands run before the next step, and must not change the staged files.
 		if !grows(a) {
 			c.SealStaging(tenant, a.Request.From)
 		}
@@ -209,6 +214,8 @@ func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *
 		return &messages.CommandResult{Version: e.Index, Unfinished: a.Release.Key}
 	}
 	c.removeActivation(a)
+	// A failed COPY leaves file rows behind. The activation is removed first, because DropReleaseFiles spares the files
+	// of one that exists.
 	if res.Code != "" && a.Pass == messages.ActivationRow_COPY {
 		c.DropReleaseFiles(tenant, a.Release)
 	}

@@ -34,6 +34,7 @@ func (c *State) resolveAddress(tenant string, a release.Address) release.Meaning
 	if m.Status != release.Unknown {
 		return m
 	}
+	// "latest", "main" and all full ids are addresses of every directory that has ever had a release.
 	hasPublished := release.Reserved(a.Ref) && c.Origin(tenant, a.Directory) != messages.Origin_ORIGIN_NONE
 	if hasPublished || c.Binding(tenant, a.Directory, reservedPrefix+a.Ref) != nil {
 		m.Status = release.Gone
@@ -67,6 +68,7 @@ func (c *State) checkFirstRelease(tenant, dir string, mirrored bool) *messages.C
 	if !c.Since(model.Version02) || c.Origin(tenant, dir) != messages.Origin_ORIGIN_NONE {
 		return nil
 	}
+	// The addresses of /a/b/ are its siblings /a/b@REF/.
 	stem := dir[:len(dir)-1] + "@"
 	refs, complete := c.siblingRefs(tenant, stem)
 	if !complete {
@@ -92,6 +94,7 @@ func (c *State) siblingRefs(tenant, stem string) (refs []string, complete bool) 
 			if seeks > maxSiblingSeeks {
 				return nil, false
 			}
+			// Each seek skips all versions of a file, or a whole directory.
 			path, _, _ := strings.Cut(key[len(prefix):], namespace.OldEnd)
 			next := prefix + path + namespace.PastPath
 			if ref, _, isDirectory := strings.Cut(path, "/"); isDirectory {

@@ -19,6 +19,8 @@ import (
 // shortNamePrefix keeps names that look like short ids apart, so that the search for an id does not pass them.
 const shortNamePrefix = "#"
 
+// bindingName puts the ref before the directory. So one seek finds a ref in all directories below another, and one scan
+// finds the ids with a prefix.
 func bindingName(tenant, dir, ref string) string {
 	if len(ref) >= model.MinShortIDDigits && model.IsShortID(ref[:model.MinShortIDDigits]) && !model.IsReleaseID(ref) {
 		ref = shortNamePrefix + ref
@@ -57,6 +59,7 @@ func (c *State) bind(tenant string, r *messages.Release) {
 			row.Digest = boundDigest(r, ref)
 			row.UpstreamFiles = r.UpstreamFiles
 		}
+		// An existing binding changes only to gain the key of another release with this id, or its first digest.
 		if ref == r.Id && !slices.Contains(row.Keys, r.Key) {
 			row.Keys = append(row.Keys, r.Key)
 		} else if old != nil && (old.Digest != "" || row.Digest == "") {
@@ -111,6 +114,7 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 		if branches && !taken { // a branch from cluster version 30 has no binding until it moves or ends
 			taken = c.boundNear(tenant, r.Directory, branchRef(short)) || c.Tagged(tenant, r.Directory, short) != nil
 		}
+		// An id that the directory has had before adds no ambiguity.
 		if taken && c.Binding(tenant, r.Directory, r.Id) == nil {
 			return refusal.New(model.ReasonIDBound, "release", short)
 		}
@@ -119,6 +123,7 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 		if !model.IsReleaseID(ref) {
 			continue
 		}
+		// An empty digest is that of a mirrored commit that is not complete, and contradicts nothing.
 		switch row, digest := c.Binding(tenant, r.Directory, ref), boundDigest(r, ref); {
 		case row != nil && row.UpstreamFiles != r.UpstreamFiles,
 			row.GetDigest() != "" && digest != "" && row.Digest != digest,
@@ -143,6 +148,8 @@ func (c *State) checkReuse(m *messages.ChangeRelease, ref string, isBranch bool)
 	if m.ByMirror {
 		return c.checkUpstreamTag(m, ref)
 	}
+	// The sender may delete the releases of all directories below Undeletable, down to its own. So only the bindings of
+	// Undeletable and above count, and inner ones only if it may not delete in its own directory.
 	dir := m.Undeletable
 	if dir == "" {
 		return nil

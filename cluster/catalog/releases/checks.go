@@ -41,6 +41,7 @@ func (c *State) checkFile(
 		return refusal.New("bad_path")
 	case f.Row.NeedsCustomerKey():
 		return refusal.New("customer_key", "path", path)
+	// A higher tier number is less durable. An empty file has no content to lose.
 	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0 && m.Restored == nil:
 		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
 			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))
@@ -56,9 +57,11 @@ func (c *State) checkFile(
 	} else if c.anyExtent(a, f, c.ExtentUnreadable, pause) {
 		return refusal.New("file_unreadable", "path", path)
 	}
+	// anyExtent has paused. The file is visited again, and must be added to the totals only once.
 	if a.Chunk > 0 {
 		return nil
 	}
+	// The catalog cannot read content. The sender computes the missing hashes, records them with HASH, and tries again.
 	if len(f.Row.SHA256()) == 0 {
 		return refusal.New(model.ReasonUnhashed, "directory", cmp.Or(m.From, m.Directory))
 	}
@@ -82,6 +85,8 @@ func (c *State) checkFile(
 	return nil
 }
 
+// versionHash identifies one version of a file. CHECK adds it to ActivationRow.Uncopied and COPY subtracts it, so a
+// remainder shows that the source has changed in between.
 func versionHash(f *messages.ListedFile) uint64 {
 	return table.Scramble(xxhash.Sum64String(f.Path) + f.Row.Version)
 }
@@ -125,6 +130,8 @@ func (c *State) unavailable(x *messages.Extent) bool {
 	return copies.Stranded || (copies.Lost && len(v.Lost) == 0) || c.ExtentUnreadable(x)
 }
 
+// endCheck checks the totals of the pass CHECK. Arrived is set only for a release from a link: it has the totals of the
+// files that are here, which must match the offered record.
 func (c *State) endCheck(a *activation) *messages.CommandResult {
 	m := a.Request
 	a.Pass = messages.ActivationRow_SURVEY
@@ -250,6 +257,7 @@ func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult 
 	m := a.Request
 	found := a.Release
 	known := c.NamedRelease(m.Tenant, m.Directory, m.Name)
+	// The earlier publish has emptied the source. Staged, a hash of the source's path, shows that it was the same one.
 	consumed := found.Files == 0 && m.From != "" && known.Staged == found.Staged
 	if !consumed && found.Files != known.Files {
 		return refusal.New(model.ReasonReleaseExists, "release", m.Name)

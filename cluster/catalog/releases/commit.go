@@ -27,6 +27,7 @@ func (c *State) beginCommit(a *activation, deleted release.Deletions) *messages.
 		return refused
 	}
 	own := DirKey(m.Tenant, m.Directory)
+	// This finds an inner directory with releases. A commit would replace its plain files, too.
 	if next, _ := c.Seek(own + "\x00"); strings.HasPrefix(next, own) {
 		return refusal.New(model.ReasonNestedReleases, "directory", m.Directory)
 	}
@@ -67,6 +68,7 @@ func (c *State) commitPage(a *activation, deleted release.Deletions) (files []*m
 		files = slices.DeleteFunc(files, func(f *messages.ListedFile) bool { return f.Row.Version > a.Began })
 	}
 	base, baseNext := c.Page(a.Request.Tenant, baseOf(a), a.Cursor)
+	// The two pages end at different paths. The merged one ends at the earlier, and the rest is read again.
 	if next == "" || (baseNext != "" && baseNext < next) {
 		next = baseNext
 	}
@@ -74,10 +76,13 @@ func (c *State) commitPage(a *activation, deleted release.Deletions) (files []*m
 	files = slices.DeleteFunc(append(files, base...), func(f *messages.ListedFile) bool {
 		return next != "" && f.Path >= next
 	})
+	// The staged files come first and the sort is stable, so a staged file wins over the base's file of the same path.
 	slices.SortStableFunc(files, func(x, y *messages.ListedFile) int { return strings.Compare(x.Path, y.Path) })
 	return slices.CompactFunc(files, func(x, y *messages.ListedFile) bool { return x.Path == y.Path }), next
 }
 
+// inSource reports whether the source has a file for the release. The staging area of a growing mirror stays open, so
+// files that have arrived there since the activation began do not count.
 func (c *State) inSource(a *activation, path string) bool {
 	key := namespace.FileKey(a.Request.Tenant, sourceOf(a)+path)
 	return c.Exists(key) && (!grows(a) || c.FileAt(key).GetVersion() <= a.Began)

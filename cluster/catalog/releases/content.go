@@ -94,6 +94,8 @@ func SameFile(a, b *messages.FileRow) bool {
 	return sameRecords(a, b)
 }
 
+// sameRecords reports whether two rows refer to the same stored content. Rows get the same shared charge only as copies
+// of each other, so that proves it, too.
 func sameRecords(a, b *messages.FileRow) bool {
 	return (a.SharedCharge != 0 && a.SharedCharge == b.SharedCharge) || // compaction may have moved only one so far
 		(a.Manifest == b.Manifest && slices.EqualFunc(a.Extents, b.Extents, func(x, y *messages.Extent) bool {

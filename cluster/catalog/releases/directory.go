@@ -29,6 +29,7 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	if refused := c.checkMoveDirectory(m, files); refused != nil {
 		return refused
 	}
+	// An applied change cannot be undone, so the first loop only checks, and the second one cannot fail.
 	moves := make([]*messages.MoveFile, len(files))
 	targets := make([]*messages.FileRow, len(files))
 	admitted := make([]namespace.Admission, len(files))
@@ -81,6 +82,7 @@ func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.
 	if len(files) == 0 {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", m.From)
 	}
+	// Without Overwrite, the target may have only S3 directory markers. Reading them counts as work, too.
 	for from, more := "", !m.Overwrite; more; more = from != "" {
 		var page []*messages.ListedFile
 		page, from = c.Page(m.Tenant, m.To, from)

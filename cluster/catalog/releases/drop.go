@@ -46,6 +46,8 @@ func (c *State) continueDrop(e core.Entry, prefix string) {
 	}
 }
 
+// dropFiles removes the file rows below stored, from a cursor on. It removes at least one page. If it pauses, it leaves
+// a DroppedReleases row at which continueDrop resumes.
 func (c *State) dropFiles(tenant, stored, cursor string, pause func() bool) {
 	for {
 		files, next := c.Page(tenant, stored, cursor)

@@ -11,8 +11,9 @@ import (
 	"tiercel/messages"
 )
 
-// No rule says what its effects are. The functions that store records and the current release note what the affected
-// names mean beforehand, and RecordObserved compares that with what they mean afterwards.
+// The audit log records effects: the changes of what a name, a tag, a branch or main means. The rules do not report
+// them. Instead, the functions that store records and the current release note what the affected names mean beforehand,
+// and RecordObserved compares that with what they mean afterwards.
 
 // observed has the names of one directory that one author is changing.
 type observed struct {

@@ -13,6 +13,7 @@ import (
 func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
 	r, refused := c.lookUp(m.Tenant, m.Directory, m.Name)
 	ending := m.Action == messages.ChangeRelease_END_LEASE
+	// A lease cannot outlive the rows of its release, so it has ended already.
 	if r == nil && ending {
 		return &messages.CommandResult{}
 	} else if r == nil {
@@ -55,7 +56,8 @@ func addLease(leases []*messages.ReleaseLease, id, endsMs uint64) []*messages.Re
 	return append(leases, &messages.ReleaseLease{EndsMs: endsMs})
 }
 
-// LeasedUntil returns when the last lease in an key row ends. It is positive.
+// LeasedUntil returns when the last lease in a key row ends. Without leases it returns 1, a time long past, because 0
+// would mean "never" to Due.
 func LeasedUntil(row *messages.ReleaseKeyRow) uint64 {
 	until := uint64(1)
 	for _, l := range row.GetLeases() {

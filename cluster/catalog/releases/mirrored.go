@@ -99,6 +99,7 @@ func (c *State) checkFileBinding(a *activation, f *messages.ListedFile) *message
 	if !a.Release.Mirrored() {
 		return nil
 	}
+	// The commit's own binding gets a digest only when the commit is complete. No file can be new after that.
 	switch row := table.Bindings.Get(c, fileBindingName(a, f)); {
 	case row != nil && row.Digest != hex.EncodeToString(f.Row.SHA256()),
 		row == nil && c.Binding(a.Request.Tenant, a.Request.Directory, a.Release.Name).GetDigest() != "":

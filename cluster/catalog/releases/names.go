@@ -31,6 +31,7 @@ func (c *State) checkName(m *messages.ChangeRelease, replaced *messages.Release)
 	switch {
 	case m.Restored != nil && c.hadName(m):
 		return c.checkFirstRelease(m.Tenant, m.Directory, m.UpstreamFiles > 0)
+	// Replaces has the id of a release whose name the new one takes over, as when a mirrored release grows.
 	case m.Replaces == "":
 		return c.checkNewName(m)
 	case replaced == nil:

@@ -65,6 +65,7 @@ func InPlace(a *activation) bool {
 
 // skipsPass reports whether an activation has nothing to do in its pass.
 func skipsPass(a *activation) bool {
+	// A received release without a stamp is only stored, and leaves the plain files as they are.
 	recordOnly := a.Kind == messages.ActivationRow_RECEIVED && a.Stamp == nil
 	switch a.Pass {
 	case messages.ActivationRow_COUNT:
@@ -165,6 +166,7 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 			fmt.Sprint(c.ClusterRow.Generation, e.Index, e.Cmd.ProposedUnixMs))
 	}
 	ended := c.CheckStaging(m.Tenant, sourceOf(a))
+	// The name is taken, so the command can succeed only as a repeat of the publish that took it.
 	if known != nil && known.Id != m.Replaces {
 		a.Pass = messages.ActivationRow_COMPARE
 		a.Repeats = known.Key
@@ -201,6 +203,7 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 	case messages.ActivationRow_COUNT:
 		return c.endCount(e, a)
 	case messages.ActivationRow_COPY:
+		// Uncopied is 0 only if COPY has found exactly the versions that CHECK did.
 		if area := model.StagingOf(m.From); a.Uncopied != 0 || (area != "" && c.Staging(m.Tenant, area) == nil) {
 			return sourceChanged(a)
 		}
@@ -253,6 +256,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	if c.inherited(a, f) {
 		dir = baseOf(a)
 	}
+	// A publish in place leaves the plain file, but restarts its age, as WritePlain does for an unchanged one.
 	if m.From == "" && !m.Inactive {
 		row.AgesFromMs = c.Clock.RunningMs
 	} else if plain := c.fileIn(a, m.Directory, f); SameFile(plain, row) {
@@ -274,6 +278,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 	}
 	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Activate, m.Tenant, storeOf(a)+f.Path, stored))
 	c.AddVersion(e, admitted, nil, stored)
+	// The row now counts as usage, so it no longer needs its reservation.
 	AddNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
 	return nil
 }
@@ -328,6 +333,7 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	if created {
 		r.CreatedUnixMs = e.Cmd.ProposedUnixMs
 		r.Order = c.DirRow(tenant, r.Directory).GetLastOrder() + 1
+		// known is nil, or the release that this one replaces and inherits from.
 		r.Tags = known.GetTags()
 		r.Branches = known.GetBranches()
 		r.Keep = r.Keep || known.GetKeep()
@@ -355,6 +361,7 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 		r.Tags = withTags(r.Tags, a.Request.Tags)
 		c.StoreRecord(e, tenant, r) // keeps the stamp of a replaced record, from which a link derives the next one
 	}
+	// StoreRecord has overwritten the record of the replaced release.
 	if created && known != nil {
 		c.retire(e, tenant, known)
 	}

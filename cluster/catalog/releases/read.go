@@ -108,6 +108,7 @@ func (c *State) DirectoriesWithReleases(tenant, prefix string, limit int) (dirs 
 	for key, _ := c.Seek(root + prefix); strings.HasPrefix(key, root+prefix) && len(dirs) < limit; {
 		dir, _, _ := strings.Cut(key[len(root):], "\x00")
 		dirs = append(dirs, dir)
+		// This skips the directory's other key rows, but not its inner directories.
 		key, _ = c.Seek(root + dir + "\x01")
 	}
 	for _, a := range c.activationsOf(tenant) {
@@ -123,6 +124,7 @@ func (c *State) DirectoriesWithReleases(tenant, prefix string, limit int) (dirs 
 func (c *State) ReleaseFilePage(m *messages.List) *messages.ListReply {
 	r, err := c.QueryRelease(m.Tenant,
 		&messages.ReleaseQuery{Ref: m.Release, Directory: m.ReleaseDirectory, Prefix: m.Prefix})
+	// Several releases can have one id. If the request names one of them by its key, that one is listed.
 	if same := c.ReleaseWithKey(m.Tenant, m.ReleaseDirectory, m.ReleaseKey); same != nil && same.Id == r.GetId() {
 		r = same
 	}
@@ -138,6 +140,7 @@ func (c *State) ReleaseFilePage(m *messages.List) *messages.ListReply {
 	if strings.HasPrefix(m.After, r.Directory) {
 		after = release.FilePath(r, m.After)
 	}
+	// The prefix lies outside of the release, or the cursor lies beyond all its paths.
 	if !strings.HasPrefix(prefix, r.Directory) || (after == "" && m.After > r.Directory) {
 		return reply
 	}

@@ -43,6 +43,7 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	case messages.ChangeRelease_HASH:
 		return c.recordHashes(m)
 	}
+	// DELETE and SET_KEEP remain. DELETE takes only a name, a full id or "latest"; SET_KEEP takes any ref.
 	r := c.FindRelease(m.Tenant, m.Directory, m.Name)
 	if m.Action == messages.ChangeRelease_SET_KEEP {
 		var refused *messages.CommandResult
@@ -54,6 +55,7 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		return noRelease(m.Directory, m.Name)
 	}
 	switch a := c.Activation(m.Tenant, m.Directory); {
+	// UNLINKED is the zero value, so this case also covers a directory without an activation.
 	case m.Action == messages.ChangeRelease_SET_KEEP && a.GetKind() == messages.ActivationRow_UNLINKED:
 		r.Keep = m.Keep
 		release.SetEditor(r, m.Undeletable)
@@ -61,6 +63,7 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		c.Linker.NoteEditedRecord(e, m.Tenant, r)
 	case a != nil:
 		return busy(a)
+	// The id does not say which of the releases to delete.
 	case m.Name != r.Name && m.Name == r.Id && c.sharesID(m.Tenant, r):
 		return refusal.New("shared_id", "release", r.Id)
 	default:
@@ -99,6 +102,8 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 	}
 	ref := cmp.Or(release.RefOf(m), model.LatestRelease)
 	r, _ := c.lookUp(m.Tenant, m.Directory, expected)
+	// The ref under test, such as "latest", would always match itself, and so does not count. Releases can share an id:
+	// a name must be that of the head itself, while any other ref only has to lead to its id.
 	if r != nil && expected != ref && r.Id == head.GetId() && (r.Key == head.Key || expected != r.Name) {
 		return nil
 	}
@@ -153,6 +158,7 @@ func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
 		next := c.NamedRelease(tenant, dir, name)
 		old := c.NamedRelease(tenant, dir, row.Current)
 		parent := c.FindRelease(tenant, dir, next.GetParent())
+		// ForwardSince marks the last change that withdrew a release, such as a rollback, instead of superseding it.
 		if !release.MovesForward(old, next, parent, row.ServedOrder) {
 			row.ForwardSince = e.Index
 		}

@@ -79,6 +79,7 @@ func releaseOf(m release.Meaning, path, ref string) (*messages.Release, *message
 	if m.Status == release.Upstream && model.IsShortID(ref) {
 		refused.Message += "; a mirrored directory has no short ids, so use the full commit"
 	}
+	// The ref has had a meaning, or is reserved. The detail tells the caller not to fall back to plain files.
 	if m.Status != release.Unknown {
 		refused.Details[model.DetailGone] = "true"
 	}
@@ -106,6 +107,7 @@ func (c *State) directoryAbove(tenant, dir, ref string) string {
 
 // checkUnused rejects a new name, tag or branch that already means a release, unless yields accepts that release.
 func (c *State) checkUnused(tenant, dir, ref string, yields func(*messages.Release) bool) *messages.CommandResult {
+	// 40 hex digits may name an upstream commit, but not if they have been the id of a local release.
 	if row := c.Binding(tenant, dir, ref); row != nil && !row.Name && model.IsReleaseID(ref) {
 		return refusal.New("name_is_id", "release", ref)
 	}

@@ -39,6 +39,7 @@ func (c *State) RestoreRefs(e core.Entry, tenant string, r, saved *messages.Rele
 	for i, ref := range release.Refs(saved) {
 		m := &messages.ChangeRelease{Tenant: tenant, Directory: r.Directory, Tag: ref}
 		full := len(r.Tags) >= model.MaxReleaseTags
+		// Refs lists the tags first, and then the branches.
 		if i >= len(saved.Tags) {
 			m.Tag = ""
 			m.Branch = ref
@@ -47,6 +48,8 @@ func (c *State) RestoreRefs(e core.Entry, tenant string, r, saved *messages.Rele
 		others := setMember(c.Tagged(tenant, r.Directory, ref), r.Name, false)
 		switch {
 		case hasRef(r, m):
+		// The ref is left out if the release has no room for it, other releases keep it, it is the name of another
+		// release, or its address would hide files. Even move takes it from at most two releases.
 		case full, len(others) > 2, len(others) > 0 && !move,
 			ref != r.Name && c.NamedRelease(tenant, r.Directory, ref) != nil,
 			c.checkAddress(tenant, release.Address{Directory: r.Directory, Ref: ref}) != nil:

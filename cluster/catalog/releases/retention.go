@@ -62,6 +62,7 @@ func (c *State) Surplus(tenant, dir string, limit uint32, most int) (found []*me
 		return limit > 0
 	})
 	table.ReleaseOrder.Scan(c, memberName(tenant, dir, byAge), "", func(_ string, row *messages.ReleaseOrderRow) bool {
+		// A greater rank is older. Kept and tagged releases count toward the limit above, but are not in this index.
 		if row.Rank > lastKept && row.Name != owner.Current {
 			found = append(found, row)
 		}

@@ -40,6 +40,8 @@ func (c *State) endsBranch(tenant string, r *messages.Release, branch string) bo
 		!slices.Contains(c.NamedRelease(tenant, r.Directory, others[len(others)-1]).GetBranches(), branch)
 }
 
+// rebinds reports whether a record gives one of its refs a new meaning that checkReuse rejects. undeletable returns the
+// rights by which a ref is judged. A ref that already has this meaning here needs no rights.
 func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref string) string) bool {
 	known := c.ReleaseWithKey(tenant, r.Directory, r.Key)
 	return slices.ContainsFunc(release.Names(r), func(ref string) bool {

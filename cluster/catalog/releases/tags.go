@@ -34,6 +34,7 @@ func (c *State) tagOwner(tenant, dir, tag string) string {
 	if len(names) == 0 || c.Exists(RecordKey(tenant, release.NamePath(dir, tag))) {
 		return ""
 	}
+	// After a conflict the greatest name wins, which is the same one in both clusters.
 	return names[len(names)-1]
 }
 
@@ -91,6 +92,7 @@ func (c *State) changeRef(e core.Entry, m *messages.ChangeRelease) *messages.Com
 		}
 		c.setRef(e, m, c.NamedRelease(m.Tenant, m.Directory, name), ref, false)
 	}
+	// r is nil for an UNTAG. A shorter undeletable directory means more rights.
 	if r != nil && (!hasRef(r, m) || len(rights) < len(release.Undeletable(r, ref)) ||
 		len(m.Undeletable) < len(release.EditorUndeletable(r))) { // a repeat with more rights confirms the ref
 		release.SetAuthor(r, ref, rights)
@@ -216,6 +218,8 @@ func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags .
 		if tag == r.GetName() { // it only exempts the release from keep_releases
 			continue
 		}
+		// A release gives way only if it has the ref as a tag, not as its name or branch, and only to a move or to
+		// itself.
 		yields := func(owner *messages.Release) bool {
 			return owner.Name != tag && slices.Contains(owner.Tags, tag) && (m.Move || owner.Key == r.GetKey())
 		}
@@ -239,6 +243,7 @@ func (c *State) checkBranch(m *messages.ChangeRelease, r *messages.Release) *mes
 		return nil
 	case len(withTags(r.GetBranches(), []string{m.Branch})) > model.MaxReleaseBranches:
 		return refusal.New("branches_full", "limit", strconv.Itoa(model.MaxReleaseBranches))
+	// The branch exists, and any publisher may move it.
 	case hasRef(c.head(m), m):
 		return nil
 	}

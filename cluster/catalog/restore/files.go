@@ -39,6 +39,7 @@ func (s step) checkFile(in *messages.BackupEntry) *result {
 	row := in.GetFile().GetAttributes()
 	r := in.GetFile().GetRelease()
 	switch {
+	// BEGIN has raised the cluster's versions above all saved ones, so a version that is not below them is invalid.
 	case row == nil, row.Version == 0, row.FirstVersion > row.Version, row.Version >= s.VersionAt(s.e.Index),
 		!lock.Valid(row.Lock), row.DeleteMarker && (row.SizeBytes > 0 || row.Lock != nil):
 		return refusal.BadField("attributes")
@@ -102,6 +103,7 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 	r := in.GetFile().Release
 	current := s.FileAt(namespace.FileKey(tenant, path))
 	switch _, lost := s.lostRow(in); {
+	// The cluster has this version but cannot read it, so the content is needed even though the row exists.
 	case lost != nil:
 	case r != nil && s.NamedRelease(tenant, r.Directory, r.Name) != nil,
 		r != nil && s.Activation(tenant, r.Directory).GetRequest().GetFrom() == model.StagingOf(path):
@@ -161,6 +163,7 @@ func (s step) refill(key string, row, part *messages.FileRow) (verdict, *result)
 	case row.Tier != part.Tier, !part.Encryption.Satisfies(row.Encryption),
 		row.NeedsCustomerKey() != part.NeedsCustomerKey():
 		return 0, refusal.New("restored_changed")
+	// There is no hash to compare, or no node can compute one without the customer's key.
 	case len(stored) == 0 || row.NeedsCustomerKey():
 	case len(part.SHA256()) == 0:
 		return unhashed, nil
@@ -273,6 +276,8 @@ func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *
 
 // fitsHistory reports whether an old version can be added without changing another one, or what is current.
 func (s step) fitsHistory(tenant, path string, saved, newest *messages.FileRow) bool {
+	// A row has had the numbers from its id to its Version. That range must precede the newest version and overlap no
+	// other. A path also has at most one null version, which is one that was stored without versioning.
 	id := saved.VersionID()
 	return newest == nil || (newest.VersionID() > saved.Version &&
 		s.VersionBefore(tenant, path, id+1).GetVersion() < id &&
@@ -315,6 +320,8 @@ func (s step) charge(in *messages.BackupEntry, row, part *messages.FileRow, free
 	if group == 0 {
 		return s.CheckQuota(in.Tenant, quota.Charged(row).Minus(freed))
 	}
+	// The id is derived, so the rows of one group find the same charge in any command. The top bit keeps it apart from
+	// the ids that ShareCharge takes from the log index.
 	sum := sha256.Sum256(fmt.Appendln(nil, s.parts, in.Tenant, group, part.Version))
 	return s.JoinCharge(in.Tenant, row, binary.BigEndian.Uint64(sum[:])|1<<63, freed)
 }
@@ -334,6 +341,8 @@ func (s step) admit(tenant, path string, row, newest *messages.FileRow) namespac
 		in.Route |= guard.History
 	}
 	// A whole restore renews a file if an earlier run could restore only its old versions, and has added a marker.
+	// guard.Recovery exempts the row from the directory's default retention. Where this restore has set that default,
+	// the row gets the earlier one instead (retention.go).
 	if s.m.Whole && !s.m.Overwrite && (!renews(row, newest) || s.Since(model.Version02)) {
 		in.Route |= guard.Recovery
 	} else if earlier, replaced := s.earlierDefault(tenant, path); replaced && !row.DeleteMarker {

@@ -29,6 +29,7 @@ func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
 	if refused := s.CheckSavedBinding(in.Tenant, in.Path, in.GetBinding()); refused != nil {
 		return 0, refused
 	}
+	// The keys name releases of the saved cluster. A restored release gets a new key, and adds it when it is stored.
 	row.Keys = nil
 	table.Bindings.Put(s, name, row)
 	return done, nil
@@ -49,6 +50,7 @@ func (s step) release(in *messages.BackupEntry) (verdict, *result) {
 	switch {
 	case s.readOnly(tenant, dir):
 		return 0, refusal.New("restore_linked")
+	// Another activation is running. One from this area is the restore's own, which the next case continues.
 	case s.CheckIdle(tenant, dir) != nil && s.Activation(tenant, dir).GetRequest().GetFrom() != area:
 		return later, nil
 	case s.NamedRelease(tenant, dir, saved.Name) == nil:

@@ -98,6 +98,8 @@ func (s step) begin(open bool) *result {
 		return refusal.New("newer_backup", "version", refusal.Decimal(uint64(m.ClusterVersion)))
 	case m.NewestVersion > maxVersion:
 		return refusal.TooLarge("newest_version", maxVersion)
+	// If Restored has this name, an earlier run of the same restore began on the empty cluster, and this one continues
+	// it.
 	case m.Whole && !m.Overwrite && row.Restored != m.Name && s.hasFiles():
 		return refusal.New("not_empty")
 	case !open:
@@ -109,6 +111,8 @@ func (s step) begin(open bool) *result {
 			return res
 		}
 	}
+	// A version is the log index plus this offset. Recoveries skip whole multiples of RecoveryGap, so half of one leads
+	// to versions that neither the saved cluster nor a recovery of it has reached.
 	if m.NewestVersion >= s.VersionAt(s.e.Index) || (m.Whole && row.VersionOffset == 0) {
 		row.VersionOffset = m.NewestVersion + storage.RecoveryGap/2 // a recovery skips to other versions
 	}
@@ -185,6 +189,7 @@ func (s step) isAbove(in *messages.BackupEntry) bool {
 // install applies one entry. A result without a code is no refusal.
 func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	if s.isAbove(in) { // it must not change what applies to other files
+		// s is a copy, so this drops Overwrite and Whole for this entry only.
 		s.m = &messages.Restore{Prefix: s.m.Prefix}
 		s.frozen = s.Has(namespace.FileKey(in.Tenant, in.Path))
 	}
@@ -212,6 +217,7 @@ func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	default:
 		return 0, refusal.BadField("entry")
 	}
+	// Lifecycle rules could expire what was just restored. They stay paused until RESUME_RULES.
 	if v == done || v == adapted || (v != unchanged && in.GetRelease() != nil) { // a release may lack only a ref
 		s.PauseRules(in.Tenant, s.m.Prefix)
 	}

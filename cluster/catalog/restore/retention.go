@@ -31,6 +31,7 @@ func (s step) earlierDefault(tenant, path string) (_ *messages.LockRule, replace
 		return nil, false
 	}
 	rule := s.RuleFor(tenant, path)
+	// A versioning rule without a lock rule inherits that of the directory above it.
 	for rule != nil && rule.Lock == nil {
 		rule = s.RuleFor(tenant, strings.TrimSuffix(rule.Prefix, "/"))
 	}

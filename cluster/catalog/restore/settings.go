@@ -52,6 +52,7 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {
 	have := s.Versioning[in.Tenant][in.Path]
 	saved := proto.CloneOf(in.GetVersioning())
+	// CompleteStamp says since when a cluster has kept every version. It is no setting, so the comparison ignores it.
 	complete := saved.CompleteStamp
 	saved.CompleteStamp = have.GetCompleteStamp()
 	if v := s.keeps(have, saved); v != needed {
@@ -149,6 +150,7 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	row.RemoveAtMs = 0
 	row.Suspended = access.Suspendable(access.KindOf(row))
 	res := s.Access().Change(s.e, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
+	// The cluster has this key already, under another name.
 	if row.GetSealingKey() != nil && res.Details[model.DetailReason] == "access_not_unique" {
 		return unchanged, nil
 	}
@@ -205,6 +207,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 		}
 	}
 	left := proto.CloneOf(saved).Tiers
+	// A MinCopies of 0 selects the default.
 	for _, row := range left {
 		if int(row.MinCopies) > len(hosts) { // it would reject all writes, including those of the restore
 			row.MinCopies = 0
@@ -229,6 +232,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 
 // tier restores the row of a tier, unless that is not wanted. It reports false if the row was refused.
 func (s step) tier(saved *messages.TierRow) bool {
+	// A row with a time of change was set by a command, and stays unless the restore overwrites.
 	kept := slices.ContainsFunc(s.ClusterRow.Tiers, func(have *messages.TierRow) bool {
 		return have.Tier == saved.Tier && ((have.ChangedUnixMs != 0 && !s.m.Overwrite) || proto.Equal(have, saved))
 	})

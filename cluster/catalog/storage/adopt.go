@@ -42,6 +42,8 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		return refused
 	}
 	row := v.Row
+	// The numbers below AdoptBelow date from before the newest recovery or takeover. If this log has given the number
+	// since then, the copy is a member that it has removed.
 	wasMember := adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen)
 	missed := ofMissedGeneration(c.ClusterRow, adopt.ReplicaGen)
 	switch {
@@ -64,9 +66,12 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	adopted := &messages.VolumeMember{Disk: adopt.Disk, ReplicaGen: adopt.ReplicaGen, Fragment: adopt.Fragment}
 	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Disk == adopt.Disk })
 	switch {
+	// The copy is a member already. Only a sole member can still give the row its newer volume generation.
 	case i >= 0 && row.Members[i].ReplicaGen == adopt.ReplicaGen &&
 		(adopt.CopyGeneration <= row.Generation || len(row.Members) > 1):
 		return volumeResult(row)
+	// The disk's member was added after the recovery. It gives way only if it is damaged, and the copy does not date
+	// from before the recovery either.
 	case i >= 0 && row.Members[i].ReplicaGen >= c.ClusterRow.AdoptBelow &&
 		(!row.Members[i].Damaged || adopt.ReplicaGen < c.ClusterRow.AdoptBelow):
 		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id)) // the row is newer than this copy

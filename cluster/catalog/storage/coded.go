@@ -30,6 +30,8 @@ func ShorterEnd(
 	row *messages.VolumeRow, short *messages.VolumeMember, online func(disk string) bool,
 ) (end uint64, ok bool) {
 	source := func(m *messages.VolumeMember) bool { return m.Whole() && online(m.Disk) }
+	// Only a member that the seal has left short is a reason to cut, and only while too few whole members are online to
+	// complete it.
 	if short.Verified || short.Damaged || short.Job != 0 || row.Tolerates(source) >= 0 {
 		return 0, false
 	}
@@ -62,6 +64,7 @@ func moveEnd(row *messages.VolumeRow, end uint64) {
 	row.SealedEnd = end
 	row.Digest = nil
 	for _, m := range row.Members {
+		// With a job, an unverified member would be mistaken for an unfinished copy.
 		if m.Verified {
 			m.Verified = false
 			m.Job = 0
@@ -86,6 +89,7 @@ func noteLength(row *messages.VolumeRow, m *messages.VolumeMember, length uint64
 		moveEnd(row, end)
 	}
 	for _, m := range row.Members {
+		// No record fits into what this member has beyond the end, so there is nothing to wait for.
 		if m.Fenced && m.FencedEnd < row.SealedEnd+minRecordBytes {
 			m.Unreported = false
 		}

@@ -33,6 +33,7 @@ func (c *State) present(disk string) bool {
 // AnyDiskAway reports whether a disk that may be a member of a volume cannot be read.
 func (c *State) AnyDiskAway() bool {
 	for node, w := range c.WorkerByNode { // a disjunction: the order does not matter
+		// Volumes keep members on a worker that a takeover has superseded, but not on one that was removed.
 		if w.State == messages.WorkerState_LEFT && !w.Superseded {
 			continue
 		}
@@ -51,6 +52,8 @@ func (c *State) Stranded(e *messages.Extent) bool {
 	return v != nil && v.Row.Tolerates(func(m *messages.VolumeMember) bool { return c.answers(m.Disk) }) < 0
 }
 
+// answers reports whether a disk can be read. The states are ordered from healthy to left, and a degraded worker has
+// only missed a few heartbeats.
 func (c *State) answers(disk string) bool { return c.ReadState(disk) <= messages.WorkerState_DEGRADED }
 
 // Locate is the durability.Locator of the log.
@@ -117,6 +120,7 @@ func (c *State) checkDiskChange(change *messages.ChangeDisks) *messages.CommandR
 	count := len(w.ContentDisks(change.Node))
 	for _, d := range change.Disks {
 		switch old := w.Disk(d.GetId()); {
+		// The disk with the id of the node is its data directory, which this command cannot add.
 		case !validDisk(d, change.Node), old == nil && d.Id == change.Node:
 			return refusal.BadField("disks")
 		case old == nil:

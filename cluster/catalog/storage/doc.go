@@ -7,5 +7,11 @@
 // together with the cluster version, and keeps its old form for older clusters: State.Since chooses between the two.
 // model.Version02 is cluster version 31, that of release 0.2.
 //
+// A member is the entry for one copy in the row of a volume, and its replica generation is a number that identifies
+// that copy. It is verified once it is known to be complete. If it is fenced, its length is known and it takes no more
+// writes. A member of a coded volume has one fragment of each record, and any k distinct fragments restore it.
+// VolumeRow.Tolerates is negative if the accepted members are too few to read the volume. CommittedEnd is the end of
+// the last record to which a commit has referred, and SealedEnd is the length of a sealed volume.
+//
 // Read first: volume.go, worker.go.
 package storage

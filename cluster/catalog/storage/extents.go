@@ -41,6 +41,7 @@ func ExtentState(vol *messages.VolumeRow, e *messages.Extent) Condition {
 func (c *State) CheckExtents(extents []*messages.Extent, tier uint32) (held uint64, refused *messages.CommandResult) {
 	for i, e := range extents {
 		v := c.VolumeByID[e.GetVolume()]
+		// For an unknown volume, the widest scheme applies. So bad_extent means sizes that no volume allows.
 		scheme := model.SchemeOf(model.MaxDataFragments, 1)
 		if v != nil {
 			scheme = v.Row.Scheme()
@@ -64,6 +65,7 @@ func (c *State) CheckExtents(extents []*messages.Extent, tier uint32) (held uint
 
 // ValidExtent reports whether the sizes of an extent, which may be nil, are possible in a volume of a scheme.
 func ValidExtent(e *messages.Extent, scheme model.Scheme) bool {
+	// RecordBytes is the size on one member, which in a coded volume has only 1/k of the body.
 	return e.GetRecordBytes() > 0 && e.RecordBytes <= core.MaxRecordBytes && e.Offset <= core.MaxVolumeBytes &&
 		e.BodyBytes <= e.RecordBytes*uint64(scheme.Data()) &&
 		(e.Encoding == nil || (e.BodyBytes > 0 && e.ContentBytes() > 0 && e.ContentBytes() <= model.MaxExtentBytes))
@@ -71,6 +73,8 @@ func ValidExtent(e *messages.Extent, scheme model.Scheme) bool {
 
 // checkExtent checks an extent against the row of its volume.
 func checkExtent(row *messages.VolumeRow, e *messages.Extent, tier uint32) *messages.CommandResult {
+	// A reopened volume appends at GenerationStart, so this generation has written nothing below that. A retiring
+	// volume takes no commits.
 	fits := false
 	switch row.State {
 	case messages.VolumeState_OPEN:

@@ -46,6 +46,8 @@ func (c *State) superseded(x volumeChange) bool {
 func (c *State) VolumeChanges(at *messages.VolumeCursor, limit int) ([]*messages.VolumeRow, *messages.VolumeChanges) {
 	since := at.GetIndex()
 	after := at.GetCopiedTo()
+	// A cursor is useless if it is new, older than the feed, or ahead of this catalog. CopiedTo is positive while the
+	// reader is still copying all rows.
 	page := &messages.VolumeChanges{Continues: since > 0 && since >= min(c.Feed.Floor, c.AppliedIndex) &&
 		since <= c.AppliedIndex}
 	if !page.Continues {

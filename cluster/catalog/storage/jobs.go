@@ -159,6 +159,7 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 		return &messages.CommandResult{Id: old.Id}
 	case !old.Active():
 		return refusal.New("job_ended", "job", refusal.Decimal(old.Id))
+	// CreateJob has restarted the rewrite since its last report, so the walk that has ended is outdated.
 	case change.To == messages.JobState_DONE && old.Walk.GetRestarts() != old.Restarts:
 		return refusal.New("job_restarted", "job", refusal.Decimal(old.Id))
 	}

@@ -39,6 +39,7 @@ func (c *State) ChangeKey(e core.Entry, m *messages.ChangeKey) *messages.Command
 	return &messages.CommandResult{}
 }
 
+// wrapsSealingKey reports whether a key version encrypts a sealing key, which in turn encrypts the stored secrets.
 func (c *State) wrapsSealingKey(id uint64) (wraps bool) {
 	prefix := access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_SealingKey{}})
 	table.Access.Scan(c, prefix, "", func(_ string, row *messages.AccessRow) bool {
@@ -53,6 +54,7 @@ func (c *State) activateKey(v *messages.KeyVersion) *messages.CommandResult {
 	known := keys.Find(cluster.Keys, model.KeyID(v.Id))
 	inUse := known != nil && known.RetiredAt == 0
 	switch {
+	// The lowest ids are reserved: they stand for no key, and for a customer's key.
 	case !keys.ValidName(v.Name) || v.Version == 0 || model.KeyID(v.Id) <= model.CustomerKeyID:
 		return refusal.BadField("activate")
 	case inUse && known.Name == v.Name && known.Version == v.Version:
@@ -62,6 +64,8 @@ func (c *State) activateKey(v *messages.KeyVersion) *messages.CommandResult {
 	}
 	cluster.Keys = slices.DeleteFunc(cluster.Keys, func(k *messages.KeyVersion) bool { return k == known })
 	if len(cluster.Keys) >= keys.MaxVersions {
+		// A retired version can be forgotten only if no backup from before its retirement is pinned. The oldest pin is
+		// the first, and its id is a log index.
 		i := slices.IndexFunc(cluster.Keys, func(k *messages.KeyVersion) bool {
 			return k.RetiredAt != 0 && (len(cluster.Pins) == 0 || cluster.Pins[0].Id > k.RetiredAt)
 		})

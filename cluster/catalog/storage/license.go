@@ -55,6 +55,7 @@ func (c *State) checkDC(node, dc string) *messages.CommandResult {
 	own := c.WorkerByNode[node]
 	var others []string
 	for _, label := range slices.Sorted(maps.Keys(c.Labels)) {
+		// The worker's present datacenter does not count if it is the only worker there.
 		if n := c.Labels[label]; n > 1 || own == nil || own.State == messages.WorkerState_LEFT || own.Dc != label {
 			others = append(others, label)
 		}

@@ -41,6 +41,8 @@ func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messa
 	m := row.MemberOn(extend.Disk)
 	m.Job = 0
 	m.Damaged = false
+	// The other verified members are known to end exactly at the old end. That must be noted before they are
+	// unverified.
 	short := slices.DeleteFunc(slices.Clone(row.Members),
 		func(other *messages.VolumeMember) bool { return other == m || !other.Verified })
 	unverifyResized(row)

@@ -29,11 +29,13 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 	}
 	switch {
 	case i >= 0:
+	// The pin has expired, but the finished backup is still recorded.
 	case set.GetSaved() != nil:
 		c.SetCluster(cluster)
 		return &messages.CommandResult{}
 	case set.GetId() != 0 || set.GetRelease():
 		return refusal.New("no_pin", "id", refusal.Decimal(set.GetId()))
+	// The backup continues without a pin.
 	case keep == 0 || len(cluster.Pins) >= core.MaxBackupPins:
 		return &messages.CommandResult{}
 	default:
@@ -42,12 +44,14 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 	}
 	pin := cluster.Pins[i]
 	switch afterMs := uint64(set.GetAfterSeconds()) * 1000; {
+	// A delayed release.
 	case afterMs > 0:
 		pin.ExpiresAtMs = c.Clock.RunningMs + afterMs
 		pin.UntilUnixMs = e.Cmd.ProposedUnixMs + int64(afterMs)
 	case set.GetRelease():
 		cluster.ExpiredSnapshot = max(cluster.ExpiredSnapshot, pin.Snapshot)
 		cluster.Pins = slices.Delete(cluster.Pins, i, i+1)
+	// Both are log indexes. The pin protects only a snapshot that was taken after it was made.
 	case set.GetSnapshot() != 0 && set.Snapshot < pin.Id:
 		return refusal.BadField("snapshot")
 	case set.GetSnapshot() == 0 && pin.Snapshot != 0: // a late renewal

@@ -62,7 +62,7 @@ func appendOrdered(buf []byte, v uint64) []byte {
 	return strconv.AppendUint(append(buf, byte('A'+max(1, (bits.Len64(v)+3)/4))), v, 16)
 }
 
-// ParseReference is the inverse of record.key.
+// ParseReference is the inverse of Record.Key.
 func ParseReference(key string) (r Record, owner string, ok bool) {
 	owner, ok = strings.CutPrefix(key, table.PrefixReference)
 	for _, field := range []*uint64{&r.Volume, &r.Offset, &r.Bytes} {
@@ -85,15 +85,18 @@ func (c *State) AddLive(r LiveRecord, sign int64) {
 		c.Halt(model.CodeCorrupt, "volume %d does not count the record at %d", r.Volume, r.Offset)
 		return
 	}
+	// A dead record needs no conversion, so this removes its mark.
 	if sign < 0 {
 		c.SetWanted(r.Record, v.Row.Scheme())
 	}
 	keysBefore := len(v.Row.Encrypted)
 	r.AddTo(v.Row, sign)
+	// This was the volume's last record with that key.
 	if len(v.Row.Encrypted) < keysBefore {
 		c.postponeRetirement(model.KeyID(r.KeyID))
 	}
 	c.noteCommitted(v.Row, r.Record)
+	// EmptiedAt tells which backups may still refer to the volume: those that were pinned before it.
 	if v.Row.EmptiedAt = 0; v.Row.LiveBytes == 0 {
 		v.Row.EmptiedAt = c.Applying
 		c.DropSuperseded(v)

@@ -38,6 +38,7 @@ func (c *State) RemoveWorker(e core.Entry, remove *messages.RemoveWorker) *messa
 	if refused := c.checkNoLoss("worker", node, onNode(node), remove.Down); refused != nil && !remove.Forced {
 		return refused
 	}
+	// The worker has left already. This gives up the members that its volumes have kept.
 	if old.Superseded {
 		c.setSuperseded(node, false)
 		c.dropMembers(e, onNode(node))
@@ -81,6 +82,8 @@ func (c *State) checkNoLoss(
 				live += row.LiveBytes
 			}
 		}
+		// Outside of tier 1, a write to replicas is acknowledged before the followers have it. So the primary, which is
+		// the first member, may have the only copy of the newest records.
 		if row.State == messages.VolumeState_OPEN && row.Tier != uint32(model.TierCritical) && row.LiveBytes > 0 &&
 			len(row.Members) > 1 && leaves(row.Members[0]) && !row.Scheme().Coded() {
 			ahead++
@@ -146,6 +149,8 @@ func (c *State) dropLeft(e core.Entry, v *Volume) {
 		if row.LiveBytes > 0 {
 			c.lose(e, row, 0, "")
 		}
+	// Every remaining copy has a known length, and none reaches the last commit. If a length is unknown, that copy may
+	// still prove complete, so no loss is recorded yet.
 	case !verified && known && end < row.CommittedEnd:
 		// The volume now ends where the longest remaining copy ends.
 		c.lose(e, row, end, "")

@@ -143,6 +143,7 @@ func (c *State) enoughCopies(row *messages.VolumeRow, stay, removed []*messages.
 		return true // its content is not used any more
 	}
 	domain := durability.DomainOf(c.ClusterRow, row)
+	// Copies in n domains survive the loss of n-1, so this is the number of domains with a verified copy.
 	have := 1 + durability.OfVolume(&messages.VolumeRow{Members: c.presentVerified(stay)}, c.Locate)[domain]
 	if !slices.ContainsFunc(removed, func(m *messages.VolumeMember) bool { return m.Verified }) {
 		return have >= 1

@@ -16,6 +16,7 @@ func (c *State) RetireVolume(e core.Entry, retire *messages.RetireVolume) *messa
 		return refused
 	case !core.ValidText(retire.Cause, core.MaxDecisionBytes):
 		return refusal.BadField("cause")
+	// After a recovery, it may have records that the catalog does not know. Compaction would discard them as dead.
 	case v.Row.AwaitsScan():
 		return refusal.New("volume_unscanned", "volume", refusal.Decimal(v.Row.Id))
 	case v.Row.State == messages.VolumeState_SEALED:
@@ -57,6 +58,7 @@ func (c *State) CountMerges(from *messages.VolumeRow, to *Volume) {
 // every log entry releases a part of such manifests.
 func (c *State) DropVolume(drop *messages.DropVolume) *messages.CommandResult {
 	id := drop.GetVolume()
+	// Ids are never reused, so a missing volume below the counter counts as dropped.
 	if c.VolumeByID[id] == nil && id > 0 && id < c.ClusterRow.NextVolume {
 		return &messages.CommandResult{Id: id}
 	}

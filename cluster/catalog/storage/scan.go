@@ -24,6 +24,7 @@ const (
 // noteCommitted records that a commit refers to a record. Records that it has overtaken become a gap.
 func (c *State) noteCommitted(row *messages.VolumeRow, r Record) {
 	switch {
+	// It gets no gaps: what the catalog does not know of a recovered volume is tracked in Unscanned.
 	case row.Recovered:
 	case r.Offset >= row.CommittedEnd+minRecordBytes:
 		row.Gaps = append(row.Gaps, &messages.VolumeRange{From: row.CommittedEnd, Below: r.Offset})
@@ -64,6 +65,8 @@ func AddUnscanned(row *messages.VolumeRow, from, below uint64) {
 	row.Unscanned = slices.Insert(rest, at, &messages.VolumeRange{From: from, Below: below})
 }
 
+// AwaitReports marks a volume that may have records beyond the recovered state. It is not compacted until each member
+// has reported its length.
 func AwaitReports(row *messages.VolumeRow) {
 	row.Recovered = true
 	for _, m := range row.Members {
@@ -87,6 +90,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	if field := c.badAdoption(adopt); field != "" {
 		return refusal.BadField(field)
 	}
+	// A replica generation of 0 reports that the disk has no copy.
 	ref := adopt.Copies[0]
 	v := c.VolumeByID[adopt.Volume]
 	if refused := c.checkDisk(ref.Disk); refused != nil {
@@ -221,6 +225,7 @@ func (c *State) WasKnown(x *messages.Extent) bool {
 	if !row.Recovered {
 		return true
 	}
+	// The scan may have passed over unreadable records of a copy that was ever damaged.
 	mayHaveSkipped := func(m *messages.VolumeMember) bool { return m.DamagedAt != 0 && !m.Absent }
 	return x.Offset < row.SealedEnd && !Unscanned(row, x.Offset) && !slices.ContainsFunc(row.Members, mayHaveSkipped)
 }
@@ -229,6 +234,7 @@ func (c *State) WasKnown(x *messages.Extent) bool {
 // that the catalog did not know. It has then stored the record, or found that the catalog has its content.
 func (c *State) WasScanned(x *messages.Extent) bool {
 	v := c.VolumeByID[x.GetVolume()]
+	// Each recovery adds the range of the volume ids that its catalog did not know, so the last is that of the newest.
 	unknown := c.ClusterRow.SetAside
 	if v == nil || len(unknown) == 0 || x.Volume < unknown[len(unknown)-1].From {
 		return false

@@ -108,6 +108,7 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		return refusal.BadField("erasure")
 	}
 	archive := create.Archive && c.Since(model.Version02)
+	// Without a licence for replication a volume has one copy. Only the archive of the catalog may have more.
 	single := !license.Replicates(c.ClusterRow, model.Tier(create.Tier))
 	unlicensed := single && len(create.Members) > tier.ArchiveCopies
 	if archive && (scheme.Coded() || model.Tier(create.Tier) != model.TierCritical || unlicensed) {
@@ -135,6 +136,7 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 	cluster.NextVolume++
 	for i, disk := range create.Members {
 		row.Members = append(row.Members, &messages.VolumeMember{
+			// A replicated volume has one fragment, so all its members get 0. The seal sets Verified anew.
 			Disk: disk, ReplicaGen: cluster.NextReplicaGen, Verified: true, Fragment: uint32(i % scheme.Fragments()),
 		})
 		cluster.NextReplicaGen++
@@ -249,6 +251,8 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return volumeResult(row)
 	case holder == nil:
 		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
+	// A verified copy was complete. It counts as short only if the command says that its disk has since returned with
+	// older content.
 	case holder.Disk != cut.Disk || holder.ReplicaGen != cut.ReplicaGen || (holder.Verified && !cut.Outdated):
 		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Disk)
 	case cut.End >= row.SealedEnd:

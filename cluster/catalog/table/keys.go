@@ -63,7 +63,7 @@ func Hex(v uint64, digits int) string {
 	return string(buf[:digits])
 }
 
-// ParseHex is the inverse of hex. It accepts exactly this many lower-case digits.
+// ParseHex is the inverse of Hex. It accepts exactly this many lower-case digits.
 func ParseHex(s string, digits int) (uint64, bool) {
 	if len(s) != digits {
 		return 0, false

@@ -51,6 +51,7 @@ func (c *State) SetFile(key string, row *messages.FileRow) { c.set(key, c.Encode
 // Amend changes an existing row, which may be that of a file. It halts if it would create the row, or make it public.
 func (c *State) Amend(key string, row proto.Message) {
 	previous, replaced := c.set(key, c.Encode(row))
+	// A public file is acceptable only if it was public before. The row is stored already, but a halt ends the catalog.
 	if file, _ := row.(*messages.FileRow); replaced && file.GetPublic() {
 		old := &messages.FileRow{}
 		replaced = c.Decode(key, previous, old) && old.Public
@@ -74,7 +75,7 @@ func (c *State) set(key, value string) (previous string, replaced bool) {
 	return previous, replaced
 }
 
-// Remove is the inverse of set. It reports whether there was such a row.
+// Remove deletes a row, and updates the hash and all that is derived from the row. It reports whether there was one.
 func (c *State) Remove(key string) bool {
 	previous, deleted := c.Index.Delete(key)
 	c.count(key, previous)
@@ -114,7 +115,7 @@ func (c *State) SetRow(key string, row proto.Message) { c.Set(key, c.Encode(row)
 // Encode returns a row as a string. The encoding is canonical, so equal rows give equal strings in all programs.
 func (c *State) Encode(row proto.Message) string { return string(c.EncodeBuf(row)) }
 
-// EncodeBuf is encode into a buffer that the next call overwrites.
+// EncodeBuf is Encode into a buffer that the next call overwrites.
 func (c *State) EncodeBuf(row proto.Message) []byte {
 	buf, err := messages.AppendCanonical(c.Buf[:0], row)
 	if err != nil {
@@ -174,6 +175,8 @@ func (c *State) AscendFrom(from string, fn func(key, value string) bool) { c.Asc
 func (c *State) AscendRange(from, to string, fn func(key, value string) bool) {
 	c.count(from, "")
 	c.Rows.Range(from, to, func(key, value string) bool {
+		// Only rows of the table in which the scan began count as work. Whether a cached row is in the index yet
+		// depends on the batches, and so differs between nodes.
 		if from != "" && key[0] == from[0] { // the first row of the next table may be a cached one
 			c.count(key, value)
 		}
@@ -198,6 +201,7 @@ func (c *State) WriteBack() {
 func (c *State) Uncache(r CachedRow) {
 	if m := r.CacheMarks(); m.dirty {
 		c.Set(r.Key(), r.Encoded(c))
+		// It is still in Dirty, and WriteBack must not store it over a newer row.
 		m.Gone = true
 	}
 }

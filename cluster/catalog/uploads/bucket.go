@@ -40,6 +40,7 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 	if refused := c.CheckQuota(m.Tenant, more); refused != nil {
 		return refused
 	}
+	// A bucket counts as one file, so more.Files is positive only for a new one.
 	if refused := c.CheckHolding(m.Tenant, table.Buckets.Prefix, int(more.Files)); refused != nil {
 		return refused
 	}
@@ -51,6 +52,8 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 		table.Buckets.Put(c, name, row)
 	case old == nil:
 		return refusal.New(model.ReasonNoBucket)
+	// The budget is used up. The id 1 tells the sender that the bucket still exists, and that it must repeat the
+	// command.
 	case !c.endUploadsOf(m.Tenant, m.Name) || !c.EndStagingsBelow(m.Tenant, "/"+m.Name+"/"):
 		return &messages.CommandResult{Version: e.Index, Id: 1}
 	default:

@@ -31,6 +31,7 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	if known := c.Repeated(e, file); known != nil {
 		return known
 	}
+	// Without an upload, the command only changes the attributes of a file.
 	if m.Upload == nil && file.Part == nil {
 		return c.changeAttributes(e, file, m.OwnVersion)
 	}
@@ -46,6 +47,7 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	}
 	old := c.FileAt(namespace.FileKey(file.Tenant, file.Path))
 	s, refused := c.lastStep(e, u, m)
+	// The upload ends with this command, so what it is charged is available to the file.
 	cannotReplace := c.CheckReplace(file, old, u.charged)
 	if refused = cmp.Or(refused, cannotReplace); refused != nil {
 		return refused
@@ -136,6 +138,8 @@ func (c *State) nextStep(
 		digest.Write(fmt.Appendln(nil, tier, p.GetVersion(), len(p.GetName()), p.GetName()))
 	}
 	s.Assembly = &messages.Assembly{Digest: digest.Sum(nil), Manifest: e.Index}
+	// The id of the manifest is the log index of the first step. After a later loss, the extents of the earlier steps
+	// must be checked again.
 	if a := u.Assembly; bytes.Equal(a.GetDigest(), s.Digest) && c.LostAt < a.Manifest {
 		s.Assembly = proto.CloneOf(a)
 	}

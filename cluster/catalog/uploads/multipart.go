@@ -85,6 +85,7 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 		c.saveMultipart(u)
 		res.Version = s.Manifest
 		if int(s.NextPart) < len(m.Parts) {
+			// More steps are needed.
 			res.Id = 1
 		}
 	default:
@@ -201,6 +202,7 @@ func (c *State) drain(prefix string, remove func(rest string)) (done bool) {
 	for from := prefix; ; {
 		key, _ := c.Seek(from)
 		rest, found := strings.CutPrefix(key, prefix)
+		// The first key is removed even without budget, so that every call makes progress.
 		if !found || (from != prefix && c.Exhausted()) {
 			return !found
 		}

@@ -165,6 +165,7 @@ func (c *State) AppendParts(
 	if refused != nil {
 		return refused
 	}
+	// A restore builds its large files in this way. The position in first makes a repeated command harmless.
 	old := table.Parts.Get(c, u.partName(to.Part))
 	switch have := old.GetManifestExtents() + uint64(len(old.GetExtents())); {
 	case have > first:

@@ -55,6 +55,8 @@ func (c *State) Admit(e core.Entry, apply func(core.Entry) *messages.CommandResu
 		c.forget(s, e.Cmd.LowWater)
 		return res
 	}
+	// This makes room before the limit is checked. The command's own sequence stays above low water until it has a
+	// result.
 	c.forget(s, min(e.Cmd.LowWater, sequence-1))
 	if len(s.Kept) >= core.MaxSessionResults {
 		return refusal.New("session_full", "results", strconv.Itoa(len(s.Kept)))

@@ -38,6 +38,7 @@ func (c *State) StageExtents(e core.Entry, stage *messages.StageExtents) *messag
 		return refused
 	}
 	n := uint64(len(stage.Extents))
+	// Extents are staged in order. An earlier position is accepted only as a repeat of the same extents.
 	if stage.First != u.Row.Extents {
 		if stage.First < u.Row.Extents && n <= u.Row.Extents-stage.First &&
 			c.HoldsAt(u.Id, stage.First, stage.Extents) {
@@ -50,6 +51,7 @@ func (c *State) StageExtents(e core.Entry, stage *messages.StageExtents) *messag
 		return refused
 	}
 	for _, extent := range stage.Extents {
+		// The replay of a lost write brings back stored content, whose key may have been retired since.
 		if refused := c.CheckKey(extent); refused != nil && !stage.Replay {
 			return refused
 		}
@@ -127,6 +129,7 @@ func (c *State) CommitUpload(e core.Entry, commit *messages.CommitUpload) *messa
 	if refused != nil {
 		return refused
 	}
+	// The id of an upload is both the log index of its beginning and the id of its manifest.
 	if volume := c.LostSince(u.Id, nil, u.Id); volume != 0 {
 		return refusal.New("upload_lost", "volume", refusal.Decimal(volume))
 	}
@@ -179,6 +182,7 @@ func (c *State) takeManifest(id, extents uint64, row *messages.FileRow) {
 func (c *State) AbortUpload(e core.Entry, abort *messages.AbortUpload) *messages.CommandResult {
 	u := c.Uploads[abort.GetUpload()]
 	if abort.GetUpload() == 0 {
+		// A sender that has not learned the id names the sequence of the command that created the upload.
 		u = c.uploadBegunBy(e.Cmd.Session, abort.GetBegun())
 	}
 	if u == nil || u.Row.Session != e.Cmd.Session {

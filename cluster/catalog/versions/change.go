@@ -63,6 +63,8 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 	}
 	c.NoteRemoval(e, tenant)
 	if c.RuleFor(tenant, path) != nil && !row.DeleteMarker {
+		// The moments at which this version was current can no longer be listed. For the current file, they last until
+		// now.
 		missing := GapOf(path, row)
 		missing.BeforeStamp = cmp.Or(row.ReplacedStamp, c.NextStamp(e, tenant))
 		c.AddGaps(tenant, []*Gap{missing})
@@ -121,6 +123,8 @@ func (c *State) checkRollBack(tenant string, steps []*messages.ChangeVersion_Ste
 		if c.CheckName(tenant, path) != nil || seen[path] {
 			return refusal.BadField("steps")
 		}
+		// A rollback is atomic, and so cannot continue in another entry. A single step cannot be divided, and always
+		// runs.
 		if c.Exhausted() && len(steps) > 1 {
 			return refusal.New("many_steps")
 		}
@@ -129,6 +133,7 @@ func (c *State) checkRollBack(tenant string, steps []*messages.ChangeVersion_Ste
 		case step.VersionId != 0 && (row == nil || row.DeleteMarker):
 			return refusal.New("no_version")
 		case step.VersionId != 0 && !row.Old():
+		// Without enabled versioning, the step would remove the current file permanently.
 		case current != nil && c.Displaced(tenant, path, current) == current:
 			return refusal.New("restore_suspended")
 		case step.VersionId != 0:

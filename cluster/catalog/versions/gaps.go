@@ -43,6 +43,8 @@ func (c *State) AddGaps(tenant string, added []*Gap) {
 	row := c.ExpiredOf(tenant)
 	row.Gaps = append(row.Gaps, added...)
 	slices.SortFunc(row.Gaps, func(a, b *Gap) int { return bytes.Compare(a.Prefix, b.Prefix) })
+	// The first round always runs, and joins a gap with those that its whole prefix covers. Each further round compares
+	// one byte less.
 	for shared := maxGapBytes; shared == maxGapBytes || len(row.Gaps) > maxGaps; shared-- {
 		joined := row.Gaps[:1]
 		for _, g := range row.Gaps[1:] {

@@ -42,6 +42,7 @@ func (c *State) FilePage(m *messages.List) *messages.ListReply {
 		if h.stamp, err = c.moment(m); err != nil {
 			return &messages.ListReply{Error: messages.FromError(err)}
 		}
+		// The sign bit marks a stamp instead of a time. Further pages send it back, and so show the same moment.
 		reply.AtUnixUs = int64(h.stamp) | math.MinInt64
 		h.walk()
 	default:
@@ -113,9 +114,11 @@ func (h *history) walk() {
 			return
 		}
 		listed, next := h.selectRow(row)
+		// A full page ends only when another entry is found, so that the last page has no cursor.
 		if listed && room == 0 {
 			break
 		}
+		// The first row of a name is its newest. Only a page that begins within a name has to look that up.
 		newest := name != after || (len(reply.Files) == 0 && h.isNewest(name, row))
 		after = name
 		below = next
@@ -147,6 +150,7 @@ func (h *history) selectRow(row *messages.FileRow) (listed bool, below uint64) {
 		return true, row.VersionID()
 	case h.m.Of != messages.List_MOMENT:
 		return !row.Old(), noMoreVersions
+	// The version is newer than the moment, so the walk continues with older ones. The first other version decides.
 	case row.StoredStamp > h.stamp:
 		return false, row.VersionID()
 	}

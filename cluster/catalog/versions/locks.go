@@ -28,6 +28,7 @@ func (c *State) refuseLocked(e core.Entry, why string, row *messages.FileRow) *m
 	}
 	_, until := row.Lock.Retention()
 	now := c.Now(e)
+	// A retention ends only when both the expiry clock and the master's date have passed its end.
 	leftMs := max(int64(row.Lock.EndsMs)-int64(now.RunningMs), row.Lock.UntilUnixMs-now.UnixMs)
 	return refusal.New(refusal.Reason(why), "version", refusal.Decimal(row.VersionID()), "retain_until",
 		until.Format(time.RFC3339Nano),
@@ -39,6 +40,7 @@ func (c *State) setLock(e core.Entry, change *messages.ChangeVersion, row *messa
 	if refused := c.CheckLock(change.Tenant, change.Path, change.Lock); refused != nil {
 		return refused
 	}
+	// Only an admin may release a legal hold that an admin has set.
 	if row.Lock.GetHoldByAdmin() && !change.Lock.GetHoldByAdmin() && !lock.Hold(row.Lock, change.Lock).GetLegalHold() {
 		return refusal.New("admin_guard", "guard", "legal hold", "path", change.Path)
 	}
@@ -64,6 +66,8 @@ func (c *State) checkLockRule(set *messages.SetVersioning) *messages.CommandResu
 		return c.checkNewLockRule(set)
 	case c.LockRuleFor(tenant, prefix) == nil, set.State == messages.VersioningState_VERSIONING_ENABLED:
 		return nil
+	// Suspending is never allowed. Removing the rule is, if the parent has object lock, too, or if the directory has
+	// neither files nor old versions.
 	case set.State == messages.VersioningState_VERSIONING_SUSPENDED,
 		c.LockRuleFor(tenant, strings.TrimSuffix(prefix, "/")) == nil &&
 			(c.Has(namespace.FileKey(tenant, prefix)) || c.Has(namespace.FileKey(tenant, namespace.OldBegin+prefix))):

@@ -126,6 +126,7 @@ func (c *State) removeRule(e core.Entry, tenant, prefix string) *messages.Comman
 		if refused := c.reserveVersions(tenant, prefix); refused != nil {
 			return refused
 		}
+		// The rule above now covers this directory, so it is complete only since this one was.
 		c.completeFrom(tenant, above, c.completeStamp(e, tenant, rule))
 	} else if key, _ := c.Seek(old); strings.HasPrefix(key, old) {
 		return refusal.New("has_versions", "prefix", prefix)

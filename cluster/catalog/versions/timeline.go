@@ -21,6 +21,7 @@ const (
 // stampAt returns the stamp for a List.at_unix_us, at most the newest one. earlier is the tenant's ended spans. It
 // returns conflict if a wrong clock leaves open which changes came before that time.
 func stampAt(clock *messages.VersionClock, earlier []*namespace.Span, at int64) (uint64, error) {
+	// Neither needs the clock: a negative value is a stamp from an earlier page, and the greatest one means "now".
 	if at < 0 || at == math.MaxInt64 {
 		return min(uint64(at&math.MaxInt64), clock.NewestStamp), nil
 	}
@@ -29,6 +30,7 @@ func stampAt(clock *messages.VersionClock, earlier []*namespace.Span, at int64) 
 	if clock.Span != nil {
 		line := timeline(append(slices.Clip(earlier), clock.Span))
 		i, doubt := line.find(at)
+		// No further era can begin, so a step back during the last one would have left no trace in the stamps.
 		if era == namespace.MaxEras && at >= namespace.TimeOf(clock.EraStarts[era-1]) {
 			doubt = &period{namespace.TimeOf(clock.EraStarts[era-1]), namespace.MaxStampMicros}
 		}
@@ -103,6 +105,7 @@ func (l timeline) find(at int64) (int, *period) {
 	switch {
 	case len(shown) == 1:
 		return shown[0], nil
+	// The time lies between two spans. If downtime explains that, nothing has changed since the earlier one.
 	case len(shown) == 0 && len(passed) == 1:
 		if i := passed[0]; i < 0 || i+1 == len(l) || l.step(i+1) <= maxDowntime {
 			return i, nil
