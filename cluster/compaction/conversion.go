@@ -48,6 +48,7 @@ func (s *Space) Converts(row *messages.VolumeRow, t Target) bool {
 
 // conversionObstacle says why nothing is converted to a form now, or returns "". It does not look at free space.
 func (s *Space) conversionObstacle(to form) string {
+	// Repair comes first. That includes repair that the storm brake holds back, although no job runs then.
 	if why := s.hosts.obstacle(to); why != "" || (!s.Repairing && !s.hosts.cluster.GetBrake().GetEngaged()) {
 		return why
 	}
@@ -74,6 +75,7 @@ func (s *Space) Conversions(resting func(volume uint64) bool) (due []*messages.V
 	freeing := func(row *messages.VolumeRow) bool {
 		return s.freeable(row, s.Pressure(row)) && !Pinned(s.Backups, row) && !s.stranded(row)
 	}
+	// A Reserved conversion uses the room for compaction, so it waits while compaction can still free a volume.
 	if due = find(true); len(due) == 0 || slices.ContainsFunc(s.Rows, freeing) {
 		return nil, false
 	}

@@ -95,6 +95,7 @@ func (f form) with(scheme model.Scheme) form { return form{f.tier, scheme} }
 // shape returns the shape that a new volume must have to take converted records.
 func (h *hosts) shape(f form) durability.Shape {
 	domain := durability.DomainIn(h.cluster)
+	// A cluster with fewer failure domains than the tier wants copies needs only one replica in each.
 	return durability.ShapeOf(f.scheme, max(1, min(h.staying.Count(domain), h.copies(f.tier)))).By(domain)
 }
 
@@ -167,6 +168,7 @@ func (h *hosts) unfit(row *messages.VolumeRow) string {
 }
 
 // hasRecords reports whether a member of a coded volume has received all committed records.
+// An unverified member with a job is a copy that is still being made. An absent one has reported that it has no copy.
 func hasRecords(m *messages.VolumeMember) bool {
 	return m.Verified || m.Damaged || (m.Job == 0 && !m.Absent)
 }

@@ -41,6 +41,8 @@ func mergesDue(rows []*messages.VolumeRow, below uint64) func(*messages.VolumeRo
 		switch {
 		case row.Merges < freeMerges:
 		case row.State == messages.VolumeState_OPEN:
+			// A merge gives its target the depth of its source plus one, so this volume may be a target for the level
+			// below.
 			begun[level{formOf(row), row.Merges - 1}] = true
 		case mergeable(row, below):
 			count[levelOf(row)]++

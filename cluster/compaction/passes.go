@@ -24,6 +24,7 @@ func (s *Space) sources(row *messages.VolumeRow) (disks []string) {
 		if hasRecords(m) && s.NeedsSalvage(row) { // a disk that fails some reads may serve others
 			return !s.Offline[m.Disk] || s.Failed[m.Disk]
 		}
+		// An unverified or damaged member of a coded volume is a source, too, if it has received the records.
 		return !s.Offline[m.Disk] &&
 			(m.Whole() || row.State == messages.VolumeState_OPEN || (row.Scheme().Coded() && hasRecords(m)))
 	}
@@ -87,6 +88,7 @@ func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass
 			reads := func(p Pass) bool { return p.Source == disk }
 			return !slices.ContainsFunc(running, reads) && !slices.ContainsFunc(passes, reads)
 		})
+		// If room is tight, all volumes join the one pass, even those that its disk does not hold.
 		shared := slices.IndexFunc(passes, func(p Pass) bool { return tight || slices.Contains(sources, p.Source) })
 		switch {
 		case idle >= 0 && len(passes) < most:

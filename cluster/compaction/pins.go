@@ -12,6 +12,9 @@ import (
 // Holds reports whether a pin keeps a volume: if its backup may refer to the volume, unless files were evicted from the
 // volume since. Otherwise a cache would keep its space from tier 1 for as long as backups overlap.
 func Holds(pin *messages.BackupPin, row *messages.VolumeRow) bool {
+	// The pin's id, its snapshot and the times in the row are all log indexes. A backup may refer to a volume that
+	// existed at its snapshot, which is 0 until that is complete, and still had live data when the pin was made.
+	// VolumesBelow is set only in a cluster that was restored from this backup, and holds all older volumes.
 	referred := (pin.Snapshot == 0 || row.CreatedAt <= pin.Snapshot) && (row.LiveBytes > 0 || row.EmptiedAt > pin.Id)
 	return (referred || (row.Id < pin.VolumesBelow && !gone(pin, row))) && row.EvictedAt < pin.Id
 }

@@ -144,6 +144,7 @@ func hasDamage(row *messages.VolumeRow) bool {
 	return slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged)
 }
 
+// damagedWithout is Damaged if the members on the disks in down cannot be used either.
 func damagedWithout(row *messages.VolumeRow, down map[string]bool) bool {
 	// Good, or possibly good once its disk is back.
 	good := func(m *messages.VolumeMember) bool { return !m.Damaged && (m.Verified || m.Job == 0) && !down[m.Disk] }
@@ -165,6 +166,7 @@ func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 
 func deadestFirst(a, b *messages.VolumeRow) int { return cmp.Compare(deadShare(b), deadShare(a)) }
 
+// onShortDisk reports whether any disk of a volume meets a condition, which need not be about space.
 func onShortDisk(row *messages.VolumeRow, short func(disk string) bool) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Disk) })
 }
@@ -218,6 +220,7 @@ func (p *planner) merge(rows []*messages.VolumeRow) {
 				taken = append(taken, row)
 			}
 		}
+		// The limits have let only one volume through. That is no merge, so its choice is withdrawn.
 		if len(taken) == 1 {
 			p.occupy(taken[0], -1)
 			p.choices = p.choices[:len(p.choices)-1]

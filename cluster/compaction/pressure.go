@@ -55,6 +55,7 @@ func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages
 	if p == LowPressure { // otherwise each new volume would be sealed immediately
 		least = placement.RoomForVolume(disk) / 4
 	}
+	// Under high pressure, even a small volume is sealed if it has no live data, because nothing has to be moved.
 	return (p == HighPressure && row.LiveBytes == 0) ||
 		(dead >= least && p.worthCompacting(row, end, DeadShareOf(settings)))
 }

@@ -49,6 +49,7 @@ func (s *Space) capacity(disk string) *messages.CapacityReport {
 	return s.Disks[disk].GetReport()
 }
 
+// shortfall returns how many bytes a disk would still be short of after freeing some. A negative amount adds content.
 func (s *Space) shortfall(disk string, freeing int64) uint64 {
 	return placement.Shortfall(s.capacity(disk), s.Settings.GetFullUsedShare(), freeing)
 }
@@ -101,10 +102,13 @@ func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
 	missing := func(m *messages.VolumeMember) bool {
 		return s.Awaited[m.Disk] && ((!m.Verified && !m.Damaged) || !s.Disks[m.Disk].GetReached())
 	}
+	// A volume with enough dead content is compacted all the same. Only one that would merely be merged waits.
 	return (s.Repairing || slices.ContainsFunc(row.Members, missing)) && !s.freeable(row, s.Pressure(row))
 }
 
 // RestoresCopies reports whether a job is replacing the copies of a lost disk.
+// A job with blockers or quarantined items counts only while it has a copy in progress, so that a stuck job does not
+// stop merges and conversion indefinitely.
 func RestoresCopies(j *messages.JobRow) bool {
 	return (j.Kind == messages.JobKind_REPAIR || j.Kind == messages.JobKind_EVACUATION) &&
 		j.State == messages.JobState_RUNNING && (len(j.Blockers)+len(j.Quarantined) == 0 || j.PartialBytes > 0)
@@ -240,6 +244,7 @@ func (s *Space) Report() *messages.SpaceReport {
 		r.UnpurgedVolumes = new(uint64(stable.unpurged))
 	}
 	dead := make(map[uint64]uint64)
+	// Each pin shows all the dead bytes that it holds, but a volume counts only once for each kind of pin.
 	counted := make(map[[2]uint64]bool)
 	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
 		pin.Bytes += dead[volume]
@@ -254,6 +259,7 @@ func (s *Space) Report() *messages.SpaceReport {
 		}
 		dead[row.Id] = deadInCopies(row)
 		r.FreeableBytes += freeableBytes(row, s.Evictable, lasting)
+		// Unpinning and Reclaiming say that a disk which is short of space may get room soon, so that writes can wait.
 		wanted := s.freeable(row, HighPressure) && onShortDisk(row, s.Short)
 		r.DeadBytes += dead[row.Id]
 		if read[row.Id] || Pinned(s.Backups, row) {

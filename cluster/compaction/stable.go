@@ -75,6 +75,7 @@ func (r *StabilityRule) UpdateDisks(s *Space, disks []string) (changed []string)
 // IsStable reports whether a volume needs no attention.
 func (r *StabilityRule) IsStable(row *messages.VolumeRow) bool {
 	unverified := func(m *messages.VolumeMember) bool { return !m.Whole() } // the volume may come to need salvage
+	// A short disk may come under high pressure without a new check of its volumes, so they are judged by that.
 	pressure := NoPressure
 	if onShortDisk(row, func(disk string) bool { return r.short[disk] }) {
 		pressure = HighPressure
@@ -104,6 +105,7 @@ type group struct {
 func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	lasting := s.lasting()
 	below := s.Settings.GetMergeBelowBytes()
+	// Movable has left out the volumes that backups hold. Those whose pins all expire soon compete, too.
 	soon := slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
 		return !Pinned(s.Backups, row) || Pinned(lasting, row)
 	})

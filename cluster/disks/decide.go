@@ -25,6 +25,8 @@ type Place struct {
 
 // lostMount reports whether a directory that was at before is now on the parent file system.
 func (p Place) lostMount(before Place) bool {
+	// Either the mount point has moved up, or the path within the file system has gained the former mount point as a
+	// prefix: /data of the disk has become /mnt/disk/data of the parent.
 	return (p.MountPoint != before.MountPoint && contains(p.MountPoint, before.MountPoint)) ||
 		(before.Subdir != "" && len(p.Subdir) > len(before.Subdir) &&
 			strings.HasSuffix(p.Subdir, strings.TrimSuffix(before.Subdir, "/")))
@@ -72,6 +74,7 @@ func Decide(f Found, k Known) (Action, error) {
 	l := f.Label
 	moved := k.Path != "" && k.Path != f.Path
 	switch {
+	// A bare mount point looks like a new disk. Formatting it would put content on the parent file system.
 	case l.Disk == "" && f.Place.lostMount(k.Place):
 		return refuse("is not mounted: it is now a directory of the parent file system. " +
 			"Mount its disk, or an empty file system to replace it")
@@ -82,6 +85,7 @@ func Decide(f Found, k Known) (Action, error) {
 		return Format, nil
 	case l.Cluster != k.Cluster:
 		return refuse("is a disk of another cluster, %s. Return it, or erase it to use it here", l.Cluster)
+	// This precedes the next two cases, because a disk to adopt was removed, or has the id of a former node.
 	case k.Adoptable:
 		return Adopt, nil
 	case l.Node != k.Node:
@@ -89,12 +93,15 @@ func Decide(f Found, k Known) (Action, error) {
 	case k.Removed:
 		return refuse("has disk %s, which was removed from the cluster. To use it again with its copies, add it with "+
 			"'tiercel disks add'; or erase it", l.Disk)
+	// The bare mount point has a label, too. It is refused if that names an unknown disk while the node expects another
+	// one here, or if the node has opened a newer state of that disk.
 	case f.Place.lostMount(k.Place) && ((k.Taken && k.Path == "") || l.Incarnation < k.Incarnation):
 		return refuse("is not mounted, and the directory below the mount has old content of disk %s. Mount its disk. "+
 			"To use that content, move it to another directory and add that as a disk", l.Disk)
 	case moved && k.StillThere:
 		return refuse("is a clone or a second mount of disk %s, which is at %s. Unmount it, or erase it if it is a "+
 			"clone", l.Disk, k.Path)
+	// At its own path, a disk with old content is attached, and the master compares it with the catalog.
 	case moved && l.Incarnation < k.Incarnation:
 		return refuse("is an outdated clone of disk %s. Erase it, or mount it at %s if the original is lost",
 			l.Disk, k.Path)

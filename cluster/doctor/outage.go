@@ -49,6 +49,7 @@ func (f Findings) stepsWithoutMaster() (steps []Step) {
 	}
 	logs := f.logs()
 	others := len(f.stopped()) > len(startable) || f.hasOrphans()
+	// Starting these nodes is enough to elect a master, and loses nothing.
 	if len(logs) > 0 && summarize(logs).Majority {
 		if others {
 			steps = append(steps, Step{Text: "When the cluster has a master, run this command again for the rest."})
@@ -68,6 +69,7 @@ func (f Findings) stepsWithoutMaster() (steps []Step) {
 		return append(steps, Step{Text: why})
 	case len(logs) > 0 && !f.archiveIsNewer():
 		return append(steps, takeoverStep(logs, summarize(logs)))
+	// A newer generation exists elsewhere. A recovery from these directories would create a second cluster.
 	case len(f.superseded()) > 0:
 		return append(steps, Step{Text: fmt.Sprintf("The cluster has continued as generation %d, on other nodes. "+
 			"Start those, and run this command again with --server.", f.newestGeneration())})

@@ -59,6 +59,8 @@ func (g Goal) Crowding(at Location, others []Location) (crowding int) {
 	if g.perDC > 0 {
 		crowding = max(0, n[Datacenter]+1-g.perDC)
 	}
+	// The result compares like a number with five digits: the excess over perDC counts most, then the excess over
+	// perRack, and then the other members on the same host, in the same rack and in the same datacenter.
 	const base = 64 // more than the members of any volume
 	for _, digit := range [...]int{max(0, n[Rack]+1-max(1, g.perRack)), n[Host], n[Rack], n[Datacenter]} {
 		crowding = crowding*base + digit
@@ -84,6 +86,7 @@ func (t *Topology) Add(at Location) {
 	t.count++
 	t.onHost[at.Host]++
 	switch n := t.onHost[at.Host]; {
+	// No scheme puts more members on a host than it has parity fragments. Further disks there add no new placement.
 	case n <= model.MaxParityFragments:
 		t.disks = append(t.disks, at)
 		t.goals = nil
@@ -167,6 +170,8 @@ func (t *Topology) goalsOf(s Shape) []Goal {
 	if goals := t.goals[s]; goals != nil {
 		return goals
 	}
+	// The loss of a domain is survived only if it has at most spare members, so higher limits are of no use, except for
+	// one that is no limit at all. Replicas need only one member, and so only the first goal.
 	spare := s.Members - s.Need
 	perDC := []int{0}
 	perRack := []int{1}

@@ -68,11 +68,13 @@ func Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 		return false
 	case m.Verified:
 		return true
+	// A job is still making this copy.
 	case m.Job != 0:
 		return false
 	case m.Fenced:
 		return m.FencedEnd >= row.CommittedEnd
 	}
+	// The member has missed the seal, so its length is unknown. In these cases every write has waited for it.
 	return model.Tier(row.Tier) == model.TierCritical || row.Scheme().Coded() || len(row.Members) == 1
 }
 

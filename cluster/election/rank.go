@@ -60,6 +60,7 @@ func (c Candidate) Refusal() string {
 func Compare(a, b Candidate) int {
 	return cmp.Or(
 		cmp.Compare(one(a.Refusal() != ""), one(b.Refusal() != "")),
+		// The states are ordered from healthy to left. In the last two terms more is better, so a and b are swapped.
 		cmp.Compare(a.State, b.State),
 		cmp.Compare(one(a.Maintenance), one(b.Maintenance)),
 		cmp.Compare(one(a.SlowDisk), one(b.SlowDisk)),
@@ -94,6 +95,7 @@ func Successor(self Candidate, candidates []Candidate, promoted bool, tried []st
 		case c.Maintenance:
 			return len(tried) // after all others
 		}
+		// An untried candidate gets -1 and comes first, followed by the one that was tried longest ago.
 		return slices.Index(tried, c.Node)
 	}
 	return slices.MinFunc(better, func(a, b Candidate) int {

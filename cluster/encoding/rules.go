@@ -34,6 +34,7 @@ func For(rules []*messages.EncodingRule, path string) *messages.EncodingRule {
 	if len(rules) == 0 {
 		return nil
 	}
+	// Pushed objects are stored before their final path is known.
 	if model.InObjectStaging(path) {
 		return forAnyPathIn(rules, model.Destination(model.StagingOf(path)))
 	}
@@ -120,6 +121,7 @@ func CheckWriter(rules []*messages.EncodingRule, set *messages.SetEncoding) erro
 		rules = slices.DeleteFunc(slices.Clone(rules), func(r *messages.EncodingRule) bool { return r == old })
 		old = nil
 	}
+	// The command leaves a rule that hides the one above it, so it is compared with whatever applies there now.
 	if encrypts || (!set.Remove && !set.OnlyEncryption) {
 		old = longest(rules, set.Rule.Prefix)
 	}
@@ -178,6 +180,8 @@ func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *
 	}
 }
 
+// version returns a hash of all that affects a write, so a restored catalog cannot reuse it for other rules. 0 is
+// reserved for a tenant without rules.
 func version(rules []*messages.EncodingRule) uint64 {
 	if len(rules) == 0 {
 		return 0

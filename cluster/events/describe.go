@@ -115,6 +115,7 @@ func Describe(e *messages.EventRow) Description {
 	case messages.EventRow_MAINTENANCE_STARTED:
 		d.Text += " for " + (time.Duration(e.Number) * time.Millisecond).String()
 	case messages.EventRow_CONTENT_LOST:
+		// The subject is the tier, and files of tier 3 can be rebuilt.
 		if e.Subject == "3" {
 			d.Severity = warning.Warning
 		}
@@ -124,6 +125,7 @@ func Describe(e *messages.EventRow) Description {
 	return d
 }
 
+// addElection adds the previous master, which is the subject of the event, and the cause of the election.
 func (d *Description) addElection(e *messages.EventRow) {
 	if e.Subject == "" {
 		return // the first master

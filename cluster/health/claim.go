@@ -47,6 +47,7 @@ const (
 func CheckClaim(known, claim Claim) Verdict {
 	sameBoot := known.Boot != 0 && known.Boot == claim.Boot
 	switch {
+	// Every start raises the count, so another process with the same count has started from an older state, too.
 	case claim.Incarnation < known.Incarnation, claim.Incarnation == known.Incarnation && known.Boot != 0 && !sameBoot:
 		if known.Address == claim.Address {
 			return Confirm

@@ -46,6 +46,7 @@ type DiskWatch struct {
 // Changes returns the command that brings the row up to date, or nil if none is due. Only a report can end the grace,
 // so the disks of a worker that has stopped do not change.
 func (w *DiskWatch) Changes(in DiskInput) *messages.ChangeDisks {
+	// A report counts only if it is from the start of the worker that the log knows.
 	if in.Report.Incarnation != in.Row.Incarnation || in.Row.State == messages.WorkerState_LEFT {
 		return nil
 	}
@@ -64,6 +65,7 @@ func (w *DiskWatch) Changes(in DiskInput) *messages.ChangeDisks {
 			}
 			continue
 		}
+		// A missing disk that the worker still reports is expected back, and keeps its row even without volumes.
 		unwanted := old.State == messages.DiskState_DISK_REPLACED ||
 			(old.State == messages.DiskState_DISK_MISSING && ReportOf(in.Report, old.Id) == nil)
 		switch {
@@ -119,6 +121,8 @@ func (in *DiskInput) observed(old *messages.DiskRow) *messages.DiskRow {
 	case old.Id == in.Node && in.Row.MetadataOnly:
 		next.State = messages.DiskState_DISK_REPLACED
 		next.Cause = EmptyDataDir
+	// A disk is not missing just because the worker is still opening its disks. The disk with the id of the node is its
+	// data directory.
 	case r == nil && (in.Report.Opening || old.Id == in.Node):
 		return nil
 	case r != nil && !r.Missing:

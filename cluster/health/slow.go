@@ -123,6 +123,7 @@ func (d *diskState) update(sync, peers time.Duration, confirmed bool, now time.T
 	if d.slow {
 		limit /= 2
 	}
+	// The measurement agrees with the present verdict.
 	if d.slow == (sync > limit) {
 		d.changing = time.Time{}
 		if d.slow {
@@ -201,6 +202,7 @@ func (t syncTimes) ofPeers(d DiskSpeed) (median time.Duration, known bool) {
 	if !measured || len(list) < 2 {
 		return 0, false
 	}
+	// This is the median of the list without the disk's own time, so the index skips that position.
 	middle := (len(list) - 1) / 2
 	if middle >= own {
 		middle++

@@ -33,6 +33,7 @@ func (s *Suspects) Suspect(node, by, reason string, now time.Time) (wait time.Du
 		w = &suspicion{wait: suspectFor}
 	case w.reason == "":
 		w.wait = min(2*w.wait, suspectForMost)
+	// A further failure restarts a running suspicion, but is no relapse.
 	default:
 		w.since = now
 		w.reason = reason

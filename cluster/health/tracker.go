@@ -73,6 +73,7 @@ func (t *Tracker) Follow(node string, state messages.WorkerState, now time.Time)
 	case state == messages.WorkerState_LEFT:
 		delete(t.workers, node)
 	case w == nil:
+		// The invented heartbeat makes the count of missed ones continue from the logged state, after one interval.
 		grace := now.Add(t.interval)
 		t.workers[node] = &worker{state: state, lastHeartbeat: grace.Add(-time.Duration(resumeAt[state]) * t.interval)}
 	default:
@@ -106,6 +107,7 @@ func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	if w == nil {
 		return
 	}
+	// A heartbeat that is late by less than an interval continues the row.
 	if !w.last.IsZero() && now.Sub(w.last) < 2*t.interval {
 		w.row++
 	} else {
@@ -142,7 +144,7 @@ func (t *Tracker) Shown(node string, last *messages.WorkerTransition, now, clock
 	return missed
 }
 
-// Later advances heard by deaf, the time for which this node could not receive, but not beyond now.
+// Later advances seenAt by deaf, the time for which this node could not receive, but not beyond now.
 func Later(seenAt time.Time, deaf time.Duration, now time.Time) time.Time {
 	if seenAt = seenAt.Add(deaf); seenAt.After(now) {
 		return now
@@ -243,6 +245,7 @@ func (b *Brake) Update(missing []string, n int, now time.Time) (engaged bool, re
 			fresh++
 		}
 	}
+	// Only workers that went missing within the window engage the brake, but all missing ones keep it engaged.
 	switch threshold := b.Threshold(n); {
 	case !b.Held && n >= MinBrakeWorkers && fresh >= threshold:
 		b.Held = true

@@ -98,11 +98,13 @@ func (h *History) Report(traffic []*messages.RequestCounts) *messages.ReportTraf
 // Answer returns the master's answer to a report, or nil if neither lacks points of the other.
 func (h *History) Answer(r *messages.ReportTraffic) *messages.HistoryPoints {
 	own := h.Report(nil)
+	// A new master may have fewer points than the node, and asks for the older ones until its hour is full.
 	wants := r.OldestUnixMs != 0 && len(h.hour) < Hour.points() &&
 		(len(h.hour) == 0 || r.OldestUnixMs < own.OldestUnixMs)
 	if !wants && r.NewestUnixMs == own.NewestUnixMs {
 		return nil
 	}
+	// The newest point that the node has is sent again, because a step of Day changes until it is over.
 	from := func(s Series) Series { return s[max(0, before(s, r.NewestUnixMs+1)-1):] }
 	return &messages.HistoryPoints{Hour: from(h.hour), Day: from(h.day), WantsOlder: wants}
 }

@@ -28,6 +28,7 @@ const unit = 32 * time.Microsecond
 // Bucket returns the bucket of a duration.
 func Bucket(d time.Duration) int {
 	units := uint64(max(d, 0) / unit)
+	// As in a floating-point number, shift is the exponent, and the two leading bits choose between its buckets.
 	shift := max(0, bits.Len64(units)-2)
 	return min(2*shift+int(units>>shift), Buckets-1)
 }

@@ -48,6 +48,7 @@ func AddFaults(s *messages.ClusterStatusReply, f *messages.Faults, voters [][]ui
 	}
 	lost := unlogged(s, f)
 	log := durability.OfLog(voters, s.WorkerNodes, s.Workers, slices.Concat(f.Nodes, f.Voters))
+	// The result is not below 0, unless the log already has the content as unreadable.
 	after := func(survives int, l durability.Level) int { return max(min(survives, 0), survives-lost[l]) }
 	for l := range log {
 		log[l] = max(log[l], 0) // a quorum has confirmed this status
@@ -63,6 +64,7 @@ func AddFaults(s *messages.ClusterStatusReply, f *messages.Faults, voters [][]ui
 	var sums []*messages.ContentByScheme
 	for _, c := range s.VolumeTotals.ByScheme {
 		c.Tolerates = int32(min(after(int(c.Tolerates), durability.Host), log[durability.Host]))
+		// Lowering Tolerates can make neighbouring entries equal, and those are joined.
 		if last := len(sums) - 1; last >= 0 && sums[last].Erasure == c.Erasure && sums[last].Tolerates == c.Tolerates {
 			sums[last].ContentBytes += c.ContentBytes
 			sums[last].DiskBytes += c.DiskBytes
@@ -78,6 +80,7 @@ func unlogged(s *messages.ClusterStatusReply, f *messages.Faults) durability.Sur
 	if f.Incomplete {
 		return durability.Survival{math.MaxInt32, math.MaxInt32, math.MaxInt32, math.MaxInt32}
 	}
+	// No volume has more than perHost members on a host, so further faulty disks there cost it nothing more.
 	perHost := 1
 	for _, c := range s.VolumeTotals.Classes {
 		perHost = max(perHost, model.Scheme(c.Erasure).PerHost())

@@ -57,6 +57,7 @@ func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
 		awaitsScan: row.AwaitsScan(), content: contentOf(row, survives[durability.Host]), risk: riskOf(row, survives),
 		sharing: row.SharesHosts,
 	}
+	// A copy on a decommissioned worker is neither verified nor awaiting verification: it counts as absent.
 	counts := func(m *messages.VolumeMember) bool { return state(m.Disk) != messages.WorkerState_DECOMMISSIONED }
 	for _, m := range row.Members {
 		if !m.GetVerified() && counts(m) && row.State != messages.VolumeState_RETIRING {

@@ -44,6 +44,7 @@ func (v *View) Query() *messages.ClusterStatus {
 // Apply takes the answer to the newest Query, and reports whether the view now equals the catalog at s.Applied. If not,
 // the caller must query again before it decides anything.
 func (v *View) Apply(s *messages.ClusterStatusReply) (complete bool) {
+	// The catalog's feed cannot continue at the cursor, and sends all rows again.
 	if !s.Changes.GetContinues() {
 		clear(v.byDisk)
 		for id := range v.rows { // sums: the order does not matter
@@ -85,6 +86,7 @@ func (v *View) classify(row *messages.VolumeRow) {
 
 // withdraw is the inverse of classify.
 func (v *View) withdraw(row *messages.VolumeRow) {
+	// It is stable or postponed, and so is in the rule's sums.
 	if v.due[row.Id] == nil {
 		v.rule.Count(row, -1)
 	}

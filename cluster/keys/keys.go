@@ -85,6 +85,8 @@ func AccountOf(status *messages.ClusterStatusReply) Account {
 		case v.RetiredAt == 0 || u.ContentBytes > 0: // a recovery can bring content of a retired version back
 			u.State = StateReplaced
 		default:
+			// A backup with content has records of this version. A pinned backup from before the retirement may have
+			// some; the id of its pin and RetiredAt are both log indexes.
 			if v.SavedIn != "" {
 				u.State = StateInBackups
 			}
@@ -115,8 +117,11 @@ func TargetOf(versions []*messages.KeyVersion, rule *messages.EncodingRule, e *m
 	id := e.Encoding.Model().Key
 	compressed := e.BodyBytes < e.ContentBytes()
 	switch {
+	// The cluster does not have a customer's key, and so cannot decode the record.
 	case id == model.CustomerKeyID || e.ContentBytes() == 0:
 		return t, false
+	// The record is encrypted. If its key is unknown or has no active version, it gets the default key, and failing
+	// that keeps its version.
 	case id != 0:
 		t.Key = cmp.Or(Active(versions, Find(versions, id).GetName()), Active(versions, ""),
 			&messages.KeyVersion{Id: uint64(id)})

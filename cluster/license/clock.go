@@ -56,6 +56,7 @@ const (
 
 // isJump reports whether time has advanced more than it can between two notes of a running cluster.
 func isJump(old *messages.LicenseRow, nowMs int64) bool {
+	// A running cluster notes an expiry promptly, so a time well beyond one that is not noted yet is a leap, too.
 	return nowMs-old.SeenUnixMs > jumpBeyondMs || (!old.Expired && nowMs-old.ExpiresUnixMs > jumpSlackMs)
 }
 
@@ -68,6 +69,7 @@ func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	next := proto.CloneOf(old)
 	next.SeenUnixMs = nowMs
 	switch {
+	// The clocks have gone back. What remains of the leap stays on record while it is still too large for one step.
 	case nowMs < old.SeenUnixMs:
 		next.Expired = nowMs >= old.ExpiresUnixMs
 		next.LeaptToUnixMs = nowMs
@@ -77,6 +79,7 @@ func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 		}
 		return next
 	case isJump(old, nowMs):
+		// Successive leaps count as one, so that all of them can be undone.
 		if next.LeaptToUnixMs = nowMs; old.LeaptFromUnixMs == 0 {
 			next.LeaptFromUnixMs = old.SeenUnixMs
 		}

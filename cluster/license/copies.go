@@ -39,6 +39,8 @@ func Copies(cluster *messages.ClusterRow, t model.Tier, wanted int) int {
 // own tier work at every level.
 func PlaceClass(cluster *messages.ClusterRow, path string, class model.Tier) (asked, placed model.Tier) {
 	denied := Of(cluster.GetLicense()).DenyTier(class) != nil
+	// The class is not licensed, and the path is of tier 2. The file stays there if the class names that tier, or would
+	// give it fewer copies.
 	if denied && tier.NewTable(cluster.GetTiers()).For(path) == model.TierImportant {
 		// At the level standard, tier 1 has fewer copies than tier 2.
 		losesCopies := Replicates(cluster, model.TierImportant) && !Replicates(cluster, class)

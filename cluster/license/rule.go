@@ -137,6 +137,7 @@ func (g Grant) DenyWorker(present int) *Denial {
 		return nil
 	}
 	f := DataWorkers
+	// The denial names the lowest level that allows more workers. Without clustering, it names that feature instead.
 	needs := lowestWith(DataWorkers, func(c cell) bool { return c.workers == 0 || c.workers > most })
 	if !g.Has(Clustering) {
 		f = Clustering

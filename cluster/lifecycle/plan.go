@@ -66,6 +66,7 @@ type Actions struct {
 
 // Plan returns what the rules will do with a file.
 func (r Rules) Plan(f File) (p Plan) {
+	// BornMs can be negative. A time in the past becomes 1, because 0 means never.
 	at := func(seconds uint64) uint64 {
 		return uint64(max(1, f.BornMs+int64(min(seconds, model.MaxKeepSeconds))*1000))
 	}
@@ -77,6 +78,7 @@ func (r Rules) Plan(f File) (p Plan) {
 	}
 	a := r.For(f.Path)
 	switch {
+	// It is due immediately, but the catalog removes it only if it hides no version.
 	case f.Row.DeleteMarker && a.RemoveMarkers:
 		return Plan{RemoveAt: at(0)}
 	case f.AmongNewest:

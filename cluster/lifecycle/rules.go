@@ -25,6 +25,7 @@ func (r Rules) At(prefix string) *messages.LifecycleRule {
 
 // Causing returns the rule that has caused a deletion at a path, or nil.
 func (r Rules) Causing(kind messages.AuditEffect_Kind, path string) *messages.LifecycleRule {
+	// Backwards, the longest prefix of the path comes first.
 	for _, rule := range slices.Backward(r) {
 		var sets bool
 		switch kind {
@@ -76,6 +77,8 @@ func BadField(set *messages.SetLifecycle) (field, mustBe string) {
 			return "prefix", prefix
 		case seen[r.Prefix]:
 			return "prefix", "different for each rule"
+		// Source has the S3 rules from which a rule was made. S3 clients read them back, so such a rule needs no
+		// action.
 		case !Acts(r) && len(r.Source) == 0:
 			return "rule", "one with at least one action"
 		case r.MoveToTier > uint32(model.TierRebuildable) || (r.MoveToTier == 0 && r.MoveAfterSeconds != 0):

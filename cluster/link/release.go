@@ -14,6 +14,8 @@ func Activation(
 ) *messages.LinkStamp {
 	stamp := Next(row, slices.MaxFunc(replaced, Compare), origin, unixMs)
 	stamp.Published = true
+	// Next knows only the greatest stamp. The others are added, or the changes that they stand for would be taken for
+	// conflicts.
 	stamp.Seen = slices.Clone(stamp.Seen)
 	for _, old := range replaced {
 		i := slices.IndexFunc(stamp.Seen, func(s *messages.LinkStamp_Seen) bool { return s.Origin == old.GetOrigin() })

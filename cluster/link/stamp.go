@@ -47,6 +47,7 @@ func Next(row *messages.LinkRow, replaced *messages.LinkStamp, origin uint64, un
 		TimeUs: timeAfter(replaced, unixMs),
 	}
 	if replaced != nil {
+		// A change knows all earlier ones of the same origin, so those need no entry.
 		seen := append([]*messages.LinkStamp_Seen{{Origin: replaced.Origin, TimeUs: replaced.TimeUs}}, replaced.Seen...)
 		seen = slices.DeleteFunc(seen, func(s *messages.LinkStamp_Seen) bool { return s.Origin == origin })
 		stamp.Seen = seen[:min(len(seen), maxSeen)]
@@ -60,6 +61,8 @@ func Next(row *messages.LinkRow, replaced *messages.LinkStamp, origin uint64, un
 func timeAfter(replaced *messages.LinkStamp, unixMs int64) uint64 {
 	now := Micros(unixMs)
 	last := replaced.GetTimeUs()
+	// A step of almost a whole cycle means that this clock is slightly behind the one that made the last stamp. The
+	// time then grows by just 1.
 	if step := (now/1000 - last) % cycle; InFuture(replaced, unixMs) && step < cycle-maxSkewMs {
 		return last + max(step, 1)
 	}
@@ -96,6 +99,7 @@ func ValidStamp(s *messages.LinkStamp, link uint64) bool {
 func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 	order := Compare(incoming, local.Stamp)
 	neverArrived := !local.Present() && !local.Evicted && local.Stamp.GetPublished() && !incoming.GetPublished()
+	// The same change is accepted again if its content is lost here, or never came.
 	return order > 0 || (order == 0 && (local.Lost || neverArrived))
 }
 
@@ -121,6 +125,7 @@ func SameVersion(local *messages.FileRow, stamp *messages.LinkStamp, modifiedUni
 // Overtaken reports whether a file is being deleted that the link was too slow to send. p is its pending row, or nil. A
 // small file that is deleted within two seconds is taken for a temporary one.
 func Overtaken(p *messages.LinkPending, unixMs int64) bool {
+	// The queues up to LINK_HUGE have new writes, as opposed to held files, deletions and the finds of a walk.
 	return p != nil && p.Queue <= messages.LinkQueue_LINK_HUGE &&
 		(p.Queue != messages.LinkQueue_LINK_FRESH || p.Bytes > 1<<20 || unixMs-p.SinceUnixMs > 2000)
 }

@@ -104,10 +104,13 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 		}
 	}
 	for _, site := range []*messages.LinkSite{own, peer} {
+		// A receiver with a new master may have forgotten what it got since ReceivedUntil, until a walk has checked
+		// that.
 		if site.GetUnverified() && (row.Scope.TwoWay || site.Cluster != role.Source) {
 			s.CompleteUntilUnixMs = min(s.CompleteUntilUnixMs, site.ReceivedUntilUnixMs)
 		}
 	}
+	// After the link was added or a cluster was recovered, nothing is known to be complete until a walk has ended.
 	if !sameGenerations(walk, own, peer) || (walk.First && walk.EndedUnixMs == 0) {
 		s.CompleteUntilUnixMs = 0
 	}
@@ -126,6 +129,7 @@ func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64
 	peer := s.Link.Report.Peer
 	walk := s.Link.Report.Walk
 	now := own.NowUnixMs // of the driver, which has dated the walk
+	// The peer is the driver, so the time is converted to its clock.
 	if s.Link.Dial == nil {
 		now += peer.GetNowUnixMs() - s.Link.Report.AtUnixMs
 	}

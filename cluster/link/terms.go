@@ -12,6 +12,8 @@ import (
 // arguments does not matter. b may lack either part.
 func Merge(a, b *messages.LinkTerms) *messages.LinkTerms {
 	merged := &messages.LinkTerms{Role: a.Role, Settings: a.Settings}
+	// The higher epoch wins. Within one epoch, a promotion wins, and then a role that is not switching. The remaining
+	// terms make both clusters choose the same role.
 	if x, y := a.Role, b.GetRole(); y != nil && cmp.Or(
 		cmp.Compare(x.Epoch, y.Epoch), compareFlags(x.Promoted, y.Promoted), compareFlags(y.Switching, x.Switching),
 		cmp.Compare(x.Source, y.Source), cmp.Compare(y.PromotedUntilUnixMs, x.PromotedUntilUnixMs),
@@ -97,6 +99,7 @@ func HandOver(source *messages.LinkPage, target *messages.LinkSite, walk *messag
 // recovered.
 func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *messages.LinkSite) *messages.LinkWalk {
 	first := !sameGenerations(last, own, peer)
+	// The role that ends a switch has another epoch, and gets the walk. Compares counts an operator's requests for one.
 	newRole := last.GetEpoch() != terms.Role.Epoch && !terms.Role.Switching
 	damaged := own.DamagedAt > then(last, own).GetDamagedAt() || peer.GetDamagedAt() > then(last, peer).GetDamagedAt()
 	if !first && (last.EndedUnixMs == 0 || (sameMasters(last, own, peer) && !newRole && !damaged &&

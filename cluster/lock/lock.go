@@ -106,6 +106,7 @@ func New(rule *messages.LockRule, requested *messages.ObjectLock, now Now) *mess
 		return nil
 	}
 	retention := requested
+	// A requested retention that has already ended counts as none, so it cannot be used to avoid the default.
 	if rule.Mode != 0 &&
 		(requested.GetMode() == 0 || (requested.PeriodMs == 0 && now.left(requested.UntilUnixMs) == 0)) {
 		period := rule.Seconds * 1000
@@ -138,6 +139,7 @@ func Merge(l, incoming *messages.ObjectLock, now Now) *messages.ObjectLock {
 	}
 	later := cmp.Compare(incoming.GetUntilUnixMs(), l.GetUntilUnixMs())
 	stricter := cmp.Compare(incoming.GetMode(), l.GetMode())
+	// A later end in a weaker mode is accepted only after the local retention has ended.
 	if (later > 0 && (stricter >= 0 || !Retained(l, now))) || (later == 0 && stricter > 0) {
 		l = Retain(l, incoming, now)
 	}

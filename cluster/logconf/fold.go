@@ -65,6 +65,7 @@ func Decode(kind raftpb.EntryType, data []byte) (*raftpb.ConfChangeV2, error) {
 }
 
 func apply(conf *raftpb.ConfState, index uint64, c *raftpb.ConfChangeV2) (*raftpb.ConfState, error) {
+	// The tracker only holds the configuration and sends nothing, so its limits on messages do not matter.
 	changer := confchange.Changer{Tracker: tracker.MakeProgressTracker(1, 0), LastIndex: index}
 	cfg, progress, err := confchange.Restore(changer, conf)
 	if err != nil {
@@ -128,6 +129,7 @@ func Change(conf *raftpb.ConfState, voters, learners []uint64) *raftpb.ConfChang
 			add(raftpb.ConfChangeType_ConfChangeAddNode, id)
 		}
 	}
+	// Adding a voter as a learner demotes it, and adding a learner as a voter promotes it. Neither needs a removal.
 	for _, id := range learners {
 		if !slices.Contains(conf.Learners, id) {
 			add(raftpb.ConfChangeType_ConfChangeAddLearnerNode, id)

@@ -42,6 +42,7 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 	}
 	switch m.GetType() {
 	case raftpb.MessageType_MsgHeartbeat:
+		// Raft would panic on a commit index beyond its log.
 		if m.GetCommit() > last {
 			return fmt.Sprintf("it says that %d is committed, and the log here ends at %d", m.GetCommit(), last)
 		}

@@ -54,6 +54,7 @@ func Forgotten(own Own, w PeerView) string {
 // has replaced this one. prev is the entry before the first one; terms are those of the entries.
 func Contradicts(own Own, prev Position, terms []uint64) uint64 {
 	for at, i := prev, 0; at.Index <= own.Committed.Index; i++ {
+		// The term of a compacted entry is 0. Such an entry is contradicted only by a term that it cannot have had.
 		term := own.TermAt(at.Index)
 		if (at.Index > 0 && term != 0 && term != at.Term) || (term == 0 && at.Term > own.Committed.Term) {
 			return at.Index // compacted entries are no newer than the committed term

@@ -32,6 +32,7 @@ func OtherStandbys(conf *raftpb.ConfState, self uint64) int {
 	if !HasStandby(conf) || slices.Equal(conf.Voters, sole) || slices.Equal(conf.VotersOutgoing, sole) {
 		return 0
 	}
+	// One of the others is the sole voter.
 	return len(Others(conf, self)) - 1
 }
 
@@ -61,10 +62,13 @@ func (r *Replacement) Prepare(now time.Time, conf *raftpb.ConfState, wanted []ui
 		}
 	}
 	switch {
+	// No replacement is needed: there is no sole voter, no standby leaves, or none is wanted any more.
 	case len(conf.Voters) > 1 || len(next.leaving) == 0 || slices.Equal(wanted, conf.Voters):
 		*r = Replacement{}
 	case len(next.leaving) == len(conf.Learners): // the change was planned for an older configuration
 		return model.Errorf(model.CodeConflict, "change voters", "the next standby is not a member of the log yet")
+	// A repeat keeps the index of the first call. Otherwise it would move on with each write that the next standby has
+	// yet to get.
 	case !slices.Equal(next.leaving, r.leaving):
 		*r = next
 	}

@@ -138,6 +138,7 @@ func (a *assessment) checkLog() {
 		addf(&a.out.Blockers, "it has the only voter, so the cluster would have no master")
 	case votes && a.WhyNeverQuorum() != "":
 		a.out.Blockers = append(a.out.Blockers, a.WhyNeverQuorum())
+	// Writes of tier 1 wait for the standby. With only the voter's host left, no other node can take that role.
 	case standby && a.WritableHosts(model.TierCritical) < 2:
 		addf(&a.out.Blockers, "it has the standby, without which tier 1 takes no writes")
 	case standby:
@@ -153,6 +154,7 @@ func (a *assessment) checkLog() {
 // host are no reason to keep it running: the maintenance may be meant to add space.
 func (a *assessment) checkWrites() {
 	now := whatif.Without(a.Input, whatif.Loss{})
+	// Without the reports of the disks, none counts as full.
 	anyRoom := *a.Scenario
 	anyRoom.Disks = nil
 	if anyRoom.WritableHosts(model.TierCritical) == 0 {
@@ -187,6 +189,7 @@ func (a *assessment) checkVolumes() {
 			open++
 		}
 		live := row.LiveBytes * int64(row.Scheme().Data())
+		// 0 means readable without a spare copy or fragment, and a negative number unreadable.
 		switch now, later := a.toleratesWithout(row); {
 		case now == 0 && row.Scheme().Coded():
 			bare += live

@@ -6,4 +6,7 @@
 // Read assess.go.
 //
 // It decides with cluster/whatif and cluster/durability, so that it agrees with what-if and the status.
+//
+// An assessment has three lists. Blockers say why stopping the host is not safe. Pending has what the cluster does by
+// itself, and must finish first. Warnings are consequences that the operator should know.
 package maintenance

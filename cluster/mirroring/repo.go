@@ -28,6 +28,7 @@ func ParseRepo(text string) (Repo, bool) {
 
 // Valid reports whether a hub can have the repository. A valid name needs no escaping in a URL.
 func (r Repo) Valid() bool {
+	// The URL of a model has no prefix, so these two organizations would collide with a hub's /api/ and /datasets/.
 	org, _, _ := strings.Cut(r.Name, "/")
 	return repoName.MatchString(r.Name) &&
 		(r.Kind == "datasets" || (r.Kind == "models" && org != "api" && org != "datasets"))
@@ -56,9 +57,12 @@ func Containing(path string) (repos []Repo) {
 
 // ValidPath reports whether a relative path can be staged and published, and stays within a client's directory.
 func (r Repo) ValidPath(relative string) bool {
+	// The store reserves the first two names, and Git the third.
 	special := func(segment string) bool {
 		return segment == model.ReleaseSegment || segment == model.DirectoryMarker || strings.EqualFold(segment, ".git")
 	}
+	// The path must be valid below a staging address, whose length does not depend on the id, and must not name a
+	// staging area itself. On Windows, a backslash could lead out of the directory into which a client downloads.
 	return model.CheckPath(model.StagingAddress(r.Directory(), 0)+relative) == nil &&
 		model.StagingOf(r.Directory()+relative) == "" && !strings.Contains(relative, `\`) &&
 		!slices.ContainsFunc(strings.Split(relative, "/"), special)

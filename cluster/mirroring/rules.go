@@ -14,6 +14,7 @@ const (
 	// MainTag marks the release that the mirror activated last.
 	MainTag = "upstream-main"
 
+	// maxHops limits a chain of mirrors in which each is the upstream of the previous one.
 	maxHops = 4
 )
 
@@ -53,6 +54,7 @@ func IsAlwaysForwarded(revision string) bool {
 // Forward adds a mirror's id to the list of those that a request has passed. It reports false if the request is in a
 // loop, or the list is malformed.
 func Forward(via, id string) (string, bool) {
+	// via has hex ids of equal length, separated by commas, so its length counts the hops.
 	ok := !strings.Contains(via, id) && len(via) < maxHops*len(id) && strings.Trim(via, "0123456789abcdef,") == ""
 	return strings.TrimPrefix(via+","+id, ","), ok
 }

@@ -138,6 +138,7 @@ func parse(payload string) (*Licence, error) {
 			return nil, refuse(ReasonMalformed, "max-workers is %q, which is not a positive number", text)
 		}
 	}
+	// This one comparison rejects unknown, repeated and reordered lines, and other spellings of a value.
 	if l.payload() != payload {
 		return nil, refuse(ReasonMalformed,
 			"the licence must have these lines in this order: %s", names(l.fields()))
