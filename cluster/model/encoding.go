@@ -24,6 +24,7 @@ const (
 )
 
 // Scheme is a Reed-Solomon code with k data and m parity fragments, written "k+m". Any k fragments restore a record.
+// Bits 0-3 hold m, bits 4-7 hold PerHost minus 1, and the higher bits hold k.
 type Scheme uint32
 
 // Replicated is the Scheme of a volume whose members are full copies.
@@ -36,6 +37,8 @@ func SchemeOf(data, parity int) Scheme { return Scheme(data<<8 | parity) }
 func ParseScheme(text string) (Scheme, error) {
 	var data, parity uint8
 	_, err := fmt.Sscanf(text, "%d+%d", &data, &parity)
+	// The comparison with text rejects what Sscanf tolerates, such as trailing characters, and a parity that overflows
+	// into the bits of PerHost.
 	if s := SchemeOf(int(data), int(parity)); err == nil && s.Valid() && s.String() == text {
 		return s, nil
 	}

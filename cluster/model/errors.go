@@ -73,8 +73,8 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// DetailReason of an unavailable read is ReasonBehind when this copy does not have the
-// bytes, and another one may.
+// DetailReason is the key of the detail that distinguishes errors with the same code. The other constants are some of
+// its values. ReasonBehind means that this copy lacks the bytes of a read, and another copy may have them.
 const (
 	DetailReason = "reason"
 	ReasonBehind = "behind"

@@ -15,8 +15,8 @@ const Version02 = 31
 // ClusterVersion is the newest cluster version that this program knows. It is also the version of CatalogFormat.
 const ClusterVersion = Version02
 
-// OldestRules is the oldest cluster version whose entries this program can apply. It reads the rows of older versions,
-// but no longer has the old forms of their rules.
+// OldestRules is the oldest cluster version whose log entries this program can apply. It reads the rows of older
+// versions, but lacks the logic with which they applied commands, so it would compute another state.
 const OldestRules = FirstVersion
 
 // Format is the range of versions in which this program reads one kind of data. It writes Oldest unless the cluster

@@ -31,6 +31,7 @@ const (
 	AllActions     = FileActions | ActionAdmin | ActionLink | ClusterActions
 )
 
+// actionNames is in the order of the bits of Actions.
 var actionNames = []string{
 	"read", "write", "delete", "publish", "configure", "admin", "link", "metrics", "monitor", "manage",
 }
@@ -79,6 +80,7 @@ func (g Grant) Covers(path string) bool {
 
 // Actions returns what the role grants on all paths, to a principal of a tenant or of the cluster.
 func (r Role) Actions(cluster bool) Actions {
+	// own is granted to every principal with the role, and shared only to one that is bound to the cluster.
 	var own, shared Actions
 	switch r {
 	case RoleReadOnly:

@@ -69,8 +69,8 @@ func checkPath(path string, most int) error {
 }
 
 // JoinPath appends the path of a batch item to the request's prefix and checks the result. The prefix is a directory,
-// with or without a slash at its end ("" and "/" are the root). A leading slash in path is ignored, so no path escapes
-// the prefix.
+// with or without a slash at its end ("" and "/" are the root). A leading slash in path is ignored and ".." is
+// rejected, so no path escapes the prefix.
 func JoinPath(prefix, path string) (string, error) {
 	if path == "" || path == "/" {
 		return "", Errorf(CodeInvalidArgument, "check path", "the path is empty")
@@ -101,7 +101,7 @@ func checkPrefix(prefix string, most int) error {
 		return Errorf(CodeInvalidArgument, op, "the prefix has %d bytes; at most %d are allowed", len(prefix), most)
 	}
 	body := strings.TrimSuffix(prefix[1:], "/")
-	// The last, unfinished segment may be "." or "..": files may begin so (".gitignore").
+	// An unfinished last segment may be "." or "..", because a valid name such as ".gitignore" can begin with it.
 	if i := strings.LastIndexByte(body, '/'); !strings.HasSuffix(prefix, "/") &&
 		(body[i+1:] == "." || body[i+1:] == "..") {
 		if i < 0 {
@@ -128,6 +128,7 @@ func checkCharacters(op, path string) error {
 	return nil
 }
 
+// checkSegments checks the segments of body, which is whole without its outer slashes, and the characters of whole.
 func checkSegments(op, body, whole string) error {
 	if err := checkCharacters(op, whole); err != nil {
 		return err

@@ -17,7 +17,7 @@ const (
 
 var lockModeNames = [...]string{"none", "governance", "compliance"}
 
-// String returns the name of the mode in lower case.
+// String returns the name of the mode in lower case. An unknown value gets that of the strictest mode.
 func (m LockMode) String() string { return lockModeNames[min(m, Compliance)] }
 
 // ParseLockMode is the inverse of String.

@@ -28,8 +28,8 @@ type SystemKey string
 // headerMark begins the stored name of a Header.
 const headerMark = ":"
 
-// Meta is the metadata of a file. A row stores it as one map, which Encode makes and DecodeMeta reads. A user's name is
-// an HTTP token, so it cannot begin like the stored name of a Header or a SystemKey.
+// Meta is the metadata of a file. A row stores it as one map, which Encode makes and DecodeMeta reads. The keys of User
+// are HTTP tokens, which contain neither ":" nor "/". So they cannot collide with a Header or a SystemKey there.
 type Meta struct {
 	User    map[string]string // by lower-case name, without X-Meta- or x-amz-meta-
 	Headers [len(HeaderNames)]string
@@ -58,6 +58,7 @@ func (m *Meta) Encode() (map[string]string, error) {
 			stored[headerMark+HeaderNames[i]] = value
 		}
 	}
+	// bad gets a trailing space, so that an empty name, which is invalid too, can be told from no finding.
 	var bad string // the least, so that the error does not depend on the order of the map
 	for name, value := range stored {
 		if _, user := m.User[name]; ((user && !isMetaName(name)) || !isHeaderText(value)) && (bad == "" || name < bad) {
@@ -68,6 +69,7 @@ func (m *Meta) Encode() (map[string]string, error) {
 		return nil, Errorf(CodeInvalidArgument, op, "the metadata %.64q must have a name that is valid for an HTTP "+
 			"header, and a value in UTF-8 without control characters", strings.TrimSuffix(bad, " "))
 	}
+	// System attributes do not come from clients, so they skip the check above. They do count toward the limits.
 	for key, value := range m.System {
 		if value != "" {
 			stored[string(key)] = value

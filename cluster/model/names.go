@@ -62,8 +62,7 @@ func ParseTier(text string) (Tier, bool) {
 // primary has made it durable with fsync. Tier 3 is not: it can be rebuilt.
 func (t Tier) Synced() bool { return t != TierRebuildable }
 
-// Epoch orders masters: the generation grows only when an operator takes over
-// or recovers by hand, the term is Raft's.
+// Epoch orders masters. Generation grows only when an operator forces a takeover or a recovery, and Term is Raft's.
 type Epoch struct {
 	Generation uint64
 	Term       uint64

@@ -118,7 +118,8 @@ func IsShortID(s string) bool { return len(s) >= MinShortIDDigits && len(s) < 40
 
 func isHex(s string) bool { return strings.Trim(s, "0123456789abcdef") == "" }
 
-// CheckReleaseName returns invalid_argument unless a new release may have this name.
+// CheckReleaseName returns invalid_argument unless a new release may have this name. Unlike a tag, a name may have the
+// form of an id, because a mirrored release is named after its upstream commit.
 func CheckReleaseName(name string) error {
 	const op = "check release name"
 	foreign := func(r rune) bool {
@@ -169,6 +170,7 @@ func CheckDirectory(dir string) error {
 
 // CheckReleaseDirectory is CheckDirectory for a directory that may have releases.
 func CheckReleaseDirectory(dir string) error {
+	// In the stored path of a release's file, the first ReleaseSegment marks the end of the directory.
 	if len(dir) > MaxReleaseDirectoryBytes || StagingOf(dir) != "" || strings.Contains(dir, "/"+ReleaseSegment+"/") {
 		return Errorf(CodeInvalidArgument, "check directory",
 			"a directory with releases has at most %d bytes, has no segment %q, and is not in a staging area",

@@ -52,7 +52,7 @@ type PutRequest struct {
 	// Digest is given the whole content before Late is called; nil: there is none. Large content is hashed while it is
 	// written to disk.
 	Digest hash.Hash
-	// Late returns the digests once Body has been read to its end. It takes the place of Digests; nil: there is none.
+	// Late, if not nil, replaces Digests for a caller that knows them only when Body has been read to its end.
 	Late func() Digests
 	// Body is read once, to its end, in pieces as credit allows. It must return
 	// io.ErrUnexpectedEOF when it ends before Size.
@@ -97,7 +97,7 @@ type Source struct {
 
 // Pin keeps content readable for a reader. It is safe for concurrent use.
 type Pin interface {
-	// Renew tells that the reader makes progress. Call it for every read; it rarely costs anything.
+	// Renew reports that the reader makes progress. Most calls are cheap, so call it for every read.
 	Renew(ctx context.Context)
 	// Release ends the pin once the reader has been idle for this long. With 0 it ends immediately.
 	Release(ctx context.Context, idle time.Duration)

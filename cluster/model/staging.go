@@ -13,8 +13,9 @@ import (
 //	/models/llm/.staging-<id, 16 hex digits><writers, 24 hex digits each><checksum, 8 hex digits>/
 //
 // The checksum covers all that precedes it. A directory with a similar name, or with this name in another place, is
-// therefore an ordinary one. The checksum is no secret: the catalog accepts writes only for an area that is open.
-// So an address with other writers is that of no area, and an access decision needs only the path.
+// therefore an ordinary one. Anybody can compute a checksum, but the catalog accepts writes only for an area that is
+// open under exactly that address. Forging the writers therefore gains nothing, and an access decision can trust the
+// path without a lookup.
 const (
 	stagingMark      = "/.staging-"
 	stagingIDDigits  = 16
@@ -81,6 +82,8 @@ func StagingAddress(dir string, id uint64, writers ...StagingWriters) string {
 // StagingOf returns the address of a staging area with which a path or a prefix begins, or "". The directories in which
 // the cluster itself names files have no staging areas.
 func StagingOf(path string) string {
+	// An ordinary directory may also begin with stagingMark, so each occurrence is tried. Building the address again
+	// verifies its checksum.
 	for at := 0; ; {
 		i := strings.Index(path[at:], stagingMark)
 		if i < 0 || path[0] != '/' || InRecordsDir(path) || strings.HasPrefix(path, LostFoundDir) {
@@ -143,11 +146,13 @@ func ObjectStaging(dir string, id uint64, owner ...StagingWriters) string {
 
 // InObjectStaging reports whether a path or a prefix begins with a result of ObjectStaging.
 func InObjectStaging(path string) bool {
+	// objectStagingBit is the highest bit of the id's fifth hex digit.
 	return InPrivateStaging(path) && stagingDigits(StagingOf(path))[len("ffff")] >= '8'
 }
 
 // OrdinaryStaging returns the address of a new staging area that is not private.
 func OrdinaryStaging(dir string, id uint64, writers ...StagingWriters) string {
+	// Such an id would mark the area as private. The shift clears its highest bit.
 	if id >= privateStagingBits {
 		id >>= 1
 	}

@@ -18,7 +18,7 @@ const MaxRollbackSteps = 1000
 // id, or "null".
 const DetailDeleteMarker = "delete_marker"
 
-// RecordsDir is reserved: users cannot store files in it.
+// RecordsDir is reserved for the cluster's own addresses, such as ReleasesDir. Users cannot store files in it.
 const RecordsDir = "/.s3/"
 
 // Reasons of rejections that concern buckets and multipart uploads.

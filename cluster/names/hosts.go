@@ -24,6 +24,7 @@ type Hosts []Host
 func HostsOf(nodes []string, rows []*messages.WorkerRow) (hosts Hosts) {
 	var words [][]string // the possible names of each host, the most readable first
 	index := map[string]int{}
+	// claims counts the hosts that could have each name. A host gets the first of its names that no other host claims.
 	claims := map[string]int{}
 	for i, row := range rows {
 		if row.State == messages.WorkerState_LEFT {

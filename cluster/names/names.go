@@ -31,6 +31,8 @@ type Table struct {
 // Of returns the table of these workers. nodes has the node id of each row.
 func Of(nodes []string, rows []*messages.WorkerRow) Table {
 	t := Table{names: map[string]string{}, ids: map[string][]string{}}
+	// A word belongs to all nodes that claim it in the first pass, which is for members. Nodes that have left get only
+	// the words that remain, so a replacement can use the name of its predecessor without a suffix.
 	for _, left := range []bool{false, true} { // members have priority
 		claims := map[string][]string{}
 		for i, row := range rows {
@@ -52,6 +54,7 @@ func Of(nodes []string, rows []*messages.WorkerRow) Table {
 	}
 	for i, id := range nodes {
 		words := wordsFor(id, rows[i])
+		// The name is the first word that selects only this node. The id is the last word, so there always is one.
 		t.names[id] = words[slices.IndexFunc(words, func(word string) bool {
 			return word == id || slices.Equal(t.ids[word], []string{id})
 		})]
@@ -89,8 +92,8 @@ func wordsFor(id string, row *messages.WorkerRow) []string {
 // Name returns the name of a node or a disk, or "" if the table does not have it.
 func (t Table) Name(id string) string { return t.names[id] }
 
-// Resolve returns the id of the node that a word selects. It returns an unknown word unchanged, and an error if several
-// nodes share the name.
+// Resolve returns the id of the node that a word selects: its name, with or without a suffix, or its id. It returns an
+// unknown word unchanged, and an error if several nodes share the name.
 func (t Table) Resolve(word string) (string, error) {
 	ids := t.ids[word]
 	switch len(ids) {

@@ -116,6 +116,7 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 	if (s.running != nil && now.Sub(s.running.since) < 2*TestLimit) || now.Before(s.due) {
 		return nil
 	}
+	// A comparison that has not ended by now has lost a reply, and is abandoned.
 	s.running = nil
 	maps.DeleteFunc(s.reports, func(_ string, r report) bool { return now.Sub(r.at) >= freshFor })
 	maps.DeleteFunc(s.links, func(_ link, l *linkState) bool {
@@ -132,6 +133,7 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 			}
 		}
 		state := s.state(l)
+		// A comparison needs two other hosts: the partner at the far end of both transfers, and the reference.
 		if state.due = now.Add(retestAfter); len(others) < 2 {
 			continue
 		}
@@ -141,6 +143,8 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 		}
 		s.number++
 		s.running = &comparison{link: l, state: state, since: now}
+		// Partner and reference rotate, so that successive results do not depend on the same two hosts. The number of a
+		// test is twice that of the comparison, plus 1 for the reference.
 		partner := others[int(s.number)%len(others)]
 		reference := others[int(s.number+1)%len(others)]
 		for i, node := range []string{target.Node, reference} {
@@ -166,6 +170,7 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 		hostOf[w.Node] = w.Host
 	}
 	for _, w := range workers {
+		// An overdue transfer casts doubt on both of its ends, unless one of them is known to be slow.
 		for _, peer := range s.reports[w.Node].GetWaiting() {
 			if to := hostOf[peer]; to != "" && to != w.Host && s.Verdict(to) == nil && s.Verdict(w.Host) == nil {
 				waiting[link{w.Host, true}]++
@@ -184,6 +189,7 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 				s.doubts[l] = cmp.Or(s.doubts[l], now)
 				doubted = doubted || now.Sub(s.doubts[l]) >= compareAfter
 			}
+			// If the traffic is unknown (0), a test cannot tell a slow link from a busy one.
 			if doubted && traffic[l] > 0 && !now.Before(state.due) && !slices.Contains(due, l) {
 				due = append(due, l)
 			}
@@ -222,12 +228,14 @@ func (s *SlowLinks) Tested(r *messages.TestLinkReply, workers []Endpoint, now ti
 	traffic := trafficOf(workers)[c.link]
 	reference := c.results[1].BytesPerSecond
 	rate := max(c.results[0].BytesPerSecond, traffic) // on a busy link, a test gets only a share
+	// If the reference is slow, too, the comparison proves nothing. All tests then pause for longer and longer.
 	if max(c.results[0].BytesPerSecond, reference) < usableRate {
 		s.due = now.Add(s.backoff)
 		s.backoff = min(4*s.backoff+RoundEvery, maxBackoff)
 	} else {
 		s.backoff = 0
 	}
+	// A transfer without any progress indicates a cut, not a slow link.
 	if traffic > 0 && c.results[0].Reached {
 		c.state.evaluate(&messages.SlowLink{
 			Host: c.host, Outbound: c.outbound, BytesPerSecond: rate, ReferenceBytesPerSecond: reference,
@@ -245,6 +253,7 @@ func (l *linkState) evaluate(m *messages.SlowLink, now time.Time) {
 		l.slow++
 		l.fast = 0
 		l.slowAt = now
+		// One slow result is no verdict, but the link is compared again immediately.
 		if l.verdict == nil && l.slow < slowAfter {
 			l.due = now
 			return

@@ -93,7 +93,8 @@ func (m *Map) Evaluate(
 	return statusOf(withoutEffects(findings, cuts), nodes, rows), cuts
 }
 
-// counts reports whether a finding is about the network, and not about a worker that is or was down.
+// counts reports whether a finding is a problem of the network. It is not if a worker is or was down, or if the round
+// trip is normal between datacenters: a Prober does not know locations, and applies slowNearby to all peers.
 func (m *Map) counts(f finding, master string, now time.Time) bool {
 	switch {
 	case f.Kind == messages.PeerProblem_SATURATED:

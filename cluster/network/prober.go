@@ -73,6 +73,7 @@ func (p *Prober) Round(self string, peers, hints []string) []string {
 	repeats := slices.Concat(doubtful, others)
 	chosen = append(chosen, repeats[:min(len(repeats), repeatProbes)]...)
 	p.round++
+	// A probe counts as lost until Answered resets the count. So lost > 0 means that the previous one got no reply.
 	for _, node := range chosen {
 		s := p.peers[node]
 		if s.lost > 0 {
@@ -94,6 +95,7 @@ func (p *Prober) Answered(node string, roundTrip time.Duration) {
 		s.late++
 		s.answered++
 	}
+	// Every reply was counted as late above. A fast one ends the series.
 	if roundTrip < slowNearby {
 		s.late = 0
 	}
@@ -123,7 +125,8 @@ func (p *Prober) Problems(skip []string) []*messages.PeerProblem {
 	return all[:min(len(all), maxProblems)]
 }
 
-// Reached returns those of the nodes that have answered all recent probes.
+// Reached returns those of the nodes that have answered their last reachedAfter probes, the newest of them at most two
+// rounds ago. The master uses that to tell a worker that is cut from it from a dead one.
 func (p *Prober) Reached(nodes []string) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool {
 		s := p.peers[node]

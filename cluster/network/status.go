@@ -29,6 +29,7 @@ func statusOf(findings []finding, nodes []string, rows []*messages.WorkerRow) *m
 	s := &messages.NetworkStatus{
 		Cut: uint32(len(cut)), Slow: uint32(len(slow)), Saturated: uint32(len(full)), Bottleneck: commonHost(full),
 	}
+	// If one host is the bottleneck, only its pairs are named. The count still includes all pairs.
 	full = slices.DeleteFunc(full, func(p *messages.HostPair) bool {
 		return s.Bottleneck != "" && p.From.Host != s.Bottleneck && p.To.Host != s.Bottleneck
 	})
@@ -68,6 +69,7 @@ func pairsOf(
 		}
 		hosts := [2]string{hostOf[f.node], hostOf[f.Peer]}
 		nodes := [2]string{f.node, f.Peer}
+		// Both ends may report a cut or slow pair, so its ends are sorted to count it once. Saturation has a direction.
 		descending := cmp.Or(cmp.Compare(hosts[0], hosts[1]), cmp.Compare(f.node, f.Peer)) > 0
 		if descending && kind != messages.PeerProblem_SATURATED {
 			slices.Reverse(hosts[:])

@@ -21,6 +21,7 @@ func (b *Bucket) SetRate(now time.Time, rate uint64) {
 		return
 	}
 	b.fill(now)
+	// Lifting the limit cancels the debt, and a new limit starts without credit.
 	if b.rate == 0 || rate == 0 {
 		b.bytes = 0
 	}
@@ -28,7 +29,7 @@ func (b *Bucket) SetRate(now time.Time, rate uint64) {
 	b.bytes = min(b.bytes, b.burst())
 }
 
-// Take grants bytes and returns how long the taker waits before it moves them.
+// Take always grants the bytes, and returns how long the caller must wait before it moves them.
 func (b *Bucket) Take(now time.Time, bytes uint64) (wait time.Duration) {
 	if b.rate == 0 {
 		return 0

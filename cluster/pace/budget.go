@@ -30,6 +30,7 @@ func (b *Budget) Take(
 		b.nodes = make(map[string]Bucket)
 	}
 	b.cluster.SetRate(now, rates.Cluster)
+	// The charges go to copies of the buckets, which are stored only if the wait is acceptable.
 	cluster := b.cluster
 	own := b.jobs[job]
 	own.SetRate(now, rates.Job)
@@ -40,6 +41,7 @@ func (b *Budget) Take(
 	for node, n := range received { // a maximum: the order does not matter
 		bucket := b.nodes[node]
 		bucket.SetRate(now, rates.Node)
+		// Taking 0 bytes returns the wait for earlier grants. The n bytes delay only later ones.
 		wait = max(wait, bucket.Take(now, 0))
 		bucket.Take(now, n)
 		nodes[node] = bucket

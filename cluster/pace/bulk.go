@@ -8,11 +8,13 @@ import (
 	"tiercel/messages"
 )
 
-// Work is in rows of the catalog's counter. A slow processor applies a row in about 10 µs.
+// The work of a command is the number of rows that the catalog has counted for it. A slow processor applies a row in
+// about 10 µs, and no other command is applied meanwhile.
 const (
 	// freeRows is the work up to which a bulk command causes no pause.
 	freeRows = 100
-	// shortRows of each command cost shortRowPause. So a series of short steps gets about half of the log's time.
+	// The first shortRows rows of a command cost shortRowPause each, about as long as they take to apply. So a series
+	// of small commands gets about half of the log's time.
 	shortRows, shortRowPause = 500, 10 * time.Microsecond
 	// longRowPause is the cost of each further row. So long entries get at most a tenth.
 	longRowPause = 100 * time.Microsecond
@@ -62,7 +64,8 @@ func Classify(cmd *messages.Command) (tenant string, bulk bool) {
 // is ready for use.
 type Bulk struct {
 	paidAt map[string]debt // by tenant
-	// last is the newest write, and other the newest of a different tenant.
+	// last is the newest write, and other the newest of a different tenant. These two suffice to tell whether any other
+	// tenant has written within activeFor.
 	last, other activity
 }
 
@@ -87,6 +90,7 @@ func (b *Bulk) Applied(now time.Time, tenant string, bulk bool, rows uint64) tim
 	if !bulk || rows <= freeRows || !now.Before(b.other.until) {
 		return 0
 	}
+	// A debt is stored as the time at which it is paid. Idle time earns no credit.
 	add := func(paidAt time.Time, cost, limit time.Duration) time.Time {
 		return now.Add(min(max(paidAt.Sub(now), 0)+cost, limit))
 	}
@@ -99,6 +103,7 @@ func (b *Bulk) Applied(now time.Time, tenant string, bulk bool, rows uint64) tim
 		b.paidAt = map[string]debt{}
 	}
 	b.paidAt[tenant] = d
+	// The cost of short rows is always due, and that of long ones only beyond longBurst.
 	return max(d.short.Sub(now), d.all.Sub(now)-longBurst)
 }
 

@@ -44,6 +44,8 @@ type Downloads struct {
 
 // Next returns the state after a sample.
 func (d Downloads) Next(e Egress) Downloads {
+	// usable estimates the link's capacity. While there is a queue, it approaches drain times the measured rate, so
+	// that the queue empties. Otherwise it grows by the factor probe with each sample that nearly reaches it.
 	const drain, probe = 0.9, 1.02
 	const gain = 0.2 // low, because a socket takes several samples to follow a low limit
 	total := e.DownloadRate + e.PeerRate
@@ -51,6 +53,7 @@ func (d Downloads) Next(e Egress) Downloads {
 	switch {
 	case d.suspended > 0:
 		return Downloads{suspended: d.suspended - 1}
+	// No connection starves, or the estimate is outdated. Pacing costs throughput, so the limit is lifted.
 	case e.Downloads < minDownloads || total > ampleShare*float64(e.Downloads) || d.calm >= memorySamples:
 		return Downloads{}
 	case d.Limit == 0 && (!full || !d.wasFull): // only a link that was full throughout shows its capacity
@@ -75,6 +78,8 @@ func (d Downloads) Next(e Egress) Downloads {
 	if full && d.wasFull && e.DownloadRate > 1.08*budget { // a full link hides how far the limit is too high
 		d.shares = math.Sqrt(d.shares)
 	}
+	// An equal share of the budget would leave the part of slow clients unused. So the limit rises while the downloads
+	// stay below the budget, and falls while they exceed it. It is between one share and the whole budget.
 	d.shares *= min(1.25, math.Pow(budget/max(1, e.DownloadRate), gain))
 	d.shares = max(1, min(d.shares, float64(e.Downloads)))
 	d.Limit = max(minRate, d.shares*budget/float64(e.Downloads))

@@ -11,8 +11,8 @@ const (
 	farRoundTrip = 10 * time.Millisecond
 	// minSegments keeps delayed acknowledgements and fast retransmission working.
 	minSegments = 8
-	// Below fullShare of the peak rate, the windows may be what limits the rate. They then double with each sample, and
-	// are lifted after lifted doublings.
+	// Below fullShare of the peak rate, the windows may be what limits the rate. They then double with each sample.
+	// lifted is the number of doublings that leads from the narrowest windows to no limit.
 	fullShare = 0.8
 	lifted    = 4
 	// If the rate falls within trialSamples of a halving, other traffic may keep a queue. The pause before the next
@@ -56,17 +56,20 @@ func (w Windows) Next(rates []float64, client float64) Windows {
 	}
 	w.rate += (total - w.rate) / 4
 	w.peak = max(w.peak, w.rate)
+	// This is n for n connections of equal rate. Nearly idle ones hardly count, so they take no share of the window.
 	if total > 0 {
 		w.connections = total * total / squares
 	}
 	onTrial := w.narrowedAt > 0 && w.samples-w.narrowedAt <= trialSamples
 	switch full := fullShare * w.peak; {
 	case total <= full && client > loneShare*total:
-		// Its acknowledgements may wait behind the node's own bursts, and no other connection fills such gaps.
+		// A lone client has slowed down. Its acknowledgements may wait behind the node's own bursts, and no other
+		// connection fills such gaps, so it needs an unlimited window.
 		w.narrowed = 0
 		w.narrowedAt = 0
 		w.resumeAt = w.samples + gapSamples
 	case max(w.rate, total) <= full:
+		// The link is not full, so the windows double.
 		if onTrial {
 			w.pause = min(2*w.pause+1, maxPauseSamples)
 		}
@@ -74,9 +77,11 @@ func (w Windows) Next(rates []float64, client float64) Windows {
 		w.narrowedAt = 0
 		w.resumeAt = max(w.resumeAt, w.samples+w.pause)
 	case w.narrowed < lifted && total > full && w.samples >= w.resumeAt:
+		// The link is full, so the windows are halved.
 		w.narrowed++
 		w.narrowedAt = w.samples
 	case w.narrowed == lifted && !onTrial:
+		// The narrowest windows have kept the link full, so the backoff ends.
 		w.pause = 0
 	}
 	return w
@@ -89,6 +94,7 @@ func (w Windows) Limit(roundTrip, ownQueue time.Duration, segmentBytes int) int 
 	if w.narrowed == 0 || roundTrip > farRoundTrip {
 		return 0
 	}
+	// This is the connection's share of the bandwidth-delay product, with room for the permitted queue.
 	share := int(w.peak / w.connections * (roundTrip + max(targetQueue, ownQueue/2)).Seconds())
 	return max(share, minSegments*segmentBytes) << (lifted - w.narrowed)
 }

@@ -21,8 +21,8 @@ type Open struct {
 }
 
 // Choose returns the index in open of the volume for the next write. Reserve volumes come last. It prefers a volume
-// whose disks and links are not busy, or else least so; then the highest score; then the fewest outstanding bytes, so
-// that a slow volume gets less; then the emptiest volume, which spreads sequential writes; then the lowest id.
+// whose disks and links are least busy (Excess); then the highest score (Deficit); then the fewest outstanding bytes,
+// so that a slow volume gets less; then the emptiest volume, which spreads sequential writes; then the lowest id.
 // Volumes in avoid are left out; ok is false when there is no other.
 //
 // One caller grants all writes and counts each immediately, so concurrent writers do not all pick the same volume.

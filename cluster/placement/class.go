@@ -6,7 +6,8 @@ import (
 )
 
 // Space classes (docs/design.md "Space"): as a disk fills, tier 3 is rejected first, then tier 2, then tier 1. What is
-// left then belongs to repair and compaction.
+// left then belongs to repair and compaction. A report's WritableBytes is its FreeBytes without the reserve, which
+// content leaves free for metadata and compaction.
 
 // tierMargin is the share of a disk's usable space that a tier leaves to the more valuable ones.
 var tierMargin = [...]float64{model.TierCritical: 0, model.TierImportant: 0.05, model.TierRebuildable: 0.10}
@@ -21,7 +22,8 @@ func Room(r *messages.CapacityReport, fullShare float64, t model.Tier) int64 {
 	return room - int64(float64(usable(r, room))*tierMargin[t])
 }
 
-// usable returns what volumes may take of a disk with this much room. Other programs may take the rest.
+// usable returns how much of a disk volumes can fill: what they use now, plus room. Unlike the disk's size, this
+// excludes what other programs use.
 func usable(r *messages.CapacityReport, room int64) int64 { return max(0, int64(r.UsedBytes)+room) }
 
 // CompactionRoom returns how many bytes compaction and the archive may write to a disk now: all that is writable, and
@@ -67,6 +69,6 @@ func Spare(r *messages.CapacityReport, fullShare float64) int64 {
 	return JobRoom(r, fullShare) - int64(Plenty(r.TotalBytes))
 }
 
-// Plenty returns the room that a disk must have for volumes to give up a copy on a fuller one. With less, they would
-// move to and fro while all disks are about equally full.
+// Plenty returns the room that a disk must have before it takes over open volumes from a fuller one. It is well above
+// RoomForVolume, or volumes would move back and forth while all disks are about equally full.
 func Plenty(total uint64) uint64 { return 4 * RoomForVolume(total) }

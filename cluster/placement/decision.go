@@ -11,6 +11,7 @@ import (
 const maxListedBytes = 600
 
 // Decision describes a choice for the volume's row: the chosen disks with their terms, and how many were eligible.
+// judged is the result of Pick, and copies the number of members that were asked for.
 func Decision(judged []Evaluation, copies int) string {
 	var b strings.Builder
 	eligible := 0

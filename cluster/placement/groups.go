@@ -20,7 +20,7 @@ const minGroupDisks = 12
 // that does not fit into its group thus uses the smallest larger one, and a growing cluster only splits groups.
 type Group uint16
 
-// Distance sums how many splits separate the group of d from those of other disks.
+// Distance sums how many splits separate the group of d from those of other disks. It is 0 if all are in one group.
 func (d *Disk) Distance(others []*Disk) (sum int) {
 	for _, o := range others {
 		sum += bits.Len16(uint16(d.Group ^ o.Group))
@@ -40,6 +40,8 @@ func AssignGroups(n int, disk func(i int) *Disk) {
 			present++
 		}
 	}
+	// This is log2 of the number of groups, rounded down. Disks that have left do not count for it, but they still get
+	// a group: leaving them out would shift the groups of all later disks.
 	splits := bits.Len(uint(present/minGroupDisks)) - 1
 	if splits <= 0 {
 		return
@@ -49,6 +51,7 @@ func AssignGroups(n int, disk func(i int) *Disk) {
 			cmp.Compare(cmp.Or(a.Path, a.ID), cmp.Or(b.Path, b.ID)))
 	}
 	slices.SortStableFunc(disks, order)
+	// A disk and its replacement are equal in that order. Only the first is assigned, and the other copies its group.
 	split(slices.CompactFunc(slices.Clone(disks), func(a, b *Disk) bool { return order(a, b) == 0 }), 0, splits)
 	for i := 1; i < n; i++ {
 		if order(disks[i-1], disks[i]) == 0 {
@@ -66,7 +69,8 @@ func split(disks []*Disk, g Group, times int) {
 		return
 	}
 	var halves [2][]*Disk
-	// Both maps say by how many disks the first half leads.
+	// Both maps count how many more disks the first half has than the second. A disk goes to the half with fewer disks
+	// of its rack and type; in a tie, with fewer of its host; then with fewer disks at all.
 	byKind := make(map[[3]string]int)
 	byHost := make(map[string]int)
 	for _, d := range disks {

@@ -42,6 +42,7 @@ func GoalFor(scheme model.Scheme, domain durability.Level, disks []Disk) durabil
 func GoalKeeping(
 	least durability.Survival, scheme model.Scheme, domain durability.Level, disks []Disk,
 ) durability.Goal {
+	// Replicas need only their failure domain. The goal of fragments depends on the disks that are available.
 	if !scheme.Coded() {
 		return durability.Goal{Shape: durability.Shape{}.By(domain)}
 	}
@@ -54,8 +55,11 @@ func GoalKeeping(
 	return t.Keeping(durability.ShapeOf(scheme, 0).By(domain), least)
 }
 
-// choose adds disks to members until there are req.Copies, starting with req.First. It returns nothing if req.First
-// cannot be chosen.
+// choose adds disks to members until there are req.Copies or no disk fits, starting with req.First. It returns nothing
+// if req.First cannot be chosen. judged must be ordered by score.
+//
+// Each round collects the eligible disks that the primary can reach, if any, and of those the least crowded: those that
+// share the least with the members so far in hosts, racks and datacenters. amongEquals picks one of them.
 func choose(req Request, members []string, judged []Evaluation, byID map[string]*Disk) []string {
 	var best []*Evaluation
 	for len(members) < req.Copies {
@@ -96,6 +100,8 @@ const similarType = 0.15
 // amongEquals chooses one of the disks that spread a volume equally well, which are ordered by score. It prefers the
 // group of the other members, then the best score, or a similar score with fewer open volumes.
 func amongEquals(equals []*Evaluation, others []*Disk, byID map[string]*Disk) string {
+	// best has the highest score in the nearest group so far. next is the choice: best, or a disk that ties with it.
+	// Ties are measured against best, so that a chain of small differences cannot add up.
 	best := equals[0]
 	next := equals[0]
 	nearest := byID[best.ID].Distance(others)

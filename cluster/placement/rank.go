@@ -20,6 +20,7 @@ func DefaultWeights() Weights { return Weights{Free: 0.40, Disk: 0.30, Load: 0.2
 func (w Weights) Check() error {
 	sum := 0.0
 	for _, share := range [...]float64{w.Free, w.Disk, w.Load, w.Latency} {
+		// The negated form also rejects NaN.
 		if !(share >= 0 && share <= 1) {
 			return model.Errorf(model.CodeInvalidArgument, "placement weights", "each weight must be between 0 and 1")
 		}
@@ -89,9 +90,11 @@ func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskS
 	}
 	if d.Total > 0 {
 		s.Free = min(1, float64(d.Free)/float64(d.Total))
+		// The score falls by this much for each byte that is added, so a plan can correct it without a new ranking.
 		s.CostPerByte = by.Free / float64(d.Total)
 	}
 	sum := func() float64 { return by.Free*s.Free + by.Disk*s.DiskType + by.Load*s.Load + by.Latency*s.Latency }
+	// Load and latency are still unknown here, and so are equal for all disks.
 	s.StableScore = sum()
 	if d.IOLoad >= 0 {
 		s.Load = 1 - min(1, d.IOLoad)

@@ -159,7 +159,8 @@ type Request struct {
 	Copies int    // the number of members to choose, in addition to Existing
 	// Least is the number of members that the caller cannot do without. Hosts in maintenance are used only to reach it.
 	Least int
-	// Stable chooses by the stable scores, which ignore load and latency.
+	// Stable chooses by the stable scores, which ignore load and latency. It is for open volumes, whose own writes
+	// raise both. It also ignores Disk.Planned, which only the plans of cluster/replication set.
 	Stable bool
 	// First, if not empty, must be the first member, whatever its score. If it is refused, no member is chosen.
 	First string
@@ -262,8 +263,8 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, eva
 		}
 		byID[d.ID] = d
 
-		// The ranking comes from the disks' reports, which lack the copies that the current plan adds. Without the
-		// correction, all of them would go to the disk that was the best at the start of the plan.
+		// The ranking comes from the disks' reports, which lack the copies that cluster/replication has planned since.
+		// Without the correction, all copies of a plan would go to the disk that was the best at its start.
 		ranked := by[req.Tier][d.ID] // nil for a disk that has not reported, which is refused
 		e := Evaluation{
 			ID: d.ID, Open: d.Open, Score: ranked.GetScore() - d.Planned*ranked.GetCostPerByte(),

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// Space is the newest report of a disk, and what was granted on it since.
+// Space is the newest report of a disk, and the bytes that were granted to writes on it and that the report may lack.
 type Space struct {
 	Report  *messages.CapacityReport
 	Granted uint64    // bytes
@@ -17,7 +17,7 @@ type Space struct {
 	At      time.Time // of the report
 }
 
-// presentFor is how old a worker's report of its disk may be for the worker to count as there.
+// presentFor is how long a disk's report shows that its worker is running.
 const presentFor = 10 * time.Second
 
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
@@ -26,6 +26,7 @@ func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) <
 // DiskOf describes a disk to placement by its row and its view, which may be nil. It clears the disk type if the
 // licence does not cover placement by it.
 func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster *messages.ClusterRow) Disk {
+	// Kept ignores the expiry of the licence, which must not change where volumes are placed.
 	grant := license.Of(cluster.GetLicense()).Kept()
 	d := Disk{
 		ID: disk, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
@@ -78,7 +79,8 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 // a small disk less.
 func RoomForVolume(total uint64) uint64 { return min(64<<20, total/32) }
 
-// ShortOfSpace reports whether a disk has no room for another volume above its reserve.
+// ShortOfSpace reports whether a disk has no room for another volume above its reserve. This is a later stage than
+// "short of space" in Shortfall and JobRoom, which begins before tier 3 is rejected.
 func ShortOfSpace(r *messages.CapacityReport) bool {
 	room := r.WritableBytes
 	if r.MetadataOnly { // it never has room for content

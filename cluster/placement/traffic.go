@@ -32,8 +32,8 @@ func (a *account) add(name string, bytes int64) {
 	a.total += bytes
 }
 
-// excess returns by how many shares a resource would exceed its share with a further write, which adds own bytes to it
-// and all bytes to the total. It is 0 for an idle resource, and never negative.
+// excess returns how far a resource would be above the average with a further write: 0 at or below it, and 1 at twice
+// the average. The write adds own bytes to the resource, and all bytes to the total. An idle resource always gets 0.
 func (a *account) excess(name string, own, all int64) float64 {
 	bytes := a.bytes[name]
 	if bytes == 0 {
@@ -69,9 +69,10 @@ func (t *Traffic) Local(entry, primary string, bytes int64) int64 {
 	return 0
 }
 
-// Add counts bytes for each member of a volume, whose primary sends them to the others. local is as from Local. Both
-// may be negative.
+// Add counts bytes for each member of a volume, whose primary sends them to the others. local is as from Local.
+// Negative values undo an earlier call.
 func (t *Traffic) Add(members []string, bytes, local int64) {
+	// addMember charges the inbound link of every member, so the bytes that do not cross the primary's are subtracted.
 	t.inbound.add(t.hosts[members[0]], -local)
 	t.outbound.add(t.hosts[members[0]], bytes*int64(len(members)-1))
 	for _, disk := range members {
@@ -89,7 +90,8 @@ func (t *Traffic) addMember(disk string, bytes int64) {
 // minLagMs is the lag from which a follower has a backlog, and not just a batch on its way.
 const minLagMs = 200
 
-// AddLags counts the reported backlogs of followers. Writes that did not wait for them are no longer in flight.
+// AddLags counts the reported backlogs of followers. A write that is acknowledged without its followers, as in tier 2,
+// is no longer in flight, but still loads their disks and links.
 func (t *Traffic) AddLags(followers []*messages.FollowerLag) {
 	t.behind = make(map[string]bool)
 	for _, f := range followers {

@@ -27,6 +27,7 @@ type Entry struct {
 // Admit encodes a command, and decodes and checks those bytes. It returns conflict if the command needs a newer cluster
 // version, and invalid_argument if it is malformed, exceeds a limit, or is not the proposer's to log.
 func Admit(proposed *messages.Command, terms Terms) (Entry, error) {
+	// Fit keeps fields that are newer than the cluster version out of the log, because older voters cannot apply them.
 	cmd, err := upgrade.Fit(terms.Added, proposed, terms.Version)
 	if err != nil {
 		return Entry{}, err
@@ -52,8 +53,9 @@ func Admit(proposed *messages.Command, terms Terms) (Entry, error) {
 const headerBytes = 1024
 
 // Prepare returns a command as a gateway may send it to the master, or the error that Admit would return for its
-// encoding. The master does not rely on this check. It keeps a command from spoiling the message that it shares with
-// others, and from being admitted at its first attempt but rejected as too large at a retry.
+// encoding. The master does not rely on this check. Commands travel in batches, and one that cannot be encoded or
+// decoded would make its whole batch undeliverable. The lower size limit keeps a command from being admitted at its
+// first attempt but rejected as too large at a retry.
 func Prepare(cmd *messages.Command, terms Terms) (*messages.Command, error) {
 	cmd, err := upgrade.Fit(terms.Added, cmd, terms.Version)
 	if err != nil {

@@ -64,10 +64,12 @@ func Charged(row *messages.FileRow) Usage {
 	if row.SharedCharge != 0 { // a SharedChargeRow has the rest
 		return Usage{Bytes: int64(row.ChargedMetaBytes), Files: 1}
 	}
+	// A row stores ChargedBytes only if the charge differs from its size.
 	return Usage{Bytes: int64(cmp.Or(row.ChargedBytes, row.SizeBytes) + row.ChargedMetaBytes), Files: 1}
 }
 
-// Fits reports whether a tenant's usage may grow by more bytes. It is always true if more <= 0.
+// Fits reports whether a tenant's usage may grow by more bytes. It is always true if more <= 0, so a tenant whose limit
+// was set below its usage can still free space.
 func Fits(row *messages.TenantRow, more int64) bool {
 	return !row.GetLimited() || more <= 0 || more <= row.LimitBytes-row.UsedBytes
 }

@@ -5,8 +5,8 @@
 // limit even if the ledger is lost. The ledger refuses an oversized write before its bytes are sent, and keeps room for
 // admitted writes.
 //
-// It refuses a write whose tenant's usage, with all that is reserved, would exceed the limit. The part of a write
-// that replaces a file counts against the tenant's Allowance instead.
+// A hold is the reservation of one write. The ledger refuses a write if its tenant's usage, with all that is reserved,
+// would exceed the limit. The part of a write that replaces a file counts against the tenant's Allowance instead.
 //
 // Invariants: a tenant's reservation is the sum of its holds; a write has one hold however often it asks; a hold ends
 // with its write, with its gateway's session, or when its lease expires.

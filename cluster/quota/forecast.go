@@ -24,7 +24,7 @@ type History struct {
 	every   time.Duration
 }
 
-// Note adds a sample when its time has come; every is the shortest interval.
+// Note adds a sample unless the previous one is more recent than the current interval, which is at least every.
 func (h *History) Note(s Sample, every time.Duration) {
 	h.every = max(h.every, every)
 	if n := len(h.samples); n > 0 && s.At.Sub(h.samples[n-1].At) < h.every {

@@ -83,11 +83,14 @@ func (l *Ledger) Inherit(upload uint64, tenant string, bytes int64) {
 // Reserve replaces a write's hold with one for its total size, and reports whether there is a hold now. The refusal is
 // quota_exceeded with all figures, or overloaded; a write that was refused has no hold.
 func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refusal error) {
+	// The request covers the whole write so far. It replaces both an inherited reservation and the previous hold, or
+	// the bytes would count twice.
 	if req.Upload != 0 {
 		l.UploadEnded(req.Upload)
 	}
 	l.Release(req.Key)
 	h := hold{tenant: req.Tenant, bytes: max(req.MoreBytes, 0), lastActive: now}
+	// The rest of the content adds no usage once the old file is gone. Until the commit, though, both take space.
 	h.replacing = max(req.Bytes-h.bytes, 0)
 	if !a.Limited || h.bytes+h.replacing == 0 {
 		return false, nil
@@ -138,7 +141,7 @@ func (l *Ledger) Release(key Key) {
 	}
 }
 
-// UploadEnded notes that an upload of the log was committed or given up.
+// UploadEnded ends the reservation that Inherit has made for an upload, if there is one.
 func (l *Ledger) UploadEnded(upload uint64) {
 	if s, ok := l.uploads[upload]; ok {
 		delete(l.uploads, upload)

@@ -64,7 +64,8 @@ type Holder struct {
 	Skipped  int           // requests that went to other holders since its last one
 }
 
-// pace returns how long the holder needs for one request.
+// pace returns how long the holder needs for one request, without its queue. A holder that has stopped answering yields
+// no new samples, so its silence overrides the estimate, here and in Expected.
 func (h Holder) pace(cost int64) time.Duration { return max(h.timeFor(cost), h.Quiet) }
 
 // Expected returns the latency of a request that is sent now.
@@ -96,6 +97,7 @@ const sparePace = 15 * time.Millisecond
 // It takes the nearest holders, unless they are several times slower than a farther one. Of these, all with about the
 // lowest expected latency share the load. A request waits for them and does not go to a slow holder that has room.
 func Choose(holders []Holder, cost int64) int {
+	// Starting at Away, the minimum is never Excluded, so such holders are never chosen.
 	standing := Away
 	for _, h := range holders {
 		standing = min(standing, h.Standing)
@@ -128,6 +130,8 @@ func Choose(holders []Holder, cost int64) int {
 	return best
 }
 
+// before reports whether h is preferred: data before parity, then the less loaded disk, then the less loaded node.
+// Among equals, the one that was skipped most often comes first, so they take turns.
 func (h Holder) before(other Holder) bool {
 	if h.Spare != other.Spare {
 		return other.Spare
@@ -173,6 +177,7 @@ func Hedge(r Request, others []Holder, budget Budget) int {
 	if r.Age < 2*r.Expected+MinHedgeDelay || !budget.Covers(r.Cost) {
 		return -1
 	}
+	// delay is the age of a request from which a hedge to h pays off. The lowest one wins, if it has passed.
 	best := -1
 	lowest := r.Age
 	for i, h := range others {

@@ -29,7 +29,7 @@ type Estimate struct {
 // Measured reports whether e has a sample.
 func (e Estimate) Measured() bool { return e.Load > 0 }
 
-// Observe returns e with the sample of one request.
+// Observe returns e with the sample of one request. load is the cost that was in flight when it was sent, with its own.
 func (e Estimate) Observe(latency time.Duration, load int64) Estimate {
 	latency = max(latency, time.Microsecond)
 	if !e.Measured() {
@@ -46,7 +46,8 @@ func (e Estimate) Observe(latency time.Duration, load int64) Estimate {
 }
 
 // AfterLoss returns the estimate of a holder whose request was cancelled at this age, because a hedge won. The real
-// latency is unknown. A holder that has answered nothing meanwhile must not look as good as one with a full window.
+// latency is unknown, and is taken to be twice the age. A stuck holder, which has answered nothing meanwhile, gets four
+// times the age, so that it ranks behind one that was only busy.
 func AfterLoss(age time.Duration, load int64, stuck bool) Estimate {
 	if stuck {
 		return Estimate{}.Observe(4*age, load)
@@ -59,6 +60,7 @@ func (e Estimate) Window() int64 {
 	if !e.Measured() {
 		return MinWindow
 	}
+	// Load/Latency is the holder's rate (Little's law). The window covers two round trips and queueTarget at that rate.
 	return int64(min(max(float64(e.Load)*float64(2*e.Base+queueTarget)/float64(e.Latency), MinWindow), MaxWindow))
 }
 

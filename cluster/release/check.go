@@ -53,6 +53,7 @@ func CheckChange(m *messages.ChangeRelease) error {
 	case messages.ChangeRelease_DELETE, messages.ChangeRelease_SET_KEEP, messages.ChangeRelease_END_LEASE:
 		fieldErr = model.CheckReleaseRef(m.Name)
 	case messages.ChangeRelease_STAGE:
+		// StagingOf recognizes no address in some directories, such as /lost+found/. A trial address finds those.
 		if directoryErr == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
 			return invalid("%s cannot have staging areas", m.Directory)
 		}
@@ -71,6 +72,7 @@ func CheckChange(m *messages.ChangeRelease) error {
 			fieldErr = model.CheckReleaseName(m.Name)
 		}
 	case messages.ChangeRelease_DISCARD:
+		// The address alone names the area, so Directory is not checked.
 		if model.StagingOf(m.From) != m.From {
 			return invalid("only a path that POST /releases/staging has returned can be discarded")
 		}
@@ -122,7 +124,8 @@ func checkTags(tags []string) error {
 	return nil
 }
 
-// RefOf returns the branch or the tag that a command moves, or "" if its condition is about the current release.
+// RefOf returns the branch or the tag that a command moves, or "" if there is none. IfCurrent is a condition on the
+// release of that ref, or else on the current release.
 func RefOf(m *messages.ChangeRelease) string { return cmp.Or(m.Branch, m.Tag) }
 
 func checkBranch(m *messages.ChangeRelease) error {
@@ -160,6 +163,8 @@ func checkReplaces(m *messages.ChangeRelease) error {
 	return nil
 }
 
+// checkMirrored requires that a publish has either all the marks of the mirror or none, so that no client can pass a
+// release off as mirrored.
 func checkMirrored(m *messages.ChangeRelease) error {
 	if m.ByMirror != (m.UpstreamFiles > 0) || m.ByMirror != (m.Author == model.MirrorAuthor) ||
 		(m.ByMirror && (!model.IsReleaseID(m.Name) || m.From == "")) {
@@ -186,6 +191,7 @@ func ValidRecord(r *messages.Release) bool {
 		len(r.PushedTo) <= model.MaxReleaseNameBytes && checkDescription(r.Message, r.Author) == nil
 }
 
+// validRefs reports whether refs has at most limit valid tags or branches, sorted and without duplicates.
 func validRefs(refs []string, limit int) bool {
 	for i, ref := range refs {
 		if i == limit || model.CheckReleaseTag(ref) != nil || (i > 0 && ref <= refs[i-1]) {
@@ -221,7 +227,8 @@ func CheckMove(m *messages.MoveDirectory) error {
 	return err
 }
 
-// Overlap reports whether one directory contains the other. No directory contains a staging area.
+// Overlap reports whether one directory contains the other. A staging area does not count as a part of the directory
+// with which its address begins.
 func Overlap(a, b string) bool {
 	return model.StagingOf(a) == model.StagingOf(b) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 }
@@ -230,8 +237,8 @@ func invalid(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "release", format, args...)
 }
 
-// Continued returns a PUBLISH or an ACTIVATE with only the fields that it uses, and with `continues`. It omits the
-// deletions of a commit, which the first step has stored.
+// Continued returns the command for a further step of a PUBLISH or an ACTIVATE that is too large for one log entry. It
+// has only the fields that the action uses, and omits the deletions of a commit, which the first step has stored.
 func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRelease {
 	next := &messages.ChangeRelease{
 		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,

@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-// Record returns a copy of the fields of a release that are stored, and sent over links.
+// Record returns a copy of the fields of a release that are stored, and sent over links. Directory is not among them.
 func Record(r *messages.Release) *messages.Release {
 	return &messages.Release{
 		Name: r.Name, Id: r.Id, CreatedUnixMs: r.CreatedUnixMs, Files: r.Files, SizeBytes: r.SizeBytes,
@@ -59,6 +59,7 @@ func Sort(releases []*messages.Release) {
 // History returns a release and its ancestors among the sorted releases of its directory. Where a parent was deleted,
 // it continues with the next older release of the same branch, or of none.
 func History(head *messages.Release, all []*messages.Release) []*messages.Release {
+	// Several releases can have the same id. all is sorted newest first, so the oldest of them is stored last.
 	oldest := make(map[string]uint64, len(all)) // the order of each id
 	for _, r := range all {
 		oldest[r.Id] = r.Order
@@ -66,6 +67,7 @@ func History(head *messages.Release, all []*messages.Release) []*messages.Releas
 	history := []*messages.Release{head}
 	for _, r := range all {
 		order, stored := oldest[head.Parent]
+		// A release with the parent's id that is not older than head was published later, and is not the parent.
 		deleted := head.Parent != "" && (!stored || order >= head.Order)
 		inLine := r.PushedTo == "" || r.PushedTo == head.PushedTo
 		if r.Order < head.Order && (r.Id == head.Parent || (deleted && inLine)) {

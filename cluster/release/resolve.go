@@ -68,6 +68,7 @@ func Resolve(n Catalog, dir, ref string) Meaning {
 		r = n.Tagged(dir, ref)
 	}
 	m := Meaning{Status: Found, Release: r, Directory: dir}
+	// A name or tag that looks like a short id may also match an id, which complete checks below.
 	if r != nil && !model.IsShortID(ref) {
 		return m
 	}
@@ -81,14 +82,16 @@ func Resolve(n Catalog, dir, ref string) Meaning {
 	default:
 		m = Meaning{}
 	}
-	// Every reader can have a commit mirrored, and anybody can choose the first digits of a commit upstream.
+	// A mirrored directory has no short ids. Every reader can have a commit mirrored, and anybody can choose the first
+	// digits of a commit upstream, so a reader could give a short id a meaning.
 	if !model.IsShortID(ref) || origin == messages.Origin_ORIGIN_MIRROR {
 		return m
 	}
 	return complete(n, dir, ref, m)
 }
 
-// complete adds the ids that begin with a ref to its meaning as a name.
+// complete resolves a ref that has the form of a short id. asName is its meaning as a name, tag or branch. Deleted
+// releases count, too, so that a deletion never makes an ambiguous ref mean the release that remains.
 func complete(n Catalog, dir, ref string, asName Meaning) Meaning {
 	ids := n.Completions(dir, ref)
 	if len(ids) == 0 {
@@ -116,6 +119,7 @@ func complete(n Catalog, dir, ref string, asName Meaning) Meaning {
 func ResolvePath(n Catalog, path, ref string) Meaning {
 	var found Meaning
 	var others []Meaning
+	// The added "x" makes a path that ends with "/" begin with that directory itself.
 	for dir := parent(path + "x"); dir != ""; dir = parent(dir) {
 		if n.Origin(dir) == messages.Origin_ORIGIN_NONE {
 			continue
@@ -160,7 +164,8 @@ func contests(other, found Meaning, path, ref string) bool {
 	case other.Live():
 		return true
 	}
-	// The other ref has ended. This one takes its place only if its author may delete in both directories.
+	// The other ref has ended. This one takes its place only if its author may delete in both directories. Both are
+	// prefixes of path, so their lengths order them: a denial at or below the outer one rules the release out.
 	return len(Undeletable(found.Release, ref)) >= min(len(other.Directory), len(found.Directory))
 }
 

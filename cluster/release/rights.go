@@ -7,8 +7,13 @@ import (
 	"tiercel/messages"
 )
 
-// A linked cluster can have had a name that this one has never seen. So a record states what the author of each of its
-// refs may delete, and the receiver judges the ref as if that author had sent it there (invariant 26).
+// Using a name or tag again needs the right to delete the release that had it. A linked cluster can have had a name
+// that this one has never seen. So a record states what the author of each of its refs may delete, and the receiver
+// judges the ref as if that author had sent it there (invariant 26).
+//
+// That right is stored as the deepest directory, at or above the release's own, in which the author may not delete
+// releases. It is a prefix of Release.Directory, so only its length is kept. Shorter means more rights, and 0 means no
+// restriction.
 
 // Names returns the name, the tags and the branches of a release.
 func Names(r *messages.Release) []string { return append(Refs(r), r.Name) }
@@ -23,7 +28,8 @@ func EditorUndeletable(r *messages.Release) string {
 	return r.Directory[:min(uint32(len(r.Directory)), r.EditorUndeletable)]
 }
 
-// SetEditor must precede a change that queues a record for its link.
+// SetEditor records the rights of the principal that changes a release. Call it before the change queues the record for
+// its link.
 func SetEditor(r *messages.Release, undeletable string) {
 	r.EditorUndeletable = uint32(len(undeletable))
 }
@@ -51,7 +57,8 @@ func Restrict(r *messages.Release, dir string, refs ...string) {
 	}
 }
 
-// SetAuthor must precede giving a ref to a release. If it has the ref already, the author with more rights counts.
+// SetAuthor records the rights of the principal that gives a ref to a release. Call it before the ref is added: if the
+// release has the ref already, the author with more rights counts.
 func SetAuthor(r *messages.Release, ref, undeletable string) {
 	if !slices.Contains(Names(r), ref) || len(undeletable) < len(Undeletable(r, ref)) {
 		delete(r.Undeletable, ref)

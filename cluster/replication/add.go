@@ -95,6 +95,7 @@ func (p *planner) add(v *volume) {
 		return
 	}
 	reasons := p.reasons(v, missing)
+	// Nothing can be copied, so this is no work for a repair. Only a drain waits for such a volume.
 	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
 			p.addBlocker(p.drainReason(m.Disk).key,
@@ -102,12 +103,14 @@ func (p *planner) add(v *volume) {
 		}
 		return
 	}
+	// The work is noted even if no step follows, because a job is created only for work, and ends without any.
 	for _, r := range reasons[:min(len(reasons), missing)] {
 		p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
 	}
 	if v.changing() {
 		return // one change of a volume at a time
 	}
+	// Any job with a reason may add the copy, so a paused or cancelled job does not hold up the others.
 	for _, r := range reasons {
 		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.isRunning(r.key) {
 			continue
@@ -195,6 +198,7 @@ func (p *planner) choose(
 // yieldsSpace reports whether a job's copy of a volume must leave the space that clients need, because it replaces no
 // lost copy.
 func (p *planner) yieldsSpace(v *volume, job messages.JobKind) bool {
+	// A volume with a single good copy is one failure from loss, so it does not yield, except in tier 3.
 	if job == messages.JobKind_ADAPT { // the tier wants more copies than when the volume was written
 		return !v.coded() && tier.Row(p.in.Tiers, v.tier).GetChangedUnixMs() > v.row.SealedUnixMs &&
 			(len(v.good) > 1 || v.tier == model.TierRebuildable)
@@ -243,8 +247,9 @@ func (v *volume) mayOverwrite(d *Disk) string {
 	return ""
 }
 
-// writable returns the space for new content on a disk when all planned steps are done.
+// writable returns the space for new content on a disk after the planned steps. It never exceeds the present one.
 func (p *planner) writable(d *Disk) uint64 {
+	// Planned additions count, but space that planned removals will free does not.
 	taken := float64(d.Free) - p.free[d.ID]
 	return uint64(max(0, float64(d.Writable)-max(0, taken)))
 }

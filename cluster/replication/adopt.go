@@ -8,10 +8,13 @@ import (
 	"tiercel/messages"
 )
 
-// Adoptable reports whether a copy that a disk has reported should join or rejoin its sealed volume. It must be from
-// before a recovery, or (lost) from a part of the log that is lost, so that the volume's row does not know it as it is.
-// It is not needed if a verified member has the same bytes. A damaged fragment is, for its good blocks. row and member
-// may be nil.
+// Adoptable reports whether a copy that a disk has reported should join or rejoin its sealed volume, because the
+// catalog has forgotten it. Its replica generation must be from before a recovery (below AdoptBelow), or one that this
+// log has not issued (lost), which shows that log entries were lost. member is the row's entry for the same disk. row
+// and member may be nil.
+//
+// The copy is not needed if a verified member has the same bytes. A damaged replica is never adopted, but a damaged
+// fragment is, for its good blocks.
 func Adoptable(
 	cluster *messages.ClusterRow, row *messages.VolumeRow, member *messages.VolumeMember,
 	r *messages.VolumeReport, lost bool,
@@ -30,11 +33,13 @@ func Adoptable(
 	case member == nil:
 		return r.End > 0
 	case member.ReplicaGen >= cluster.GetAdoptBelow():
-		// else this disk is making a new copy already
+		// The member was added after the recovery, so this disk is making a new copy already. The exception is a member
+		// that counts as damaged while its disk has another copy, from a lost log entry.
 		return lost && member.Damaged && member.ReplicaGen != r.ReplicaGen
 	case member.ReplicaGen != r.ReplicaGen:
 		return true
 	}
+	// It is the copy that the row lists, but the catalog has missed a reopening. Only a sole member is reopened.
 	return r.Generation > row.Generation && len(row.Members) == 1
 }
 
@@ -50,6 +55,7 @@ func MayExtend(cluster *messages.ClusterRow, row *messages.VolumeRow, disk strin
 	if LostOn(row, disk) {
 		return true
 	}
+	// From version 0.2 on, a disk that is no member may also supply the end.
 	return cluster.GetClusterVersion() >= model.Version02 && lacksEnd(row) && row.MemberOn(disk) == nil
 }
 
@@ -106,6 +112,7 @@ func JudgeUnlisted(
 	switch {
 	case !inUse, replaced && !hasLostEnd:
 		return Delete
+	// The volume is readable without the copy, or the cluster version has no such adoption, or the copy does not fit.
 	case row.Tolerates(whole) >= 0, cluster.GetClusterVersion() < model.Version02, !matches(row, r):
 		return Keep
 	}
@@ -121,6 +128,7 @@ func matches(row *messages.VolumeRow, r *messages.VolumeReport) bool {
 		isOther := func(m *messages.VolumeMember) bool { return m.ReplicaGen != r.ReplicaGen }
 		return !slices.ContainsFunc(row.Members, isOther)
 	}
+	// A copy of the previous generation is still complete if nothing was appended after the reopening.
 	missedReopening := r.Generation+1 == row.Generation && row.SealedEnd <= row.GenerationStart
 	return r.Generation == row.Generation || missedReopening
 }

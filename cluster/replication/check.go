@@ -26,8 +26,8 @@ func (p *planner) hasFreshlyVerifiedCopy(v *volume, m *messages.VolumeMember) bo
 	})
 }
 
-// check plans to read one of the remaining copies, in turn over the volumes. Checks come after all other steps, because
-// a surplus copy does no harm meanwhile.
+// check plans to read one of the remaining copies. The volume's id selects the first one to try, which spreads the
+// reads over the disks. Checks come after all other steps, because a surplus copy does no harm meanwhile.
 func (p *planner) check(d uncheckedRemoval) {
 	v := d.volume
 	stay := d.volume.sources(d.leaves.Disk)
@@ -45,6 +45,7 @@ func (p *planner) check(d uncheckedRemoval) {
 		case !p.disks[disk].Reached:
 			why = fmt.Sprintf("disk %s has not reported to this master", disk)
 			continue
+		// Without a free slot, the check waits for a later plan. That is no blocker.
 		case p.hasFreeSlot(disk):
 			p.takeSlot(disk)
 			p.emit(&p.checks, v.step(Check, disk, d.job, "the copy on "+d.leaves.Disk+" is to be given up"))

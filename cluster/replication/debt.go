@@ -32,6 +32,7 @@ func (p *planner) debt() (tiers [3]TierDebt) {
 		}
 	}
 	for _, v := range p.volumes {
+		// p.volumes has an entry for each fragment. The first one stands for the whole volume.
 		if v.fragment == 0 {
 			tiers[tierIndex(v.row)].addDebt(v.all, v.row.SealedEnd)
 		}
@@ -55,6 +56,8 @@ func tierIndex(row *messages.VolumeRow) int {
 	return int(model.TierCritical) - 1
 }
 
+// addDebt adds the missing copies of one volume, each of length bytes. It compares with target, not wanted, so copies
+// count even if there are too few hosts for them.
 func (d *TierDebt) addDebt(fragments []*volume, length uint64) {
 	missing := 0
 	for _, v := range fragments {

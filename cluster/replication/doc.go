@@ -24,6 +24,10 @@
 // what its tier asks for, target is the same unless compaction is emptying the volume, and wanted is as much of target
 // as there are failure domains. Each fragment of an erasure-coded volume is planned like a volume with one copy.
 //
+// To settle a copy is to make it match the volume's row: its disk fetches what is missing, and verifies it. A member's
+// replica generation (ReplicaGen) is issued by the log and stored next to the copy, so it tells successive copies on
+// one disk apart. The generation of a volume grows when the volume is reopened.
+//
 // Most steps belong to a job. The plan counts the work that each job has left (noteWork), and lists for operators the
 // blockers that keep it from continuing. A job starts when it has work, unless it is suppressed because an operator has
 // cancelled it, and ends when it has none. The storm brake is engaged when many workers become unreachable together. It

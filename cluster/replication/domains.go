@@ -42,6 +42,7 @@ func (p *planner) domainsOf(v *volume, lists ...[]*messages.VolumeMember) int {
 
 // survival returns what a volume survives if v has its copies on these disks, and the other fragments stay as they are.
 func (p *planner) survival(v *volume, disks []string) durability.Survival {
+	// Further copies of the same fragment do not count, because a read needs distinct fragments.
 	if v.coded() {
 		disks = append(v.otherSources(), disks[:min(len(disks), 1)]...)
 	}
@@ -57,6 +58,7 @@ func (p *planner) goal(v *volume) (_ durability.Goal, narrow bool) {
 	return p.holders.Above(v.shape(), v.survives)
 }
 
+// one returns 1 for true and 0 for false.
 func one(counts bool) int {
 	if counts {
 		return 1
@@ -75,8 +77,8 @@ func usedShare(free float64, total uint64) float64 {
 	return min(1, max(0, 1-free/float64(total)))
 }
 
-// spreadsAsWell reports whether a member on the disk to is spread as well as one on from. Without anyGroup, it
-// must also be as close to the others' group.
+// spreadsAsWell reports whether a member on the disk to is spread as well as one on from, given the other members.
+// Unless anyGroup is true, it must also be at least as close to their placement.Group.
 func (p *planner) spreadsAsWell(goal durability.Goal, from, to string, others []*placement.Disk, anyGroup bool) bool {
 	a := p.disks[from]
 	b := p.disks[to]

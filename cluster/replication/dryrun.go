@@ -12,6 +12,7 @@ import (
 // DryRun returns what jobs of one kind would move if they began now: all moves, not only those that can start
 // immediately. jobs are one or more drains on one host, or a rebalance.
 func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []string) {
+	// Without limits, copies in flight or recent failures, a single plan has all the moves.
 	in.PerDisk = 0
 	in.Total = 0
 	in.Settling = nil
@@ -35,6 +36,7 @@ func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []st
 		if s.Kind != AddReplica || !tried(s.Job) {
 			continue
 		}
+		// Step.From is the source of the bytes. In a drain, the copy that goes away is on the job's subject instead.
 		from := s.From
 		if kind == messages.JobKind_DRAIN {
 			from = s.Job.Subject
@@ -68,6 +70,7 @@ func whileDraining(in Input, drains []JobKey) Input {
 		if at := slices.IndexFunc(drains, func(k JobKey) bool { return k.Covers(d.ID) }); at >= 0 {
 			d.Draining = true
 			d.DrainedAlone = drains[at].OneDisk
+			// Rows omits the stable volumes, but those on this disk now have to move.
 			in.Rows = append(in.Rows, in.stableOn(d.ID)...)
 		}
 	}
@@ -112,7 +115,8 @@ func movesElsewhere(in *Input, row *messages.VolumeRow) bool {
 		})
 }
 
-// withTrialJob returns the jobs with a running one of this key.
+// withTrialJob returns the jobs with a running one of this key, because only running jobs get steps. It replaces an
+// active one, which may be paused. An active rebalance is left out, so that its moves do not affect the result.
 func withTrialJob(jobs []*messages.JobRow, key JobKey) []*messages.JobRow {
 	out := slices.DeleteFunc(slices.Clone(jobs), func(j *messages.JobRow) bool {
 		return (j.Active() && j.Kind == messages.JobKind_REBALANCE) || (KeyOf(j) == key && j.Active())

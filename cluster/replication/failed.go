@@ -28,7 +28,8 @@ func (p *planner) stalled(v *volume, m *messages.VolumeMember) bool {
 	return p.in.Tried[Copy{v.row.Id, m.Disk}] && (v.needsRescue() || (!Filled(m) && !v.hasSource()))
 }
 
-// retryStalled settles stalled copies on the disks that receive nothing else.
+// retryStalled tries stalled copies again, but only on disks that receive nothing else, so they delay no copy that can
+// succeed.
 func (p *planner) retryStalled(v *volume) {
 	for _, m := range v.pending {
 		if p.stalled(v, m) && p.incoming[m.Disk] == 0 {
@@ -49,7 +50,8 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 }
 
 // removeFailed gives up a copy on a failed or missing disk once it has been replaced. If no disk can take its place,
-// the copy stays, because the disk may recover. With fewer failure domains than copies, one on each is enough.
+// the copy stays, because the disk may recover. With fewer failure domains than copies, one on each is enough. Those
+// domains include the ones of failed and unreachable disks. Draining disks are left to removeLeaving.
 func (p *planner) removeFailed(v *volume) bool {
 	needed := min(v.target, p.staying.Count(v.domain))
 	for _, m := range v.failed {
@@ -67,7 +69,8 @@ func (p *planner) removeFailed(v *volume) bool {
 }
 
 // reliesOnFailing reports whether a copy that would remain without m is on a failing or silent disk that still counts
-// as good. That state ends within health.DiskGrace, or five heartbeats.
+// as good. A silent disk matters only if m is a good copy. Those states end within health.DiskGrace, or five
+// heartbeats.
 func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
 	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool {
 		return p.disks[disk].Failing != "" || (!p.disks[disk].Reached && slices.Contains(v.good, m))

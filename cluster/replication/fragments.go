@@ -43,7 +43,8 @@ func (v *volume) changing() bool {
 // readable reports whether enough whole members can be reached to read the volume.
 func (v *volume) readable() bool { return v.count((*volume).hasCopy) >= v.row.Scheme().Data() }
 
-// mayHeal reports whether a damaged member may be rebuilt with the good blocks of damaged ones, including its own.
+// mayHeal reports whether a damaged member may be rebuilt with the good blocks of damaged ones, including its own. That
+// needs more than k fragments, so that k remain for each bad block.
 func (v *volume) mayHeal() bool {
 	reachable := func(f *volume) bool {
 		return slices.ContainsFunc(slices.Concat(f.good, f.pending, f.leaving), Filled)
@@ -54,7 +55,7 @@ func (v *volume) mayHeal() bool {
 // Filled is false for a member that a job has added and not finished.
 func Filled(m *messages.VolumeMember) bool { return m.Job == 0 || m.Verified || m.Damaged }
 
-// withOthers adds to nodes the places of the other fragments. A member that is down keeps its place until it has a
+// withOthers returns disks, and the disks of the other fragments. A member that is down keeps its place until it has a
 // replacement, because it may return.
 func (v *volume) withOthers(disks []string) []string {
 	disks = slices.Clip(disks)
@@ -86,6 +87,8 @@ func (p *planner) noHostFor(v *volume) string {
 		return ""
 	}
 	scheme := v.row.Scheme()
+	// The advice depends on whether the shortage is permanent. p.staying also counts failed and unreachable disks, and
+	// compaction moves nothing to replicas while the scheme fits on those.
 	next := "compaction moves the content to replicas"
 	switch {
 	case v.domain == durability.Disk && p.staying.Fits(v.shape()):

@@ -84,6 +84,7 @@ func (p *planner) suppressed(key JobKey) bool {
 		return false
 	}
 	if key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION {
+		// A job's id is the log index of its creation. A later change of the disk or worker is a new fault.
 		return p.changedAt[key.Subject] < id
 	}
 	return true
@@ -104,6 +105,7 @@ func (p *planner) noteWork(key JobKey, cause string, volume, bytes uint64) *work
 		}
 		p.jobs.found[key] = w
 	}
+	// Several rules may note the same volume for a job. It counts once, with the largest of their sizes.
 	before, again := w.counted[volume]
 	if !again {
 		w.RemainingItems++
@@ -123,7 +125,7 @@ func (p *planner) addBlocker(key JobKey, why string) {
 	}
 }
 
-// isRunning reports whether steps of a job may be taken now.
+// isRunning reports whether steps of a job may be taken now. Steps with the zero key belong to no job, and always may.
 func (p *planner) isRunning(key JobKey) bool {
 	if key == (JobKey{}) {
 		return true
@@ -137,6 +139,7 @@ func (p *planner) isRunning(key JobKey) bool {
 func (p *planner) heldByBrake(key JobKey) bool {
 	mass := key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION
 	d := p.disks[key.Subject]
+	// Either the worker itself reports the failed disk, or the disk was replaced, which counts as decommissioned.
 	certain := d != nil &&
 		((d.DiskFailed && present(d.State)) || (d.Missing && d.State >= messages.WorkerState_DECOMMISSIONED))
 	return mass && !certain && p.brakeHolds(key)

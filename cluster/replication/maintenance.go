@@ -17,14 +17,16 @@ func isExcused(d *Disk, m *messages.VolumeMember) bool {
 	return d.Maintenance && !m.Damaged && (m.Verified || m.Job == 0)
 }
 
-// wantedNow returns how many reachable copies a volume should have while its excused copies are offline.
+// wantedNow returns how many reachable copies a volume should have while its excused copies are offline. These count as
+// present, except that content in use must survive one more failure.
 func (p *planner) wantedNow(v *volume) int {
 	if len(v.excused) == 0 {
 		return v.wanted
 	}
 	wanted := v.target - p.domainsOf(v, v.excused)
 	if v.row.LiveBytes > 0 || compaction.Pinned(p.in.Pins, v.row) {
-		// Each reachable fragment beyond k-1 is worth one copy.
+		// With replicas, k is 1 and others is 0, so this asks for leastReachable copies. A fragment is replaced only if
+		// at most k other fragments are reachable.
 		others := v.count(func(f *volume) bool { return f != v && (f.hasCopy() || len(f.pending) > 0) })
 		wanted = max(wanted, leastReachable+v.row.Scheme().Data()-1-others)
 	}

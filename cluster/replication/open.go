@@ -23,6 +23,7 @@ func (p *planner) openOnDraining() {
 		if row.State != messages.VolumeState_OPEN {
 			continue
 		}
+		// least is the number of failure domains that a replacement volume needs. With fewer, this one is never sealed.
 		least := tier.MinCopies(p.in.Tiers, model.Tier(row.Tier), tier.Domains(p.in.SingleHost, len(workers)))
 		if row.LicensedCopies > 0 {
 			least = min(least, int(row.LicensedCopies))

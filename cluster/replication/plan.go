@@ -14,6 +14,9 @@ func Plan(in Input) Output { return plan(in, maxMoves) }
 func plan(in Input, ahead int) Output {
 	p := newPlanner(in)
 	p.maxMovesAhead = ahead
+	// The passes share the slots for concurrent copies and the planned free space, and a volume gets one change of its
+	// members. So their order is their priority: copies that have begun, then missing copies, then moves, and last
+	// retries and checks. Removals come first, because later passes count the space that they free.
 	for _, v := range p.volumes {
 		p.countUnfinished(v)
 	}
@@ -138,7 +141,8 @@ func (p *planner) takeSlot(disk string) {
 	p.total++
 }
 
-// countUnfinished accounts for the copies that jobs have added and that are not complete yet.
+// countUnfinished reserves the space for the copies that jobs have added and that are not complete yet. A copy that has
+// no usable source reserves nothing unless it is being written, because it may never be completed.
 func (p *planner) countUnfinished(v *volume) {
 	for _, m := range v.pending {
 		waits := p.stalled(v, m) || (!v.hasSource() && !v.needsRescue())
@@ -147,6 +151,7 @@ func (p *planner) countUnfinished(v *volume) {
 		}
 		p.free[m.Disk] -= v.footprint()
 		p.unfinished[m.Disk] += v.footprint()
+		// The move will also remove a copy. Unless that space counts as free, further volumes would move to free it.
 		if p.isRebalance(m.Job) {
 			if from := p.leastNeeded(v, append(disksOf(v.good), m.Disk), m.Disk); from != "" {
 				p.free[from] += v.footprint()

@@ -23,6 +23,7 @@ func (p *planner) settleAll(v *volume) {
 }
 
 func (p *planner) settle(v *volume, m *messages.VolumeMember) {
+	// After a recovery, an unreported copy may be longer than its row says, and must not be cut to it.
 	if m.Disk == v.removed || (m.Unreported && !v.holdsTail(m)) {
 		return
 	}
@@ -36,6 +37,8 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
 		return
 	}
+	// The step belongs to the job that added the member, or for damage to the repair of its disk. A stalled copy
+	// belongs to no job, which could otherwise never end.
 	key := p.jobOf(m)
 	why := "its copy is not known to be whole"
 	if damaged {
@@ -48,6 +51,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	if p.stalled(v, m) {
 		key = JobKey{}
 	}
+	// quarantine is the job's remaining work, in which a failed attempt is listed. It is nil for a cancelled job.
 	var quarantine *work
 	if key != (JobKey{}) {
 		quarantine = p.noteWork(key, fmt.Sprintf("disk %s has damaged copies", m.Disk), v.row.Id, v.row.SealedEnd)

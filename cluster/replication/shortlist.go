@@ -39,6 +39,8 @@ type target struct {
 	writable, forJobs int64 // bytes, when the disks were sorted
 }
 
+// targetsFor returns the targets of a volume's tier. They are cached, so their scores and sizes may lack the last
+// sortEvery planned copies. Pick checks the chosen ones against the current plan.
 func (p *planner) targetsFor(v *volume) *targets {
 	if t := p.targets[v.tier]; t != nil && t.uses < sortEvery {
 		return t
@@ -83,6 +85,9 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 	bytes := int64(v.row.SealedEnd)
 	others := p.known(holders)
 	goal, _ := p.goal(v)
+	// A class has the disks that are equally crowded by the other members, and equally far from their group. Pick
+	// compares these two before the score, so each class contributes its best disks. Idle ones, which have a free slot,
+	// are counted separately, so that choose has an alternative to a busy disk.
 	type class struct{ crowding, distance, busy, idle int }
 	var classes []class
 	placed := placement.Locations(others)
@@ -96,6 +101,7 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 			byHost[d.host] = goal.Crowding(d.Location(), placed)
 		}
 		own := class{crowding: byHost[d.host], distance: d.Distance(others)}
+		// The disks come best first, so this one cannot win against a full class that spreads at least as well.
 		outdone := func(c class) bool {
 			return c.idle == perClass && c.crowding <= own.crowding && c.distance <= own.distance
 		}

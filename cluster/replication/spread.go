@@ -19,6 +19,8 @@ func (p *planner) respread(tiers *[3]TierDebt) {
 	var moves, fruitless [3]int
 	for _, v := range p.volumes {
 		goal, narrow := p.goal(v)
+		// The first fragment stands for the whole volume. A volume that lacks a member is repaired first, and one
+		// without content in use is not worth moving.
 		if !narrow || v.fragment != 0 || !v.isComplete() || !p.holders.Fits(v.shape()) ||
 			(v.row.LiveBytes <= 0 && !compaction.Pinned(p.in.Pins, v.row)) {
 			continue
@@ -66,6 +68,7 @@ func (p *planner) narrowOpen(tiers *[3]TierDebt) {
 		members := p.locations(disksOf(row.Members))
 		v.survives = durability.Of(v.shape().Need, members)
 		goal, narrow := p.goal(v)
+		// If the preferred disks alone allow a better spread, cluster/volumes replaces the volume.
 		if _, replaced := preferred.Above(v.shape(), v.survives); !narrow || replaced || len(members) < goal.Members {
 			continue
 		}
@@ -104,7 +107,9 @@ func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
 	return false
 }
 
-// improves reports whether a move brings a volume closer to its goal. Replicas need no move that gains nothing itself.
+// improves reports whether a move to another host brings a volume closer to its goal. A coded volume may survive more
+// only after several moves, so less crowding is enough. The move of a replica must itself raise what the volume
+// survives.
 func (p *planner) improves(v *volume, goal durability.Goal, from, to string, others []durability.Location) bool {
 	at := p.disks[to].Location()
 	return at.Host != p.disks[from].Machine() && goal.Gain(p.disks[from].Location(), at, others) > 0 &&
@@ -135,6 +140,8 @@ func (p *planner) lacking(whole *volume, goal durability.Goal) string {
 	return "each move towards that would lower what they survive now; add hosts to the smallest rack"
 }
 
+// narrowReason describes the largest kind of failure domain in which a volume differs from its goal. The volume must be
+// narrow, so there is one.
 func narrowReason(v *volume, goal durability.Goal, obstacle string) string {
 	l := durability.Datacenter
 	for goal.Survives[l] == v.survives[l] {

@@ -41,6 +41,7 @@ func (r *StabilityRule) Fits(cluster *messages.ClusterRow) bool {
 func (r *StabilityRule) UpdateDisks(disks []string, rows []*messages.WorkerRow) (changed []string) {
 	var holders durability.Topology
 	for i, disk := range disks {
+		// A disk that cannot hold copies gets the zero location, which makes its volumes unstable.
 		var at durability.Location
 		if durability.Works(disk, rows[i]) && !rows[i].Draining {
 			at = durability.LocationOf(disk, rows[i])
@@ -78,6 +79,7 @@ func (r *StabilityRule) IsStable(row *messages.VolumeRow) bool {
 		members = append(members, at)
 	}
 	_, narrow := r.holders.Above(goal.Shape, durability.Of(goal.Need, members))
+	// A coded volume can have the right number of members, but one fragment twice and another not at all.
 	return !narrow && row.Distinct((*messages.VolumeMember).Whole) == len(members)
 }
 

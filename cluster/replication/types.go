@@ -26,9 +26,9 @@ type Disk struct {
 	Unswept bool
 	// Unlisted has the volumes of which the last sweep found a copy on it that is no member.
 	Unlisted map[uint64]bool
-	// Spare is the result of placement.Spare.
+	// Spare is how many more bytes it takes from moves that free nothing; see placement.Spare.
 	Spare int64
-	// ClientBytes is the part of its free space beyond placement.JobRoom.
+	// ClientBytes is the free space that jobs such as a rebalance must leave to clients: all beyond placement.JobRoom.
 	ClientBytes int64
 }
 
@@ -39,6 +39,7 @@ func DiskOf(row *messages.WorkerRow, worker messages.WorkerState, v *messages.Di
 	d := Disk{
 		Disk: placement.DiskOf(own.Id, row, v, c), ChangedAt: own.ChangedAt, DrainedAlone: own.Draining,
 		DiskFailed: own.State == messages.DiskState_DISK_FAILED, Spare: placement.Spare(v.GetReport(), fullShare),
+		// A replaced disk is missing, too.
 		Missing: own.State >= messages.DiskState_DISK_MISSING && worker < messages.WorkerState_DECOMMISSIONED,
 	}
 	if r := v.GetReport(); r != nil {

@@ -41,6 +41,8 @@ func present(s messages.WorkerState) bool {
 	return s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED
 }
 
+// classify sorts the members of one fragment into the lists of a volume. The first case that applies wins, so the state
+// of a worker hides that of its disk, and only a disk that works can be leaving, good or pending.
 func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 	v := &volume{row: row, tier: model.Tier(row.Tier), fragment: fragment, domain: durability.DomainOf(p.cluster, row)}
 	v.byTier = tier.WantedOf(row, p.in.Tiers, p.in.ReplicationFactor) / row.Scheme().Fragments()
@@ -102,9 +104,9 @@ func (v *volume) sources(except string) (disks []string) {
 	return disks
 }
 
-// hasSource reports whether a volume can be copied or rebuilt now. If not, it is no work for a repair or an evacuation,
-// which could wait for ever. The status warns of it instead, and a new job starts if a disk returns with an intact
-// copy. Failed disks do not count; see needsRescue.
+// hasSource reports whether this fragment can be copied from a member (hasCopy) or rebuilt from k others (readable)
+// now. If not, it is no work for a repair or an evacuation, which could wait for ever. The status warns of it instead,
+// and a new job starts if a disk returns with an intact copy. Failed disks do not count; see needsRescue.
 func (v *volume) hasSource() bool { return v.hasCopy() || v.readable() }
 
 func (v *volume) hasCopy() bool { return len(v.good) > 0 || len(v.sources("")) > 0 }
@@ -117,6 +119,8 @@ func isPlannedVolume(row *messages.VolumeRow, pins []*messages.BackupPin) bool {
 }
 
 // urgency orders volumes: those closest to loss first, then the more valuable tier. Tier 3 can be rebuilt, and is last.
+// A volume gets one change in a plan, so among its fragments those on draining disks or in maintenance come after the
+// lost ones.
 func urgency(a, b *volume) int {
 	return cmp.Or(one(a.tier == model.TierRebuildable)-one(b.tier == model.TierRebuildable),
 		a.survives[durability.Disk]-b.survives[durability.Disk],

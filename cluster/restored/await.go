@@ -74,6 +74,7 @@ func (h *History) Await(g Group, end logconf.Position, tick time.Duration, now t
 			h.floor.Index, a.on, now.Add(limit).UTC().Format(time.RFC3339))
 	}
 	a.waited += tick
+	// After one wait has run out, further entries are given up immediately until there is a leader.
 	if !a.over && a.waited < limit {
 		return nil
 	}

@@ -8,8 +8,9 @@ import (
 	"tiercel/cluster/logconf"
 )
 
-// Overlaps reports whether m has entries of a new leader that begin below this node's commit index. Raft assumes that
-// the leader has all entries that are committed here, and would confirm them.
+// Overlaps reports whether m has entries of a new leader that begin below this node's commit index. Raft would confirm
+// its own commit index without comparing them, because it assumes that every leader has all committed entries. That is
+// false if the leader was elected by voters with restored disks.
 func Overlaps(m *raftpb.Message, own logconf.Own) bool {
 	return m.GetType() == raftpb.MessageType_MsgApp && m.GetTerm() >= own.Term && m.GetIndex() < own.Committed.Index &&
 		m.GetTerm() != own.Committed.Term
@@ -23,12 +24,14 @@ func (h *History) CompareEntries(m *raftpb.Message, own logconf.Own, spare bool)
 		terms = append(terms, e.GetTerm())
 	}
 	last := prev.Index + uint64(len(terms))
+	// at is the first index at which the leader's entry differs from a committed one here, or 0.
 	switch at := logconf.Contradicts(own, prev, terms); {
 	case at == 0 && last >= own.Committed.Index:
 		return Verdict{} // the leader has all of them
 	case at == 0:
 		return Verdict{Action: Reply, Reply: &raftpb.Message{Index: &last}} // confirm only what the leader has shown
 	case at == prev.Index:
+		// The logs may differ even earlier. Reject as Raft does, with a hint from which the leader searches backwards.
 		hint := prev.Index
 		term := own.TermAt(prev.Index)
 		for term > prev.Term && hint > 1 {

@@ -31,13 +31,14 @@ func (h *History) HadLeader(term uint64) bool { return term == h.leaderTerm }
 // maxTermStep bounds how far the first election after a start raises the term.
 const maxTermStep = 1000
 
-// TermAbove returns a random later term. If all disks were restored, the next terms were used before, and logs of equal
-// terms would be taken for one.
+// TermAbove returns a random later term. If all disks were restored, the next terms were used before. Raft takes
+// entries with the same index and term for equal, so reusing a term could mix two different logs.
 func TermAbove(term, random uint64) uint64 { return term + 1 + random%maxTermStep }
 
-// SkipBeforeCampaign decides whether this node skips terms before it campaigns. It does if it has heard no leader since
-// its start, because it does not know which terms were used. The result is the newest term known to be used, and
-// another member in whose name Raft can be given a later one; that is 0 if no terms are skipped.
+// SkipBeforeCampaign decides whether this node skips terms before it campaigns. It does so once if it has heard no
+// leader since its start, because it does not know which terms were used. used is the newest term known to be used.
+// Raft adopts a term only from a message, so member is another member that the caller can name as its sender. It is 0
+// if no terms are skipped.
 func (h *History) SkipBeforeCampaign(term uint64, conf *raftpb.ConfState) (used, member uint64) {
 	for _, id := range slices.Concat(conf.Voters, conf.Learners) {
 		if id != h.self && !h.hadLeader {
@@ -48,8 +49,9 @@ func (h *History) SkipBeforeCampaign(term uint64, conf *raftpb.ConfState) (used,
 	return 0, 0
 }
 
-// SkipBeforeVote reports whether this node skips the term of a candidate's request. If its disk was restored, it may
-// have voted in that term before its start, unless a leader or all other voters have shown that it has not.
+// SkipBeforeVote reports whether this node skips the term of a candidate's request, which refuses that candidate. If
+// its disk was restored, it may have voted in that term before its start, unless a leader or all other voters have
+// shown that it has not. It skips only once, so the next campaign can succeed.
 func (h *History) SkipBeforeVote(request *raftpb.Message, term uint64, conf *raftpb.ConfState) bool {
 	mayHaveUsedIt := func(id uint64) bool {
 		return id != h.self && id != request.GetFrom() && (!h.Heard(id) || h.firstTerms[id] >= request.GetTerm())

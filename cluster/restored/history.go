@@ -102,6 +102,9 @@ func (h *History) Learn(m *messages.RaftMessages, own logconf.Own, conf *raftpb.
 		return false
 	}
 	h.firstTerms[m.From] = m.Term
+	// Remembered is the highest commit index that this node has ever reported to the sender. It proves a loss only if
+	// neither the log at the start nor a report since then explains it. If the log still ends before it, Check finds
+	// the loss.
 	if h.restored != "" || m.Remembered <= max(h.lastAtStart, h.reportedTo[m.From]) || m.Remembered > own.Last {
 		return false
 	}
@@ -121,7 +124,7 @@ type Finding struct {
 	Complete bool   // the log has all lost entries again
 }
 
-// Check compares this log with what another member knows of it.
+// Check compares this log with what another member knows of it, and records whether entries are missing now.
 func (h *History) Check(m *messages.RaftMessages, own logconf.Own, now time.Time) (f Finding) {
 	why := logconf.Forgotten(own, logconf.PeerView{Term: m.Term, Confirmed: m.Confirmed, Remembered: m.Remembered})
 	if why == "" {

@@ -45,8 +45,10 @@ func (h *History) Follow(m *messages.RaftMessages, own logconf.Own, now time.Tim
 	case h.loss != "" && m.Spare:
 		return Verdict{Action: GiveUp, Reason: h.loss}
 	case h.restored != "" && m.Spare && m.Confirmed >= h.committedAtStart:
-		// Not earlier: entries that are committed here and not there must be kept (see CompareEntries).
+		// The leader must have confirmed all that was committed here at the start. Otherwise this log may have
+		// committed entries that the leader lacks, and those must be kept (see CompareEntries).
 		return Verdict{Action: GiveUp, Reason: h.restored}
+	// Unless the leader counts on entries that this log lacks, Raft can send the missing ones by itself.
 	case h.loss == "" || m.Confirmed <= own.Last:
 		return Verdict{}
 	case now.Sub(h.lossSince) > askIntervals*h.interval:
@@ -93,6 +95,7 @@ func (h *History) noteLeaving(m *messages.RaftMessages, committed uint64) {
 // one member at a time is released: two could leave no quorum.
 func (h *History) Release(member uint64, conf *raftpb.ConfState, progress map[uint64]*messages.LogProgress) bool {
 	leaver := h.leaving[member]
+	// An earlier release blocks this one until that member has stopped being a voter, or no longer wants to leave.
 	if leaver == nil || (h.released != member && logconf.Voter(conf, h.released)) {
 		return false
 	}

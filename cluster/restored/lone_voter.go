@@ -41,8 +41,10 @@ func (a *LoneVoter) Waiting() bool { return a.on }
 // Learn records whether the log of a learner is longer than this node's.
 func (a *LoneVoter) Learn(m *messages.RaftMessages, own logconf.Own, now time.Time) {
 	switch {
+	// Only the answer to this node's request counts, which has Alone set, or a message that reports no log at all.
 	case !a.on || (!m.Alone && m.Last != 0):
 	case own.End().Before(endOf(m)):
+		// The learner is sending the missing entries, so each of its answers extends the wait.
 		a.until = now.Add(a.timeout)
 		a.behind = m.Node
 	default:
