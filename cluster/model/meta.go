@@ -69,7 +69,7 @@ func (m *Meta) Encode() (map[string]string, error) {
 		return nil, Errorf(CodeInvalidArgument, op, "the metadata %.64q must have a name that is valid for an HTTP "+
 			"header, and a value in UTF-8 without control characters", strings.TrimSuffix(bad, " "))
 	}
-	// System attributes do not come from clients, so they skip the check above. They do count toward the limits.
+	// Only this program sets system attributes, so they skip the check above. They do count toward the limits.
 	for key, value := range m.System {
 		if value != "" {
 			stored[string(key)] = value

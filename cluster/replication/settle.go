@@ -51,7 +51,8 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	if p.stalled(v, m) {
 		key = JobKey{}
 	}
-	// quarantine is the job's remaining work, in which a failed attempt is listed. It is nil for a cancelled job.
+	// quarantine is the job's remaining work, in which a failed attempt is listed. A cancelled job has none, and gets
+	// no step.
 	var quarantine *work
 	if key != (JobKey{}) {
 		quarantine = p.noteWork(key, fmt.Sprintf("disk %s has damaged copies", m.Disk), v.row.Id, v.row.SealedEnd)

@@ -47,6 +47,7 @@ func (r *Roster) Drop(node string) {
 		return
 	}
 	delete(r.at, node)
+	// A log index belongs to only one change, so this range has exactly the node's entry.
 	r.peers = slices.Delete(r.peers, r.search(at-1), r.search(at))
 }
 
@@ -66,7 +67,8 @@ func (r *Roster) Newest() uint64 {
 // All returns all peers, the oldest change first. The slice is read-only, and valid until the next Put or Drop.
 func (r *Roster) All() []*messages.Peer { return r.peers }
 
-// After returns at most limit peers that changed after an index. They include every change up to upTo.
+// After returns at most limit peers that changed after an index, the oldest change first. They include every change up
+// to upTo, which is the index for the next call.
 func (r *Roster) After(index uint64, limit int) (peers []*messages.Peer, upTo uint64) {
 	rest := r.peers[r.search(index):]
 	rest = rest[:min(len(rest), limit)]

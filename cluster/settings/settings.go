@@ -37,6 +37,8 @@ var all = declared()
 // All lists the settings in the order in which they are shown. The list must not be changed.
 func All() []Setting { return all }
 
+// declared reads the settings from the options of the fields of messages.Settings. It runs when the program starts, so
+// a faulty declaration panics in every test.
 func declared() (out []Setting) {
 	fields := (&messages.Settings{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
@@ -64,6 +66,7 @@ func declared() (out []Setting) {
 	return out
 }
 
+// initially parses the default of a setting, which is declared as JSON. Without one, it returns the zero value.
 func initially[T any](d *messages.ClusterSetting) (value T) {
 	if d.Initially == "" {
 		return value

@@ -22,6 +22,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 	grant := license.Of(cluster.License).Kept()
 	for _, t := range model.Tiers {
 		switch {
+		// The licence gives such a tier only one copy, so more workers would not help it.
 		case !license.Replicates(cluster, t):
 		case cluster.SingleHost:
 			out = append(out, copiesOnDisks(cluster, t, workingDisks(nodes, rows))...)
@@ -42,6 +43,8 @@ func Waits(cluster *messages.ClusterRow, nodes []string, rows []*messages.Worker
 	if cluster.GetSingleHost() {
 		domains = workingDisks(nodes, rows)
 	}
+	// Decommissioned workers take no writes, but still count for the default of min_copies. Only their removal by an
+	// operator lowers that.
 	owned := tier.Domains(cluster.GetSingleHost(), stay+decommissioned(rows))
 	return slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
 		return stay > 0 && license.Replicates(cluster, t) && domains < tier.MinCopies(cluster.GetTiers(), t, owned)
@@ -150,6 +153,8 @@ func acrossDisksCommands(cluster *messages.ClusterRow) string {
 	return consent
 }
 
+// copies returns the warning of a tier that has too few hosts: for its writes (min_copies), or else for all its copies.
+// stay counts the workers that remain, hosts their hosts, down the decommissioned workers, and disks the working ones.
 func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down, disks int) []*messages.Warning {
 	remedy := fmt.Sprintf("add workers, or lower the copies of tier %d", t)
 	if stay == 1 && down == 0 && disks > 1 && !cluster.GetSettings().GetAcrossDisks() {
@@ -161,6 +166,7 @@ func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down, disks
 	}
 	have := counted(stay, "worker is", "workers are") + " on " + counted(hosts, "host", "hosts")
 	if least := tier.MinCopies(cluster.Tiers, t, stay+down); hosts < least {
+		// Writes are blocked only because the decommissioned workers raise the default of min_copies.
 		if hosts >= tier.MinCopies(cluster.Tiers, t, stay) {
 			remedy = "start a worker that is down, or add one. To accept writes with one copy, remove the lost " +
 				"workers with 'tiercel workers rm', or run 'tiercel storage tier set 1 --min-copies 1'"

@@ -31,6 +31,7 @@ func Behind(in Input) Lag {
 		rows[node] = in.Status.Workers[i]
 	}
 	own := rows[in.Node]
+	// A row with a lower incarnation still describes the node before this start.
 	if own.GetIncarnation() < in.Incarnation || own.GetState() != messages.WorkerState_HEALTHY {
 		return Lag{Reason: "the master does not count this node as healthy yet"}
 	}
@@ -45,10 +46,13 @@ func Behind(in Input) Lag {
 	if (votes || learns) && in.LogBehind > 0 {
 		return Lag{fmt.Sprintf("the log of this node is %d entries behind", in.LogBehind), in.LogBehind + copies}
 	}
+	// The standby of a sole voter is a learner permanently. Any other learner is about to be promoted.
 	standby := len(in.Voters) == 1 && len(in.Learners) == 1
 	if (learns && !standby) || (votes && in.Joint) {
 		return Lag{Reason: "this node is becoming a voter"}
 	}
+	// Another voter at this address means that this node has come back without its log. The cluster lacks that vote
+	// until it is replaced, so stopping the next node could cost the quorum.
 	for _, node := range in.Status.WorkerNodes {
 		if row := rows[node]; !votes && row.Address == own.Address && slices.Contains(in.Voters, row.RaftId) {
 			return Lag{Reason: fmt.Sprintf("the voter %s had this node's address and is not replaced yet; "+
@@ -61,7 +65,8 @@ func Behind(in Input) Lag {
 	return Lag{}
 }
 
-// catchesUp reports whether a copy on a working disk of the node has missed writes that another one has.
+// catchesUp reports whether a copy on a working disk of the node has missed writes, and can fetch them now. A copy
+// without a source does not count, because waiting would not complete it.
 func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*messages.WorkerRow) bool {
 	if volume.State != messages.VolumeState_SEALED || volume.LiveBytes <= 0 {
 		return false
@@ -93,7 +98,8 @@ type Progress struct {
 	at   time.Time
 }
 
-// Stalled records a lag, and reports whether it has not fallen for StallTimeout.
+// Stalled records a lag, and reports whether it has not fallen for StallTimeout. A Left of 0 means that the lag has no
+// measure, and is no progress.
 func (p *Progress) Stalled(lag Lag, now time.Time) bool {
 	if p.at.IsZero() || (lag.Left != 0 && lag.Left < p.left) {
 		p.at = now

@@ -48,6 +48,7 @@ func NewTable(rows []*messages.TierRow) *Table {
 	t := &Table{}
 	for _, row := range rows {
 		tier := model.Tier(row.GetTier())
+		// The conversion to a Tier truncates to 8 bits, so the original number is checked, too.
 		if row.GetTier() > uint32(model.TierRebuildable) || !tier.Valid() {
 			continue
 		}
@@ -77,6 +78,7 @@ func (t *Table) Why(path string) (tier model.Tier, reason string) {
 
 // match returns the rule that decides, and how the path relates to its pattern, or "" if none matches.
 func (t *Table) match(path string) (_ rule, relation string) {
+	// A staged file has the tier of the path that it gets when it is published.
 	path = model.Destination(path)
 	for _, r := range t.suffixes {
 		if strings.HasSuffix(path, r.pattern) {
@@ -115,7 +117,7 @@ func Wanted(rows []*messages.TierRow, tier model.Tier, replicationFactor int) in
 	return Copies(tier, replicationFactor)
 }
 
-// AllowsScheme reports whether a tier's records may be coded with a scheme. The scheme must survive as many lost hosts
+// AllowsScheme reports whether a tier's records may be coded with a scheme. The scheme must survive as many lost disks
 // as the tier's copies do. Tier 3 is never coded. It is false for model.Replicated.
 func AllowsScheme(rows []*messages.TierRow, tier model.Tier, replicationFactor int, s model.Scheme) bool {
 	return s.Valid() && tier.Valid() && tier != model.TierRebuildable &&
@@ -171,8 +173,8 @@ func MinCopies(rows []*messages.TierRow, tier model.Tier, workers int) int {
 	return max(1, min(2, workers))
 }
 
-// Domains returns the number that MinCopies takes in a cluster with this many workers. If disks are the failure domain,
-// there are at least two. Failed disks count like decommissioned workers.
+// Domains returns the argument workers of MinCopies for a cluster with this many workers. If disks are the failure
+// domain (singleHost), it is always 2, however many work: a failed disk must not lower tier 1 to one copy.
 func Domains(singleHost bool, workers int) int {
 	if singleHost {
 		return 2

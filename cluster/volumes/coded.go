@@ -24,7 +24,7 @@ func compareClasses(a, b Class) int {
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Tier, b.Tier), cmp.Compare(a.Scheme, b.Scheme))
 }
 
-// classesOnDemand returns the classes of that kind that have volumes or writes, in order.
+// classesOnDemand returns the coded, widest and archive classes that have volumes or routes, in a fixed order.
 func (p *planner) classesOnDemand() []Class {
 	classes := slices.Concat(slices.SortedFunc(maps.Keys(p.large), compareClasses),
 		slices.SortedFunc(maps.Keys(p.in.Entries), compareClasses))
@@ -48,7 +48,8 @@ func (p *planner) atLimit(t Class) bool {
 }
 
 // planCoded returns where new volumes of a coded class go, or nil if there is no place. The best primary is the first
-// in bestPrimaries. A disk that scores like any member may be a primary, because that stores no more than a follower.
+// in bestPrimaries. The primary of a coded volume stores no more than a follower, so it need only score like the lowest
+// member.
 func (p *planner) planCoded(t Class) *classPlan {
 	members, judged, _ := p.bestMembers(t)
 	plan := &classPlan{best: p.placeOf(t, members)}
@@ -80,7 +81,8 @@ func (p *planner) whyNotCoded(t Class, at place) string {
 	return when(at.stopsCoding, CauseSlow)
 }
 
-// rotateFollowers varies between volumes which disks get the data fragments, and thus the reads.
+// rotateFollowers varies between volumes which disks get the data fragments, and thus the reads. The planner has
+// neither state nor randomness, so the log index of the newest volume selects the rotation.
 func (p *planner) rotateFollowers(members []string) []string {
 	var newest uint64
 	for _, row := range p.in.Rows {

@@ -60,7 +60,7 @@ type Meter struct {
 }
 
 // Begin notes a write of a client. Other writes raise no demand, so that an idle cluster comes to rest. It reports
-// whether the demand has risen above Light. hold is as in Demand.
+// whether the demand has just risen above Light. hold is as in the method Demand.
 func (m *Meter) Begin(now time.Time, hold time.Duration) (risen bool) {
 	copy(m.begun[:], m.begun[1:])
 	m.begun[steadyWrites-1] = now
@@ -76,6 +76,8 @@ func (m *Meter) Add(writes int, now time.Time) {
 	if m.windowStart.IsZero() {
 		m.windowStart = now
 	}
+	// writeTime is the integral of inFlight. Divided by the window's length it gives the average number of writes in
+	// flight, and divided by finished their average duration.
 	m.writeTime += time.Duration(m.inFlight) * now.Sub(m.changed)
 	m.inFlight += writes
 	m.finished += max(0, -writes)
@@ -105,6 +107,7 @@ func (m *Meter) Demand(now time.Time, hold time.Duration) Demand {
 
 func (m *Meter) endWindow(now time.Time) {
 	average := float64(m.writeTime) / float64(now.Sub(m.windowStart))
+	// Only the writes of clients set seen[Steady], so background writes alone never count as concurrent.
 	concurrent := average > concurrentWrites && now.Sub(m.seen[Steady]) < steadyWithin
 	if !concurrent || m.writeTime < backlogDelay*time.Duration(m.finished) {
 		m.slowWindows = 0

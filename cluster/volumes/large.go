@@ -22,6 +22,8 @@ func (p *planner) routeLarge(t Class, plan *classPlan) {
 	}
 	s := p.spreadOf(Pool{t, true}, plan)
 	for _, entry := range p.in.Entries[t] {
+		// A home route accepts only its own disk. Any other route first tries a primary on the entry node's host that
+		// is chosen only under load, and then the nearest of the best disks.
 		r := Route{t, entry}
 		served := false
 		if home, isHome := r.Home(); isHome {
@@ -40,6 +42,8 @@ func (p *planner) routeLarge(t Class, plan *classPlan) {
 		}
 	}
 	p.spreadLarge(t, plan, s, byPrimary)
+	// A volume without a route is sealed if it should be replaced, or if its node has another one in use. A new master
+	// does not know the routes yet, and so seals none as a spare.
 	routed := make(map[string]bool) // nodes with the primary of a volume in use
 	for _, o := range p.large[t] {
 		if o.usable != nil && len(o.usable.Routes) > 0 {
@@ -79,7 +83,8 @@ func (p *planner) routeTo(
 	return served
 }
 
-// whyReplace returns why a volume for large writes should be sealed, or "" if it should stay.
+// whyReplace returns why a volume for large writes should be sealed, or "" if it should stay. plan is nil if its class
+// has no place for a new volume.
 func (p *planner) whyReplace(t Class, o *openVolume, plan *classPlan) (cause string) {
 	if plan == nil && t.Widest {
 		return causeNotWider
@@ -182,6 +187,7 @@ func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *
 	}
 	others := slices.DeleteFunc(slices.Clone(p.large[t]),
 		func(o *openVolume) bool { return p.whyReplace(t, o, plan) != "" })
+	// The successor of a full volume continues the round-robin after that volume's last follower.
 	after := primary
 	for _, o := range old {
 		if o.full {
@@ -198,9 +204,10 @@ func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *
 	return created
 }
 
-// outlasting removes the volumes that are nearly as long as a full one, so that its successor may take their followers.
-// Otherwise only its own followers would be free. The same disks would then share all their volumes, and a repair could
-// read only from those. It removes none if the node has no other primary to take its writes while a follower is busy.
+// outlasting returns others without the volumes that are nearly as long as a full one. Those will be sealed soon, so
+// the successor of full may take their followers. Otherwise only its own followers would be free. The same disks would
+// then share all their volumes, and a repair could read only from those. It removes none if the node has no other
+// primary to take its writes while a follower is busy.
 func outlasting(full *openVolume, others []*openVolume) []*openVolume {
 	sameNode := func(o *openVolume) bool { return messages.NodeOf(o.replicas[0]) == messages.NodeOf(full.replicas[0]) }
 	if !slices.ContainsFunc(others, sameNode) {
@@ -232,10 +239,16 @@ func (p *planner) createInTurn(l Pool, primary, after string, others []*openVolu
 	return members
 }
 
-// inTurn returns the disks with Open set to the order in which equal ones become followers. Those come last that follow
-// the primary's node in other volumes, then those that follow their share of all of them, then those on the nodes that
-// follow most. The rest is round-robin from the disk after the given one. Equal disks and links thus receive equal
-// traffic, in whatever order the volumes are created, and also if only one node writes.
+// inTurn returns the disks with Open set to a rank. Among equal disks, placement.Pick prefers the lowest Open, so the
+// rank decides which become followers. Its criteria are, the weightiest first:
+//
+//   - in how many of the other volumes the disk follows the primary's node;
+//   - in how many it follows any primary, divided by the followers of one volume;
+//   - the same for all disks of its node;
+//   - its position in a round-robin that begins behind the disk after.
+//
+// Equal disks and links thus receive equal traffic, in whatever order the volumes are created, and also if only one
+// node writes.
 func (p *planner) inTurn(t Class, primary, after string, others []*openVolume) []placement.Disk {
 	follows := make(map[string]int)
 	followsNode := make(map[string]int)
@@ -257,6 +270,7 @@ func (p *planner) inTurn(t Class, primary, after string, others []*openVolume) [
 	for i := range disks {
 		disks[i] = p.diskFor(t, p.in.Disks[(first+i)%n].Disk)
 		id := disks[i].ID
+		// The criteria are packed into one number, like digits.
 		disks[i].Open = ((followsNode[id]*base+follows[id]/share)*base+byNode[messages.NodeOf(id)]/share)*n + i
 	}
 	return disks

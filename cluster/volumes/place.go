@@ -29,7 +29,7 @@ type place struct {
 	// copies counts the members, except those for which their host has no place.
 	copies   int
 	survives durability.Survival
-	// owes is true if it survives less than Input.Owed.
+	// owes is true if it survives less than a moved record needs; see Input.Owed.
 	owes bool
 	// maintenance is how many of the disks are on hosts in maintenance.
 	maintenance int
@@ -39,11 +39,11 @@ type place struct {
 	stopsCoding bool
 	// cut is how many followers the primary cannot reach.
 	cut int
-	// scores are the lasting scores of the disks that were reported, the
-	// highest first.
+	// scores are the stable scores of the disks that have reported, the highest first.
 	scores []float64
 }
 
+// widerThan reports whether a place survives more than another. Meeting Input.Owed counts before all else.
 func (at place) widerThan(other place) bool {
 	if at.owes != other.owes {
 		return other.owes
@@ -58,7 +58,8 @@ func (at place) asSafeAs(other place) bool {
 }
 
 // whyMove returns why a volume at old should be sealed and replaced by a new volume at best, or "" if it should stay.
-// wanted is the number of copies that the tier requires.
+// wanted is the number of copies that the tier requires. The cases are ordered by importance: a place that has fewer
+// copies, more cuts or more slow disks, or that survives less, cannot win by a later criterion.
 func whyMove(old, best place, wanted int) string {
 	switch {
 	case best.maintenance < old.maintenance:
@@ -119,6 +120,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 		if d.Maintenance {
 			at.maintenance++
 		}
+		// A widest volume uses slow disks on purpose, so they must not make it move.
 		if d.Slow != "" && !t.Widest {
 			at.stopsCoding = at.stopsCoding || !d.KeepsCoding
 			at.slow++

@@ -44,9 +44,11 @@ func SealCommand(a *Action, fenced []*messages.FenceVolumeReply) *messages.SealV
 	longestFirst := slices.SortedStableFunc(slices.Values(fenced), func(a, b *messages.FenceVolumeReply) int {
 		return cmp.Compare(b.Watermark, a.Watermark)
 	})
+	// The k-th longest copy ends where k members still have every record. For replicas, k is 1.
 	last := longestFirst[a.Scheme.Data()-1]
 	seal.SurvivorEnd = last.Watermark
 	seal.Digest = last.Digest
+	// Only the members that end exactly there, with the same digest, need no further check.
 	for _, f := range fenced {
 		if f.Watermark == seal.SurvivorEnd && bytes.Equal(f.Digest, seal.Digest) {
 			seal.Intact = append(seal.Intact, f.Disk)

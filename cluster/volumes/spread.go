@@ -29,11 +29,13 @@ func (p *planner) spreadOf(l Pool, plan *classPlan) *spread {
 	}
 	s.best = plan.best
 	s.bestPrimaries = plan.bestPrimaries
+	// This removes nearly all of the term for free space, so that fuller disks of the same type count as equal.
 	if s.Pressure >= Concurrent {
 		p.relax(l.Class, s, func(d *Disk, score *messages.DiskScore) float64 {
 			return score.StableScore - (1-tieBreak)*score.CostPerByte*float64(min(d.Free, d.Total))
 		})
 	}
+	// If fewer than half of the nodes have one of the best disks, the type of disk stops counting, too.
 	if s.Pressure == Backlogged && 2*len(onePerNode(s.bestPrimaries)) < len(p.byNode) {
 		p.relax(l.Class, s, func(_ *Disk, score *messages.DiskScore) float64 { return tieBreak * score.StableScore })
 	}
@@ -70,7 +72,8 @@ func (p *planner) rankBy(s *spread) (restore func()) {
 	return func() { p.ranking = p.in.Ranking }
 }
 
-// keepSpread takes from plan.move the ordinary volumes that only score too low, one for each primary.
+// keepSpread moves to plan.forLoad the volumes in plan.move that are well placed by the spread's ranking, at most one
+// for each primary. Only their score would have had them sealed.
 func (p *planner) keepSpread(t Class, plan *classPlan) {
 	s := plan.spread
 	if s == nil {
@@ -96,6 +99,7 @@ func (p *planner) fillSpread(t Class, plan *classPlan) {
 	s := plan.spread
 	defer p.rankBy(s)()
 	leaders := slices.Clone(s.bestPrimaries)
+	// led counts the primaries on each node, and held the members on each disk.
 	led := make(map[string]int)
 	held := make(map[string]int)
 	volumes := slices.Concat(plan.stay, plan.forLoad)
@@ -142,8 +146,8 @@ func (p *planner) localPrimary(r Route, plan *classPlan, s *spread, byPrimary ma
 }
 
 // spreadLarge gives the entry nodes under load a volume on each of the nearest best primaries of the spread, which may
-// be nil. A volume in which the best disks follow a lesser primary does not count, because all entry nodes share those
-// disks.
+// be nil. A volume from localPrimary, in which the best disks follow a lesser primary, does not count as one of those,
+// because all entry nodes share its followers.
 func (p *planner) spreadLarge(t Class, plan *classPlan, s *spread, byPrimary map[string][]*openVolume) {
 	if s == nil {
 		return
@@ -164,7 +168,8 @@ func (p *planner) spreadLarge(t Class, plan *classPlan, s *spread, byPrimary map
 	}
 }
 
-// setDeficit sets the Deficit of a volume that would move to a better place if there were no load.
+// setDeficit sets the Deficit of a volume that would move to a better place if there were no load. It counts in steps
+// of clearlyHigher, so that volumes with similar scores tie and share the writes.
 func (p *planner) setDeficit(t Class, o *openVolume, plan *classPlan) {
 	if o.usable == nil || plan == nil || p.whyMove(t, o.replicas, plan.best) != CauseHigherScore {
 		return

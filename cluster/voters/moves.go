@@ -14,6 +14,7 @@ func move(in Input, byID map[uint64]election.Candidate) *Change {
 	if from == 0 {
 		return grow(in, in.Voters, nil, nil, 0)
 	}
+	// The master learns of a silent voter from the log much sooner than the worker's state shows it.
 	silent := func(id uint64) bool { return id != in.Self && !in.Progress[id].GetRecentlyActive() }
 	change := grow(in, except(in.Voters, from), []uint64{from}, []election.Candidate{byID[to]}, 1)
 	if change == nil || slices.ContainsFunc(in.Voters, silent) {
@@ -46,6 +47,7 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 	shape := durability.Quorum(len(in.Voters))
 	voters := locations(byID, in.Voters)
 	goal, narrow := topologyOf(voters, in.Workers).Above(shape, durability.Of(shape.Need, voters))
+	// find sets from and to to the first acceptable pair whose exchange lowers the crowding by at least leastGain.
 	find := func(wanted func(old, next election.Candidate) bool, leastGain int) bool {
 		for _, c := range fit(in, byID) {
 			for _, id := range except(in.Voters, in.Self) {

@@ -29,7 +29,7 @@ type Change struct {
 	Cause            string
 }
 
-// gone reports whether a voter will not come back: it left, or was evacuated.
+// gone reports whether a worker was removed, or has been down for so long that it is decommissioned.
 func gone(s messages.WorkerState) bool {
 	return s == messages.WorkerState_LEFT || s == messages.WorkerState_DECOMMISSIONED
 }
@@ -67,17 +67,21 @@ func Plan(in Input) *Change {
 			stay = append(stay, id)
 		}
 	}
+	// Lost hosts never lower the size; only smaller does, after a removal.
 	size := max(Size(len(hosts), in.Failover), len(in.Voters))
 	if size == 5 && len(in.Voters) <= 3 && fiveAreWeaker(in, byID, stay) {
 		size = 3
 	}
 	need := size - len(stay)
 	_, _, shared := byHost(in.Self, byID, in.Voters, nil) // lost voters included
+	// The set is complete and on separate hosts, so only an optional move remains.
 	if size > 1 && need == 0 && len(shared) == 0 {
 		return move(in, byID)
 	}
 	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
 	candidates, _ = spread(locations(byID, stay), candidates, size)
+	// wiped is true if a lost voter has no row, because its node has come back under a new Raft id. That node may be
+	// the only candidate, although its host has another voter.
 	wiped := slices.ContainsFunc(left, func(id uint64) bool { return byID[id].Node == "" })
 	if size == 1 && len(candidates) == 0 {
 		candidates = crowded // a second disk still protects the log
@@ -116,6 +120,8 @@ func byRaftID(workers []election.Candidate) map[uint64]election.Candidate {
 	return byID
 }
 
+// hostOf returns the host of a worker. One without a label counts as a separate host; the NUL keeps its id from
+// matching a label.
 func hostOf(w election.Candidate) string { return cmp.Or(w.Host, "\x00"+w.Node) }
 
 // byHost splits the candidates into the best one of each host without a voter, and the others. doubled has the voters
@@ -142,6 +148,7 @@ func byHost(
 }
 
 // fit returns the healthy workers that do not vote: learners first, then by rank, and hosts in maintenance last.
+// Preferring learners keeps a change of rank from restarting a promotion.
 func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	var out []election.Candidate
 	for _, w := range in.Workers {
@@ -207,8 +214,8 @@ func (in Input) hasCaughtUp(id uint64) bool {
 	return slices.Contains(in.Learners, id) && in.Progress[id].GetCaughtUp() && in.Progress[id].GetRecentlyActive()
 }
 
-// grow adds missing voters as learners. When all have caught up, it promotes them together and removes the voters they
-// replace.
+// grow adds need missing voters as learners. When all have caught up, it promotes them together, and removes as many of
+// the voters in left. stay has the voters that remain in any case.
 func grow(in Input, stay, left []uint64, candidates []election.Candidate, need int) *Change {
 	if need <= 0 {
 		if len(in.Learners) > 0 {
@@ -217,7 +224,8 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 		return nil
 	}
 	if len(candidates) < need {
-		// Too few candidates to grow. Replace as many lost voters as possible.
+		// There are too few candidates for the whole size, and a part of the growth could leave an even number of
+		// voters. So only lost voters are replaced, as many as possible.
 		if need = min(len(candidates), len(left)); need == 0 {
 			return nil
 		}
@@ -259,6 +267,7 @@ func smaller(
 	if removed < len(left) {
 		return nil // the others may return, and a single voter would end automatic failover
 	}
+	// Fewer than three voters remain. Two would survive no failure, so the master votes alone and the other stands by.
 	next := &Change{Voters: []uint64{in.Self}, AllowFewer: true, Cause: "voters have left permanently"}
 	for _, id := range stay {
 		if id != in.Self {

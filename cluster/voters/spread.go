@@ -40,6 +40,7 @@ func spread(
 	for len(stay) < size && len(rest) > 0 {
 		var among []durability.Location
 		for _, c := range rest {
+			// Candidates in maintenance are sorted last, so among is a prefix of rest, and i indexes both.
 			if c.Maintenance == rest[0].Maintenance {
 				among = append(among, locationOf(c))
 			}
@@ -55,7 +56,8 @@ func spread(
 // fiveAreWeaker reports whether five voters would survive less than three. For example, three voters in three racks
 // survive the loss of any rack, but five do not if three of them must share one.
 //
-// Five never become three again. So it also asks for the time when the workers that are down have returned.
+// Five voters never shrink to three by themselves. So it checks both the present candidates, and all workers including
+// those that are down and may return.
 func fiveAreWeaker(in Input, byID map[uint64]election.Candidate, stay []uint64) bool {
 	all := topologyOf(nil, slices.DeleteFunc(slices.Clone(in.Workers),
 		func(c election.Candidate) bool { return c.State == messages.WorkerState_LEFT }))

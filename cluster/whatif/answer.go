@@ -34,6 +34,7 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 	for row, disks := range s.locateAll(volumes) { // sums, and lists that are sorted below
 		remain = remain[:0]
 		i := row.Tier - 1
+		// The callback also collects the disks of the remaining members in remain.
 		have := row.Distinct(func(m *messages.VolumeMember) bool {
 			d := disks[slices.Index(row.Members, m)]
 			if d == nil || !s.Holds(row, m) {
@@ -74,9 +75,10 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 }
 
 // locateAll yields the volumes with live content in any order, each with the disks of its members, nil for a lost one.
+// The slice of disks is reused.
 //
-// A row, its members and their names are scattered in memory. It follows one kind of pointer at a time for a batch of
-// rows, so that the cache misses overlap.
+// The several passes serve only speed. A row, its members and their names are scattered in memory, so it follows one
+// kind of pointer at a time for a batch of rows, and the cache misses overlap.
 func (s *Scenario) locateAll(volumes map[uint64]*messages.VolumeRow) iter.Seq2[*messages.VolumeRow, []*disk] {
 	all := slices.AppendSeq(make([]*messages.VolumeRow, 0, len(volumes)), maps.Values(volumes))
 	return func(yield func(*messages.VolumeRow, []*disk) bool) {
@@ -135,6 +137,7 @@ func newRepair() repair {
 	return repair{shapes: make(map[durability.Shape]bool), barred: make(map[string]uint64)}
 }
 
+// add counts the missing members of one volume. remain has the disks of those that are left.
 func (r *repair) add(row *messages.VolumeRow, shape durability.Shape, missing int, remain []*disk) {
 	length := max(row.SealedEnd, row.CommittedEnd)
 	most := min(missing, shape.PerHost)
@@ -148,6 +151,7 @@ func (r *repair) add(row *messages.VolumeRow, shape durability.Shape, missing in
 				free--
 			}
 		}
+		// perHost assumes that each host takes most members. This member leaves its host room for one less.
 		if free > 0 && free <= most {
 			r.barred[d.Host] += length
 		}

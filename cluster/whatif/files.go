@@ -53,6 +53,7 @@ func (f *Files) Complete(r *messages.WhatIfReply, more bool) *messages.WhatIfRep
 	r = proto.CloneOf(r)
 	r.Partial = r.Partial || more
 	for i, e := range slices.Concat([]*messages.LossEffect{r.Total}, r.Tiers) {
+		// The sizes of all files replace the estimate from the volumes.
 		if !r.Partial {
 			e.UnreadableBytes = 0
 		}

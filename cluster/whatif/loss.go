@@ -28,6 +28,7 @@ func Parse(lose, nodes []string, rows []*messages.WorkerRow) (loss Loss, err err
 		if !slices.Contains([]string{"dc", "rack", "host", "disk"}, kind) || name == "" {
 			return loss, invalid("%.100q must be dc:NAME, rack:NAME, host:NAME or disk:NAME", text)
 		}
+		// dcs has the datacenters of the matches. It shows both that there is none, and that a rack is ambiguous.
 		dcs := make(map[string]bool)
 		for i, node := range nodes {
 			w := rows[i]

@@ -107,7 +107,8 @@ func (s *Scenario) Locate(id string) (durability.Location, bool) {
 	return durability.Location{}, false
 }
 
-// Holds is durability.Holds without the followers that lag.
+// Holds is durability.Holds without the followers that lag. That concerns only open replicated volumes outside tier 1,
+// whose writes are acknowledged before the followers have them.
 func (s *Scenario) Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 	lags := row.State == messages.VolumeState_OPEN && model.Tier(row.Tier) != model.TierCritical &&
 		!row.Scheme().Coded() && m != row.Members[0] && slices.Contains(s.Lagging, m.Disk)
@@ -122,7 +123,8 @@ func (s *Scenario) Votes(p *messages.LogProgress) bool {
 // WhyNoQuorum says that the cluster would have no master, or returns "".
 func (s *Scenario) WhyNoQuorum() string { return s.whyNoQuorum(s.Votes) }
 
-// WhyNeverQuorum is WhyNoQuorum for the time when all voters in contact have caught up.
+// WhyNeverQuorum is WhyNoQuorum for the time when all voters in contact have caught up. If it returns a reason, waiting
+// for those voters does not help.
 func (s *Scenario) WhyNeverQuorum() string {
 	return s.whyNoQuorum(func(p *messages.LogProgress) bool { return s.voting[p.RaftId] && p.RecentlyActive })
 }
@@ -203,6 +205,7 @@ func (s *Scenario) WhyTooFewHosts(t model.Tier) string {
 		}
 	}
 	workers = tier.Domains(s.Cluster.GetSingleHost(), workers)
+	// If the licence does not replicate the tier, the default of min_copies is that of a single worker.
 	if !license.Replicates(s.Cluster, t) {
 		workers = 1
 	}

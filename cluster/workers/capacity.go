@@ -46,6 +46,7 @@ func (v *View) Capacity() []*messages.CapacityReport {
 		}
 		v.nameDisk(sum, disk, r)
 	}
+	// A data directory without content adds no space, but its warnings must be shown, so they go into the first sum.
 	for i, node := range v.Nodes {
 		s := v.Space[node]
 		_, counted := slices.BinarySearch(disks, node)
@@ -60,7 +61,8 @@ func (v *View) Capacity() []*messages.CapacityReport {
 	return out
 }
 
-// roomOf returns how much of a disk's part of the free space a tier may use.
+// roomOf returns how much of a disk's free space a tier may use. Disks on one file system all report the same free
+// space, so the room is scaled down to the disk's part of it.
 func (v *View) roomOf(part capacity.Part, r *messages.CapacityReport, t model.Tier) uint64 {
 	room := placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t)
 	if room <= 0 {

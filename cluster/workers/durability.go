@@ -46,6 +46,7 @@ func (v *View) Faults(voters [][]uint64, stalled []uint64, since time.Time) *mes
 	for i, disk := range v.Disks {
 		row := v.DiskRows[i]
 		broken := v.Failing(disk) || row.Disks[0].State != messages.DiskState_DISK_HEALTHY
+		// The disks of a silent node are covered by its entry in nodes.
 		if broken && row.State != messages.WorkerState_LEFT && !silent(messages.NodeOf(disk)) {
 			disks = append(disks, disk)
 		}

@@ -101,7 +101,8 @@ func (v *View) placeOf(disk string) string {
 	return messages.NodeOf(disk)
 }
 
-// JobFits reports whether the disks together have room for a job to store a file in a tier.
+// JobFits reports whether the disks together have room for a job to store a file in a tier. It is an estimate that
+// rejects hopeless writes early.
 func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 	each := int64(scheme.MemberBytes(bytes))
 	members := scheme.Fragments()
@@ -115,6 +116,8 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 	}
 	var room int64
 	byPlace := make(map[string]int64)
+	// A node, or a disk on a single host, counts only for the members that it may hold, however much room it has. With
+	// fewer places than members, only the members that can be placed must fit.
 	most := each * int64(perPlace)
 	for disk, s := range v.reported() {
 		place := v.placeOf(disk)
@@ -130,6 +133,8 @@ func (v *View) JobFits(bytes uint64, t model.Tier, scheme model.Scheme) bool {
 // for the archive. So one full disk of three rejects no write, unless another node is offline.
 func (v *View) MetadataRoom(logMembers []uint64, now time.Time) int64 {
 	var log, archive []int64
+	// A node counts as unlimited if it reports no limit, or is healthy and has not reported yet. Nodes that are offline
+	// are left out.
 	unlimited := &messages.MetadataRoom{LogBytes: math.MaxInt64, ArchiveBytes: math.MaxInt64}
 	for i, node := range v.Nodes {
 		room := unlimited

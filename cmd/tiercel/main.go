@@ -23,8 +23,8 @@ func main() {
 	os.Exit(a.Run(ctx, rootCommand(), os.Args[1:]))
 }
 
-// hideJoinToken executes a server again with --join-token in its environment, because all local users can read a
-// command line.
+// hideJoinToken replaces the process of a server by one that has --join-token in its environment, because all local
+// users can read a command line. With a token it returns only if that fails, and the server then runs as it is.
 func hideJoinToken() {
 	args, token := cutJoinToken(os.Args)
 	if token == "" {

@@ -35,6 +35,8 @@ func (a *App) Run(ctx context.Context, root *Command, args []string) int {
 	a.Stdout = &escaper{raw: Unescaped(a.Stdout)}
 	a.Stderr = &escaper{raw: Unescaped(a.Stderr)}
 	a.Prepare(root).SetArgs(withCurrentNames(root, args))
+	// Cobra returns errors of flags and arguments without a type. It calls this hook only after it has accepted both,
+	// so any error before that is one of usage.
 	began := false
 	root.PersistentPreRun = func(*Command, []string) { began = true }
 	cmd, err := root.ExecuteContextC(context.WithValue(ctx, appKey{}, a))

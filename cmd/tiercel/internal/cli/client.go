@@ -18,7 +18,8 @@ import (
 // staleTimeout is how long a read waits for a master unless --timeout is given. A failover takes a few seconds.
 const staleTimeout = 10 * time.Second
 
-// clientWords translates client options and API terms in error messages into flags.
+// clientWords translates client options and API terms in error messages into flags. It has pairs for
+// strings.NewReplacer, which tries them in order.
 var clientWords = []string{
 	"in Options.Server", "with --server", "Options.Server", "--server", "Options.Timeout", "--timeout",
 	"in Options.Authorities", "with --tls-ca", "Options.Certificate", "--tls-cert and --tls-key",
@@ -42,6 +43,8 @@ func (c *Call) connect() (err error) {
 	if err := config.UnknownVariables(c.Environ); err != nil {
 		return Usage(err)
 	}
+	// All client commands have --tenant and --allow-stale. Whether a flag is hidden says whether it applies to the
+	// command; see Tenant and Writes.
 	if tenant := c.Flags().Lookup("tenant"); tenant.Changed && tenant.Hidden {
 		return Usagef("'%s' does not work on the files of one tenant; omit --tenant%s", c.cmd.CommandPath(),
 			tenantElsewhere(c.cmd))
@@ -80,6 +83,7 @@ func (c *Call) connect() (err error) {
 	}
 	c.Options = o
 	c.Conn, err = NewClient(o)
+	// login has no token yet, but sends the one that it obtains.
 	sendsToken := o.Token != "" || o.TokenSource != nil || c.cmd.Name() == "login"
 	if err == nil && sendsToken && !c.Quiet && inClear(o.Server) {
 		c.Note("warning: the token goes to " + o.Server +

@@ -42,13 +42,15 @@ type Call struct {
 // synonyms has the aliases of all subcommands with these names.
 var synonyms = map[string][]string{"ls": {"list"}, "rm": {"remove", "delete"}}
 
+// addSynonyms adds the aliases to a subcommand. Commands directly below the root, such as 'tiercel rm', get none.
 func addSynonyms(c *Command) {
 	if c.HasParent() && c.Parent().HasParent() {
 		c.Aliases = append(c.Aliases, synonyms[c.Name()]...)
 	}
 }
 
-// Plain completes a command that has no common flags.
+// Plain completes a command that has no common flags: it sets the check of its arguments, and run as its body. Local,
+// Client and Tenant each build on the previous one.
 func Plain(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
 	if cmd.Args == nil {
 		cmd.Args = checkArguments
@@ -60,6 +62,7 @@ func Plain(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comman
 			return err
 		}
 		err := run(c)
+		// ErrReported means that the reason is in the output. If that could not be written, the user would see none.
 		if c.writeErr != nil && (err == nil || errors.Is(err, ErrReported)) {
 			return fmt.Errorf("cannot write the result: %w", c.writeErr)
 		}
@@ -139,7 +142,8 @@ func Tenant(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 	return cmd
 }
 
-// Writes marks a client command that reads only in order to write. Its help and its errors do not offer --allow-stale.
+// Writes marks a client command that reads only in order to write. Its help and its errors do not offer --allow-stale,
+// because its write needs a master anyway.
 func Writes(cmd *Command) *Command {
 	cmd.Flags().Lookup("allow-stale").Hidden = true
 	return cmd

@@ -130,6 +130,7 @@ func remotePaths(ctx context.Context, c *Call, word string) (out []string, direc
 		if err != nil || len(out) == maxOffered {
 			break
 		}
+		// After a directory, the user continues to type the same word.
 		if e.Prefix != "" {
 			out = append(out, e.Prefix)
 			directive = cobra.ShellCompDirectiveNoSpace

@@ -43,6 +43,7 @@ func completeValues(root *Command) {
 		"disk":  {"any", "nvme", "ssd", "hdd", "default"},
 		"level": Strings(license.Levels[:]), "license-level": Strings(license.Levels[:]),
 	}
+	// Every flag is tried on every command. The errors are ignored, as in CompleteFlag.
 	walkCommands(root, func(c *Command) {
 		for flag, values := range words {
 			CompleteFlag(c, flag, values...)
@@ -92,8 +93,10 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 		return first1(completer(remotePaths))
 	case "FROM":
 		return firstThen(completer(remotePaths), first1(completer(remotePaths)))
+	// A download: a path on the server, then a local one.
 	case "SRC":
 		return firstThen(completer(remotePaths), localFiles)
+	// An upload: each word after the first may be another local file, or the destination on the server.
 	case "SRC…":
 		return firstThen(localFiles, orLocal(completer(remotePaths)))
 
@@ -165,7 +168,7 @@ func CompleteFlag(cmd *Command, flag string, words ...string) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// WordsOf lists the values of an enum of messages as they are written in a flag.
+// WordsOf lists the values of a protobuf enum as they are written in a flag. It omits 0, and stops at the first gap.
 func WordsOf(names map[int32]string) (words []string) {
 	for i := int32(1); names[i] != ""; i++ {
 		words = append(words, strings.ToLower(names[i]))

@@ -9,7 +9,8 @@ import (
 )
 
 // escaper keeps text from a server or another user from controlling a terminal. It writes control characters other than
-// tab and newline as \uXXXX, which also keeps the meaning of JSON, and invalid UTF-8 as \xXX.
+// tab and newline as \uXXXX, which also keeps the meaning of JSON, and invalid UTF-8 as \xXX. Bidirectional controls
+// are escaped, too, because they reorder the text that is shown.
 type escaper struct {
 	raw     io.Writer
 	mu      sync.Mutex

@@ -65,6 +65,7 @@ func (a *App) fail(err error, usage bool, hint string, asJSON bool) int {
 	status := ExitFailed
 	if usage {
 		status = ExitUsage
+		// Usage errors of package transfer begin with the text of their sentinel, which tells the user nothing.
 		err = errors.New(strings.TrimPrefix(err.Error(), transfer.ErrUsage.Error()+": "))
 	}
 	switch {
@@ -121,6 +122,7 @@ func (a *App) wantsJSON(c *Command, args []string) bool {
 	if err := flags.Parse(args); err == nil && given != "" {
 		return given == "json"
 	}
+	// Only commands that call a server read TIERCEL_OUTPUT; see Call.setting.
 	asksServer := c.Flags().Lookup("server") != nil
 	return asksServer && a.Variable(config.EnvName("output")) == "json"
 }

@@ -94,6 +94,7 @@ const Day = 24 * time.Hour
 // ParseSpan parses a length of time, such as 90s, 12h or 30d.
 func ParseSpan(text string) (time.Duration, bool) {
 	if days, ok := strings.CutSuffix(text, "d"); ok {
+		// 16 bits keep the result within the range of a Duration.
 		n, err := strconv.ParseUint(days, 10, 16)
 		return time.Duration(n) * Day, err == nil
 	}

@@ -13,6 +13,7 @@ import (
 // Windows.
 func Move(root *Command, former, to string) {
 	path := strings.Fields(to)
+	// The command is already defined under its new name. former may differ from that, and is only an alias.
 	cmd := subcommand(root, path[len(path)-1])
 	if cmd == nil {
 		return
@@ -24,6 +25,7 @@ func Move(root *Command, former, to string) {
 	root.RemoveCommand(cmd)
 	cmd.GroupID = ""
 	parent.AddCommand(cmd)
+	// The root's annotations serve only as the table of former names.
 	if root.Annotations == nil {
 		root.Annotations = make(map[string]string)
 	}
@@ -57,7 +59,8 @@ func withCurrentNames(root *Command, args []string) []string {
 }
 
 func replaceFormerName(root *Command, args []string) []string {
-	// Flags and their values may precede the name. Cobra must find it, so that both names have the same syntax.
+	// Flags and their values may precede the name. A temporary tree with only the former names lets Cobra find it by
+	// its own rules, so that both names have the same syntax.
 	former := &Command{Args: cobra.ArbitraryArgs}
 	for _, name := range formerNames(root) {
 		former.AddCommand(&Command{Use: name})

@@ -51,7 +51,7 @@ func (c *Call) Result(v any, err error, format string, args ...any) error {
 	return c.Show(v, err, func() { fmt.Fprintf(c, format, args...) })
 }
 
-// Table yields each item with a function that adds a row. It writes the table when the loop ends. Tabs separate the
+// Table yields a function that adds a row, and each item. It writes the table when the loop ends. Tabs separate the
 // cells of header.
 func Table[T any](out io.Writer, header string, items []T) iter.Seq2[func(cells ...any), T] {
 	return func(yield func(func(...any), T) bool) {

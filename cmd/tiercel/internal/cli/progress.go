@@ -38,6 +38,7 @@ func (c *Call) WatchLongProgress(action string) (p transfer.Progress, stop func(
 	if c.Quiet || c.JSON || IsTerminal(c.Stderr) {
 		return c.WatchProgress(action)
 	}
+	// This bar is never drawn. It only holds the counters for the notes, which become rarer over time.
 	b := &bar{}
 	ctx, cancel := context.WithCancel(c.Context())
 	b.drawn.Go(func() {
@@ -52,7 +53,7 @@ func (c *Call) WatchLongProgress(action string) (p transfer.Progress, stop func(
 	}
 }
 
-// bar draws the state of a transfer a few times a second. Workers only count.
+// bar draws the state of a transfer a few times a second. The goroutines of the transfer only update its counters.
 type bar struct {
 	action                    string
 	shown                     *progressbar.ProgressBar

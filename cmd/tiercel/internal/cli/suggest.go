@@ -56,6 +56,8 @@ func unknownCommand(c *Command, args []string) error {
 				strings.Join(replaceFormerName(c, words), " "), meant),
 		}
 	}
+	// The root's annotations map former names to current ones (see Move). If the nearest word is a former name, the
+	// current one is suggested.
 	if to := c.Annotations[config.Nearest(word, slices.Concat(subcommandsOf(c), formerNames(c)))]; to != "" {
 		return fmt.Errorf("unknown command %q; did you mean %s?", word, to)
 	}
@@ -106,6 +108,7 @@ func ExplainFlag(c *Command, err error) error {
 	if !ok {
 		return err
 	}
+	// pflag takes a negative number for a group of short flags.
 	if short := unknown.GetSpecifiedShortnames(); short != "" && strings.Trim(short, "0123456789") == "" {
 		if c.CommandPath() == "tiercel storage quota set" {
 			return fmt.Errorf("-%s: a limit cannot be negative; 'tiercel storage quota rm TENANT' removes a limit",

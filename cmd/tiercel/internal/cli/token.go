@@ -17,6 +17,7 @@ func (a *App) Logins() login.Store { return login.UserStore(a.Variable) }
 // findToken uses the first of --token, TIERCEL_TOKEN, TIERCEL_TOKEN_FILE, the saved login for o.Server, and the local
 // node's token.
 func (c *Call) findToken(o *tiercel.Options) (err error) {
+	// o.Token has --token or TIERCEL_TOKEN. An explicitly empty --token means to send none.
 	if o.Token != "" || c.Changed("token") {
 		return nil
 	}

@@ -44,6 +44,7 @@ func checkArguments(c *Command, args []string) error {
 		return fmt.Errorf("missing argument %s; usage: %s", strings.TrimSuffix(names[len(args)], "…"), usage)
 	case len(args) <= len(names) || repeats:
 		return nil
+	// There are too many arguments. The first one may be a misspelled subcommand.
 	case c.HasAvailableSubCommands() && (len(names) == 0 || nearestSubcommand(c, args[0]) != ""):
 		return noSubcommand(c, args[0])
 	}

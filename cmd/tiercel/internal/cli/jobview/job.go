@@ -24,7 +24,7 @@ func JobsOf(list []api.Job) []Job {
 	return out
 }
 
-// isRunning reports whether the job is running.
+// isRunning reports whether the job is neither paused nor ended.
 func (j *Job) isRunning() bool { return !j.Ended() && j.State != "paused" }
 
 // Ended reports whether the job is done, cancelled or failed.
@@ -161,7 +161,8 @@ func (p *plan) print(out io.Writer) {
 		cli.Bytes(p.PlanBytes), took)
 }
 
-// Started prints the answer of a request that starts a job, and watches that if asked to.
+// Started prints the answer of a request that starts a job, and watches that if asked to. The answer of a dry run has a
+// plan and no job.
 func Started(c *cli.Call, w *Watch, answer tiercel.Started, err error) error {
 	j := (*Job)(answer.Job)
 	if err == nil && j != nil && w.On {
@@ -180,7 +181,8 @@ func Started(c *cli.Call, w *Watch, answer tiercel.Started, err error) error {
 	})
 }
 
-// Leaves describes the work that a job could not do, or returns "".
+// Leaves describes the work that a job could not do, or returns "". The blockers of an ended job say what it has left
+// undone.
 func (j *Job) Leaves() string {
 	switch {
 	case j.State == "cancelled":

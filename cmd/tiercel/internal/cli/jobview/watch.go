@@ -93,6 +93,7 @@ func followJobs(c *cli.Call, w *Watch, id string) error {
 			c.Note("no job is running; waiting for the next one (Ctrl-C to stop). " +
 				"'tiercel jobs --all' lists finished jobs")
 		}
+		// Without a printed job, none has run since the watch began, so it continues to wait for one.
 		if len(open) == 0 && len(shown.lastPrinted) > 0 {
 			shown.finish()
 			for i := range ended {

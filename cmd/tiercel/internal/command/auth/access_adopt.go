@@ -11,7 +11,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// maxSecretFileBytes is far above the longest secret key, so that a cut file is never a valid one.
+// maxSecretFileBytes is far above the longest secret key, so a file that is cut at this limit fails access.CheckPair.
 const maxSecretFileBytes = 4096
 
 // pairFlags name an existing key pair. No flag takes the secret itself, which other local users could then see.
@@ -59,7 +59,7 @@ func (p *pairFlags) adopt(c *cli.Call, r api.CredentialRequest) (err error) {
 		key.Name, access.Binding(cli.Text(key.Tenant)), formatExpiry(key.ExpiresAt))
 }
 
-// readSecret removes one line ending. Spaces may belong to the secret.
+// readSecret returns the content of --secret-key-file without one line ending. Spaces may belong to the secret.
 func (p *pairFlags) readSecret(c *cli.Call) (string, error) {
 	in := c.Stdin
 	if p.secretFile != "-" {

@@ -92,6 +92,7 @@ optional, and only narrow your rights.
 		if err != nil {
 			return cli.Usagef("--expires: %w", err)
 		}
+		// The request takes a duration, in which 0 would select the default.
 		if !at.IsZero() {
 			r.ExpiresInSeconds = max(1, int64(math.Ceil(at.Sub(now).Seconds())))
 		}
@@ -183,7 +184,7 @@ principal stay valid, except for the personal ones that were created with it. --
 		if err := k.checkNotPersonal(c, s); err != nil {
 			return err
 		}
-		// The listing comes first, because callers may revoke their own token.
+		// The listing only serves the warning below. It comes first, because callers may revoke their own token.
 		named, err := cli.Collect(k.list(c.Conn, c.Context(), s, c.Arg()))
 		if err != nil {
 			return err
@@ -221,6 +222,7 @@ Also disable the person at their issuer, or remove them from the token file.`,
 	}, func(c *cli.Call) error {
 		r := api.RevokeRequest{Person: c.Arg(), Tenant: c.Options.Tenant, DryRun: dryRun}
 		if !strings.ContainsAny(r.Person, ":/") && !sessionKey.MatchString(r.Person) {
+			// The name is incomplete, so this only asks for suggestions, and an error just means that there are none.
 			r.DryRun = true
 			if found, _ := c.Conn.RevokePerson(c.Context(), r); len(found.Similar) > 0 {
 				return cli.Usagef("name the person in full: %s", strings.Join(found.Similar, " or "))

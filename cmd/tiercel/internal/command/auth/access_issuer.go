@@ -40,6 +40,7 @@ Removing a mapping, an audience or a key ends all STS sessions of the issuer.`,
 		Example: `  tiercel access issuer set corp --url https://id.example --client-id tiercel --map acme/ml:groups=ml
   tiercel access issuer set k8s --url https://k8s.example --audience tiercel --map acme/ml:kubernetes.io/namespace=ml`,
 	}, func(c *cli.Call) (err error) {
+		// The ID tokens of a sign-in have the client's id as their audience.
 		if r.ClientID != "" && !slices.Contains(r.Audiences, r.ClientID) {
 			r.Audiences = append(r.Audiences, r.ClientID)
 		}
@@ -120,6 +121,7 @@ func formatMapping(m api.ClaimMapping) string {
 func printIssuers(c *cli.Call, list []api.Issuer) {
 	var warnings []string
 	for row, issuer := range cli.Table(c, "NAME\tURL\tAUDIENCES\tSTATE\tMAPPINGS", list) {
+		// Each mapping gets a row. Only the first one shows the issuer.
 		cells := []any{issuer.Name, issuer.URL, strings.Join(issuer.Audiences, ","), issuer.State}
 		for _, m := range issuer.Mappings {
 			text := formatMapping(m)

@@ -79,6 +79,7 @@ func createJoinTokenCommand() *cli.Command {
 func authorityCommand() *cli.Command {
 	var force, withdrawNow bool
 	withdrawOld := func(c *cli.Call) error {
+		// A withdrawal takes effect even on a node that cannot store it. The server reports that as a warning.
 		var unstored []string
 		done, err := c.Conn.WithdrawAuthorities(tiercel.KeepWarnings(c.Context(), &unstored), force)
 		for _, warning := range unstored {
@@ -100,6 +101,7 @@ all STS sessions, even if the command then fails.`,
 			return c.Result(done, err, "%s signs now; give clients the output of 'tiercel access ca show --pem', "+
 				"and run 'tiercel access ca withdraw'\n", done.Signer)
 		}
+		// If only the withdrawal fails, the rotation stays, and must not be repeated.
 		if err = withdrawOld(c); err != nil {
 			c.Notef("%s signs now; finish with 'tiercel access ca withdraw'", done.Signer)
 		}

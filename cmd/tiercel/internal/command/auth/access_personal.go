@@ -59,7 +59,8 @@ func credentialCommand(cmd *cli.Command, run func(c *cli.Call, s tiercel.Scope, 
 	asked := cmd.Flags().Bool("personal", false, "your own credentials, also if you are an admin")
 	cmd.Long += "\n\n" + personalHelp
 	return scopedCommand(cmd, func(c *cli.Call, s tiercel.Scope) error {
-		// Only an admin can name another holder, so the server explains what is missing.
+		// These flags never mean a personal credential. The request is sent even if the caller is no admin, so that the
+		// server explains which right is missing.
 		forOthers := s.Cluster || c.Changed("principal") || c.Changed("access-key") || c.Changed("secret-key-file")
 		if forOthers && !*asked {
 			return run(c, s, false)
@@ -74,6 +75,7 @@ func credentialCommand(cmd *cli.Command, run func(c *cli.Call, s tiercel.Scope, 
 			return cli.Usagef("a personal credential has your principal, the tenant %s and a new secret; leave out "+
 				"the flags that choose others", own)
 		}
+		// Without --personal, a caller who is no admin and names no other tenant means their personal credentials.
 		ofAdmin := func(g api.Grant) bool { return slices.Contains(g.Actions, "admin") }
 		return run(c, s, *asked || (!forOthers && !slices.ContainsFunc(who.Grants, ofAdmin)))
 	})

@@ -110,6 +110,7 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 		left -= len(page.Records)
 		found.More = cursor != "" || left < 0
 	}
+	// The server returns the newest records first.
 	slices.Reverse(found.Lines)
 	slices.Sort(found.Unreachable)
 	found.Unreachable = slices.Compact(found.Unreachable)
@@ -138,6 +139,7 @@ func auditFiles(c *cli.Call, dirs []string, filter audit.Filter, limit int64) er
 	if err != nil {
 		return err
 	}
+	// The first pass counts the matching lines, so that the second can print the newest ones as it reads them.
 	report, err := log.Survey(filter, limit)
 	if err == nil && c.JSON {
 		err = auditJSON(c, log, filter, report)
@@ -150,6 +152,8 @@ func auditFiles(c *cli.Call, dirs []string, filter audit.Filter, limit int64) er
 // auditJSON streams the lines as one JSON object, without holding them in memory.
 func auditJSON(c *cli.Call, log *audit.Reader, filter audit.Filter, report audit.Report) error {
 	out := bufio.NewWriter(c)
+	// before precedes the next line: the opening of the object at first, and then a comma. If there is no line, the
+	// opening is still due at the end.
 	before := "{\"lines\":["
 	err := log.Show(filter, report, func(line *api.AuditRecord) error {
 		text, err := json.Marshal(line)

@@ -87,6 +87,8 @@ func issueCommand(r certs.Request, cmd *cli.Command) *cli.Command {
 				r.Names = append(r.Names, name)
 			}
 		}
+		// A renewal keeps the names of the old certificate. With the flag's default, the node would be reachable only
+		// as localhost.
 		if r.Replace && !r.Client && !c.Flags().Changed("names") {
 			switch kept, err := certs.Names(certs.PairOf(r.Dir, r.Name).Cert); {
 			case err == nil:

@@ -89,6 +89,7 @@ func listKeysCommand() *cli.Command {
 			return err
 		}
 		list := []shownKey{}
+		// plain is for the table, which has no column for the access key, and so shows it after the name.
 		plain := []shownToken{}
 		for _, k := range table.Keys() {
 			t := showToken(&k.Entry)

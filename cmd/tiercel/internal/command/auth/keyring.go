@@ -74,7 +74,8 @@ func addVersionCommand(cmd *cli.Command, first bool) *cli.Command {
 	})
 }
 
-// addVersion holds a lock, because a lost concurrent edit could lose a key that is already in use.
+// addVersion appends a random version of a key to a keyring file. first says that the key must be new. It holds a lock,
+// because a lost concurrent edit could lose a key that is already in use.
 func addVersion(path, name string, tenants []string, first bool) (v keyring.Version, err error) {
 	path, unlock, err := atomicfile.Lock(path)
 	if err != nil {
@@ -85,6 +86,7 @@ func addVersion(path, name string, tenants []string, first bool) (v keyring.Vers
 	if first && model.CodeOf(err) == model.CodeNotFound {
 		text = []byte(keyringHeader)
 		err = nil
+		// A new keyring always gets the default key, too.
 		if name != model.DefaultKeyName {
 			text, ring, err = keyring.Append(text, model.DefaultKeyName, 1, nil)
 		}
@@ -158,6 +160,7 @@ With FILE it checks and lists that keyring, and calls no server. It never shows 
 		_, ring, err := readKeyring(c.Arg())
 		var list []shownVersion
 		for _, v := range ring {
+			// The tenants of a key are those of its newest version.
 			v.Tenants = ring.Newest(v.Name).Tenants
 			list = append(list, showVersion(v))
 		}

@@ -72,7 +72,8 @@ func rewrite(c *cli.Call, rate int64) error {
 	return cmp.Or((*jobview.Job)(&job).Outcome(), err)
 }
 
-// keyAccount rejects a stale answer, because an operator may destroy a key on the strength of it.
+// keyAccount returns which keys the cluster uses. It rejects a status that no master has confirmed, because an operator
+// may destroy a key that it shows as retired.
 func keyAccount(c *cli.Call) (*api.KeyAccount, error) {
 	status, err := c.Conn.Status(c.Context())
 	if err == nil && (status.Unchecked || status.Encryption == nil) {

@@ -73,6 +73,8 @@ func (f *loginFlags) run(c *cli.Call) error {
 	if err != nil {
 		return err
 	}
+	// The server names the issuer and the client, and will receive the token. Bind requires the user's consent to that
+	// pair, or a server could obtain tokens that are meant for another one.
 	if err := c.Logins().Bind(o.Server, issuer.URL, issuer.ClientID, f.consent); err != nil {
 		return err
 	}
@@ -85,6 +87,7 @@ func (f *loginFlags) run(c *cli.Call) error {
 	case err != nil:
 		return model.Errorf(model.CodeUnauthenticated, "sign in with "+issuer.Name, "%w", err)
 	}
+	// The login is saved only if the cluster accepts its token.
 	token = made.IDToken
 	who, err := conn.WhoAmI(c.Context())
 	if err != nil {
@@ -132,6 +135,7 @@ func (f *loginFlags) signIn(c *cli.Call, with *api.SignInIssuer) (*login.Login, 
 		return nil, err
 	}
 	browser := findBrowser(c)
+	// --port asks for the browser flow even without a local browser, for example through a forwarded port.
 	if !c.Changed("device") {
 		f.device = browser == "" && f.port == 0 && issuer.HasDeviceFlow()
 	}

@@ -80,6 +80,7 @@ func scopedCommand(cmd *cli.Command, run func(*cli.Call, tiercel.Scope) error) *
 		if !*cluster {
 			return run(c, tiercel.Scope{Tenant: c.Options.Tenant})
 		}
+		// Only the flag conflicts with --cluster. TIERCEL_TENANT is overridden.
 		if c.Changed("tenant") {
 			return cli.Usagef("give either --tenant or --cluster")
 		}

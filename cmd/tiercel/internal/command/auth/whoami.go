@@ -60,6 +60,7 @@ func explainDecision(c *cli.Call, actions string) error {
 		return cli.Usagef("--can: %s", cli.Reason(err))
 	}
 	who, err := c.Conn.Can(c.Context(), actions, cmp.Or(c.Args...))
+	// After an error there is no decision. The second call of Result then returns that error, and prints nothing.
 	d := cmp.Or(who.Decision, &api.Decision{})
 	if d.Allowed {
 		return c.Result(who, err, "allowed: %s\n", d.Reason)

@@ -33,6 +33,7 @@ func acted(c *cli.Call, dir string, node model.NodeID, subcommand, detail string
 // actedOn calls acted for each directory that a recovery changed, even if the recovery then failed.
 func actedOn(c *cli.Call, r *recovery.Report, subcommand string, failed error) {
 	for _, d := range r.Dirs {
+		// Aside is where the directory's old log was quarantined. In a preview it is empty, and Done is false.
 		if !r.Done && d.Aside == "" {
 			continue // nothing here was changed
 		}

@@ -34,7 +34,8 @@ save-catalog and restore-catalog handle only the catalog, without the content of
   tiercel backup restore --from s3://backups/tiercel`,
 		Args: cli.SubcommandOrArgument,
 	}
-	// 'tiercel backup FILE' is the former name of save-catalog.
+	// 'tiercel backup FILE' is the former name of save-catalog. A mistyped subcommand would thus become the name of a
+	// file, so such a word is rejected unless it looks like a path.
 	return cli.Client(cmd, func(c *cli.Call) error {
 		subcommands := []string{"create", "ls", "list", "verify", "prune", "restore", "extract", "release"}
 		if near := config.Nearest(c.Args[0], subcommands); near != "" && !strings.ContainsAny(c.Args[0], "./") {
@@ -136,7 +137,8 @@ files unreadable, even files that have not changed. 'tiercel backup ls' shows th
 	})
 }
 
-// backup downloads the catalog and reads it back. Only then does the file get its name.
+// backup downloads the catalog and reads it back. Only then does the file get its name. needsKeys reports whether it
+// has secrets that can be decrypted only with a node's sealing.keys.
 func backup(c *cli.Call, target string) (made tiercel.Backup, needsKeys bool, err error) {
 	err = atomicfile.Write(target, func(f *os.File) (err error) {
 		if made, err = c.Conn.Backup(c.Context(), repository.FileSink{File: f}, func(int64) {}); err != nil {

@@ -90,6 +90,8 @@ then stores that content again, if the cluster still has it, which also repairs 
 		Example: `  tiercel backup verify --from /mnt/backups/tiercel
   tiercel backup verify --from s3://backups/tiercel --read-data 10%`,
 	}, func(c *cli.Call) error {
+		// The value of --read-data is optional, so pflag takes it only after "=". In "--read-data 10%" the share
+		// arrives as an argument, and overrides the flag's 100%.
 		text, percent := strings.CutSuffix(cmp.Or(c.Arg(), share, "0"), "%")
 		read, err := strconv.ParseFloat(text, 64)
 		if percent {

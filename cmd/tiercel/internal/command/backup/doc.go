@@ -2,6 +2,9 @@
 // of stopped nodes. The files here parse flags and print results. The work is done by cmd/tiercel/internal/repository
 // (backups with content), cmd/tiercel/internal/fsck, internal/data/recovery and actors.TakeOver.
 //
+// A target is the directory or S3 prefix that holds backups with content. There, a manifest describes one backup, and
+// packs hold the content.
+//
 // The catalog is the cluster's metadata. It results from a Raft log, which a few nodes hold: the voters, and in a
 // cluster of two nodes a standby without a vote. File content is in volumes, on all nodes. Three commands bring a
 // cluster back when its log has no majority any more:

@@ -73,6 +73,7 @@ func doctorCommand() *cli.Command {
 		if err := c.Context().Err(); err != nil {
 			return err // the findings are incomplete
 		}
+		// The list is never nil, so that JSON has [] and not null.
 		steps := append([]doctor.Step{}, doctor.Advise(findings)...)
 		result := map[string]any{"findings": findings, "steps": steps}
 		err := c.Show(result, nil, func() { printDiagnosis(c, findings, silence, steps) })
@@ -96,6 +97,8 @@ func askCluster(c *cli.Call, f *doctor.Findings) (silence string) {
 	for _, d := range f.Directories {
 		addresses = append(addresses, d.Peers...)
 	}
+	// Without a status, open ports of the known peers show whether other nodes still run. That rules out the advice to
+	// take over or to recover.
 	if c.Conn == nil {
 		f.Listening = listening(c.Context(), addresses)
 		return "the node of this machine is not running; name another with --server"
@@ -104,7 +107,8 @@ func askCluster(c *cli.Call, f *doctor.Findings) (silence string) {
 	defer cancel()
 	status, err := c.Conn.Status(ctx)
 	if err != nil {
-		// A server that rejects the request, for whatever reason, is still running.
+		// A server that rejects the request, for whatever reason, is still running, so its port is tried, too. Without
+		// a port in the URL, the scheme serves as the name of the service.
 		if server, err := url.Parse(c.Conn.Server()); err == nil {
 			addresses = append(addresses, net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), server.Scheme)))
 		}

@@ -46,6 +46,8 @@ backup locks nothing, and neither does a restore of everything without --overwri
 		if o.KeepExisting && o.Overwrite {
 			return cli.Usagef("--keep-existing and --overwrite exclude each other")
 		}
+		// cleanPath drops the trailing slash, and returns "" for the root. But an empty Into means the original place,
+		// so the root is restored to "/" below.
 		o.IntoDirectory = strings.HasSuffix(o.Into, "/")
 		if o.Into, err = cleanPath(c, "into", o.Into); err != nil {
 			return err

@@ -41,6 +41,7 @@ up is normal, too, if the catalog lists other nodes that have the rest.`,
 		report, err := fsck.Check(c.Context(), dir, fsck.Options{
 			Jobs: c.Jobs, Quick: quick, Watch: watch, Step: step, Disks: disks, OpenDisk: recovery.OpenLive,
 		})
+		// Both write to standard error, and must end before the report is printed.
 		step("")
 		stop()
 		if err = c.Show(report, err, func() { printFsck(c, report) }); err == nil && !report.Clean() {

@@ -74,7 +74,6 @@ type recoverFlags struct {
 	worker  bool
 }
 
-// recoverCommand returns the command `tiercel recover`.
 func recoverCommand() *cli.Command {
 	f := &recoverFlags{opt: recovery.Options{Random: rand.Reader, OpenDisk: recovery.OpenLive}}
 	cmd := cli.Local(&cli.Command{
@@ -137,7 +136,8 @@ func (f *recoverFlags) run(c *cli.Call) error {
 	return runRecovery(c, "recover", recovery.Recover, f.opt, f.catalog)
 }
 
-// checkMode returns a usage error for a flag that the selected mode would ignore.
+// checkMode returns a usage error for flags that belong to another mode. It does not reject --discard-log with
+// --export, which ignores it.
 func (f *recoverFlags) checkMode() error {
 	hasCatalogSource := f.catalog != "" || len(f.imports) > 0
 	switch {
@@ -189,6 +189,7 @@ func addDirs(opt *recovery.Options, dirs []string) error {
 // must not do, so a preview gets an empty one in memory instead.
 func replacementDir(dir string, apply bool) (vfs.FS, error) {
 	if _, err := os.Stat(dir); os.IsNotExist(err) && !apply {
+		// The argument is a random seed, whose value does not matter here.
 		return vfs.NewMemFS(1), nil
 	}
 	return vfs.NewDirFS(dir)

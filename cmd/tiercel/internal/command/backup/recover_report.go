@@ -12,7 +12,8 @@ import (
 // shownWorkers bounds the workers listed; JSON has all.
 const shownWorkers = 8
 
-// reportRecovery prints the findings of a recovery. If well is set, it also prints the operator's next steps.
+// reportRecovery prints the findings of a recovery or its preview. If that has succeeded (well), it also prints the
+// operator's next steps. The report of --worker has Generation 0, because it rebuilds no catalog.
 func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
 	if c.JSON {
 		return c.PrintJSON(r)

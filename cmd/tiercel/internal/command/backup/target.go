@@ -55,7 +55,8 @@ func (f *targetFlags) addTo(cmd *cli.Command, flag string, others ...string) *cl
 	return cmd
 }
 
-// scope ignores TIERCEL_TENANT, which would narrow a backup without anybody noticing.
+// scope returns what --tenant and --prefix select. It ignores TIERCEL_TENANT, which would narrow a backup without
+// anybody noticing.
 func (f *targetFlags) scope(c *cli.Call) (s repository.Scope, err error) {
 	s.Tenant, _ = c.Flags().GetString("tenant")
 	if err := model.CheckTenant(s.Tenant); err != nil && c.Changed("tenant") {
@@ -122,6 +123,7 @@ func use[T any](
 		}
 	}
 	if c.Variable("GOMEMLIMIT") == "" { // most of the heap is a few large buffers, so collections are cheap
+		// The inner call sets the limit now, and the deferred one restores the previous limit.
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(400 << 20))
 	}
 	var stop func()
@@ -130,8 +132,9 @@ func use[T any](
 	return work(r)
 }
 
-// open returns the chosen backup. If a scope needs a tenant and has none, it gets the usual one, unless the backups
-// have only one other.
+// open returns the backup of --at, or else the newest one for the scope. If needsTenant is true and the scope has none,
+// it sets TIERCEL_TENANT, or else the default tenant. If the user has named no tenant at all and the backup has exactly
+// one, it takes that one.
 func (f *targetFlags) open(
 	c *cli.Call, r *repository.Repository, scope *repository.Scope, needsTenant bool,
 ) (*repository.Backup, error) {
@@ -173,6 +176,7 @@ func show(m *messages.BackupManifest) shownBackup {
 	scope := "all"
 	contents := &messages.BackupContents{}
 	if len(m.Scope) > 0 {
+		// The tenant and prefix of an encrypted backup cannot be read here, so the hash of its scope stands for them.
 		scope = fmt.Sprintf("part %.4x", m.Scope)
 		if !m.Encrypted && messages.FromBackup.Decode(m.Contents, contents) == nil {
 			scope = repository.Scope{Tenant: contents.Tenant, Prefix: contents.Prefix}.String()
