@@ -87,6 +87,7 @@ func (p *Pool) Wait(ctx context.Context, owner string, n int64) error {
 	if at < 0 { // granted meanwhile
 		return nil
 	}
+	// The owner's next waiter may need less than this one, and so be allowed now.
 	p.dequeue(owner, at)
 	p.grant()
 	return ctx.Err()
@@ -166,6 +167,7 @@ func (p *Pool) grant() {
 // precedes reports whether owner a is served before b: its tenant holds less, or else it holds less, or else it has
 // waited longer.
 func (p *Pool) precedes(a, b string) bool {
+	// An owner without a principal is not counted in tenants, so its own amount stands in for that of its tenant.
 	if x, y := max(p.tenants[TenantOf(a)], p.held[a]), max(p.tenants[TenantOf(b)], p.held[b]); x != y {
 		return x < y
 	}

@@ -54,7 +54,7 @@ func (t *ListingTurn) release() {
 	}
 }
 
-// fewRows need no turn. Such lookups are part of reading a file.
+// fewRows is the largest limit of a listing that needs no turn. Such lookups are part of reading a file.
 const fewRows = 16
 
 // AwaitListingTurn takes the turn of ctx before a request reads up to limit rows; 0 is a full page. It returns

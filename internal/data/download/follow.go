@@ -54,6 +54,7 @@ func (f *Source) follow(ctx context.Context, cause error) error {
 	case model.CodeNotFound: // the volume was dropped
 		return f.lookUp(ctx, f.from, f.to)
 	case model.CodeUnavailable, model.CodeCorrupt: // a pin keeps the old volume, but not its replicas or its keys
+		// Retry only if the content is somewhere else by now. Otherwise the error of the read stands.
 		old := f.extents
 		if f.lookUp(ctx, f.from, f.to) == nil && !slices.EqualFunc(old, f.extents, sameRecord) {
 			return nil
@@ -66,6 +67,7 @@ func sameRecord(a, b *messages.Extent) bool { return a.Volume == b.Volume && a.O
 
 // lookUp finds the current extents of a range. After an error the source keeps its extents and its pin.
 func (f *Source) lookUp(ctx context.Context, from, to int64) (err error) {
+	// A part of an upload has no path under which it could be found again.
 	if f.Part != nil {
 		return ErrVersionGone
 	}
@@ -90,6 +92,7 @@ func (f *Source) find(ctx context.Context) (*messages.ListedFile, error) {
 	if err != nil && model.CodeOf(err) != model.CodeNotFound {
 		return nil, err
 	}
+	// The origin identifies a version across renames. A file that is read in one piece has none.
 	if origin := f.Row.OriginAt(f.Path); origin != nil {
 		found, err := messages.Ask(ctx, f.Gateway, f.Tenant, &messages.RenamedQuery{Origin: origin})
 		if found != nil || err != nil {
@@ -108,6 +111,7 @@ func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile, from,
 	if err != nil {
 		return err
 	}
+	// The new records are pinned before the old pin is released, so that a failure leaves the source as it was.
 	if f.pin != nil && !slices.EqualFunc(f.extents, w.extents, sameRecord) {
 		pin, err := f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, w.extents)
 		if err != nil {

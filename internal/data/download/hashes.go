@@ -33,6 +33,7 @@ func (h *Hashes) Sum(ctx context.Context, pause func() bool, sources ...*Source)
 	var buf []byte
 	for _, f := range sources {
 		size := int64(f.Row.SizeBytes)
+		// buf is nil until the first read, so every call makes progress before it may pause.
 		for p.bytes < start+size && err == nil && (buf == nil || !pause()) {
 			buf, err = f.Read(ctx, p.bytes-start, size, AlignBytes, buf[:0])
 			p.sum.Write(buf)

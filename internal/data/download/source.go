@@ -78,6 +78,7 @@ func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) 
 }
 
 func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
+	// Find the extent that holds offset. The search continues from the last read, unless this one is before it.
 	if offset < f.start {
 		f.at = 0
 		f.start = f.from
@@ -89,6 +90,7 @@ func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 	e := f.extents[f.at]
 	from := offset - f.start
 	end := min(to-f.start, int64(e.ContentBytes()), from+limit)
+	// If only limit cuts the read short, end it at a boundary, so that the next read begins at one.
 	if aligned := end / AlignBytes * AlignBytes; aligned > from && end < min(to-f.start, int64(e.ContentBytes())) {
 		end = aligned
 	}
@@ -133,7 +135,8 @@ func (f *Source) closeContent() {
 	}
 }
 
-// keep pins the content before the first of several reads, and renews the pin for the others.
+// keep pins the content before the first of several reads, and renews the pin for the others. more says that the range
+// continues after this read.
 func (f *Source) keep(ctx context.Context, more bool) (err error) {
 	if f.pin != nil {
 		f.pin.Renew(ctx)

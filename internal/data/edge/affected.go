@@ -38,6 +38,8 @@ func (c *Client) Affected(
 		pages++
 		after = r.Next
 		room := false
+		// A page that ends inside a file must be continued, even beyond affectedPages: a later extent of that file may
+		// be in a worse state.
 		more, room = g.Add(affected.Page{Files: r.Files, Next: r.Next, Within: r.Within})
 		more = more || (room && pages < affectedPages)
 	}

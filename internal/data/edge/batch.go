@@ -208,6 +208,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 		if len(buf.data) >= b.client.credit.capacity(buf.class) {
 			var grown bool
 			if b.group.buf, grown = b.client.credit.grow(buf); !grown {
+				// The bytes of this item are copied out, because the buffer is sent with the group's earlier items.
 				begun := bytes.Clone(buf.data[from:])
 				buf.data = buf.data[:from]
 				return b.putAlone(it, io.MultiReader(bytes.NewReader(begun), it.Body))
@@ -296,6 +297,7 @@ func (b *batching) again() bool {
 // writes returns the writes that store the items.
 func (g *group) writes(tenant string) []write {
 	out := make([]write, 0, len(g.items))
+	// An empty request chooses no encryption, so the rule of each path decides.
 	byRule := &model.PutRequest{}
 	puts := make([]messages.Put, len(g.items))
 	files := make([]messages.FileAttributes, len(g.items))
@@ -362,6 +364,8 @@ func (b *batching) await() error {
 	replies := out.replies
 	stored := false
 	fatal := out.err
+	// The buffer is reused only if every write has succeeded and no actor holds it. After a failure, an actor may still
+	// be reading it.
 	finished := out.err == nil && !out.held
 	unused := false // unless all items were answered
 	if g.buf != nil {

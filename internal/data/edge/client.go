@@ -126,6 +126,7 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 	if !ok {
 		return none, model.Errorf(model.CodeInternal, "ask", "the gateway answered %T to %T", reply, msg)
 	}
+	// Note what the request has read or written. Package barrier decides from that whether its response must wait.
 	barrier.Record(ctx, msg, r)
 	return r, nil
 }
@@ -164,6 +165,8 @@ func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.Stat
 	} else {
 		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)
 	}
+	// The reply may name the members of the file's volumes, which saves the following read a lookup. The cluster
+	// generation is part of the read cache's keys.
 	c.holders.learn(r)
 	if err == nil {
 		c.holders.generation.Store(r.EpochGeneration)

@@ -72,6 +72,7 @@ func (r *contentReader) explain(err error) error {
 	if !errors.Is(err, download.ErrVersionGone) {
 		return err
 	}
+	// For a deleted file, the error of this lookup is the not_found that the caller should get.
 	if _, err := r.client.statChecked(r.source.Stream, r.source.Tenant, r.source.Path); err != nil {
 		return err
 	}

@@ -129,6 +129,7 @@ func (c *bodyCredit) grow(b *buffer) (*buffer, bool) {
 	if class == len(classes) {
 		return b, false
 	}
+	// Beyond the usual size of a batch's group, skip the classes in between.
 	if class > pieceClass {
 		class = len(classes) - 1
 	}
@@ -161,7 +162,8 @@ func (c *Client) enlarge(ctx context.Context, b *buffer, class int) (*buffer, er
 	return c.credit.move(b, larger), nil
 }
 
-// spare returns a buffer that an upload could do without, or nil unless an eighth of the credit is left for others.
+// spare returns a buffer for a caller that can also work without it. It never waits, and returns nil unless an eighth
+// of the credit would be left for others.
 func (c *bodyCredit) spare(tenant string, class int) *buffer {
 	if !c.Has(tenant, int64(classes[class])+c.bytes/8) {
 		return nil
@@ -177,6 +179,8 @@ func (c *bodyCredit) reuse(b *buffer, unused bool) {
 		class = leastPartClass
 		c.Release(b.tenant, b.from, int64(classes[b.class]-classes[class]))
 	}
+	// Keep the credit but replace the memory if it has the wrong size, or if an actor may still read it. MayReuse is
+	// false only in tests, which overwrite released buffers to expose late readers.
 	if class != b.class || !unused || !runtime.MayReuse(b.data) {
 		*b = *c.take(b.tenant, b.from, class)
 	}

@@ -150,6 +150,8 @@ func (d *decoder) begin() error {
 	last := d.at
 	last.skip(d.end - last.offset)
 	s.end = last.storedEnd()
+	// A block cannot be decoded without the preamble of its extent. A read from block 0 gets the preamble in passing. A
+	// read from a later block fetches it separately, and skips the blocks in between.
 	switch e, block := d.at.rest[0], int(d.at.within/codec.BlockBytes); {
 	case e.Encoding == nil:
 		s.seek(d.at.storedBefore + d.at.within)
@@ -209,6 +211,7 @@ func (d *decoder) decodeThrough(buf, p []byte, from int) (err error) {
 	end := codec.Blocks(from + len(p))
 	skip := from % codec.BlockBytes
 	for ; len(p) > 0; block, skip = block+1, 0 {
+		// At the start of an extent, readBlocks may read only the preamble and return no block.
 		for len(stored) == 0 {
 			if stored, err = d.readBlocks(buf, block, end); err != nil {
 				return err
@@ -226,6 +229,7 @@ func (d *decoder) decodeThrough(buf, p []byte, from int) (err error) {
 			n = copy(p, content)
 			d.unread = content[n:]
 		}
+		// The stored bytes have passed their checksums, so a failed decryption means a wrong key and not damage.
 		if errors.Is(err, codec.ErrKey) && d.at.rest[0].Encoding.Model().Key == model.CustomerKeyID {
 			return errCustomerKey
 		} else if err != nil {

@@ -37,6 +37,7 @@ func (c *Client) withRules(ctx context.Context, tenant string, try func(writeRul
 		}
 		current, unknown := c.rulesAfter(ctx, tenant, err)
 		switch {
+		// A missing key is worth a retry only under other rules, which may no longer ask for that key.
 		case lacksKey(model.ReasonOf(err)) && (unknown != nil || current.GetVersion() == rules.GetVersion()):
 			return err
 		case unknown != nil:
@@ -70,6 +71,8 @@ func (c *Client) applyRule(
 		file.RulesVersion = &cmp.Or(rules.EncodingRules, &noRules).Version
 	}
 	switch {
+	// The request's own choice comes first, then the rule, then the encryption of a copy's source. Records that are
+	// already encoded (Stored) are not encrypted again.
 	case e.Mode != model.NotEncrypted || len(req.Stored) > 0:
 	case rule.GetEncrypt() && rule.KeyName != "":
 		e = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
@@ -124,6 +127,7 @@ type write struct {
 
 // encodeWrite makes w.put follow the rules.
 func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) error {
+	// An actor may still hold the message of the previous try, so a retry changes a copy.
 	if w.sent {
 		w.put = &messages.Put{
 			File: new(messages.FileAttributes).CopyFrom(w.put.File), Body: w.put.Body, Encoding: w.put.Encoding,
@@ -137,6 +141,8 @@ func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) er
 	if err != nil {
 		return err
 	}
+	// Encoding works in place. It needs a new buffer if an earlier try has encoded the body already, or if others may
+	// read the body. For a plain body, Decode only copies.
 	if w.put.Encoding != nil || (w.borrowed && !o.Plain()) {
 		room := make([]byte, 0, codec.Bound(max(len(content), int(old.ContentBytes))))
 		if content, err = codec.Decode(room, content, old, w.secret); err != nil {
@@ -171,9 +177,11 @@ func (p *pendingPut) putWhole(ctx context.Context) (reply *messages.PutReply, er
 func (c *Client) putAll(ctx context.Context, writes []write) (replies []*messages.PutReply, failed error) {
 	replies = make([]*messages.PutReply, len(writes))
 	last := c.withRules(ctx, writes[0].put.File.Tenant, func(rules writeRules) error {
+		// Cached rules could get one write of a path rejected and a later one stored, so confirm them first.
 		if !rules.confirmed && repeatsPath(writes) {
 			return errUnconfirmed
 		}
+		// The first try sends all writes. A later one sends only those that failed because of the rules.
 		first := replies[0] == nil
 		sent := make([]int, 0, len(writes))
 		msg := &messages.PutBatch{Header: &messages.Header{}, Items: make([]*messages.Put, 0, len(writes))}
@@ -189,6 +197,7 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 			}
 		}
 		outcomes, err := c.sendBatch(ctx, msg)
+		// Returning nil ends the retries. The caller gets the error through failed.
 		if err != nil && first {
 			failed = err
 			return nil

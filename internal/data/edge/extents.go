@@ -91,6 +91,8 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 	return int(n), nil
 }
 
+// prefetch requests the following blocks from other nodes, up to fetch.MaxAheadBytes ahead. It skips the extents that a
+// local disk can serve, that are lost, or whose holders are not known yet.
 func (r *rangeReader) prefetch() {
 	if r.ahead.offset < r.at.offset {
 		r.ahead = r.at
@@ -106,6 +108,7 @@ func (r *rangeReader) prefetch() {
 			}
 			src := r.client.source(row, e)
 			n = min(n, src.BlockBytes()-from%src.BlockBytes())
+			// A direct read never uses another fetch, so bytes that were prefetched for it would be wasted.
 			if src.Direct || !r.remote.Prefetch(r.ctx, src, from, from+n, r.ahead.offset+n) {
 				return
 			}
@@ -155,6 +158,7 @@ func (r *rangeReader) warm(bytes uint64, began time.Time) {
 		}
 		e := next.rest[0]
 		d := c.workingDisk(c.holders.of(e.Volume))
+		// Only an idle disk is warmed. The swap from 0 both tests that and marks the disk as busy.
 		if d == nil || d == current || slices.Contains(w.started, next.offset) || !d.pending.CompareAndSwap(0, 1) {
 			continue
 		}

@@ -77,6 +77,7 @@ func (h *holders) of(volume uint64) *messages.VolumeRow {
 // ones, reads bypass the cache, so that all nodes report the content as stranded or damaged.
 func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Source {
 	h := &c.holders
+	// good has a bit for each fragment that has a usable holder. All full copies count as the same fragment.
 	good := uint64(0)
 	src := &fetch.Source{
 		Extent: e, Holders: make([]fetch.Holder, 0, len(row.Members)), Generation: h.generation.Load(),
@@ -92,6 +93,7 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 			continue
 		case h.away[m.Disk]:
 			holder.Standing = reads.Away
+		// A member that a job has added may still be incomplete until it is verified.
 		case m.Damaged || m.Absent || (m.Job != 0 && !m.Verified):
 			holder.Standing = reads.Doubtful
 		default:

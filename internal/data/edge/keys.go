@@ -71,6 +71,7 @@ func (c *Client) RewriteRecord(
 		return false, fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	body, encoding, err := c.encode(content, o)
+	// A record that keeps its key is replaced only if it gets smaller.
 	if err != nil || (encoding.GetKey() == e.Encoding.GetKey() && uint64(len(body)) >= e.BodyBytes) {
 		return false, err // nil: the content is incompressible
 	}
@@ -78,6 +79,7 @@ func (c *Client) RewriteRecord(
 	if err != nil {
 		return false, err
 	}
+	// keeps is what the record survives now. Its new volume must survive as much, if tier and scheme allow that.
 	keeps := durability.OfFile(from.Volumes, durability.Listed(from.Locations, durability.Down{Disks: from.Away}))
 	_, err = c.mutate(ctx, "rewrite", &messages.RewriteRecord{
 		Header: &messages.Header{}, From: e, Part: f.First + uint64(i), Body: body, Encoding: encoding,

@@ -34,6 +34,7 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	ctx, cancel := c.cfg.Env.Timeout(ctx, licenseTimeout)
 	defer cancel()
 	now, err := c.Cluster(ctx)
+	// Without the present licence the write is let through, because the log checks the licence again.
 	if err != nil || now.Unchecked || now.Cluster == nil {
 		return nil
 	}

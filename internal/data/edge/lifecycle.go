@@ -59,6 +59,7 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 	if err != nil || s.Row.Tier == m.Tier {
 		return err
 	}
+	// The reader begins with an empty range. pacedReader extends it by each grant.
 	content, err := c.reader(ctx, m.Tenant, m.Path, s.Row, 0, 0)
 	if err != nil {
 		return err
@@ -69,6 +70,7 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 	req.ByRule = true
 	req.MemoryOwner = model.SystemTenant
 	req.Body = &pacedReader{content, s.Row.SizeBytes, grant}
+	// Keeps is what the file survives now. Its new volumes must survive as much, if tier and scheme allow that.
 	down := durability.Down{Disks: slices.Concat(s.Away, s.Faults.GetDisks())}
 	req.Keeps = durability.OfFile(s.Volumes, durability.Listed(s.Locations, down))
 	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(c.weigh(req.Size))))

@@ -42,6 +42,7 @@ func (c *Client) PutGroup(ctx context.Context, puts []*messages.Put) ([]*message
 			put: &messages.Put{File: file, Body: put.Body, IdempotencyKey: put.IdempotencyKey}, borrowed: true,
 			req: &model.PutRequest{FinalPath: file.Path, Encryption: file.Encryption.Request()},
 		}
+		// FinalPath has kept the future file's path, by which the rule is chosen. The part is stored under its label.
 		if file.Part != nil {
 			file.Path = file.Part.Label()
 		}
@@ -49,6 +50,7 @@ func (c *Client) PutGroup(ctx context.Context, puts []*messages.Put) ([]*message
 			copied = min(copied+int64(len(put.Body)), model.MaxExtentBytes)
 		}
 	}
+	// The caller's bodies must not change, so they are encoded in copies. Only these count against the credit.
 	if copied > 0 { // for the encoded bodies
 		if err := c.credit.Wait(ctx, tenant, credit.Shared, copied); err != nil {
 			return nil, model.Errorf(model.CodeOverloaded, "put", "the memory for bodies is in use; try again")

@@ -137,6 +137,8 @@ func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration)
 		defer func() {
 			d.reads.end(slot, c.cfg.Env.Now())
 			d.pending.Add(-1)
+			// The reader and this goroutine both set over. If it is set already, the reader has given up and counted
+			// the read as abandoned.
 			if r.over.Swap(true) {
 				d.abandoned.Add(-1)
 			}
@@ -146,6 +148,7 @@ func (c *Client) awaitRead(d *localDisk, read extentRead, timeout time.Duration)
 		r.body, r.err = d.readBody(read.extent, read.from, read.to, r.body[:0])
 	})
 	for !c.cfg.Env.WaitFor(context.Background(), localTimeout/10, r.done) {
+		// If over is set already, the read has just ended, and the next wait receives its result.
 		if d.Progress().ReadStall(began, c.cfg.Env.Now()) >= timeout && !r.over.Swap(true) {
 			d.abandoned.Add(1)
 			return nil

@@ -56,6 +56,7 @@ func (c *Client) ProbeExtent(ctx context.Context, e *messages.Extent) error {
 // ReadStats returns the counts of the reads from other nodes.
 func (c *Client) ReadStats() fetch.Stats { return c.fetcher.Stats() }
 
+// readExtent is ReadExtent for stored bytes, without decoding.
 func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([]byte, error) {
 	e := read.extent
 	row := c.holders.of(e.Volume)
@@ -85,6 +86,8 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 				silent = r.Silent
 			}
 		}
+		// There is one retry, and more only for a download that has begun and keeps timing out. Even that one is
+		// skipped if the new row has the same members and more time would not help them.
 		unchanged := slices.Equal(tried, memberDisks(row)) && !isLost(row, e)
 		resumes := read.begun && timedOut && c.cfg.Env.Now().Sub(failedAt) < resumeTimeout
 		if (read.retry && !resumes) || (unchanged && !c.worthRetry(err, row, silent)) {
@@ -93,8 +96,9 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 	}
 }
 
-// worthRetry reports whether the same members may deliver if they get more time. A read does not wait for members that
-// are away, or for the only copy if the master does not hear from its worker either.
+// worthRetry reports whether the same members may deliver if they get more time. It requires enough remote members for
+// a read. Offline members do not count. Neither does the only copy if it is in silent, the workers whose reports to the
+// master are overdue.
 func (c *Client) worthRetry(err error, row *messages.VolumeRow, silent []string) bool {
 	return model.CodeOf(err) != model.CodeCorrupt && row.Tolerates(func(m *messages.VolumeMember) bool {
 		return !c.isLocal(row, m) && !c.holders.isAway(m.Disk) &&
@@ -120,6 +124,7 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 		}
 		out, err := c.readHere(m.Disk, read, dst, copies > 1)
 		code := model.CodeOf(err)
+		// With a single copy there is no other member to try. Only damage continues, to get the message of unreadable.
 		if err == nil || code == model.CodeInvalidArgument || (copies == 1 && code != model.CodeCorrupt) {
 			return out, err
 		}

@@ -33,11 +33,14 @@ func (c *Client) Pin(
 	}
 	slices.Sort(p.volumes)
 	p.volumes = slices.Clip(slices.Compact(p.volumes))
+	// The gateway makes the pin before it reads the rows. A volume that is missing or emptied by then may have been
+	// released before the pin could hold it.
 	for volumes := range slices.Chunk(p.volumes, volumesPerCheck) {
 		r, err := consult[*messages.DescribeVolumesReply](ctx, c, "pin", &messages.DescribeVolumes{
 			Header: &messages.Header{}, Volumes: volumes, Pin: p.message(),
 		})
-		// Without a master, this node's catalog may lack a new volume, and nothing is dropped.
+		// A missing row in an unchecked reply proves nothing: without a master this node's catalog may lack a new
+		// volume, and no volume is dropped.
 		if err == nil && ((len(r.Volumes) < len(volumes) && !r.Unchecked) ||
 			slices.ContainsFunc(r.Volumes, compaction.Emptied)) {
 			err = model.Errorf(model.CodeNotFound, "pin", "the content of %s has moved or was deleted", path)

@@ -29,6 +29,7 @@ func (p *pendingPut) partClass(offset int64) int {
 	switch {
 	case size < 0:
 		return classFor(p.smoothBytes())
+	// A body of one extent, or one that crosses no link between nodes, gets the largest part that it can fill.
 	case size <= model.MaxExtentBytes || p.client.singleNode.Load():
 		return classFor(size - offset)
 	}
@@ -61,6 +62,7 @@ func (p *pendingPut) smoothBytes() int64 {
 		return model.MaxExtentBytes
 	}
 	bytes := p.client.weigh(p.size) / int64(1+p.readTime/burstTime)
+	// The final size is also unknown for a part of a multipart upload.
 	if p.req.Size < 0 || p.req.Size > hugeFileBytes || p.file.Part != nil {
 		return max(bytes, hugePartBytes)
 	}
@@ -88,6 +90,7 @@ func (p *pendingPut) partBytes() int {
 
 // makeRoom replaces a full buffer by a larger one, or else sends it as a part.
 func (p *pendingPut) makeRoom(ctx context.Context) error {
+	// A body of unknown length counts as large, and enters the backlog, once it has filled the head buffer.
 	if p.backlogEntry == nil && p.req.Size < 0 && p.buf.class == headClass {
 		if err := p.awaitTurn(ctx); err != nil {
 			return err
@@ -97,6 +100,7 @@ func (p *pendingPut) makeRoom(ctx context.Context) error {
 	if p.backlogEntry == nil {
 		class = p.partClass(0)
 	}
+	// The upload waits for memory up to leastPartClass. It takes a larger buffer only if there is memory to spare.
 	if p.buf.class < min(class, leastPartClass) {
 		return p.admit(ctx, min(class, leastPartClass))
 	}
@@ -136,6 +140,7 @@ func (p *pendingPut) renew(ctx context.Context) error {
 	case p.parts == 0:
 		p.drop()
 		return p.open(ctx)
+	// Either there is nothing to send, or the buffer holds the last part, which is sent after the body is checked.
 	case len(p.buf.data) == 0 || p.size == p.req.Size:
 		return nil
 	}
@@ -216,6 +221,7 @@ func (p *pendingPut) sendPart(ctx context.Context, then func(b *buffer, unused b
 		r, err := p.storePart(ctx, msg)
 		stored = err == nil
 		sent.err = err
+		// The backlog learns the outcome immediately. The buffer is released only when the digest has read it, too.
 		ended()
 		awaitHash()
 		unused = stored && !r.BodyHeld

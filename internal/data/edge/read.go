@@ -118,10 +118,13 @@ func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrit
 	}
 	req := rewrite(tenant, to, src.Row, tier)
 	req.MustNotExist = !overwrite
+	// Source makes the commit fail with source_changed if the source is replaced meanwhile. CopyOf lets the copy share
+	// its records.
 	req.Source = from
 	req.SourceVersion = src.Row.Version
 	req.CopyOf = &model.Source{Path: from, VersionID: src.Row.VersionID()}
 	reply, err := c.putFrom(ctx, tenant, from, src.Row, req, 0)
+	// MustNotExist has failed: the target was created after the check above.
 	if model.CodeOf(err) == model.CodePreconditionFailed {
 		return nil, targetExists(to)
 	}
@@ -142,6 +145,7 @@ func targetExists(path string) error {
 	return model.Errorf(model.CodeConflict, "copy", "%s exists; say overwrite to replace it", path)
 }
 
+// rewrite returns the request that stores the content and attributes of row at a path. It has no body yet.
 func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model.PutRequest {
 	sum := row.Crc32C
 	return &model.PutRequest{
@@ -171,7 +175,7 @@ func (c *Client) putFrom(
 	defer body.Close()
 	req.Body = body
 	req.Inherited = row.Encryption.Request()
-	// the content comes from other nodes, perhaps slowly
+	// The content may come slowly from other nodes, so it must not use credit.Whole, the reserve for complete bodies.
 	return c.put(ctx, req, modified, max(credit.Small, credit.For(c.weigh(req.Size))))
 }
 
@@ -206,6 +210,7 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 			return nil, err
 		}
 		for _, f := range page.Files {
+			// Next must be set, because an empty one tells the caller that all files are done.
 			if ctx.Err() != nil && out.Next != "" {
 				return out, nil // out of time: return what is done, and where to continue
 			}

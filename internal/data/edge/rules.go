@@ -39,6 +39,7 @@ func (r *ruleCache) put(tenant string, rules *messages.EncodingRules) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch rules.GetVersion() {
+	// Nothing to do if the cache has this version. Version 0 means no rules, which needs no entry.
 	case r.byTenant[tenant].GetVersion():
 	case 0:
 		delete(r.byTenant, tenant)
@@ -132,11 +133,13 @@ func (c *Client) EstimateEncoding(ctx context.Context, set *messages.SetEncoding
 		return nil, err
 	}
 	for i := uint64(0); i < estimateSamples && e.sum.ContentBytes > 0; i++ {
+		// Each sample is in the middle of one of estimateSamples equal slices of the content.
 		err := e.sample(ctx, e.sum.ContentBytes*(2*i+1)/(2*estimateSamples))
 		if err != nil && model.CodeOf(err) != model.CodeNotFound { // not_found: it was deleted or moved meanwhile
 			return nil, err
 		}
 	}
+	// Each sample that could be taken stands for an equal share of the content.
 	weight := float64(e.sum.ContentBytes) / max(1, e.samples)
 	e.sum.DiskBytes = uint64(e.now * weight)
 	e.sum.DiskBytesAfter = uint64(e.after * weight)
@@ -234,6 +237,8 @@ func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64)
 	if rule.GetEncrypt() {
 		body = uint64(codec.Bound(int(body)))
 	}
+	// The record would be coded if it is large enough and its tier allows the rule's scheme. Otherwise it has full
+	// copies: as many as now, or the tier's number if it is coded now.
 	scheme := model.Replicated
 	members := len(v.Members)
 	large := encoding.LargeEnough(e.cluster.GetSettings(), body, x.ContentBytes(), e.stat.Row.SizeBytes)

@@ -10,13 +10,15 @@ import (
 	"tiercel/messages"
 )
 
-// shareable returns the source of a copy if the copy can refer to its records, and nil if it must be written: in
-// another tier, or if a replica of the source is damaged or away.
+// shareable returns the source of a copy if the copy can refer to its records. It returns nil if the copy must be
+// written: the lookup has failed, the copy belongs in another tier, or a volume of the source has lost records or a
+// damaged or offline replica.
 func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages.StatReply {
 	s, err := c.stat(ctx, &messages.Stat{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: req.Tenant, Path: req.CopyOf.Path,
 		VersionId: req.CopyOf.VersionID, WithVolumes: true, TierOf: req.Path,
 	})
+	// The tier of the copy is the one in the request, or else that of its path, which TierOf has looked up.
 	tier := cmp.Or(req.Tier, req.Placed)
 	if tier == model.TierUnset {
 		tier = model.Tier(s.GetTierOf())
@@ -63,6 +65,7 @@ func (p *pendingPut) share(ctx context.Context, source *messages.StatReply) (*me
 	if err != nil {
 		return nil, err
 	}
+	// No content was written, so the receipt describes the records of the source.
 	reply.Volumes = source.Volumes
 	reply.Row.Extents = source.Row.Extents
 	return reply, nil

@@ -17,8 +17,9 @@ func (c *Client) describeVolume(ctx context.Context, volume uint64) (*messages.D
 	})
 }
 
-// stranded replaces the error of a read if the master does not hear from enough undamaged members either.
-// Clients do not retry that error.
+// stranded replaces the unavailable error of a read if too few complete, undamaged members are outside of silent: the
+// workers whose reports to the master are overdue, and the missing disks. The new error names what to bring back, and
+// clients do not retry it.
 func stranded(err error, row *messages.VolumeRow, silent []string) error {
 	var down []string
 	for _, m := range row.GetMembers() {
@@ -33,6 +34,7 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 		return err
 	}
 	remedy := "start that worker"
+	// The worker still reports, so only its disk is missing.
 	if !slices.Contains(silent, messages.NodeOf(down[0])) {
 		remedy = "mount that disk"
 	}
@@ -48,10 +50,11 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 		With("workers", workersOf(down)).With(model.DetailReason, model.ReasonStranded)
 }
 
-// missingDisks returns the members, other than data directories, that the log has as away. Their workers may still
-// report to the master.
+// missingDisks returns the members, other than data directories, that the log has as unreachable or gone. Their workers
+// may still report to the master.
 func (c *Client) missingDisks(row *messages.VolumeRow) []string {
 	return slices.DeleteFunc(memberDisks(row), func(disk string) bool {
+		// A data directory has the id of its node.
 		return disk == messages.NodeOf(disk) || !c.holders.isAway(disk)
 	})
 }

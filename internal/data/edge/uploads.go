@@ -20,6 +20,7 @@ func (c *Client) ChangeBucket(ctx context.Context, change *messages.ChangeBucket
 		result, err := c.mutate(ctx, "change bucket", &messages.EditVersions{
 			Header: &messages.Header{}, Kind: &messages.EditVersions_Bucket{Bucket: change},
 		})
+		// A deletion first ends the bucket's uploads, in steps. Id is 1 while some are left.
 		if err != nil || result.Id == 0 {
 			return err
 		}
@@ -108,12 +109,14 @@ func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) (ou
 			Conditions: &messages.Conditions{MustNotExist: true},
 		}}
 		var err error
+		// A record with a customer's key cannot be decrypted here, so it is stored as it was saved.
 		if r.Encoding.Model().Key != model.CustomerKeyID || !r.File.NeedsCustomerKey() {
 			err = c.recode(ctx, r, put)
 		}
 		switch code := model.CodeOf(err); {
 		case err == nil:
 			batch.Items = append(batch.Items, put)
+		// A missing or denied key and a malformed body concern only this record. Other errors fail the call.
 		case !lacksKey(model.ReasonOf(err)) && code != model.CodeCorrupt && code != model.CodeInvalidArgument &&
 			code != model.CodePermissionDenied:
 			return nil, err
@@ -122,6 +125,7 @@ func (c *Client) PutRecords(ctx context.Context, m *messages.RestoreRecords) (ou
 	}
 	replies, err := c.sendBatch(ctx, batch)
 	for _, reply := range replies {
+		// precondition_failed means that the part exists already.
 		if failed := reply.Error.Err("restore"); model.CodeOf(failed) != model.CodePreconditionFailed {
 			err = cmp.Or(err, failed)
 		}
@@ -141,12 +145,14 @@ func (c *Client) recode(ctx context.Context, r *messages.RestoreRecords_Record, 
 	}
 	put.File.SizeBytes = uint64(len(content))
 	put.File.Crc32C = crc32.Checksum(content, castagnoli)
+	// If the record is the whole file, its SHA-256 is that of the file.
 	if put.File.SizeBytes == r.File.GetSizeBytes() {
 		sum := sha256.Sum256(content)
 		put.File.Digests = &messages.Digests{Sha256: sum[:]}
 	}
 	o := codec.Options{Compress: r.Rule.GetCompress()}
-	// A tenant that was taken off the list of a named key keeps the files that it has stored with it.
+	// A tenant that was taken off the list of a named key keeps the files that it has stored with it. The keyring lets
+	// RestoreTenant use every key.
 	user := r.Tenant
 	if r.Encoding.GetKey() != 0 {
 		user = messages.RestoreTenant

@@ -17,6 +17,7 @@ func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
 		return sent, nil
 	}
 	e := link.Portable(sent)
+	// An entry that is present and has no file is the record of a release.
 	if e.Row == nil {
 		e.Release.CreatedUnixMs = min(max(e.Release.CreatedUnixMs, 0), lastUnixMs)
 		return e, nil

@@ -21,6 +21,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // read returns the pieces with their content from this cluster's files, or with their error. It reads only the pieces
 // whose Reuse equals reuse, and returns the others unchanged. It refuses the call if any piece is outside of the link.
+//
+// A fetch passes false. A store passes true, to read the content that the receiver has already in another tier.
 func (s *Service) read(
 	ctx context.Context, ref *messages.LinkRef, pieces []*messages.LinkPiece, reuse bool,
 ) ([]*messages.LinkPiece, error) {
@@ -88,6 +90,7 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 		return conflict("it is encrypted with a customer's key (SSE-C), which a link does not have")
 	}
 	if p.Part {
+		// An Open piece only pins the file. Its length is a placeholder.
 		if p.Open {
 			p.Length = 0
 		}
@@ -105,10 +108,12 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 	r.room -= p.Length
 	p.Body = make([]byte, p.Length)
 	err = r.cfg.Cluster.ReadAt(ctx, r.ref.Tenant, p.Entry.Path, row, p.Offset, p.Body)
+	// After an error that is not temporary, release the pin and forget the row, so that the next try looks it up again.
 	if err != nil && model.CodeOf(err) != model.CodeUnavailable && model.CodeOf(err) != model.CodeNoMaster &&
 		ctx.Err() == nil {
 		r.opened.replace(ctx, row, nil)
 	}
+	// Only with a single extent is it known which volume has failed. A missing key says nothing about the volume.
 	if len(row.Extents) == 1 && model.CodeOf(err) == model.CodeUnavailable &&
 		model.ReasonOf(err) != model.ReasonKeyMissing {
 		r.failed[row.Extents[0].Volume] = err
@@ -192,6 +197,7 @@ func (o *openFiles) swap(row *messages.FileRow, next *openFile) (closed *openFil
 		o.files = append(o.files, next)
 	}
 	if i >= 0 || len(o.files) > maxOpenFiles {
+		// Without a match, the first file is closed, which is the least recently used.
 		i = max(i, 0)
 		closed = o.files[i]
 		o.files = slices.Concat(o.files[:i], o.files[i+1:])
@@ -251,6 +257,7 @@ func (s *Service) store(
 		return outcomes, nil
 	}
 	replies, err := s.cfg.Cluster.PutGroup(ctx, puts)
+	// Each part counts against the tenant's limit on files. Joining the stored parts makes room for this one.
 	if len(pieces) == 1 && pieces[0].Part && atFileLimit(replies) {
 		s.upload(ref, pieces[0].Entry).joinChain(ctx)
 		if replies, err = s.cfg.Cluster.PutGroup(ctx, puts); atFileLimit(replies) {

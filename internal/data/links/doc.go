@@ -4,6 +4,11 @@
 // cluster and fetches those of the other, with the same code: both are a Site. All progress is in the two catalogs, and
 // stamps decide what is applied, so a step can be repeated, or done by two nodes concurrently.
 //
+// The driver offers entries, which are the states of changed paths, and the receiver returns a verdict on each. Content
+// then travels in pieces: whole files, or parts of a large one. An entry that cannot be sent is held: it moves to a
+// queue that is retried later. A record is the entry of a release. A directory is suspended if a bucket policy denies
+// the link listing it. messages/links.proto describes the calls.
+//
 // It is blocking code above internal/data/edge, supervised by actors/master/link. It gets time and goroutines from an
 // Env, so the simulator runs it deterministically. No lock is held while it waits.
 //

@@ -39,6 +39,8 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 	}, err
 }
 
+// answerDriver is answer for the calls that a driver makes to its own cluster. For the audit log, it names the node as
+// the author of offers, and of merged terms that have no other author.
 func (s *Service) answerDriver(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
 	if m := call.GetChange(); m.GetOffer() != nil || (m.GetMerge() != nil && messages.AuthorOf(ctx) == nil) {
 		ctx = audit.WithAuthor(ctx, api.AuditRecord{
@@ -76,6 +78,7 @@ func (e *end) query(ctx context.Context, q *messages.LinkQuery) (*messages.LinkP
 	}
 	page := answer.GetPage()
 	row := page.GetLink()
+	// The page may come from another cluster, and callers use these fields without checking for nil.
 	if page.GetSite().GetCluster() != e.cluster || row.GetScope() == nil || row.Report == nil ||
 		row.Terms.GetRole() == nil || row.Terms.Settings == nil ||
 		(q.Of == messages.LinkQuery_PATHS && len(page.Entries) != len(q.Paths)) ||

@@ -10,8 +10,9 @@ import (
 	"tiercel/messages"
 )
 
-// importer imports the entries of one call, and makes their files meet the guards of this cluster's admins. It reads
-// each setting once, and only if it needs it. The catalog applies the guards that need no key.
+// importer imports the entries of one call, and makes their files meet the guards of this cluster's admins: required
+// encryption, and blocks on public access. It reads each setting once, and only if it needs it. The catalog applies the
+// guards that need no key.
 type importer struct {
 	*Service
 	tenant  string
@@ -34,7 +35,8 @@ func (m *importer) entry(ctx context.Context, sent *messages.LinkEntry) (*messag
 			return nil, err
 		}
 	}
-	// A plain file must ask for the key, too. Otherwise a rename or a release could share unencrypted records.
+	// A plain file must ask for the key, too. Otherwise a rename or a release could share unencrypted records. A file
+	// keeps its own encryption unless the guard names a key.
 	path := release.UserPath(e.Path)
 	rules := m.rules.GetRules()
 	if rule := encoding.Guard(rules, path); rule != nil && (rule.KeyName != "" || e.Row.Encryption == nil) {

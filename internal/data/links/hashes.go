@@ -69,6 +69,7 @@ func (s *Service) hashReusable(ctx context.Context, tenant string, offer []*mess
 	var paths []string
 	for i, in := range offer[:min(len(offer), len(verdicts))] {
 		place, _ := release.Parse(in.Path)
+		// HashFiles takes one directory, so only the files in that of the first match are hashed.
 		if place.Kind == release.KindFile && verdicts[i] == byte(messages.LinkVerdict_LINK_REUSE) &&
 			place.Directory == cmp.Or(dir, place.Directory) {
 			dir = place.Directory

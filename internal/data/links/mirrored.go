@@ -50,6 +50,7 @@ func (s *Service) checkMirrored(
 	}
 	err := errIncomplete
 	if alone {
+		// The query fails unless the link exists and covers the path. Its result is not needed.
 		inScope := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{e.Path}}
 		if _, err := s.cfg.Cluster.ReadLink(ctx, ref, inScope, false); err != nil {
 			return false, err
@@ -100,6 +101,7 @@ func (s *Service) compareWithListing(ctx context.Context, tenant, dir string, r 
 		if s.matches.has(listed, f.Row.SHA256()) {
 			continue
 		}
+		// A listed SHA-256 would have matched above. Only a Git SHA-1 must be computed from the content.
 		if listed.Algorithm() == upstream.SHA256 {
 			return errUnlisted
 		}
@@ -112,6 +114,7 @@ func (s *Service) compareWithListing(ctx context.Context, tenant, dir string, r 
 			return errUnlisted
 		}
 		s.matches.add(listed, sum)
+		// The repeated offer continues here, because matches remembers the files that were compared.
 		if s.cfg.Env.Now().After(until) {
 			return errHashing
 		}

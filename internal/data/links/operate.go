@@ -45,6 +45,7 @@ func (s *Service) prepare(ctx context.Context, asked *messages.LinkRow) (*messag
 	row := proto.CloneOf(asked)
 	names := &messages.LinkQuery{Of: messages.LinkQuery_NAMES}
 	row.Scope.Prefixes = link.Directories(row.Scope.Prefixes)
+	// The id must not be 0, which in a LinkRef means that no id is given.
 	row.Scope.Id = s.cfg.Env.Random() | 1
 	if err := link.CheckScope(row.Scope); err != nil {
 		return nil, err
@@ -92,6 +93,8 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 	}
 	page, err := s.named(ctx, row.Scope.Name)
 	if err == nil && sameLink(page.Link, row) {
+		// The link is complete if the other cluster has added it, or has answered a heartbeat. Otherwise the earlier
+		// Add may have stopped half way, and is repeated with the id that it has stored.
 		if row = page.Link; row.Dial == nil || row.Report.Peer != nil {
 			return s.Status(ctx, row.Scope.Name)
 		}
@@ -164,6 +167,7 @@ func (s *Service) Status(ctx context.Context, name string) (*messages.LinkStatus
 		return nil, err
 	}
 	row := proto.CloneOf(page.Link)
+	// If a link that has worked is known to be interrupted, report that error and do not wait for the peer again.
 	if row.Dial != nil && (row.Report.Error == "" || row.Report.Peer == nil) {
 		err := s.withPeer(ctx, row, func(ctx context.Context, peer *end) error {
 			there, err := peer.query(ctx, &messages.LinkQuery{})

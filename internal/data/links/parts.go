@@ -44,7 +44,9 @@ func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes
 	}
 }
 
-// chain returns the parts that hold the start of the file without a gap, where they end, and all other parts.
+// chain returns the parts that hold the start of the file without a gap, all other parts, and where the first kind
+// ends. A part's name has its content, tier and offset, so parts of another version of the file are among the others.
+// So are parts that lack the encryption that the entry needs.
 func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, end uint64) {
 	for _, f := range stored {
 		if f.Path == u.part(end, 0, 0).Part.Part && f.Row.Encryption.Satisfies(u.entry.Row.Encryption) {
@@ -171,6 +173,7 @@ func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined mult
 		joined = append(joined, &messages.ListedFile{Path: parts[0].Path, Row: row})
 		offset += row.SizeBytes
 	}
+	// The joined parts cannot be hashed yet. errHashing makes the driver repeat its call.
 	if len(u.entry.Row.Digests.GetSha256()) > 0 { // the next call lists the joined parts with their extents
 		return nil, errHashing
 	}

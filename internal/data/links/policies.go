@@ -48,6 +48,7 @@ func (s *Service) policiesOf(ctx context.Context, ref *messages.LinkRef) (d deni
 	return d, err
 }
 
+// denials is policiesOf with the suspended directories. It reads the link's scope only if the tenant has policies.
 func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (denials, error) {
 	d, err := s.policiesOf(ctx, ref)
 	if err != nil || len(d.policies) == 0 {
@@ -145,6 +146,7 @@ func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.
 		return page, err
 	}
 	for i, e := range page.Entries {
+		// The old path of a renamed file would reveal a name in a directory that the link may not list.
 		if d.deny(access.List, e.Pending.GetMovedFrom()) {
 			e = proto.CloneOf(e)
 			page.Entries[i] = e
@@ -163,8 +165,8 @@ func (s *Service) query(ctx context.Context, ref *messages.LinkRef, q *messages.
 	return page, nil
 }
 
-// unreadable reports whether a policy denies reading the file of an entry, or a file of its release. The digest of a
-// release would confirm a guess of that file.
+// unreadable reports whether a policy denies reading the file of an entry, or a file of its release. The record must
+// then be withheld, too, because its digest would confirm a guess of that file.
 func (s *Service) unreadable(
 	ctx context.Context, ref *messages.LinkRef, d denials, e *messages.LinkEntry,
 ) (bool, error) {

@@ -48,6 +48,8 @@ func (l *sender) run(ctx context.Context) error {
 	for pause := pollEvery; l.cfg.Env.Sleep(ctx, pause); {
 		pause = pollEvery
 		last := l.from.last.Load()
+		// last can be a heartbeat old. The fresh queue of a cluster that takes writes is polled even if it was empty
+		// then, so that a new write does not wait for the next heartbeat.
 		if link.Queued(last.Site, l.queue).Files == 0 &&
 			(l.queue != messages.LinkQueue_LINK_FRESH || !link.Writable(last.Link)) {
 			continue
@@ -144,8 +146,10 @@ func (l *sender) sendPage(ctx context.Context, page *messages.LinkPage) error {
 		isRelease := verdict == messages.LinkVerdict_LINK_INCOMPLETE || verdict == messages.LinkVerdict_LINK_BUSY
 		switch t.ack.Queue = l.queueFor(max(size, entry.Pending.Bytes)); {
 		case t.decided(verdict):
+		// The receiver has refused this file before. It starts again in the first queue, and is sorted by size.
 		case slices.Contains([]string{noQuota, noLock, changeDenied}, entry.Pending.Reason) && size > 0: // accepted now
 			t.ack.Queue = messages.LinkQueue_LINK_FRESH
+		// The file is too large for this queue. Its ack moves it to the queue whose sender will send it.
 		case t.ack.Queue != l.queue:
 		case isRelease:
 			releases = append(releases, t)
@@ -158,6 +162,8 @@ func (l *sender) sendPage(ctx context.Context, page *messages.LinkPage) error {
 		}
 		acks = append(acks, t.ack)
 	}
+	// Small files are sent and acknowledged first, so that they do not wait for releases and large files. Those were
+	// left out of acks above, and are acknowledged one by one.
 	if err := l.sendWhole(ctx, whole); err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ const maxMisses = 128
 
 const noRoomForParts = "the tenant's limit on files in the receiving cluster has no room for its parts"
 
-// sendInParts sends a large file from where an earlier try has stopped. It returns an error only if a cluster does not
-// answer.
+// sendInParts sends a large file from where an earlier try has stopped. It returns an error only if ctx has ended or a
+// cluster is unavailable. Any other failure holds only this file.
 func (l *sender) sendInParts(ctx context.Context, t *transfer) error {
 	key := l.to.cluster + t.entry.Path
 	if _, busy := l.sending.LoadOrStore(key, true); busy { // an older version is being sent; this one stays queued
@@ -86,6 +86,7 @@ func (l *sender) sendParts(ctx context.Context, t *transfer) error {
 	var taken atomic.Uint64 // bytes claimed beyond begun.Offset
 	err = l.each(ctx, atOnce, atOnce, func(ctx context.Context, _ int) error {
 		for {
+			// Parts exceed the stride if the file would otherwise have more than maxParts.
 			piece := max(l.stride.Load(), size/maxParts+1)
 			offset := min(size, begun.Offset) + taken.Add(piece) - piece
 			if offset >= size {

@@ -74,6 +74,7 @@ func (s *Service) Drive(ctx context.Context, name string) {
 // drive runs one session of a link, and records why it has ended.
 func (s *Service) drive(ctx context.Context, name string) error {
 	ref := &messages.LinkRef{Name: name}
+	// The read fails unless this node is the master. Only the cluster that drives the link has a Dial.
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, nil, true)
 	if err != nil || page.Link.Dial == nil {
 		return err
@@ -86,6 +87,8 @@ func (s *Service) drive(ctx context.Context, name string) error {
 		return err
 	}
 	page, gone := s.cfg.Cluster.ReadLink(ctx, own.ref, nil, true)
+	// Sessions are retried every second, so an error is recorded only if it has changed. After gone, the link was
+	// removed, or this node is no longer the master, or cannot tell.
 	if gone != nil || page.Link.Report.Error == reason(err) {
 		return err
 	}

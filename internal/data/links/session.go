@@ -70,6 +70,7 @@ func (s *session) heartbeats(ctx context.Context) (err error) {
 	for err == nil && s.cfg.Env.Sleep(ctx, heartbeatEvery) {
 		began := s.cfg.Env.Now()
 		err = s.heartbeat(ctx)
+		// A heartbeat that has only waited behind content must not end the session and its transfers.
 		if !errors.Is(err, errChanged) && s.lineIsFull(began, s.cfg.Env.Now()) {
 			err = nil
 		}
@@ -133,6 +134,7 @@ func worthLogging(page *messages.LinkPage, report *messages.LinkReport) bool {
 		age >= link.ReportEvery.Milliseconds() {
 		return true
 	}
+	// Times that advance with every heartbeat are left out of the comparison, or each one would be logged.
 	kept.AtUnixMs = 0
 	kept.Peer.NowUnixMs = report.Peer.NowUnixMs
 	kept.Peer.SentUntilUnixMs = report.Peer.SentUntilUnixMs

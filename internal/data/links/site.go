@@ -25,6 +25,7 @@ func (s *Service) Serve(ctx context.Context, call *messages.LinkCall) (*messages
 	case model.CheckTenant(ref.GetTenant()) != nil || ref.Id == 0 ||
 		proto.Size(call.GetQuery()) > model.MaxCommandBytes:
 		return nil, invalid("the call names no link, or is too large")
+	// A peer may not set endpoints. It may create only a link that it has added itself, for the call's tenant.
 	case change.GetDial() != nil,
 		create != nil &&
 			(create.Dial != nil || create.Scope.GetTenant() != ref.Tenant || create.Scope.Founder != create.Peer):
@@ -105,6 +106,7 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 	if s.hashReusable(ctx, ref.Tenant, change.GetOffer().GetEntries(), verdicts) {
 		return busy, nil
 	}
+	// The catalog has judged only the remaining entries. Put the other verdicts back at their positions in the offer.
 	for _, w := range withheld {
 		verdicts = slices.Insert(verdicts, min(w.position, len(verdicts)), byte(w.verdict))
 	}
@@ -181,6 +183,8 @@ func (s *Service) changeInSteps(ctx context.Context, change *messages.ChangeLink
 		if err != nil {
 			return nil, err
 		}
+		// Id is the number of entries at the end that the catalog has not reached. Unfinished means that an activation
+		// needs further steps. These are made here until stepsFor has passed, and then the driver repeats its call.
 		left := int(result.GetId())
 		unfinished := result.GetUnfinished() != ""
 		if unfinished && s.cfg.Env.Now().Sub(began) < stepsFor {

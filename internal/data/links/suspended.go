@@ -22,6 +22,7 @@ const listDenied = "a bucket policy of this cluster denies listing the directory
 // prefix, so deeper directories need no check.
 func (d denials) unlistable(scope *messages.LinkScope) link.Suspended {
 	dirs := slices.Clone(scope.Prefixes)
+	// A link of the whole tenant is checked for each bucket that has a policy.
 	if slices.Contains(dirs, "/") {
 		dirs = nil
 		for _, bucket := range slices.Sorted(maps.Keys(d.policies)) {
@@ -96,6 +97,7 @@ func (s *Service) holdSuspended(ctx context.Context, ref *messages.LinkRef, d de
 		case suspended:
 			ack.Queue = messages.LinkQueue_LINK_HELD
 			ack.Reason = listDenied
+		// The entry stands for a directory that a walk has skipped (noteSkipped), and has nothing to send.
 		case link.IsSkipped(e.Path):
 			ack.Sent = true
 		case !held:

@@ -33,6 +33,7 @@ func (s *session) walks(ctx context.Context) error {
 			total, err = s.measure(ctx, s.row.Scope)
 			walk = next
 			next.TotalBytes = total.GetBytes()
+		// A later walk estimates its total from the previous one.
 		case next != nil:
 			next.TotalBytes = walk.CheckedBytes
 			walk = next
@@ -61,9 +62,11 @@ func (s *session) comparePage(ctx context.Context, walk *messages.LinkWalk) erro
 	if err != nil {
 		return err
 	}
+	// The peer has left its entries out, because they equal ours.
 	if bytes.Equal(own.Digest, peer.Digest) {
 		peer.Entries = own.Entries
 	}
+	// The peer's page may end before ours. Paths beyond the shorter page are compared in the next step.
 	if walk.After = own.Next; peer.Next != "" {
 		walk.After = peer.Next
 	}
@@ -86,6 +89,7 @@ func (s *session) comparePage(ctx context.Context, walk *messages.LinkWalk) erro
 		}
 	}
 	if walk.After == "" {
+		// 0 would mean that the walk is still in progress.
 		walk.EndedUnixMs = max(own.Site.NowUnixMs, 1)
 	}
 	if len(unequal) == 0 {
@@ -121,7 +125,8 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 			found[i] = append(found[i], &messages.LinkEntry{Path: path}) // renews its tombstone
 			continue
 		}
-		// A change on its way keeps its age. In a first walk the other cluster may lack older ones, too.
+		// A change that was pending, or made between the two reads, keeps its time, by which the link's lag is
+		// measured. Not so in a first walk: the other cluster may lack older changes of the path, too.
 		var onItsWay [2]*messages.LinkPending
 		if !walk.First {
 			onItsWay = [2]*messages.LinkPending{cmp.Or(before.Pending, pair[0].Pending), pair[1].Pending}
@@ -137,6 +142,7 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 				sent = true
 			}
 		}
+		// Only a difference that no recent or pending change explains is reported to the operator.
 		if proto.Equal(before, pair[0]) && pair[0].Pending == nil && pair[1].Pending == nil {
 			walk.Differences++
 			if !sent && !pair[0].Lost && !pair[1].Lost {
@@ -159,6 +165,7 @@ func (s *session) enqueue(ctx context.Context, e *end, entries []*messages.LinkE
 		if n < 0 {
 			n = len(entries)
 		}
+		// Send the paths before the next record, or that record alone if it is first.
 		n = max(n, 1)
 		enqueue := &messages.ChangeLink_Enqueue{Enqueue: &messages.LinkEntries{Entries: entries[:n]}}
 		if _, err := s.complete(ctx, e, &messages.ChangeLink{Kind: enqueue}); err != nil {

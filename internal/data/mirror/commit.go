@@ -49,6 +49,7 @@ func (m *Mirror) Commit(ctx context.Context, req Request, r *messages.Release) (
 
 // readListing reads and caches the listing of a release, or of the one that has replaced it.
 func (m *Mirror) readListing(ctx context.Context, req Request, r *messages.Release) ([]upstream.File, error) {
+	// After an error, r is tried as it is.
 	if newest, _ := m.release(ctx, req, r.Name); newest != nil {
 		r = newest
 	}
@@ -102,12 +103,14 @@ func (c *Commit) In(ctx context.Context, r *messages.Release, file upstream.File
 	return c.stat(ctx, releases.StoredPath(r, r.Directory+file.Path), file)
 }
 
+// stat returns the file at a stored path if it has the listed size and hash, and otherwise nil.
 func (c *Commit) stat(ctx context.Context, path string, file upstream.File) (*messages.ListedFile, error) {
 	s, err := c.m.store.Stat(ctx, c.req.Tenant, path, false)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return nil, nil
 	}
 	row := s.GetRow()
+	// The cluster verifies a SHA-256 itself. A Git SHA-1 is known only from the metadata that the download has stored.
 	sum := row.GetMeta()[upstream.MetaID]
 	if file.Algorithm() == upstream.SHA256 && row != nil {
 		sum = hex.EncodeToString(row.SHA256())
@@ -126,6 +129,7 @@ func (c *Commit) readRelease(ctx context.Context, read func(*messages.Release) e
 	}
 	for previous := ""; ; {
 		r, err := c.m.release(ctx, c.req, c.ID)
+		// The same key twice in a row shows that the release was not replaced during the read.
 		if r == nil || r.Key == previous {
 			return err
 		}
@@ -138,6 +142,7 @@ func (c *Commit) readRelease(ctx context.Context, read func(*messages.Release) e
 
 // verified returns the staged or published copy of a file, or nil.
 func (c *Commit) verified(ctx context.Context, file upstream.File) (*messages.ListedFile, error) {
+	// A file moves from the staging area to the release. Looking in that order cannot miss it.
 	found, err := c.stat(ctx, c.area()+file.Path, file)
 	if found == nil && err == nil {
 		err = c.readRelease(ctx, func(r *messages.Release) (err error) {

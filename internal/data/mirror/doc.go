@@ -8,5 +8,8 @@
 // the parts that are stored. Locks only prevent duplicate work: a part is never replaced, and a file is created only
 // from verified parts.
 //
+// A file is verified once its whole content has the hash in the listing. A file that fails is quarantined: no node
+// fetches it for a while. The mirror owns a repository that is allowed and has no local content.
+//
 // Read first: revision.go, commit.go, then transfer.go.
 package mirror

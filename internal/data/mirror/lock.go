@@ -32,6 +32,7 @@ const (
 
 // withLock waits for the lock, and calls work with a context that ends if the lock is lost.
 func (d download) withLock(ctx context.Context, work func(context.Context) error) error {
+	// A holder must not be 0.
 	holder := d.m.env.Random() | 1
 	err := d.acquire(ctx, holder)
 	if err != nil {
@@ -41,6 +42,8 @@ func (d download) withLock(ctx context.Context, work func(context.Context) error
 	awaitRelease := d.m.spawn(func() {
 		for d.m.env.Sleep(locked, renewInterval) {
 			err := d.Lease(ctx, lockName, holder, lockTerm)
+			// Only these errors prove that the lock is lost. After any other the work continues, which is safe, because
+			// the lock only prevents duplicate work.
 			if model.ReasonOf(err) == model.ReasonLeaseHeld || errors.Is(err, multipart.ErrNoUpload) {
 				cancel(err)
 			}
@@ -89,6 +92,7 @@ func (d download) reject(ctx context.Context, parts multipart.Parts) error {
 
 // rejection returns the row of partRejected, or nil.
 func (d download) rejection(ctx context.Context) (*messages.FileRow, error) {
+	// Parts lists the names after the given one. The first letter skips the numbered parts, but not partRejected.
 	parts, _, err := d.Parts(ctx, partRejected[:1], 1)
 	if len(parts) == 0 {
 		return nil, err
@@ -97,7 +101,8 @@ func (d download) rejection(ctx context.Context) (*messages.FileRow, error) {
 }
 
 // checkQuarantine returns corrupt if the file has recently failed verification on any node. After the quarantine it
-// aborts the upload, by whose id readers recognize the rejected parts.
+// aborts the upload. The next attempt then has another upload id, by which a reader of the rejected parts notices that
+// it must not continue.
 func (d download) checkQuarantine(ctx context.Context) error {
 	row, err := d.rejection(ctx)
 	switch {

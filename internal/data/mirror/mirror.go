@@ -117,6 +117,7 @@ func New(e env.Env, s Settings, store Store, log *slog.Logger, audit func(api.Au
 		s.Upstream.Env = e
 		m.upstream = upstream.New(s.Upstream)
 	}
+	// Until Run, the context is one that has ended, so that no job starts.
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.cancel(nil)
 	return m
@@ -189,7 +190,8 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 	if !m.Allows(tenant, repo) {
 		return false, nil
 	}
-	// Files are read first: those of the mirror appear only after its first release.
+	// The mirror's own files appear only after its first release. Files are read first, or a release between the two
+	// reads would make them look like local content.
 	files, unlisted := m.list(ctx, tenant, &messages.List{Prefix: repo.Directory(), Limit: 1})
 	dirs, err := messages.Ask(ctx, m.store, tenant,
 		&messages.ReleaseDirectoriesQuery{Prefix: repo.Directory(), Limit: 2})
@@ -201,6 +203,7 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 
 // awaitPublish waits for a publish in steps, which removes the staged files before their release appears.
 func (m *Mirror) awaitPublish(ctx context.Context, req Request) error {
+	// The page after all names has no releases, but says whether a publish is in progress.
 	const afterAllNames = "~"
 	for range retryAfter / pollInterval {
 		page, err := messages.Ask(ctx, m.store, req.Tenant,

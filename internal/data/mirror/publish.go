@@ -29,6 +29,7 @@ func (m *Mirror) publishListing(ctx context.Context, req Request, commit string)
 		return nil, model.Errorf(model.CodeTooLarge, op, "%s has more than %d files"+advice, req.Repo, maxFiles)
 	case err != nil:
 		return nil, err
+	// The listing is stored under this name, and would collide with the upstream's file.
 	case len(upstream.WithPrefix(files, model.MirrorListing)) > 0:
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"%s has a file %s"+advice, req.Repo, model.MirrorListing)
@@ -39,6 +40,7 @@ func (m *Mirror) publishListing(ctx context.Context, req Request, commit string)
 		}
 		return err
 	})
+	// The catalog binds a commit to its first listing permanently, even after the release was deleted.
 	if model.ReasonOf(err) == model.ReasonIDBound {
 		return nil, model.Errorf(model.CodeCorrupt, op,
 			"the upstream lists other files for the commit %s than this cluster has served, so it is rejected", commit)
@@ -121,6 +123,8 @@ func (c *Commit) startPublishing() {
 		if model.ReasonOf(err) == model.ReasonIDBound { // a staged file would block all others
 			_ = service.Discard(ctx, c.area())
 		}
+		// The job stays running during the pause, so the files that arrive meanwhile are published together by its next
+		// run.
 		if r, _ := c.m.release(ctx, c.req, c.ID); r.Partial() {
 			c.m.env.Sleep(ctx, time.Duration(r.Files)*pausePerFile)
 		}

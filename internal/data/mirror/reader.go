@@ -78,11 +78,14 @@ func (r *Reader) open(ctx context.Context) error {
 		if err := r.fetch(ctx); err != nil {
 			return err
 		}
+		// The upload has not begun yet, or has just become the file. The caller polls again.
 		if err = r.openPart(ctx); errors.Is(err, multipart.ErrNoUpload) {
 			return nil
 		}
 		return err
 	}
+	// The client has got unverified bytes of r.upload. They are known to be right only if the file was made of that
+	// upload.
 	if r.upload != nil && whole.Row.Meta[multipart.MetaUpload] != uploadID(r.upload) {
 		return model.Errorf(model.CodeCorrupt, op, "the download of %s was restarted", r.file.Path)
 	}
@@ -115,6 +118,8 @@ func (r *Reader) fetch(ctx context.Context) error {
 	return r.c.start(r.file).failure()
 }
 
+// openPart sets content if the part with the next byte is stored. Part boundaries follow from partEnd, so it can count
+// the parts before that one without reading them.
 func (r *Reader) openPart(ctx context.Context) error {
 	before := int32(0)
 	start := int64(0)
@@ -188,6 +193,7 @@ func (r *Reader) Send(write func([]byte) error) (err error) {
 	}
 	wait := env.Guard{Env: r.c.m.env, Report: func(*env.Panic) { cancel(errStopped) }}.Go(func() {
 		for r.c.m.env.Sleep(ctx, trickleInterval) {
+			// One byte always stays in reserve, so trickling never completes an unverified range.
 			send(nil, 1, 1)
 		}
 	})

@@ -47,6 +47,7 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ er
 	if err != nil || req.Revision == mirroring.Main || req.Revision == mirroring.MainTag {
 		return "", err
 	}
+	// setRevision may have left the revision without a tag. The caller then needs the commit to find the release.
 	if r, err := m.release(ctx, req, req.Revision); r != nil || err != nil {
 		return "", err
 	}
@@ -157,6 +158,7 @@ func (m *Mirror) follow(ctx context.Context, req Request, current *messages.Rele
 
 // fetchPathsOf fetches the paths that another commit has stored, including those that it stores meanwhile.
 func (c *Commit) fetchPathsOf(ctx context.Context, old *Commit) error {
+	// Clients keep requesting files of the old commit, so repeat until a round finds nothing new.
 	for fetched, before := map[string]bool{}, -1; len(fetched) > before; {
 		before = len(fetched)
 		wanted, err := old.storedPaths(ctx)

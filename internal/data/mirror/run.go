@@ -47,6 +47,7 @@ func (m *Mirror) resumeAbandoned() {
 			}
 			all, _ := m.releases(tenant).List(m.ctx, req.Repo.Directory())
 			for _, r := range all {
+				// The address of an area is a hash of its commit, so the commit is found by trying each release.
 				if AreaOf(req.Repo, r.Name) == area {
 					m.resume(req, r)
 				}

@@ -85,6 +85,7 @@ func (p *pool[T]) allows(owner string) bool {
 		}
 		return credit.AllowsPrincipal(own, together, 1, int64(free))
 	}
+	// An owner without a principal, such as the node itself, has only the limits of the pool.
 	return tenant == owner || (within(p.limit-p.running, func(j *job[T]) bool { return j.expires.IsZero() }) &&
 		within(maxResults-len(p.jobs), func(*job[T]) bool { return true }))
 }

@@ -71,6 +71,7 @@ func (c *Commit) transfer(ctx context.Context, file upstream.File) error {
 		return err
 	}
 	return d.withLock(ctx, func(ctx context.Context) error {
+		// Check again: the previous holder of the lock may have stored the file.
 		stored, err := c.verified(ctx, file)
 		if stored == nil && err == nil {
 			err = c.checkRoom(ctx, d)
@@ -81,6 +82,7 @@ func (c *Commit) transfer(ctx context.Context, file upstream.File) error {
 				return nil
 			}
 		}
+		// This includes success without a download. After corrupt, the upload stays, because it records the quarantine.
 		if !isTransient(err) && model.CodeOf(err) != model.CodeCorrupt {
 			_ = d.Abort(ctx) // otherwise it expires
 		}
@@ -114,6 +116,7 @@ func (c *Commit) checkRoom(ctx context.Context, d download) error {
 		return err
 	}
 	for _, u := range uploads {
+		// An upload's version is the log index at which it began, so all nodes agree on which downloads came first.
 		if u.Row.File.Version <= d.Row.File.Version {
 			paths[strings.TrimPrefix(u.Row.Path, c.area())] = true
 		}
@@ -157,6 +160,7 @@ func (c *Commit) download(ctx context.Context, d download, file upstream.File) e
 	stored, _ := parts.Sum()
 	content := c.m.client(c.req).Open(ctx, c.req.Repo, c.ID, file, int64(stored))
 	defer content.Close()
+	// An empty file needs one empty part.
 	for at := int64(stored); at < file.Size || len(parts) == 0; at = partEnd(file, at) {
 		name := multipart.PartName(int32(len(parts) + 1))
 		size := partEnd(file, at) - at
@@ -191,6 +195,8 @@ func (c *Commit) hashStored(ctx context.Context, u *multipart.Upload, hash io.Wr
 			closeErr := content.Close()
 			err = cmp.Or(err, closeErr)
 		}
+		// After a gap or a damaged part the file cannot be continued. ErrNoUpload is transient, so the next attempt
+		// starts from the beginning.
 		if part.Path != multipart.PartName(int32(i+1)) || model.CodeOf(err) == model.CodeCorrupt {
 			return nil, cmp.Or(u.Abort(ctx), multipart.ErrNoUpload)
 		}

@@ -80,6 +80,7 @@ func (m *mover) run(ctx context.Context, e env.Env) error {
 func (m *mover) pass(ctx context.Context, k kind) bool {
 	s := m.state
 	walk := m.state.Walk
+	// A new pass begins. A job that is resumed within a pass keeps its totals and its skipped files.
 	if walk.Cursor == "" {
 		if !m.retry(ctx, func() error { return m.survey(ctx, k) }) {
 			return false

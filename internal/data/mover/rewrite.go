@@ -86,6 +86,8 @@ func (r rewrite) move(ctx context.Context, cursor string) (next string, err erro
 	}
 	marks := window{env: r.env}
 	for _, f := range page.Records {
+		// A file can span pages. It is marked as encrypted only on its last one, and only if all its records were
+		// readable.
 		if f.Unmarked && !f.More && errorOf(f) == nil && marks.awaitRoom() {
 			var err error
 			marks.start(func() { err = r.Edge.MarkEncrypted(ctx, f) }, func() error { return err })
@@ -124,6 +126,7 @@ func (r rewrite) rewriteRecords(ctx context.Context, due []*dueRecord) (map[uint
 			case replaced:
 				r.moved(d.ContentBytes())
 				r.publish(ctx, nil)
+			// The record would gain nothing and stays, but its bytes count as progress.
 			case err == nil:
 				r.state.DoneBytes += d.ContentBytes()
 			}
@@ -156,6 +159,7 @@ func (r rewrite) endPass(ctx context.Context) (done bool, err error) {
 	walk := r.state.Walk
 	inUse := slices.ContainsFunc(keys.AccountOf(status).Versions,
 		func(u keys.Use) bool { return u.State == keys.StateReplaced })
+	// A pass without failures may still have missed files that moved behind its cursor.
 	if walk.SkippedFiles == 0 {
 		if err := r.findMissed(ctx); err != nil {
 			return false, err

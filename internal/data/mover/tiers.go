@@ -54,6 +54,7 @@ func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) (err err
 	move := func() error {
 		return t.Edge.MoveByRule(ctx, due, func(bytes uint64) (uint64, error) { return t.grant(ctx, bytes) })
 	}
+	// Only a file of several extents can fail after it has written parts, so only such a file is delayed.
 	if due.SizeBytes > model.MaxExtentBytes {
 		err = t.delays.try(fileID{due.Tenant, due.Path, due.SizeBytes, due.Tier}, t.env.Now, move)
 	} else {
@@ -70,6 +71,7 @@ func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) (err err
 func changed(err error) bool {
 	switch model.CodeOf(err) {
 	case model.CodeNotFound, model.CodeConflict, model.CodePreconditionFailed:
+		// An object lock is an obstacle and not a change, so such a file is reported as skipped.
 		return model.ReasonOf(err) != "locked_tier"
 	}
 	return false

@@ -147,6 +147,7 @@ func (u *Upload) compose(ctx context.Context, m *messages.ComposeFile) (*message
 	if model.ReasonOf(err) != model.ReasonNotAssembled {
 		return result, err
 	}
+	// Each step returns the identity of the assembly in Version, and sets Id while further steps are needed.
 	for assembly, more := uint64(0), true; more; assembly, more = result.Version, result.Id != 0 {
 		result, err = u.change(ctx,
 			&messages.ChangeMultipart{Action: messages.ChangeMultipart_ASSEMBLE, File: m.File, Parts: m.Parts})

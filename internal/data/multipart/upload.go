@@ -95,6 +95,7 @@ func (u *Upload) Begin(ctx context.Context, t Target) (created bool, err error) 
 		if err == nil {
 			u.Row = &messages.MultipartRow{File: rowOf(t.File, result), Path: t.File.Path, Key: t.Key}
 		}
+		// precondition_failed means that another request has just created the upload. The next round finds it.
 		if model.CodeOf(err) != model.CodePreconditionFailed {
 			return err == nil, err
 		}
@@ -121,6 +122,7 @@ func (u *Upload) read(ctx context.Context) error {
 	u.Row = nil
 	page, err := messages.Ask(ctx, u.Store, u.Tenant,
 		&messages.UploadsQuery{Bucket: u.Bucket, NamePrefix: u.Name, Limit: 1})
+	// The query matches by prefix. An exact match sorts first.
 	if found := page.GetUploads(); len(found) > 0 && found[0].Ref.Name == u.Name {
 		u.Row = found[0].Row
 	}

@@ -95,6 +95,7 @@ func (o Objects) Open(ctx context.Context) error {
 
 // CloseIfEmpty ends the area unless it has files or multipart uploads.
 func (o Objects) CloseIfEmpty(ctx context.Context) error {
+	// ExpectFiles points to 0, which makes the discard conditional on an empty area.
 	return o.change(ctx, &messages.ChangeRelease{Action: messages.ChangeRelease_DISCARD, ExpectFiles: new(uint64)})
 }
 
@@ -143,6 +144,7 @@ func (o Objects) PutFile(ctx context.Context, name string, req *model.PutRequest
 	}
 	req.Tenant = o.Tenant
 	req.Path = o.Area + name
+	// Late runs after the body was read and just before the commit, which is the last chance to open the area.
 	req.Late = func() model.Digests {
 		_ = o.Open(ctx) // a commit may have ended the area during the transfer; the write reports a failure
 		return req.Digests

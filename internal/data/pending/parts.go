@@ -91,6 +91,7 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 	}
 	before := chainingValue(sha256.New())
 	if part > 1 {
+		// Parts lists the names after the given one, so this finds the predecessor, if it has arrived.
 		previous, _, err := u.Parts(ctx, multipart.PartName(int32(part-2)), 1)
 		if err != nil {
 			return retryIfEnded(err)
@@ -101,6 +102,7 @@ func (o Objects) PutPart(ctx context.Context, l Layout, part int64, content io.R
 		}
 	}
 	req := &model.PutRequest{Size: l.SizeOf(part), Body: content}
+	// Without the predecessor's value resume fails. The part is then stored unhashed, and the completion reads it.
 	if sum, err := resume(before, (part-1)*l.PartBytes); err == nil {
 		req.Meta = map[string]string{metaBefore: before}
 		req.Digest = sum
@@ -151,6 +153,7 @@ func (o Objects) Abort(ctx context.Context, l Layout) error { return o.upload(l)
 func (o Objects) hashParts(ctx context.Context, u *multipart.Upload, l Layout, parts multipart.Parts) (OID, error) {
 	value := chainingValue(sha256.New())
 	for i, p := range parts {
+		// The part was hashed from this very state, so its stored result is right without reading it.
 		if p.Row.Meta[metaBefore] == value {
 			value = p.Row.Digests.GetChecksum()
 			continue
@@ -207,6 +210,7 @@ func chainingValue(sum hash.Hash) string {
 // resume returns a SHA-256 that has a chaining value after so many bytes. It fails for an empty value.
 func resume(value string, hashedBytes int64) (hash.Hash, error) {
 	words, err := hex.DecodeString(value)
+	// The marshalled state is the magic, the chaining value, the buffer of an incomplete block (empty), and the length.
 	state := slices.Concat([]byte(stateMagic), words, make([]byte, sha256.BlockSize))
 	state = binary.BigEndian.AppendUint64(state, uint64(hashedBytes))
 	sum := sha256.New()

@@ -37,6 +37,7 @@ type reservation struct {
 // body return that error. The caller must call done after the write, unless there is an error.
 func (o Objects) Reserve(ctx context.Context, req *model.PutRequest) (done func(), err error) {
 	principal := credit.PrincipalOf(ctx)
+	// A copy normally shares the records of its source, and so needs no room.
 	if o.Space == nil || principal == "" || req.CopyOf != nil || req.Size == 0 {
 		return func() {}, nil
 	}
@@ -54,6 +55,8 @@ func (o Objects) Reserve(ctx context.Context, req *model.PutRequest) (done func(
 	if err != nil {
 		return nil, err
 	}
+	// The room is what the catalog does not hold yet. A write that ends during this lookup may be counted twice, in the
+	// catalog and in takenBytes, but is never missed, because begin has read doneBytes first.
 	r.limit += quota.PendingRoom(status, held.GetPendingBytes())
 	if req.Size < 0 {
 		r.body = req.Body

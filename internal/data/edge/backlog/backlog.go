@@ -131,6 +131,9 @@ func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
 			case ctx.Err() != nil:
 				u.endWait(model.Errorf(model.CodeOverloaded, "admit upload",
 					"the request ended while it waited for other uploads: %w", ctx.Err()))
+			// Two cases bypass the window. The node was not ready at two checks in a row, which is longer than a
+			// failover, so the upload should get the node's error. Or a started upload has waited for so long that an
+			// idle timeout could end it.
 			case !ready && !wasReady, !u.admittedAt.IsZero() && now.Sub(u.since) >= overdueAfter:
 				u.grant(now, leastPartBytes)
 			}
@@ -171,6 +174,7 @@ func (u *Upload) Close(completed bool) {
 		u.endReading()
 		q.uploads--
 		if completed {
+			// A writer that starts its next upload now takes this vacancy, and does not count as growth of the queue.
 			q.vacancies = min(q.vacancies+1, q.uploads)
 		} else {
 			q.grewAt = now // the clients of other old uploads may have left, too
@@ -248,6 +252,7 @@ func (u *Upload) startLease() {
 	sent := u.sent
 	u.stopLease = u.backlog.env.After(readLease, func() {
 		u.change(func(now time.Time) {
+			// The timer may have fired just as it was stopped, so check that this part is still being read.
 			if u.sent == sent && u.reading > 0 {
 				u.onLeaseEnd(now)
 			}
@@ -264,6 +269,8 @@ func (u *Upload) onLeaseEnd(now time.Time) {
 	if q.reading+q.storing > u.reading { // other uploads run, and share the link with it
 		due = min(due, leastPartBytes)
 	}
+	// Renew if, at this rate, the client sends the due bytes within maxRenewals leases, and is not much slower than the
+	// node stores.
 	if bytes*maxRenewals >= due && pace.keptUp(bytes) {
 		if pace.bytes == 0 && q.reading+q.storing == u.reading && len(q.fresh) > 0 {
 			q.fresh[0].grant(now, leastPartBytes) // to measure the pace, since this client may be slow

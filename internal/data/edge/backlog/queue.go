@@ -98,6 +98,7 @@ func (q *queue) next(now time.Time, window int64) *Upload {
 	switch {
 	case q.overloaded(now):
 		fresh = q.fresh[len(q.fresh)-1]
+		// The shared turn has waited since the last admission, however long each upload has.
 		freshSince = q.admittedAt
 	case len(q.fresh) > 0:
 		fresh = q.fresh[0]

@@ -47,7 +47,9 @@ func (p *piece) weight() int64 {
 }
 
 func (c *cache) add(p *piece) {
+	// A piece that has served more bytes than it holds was read again, at least in part.
 	c.insert(p, p.served > p.bytes() || c.ghosts[p.ghost()] > 0)
+	// The hot segment is limited to three quarters, so that new pieces always have room. Its oldest become cold.
 	for c.hot.bytes > c.limit/4*3 {
 		c.insert(c.takeOldest(&c.hot), false)
 	}

@@ -41,6 +41,7 @@ func (s *Source) newRead(from, to uint64) *erasure.Read {
 // false if the piece must wait for room in a window.
 func (l *scheduler) dispatchCoded(p *piece, now time.Time) bool {
 	for i, h := range p.src.Holders {
+		// A holder can be excluded by the timeout of another piece. Tell the read, so that it plans without it.
 		if err := p.failed[h.Disk]; err != nil && !p.read.Asked(i) {
 			p.read.Deliver(i, erasure.Piece{}, err)
 		}
@@ -48,6 +49,7 @@ func (l *scheduler) dispatchCoded(p *piece, now time.Time) bool {
 	for !p.read.Done() {
 		views := l.view(p, now)
 		candidates := p.read.Candidates(func(i int) bool { return views[i].Standing == reads.Good })
+		// No further request is needed now. The piece leaves the queue, and the next reply queues it again.
 		if len(candidates) == 0 {
 			return true
 		}
@@ -63,6 +65,7 @@ func (l *scheduler) dispatchCoded(p *piece, now time.Time) bool {
 		p.after = nil
 		l.start(p, i, views[i], now)
 	}
+	// The read needs no more replies, so cancel the requests that are still in flight.
 	for len(p.attempts) > 0 {
 		l.end(p.attempts[0].lose(now))
 	}

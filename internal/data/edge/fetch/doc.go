@@ -5,6 +5,10 @@
 // is then requested in one or more attempts. When its last reader releases it, a piece enters the cache if it is
 // complete, and is cancelled otherwise.
 //
+// A hedge is a second attempt, at another holder, for a piece that is late. A probe is a request that measures an idle
+// holder again. A prefetched piece is chained if it waits for the one before it. A convoy is the sequential readers of
+// one file.
+//
 // The package knows nothing of paths, access or the catalog: callers look the file up first. One mutex guards all
 // state, and is never held while waiting or copying. Time and goroutines come from an Env.
 //

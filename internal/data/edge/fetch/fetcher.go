@@ -126,6 +126,7 @@ func (f *Fetcher) tick() {
 	f.mu.Lock()
 	defer f.unlock()
 	f.ticking = false
+	// The wait is sampled: each queued piece counts as having waited for the whole tick.
 	f.cfg.Waits.Add(pace.HolderWindow, len(f.small.queue)+len(f.large.queue), reads.MinHedgeDelay)
 	f.small.hedge()
 	f.large.hedge()

@@ -126,12 +126,15 @@ func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces
 		found := i < len(known) && known[i].from <= from
 		var p *piece
 		switch {
+		// These reads get a private piece, which is neither shared nor cached: a direct read, the retry of a coded
+		// piece that is still being fetched, and a small read that would otherwise wait for a large piece.
 		case src.Direct, found && src.Retry && known[i].body == nil && known[i].read != nil,
 			found && urgent && known[i].body == nil && known[i].scheduler == &f.large:
 			p = r.newPiece(ctx, src, b, from, min(to, end))
 		case found:
 			p = known[i]
 			f.cache.remove(p)
+			// A retry has newer holders and a longer timeout. The shared piece takes both, and tries all holders again.
 			if p.body == nil && src.Retry && !p.src.Retry {
 				p.src = src
 				p.failed = nil

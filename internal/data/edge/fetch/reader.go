@@ -83,6 +83,7 @@ func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []b
 func (r *Reader) expedite(pieces []*piece) {
 	for _, p := range pieces {
 		p.unchain()
+		// The first bufferedBytes do not count: a socket takes them immediately, even from a slow client.
 		if p.body == nil && !r.parallel && r.position.At-r.start >= bufferedBytes {
 			r.parallel = true
 			for _, a := range r.ahead {
@@ -126,6 +127,8 @@ func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint
 		return false
 	}
 	for _, p := range r.claim(ctx, src, from, to, nil) {
+		// Until the reader catches up, its own large pieces are fetched one after the other. Bursts from several
+		// holders would overflow the switch (docs/decisions/0047).
 		if !r.parallel && len(r.ahead) > 0 && p.claims == 1 && p.body == nil && p.scheduler == &f.large {
 			p.after = r.ahead[len(r.ahead)-1].piece
 		}
@@ -160,6 +163,7 @@ func (r *Reader) advance(offset uint64) (pause time.Duration) {
 	for _, other := range f.convoys[r.file] {
 		pause = max(pause, reads.Pause(r.position, other.measure(now), step, share))
 	}
+	// Pauses lower the average rate. The rate before the first one limits how much others can slow this reader.
 	if pause > 0 && r.position.FreeRate == 0 {
 		r.position.FreeRate = r.position.Rate
 	}

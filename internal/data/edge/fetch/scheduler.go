@@ -77,7 +77,8 @@ func (a *attempt) request() *messages.ReadExtent {
 	return m
 }
 
-// lose records that a hedge has made the attempt unnecessary, if it had one.
+// lose penalizes the holder of an attempt that was overtaken by its hedge. It does nothing if the attempt was not
+// hedged, and returns a.
 func (a *attempt) lose(now time.Time) *attempt {
 	if a.hedged {
 		a.peer.stuck = !a.peer.active.After(a.sent)
@@ -137,9 +138,11 @@ func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
 			v.Quiet = now.Sub(peer.active)
 		}
 		switch {
+		// A holder is not asked twice for one piece: it has failed, or has a request for it already.
 		case p.failed[h.Disk] != nil || (len(p.attempts) > 0 && p.attempts[0].peer == peer), p.read != nil &&
 			p.read.Asked(i):
 			v.Standing = reads.Excluded
+		// Without its estimate the holder looks unmeasured, and so gets a request that measures it again.
 		case mayProbe && v.DueForProbe(now.Sub(peer.active)):
 			v.Estimate = reads.Estimate{}
 		case peer.failed, peer.link.silent:
@@ -173,6 +176,8 @@ func (l *scheduler) dispatchPiece(p *piece, now time.Time) bool {
 	case len(p.failed) == len(p.src.Holders):
 		l.fetcher.finish(p, nil, p.failed)
 		return true
+	// An earlier piece of this volume has found no room, so this one would not either. That does not follow for a piece
+	// with failures, because it chooses among fewer holders.
 	case p.failed == nil && l.blocked[p.block.volume], p.chained():
 		return false
 	}
@@ -193,6 +198,7 @@ func (l *scheduler) hedge() {
 	for e := l.inFlight.Front(); e != nil; e = e.Next() {
 		a := e.Value.(*attempt)
 		p := a.piece
+		// A replicated piece has one hedge at a time. A coded piece has many requests, and each is hedged once.
 		if (p.read == nil && len(p.attempts) > 1) || (p.read != nil && a.hedged) {
 			continue
 		}
@@ -281,6 +287,7 @@ func (l *scheduler) onContent(a *attempt, r Reply) {
 		l.onFragment(a, r, nil)
 		return
 	}
+	// The hedge has won against the first attempt.
 	if p.attempts[0] != a {
 		p.attempts[0].lose(now)
 	}

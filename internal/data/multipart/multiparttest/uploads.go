@@ -45,6 +45,7 @@ func (s *Uploads) ChangeMultipart(_ context.Context, m *messages.ChangeMultipart
 		return &messages.CommandResult{Version: s.begun}, nil
 	}
 	u, err := s.find(m.Tenant, m.Upload)
+	// For an unknown upload, EndUpload only returns the error.
 	if err != nil || m.Action == messages.ChangeMultipart_ABORT {
 		return nil, s.EndUpload(m.Tenant, m.Upload)
 	}
