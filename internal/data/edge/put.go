@@ -52,7 +52,8 @@ func (c *Client) ExpectPut(owner string, size int64) error {
 	return c.backlog.Expect(owner)
 }
 
-// Overloaded reports whether an owner's large uploads arrive faster than they complete.
+// Overloaded reports whether an owner's large uploads arrive faster than they complete. Unlike in ExpectPut, owner is a
+// tenant or a PutRequest.MemoryOwner, without a principal.
 func (c *Client) Overloaded(owner string) bool { return c.backlog.Overloaded(owner) }
 
 // put is Put with two further choices. modifiedUnixMs is the file's time of modification, or 0 for the time of the

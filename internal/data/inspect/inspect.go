@@ -107,6 +107,8 @@ func (m Machine) examine(d *doctor.Directory, fsys vfs.FS) error {
 	d.ByTakeover = node.Abandoned
 	d.Stale = node.StaleAt != 0
 	d.Peers = node.Peers
+	// With the mark of the disks, a data directory that was rolled back shows as a log that has lost its end. The dry
+	// run keeps this write off the disk.
 	if err := recovery.RaiseLogMark(dir, m.open, m.Disks...); err != nil {
 		return err
 	}
@@ -123,6 +125,7 @@ func (m Machine) examine(d *doctor.Directory, fsys vfs.FS) error {
 
 func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks []*recovery.Disk) error {
 	d.Log = doctor.NoLog
+	// A node that has joined and never was a voter or a learner has no log.
 	if node.Joined && !node.HeldLog {
 		return nil
 	}
@@ -138,6 +141,7 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 	d.Log = doctor.Intact
 	d.End = logconf.End{Self: node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 	others := logconf.Others(end.Conf, node.RaftID)
+	// The only member of a log has nobody to take over from.
 	if len(others) == 0 {
 		return nil
 	}
@@ -150,6 +154,7 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 		preview.Adoptable = left.Adoptable
 		d.Removed = left.Removed
 	}
+	// A takeover is offered only if this node is still a member of the log, and was not removed from the cluster.
 	if logconf.Contains(end.Conf, node.RaftID) && !slices.Contains(d.Removed, node.RaftID) {
 		d.Takeover = preview
 	}
@@ -166,6 +171,7 @@ func whyUnusable(fsys vfs.FS, node datadir.NodeFile, err error) string {
 
 // PreviewRecovery runs `tiercel recover` without --yes over the stopped directories and the disks.
 func (m Machine) PreviewRecovery(f doctor.Findings) *doctor.Recovery {
+	// Without DiscardLog, the preview would be refused if any directory has an intact log.
 	opt := recovery.Options{OpenDisk: m.open, Random: m.Random, Now: m.Now, Stop: m.Stop, DiscardLog: true}
 	for _, d := range f.Directories {
 		if d.State != doctor.Stopped {
@@ -178,6 +184,7 @@ func (m Machine) PreviewRecovery(f doctor.Findings) *doctor.Recovery {
 		defer fsys.Close()
 		opt.Dirs = append(opt.Dirs, recovery.Dir{Name: d.Path, FS: fsys})
 	}
+	// A recovery needs a directory. An empty one stands in for the lost directory of the first disk's node.
 	if len(opt.Dirs) == 0 {
 		opt.Dirs = []recovery.Dir{{Name: "an empty directory", FS: vfs.NewMemFS(1)}}
 	}

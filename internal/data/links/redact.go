@@ -22,7 +22,8 @@ func (s *Service) mustRedact(ctx context.Context, row *messages.LinkRow) bool {
 func (s *Service) pageForPeer(ctx context.Context, page *messages.LinkPage) *messages.LinkPage {
 	row := page.Link
 	drives := page.Link.Dial != nil
-	// With empty queues and no walk of its own, this cluster has no totals to hide, and need not read the policies.
+	// A cluster that does not drive the link and has empty queues has no totals to hide, and need not read the
+	// policies.
 	if (!drives && link.Backlog(page.Site).Files == 0) || !s.mustRedact(ctx, row) {
 		return page
 	}

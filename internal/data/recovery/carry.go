@@ -18,8 +18,9 @@ import (
 const formatRecord = "TIERCEL.format"
 
 // Export writes the parts of checkpoints and journal that are in the directories to a tar, for a recovery on another
-// machine (Options.Carried). It changes nothing, and returns the number of parts.
+// machine (Options.Carried). It replaces no log and no identity, and returns the number of parts.
 func Export(opt Options, w io.Writer) (count int, err error) {
+	// An export is allowed even if a log is intact. DiscardLog only skips that check.
 	opt.DiscardLog = true // nothing is discarded here
 	_, err = withSources(opt, func(s *sources) error {
 		s.survey()
@@ -67,6 +68,7 @@ func (s *sources) addExport(from Dir) error {
 	if err != nil {
 		return model.Errorf(model.CodeNotFound, op, "%s cannot be read: %w", from.Name, err)
 	}
+	// The file stays open, because its parts are read only when the recovery needs them.
 	s.opened = append(s.opened, f)
 	return eachInTar(f, from.Name+" is not an export of `tiercel recover`, or is cut off",
 		func(head *tar.Header, body *io.SectionReader) error {

@@ -32,6 +32,7 @@ func OpenLive(path string) (vfs.FS, error) {
 			_, _ = datadir.ExamineDisk(fs) // the caller meets any error again
 		}
 	})
+	// A system call that hangs cannot be interrupted, so after the timeout its goroutine is left behind.
 	if !e.WaitFor(context.Background(), probeTimeout, done) {
 		return nil, model.Errorf(model.CodeUnavailable, "open disk", "it does not respond")
 	}
@@ -97,6 +98,8 @@ func (all *Disks) add(dir *datadir.Dir, open OpenPath, path string) error {
 		return err
 	}
 	d := &Disk{DiskFile: locked.Identity(), Path: path, FS: fs, lock: locked}
+	// A directory is a clone if its disk is open already, or if the node has since used that disk at another path, with
+	// a higher incarnation.
 	outdated := func(k datadir.KnownDisk) bool {
 		return k.ID == d.DiskID && k.Path != path && d.Incarnation < k.Incarnation
 	}

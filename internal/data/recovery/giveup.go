@@ -48,6 +48,8 @@ func (g *GivenUp) Notice() string {
 func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, error) {
 	id := dir.Identity()
 	out := &GivenUp{Reason: id.GaveUpLog, Removed: id.GaveUpLog == datadir.RemovedFromLog}
+	// ReplacedFrom is the index from which the cluster's log differs from this one. Without it there is nothing to
+	// keep.
 	if id.ReplacedFrom != 0 {
 		if err := keepReplaced(dir, open); err != nil {
 			return nil, err
@@ -105,6 +107,7 @@ func setAsideVolumes(volumes *volume.Store, made []uint64) error {
 		if !slices.Contains(made, uint64(state.ID)) {
 			continue
 		}
+		// A damaged copy is quarantined even if it cannot be fenced.
 		if _, err := volumes.Fence(state.ID); err != nil && state.Damage == "" {
 			return err
 		}
@@ -153,9 +156,11 @@ func (k *fileSaver) keepFrom(b *base) error {
 			k.part.Volumes = append(k.part.Volumes, v.Id)
 		}
 	}
+	// A few entries before from may be lost, too (archive.Margin).
 	if err := k.tenants(k.from - min(k.from, archive.Margin)); err != nil {
 		return err
 	}
+	// The replay finds paths by binary search. The second pass adds none, so they are those of the committed state.
 	slices.Sort(k.part.Paths)
 	k.unsure = true
 	if err := b.applyLog(k.fs, math.MaxUint64, k.noteRemoval); err != nil {
@@ -166,6 +171,7 @@ func (k *fileSaver) keepFrom(b *base) error {
 			k.part.Volumes = append(k.part.Volumes, v.Id)
 		}
 	}
+	// If the lost entries may have revoked a credential or a grant, the replay suspends all credentials.
 	at := b.cat.AccessTotals().RestrictedAt
 	k.part.AccessRestricted = at != 0 && at+archive.Margin >= k.from
 	return k.tenants(k.part.Committed + 1)
@@ -252,9 +258,13 @@ func (k *fileSaver) tenant(name string, from uint64) error {
 			if !k.unsure {
 				k.part.Paths = append(k.part.Paths, pathHash(name, f.Path))
 			}
+			// An older file is kept only if compaction has moved its content in these entries. The cluster then looks
+			// for it at the old address, which may be gone.
 			if f.Row.LogIndex() < from && !slices.ContainsFunc(k.cat.Extents(f.Row), k.moved) {
 				continue
 			}
+			// A trial copy finds out whether this node has all of the content, because a tar cannot skip a file that it
+			// has begun. Any other file is only listed, and the replay fetches it from the nodes that have it.
 			tooLong := f.Row.ManifestExtents > maxKeptExtents && verbatim(f.Row, k.cat.Extents(f.Row))
 			if tooLong || k.copyContent(io.Discard, f.Row) != nil {
 				away := &messages.LostFile{Tenant: name, Path: f.Path, Row: proto.CloneOf(f.Row)}
@@ -283,6 +293,8 @@ func (k *fileSaver) tenant(name string, from uint64) error {
 	})
 }
 
+// file writes a kept file to a tar, with its row in a PAX record. The row has extents only if the file is kept
+// verbatim, because the replay then needs the length and the encoding of each record.
 func (k *fileSaver) file(out *tar.Writer, f *messages.ListedFile) error {
 	row := proto.CloneOf(f.Row)
 	row.Extents = nil

@@ -119,11 +119,13 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 	if err != nil {
 		return err
 	}
+	// After a backup, the first start replaces the CA (see retireAuthorities), so the old certificate must not be used.
 	if report.Backup {
 		if err := dir.DropCertificate(); err != nil {
 			return err
 		}
 	}
+	// The cluster has a managed CA, so the directory is marked as secure even if it is new and has no certificate.
 	if len(b.authorities()) > 0 {
 		if err := dir.MarkSecure(); err != nil {
 			return err

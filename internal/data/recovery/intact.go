@@ -11,7 +11,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// refuseIntact returns an error if a node could start on its log, because another command would lose less.
+// refuseIntact returns an error if a node could start on its log, because another command would lose less. worker is
+// set for AsWorker.
 func (s *sources) refuseIntact(worker bool) error {
 	var logs []*source
 	for _, d := range s.dirs {
@@ -23,6 +24,8 @@ func (s *sources) refuseIntact(worker bool) error {
 		refusal, _ := errors.AsType[*model.Error](err)
 		denied, _ := errors.AsType[*fs.PathError](err)
 		switch {
+		// A log that this program or this user cannot read is not known to be damaged. Any other error means that the
+		// log is unusable, which is what a recovery is for.
 		case model.ReasonOf(err) == model.ReasonFormat:
 			return model.Errorf(model.CodeConflict, op, "the log of %s may be intact: %s", d.name, refusal.Message)
 		case denied != nil && errors.Is(denied, fs.ErrPermission):
@@ -33,7 +36,7 @@ func (s *sources) refuseIntact(worker bool) error {
 			logs = append(logs, d)
 		}
 	}
-	// These nodes have not seen a higher generation.
+	// left has the nodes that could still start on their log. One that has met a higher generation cannot.
 	left := slices.DeleteFunc(slices.Clone(logs), func(d *source) bool { return d.node.SupersededBy != 0 })
 	switch {
 	case worker && len(left) > 0:

@@ -54,6 +54,8 @@ func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 		}
 	}
 	here := func(m *messages.VolumeMember) bool { return messages.NodeOf(m.Disk) == self }
+	// A volume stays readable completely if it has no live data or the other remaining nodes suffice; as far as this
+	// node's copy reaches if that copy is needed; and otherwise not at all.
 	left, _ := countBeyond(b.cat, func(row *messages.VolumeRow) uint64 {
 		elsewhere := func(m *messages.VolumeMember) bool { return !here(m) && !lost[messages.NodeOf(m.Disk)] }
 		switch spare := row.Tolerates(elsewhere); {
@@ -100,6 +102,7 @@ func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint6
 			row, _ := cat.Volume(n.Extent.Volume)
 			left.Bytes += n.Extent.RecordBytes * uint64(row.Scheme().Data()) // the extent has the size of one fragment
 			file := n.Tenant + "\x00" + n.Path
+			// The extents of a file are consecutive, so comparing with the previous one counts each file once.
 			if n.Upload == 0 && n.Tenant != model.SystemTenant && file != last {
 				left.Files++
 				if len(paths) < maxMissing {

@@ -62,6 +62,7 @@ func (s *sources) openNodes(opt Options) error {
 		var former []datadir.DiskFile
 		if isNew, _ := datadir.IsNew(d.FS); isNew && opt.replacesLostDir() { // readInputs has reported any error
 			former = named[0].files
+			// Opening an empty directory would make it that of a node, so a preview opens one in memory instead.
 			if !opt.Apply {
 				d.FS = vfs.NewMemFS(1)
 			}

@@ -19,6 +19,7 @@ func (r *redoRun) fetch(ctx context.Context, f *messages.LostFile) error {
 	waiting := len(r.waiting)
 	err := r.store(ctx, f, r.isCommitted(f), func(req *model.PutRequest) error {
 		body := r.bodyOf(ctx, f.Row)
+		// Read the first extent before the write begins, so that content which is on no node fails without a request.
 		body.next()
 		if body.err != nil {
 			return body.err
@@ -30,6 +31,7 @@ func (r *redoRun) fetch(ctx context.Context, f *messages.LostFile) error {
 		}
 		return err
 	})
+	// store also returns nil if it has only added the file to r.waiting.
 	r.storedAway[f] = err == nil && len(r.waiting) == waiting
 	return err
 }
@@ -81,6 +83,7 @@ func (r *redoRun) readBody(ctx context.Context, e *messages.Extent) ([]byte, err
 	if row := codedRow(r.part, e.Volume); row != nil {
 		return r.readFragments(ctx, row, e)
 	}
+	// errNowhere is final, so it is returned only if no disk is unreachable and every other one reports not_found.
 	failed := mayBeOn(r.unreachableDisks)
 	for _, disk := range r.reachableDisks {
 		reply, err := r.cluster.ReadAside(ctx, disk, &messages.ReadExtent{Extent: e, To: e.BodyBytes})

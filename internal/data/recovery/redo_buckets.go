@@ -20,6 +20,8 @@ func readAll[P messages.Page](k *fileSaver, tenant string, q messages.QueryFor[P
 // buckets keeps the buckets of a tenant.
 func (k *fileSaver) buckets(tenant string) {
 	for _, b := range readAll(k, tenant, &messages.BucketsQuery{}).Buckets {
+		// The first pass keeps all buckets, by which removeBuckets finds the deleted ones. The second adds only
+		// changes.
 		if !k.unsure || b.Row.Version > k.part.Committed {
 			k.part.Buckets = append(k.part.Buckets, b)
 		}
@@ -29,6 +31,7 @@ func (k *fileSaver) buckets(tenant string) {
 // storeBuckets replays the creations and changes of buckets. It must precede all deletions (Gap.RemovedAt).
 func (r *redoRun) storeBuckets(ctx context.Context) error {
 	for _, kept := range r.part.Buckets {
+		// The cluster has had this version, so any difference is a later change by a client.
 		if kept.Row.Version < min(r.gap.Common, r.gap.From) {
 			continue
 		}
@@ -38,10 +41,14 @@ func (r *redoRun) storeBuckets(ctx context.Context) error {
 		}
 		now := found.Bucket(kept.Name)
 		row := proto.CloneOf(kept.Row)
+		// With the cluster's version, the comparison sees only the settings. It is also the condition of the write, in
+		// which 0 means that the bucket must not exist.
 		row.Version = now.GetVersion()
 		switch {
 		case proto.Equal(row, now):
 			continue
+		// A missing bucket is created if no client can have deleted it. An existing one is changed if it is untouched
+		// since the logs diverged, and the kept change is known to be committed. The operator is told of all others.
 		case now == nil && r.gap.RemovedAt < r.gap.From,
 			now != nil && now.Version < r.gap.Common && kept.Row.Version <= r.part.Committed:
 			err := r.cluster.ChangeBucket(ctx,
@@ -70,6 +77,7 @@ func (r *redoRun) removeBuckets(ctx context.Context, tenant string) error {
 	}
 	found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.BucketsQuery{})
 	for _, b := range found.GetBuckets() {
+		// A bucket that is in both logs, unchanged since, and missing from the kept list was deleted in the lost part.
 		if err == nil && !had[b.Name] && b.Row.Version < r.gap.Common {
 			err = r.cluster.ChangeBucket(ctx,
 				&messages.ChangeBucket{Tenant: tenant, Name: b.Name, IfVersion: &b.Row.Version})

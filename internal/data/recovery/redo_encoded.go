@@ -110,6 +110,8 @@ func (r *redoRun) readFragments(ctx context.Context, row *messages.VolumeRow, e 
 	if err == nil {
 		return read.Append(nil, 0, e.BodyBytes), nil
 	}
+	// The content is given up only if too few fragments would be left even if each disk that could not be asked had
+	// one. A decommissioned member counts, because it may return.
 	awaited := slices.Concat(slices.Sorted(maps.Keys(silent)), r.unreachableDisks)
 	for _, disk := range r.decommissionedDisks {
 		if row.MemberOn(disk) != nil {

@@ -28,8 +28,8 @@ func (k *fileSaver) releases(tenant string) {
 	}
 }
 
-// nameReleases tells operators what the lost part did to releases. It is not done again, because that would replace
-// what clients have stored in their directories since.
+// nameReleases tells operators what the lost part did to releases. That is not replayed, because it would replace what
+// clients have stored in their directories since.
 func (r *redoRun) nameReleases(ctx context.Context, tenants []string) error {
 	var notes []string
 	owner := func(x *messages.ListedRelease) string { return x.Directory + " of tenant " + x.Tenant }
@@ -46,6 +46,7 @@ func (r *redoRun) nameReleases(ctx context.Context, tenants []string) error {
 		for _, x := range found.Rows {
 			now[releaseHash(x)] = x.Row.Release
 			current[owner(x)] = x.Owner.Current
+			// The release is older than the lost part, and did not exist at its end.
 			if _, had := slices.BinarySearch(r.part.Paths, releaseHash(x)); !had &&
 				x.Row.Version < max(r.gap.Common, r.gap.From) {
 				note(x, "perhaps the release %s was deleted; it is not deleted again", x.Row.Release.Name)

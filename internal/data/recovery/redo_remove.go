@@ -34,6 +34,8 @@ func contentOf(tenant string, row *messages.FileRow) content {
 func (r *redoRun) replayRemovals(ctx context.Context) error {
 	r.fetchErr = nil
 	r.openCases = slices.Clone(r.bucketNotes)
+	// A rename in the lost part looks like a deleted path and a new file. If the new file is an away file, the old path
+	// may have its only content. So away files are indexed by content, for removeOne to check before it deletes.
 	away := make(map[content][]*messages.LostFile)
 	for _, f := range r.part.Away {
 		if f.Row.LogIndex() >= r.gap.Common { // older files are here only because their content was moved
@@ -62,6 +64,7 @@ func (r *redoRun) replayRemovals(ctx context.Context) error {
 			r.fetchErr = err // continue with the other files; the next call of Redo tries this one again
 		}
 	}
+	// Delete nothing while an away file may still be stored.
 	if r.fetchErr != nil {
 		return r.fetchErr
 	}
@@ -162,6 +165,8 @@ func (r *redoRun) removeOf(ctx context.Context, tenant string, away map[content]
 			return err
 		}
 		for _, f := range page.Files {
+			// A path that existed at the end of the committed lost entries stays. Any other was either removed by them,
+			// or created by a client since; Gap.Missing tells which.
 			if _, had := slices.BinarySearch(r.part.Paths, pathHash(tenant, f.Path)); had {
 				continue
 			}
@@ -249,6 +254,8 @@ func (r *redoRun) moveAgain(ctx context.Context, f, renamed *messages.LostFile) 
 	if err != nil || now.GetVersion() != f.Row.Version {
 		return false, err
 	}
+	// Equal size and CRC do not prove equal content, so the old file is copied only if it has the very same records.
+	// Otherwise the content is fetched from the volumes of the lost part.
 	if !sameRecords(now, renamed.Row) || verbatim(renamed.Row, renamed.Row.Extents) { // a copy would need the key
 		if err := r.fetch(ctx, renamed); !errors.Is(err, errNowhere) {
 			if err != nil {

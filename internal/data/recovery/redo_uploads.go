@@ -57,6 +57,7 @@ func (r *redoRun) storeUploads(ctx context.Context) error {
 	return nil
 }
 
+// storeUpload replays one upload. It skips a new upload without a path, which belongs to a link.
 func (r *redoRun) storeUpload(ctx context.Context, kept *messages.LostUpload) (err error) {
 	ref := kept.Upload.Ref
 	row := kept.Upload.Row
@@ -75,6 +76,8 @@ func (r *redoRun) storeUpload(ctx context.Context, kept *messages.LostUpload) (e
 	}
 	for _, p := range kept.Parts {
 		r.noteFound(kept.Tenant, rows[p.Path])
+		// A part is stored if the cluster has none of that name, or one from before the logs diverged. A newer one was
+		// sent by the client since, and stays.
 		if now := rows[p.Path]; err == nil && now.LogIndex() < r.gap.Common {
 			err = r.storePart(ctx, u, p, now.GetVersion())
 		}
@@ -94,11 +97,13 @@ func (r *redoRun) storePart(ctx context.Context, u *multipart.Upload, p *message
 		req.IfMatch = true
 		req.Versions = []uint64{now}
 	}
+	// Use the content that this node has kept. Without that file, the body above reads it from other nodes.
 	if file, err := r.fs.OpenReadOnly(keptPart(r.dir, p.Row)); err == nil {
 		defer file.Close() // it was only read
 		req.Body = io.NewSectionReader(file, 0, math.MaxInt64)
 	}
 	_, err := u.PutPart(ctx, p.Path, req)
+	// The client finds the part missing, and sends it again.
 	if errors.Is(away.err, errNowhere) {
 		return nil
 	}

@@ -40,6 +40,8 @@ func (r *Replayer) Run(ctx context.Context, e env.Env) error {
 		if err != nil && ctx.Err() == nil {
 			r.Log.Error("could not replay all changes that are missing from the cluster's log; retrying",
 				"error", err)
+			// The capacity is clipped so that append copies. The error is replaced at the next attempt, and must not
+			// share memory with r.notices, to which later notices are added.
 			reported = append(reported[:len(reported):len(reported)],
 				fmt.Sprintf("its data directory has changes that the cluster lost and that await replay: %v",
 					err))

@@ -30,8 +30,8 @@ func (b *base) needsSealingFile() (needs bool) {
 	return needs
 }
 
-// lacksKeys reports whether a directory may lack the cluster's current keys. It replaces a lost one, or its node was
-// removed, which makes the cluster replace the keys.
+// lacksKeys reports whether a directory may lack the cluster's current keys. That is the case if it is a new directory
+// in place of a lost one, or if its node was removed, which makes the cluster replace the keys.
 func (d *source) lacksKeys() bool { return d.node.Returning() || d.successor != nil }
 
 func (b *base) authorities() (rows []*messages.AccessRow) {
@@ -44,9 +44,10 @@ func (b *base) authorities() (rows []*messages.AccessRow) {
 	return rows
 }
 
-// retireAuthorities leaves the catalog of a backup without a signer, because it may lack withdrawals and removals.
-// Nodes trust no authority of such a catalog, and the first one replaces them all. The same applies if the first
-// node's data directory was lost, and with it the key of the signer, or if that node was removed.
+// retireAuthorities marks all certificate authorities of a backup's catalog as not signing, because the backup may
+// predate the withdrawal of a CA or the removal of a node. Nodes trust no authority of such a catalog, and the first
+// node replaces them all when it starts. The same applies if the first node's data directory was lost, and with it the
+// key of the signer, or if that node was removed.
 func (s *sources) retireAuthorities(b *base, now time.Time) error {
 	rows := b.authorities()
 	if !s.report.Backup && !s.dirs[0].lacksKeys() {
@@ -56,6 +57,7 @@ func (s *sources) retireAuthorities(b *base, now time.Time) error {
 		}
 		return nil
 	}
+	// noCertificate is nil if the directory has a certificate, which shows that the cluster has a managed CA.
 	_, noCertificate := s.dirs[0].dir.FS.Stat(datadir.CertificateFile) // the backup may predate --secure
 	if s.report.NewCA = len(rows) > 0 || noCertificate == nil; s.report.NewCA {
 		s.report.note("the first start replaces the CA and the sealing key, so that removed nodes stay out")

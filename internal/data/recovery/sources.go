@@ -86,6 +86,7 @@ func (s *sources) openAll(opt Options) error {
 	}
 	if !opt.DiscardLog {
 		for _, d := range s.dirs {
+			// This precedes the check, so that a log that was rolled back counts as short and not as intact.
 			if err := RaiseLogMark(d.dir, opt.OpenDisk, d.named...); err != nil {
 				return err
 			}
@@ -139,6 +140,8 @@ func (s *sources) refuseUsed(dirs []Dir) error {
 	return nil
 }
 
+// open opens and locks a directory, and adds it to s.dirs. An empty one is created for a restore, or if former has the
+// disks of the node whose lost directory it replaces.
 func (s *sources) open(d Dir, opt Options, former ...datadir.DiskFile) error {
 	dir, err := datadir.Open(d.FS, opt.Random, opt.restore || len(former) > 0, former...)
 	if err != nil {
@@ -174,6 +177,7 @@ func (s *sources) surveyDisk(name string, volumes *volume.Store) {
 		if v.Damage != "" {
 			s.report.note("%s: volume %d: %s", name, v.ID, v.Damage)
 		}
+		// The archive is written to tier 1. A fragment of a coded volume cannot be read by itself.
 		if v.Tier != model.TierCritical || v.Broken || v.Fragment.Scheme.Coded() {
 			continue
 		}

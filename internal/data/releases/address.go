@@ -44,6 +44,7 @@ func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Addres
 		return &Address{Address: a, Release: r}, nil
 	case !IsGone(err):
 		return nil, err
+	// The ref has meant a release before. Its address keeps hiding plain files, so that they cannot pass for it.
 	case messages.FromError(err).Details[model.DetailGone] != "":
 		return &Address{Address: a}, nil
 	case !release.Reserved(a.Ref):

@@ -77,6 +77,7 @@ func (s Service) change(
 	m.Action = action
 	m.Directory = model.AsDirectory(dir)
 	m.From = model.AsDirectory(m.From)
+	// The catalog does not know the caller's rights or the node's settings, so the command carries them.
 	switch action {
 	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE, messages.ChangeRelease_STAGE,
 		messages.ChangeRelease_TAG, messages.ChangeRelease_UNTAG, messages.ChangeRelease_SET_KEEP:
@@ -88,6 +89,8 @@ func (s Service) change(
 	res, err := s.step(ctx, m)
 	for err == nil && res.GetUnfinished() != "" {
 		res, err = s.step(ctx, release.Continued(m, res.Unfinished))
+		// An error with a reason is the catalog's verdict on the change. Any other error, or a busy directory, concerns
+		// only this step, and does not stop the change.
 		if err != nil && (model.ReasonOf(err) == "" || model.CodeOf(err) == model.CodeOverloaded) {
 			return nil, model.Errorf(model.CodeOutcomeUnknown, "release",
 				"the change has begun, and the cluster continues it; repeat the request to wait for it: %v", err)
@@ -300,6 +303,7 @@ const discardSteps = 10
 func (s Service) Discard(ctx context.Context, staging string) error {
 	for range discardSteps {
 		res, err := s.change(ctx, messages.ChangeRelease_DISCARD, "", &messages.ChangeRelease{From: staging})
+		// Id is 1 while the area still exists.
 		if err != nil || res.Id == 0 {
 			return err
 		}

@@ -57,6 +57,8 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 		}()
 	}
 	c.Delete = slices.Compact(slices.Sorted(slices.Values(c.Delete)))
+	// A commit has two possible names. unique depends on the staging area, so only a retry of this request has it.
+	// keyed depends on the change and its parent, so another request for the same change has it, too.
 	unique := release.GeneratedName(model.AsDirectory(c.From), c.Message, release.Hash(c.Delete...))
 	if c.Key == "" || c.Parent == nil {
 		return s.commitAs(ctx, c, unique)
@@ -64,6 +66,7 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	keyed := release.GeneratedName(c.Key, *c.Parent, c.Author, c.Branch)
 	r, err := s.commitAs(ctx, c, keyed)
 	switch model.ReasonOf(err) {
+	// Possibly a repeat of an earlier commit; this is decided below.
 	case model.ReasonReleaseExists:
 	// The earlier one was deleted, or somebody who knows the change has taken its name.
 	case model.ReasonNameUsed, model.ReasonTagExists, "name_taken_above", "address_taken":
@@ -71,6 +74,8 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	default:
 		return r, err
 	}
+	// If the parent is current again, this succeeds as a new commit. If its condition fails, the earlier release is the
+	// result.
 	r, err = s.commitAs(ctx, c, unique) // after a rollback to the parent, it is not a repeat
 	if model.ReasonOf(err) != model.ReasonIfCurrent {
 		return r, err
@@ -117,9 +122,11 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 			mayHaveApplied = true
 		case code == model.CodeUnavailable || code == model.CodeNoMaster || code == model.CodeDeadlineExceeded:
 			interruptions++
+		// The directory or the cluster is busy. That is no interruption, and only maxCommitWait limits the retries.
 		case code == model.CodeOverloaded:
 		case reason == "" || reason == model.ReasonNoStaging: // these say nothing about an earlier attempt
 			retry = false
+		// The catalog has rejected the commit. It would have recognized an earlier attempt that took effect.
 		default:
 			return nil, err
 		}

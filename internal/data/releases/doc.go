@@ -1,5 +1,5 @@
 // Package releases publishes, reads and deletes releases, for REST, the hub and the simulator (docs/design.md
-// "Releases"). Each change is one log command, and the catalog decides it.
+// "Releases"). Each change is a log command, or several steps if it is large, and the catalog decides it.
 //
 // A release is a named, immutable state of a directory. The current one is the one that was last published or
 // activated. The directory's ordinary files, which anybody with the right may change, are called its plain files.

@@ -110,6 +110,7 @@ func (s Service) HashFiles(ctx context.Context, dir, from string, paths []string
 			}
 			return err
 		})
+		// The finished hashes are recorded even after an error, so that their files are not read again.
 		hashes = slices.DeleteFunc(hashes, func(h *messages.FileHash) bool { return h.GetSha256() == nil })
 		if len(hashes) > 0 {
 			record := &messages.ChangeRelease{From: from, Hashes: hashes}
@@ -127,6 +128,7 @@ func (s Service) HashFiles(ctx context.Context, dir, from string, paths []string
 func (s Service) hashFile(
 	ctx context.Context, path string, h *messages.FileHash, pause func() bool,
 ) (hashed int64, _ error) {
+	// s is a copy. This step also reads content for up to hashFor, so it gets that much more time.
 	if s.StepTimeout > 0 {
 		s.StepTimeout += hashFor
 	}

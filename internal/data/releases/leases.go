@@ -38,6 +38,7 @@ type renewal struct {
 
 // NewLeases returns the leases of a node. They are safe for concurrent use.
 func NewLeases(e env.Env) *Leases {
+	// The id must not be 0, which parseLease rejects.
 	return &Leases{id: fmt.Sprintf("%x", e.Random()|1), env: e, leased: map[leaseKey]*renewal{}}
 }
 
@@ -59,8 +60,8 @@ func (l *Leases) Get(ctx context.Context, s Service, dir, ref string) (r *messag
 		"releases of %s are deleted faster than they can be read; try again", dir)
 }
 
-// Hold takes or renews the lease of a release if that is due. It fails only if the release is gone: a cluster that
-// cannot write a lease still serves reads.
+// Hold takes or renews the lease of a release if that is due. It fails only if the release is gone or ctx is cancelled:
+// a cluster that cannot write a lease still serves reads.
 func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error {
 	held := l.entry(leaseKey{s.Tenant, r.Id})
 	_ = l.env.Wait(context.WithoutCancel(ctx), held.turn) // a renewal times out
@@ -72,6 +73,7 @@ func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error
 	switch _, err := s.Lease(ctx, r.Directory, r.Id, l.id, 0); {
 	case err == nil:
 		held.renewAt = now.Add(renewInterval)
+	// A cancelled request says nothing about the cluster, so it must not postpone the lease for other clients.
 	case IsGone(err), ctx.Err() == context.Canceled:
 		return err
 	default:

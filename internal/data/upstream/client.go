@@ -87,6 +87,7 @@ func (c Client) get(ctx context.Context, target string, offset int64) (*http.Res
 		return nil, invalid("a URL is malformed")
 	}
 	req.Header.Set("User-Agent", "tiercel")
+	// Sizes and ranges must refer to the bytes of the file, not to a compressed form.
 	req.Header.Set("Accept-Encoding", "identity")
 	if c.via != "" {
 		req.Header.Set(HeaderVia, c.via)
@@ -101,9 +102,11 @@ func (c Client) get(ctx context.Context, target string, offset int64) (*http.Res
 	stop()
 	if err != nil {
 		cancel(nil)
+		// The transport has rejected a redirect or could not read the token. That error keeps its code.
 		if own, ok := errors.AsType[*model.Error](err); ok {
 			return nil, own
 		}
+		// The outer error quotes the URL, which after a redirect may carry a signature.
 		return nil, unavailable("the upstream is unreachable: %.200v", errors.Unwrap(err)) // without a signed URL
 	}
 	watched.ReadCloser = resp.Body

@@ -41,6 +41,8 @@ func (d *download) Read(p []byte) (n int, err error) {
 			err = d.connect()
 		}
 		if err == nil {
+			// Bytes that come with an error are delivered, and the next Read meets the error again. The file is not
+			// complete here, so even io.EOF is an interruption.
 			if n, err = d.body.Read(p); n > 0 || err == nil {
 				return nil
 			}

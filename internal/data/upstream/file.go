@@ -34,6 +34,7 @@ type File struct {
 // Algorithm returns the algorithm of Sum by its form, or "".
 func (f File) Algorithm() string {
 	switch {
+	// Anything but lowercase hexadecimal digits is no hash.
 	case strings.Trim(f.Sum, "0123456789abcdef") != "":
 	case len(f.Sum) == 2*sha1.Size:
 		return GitSHA1
@@ -64,6 +65,7 @@ func (f File) NewVerifier() *Verifier {
 	v.stated = v.sha256
 	if f.Algorithm() == GitSHA1 {
 		v.stated = sha1.New()
+		// Git hashes this header together with the content.
 		fmt.Fprintf(v.stated, "blob %d\x00", f.Size)
 	}
 	return v

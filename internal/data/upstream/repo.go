@@ -113,6 +113,7 @@ type entry struct {
 func (e entry) file(repo mirroring.Repo) (File, error) {
 	f := File{Path: e.Path, Size: e.Size, Sum: e.OID}
 	algorithm := GitSHA1
+	// The entry's own OID is then the hash of the LFS pointer, and not that of the content.
 	if e.LFS != nil {
 		f.Sum = e.LFS.OID
 		algorithm = SHA256
@@ -122,6 +123,7 @@ func (e entry) file(repo mirroring.Repo) (File, error) {
 		return f, denied("the upstream hides the hashes of this gated repository; set --hub-token")
 	case e.Type != "file":
 		return f, invalid("%.200q is not a file", f.Path)
+	// The hash has the wrong form for this kind of file. Without it, check rejects the file.
 	case f.Algorithm() != algorithm:
 		f.Sum = ""
 	}
@@ -158,6 +160,8 @@ func ReadListing(listing io.Reader, repo mirroring.Repo, limit int) (files []Fil
 	lines := bufio.NewScanner(listing)
 	for previous := ""; lines.Scan(); {
 		var f File
+		// After a failed read, Scan still returns the partial last line. Report the failure, and not that line's
+		// syntax.
 		if err := lines.Err(); err != nil {
 			return nil, err
 		}
@@ -178,6 +182,7 @@ func ReadListing(listing io.Reader, repo mirroring.Repo, limit int) (files []Fil
 // Files returns the files of a commit, sorted by path. It returns too_large if there are more than limit.
 func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, limit int) (files []File, err error) {
 	tooMany := model.Errorf(model.CodeTooLarge, op, "the repository has more than %d files", limit)
+	// Directories and empty pages do not count against limit, so the budget is what ends an endless listing.
 	budget := entriesPerFile*limit + pageCost
 	for next := c.apiURL(repo) + "tree/" + commit + "?recursive=true"; next != ""; budget -= pageCost {
 		if budget < 0 {
@@ -214,6 +219,7 @@ func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, l
 	}
 	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	for i, f := range files {
+		// A path is a duplicate, or both a file and a directory.
 		if (i > 0 && files[i-1].Path == f.Path) || len(WithPrefix(files, f.Path+"/")) > 0 {
 			return nil, invalid("%q is listed twice", f.Path)
 		}
@@ -221,6 +227,8 @@ func (c Client) Files(ctx context.Context, repo mirroring.Repo, commit string, l
 	if len(files) == 0 {
 		return nil, model.Errorf(model.CodeNotFound, op, "the upstream's commit has no files")
 	}
+	// A proxy that drops the query or the Link header returns a valid but partial listing. The commit would be bound to
+	// it permanently, so the count is checked against a second source.
 	if stated := c.countSiblings(ctx, repo, commit); len(files) < stated {
 		return nil, invalid("it lists %d of %d files; use an upstream that passes query parameters and Link headers on",
 			len(files), stated)
@@ -242,6 +250,7 @@ func (c Client) countSiblings(ctx context.Context, repo mirroring.Repo, commit s
 func WithPrefix(files []File, prefix string) []File {
 	byPath := func(f File, path string) int { return strings.Compare(f.Path, path) }
 	from, _ := slices.BinarySearchFunc(files, prefix, byPath)
+	// UTF-8 has no byte 0xff, so this sorts after all paths with the prefix.
 	to, _ := slices.BinarySearchFunc(files, prefix+"\xff", byPath)
 	return files[from:to]
 }

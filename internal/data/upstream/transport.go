@@ -16,6 +16,7 @@ import (
 // transport decides for each request of a redirect chain where it may connect, and whether it carries the token.
 type transport struct {
 	Config
+	// trusted may connect anywhere, also through a proxy. public connects directly, and only to public addresses.
 	trusted, public *http.Transport
 }
 
@@ -73,6 +74,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // staysUpstream reports whether a request, and each one that redirected to it, is below the upstream's URL.
 func (t *transport) staysUpstream(req *http.Request) bool {
+	// The whole chain counts, or another host could redirect back and choose a request that carries the token.
 	return t.contains(req.URL) && (req.Response == nil || t.staysUpstream(req.Response.Request))
 }
 

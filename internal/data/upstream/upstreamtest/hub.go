@@ -126,12 +126,14 @@ func (h *Hub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	handler(w, r)
 }
 
+// target matches the URLs of a repository. Its groups are the repository, the resource, the revision and the path.
 var target = regexp.MustCompile(`^(?:/api/models|/api)?/(.+?)/(revision|tree|resolve|refs)(?:/([^/]+)/?(.*))?$`)
 
 func (h *Hub) serveRepo(w http.ResponseWriter, r *http.Request) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	match := target.FindStringSubmatch(r.URL.Path)
+	// Like the public hub, it answers an unknown repository with 401.
 	if match == nil || h.revisions[match[1]] == nil {
 		w.Header().Set("X-Error-Code", "RepoNotFound")
 		w.WriteHeader(http.StatusUnauthorized)
