@@ -71,7 +71,7 @@ func rootCommand() *cli.Command {
 	root.AddCommand(append(tools.Commands(), toolsGroup())...)
 
 	// This comes last, because a command and the group that it moves to must both exist. Its former name, such as
-	// 'tiercel drain', keeps working for scripts, but the help no longer shows it.
+	// "drain" for "cluster drain", keeps working for scripts, but the help no longer shows it.
 	for _, move := range moved {
 		cli.Move(root, move.former, move.to)
 	}

@@ -34,7 +34,7 @@ const maxTokenInputBytes = 4096
 
 // fileCommand adds --file and --output to a command that reads or edits the token file, and sets run as its body.
 //
-// These commands can also be called as 'tiercel token' and 'tiercel key', which a newcomer is likely to try for the
+// These commands keep their former top-level names, "token" and "key", which a newcomer is likely to try for the
 // cluster's credentials. Where a call looks like that mistake, the command points to 'tiercel access'.
 func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cli.Command {
 	file := cmd.Flags().String("file", "./tokens.yaml", "token `FILE`, as for 'tiercel server --auth-tokens'")
@@ -49,7 +49,7 @@ func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cl
 		return run(c, *file)
 	})
 
-	// The other is a wrong number of arguments, as in 'tiercel token create NAME'. cli.Local has set the check that is
+	// The other is a wrong number of arguments, as in "token create NAME". cli.Local has set the check that is
 	// wrapped here.
 	checkArguments := cmd.Args
 	cmd.Args = func(cmd *cli.Command, args []string) error {
