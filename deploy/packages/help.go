@@ -67,6 +67,7 @@ func (r release) writeHelp(dir string) error {
 }
 
 // describe writes the help of a command, and of all commands below it, as roff.
+// It parses the text of --help, in which any section with an unknown title is a list of subcommands.
 func (r release) describe(w io.Writer, command []string) error {
 	help, err := r.output(slices.Concat(command, []string{"--help"})...)
 	if err != nil {

@@ -97,7 +97,7 @@ func (r release) imageConfig() v1.Config {
 		Env:          []string{"PATH=/usr/bin", "TIERCEL_DATA_DIR=/var/lib/tiercel"},
 		User:         fmt.Sprintf("%d:%[1]d", imageUser), // numeric, so that Kubernetes can verify runAsNonRoot
 		Volumes:      map[string]struct{}{"/var/lib/tiercel": {}},
-		ExposedPorts: map[string]struct{}{"8880/tcp": {}, "8890/tcp": {}, "8892/tcp": {}},
+		ExposedPorts: map[string]struct{}{"8880/tcp": {}, "8890/tcp": {}, "8892/tcp": {}}, // REST, S3, between nodes
 		Labels: map[string]string{
 			"org.opencontainers.image.title":       "Tiercel",
 			"org.opencontainers.image.description": summary,

@@ -39,6 +39,7 @@ func (r release) writePackage(format string, p program, help string) error {
 				PostRemove:  "scripts/postremove.sh",
 			},
 			Deb: nfpm.Deb{Compression: compression},
+			// A fixed BuildHost keeps the builder's name out of the package, which must be reproducible.
 			RPM: nfpm.RPM{Compression: compression, BuildHost: "localhost"},
 		},
 	})
@@ -87,6 +88,8 @@ var tagged = regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(-.+?)??((?:-\d+-g[0-9a-f]+)?
 
 // packageVersion returns a version that dpkg and rpm sort in the order of history. Builds without a tag sort by the
 // time of their commit, before every release.
+// In both formats "~" sorts before the end of a version and "+" after it, so v1.2.0-rc1 becomes 1.2.0~rc1, and
+// v1.2.0-3-gabc becomes 1.2.0+3.gabc.
 func (r release) packageVersion() string {
 	version := "0~" + r.time.Format("20060102150405") + "." + r.version
 	if m := tagged.FindStringSubmatch(r.version); m != nil {

@@ -47,7 +47,8 @@ func StoredMode(meta map[string]string) (fs.FileMode, bool) {
 	return fs.FileMode(bits).Perm(), err == nil
 }
 
-// StoredTime returns the modification time in a file's metadata. Other programs write fewer digits, or no fraction.
+// StoredTime returns the modification time in a file's metadata, which has Unix seconds with a fraction. Other programs
+// write fewer digits, or no fraction. It reports false for a time more than 2^33 seconds (272 years) from 1970.
 func StoredTime(meta map[string]string) (time.Time, bool) {
 	whole, fraction, _ := strings.Cut(meta[tiercel.MetaModified], ".")
 	seconds, err := strconv.ParseInt(whole, 10, 34)
@@ -55,7 +56,8 @@ func StoredTime(meta map[string]string) (time.Time, bool) {
 	return time.Unix(seconds, int64(nanoseconds)), err == nil && malformed == nil
 }
 
-// restoreMode gives a new file its stored permissions, before it gets its name. It obeys the umask, as cp does.
+// restoreMode gives a new file its stored permissions, before it gets its name. It obeys the umask, as cp does. A file
+// that exists already keeps its own mode.
 func (p *part) restoreMode(meta map[string]string) error {
 	mode, ok := StoredMode(meta)
 	if !ok || p.old != nil {

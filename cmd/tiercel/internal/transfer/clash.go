@@ -41,6 +41,7 @@ func newClashes(c *tiercel.Client) *clashes {
 
 // check returns an error if a file at target would clash with stored files: files below it, or a file that has the name
 // of a directory above it.
+// Below a directory that had no files, there is nothing to clash with, so that costs no request.
 func (s *clashes) check(ctx context.Context, target string) error {
 	above := s.directory(ctx, path.Dir(target))
 	if above.err != nil || above.empty {
@@ -90,7 +91,8 @@ func (s *clashes) subdirectories(ctx context.Context, dir string) map[string]boo
 	return found
 }
 
-// directory looks at a directory, once unless that fails.
+// directory returns the cached result of checkDirectory. A clash, which is invalid_argument, stays in the cache. After
+// any other error, the next file checks the directory again.
 func (s *clashes) directory(ctx context.Context, dir string) *remoteDirectory {
 	dir = strings.TrimSuffix(dir, "/")
 	s.mu.Lock()
@@ -123,6 +125,7 @@ func (s *clashes) checkDirectory(ctx context.Context, dir string, parentKnown bo
 	if dir == "" {
 		return false, nil
 	}
+	// If the parent had no files, neither had this directory, which saves its requests.
 	if parentKnown {
 		if parent := s.directory(ctx, path.Dir(dir)); parent.err != nil || parent.empty {
 			return parent.empty, parent.err

@@ -15,6 +15,10 @@
 // outside of the target directory whatever the server says: paths are checked and
 // files are opened below an os.Root.
 //
+// A part is the temporary file of a download. A group is a number of small files that are uploaded in one request. A
+// release is an immutable state of a directory; its files are uploaded to a staging area on the server, and then
+// published together.
+//
 // Read first: names.go, tally.go, put.go, group.go, get.go, target.go. put_release.go and get_release.go
 // transfer a directory as a whole: one failed file leaves the target unchanged.
 package transfer

@@ -53,6 +53,7 @@ func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOption
 	}
 	var err error
 	switch {
+	// The source is the directory of the release, so it is not looked up as a file.
 	case o.Release != "" && source+"/" == t.sum.Release.Directory:
 		err = g.tree(run, source, dst)
 	case o.Past != Past{}:
@@ -75,7 +76,8 @@ type getter struct {
 	verified tiercel.Manifest // all files of the release, if they were checked against its id
 }
 
-// named fetches the file or directory at a name without a final slash.
+// named fetches the file or directory at a name without a final slash. If the name is both, it fails, because fetching
+// the file would silently leave out the directory. Only a file can go to standard output, so "-" is not ambiguous.
 func (g *getter) named(ctx context.Context, source, dst string) error {
 	info, err := g.c.Head(ctx, source)
 	if model.CodeOf(err) == model.CodeNotFound {
@@ -112,6 +114,7 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 		if err != nil {
 			return fmt.Errorf("cannot write to %s: %w", shown(dst), plain(err))
 		}
+		// The deadline ends a write that is blocked on a full pipe when the command is interrupted.
 		defer context.AfterFunc(ctx, func() { _ = sink.SetWriteDeadline(time.Now()) })()
 		g.stream(ctx, file, sink)
 		if err := sink.Close(); err != nil {
@@ -157,6 +160,7 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 	prefix := strings.TrimSuffix(source, "/") + "/"
 	next, stop := iter.Pull2(g.list(ctx, prefix))
 	defer stop()
+	// The first entry is read in advance, so that a source that does not exist creates no local directory.
 	first, err, exists := next()
 	switch {
 	case !exists && g.o.Past.At != "":

@@ -42,7 +42,9 @@ func (g *getter) openRelease(ctx context.Context, source string, r api.Release) 
 		return nil
 	case !strings.HasPrefix(dir, r.Directory):
 		return model.Errorf(model.CodeCorrupt, op, "the server returned a release of %s", shown(r.Directory))
+	// The user gave a name, or the server has returned the id that was asked for.
 	case !byID || strings.HasPrefix(r.ID, ref):
+	// What looks like a short id is a name, tag or branch of this release.
 	case !model.IsReleaseID(ref) && slices.Contains(slices.Concat(r.Tags, r.Branches, []string{r.Name}), ref):
 		g.tally.note("the server takes %s for a name, not for an id; only a full id rules that out", ref)
 		byID = false
@@ -51,6 +53,7 @@ func (g *getter) openRelease(ctx context.Context, source string, r api.Release) 
 			"release with another id; for an upstream commit, pin the id from 'tiercel release ls -o json', or %s",
 			ref, TrustAdvice)
 	}
+	// Verification lists the whole release. For a part of it, that is done only if the user has given an id.
 	if !byID && dir != r.Directory {
 		return nil
 	}
@@ -178,8 +181,8 @@ func lockDirectory(ctx context.Context, root *os.Root) (unlock func(), err error
 	}
 }
 
-// localFiles returns the files in root that have exactly one of the names, and the others. It returns an error if those
-// may not be deleted.
+// localFiles returns the files in root that have exactly one of the names, and the extra ones. Without
+// GetOptions.Delete, an extra file is an error.
 func (g *getter) localFiles(root *os.Root, names map[string]bool) (present map[string]bool, extra []string, err error) {
 	present = map[string]bool{}
 	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {

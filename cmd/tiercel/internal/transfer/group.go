@@ -35,6 +35,7 @@ func (p *putter) groups(items iter.Seq2[local, error]) iter.Seq2[[]local, error]
 				continue
 			}
 			p.o.Progress.Found(1, item.size)
+			// A file with an invalid path also goes alone, to putter.file, which reports that error.
 			if item.stream || item.size > groupedFile || model.CheckPath(item.target) != nil {
 				if !yield([]local{item}, nil) {
 					return
@@ -98,7 +99,8 @@ func (p *putter) group(ctx context.Context, items []local) {
 	}
 }
 
-// lookUp returns the stored files that may make sending unnecessary, by path.
+// lookUp returns the stored files that may make sending unnecessary, by path. It leaves out directories that had no
+// files. A clash is no error here; putter.file reports it.
 func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.FileDetails, error) {
 	var paths []string
 	for _, item := range items {
@@ -117,6 +119,8 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 	if paths == nil {
 		return stored, nil
 	}
+	// A skipped file counts as stored, so it must be as durable as a new write. For tier 1, ConfirmMany therefore waits
+	// for the standby cluster, if there is one.
 	stat := p.c.ConfirmMany
 	if p.o.Tier > model.TierCritical {
 		stat = p.c.StatMany // no file of tier 1 will be skipped
@@ -129,6 +133,7 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 }
 
 // unchanged reports whether the stored file has the size, time, mode, metadata, tier and content of the local one.
+// A stored file that may be lost or damaged (InDoubt) counts as changed, so that it is sent again.
 func (p *putter) unchanged(ctx context.Context, item local, stored *api.FileDetails) bool {
 	if stored == nil || stored.InDoubt || (p.o.Tier != model.TierUnset && stored.Tier != int(p.o.Tier)) {
 		return false

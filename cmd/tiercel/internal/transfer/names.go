@@ -109,7 +109,8 @@ func localTarget(remote, dst string, isDir bool) (dir, name string) {
 	return filepath.Dir(dst), filepath.Base(dst)
 }
 
-// localDirectory is the directory that stands for a remote one.
+// localDirectory returns the local directory that receives the files below source. By the rules of the package comment,
+// that is dst itself, or a subdirectory of it with the name of source.
 func localDirectory(source, dst string) string {
 	base := filepath.Base(dst)
 	if own := !strings.HasSuffix(source, "/"); own && (endsInSeparator(dst) || base == "." || base == "..") {

@@ -96,6 +96,8 @@ func newPart(t target, file api.File) (*part, error) {
 	}
 	if file.SizeBytes >= resumeBytes && file.ETag != "" {
 		p, err := reopenPart(t, file, dir)
+		// Otherwise use a random name, which cannot be resumed: another process is writing the part, or it cannot be
+		// opened. In the second case, an existing target may still be writable.
 		if p != nil || (err != nil && t.old == nil) {
 			return p, err
 		}
@@ -320,6 +322,7 @@ func syncDir(root *os.Root, dir string) error {
 // abandon keeps an intact part for the next run and returns its name. It removes other parts, for example after a write
 // to a full disk.
 func (p *part) abandon(code model.Code) (kept string, err error) {
+	// Resuming is useless after a checksum has failed, or if the file no longer exists.
 	sound := code != model.CodeCorrupt && code != model.CodeNotFound && p.broken == nil
 	if p.keep && sound && (p.written || p.resume.Bytes > 0) {
 		return filepath.Join(p.root.Name(), p.name), p.file.Close()

@@ -76,6 +76,7 @@ func (p *pipe) fill(ctx context.Context, r io.Reader) {
 		n, err := r.Read(buffer)
 		p.mu.Lock()
 		for len(p.window)+n > pipeWindow {
+			// The window is full. Drop what was sent, which rules out a retry, or else wait for the upload.
 			if done := p.sent - p.base; done >= pipeStep {
 				p.window = p.window[:copy(p.window, p.window[done:])]
 				p.base += done
@@ -135,6 +136,8 @@ func (r *pipeReader) Read(b []byte) (int, error) {
 		switch {
 		case r.err != nil: // nothing more will come
 		case paused:
+			// Release only what keeps this attempt's average at pipeRate, but at least one byte against the stall
+			// timeout.
 			owed := int64(time.Since(r.began).Seconds()*pipeRate) - r.at
 			free = min(free, int(max(1, owed)))
 		default:

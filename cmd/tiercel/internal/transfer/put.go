@@ -133,7 +133,7 @@ func (p *putter) file(ctx context.Context, item local) {
 	receipt, err := p.content(ctx, item, before)
 	if err == nil || errors.Is(err, errLonger) {
 		after, gone := os.Stat(item.name)
-		// The times of what the kernel makes up while it is read mean nothing.
+		// A file of /proc has content although its size is 0. Its modification time does not indicate a change.
 		madeUp := gone == nil && before.Size()+after.Size() == 0 && receipt.SizeBytes > 0
 		if !madeUp && (gone != nil || changed(before, after)) {
 			err = errors.New("it changed while it was read; what is stored may be a mixture: put it again")
@@ -146,8 +146,9 @@ func (p *putter) file(ctx context.Context, item local) {
 	p.stored(receipt)
 }
 
-// content stores what can be read of a file. The size that the file system reports is no
-// more than a hint: files of /proc and /sys, and of some network file systems, have more or less.
+// content stores what can be read of a file. The size that the file system reports is only a hint: files of /proc and
+// /sys, and of some network file systems, have more or less. A small file that proves to be large is sent as a stream
+// of unknown length. A large one is stored up to its reported size, and fails with errLonger if there is more.
 func (p *putter) content(ctx context.Context, item local, info fs.FileInfo) (api.Receipt, error) {
 	reported := info.Size()
 	o := p.options(item.target, info)
@@ -196,6 +197,7 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 	if err != nil {
 		p.o.Progress.Moved(-moved.Load())
 	}
+	// For a release, publisher.run says what is kept.
 	if err != nil && moved.Load() > 0 && !p.staged && (ctx.Err() != nil || tiercel.Unreachable(err)) {
 		p.tally.note("the uploaded part of %s is kept; repeat the command to resume", shown(f.Name()))
 	}

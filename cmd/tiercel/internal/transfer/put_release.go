@@ -87,7 +87,8 @@ func (r *publisher) run(ctx context.Context, source string) (Summary, error) {
 	return t.summary(ctx), nil
 }
 
-// begin returns a staging area, unless the server already knows that the publish would fail.
+// begin returns a staging area, unless the server already knows that the publish would fail. An existing name is
+// accepted if this may be a repeat of a successful command, which a token that cannot read the directory has to assume.
 func (r *publisher) begin(ctx context.Context) (string, error) {
 	staging, err := r.c.Stage(ctx, api.StagingRequest{
 		Directory: r.dir, Name: r.name, IfCurrent: r.o.IfCurrent, Branch: r.o.Branch, Key: r.key,
@@ -145,6 +146,7 @@ func shellWord(text string) string { return "'" + strings.ReplaceAll(text, "'", 
 func (r *publisher) walk(source string) (items []local, err error) {
 	w := &walker{follow: r.o.Follow, strict: true, tally: r.tally}
 	w.source(source, "", func(item local, _ error) bool {
+		// A directory that the Python client has downloaded contains its state, which is not part of the release.
 		top, _, below := strings.Cut(strings.TrimPrefix(item.target, "/"), "/")
 		if !below || top != pythonState {
 			items = append(items, item)
@@ -185,6 +187,7 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	if err != nil {
 		return r.unlessUnreadable(err)
 	}
+	// A release on a branch does not replace the files of the directory, so it needs no such check.
 	if len(list.Releases) == 0 && r.o.Branch == "" {
 		return r.checkFirstRelease(ctx, items)
 	}
@@ -201,6 +204,7 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	} else if same := list.Releases[i]; same.Files != int64(len(items)) || same.SizeBytes != size {
 		return r.nameTaken()
 	}
+	// A repeat needs its base even with Force, to detect other content under the same name.
 	if r.repeat || (i >= 0 && !r.o.Force) {
 		r.base = r.c.InRelease(list.Releases[i].ID)
 		r.tally.sum.ReusedFrom = list.Releases[i].Name

@@ -22,6 +22,7 @@ func (r *publisher) stage(ctx context.Context, items []local) {
 	wanted := map[string]bool{}
 	for i := range items {
 		items[i].target = r.staging + items[i].target[1:]
+		// With Force, prune deletes all files of an earlier run, so none is resumed.
 		wanted[items[i].target] = !r.o.Force
 	}
 	if err := unlessDenied(r.prune(ctx, wanted)); err != nil { // a bucket policy can deny the listing
@@ -117,6 +118,7 @@ func (r *publisher) reuse(
 	case r.sameAttributes(item, own, staged) && // a file that was sent in parts has only their hashes so far
 		(staged.SHA256 == own.sha256 || (staged.SHA256 == "" && tiercel.HasContent(ctx, staged, f))):
 		r.tally.resumed()
+	// If the copy fails, the file is uploaded instead.
 	case r.sameAttributes(item, own, released) && released.SHA256 == own.sha256 &&
 		r.base.Copy(ctx, released.Path, item.target, item.size, true) == nil:
 		r.tally.reused(item.size)
@@ -127,6 +129,7 @@ func (r *publisher) reuse(
 }
 
 // sameAttributes reports whether old is intact, and has the size, mode, metadata and tier of a local file.
+// It ignores the modification time, and also the mode if old was stored without one.
 func (r *publisher) sameAttributes(item local, own content, old api.FileDetails) bool {
 	if old.Path == "" || old.SizeBytes != own.size || old.InDoubt ||
 		(r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier)) {

@@ -29,6 +29,7 @@ func (s *Spellings) Claim(root *os.Root, name string) error {
 	if err := checkNotTemporary(name); err != nil {
 		return err
 	}
+	// Probe once. If the file system distinguishes both case and Unicode form, the names need no memory.
 	if len(s.first) == probeAfter && distinguishes(root, "a", "A") && distinguishes(root, "\u00e9", "e\u0301") {
 		s.first = nil
 		s.distinct = true
@@ -58,7 +59,8 @@ func distinguishes(root *os.Root, a, b string) bool {
 	return !same && err == nil
 }
 
-// sameName asks the file system, in a temporary directory. Tests replace it, because Linux distinguishes all names.
+// sameName reports whether two names are one file in root: it creates a in a temporary directory, and looks for b.
+// Tests replace it, because Linux distinguishes all names.
 var sameName = func(root *os.Root, a, b string) (bool, error) {
 	dir := TemporaryName(rand.Text())
 	created := root.MkdirAll(filepath.Join(dir, a), 0o700)

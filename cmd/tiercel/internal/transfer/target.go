@@ -19,6 +19,8 @@ type target struct {
 func (t *target) String() string { return shown(filepath.Join(t.below.Name(), t.path)) }
 
 // newTarget returns an error if the file at name cannot be written.
+// It opens an existing file for writing as a test, because the final rename would also replace a read-only one. If that
+// test fails, the returned target is valid, too.
 func newTarget(root *os.Root, name string) (target, error) {
 	t := target{below: root, path: name}
 	info, err := root.Lstat(name)

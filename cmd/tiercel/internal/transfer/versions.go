@@ -142,8 +142,10 @@ func PlanRollback(ctx context.Context, c *tiercel.Client, path string, to Past) 
 		switch version, was := then[v.Path]; {
 		case err != nil:
 			return nil, err
+		// The file was added since. The file that the user has named is never deleted.
 		case !was && v.Path != path:
 			then[v.Path] = 0
+		// The file is unchanged, or an earlier rollback has restored it already.
 		case was && (version == v.Version || version == v.RestoredFrom):
 			delete(then, v.Path)
 		}
@@ -175,6 +177,7 @@ func Rollback(ctx context.Context, c *tiercel.Client, steps []api.VersionRef) (d
 		case err == nil:
 			done = end
 		case model.CodeOf(err) == model.CodeTooLarge && end-done > 1:
+			// Repeat with half as many steps, also in the requests that follow.
 			most = (end - done) / 2
 		default:
 			return done, err

@@ -63,7 +63,8 @@ func (w *walker) source(source, target string, yield func(local, error) bool) bo
 	return true
 }
 
-// directory walks one directory; above are its ancestors, itself included.
+// directory walks one directory. above has it and its ancestors, to detect a loop of symbolic links. Like source and
+// entry, it returns false only if yield has ended the walk.
 func (w *walker) directory(dir, target string, above []fs.FileInfo, yield func(local, error) bool) bool {
 	if len(above) > maxDepth {
 		w.tally.fail(dir, fmt.Errorf("more than %d directories deep", maxDepth))
