@@ -34,10 +34,12 @@ func Redirect(c *request.Call) error {
 
 // pageOf returns the dashboard's URL for the path of a page, or "". It is relative, because a proxy may add a prefix.
 func pageOf(raw string) string {
+	// An escaped byte takes three.
 	if len(raw) > 3*model.MaxPathBytes {
 		return ""
 	}
 	m := pagePath.FindStringSubmatch(raw)
+	// NAME/resolve/tree/… also matches the pattern, but is a download from a revision named "tree".
 	if m == nil || strings.HasPrefix(raw, Prefix+"/api/") || (m[3] != "" && strings.HasSuffix(m[2], "/resolve")) {
 		return ""
 	}

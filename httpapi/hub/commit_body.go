@@ -89,6 +89,7 @@ func (r *lines) next() (l line, err error) {
 	return l, nil
 }
 
+// grow reserves the memory for a line of size bytes. Lines reuse it, so only the longest one counts.
 func (r *lines) grow(size int) error {
 	const copies = 3 // the line, its content in base64, and that content decoded
 	if size > maxLineBytes {
@@ -130,6 +131,7 @@ func readCommit(ctx context.Context, from io.Reader, draft *commit.Draft) (strin
 			"shorten them, and push again", model.MaxReleaseMessageBytes)
 	}
 	draft.Describe(message, parent)
+	// The extra round finds the end of a body with exactly maxOperations.
 	for range maxOperations + 1 {
 		l, err := body.next()
 		if err == io.EOF {

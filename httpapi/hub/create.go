@@ -107,6 +107,7 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 		return err
 	}
 	switch err := commit.Create(c.BaseContext(), c.releases, c.pending(), c.Who.Name, fill); {
+	// A concurrent request has created it since the check above.
 	case model.ReasonOf(err) == model.ReasonIfCurrent:
 		c.Confirms = true
 		return exists

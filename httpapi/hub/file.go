@@ -43,6 +43,7 @@ func (c call) sendFile(r *messages.Release) error {
 	if err != nil {
 		return err
 	}
+	// The upstream's commit has the file, but it has not been fetched yet.
 	if row == nil {
 		return c.sendFetched(etag)
 	}
@@ -86,6 +87,7 @@ func (c call) adaptDownload(empty bool) {
 }
 
 // translateConditions restates the conditions that name etag, which package files does not know.
+// The file matches etag, so "*" has the same effect, and If-Range holds.
 func (c call) translateConditions(etag string) {
 	if string(c.Headers.IfMatch) == etag {
 		c.Headers.IfMatch = []byte("*")
@@ -117,6 +119,7 @@ func (c call) findFile(r *messages.Release, relative string) (*messages.FileRow,
 	if model.CodeOf(err) != model.CodeNotFound {
 		return stat.GetRow(), err
 	}
+	// Confirm the absence with a listing, which fails if the release has been deleted.
 	first, err := c.firstFile(r, path)
 	if first.GetPath() == path { // the catalog that answered was behind
 		return nil, model.Errorf(model.CodeUnavailable, "read hub", "the release is changing; try again")

@@ -19,6 +19,7 @@ func (c call) read() (err error) {
 	if c.permit, err = c.authorize(); err != nil {
 		return err
 	}
+	// Refs describe the whole repository, so no revision is resolved. This also serves one that is not mirrored.
 	if c.resource == "refs" {
 		return c.sendMirroredRefs()
 	}
@@ -45,6 +46,7 @@ func (c call) read() (err error) {
 }
 
 // checkAccess answers auth-check, and auth-check/write.
+// "write" arrives in the place of the revision.
 func (c call) checkAccess() error {
 	if c.revision != "write" {
 		return c.read()

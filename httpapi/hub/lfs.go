@@ -135,6 +135,8 @@ func (c call) missingObjects(repo commit.Repo, size int64, ids ...pending.OID) (
 // uploadAction returns the URLs of an object, which have about urlBytes at most. Its parts go to the origins
 // in turn, and turn selects the first one.
 func (c call) uploadAction(id pending.OID, size int64, urlBytes int, origins []string, turn int) (lfsAction, error) {
+	// each estimates the length of one URL, whose ticket contains the caller's token. Parts grow by whole units until
+	// their URLs fit into urlBytes, so an object has only one part if that is 0.
 	each := 300 + len(c.origin()) + len(c.apiURL()) + 2*len(c.Headers.Authorization)
 	parts := int64(min(max(1, urlBytes/each), model.MaxComposeParts))
 	unit := int64(lfsPartBytes)

@@ -60,6 +60,7 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 		return nil, "", err
 	}
 	parts := []string{s.prefix}
+	// Scan only the directories that the caller's grants cover.
 	if !c.May(access.Inspect, access.Tree, s.prefix) {
 		parts = slices.DeleteFunc(access.Readable(c.Who, s.prefix), func(part string) bool {
 			return !strings.HasSuffix(part, "/") || !c.May(access.Inspect, access.Tree, part)
@@ -68,6 +69,7 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 	ctx := c.Context()
 	scanned := 0
 	start := s.after
+	// The scan is in the order of names. To sort by time, each page must scan all repositories again.
 	if s.newestFirst {
 		start = ""
 	}
@@ -116,6 +118,7 @@ func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage
 		if examined > 0 && (len(page) == s.limit || bytes > maxListBytes || time.Since(began) > maxListTime) {
 			break
 		}
+		// Keep readAhead reads in flight. started[0] belongs to found[examined].
 		for _, f := range found[examined+len(started) : min(examined+readAhead, len(found))] {
 			started = append(started, c.startMetadata(f.release))
 		}

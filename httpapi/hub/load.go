@@ -58,6 +58,8 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 	if state == s.before || (err != nil && !missing) {
 		return
 	}
+	// Without this header the client does not cache that the file is missing. Its next load then repeats the request,
+	// and package load needs that to recognize it as one load.
 	if missing && cmp.Or(s.release, s.withdrawn) != "" && s.request.MustRepeat() {
 		c.HTTP.Response.Header.Del("X-Repo-Commit")
 	}
@@ -69,6 +71,7 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 		c.HTTP.Response.Header.Set("X-HF-Warning", s.withdrawn+"; "+headerText(c.repo)+
 			" was rolled back; if this process has loaded parts of it before that, load them again")
 	}
+	// A load requests both files and descriptions, which are below different paths.
 	for _, scope := range []string{c.filesURL(), strings.TrimSuffix(c.apiURL(), "/")} {
 		cookie := http.Cookie{ //nolint:gosec // it grants nothing, so it also works without TLS
 			Name: c.loadCookie(), Value: state.String(), Path: scope, HttpOnly: true,

@@ -83,6 +83,7 @@ func (c call) deleteRepo() (err error) {
 	if err := c.deleteFiles(); err != nil {
 		return err
 	}
+	// The list has the newest release first, so the oldest is deleted first.
 	for _, r := range slices.Backward(all) {
 		err := c.retry(func(ctx context.Context) error { return c.releases.Delete(ctx, dir, r.Name) })
 		if err != nil && !isGone(err) {

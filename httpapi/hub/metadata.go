@@ -19,6 +19,7 @@ const metadataReadBytes = 256 << 10
 
 // startMetadata begins to read the metadata of a release. The result waits for the part that the caller may see.
 func (c call) startMetadata(r *messages.Release) func() card.Metadata {
+	// In a listing, a repository without a current release has only its directory.
 	if r.Id == "" {
 		return func() card.Metadata { return card.Metadata{Tags: []string{}} }
 	}
@@ -75,6 +76,7 @@ func (f *releaseFiles) Root(ctx context.Context) (names []string, _ error) {
 func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionReader, err error) {
 	path := f.release.Directory + name
 	page := f.root
+	// The cached page answers only for a file in the root, and only if it is the whole root.
 	if page == nil || page.Next != "" || strings.Contains(name, "/") {
 		if page, err = f.list(ctx, &messages.List{Prefix: path, Limit: 1}); err != nil {
 			return nil, err

@@ -38,6 +38,8 @@ func (c call) checkNotMirrored() error {
 
 func (c call) mirrorRequest() mirror.Request {
 	revision := cmp.Or(c.step.release, c.ref())
+	// The mirror stores tags and branches alike, and "latest" has another meaning here than upstream. So a revision
+	// that states its kind, or is "latest", goes to the upstream as the client has written it.
 	if release.Revision(c.revision).IsTag() || mirroring.IsAlwaysForwarded(c.revision) {
 		revision = c.revision
 	} else if revision == model.LatestRelease {
@@ -79,6 +81,7 @@ func (c call) explainFetch(err error) error {
 // sendMirroredRefs is sendRefs for a repository that may not be mirrored yet.
 func (c call) sendMirroredRefs() error {
 	if _, err := c.ensureMirrored(); err != nil {
+		// The refs that are stored already are served even if the upstream fails.
 		if all, _ := c.releases.List(c.Context(), c.directory()); len(all) == 0 {
 			return err
 		}
@@ -124,6 +127,7 @@ func (t *upstreamTree) List(_ context.Context, q *messages.List) (*messages.List
 			path = dir + prefix + folder + "/"
 		}
 		switch {
+		// This skips the earlier pages, and the further files of a directory that is already in this one.
 		case path <= last:
 			continue
 		case len(page.Files)+len(page.Prefixes) == limit:

@@ -93,6 +93,7 @@ func (c call) preupload() error {
 	if err := c.compareAll(repo, planned); err != nil {
 		return err
 	}
+	// Without an OID, the client takes one file for changed, and commits.
 	if i := slices.IndexFunc(planned, func(f plannedFile) bool { return !f.Ignore }); i >= 0 && c.mustCommit() {
 		planned[i].OID = ""
 	}
@@ -155,6 +156,7 @@ func (f *plannedFile) compare(ctx context.Context, gw download.Gateway, old comm
 	case !f.inline():
 		f.OID = sha256Of(old.Row)
 	default:
+		// For an inline file, the client compares the hash that Git gives a blob.
 		sum := sha1.New()
 		sum.Write(fmt.Appendf(nil, "blob %d\x00", f.Size))
 		if copyContent(ctx, gw, old, sum) == nil { // an unreadable file is sent again
@@ -209,6 +211,7 @@ func (c call) commit() error {
 		}
 		return c.nameUnpublished(err)
 	}
+	// A push ends the client's load, because a process expects to load what it has pushed.
 	c.recordStep(c.cookieStep(), r, nil)
 	if warning := releases.Warning(r); warning != "" {
 		c.HTTP.Response.Header.Set("X-HF-Warning", c.apiURL()+"; "+headerText(warning))
@@ -222,6 +225,7 @@ func (c call) commit() error {
 func (c call) validateCard() error {
 	var req struct{ Content, RepoType string } // all types have the same rules
 	err := c.readJSON(&req)
+	// A body that is too large leaves Content empty, and so passes without a check.
 	if err != nil && model.CodeOf(err) != model.CodeTooLarge {
 		return err
 	}

@@ -17,8 +17,9 @@ import (
 	"tiercel/messages"
 )
 
-// sendRefs answers with the branches and the tags. No rule deletes what it lists, so the name of a release counts as a
-// tag only if the release is kept or has a tag. It adds those of an upstream that are not mirrored yet.
+// sendRefs answers with the branches and the tags. It lists only refs that no lifecycle rule can delete, so the name of
+// a release counts as a tag only if the release is kept or has a tag. It adds the refs of an upstream that are not
+// mirrored yet.
 func (c call) sendRefs(remote upstream.Refs) error {
 	type ref struct {
 		Name   string `json:"name"`
@@ -46,6 +47,7 @@ func (c call) sendRefs(remote upstream.Refs) error {
 			names = append([]string{r.Name}, names...)
 		}
 		for _, name := range names {
+			// An upstream's tag is added from remote.Tags below.
 			switch upstreamKind[name] {
 			case "":
 				refs["tags"] = append(refs["tags"], ref{name, "refs/tags/" + name, id})
@@ -139,6 +141,7 @@ func (c call) createTag() error {
 		if model.CodeOf(err) != model.CodeConflict {
 			return c.AnswerEmpty(err)
 		}
+		// The name may be taken by something other than a tag. That must not look like a success.
 		if owner, _ := c.getRelease(c.directory(), req.Tag); !slices.Contains(owner.GetTags(), req.Tag) {
 			return invalid("%s", parse.MessageOf(err))
 		}
@@ -170,6 +173,7 @@ func (c call) createBranch() error {
 	switch {
 	case err != nil && !isGone(err):
 		return err
+	// The name may also resolve as a tag or a release, which is not an existing branch.
 	case err == nil && !req.Overwrite && (branch == "" || slices.Contains(head.Branches, branch)):
 		return exists
 	}
@@ -180,6 +184,7 @@ func (c call) createBranch() error {
 	switch err := c.moveBranch(branch, head.GetId(), start.Name); {
 	case model.ReasonOf(err) == model.ReasonIfCurrent && !req.Overwrite:
 		return exists
+	// The branch was not created, but a client would take a conflict for success.
 	case model.CodeOf(err) == model.CodeConflict:
 		return invalid("%s", parse.MessageOf(err))
 	case err != nil:

@@ -56,6 +56,7 @@ func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
 	if org, _, found := strings.Cut(repo, "/"); found {
 		info.Author = org
 	}
+	// In a listing, a repository without a current release has no id and no time.
 	if r.Id != "" {
 		info.Modified = createdAt(r)
 	}

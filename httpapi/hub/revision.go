@@ -30,6 +30,7 @@ type call struct {
 func (c call) ref() string { return release.Revision(c.revision).Ref() }
 
 // admits reports whether the request's revision means the release that its ref was resolved to.
+// A ref has lost the kind that the revision states, and a branch must not stand in for refs/tags/NAME.
 func (c call) admits(r *messages.Release) bool {
 	return release.Revision(c.revision).Admits(r) || r.Name == c.expanded // the upstream has resolved it
 }
@@ -53,7 +54,8 @@ func (h *Hub) resolve(c call) (*messages.Release, error) {
 	return r, nil
 }
 
-// leasedRelease returns a release that has a lease. No release has a malformed ref.
+// leasedRelease returns the release of ref with a lease, which keeps it readable by its id even if it is deleted. A
+// malformed ref counts as a release that does not exist.
 func (*Hub) leasedRelease(c call, ref string) (*messages.Release, error) {
 	return c.Env.Leases.Get(c.Context(), c.releases, c.directory(), ref)
 }

@@ -65,6 +65,7 @@ func parseSearch(kind, raw string) (s search, err error) {
 }
 
 // position returns the key by which a repository is sorted.
+// For newestFirst it begins with the inverted time, so that ascending keys put the newest first.
 func (s search) position(r *messages.Release) string {
 	if s.newestFirst {
 		return fmt.Sprintf("%016x%s", math.MaxInt64-r.CreatedUnixMs, r.Directory)
@@ -79,6 +80,7 @@ func (s search) repoOf(r *messages.Release) string {
 // matchesName reports whether the directory of a release is a repository whose name has all words.
 func (s search) matchesName(r *messages.Release) bool {
 	name := strings.ToLower(s.repoOf(r))
+	// A repository is "name" or "org/name". Deeper directories with releases cannot be addressed through the hub.
 	return r.Directory != s.prefix && strings.Count(name, "/") < 2 &&
 		!slices.ContainsFunc(s.words, func(word string) bool { return !strings.Contains(name, word) })
 }

@@ -114,6 +114,7 @@ func checkFields(in *jsontext.Decoder, t reflect.Type) error {
 			err = checkField(in, t)
 		}
 	case kind == '[' && t.Kind() == reflect.Slice:
+		// Only the parts of a large object may be more than maxListed.
 		limit := maxListed
 		if t == reflect.TypeFor[[]completedPart]() {
 			limit = model.MaxComposeParts

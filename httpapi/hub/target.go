@@ -51,6 +51,8 @@ func parseTarget(raw string) (t target, err error) {
 	rest, isAPI := strings.CutPrefix(whole, "/api/")
 	rest, isBatch := strings.CutSuffix(rest, batchResource)
 	segments := strings.Split(strings.TrimPrefix(rest, "/"), "/")
+	// follows reports whether a segment is the resource that follows the repository: "resolve" or "raw" outside of the
+	// API, and any other within it.
 	follows := func(segment string) bool {
 		if segment == "raw" { // after "resolve", it is a revision
 			return !isBatch && !isAPI && segments[1] != "resolve"
@@ -69,6 +71,7 @@ func parseTarget(raw string) (t target, err error) {
 	} else if isAPI {
 		return t, unknown
 	}
+	// A repository has one or two segments, and may be named like a resource. Two are tried first.
 	var n int // segments of the repository
 	switch {
 	case len(segments) > 2 && follows(segments[2]):
@@ -77,6 +80,7 @@ func parseTarget(raw string) (t target, err error) {
 		n = 2 // such as acme/tag: other resources are followed by a revision
 	case len(segments) > 1 && follows(segments[1]):
 		n = 1
+	// No resource follows: this is the description of a repository, or its LFS batch.
 	case isAPI != isBatch && (len(segments) == 1 || len(segments) == 2):
 		n = len(segments)
 	default:
@@ -97,6 +101,7 @@ func parseTarget(raw string) (t target, err error) {
 			return t, err
 		}
 	}
+	// A single slash after the revision means the root.
 	if len(segments) > n+2 && (len(segments) > n+3 || segments[n+2] != "") {
 		t.path, err = unescape(segments[n+2:])
 	}

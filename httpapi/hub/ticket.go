@@ -28,6 +28,8 @@ type ticket struct {
 	Expires       int64  `json:"e"` // Unix seconds
 }
 
+// ticketPurpose returns the text for which a ticket is sealed. It opens only for the same repository, resource and
+// subject.
 func (t target) ticketPurpose(resource, subject string) string {
 	return strings.Join([]string{"hub ticket", t.directory(), resource, subject}, "\x00")
 }
@@ -36,6 +38,7 @@ func (t target) ticketPurpose(resource, subject string) string {
 // the ticket as ticketParameter, or as its bearer token. The handler finds the subject in target.revision.
 func (c call) sign(resource, subject string) (url, signature string, err error) {
 	t := ticket{Tenant: c.Tenant(), Expires: c.Start.Add(ticketLifetime).Unix()}
+	// Without authentication there is no secret, so the ticket is not encrypted.
 	secured := c.Env.Config.Tokens != nil
 	if secured {
 		t.Authorization = string(c.Headers.Authorization)
@@ -65,6 +68,7 @@ func (class Class) Credentials(c *request.Call) error {
 	if err == nil && c.Env.Config.Tokens != nil {
 		text, err = c.OpenSealed(at.ticketPurpose(at.resource, at.revision), text)
 	}
+	// This node cannot open tickets at the moment, which does not make this one invalid.
 	if model.CodeOf(err) == model.CodeUnavailable {
 		return err
 	}

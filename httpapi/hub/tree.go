@@ -14,7 +14,8 @@ import (
 	"tiercel/messages"
 )
 
-// A page of a recursive listing ends after the file at which it reaches maxPageBytes. A file can add 500 directories.
+// A page of a recursive listing ends after the file at which it reaches maxPageBytes. It may exceed that by the
+// directories of this file, of which there can be 500.
 const (
 	maxPageBytes = 256 << 10
 	entryBytes   = 100 // without its path
@@ -52,6 +53,7 @@ func newLFSEntry(sum string, size uint64) *lfsEntry {
 func fileEntry(path string, row *messages.FileRow) entry {
 	sum := oidOf(row)
 	e := entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: fmt.Sprintf("%.40s", sum)}
+	// sum is a SHA-256, except for a mirrored file that the upstream keeps in Git. That has no LFS entry.
 	if sum != e.OID { // a SHA-256 is cut to the length of Git's hash; clients verify lfs.oid
 		e.LFS = newLFSEntry(sum, e.Size)
 	}
@@ -62,8 +64,8 @@ func directoryEntry(r *messages.Release, path string) entry {
 	return entry{Type: "directory", Path: path, OID: releases.CommitID(r)}
 }
 
-// sendEntries answers with entries. Only a caller who may read a file gets its checksums, or an id that
-// is derived from them.
+// sendEntries completes and sends entries. Only a caller who may read a file gets its checksums, or an id that is
+// derived from them; for others its id is that of the commit.
 func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) error {
 	last := &lastCommit{releases.CommitID(r), releases.Label(r), createdAt(r)}
 	for i, e := range entries {
@@ -100,6 +102,7 @@ func (c call) sendTree(r *messages.Release) error {
 		return err
 	}
 	entries, last := pageEntries(r, req, page)
+	// A directory exists only through its files, so an empty listing means that there is none.
 	if len(entries) == 0 && req.After == "" && last == "" {
 		return c.noEntry(r)
 	}
@@ -127,6 +130,7 @@ func pageEntries(r *messages.Release, req *messages.List, page *messages.ListRep
 	previous := req.After
 	bytes := 0
 	for _, f := range page.Files {
+		// Prefixes are appended below, so a page that has any cannot be cut.
 		if bytes >= maxPageBytes && len(page.Prefixes) == 0 {
 			return entries, previous
 		}
@@ -161,6 +165,7 @@ func (c call) readPaths() ([]string, error) {
 		return nil, err
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
+		// Expand is unused, but decodeJSON rejects unknown fields. It also limits Paths to maxListed.
 		var req struct {
 			Paths  []string
 			Expand bool

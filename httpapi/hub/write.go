@@ -117,6 +117,7 @@ func (c call) readJSON(into any) error {
 		return err
 	}
 	defer body.Close()
+	// Memory is reserved as the body arrives, for the text and for what is decoded from it.
 	const stepBytes, copies = 32 << 10, 4
 	var text bytes.Buffer
 	for err == nil && text.Len() <= maxJSONBytes {

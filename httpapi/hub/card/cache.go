@@ -98,6 +98,7 @@ func (c *Cache) Start(ctx context.Context, background env.Env, owner string, key
 		c.remove(key)
 	}
 	if !c.queued.Try(owner, 1) {
+		// The queue is full. This entry is not cached, and Wait immediately returns an Incomplete result.
 		return &Entry{cache: c}
 	}
 	e := &Entry{cache: c, deadline: time.Now().Add(maxWait), done: make(chan struct{})}
@@ -126,6 +127,7 @@ func (c *Cache) fill(ctx context.Context, owner string, key Key, e *Entry, files
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// This also makes bytes positive, which marks the entry as finished.
 	e.bytes = len(key.Directory)
 	for _, p := range e.parts {
 		e.bytes += p.size()
@@ -139,6 +141,7 @@ func (c *Cache) fill(ctx context.Context, owner string, key Key, e *Entry, files
 		if c.bytes <= maxCacheBytes {
 			break
 		}
+		// An entry that is still being read has not been counted, and stays.
 		if old != e && old.bytes > 0 {
 			c.remove(other)
 		}

@@ -131,6 +131,7 @@ func (r *reader) pick(name string, keys ...string) (map[string]any, error) {
 	if content == nil {
 		return nil, err
 	}
+	// head has cut the file, or it is exactly at the limit.
 	if len(content) == maxConfigBytes {
 		return nil, ErrTooLarge
 	}

@@ -68,6 +68,7 @@ func (r *reader) card() (map[string]any, error) {
 // dropFatal removes the values for which huggingface_hub raises an exception. It passes the fields to a constructor in
 // each snapshot_download, so one of them would prevent all loads.
 func dropFatal(fields map[string]any) {
+	// These two names collide with parameters of that constructor.
 	delete(fields, "self")
 	delete(fields, "ignore_metadata_errors")
 	if fields["tags"] != nil {

@@ -121,6 +121,7 @@ func (r *reader) header(name string, limit int) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case file == nil:
+		// The missing file becomes the subject of the problem. Only a caller who may read it learns its name.
 		r.Sources = append(r.Sources, name)
 		return nil, errIndex
 	case file.Size() < 8:

@@ -43,6 +43,7 @@ func parse(readme []byte, take turn) (map[string]any, error) {
 		return nil, nil
 	}
 	end := closing.FindIndex(text)
+	// Without a closing line there is no block, unless that line may be in the part that was cut off.
 	if end == nil && len(readme) < MaxBytes {
 		return nil, nil
 	}
@@ -123,6 +124,7 @@ func (e *expansion) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 			fields[key.Value] = value
 			continue
 		}
+		// The merge key "<<" adds the fields of other mappings. Explicit fields and earlier mappings win.
 		for _, merged := range listOf(value) {
 			for name, inherited := range objectOf(merged) {
 				if _, set := fields[name]; !set {
