@@ -8,8 +8,9 @@ import (
 	"tiercel/httpapi/request"
 )
 
-// auditKinds classifies the routes below BasePath whose needs do not. Data access is recorded where it is authorized,
-// and only under an audit rule. A request about releases is routine, because the catalog records what it changes.
+// auditKinds has the kind of audit record for the routes below BasePath for which Need.Audited does not decide it.
+// AuditData means that the call itself gets no record: data access is recorded where it is authorized, and only under
+// an audit rule. A request about releases is routine, because the catalog records what it changes.
 var auditKinds = map[string]string{
 	"PUT /versioning": api.AuditChange, "PUT /lock": api.AuditChange, "POST /buckets": api.AuditChange,
 	"PUT /lifecycle": api.AuditChange, "DELETE /lifecycle": api.AuditChange,
@@ -50,7 +51,8 @@ func auditKind(method, pattern string, needs request.Need) (kind string, classif
 	return "", true
 }
 
-// revokes reports whether a route only removes credentials. Their creation has limited how often it can succeed.
+// revokes reports whether a route only removes credentials. Such a route works even if the caller has used up its
+// allowance of audit records. It cannot flood the log, because creating the credentials has counted against one.
 func revokes(method, pattern string) bool {
 	return slices.Contains([]string{
 		"DELETE /tokens/{name}", "DELETE /keys/{name}", "DELETE /principals/{name}", "DELETE /issuers/{name}",

@@ -43,6 +43,7 @@ var dashboardPage = sync.OnceValue(func() page {
 	gzipped := fasthttp.AppendGzipBytesLevel(nil, html, fasthttp.CompressBestCompression)
 	return page{plain: html, gzipped: gzipped, policy: strings.Join([]string{
 		"default-src 'none'", "script-src " + sourceHash(dashboardScript), "style-src " + sourceHash(dashboardStyle),
+		// Previews of stored files are parsed in a worker. Images must not be blob: URLs (docs/decisions/0029).
 		"img-src data:", "worker-src blob:",
 		"form-action 'self'", "frame-src 'self'", // for POST /download
 		"frame-ancestors 'none'", "base-uri 'none'", "require-trusted-types-for 'script'",
@@ -56,6 +57,7 @@ func sourceHash(text string) string {
 }
 
 // policySource matches a URL that cannot add a wildcard, a source or a directive to a policy.
+// Token endpoints come from the issuers, so connectPolicy leaves out any other.
 var policySource = regexp.MustCompile(`^https?://[\w.:-]+/[\w.~%/@:-]*$`)
 
 // connectPolicy lets the page call the node, and the token endpoints of the issuers.

@@ -170,6 +170,7 @@ func clusterRoutes() []declaration {
 func credentialRoutes() []declaration {
 	const page, one = "?tenant&cluster&name&limit&cursor", "/{name}?tenant&cluster"
 	json := (*request.Call).ExpectJSON
+	// Admins of a tenant manage its credentials. Personal ones need only a token, and their changes are audited, too.
 	change := request.NeedAdmin
 	change.Tenant = true
 	list := change
@@ -242,6 +243,7 @@ func (s *Server) addHubRoutes(r *router.Router) {
 	s.hubRoutes = map[hubRouteKey]*request.Route{}
 	for _, method := range hubMethods {
 		metrics := s.env.Meters.Route(request.PlainPattern(pattern), method)
+		// The router cannot parse the hub's paths. One pattern takes them all, and routeOf picks the class.
 		for _, class := range hub.Classes {
 			s.hubRoutes[hubRouteKey{method, class}] = &request.Route{
 				Method: method, Pattern: pattern, Needs: class.Needs, Audit: class.Audit, Metrics: metrics,
@@ -267,6 +269,7 @@ func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 		d.needs = request.NeedManage
 	}
 	pattern, query, _ := strings.Cut(prefix+d.path, "?")
+	// Routes outside BasePath, such as the probes, accept any query.
 	if prefix == request.BasePath && query != "*" {
 		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
 		d.serve = withParams(known, d.serve)

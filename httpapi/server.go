@@ -72,6 +72,7 @@ func (s *Server) newServer(
 			guard(func(ctx *fasthttp.RequestCtx) { malformed(ctx, err) })(ctx)
 		},
 		ExpectHandler: func(ctx *fasthttp.RequestCtx) int {
+			// This status stays if expect panics.
 			status := fasthttp.StatusInternalServerError
 			guard(func(ctx *fasthttp.RequestCtx) { status = expect(ctx) })(ctx)
 			return status
@@ -160,6 +161,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	var err error
 	for _, l := range listeners {
 		err = errors.Join(err, l.Close()) // including one that Serve has not started on yet
+		// Close only the connections that have not sent a byte yet.
 		l.CloseConns(false)
 	}
 	for _, server := range servers {

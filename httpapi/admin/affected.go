@@ -46,6 +46,7 @@ func ListAffected(c *request.Call) error {
 	}
 	c.SetConsistencyHeader(reply.Unchecked)
 	out := api.AffectedFileList{Files: []api.AffectedFile{}}
+	// A file outside of a release has the key "", and needs no lookup. Neither is there one without a master.
 	ids := map[string]string{"": ""} // by the key of the release
 	for _, f := range reply.Files {
 		dir, key, path := releases.Locate(f.Path)
@@ -83,6 +84,7 @@ func learnAffected(c *request.Call, a *api.ClusterStatus, withNames bool) {
 	}
 	isLost := func(f *messages.AffectedFile) bool { return f.State >= messages.ContentState_CONTENT_LOST }
 	complete := reply.Next == "" && !reply.Unchecked
+	// Only a complete and current list proves that no file is lost.
 	if complete && slices.ContainsFunc(a.Warnings, isLoss) && !slices.ContainsFunc(reply.Files, isLost) {
 		a.Warnings = slices.DeleteFunc(a.Warnings, isLoss)
 		render.AddWarnings(a, warning.Kind{Code: warning.ContentLost.Code, Severity: warning.Info}.Newf(
@@ -99,6 +101,7 @@ func nameAffected(warnings []api.Warning, reply *messages.FindAffectedReply) {
 	for i, w := range warnings {
 		var names []string
 		for _, f := range reply.Files {
+			// Tier 3 has a separate warning with the same code, which is not critical.
 			critical := model.Tier(f.Tier) != model.TierRebuildable
 			if w.Code == "content_"+contentStateName(f.State) && critical == (w.Severity == warning.Critical) {
 				dir, _, name := releases.Locate(f.Path)
@@ -118,6 +121,7 @@ func nameAffected(warnings []api.Warning, reply *messages.FindAffectedReply) {
 		case len(names) > namedFiles:
 			list += fmt.Sprintf(" and %d more", len(names)-namedFiles)
 		}
+		// The text has the form "cause; remedy" (package cluster/affected).
 		warnings[i].Text = strings.Replace(w.Text, "; ", ": "+list+"; ", 1)
 	}
 }

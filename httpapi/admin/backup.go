@@ -82,8 +82,9 @@ func Backup(c *request.Call) error {
 // headerPending carries the number of an unfinished backup to a client that polls, and back.
 const headerPending = "X-Backup-Pending"
 
-// prepareBackup waits for the snapshot as long as it makes progress. For a client that polls, it returns after each
-// step of progress, with Pending set. The first reply is no such step: it only names the pin.
+// prepareBackup waits for the snapshot as long as it makes progress. A client polls by sending headerPending, at first
+// with 0. For such a client it returns after each step of progress, with Pending set. The first reply is no such step:
+// it only names the pin.
 func prepareBackup(c *request.Call) (made *messages.PrepareBackupReply, err error) {
 	pending := uint64(0)
 	polls := string(c.HTTP.Request.Header.Peek(headerPending))
@@ -166,6 +167,7 @@ func learnArchive(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStat
 	}
 	ctx := c.Within(debtTimeout)
 	reply, err := request.Ask[*messages.DescribeArchiveReply](ctx, c.Env.Gateway, &messages.DescribeArchive{})
+	// An interval of 0 means that the archive is turned off.
 	if err != nil || reply.IntervalMs == 0 {
 		return
 	}
@@ -178,6 +180,7 @@ func learnArchive(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStat
 	if reply.Failure != "" {
 		a.Archive.Failure = &reply.Failure
 	}
+	// A failure that began only seconds ago may pass by itself.
 	if reply.Failure != "" && !reply.FailureIsRecent {
 		render.AddWarnings(a, warning.ArchiveFailing.Newf("the archive of the catalog is failing (%s), and is %.0f "+
 			"seconds behind; check the disks and hosts of tier 1. Only 'tiercel recover' needs the archive, after "+

@@ -12,7 +12,8 @@ import (
 	"tiercel/messages"
 )
 
-// debtTimeout is how long the status waits for the master's replication figures.
+// debtTimeout is how long the status waits for each optional part, such as the master's replication figures. It also
+// limits releaseUnused.
 const debtTimeout = time.Second
 
 // learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time. It also
@@ -49,6 +50,7 @@ func debtOfTotals(r *messages.ClusterStatusReply) *api.StatusReplication {
 			wanted = uint32(scheme.Fragments())
 		}
 		if c.VerifiedCopies < wanted && c.LiveBytes > 0 {
+			// LiveBytes are those of one member: a whole copy, or one fragment of a coded volume.
 			d.DebtBytes[strconv.Itoa(int(c.Tier))] += c.LiveBytes * int64(wanted-c.VerifiedCopies)
 		}
 	}

@@ -74,6 +74,7 @@ func CountDisks(r *messages.ClusterStatusReply) *api.StatusDisks {
 	for _, sum := range r.Capacity {
 		a.OldestCheckSeconds = max(a.OldestCheckSeconds, int64(sum.OldestCheckSeconds))
 		for _, text := range sum.SlowDisks {
+			// The text is the id of a disk, followed by the reason.
 			slow[names.ID.FindString(text)] = true
 		}
 	}
@@ -87,6 +88,7 @@ func CountDisks(r *messages.ClusterStatusReply) *api.StatusDisks {
 			switch {
 			case removed(worker, row):
 				continue
+			// The worker is unreachable or decommissioned, so the state of its disks is not known.
 			case worker.State >= messages.WorkerState_UNREACHABLE:
 				a.Offline++
 			default:
@@ -109,6 +111,7 @@ func workerOrDisk(c *request.Call) (node, disk string, err error) {
 		disk, err = diskAt(c, worker, dir)
 		return messages.NodeOf(disk), disk, err
 	}
+	// The id of a disk is that of its node with a suffix.
 	if node = messages.NodeOf(word); node != word && names.ID.FindString(word) == word {
 		return node, word, nil
 	}
@@ -116,7 +119,7 @@ func workerOrDisk(c *request.Call) (node, disk string, err error) {
 	return node, "", err
 }
 
-// oneDisk is like workerOrDisk, but a worker stands for its data directory.
+// oneDisk is like workerOrDisk, but a worker stands for its data directory, whose disk id is the id of the node.
 func oneDisk(c *request.Call) (node, disk string, err error) {
 	node, disk, err = workerOrDisk(c)
 	return node, cmp.Or(disk, node), err

@@ -20,6 +20,7 @@ import (
 // AddSurvival adds to a status what each tier survives, and warns of volumes that cannot be spread further. copies is
 // nil if the master has not sent its replication figures.
 func AddSurvival(a *api.ClusterStatus, r *messages.ClusterStatusReply, copies *messages.DescribeReplicationReply) {
+	// A write of tier 2 is acknowledged before its followers have it. Without figures, assume that they are behind.
 	mayLag := copies == nil
 	for _, t := range copies.GetTiers() {
 		if model.Tier(t.Tier) == model.TierImportant {
@@ -47,7 +48,8 @@ func AddSurvival(a *api.ClusterStatus, r *messages.ClusterStatusReply, copies *m
 	a.Survives = new(a.SurvivesByTier["1"])
 }
 
-// warnOfCrowdedVoters warns if five voters cannot be spread as well as three could. No move of a vote helps then.
+// warnOfCrowdedVoters warns if three voters, placed as well as possible, would survive the loss of more racks or data
+// centers than five can. Moving a vote does not help then; only another host does.
 func warnOfCrowdedVoters(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if r.LogSurvives.GetHosts() < 2 { // fewer than five voters, or one is down
 		return

@@ -59,6 +59,7 @@ func ExplainPlacement(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// Without a path, it is enough that the caller may read some file of the tenant.
 	scope := access.File
 	if req.path == "" {
 		scope = access.Somewhere
@@ -167,6 +168,7 @@ func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
 		if w.Refusal != "" {
 			j.Refusal = &w.Refusal
 		}
+		// Chosen is the disk's place among the chosen ones, from 1.
 		if w.Chosen > 0 {
 			j.Place = new(int(w.Chosen))
 		}

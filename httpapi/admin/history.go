@@ -62,6 +62,7 @@ func ratesOf(p *messages.HistoryPoint, kind history.RequestKind) (a api.RequestR
 		return a
 	}
 	counts := p.Traffic[kind]
+	// rate returns a count per second, rounded to three decimals.
 	rate := func(n uint64) float64 { return math.Round(float64(n)*1e6/float64(p.CoveredMs)) / 1000 }
 	ms := func(share float64) *float64 {
 		return new(float64(history.Quantile(counts, share).Microseconds()) / 1000)

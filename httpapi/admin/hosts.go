@@ -65,7 +65,7 @@ func StartMaintenance(c *request.Call) error {
 	return changeMaintenance(c, order)
 }
 
-// EndMaintenance answers DELETE /cluster/hosts/{id}/maintenance.
+// EndMaintenance answers DELETE /cluster/hosts/{id}/maintenance. An order without a duration ends the period.
 func EndMaintenance(c *request.Call) error {
 	return changeMaintenance(c, &messages.ChangeMaintenance{})
 }
@@ -99,6 +99,7 @@ func CancelHostDrain(c *request.Call) error {
 }
 
 func drainHost(c *request.Call, status int, order *messages.DrainHost) (err error) {
+	// startJob starts nothing here: it returns err, or answers with the plan of the dry run.
 	if order.Host, err = hostWord(c); err != nil || order.DryRun {
 		return startJob(c, order, true, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// KeysOf returns the live content by key.
+// KeysOf returns how much live content each version of an encryption key protects.
 func KeysOf(r *messages.ClusterStatusReply) *api.KeyAccount {
 	account := keys.AccountOf(r)
 	out := &api.KeyAccount{
@@ -30,6 +30,7 @@ func KeysOf(r *messages.ClusterStatusReply) *api.KeyAccount {
 }
 
 // StartRewrite answers POST /cluster/rewrite {"bandwidth_limit_bytes_per_second"?}: 202 with the job.
+// It first reloads the keyring, and starts no job unless the newest key versions are then active.
 func StartRewrite(c *request.Call) error {
 	if c.Env.Config.Node == nil {
 		return request.NoRoute(c)

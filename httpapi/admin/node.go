@@ -24,6 +24,7 @@ func Ready(c *request.Call) error {
 	case c.Env.Stopping.Load():
 		ok = false
 		reason = "the node is stopping"
+	// Without a master, a node that has a copy of the catalog still serves reads.
 	case !ok && node != nil && !c.HTTP.QueryArgs().GetBool("writes"):
 		ok = node.ReadsAlone()
 	}

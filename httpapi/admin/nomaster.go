@@ -50,8 +50,8 @@ func lookUp[R messages.Answer](c *request.Call, query messages.Headed) (R, error
 	return askMaster(c, func(ctx context.Context) (R, error) { return request.Ask[R](ctx, c.Env.Gateway, query) })
 }
 
-// lastKnown returns the state in the catalog of this node, for an answer without a master. If there is none it returns
-// err, the error of the missing master.
+// lastKnown returns the state in this node's catalog after a request to the master has failed with err, and marks the
+// response as unchecked. It returns err if that is not no_master, or if the local catalog knows no workers.
 func lastKnown(c *request.Call, err error, volumesOn ...string) (*messages.ClusterStatusReply, error) {
 	if model.CodeOf(err) != model.CodeNoMaster {
 		return nil, err

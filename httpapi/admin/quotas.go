@@ -74,6 +74,7 @@ func ListQuotas(c *request.Call) (err error) {
 }
 
 // ChangeQuota answers POST /quotas: 200 with the tenant's limit and usage.
+// The limits on files and on bytes are separate commands, so after an error the first may be in effect.
 func ChangeQuota(c *request.Call) error {
 	f := c.ReadObject("tenant", "limit_bytes", "limit_files")
 	c.AuditTenant, _ = f.Object["tenant"].(string)

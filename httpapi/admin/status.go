@@ -162,6 +162,8 @@ func CapacityOf(reports []*messages.CapacityReport) *api.StatusCapacity {
 		c.TotalBytes += int64(r.TotalBytes)
 		c.UsedBytes += int64(r.UsedBytes)
 		c.FreeBytes += int64(r.FreeBytes)
+		// In these sums, WritableBytes is the room for tier 1 and FreeBytes that for tier 3, which may use less of a
+		// disk.
 		c.ReservedBytes += max(0, int64(r.WritableBytes)-int64(r.FreeBytes))
 		d := c.ByDiskType[r.DiskType]
 		if d == nil {
@@ -205,7 +207,7 @@ func EncodingOf(r *messages.ClusterStatusReply) (a api.StatusEncoding) {
 	return a
 }
 
-// nameUnknown lists the parts that are null.
+// nameUnknown sets a.Unknown to the names of the parts that are null, because this node does not know them.
 func nameUnknown(a *api.ClusterStatus) {
 	a.Unknown = []string{}
 	for _, part := range []struct {

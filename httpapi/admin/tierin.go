@@ -24,8 +24,10 @@ var (
 	diskTypes  = []string{"any", "nvme", "ssd", "hdd"}
 )
 
-// decodeTier applies the fields of a JSON object to a tier's row. The error lists all problems. A given field counts as
-// explicitly requested, even if its value is unchanged.
+// decodeTier applies the fields of a JSON object to a tier's row. The error lists all problems.
+//
+// CopiesAsked and DiskAsked make the catalog check the licence for a given field, even if its value is unchanged. A
+// value that merely stays in the row is not checked, so it does not block other changes after a licence has ended.
 func decodeTier(given parse.Object, cluster *messages.ClusterRow, tier model.Tier) (*messages.SetTier, error) {
 	row := &messages.TierRow{Tier: uint32(tier)}
 	if old := tierRow(cluster, tier); old != nil {

@@ -59,6 +59,7 @@ var tierTraits = map[model.Tier]struct{ replication, disk, consistency string }{
 // minCopiesOf returns how many copies a write needs.
 func minCopiesOf(status *messages.ClusterStatusReply, t model.Tier) uint32 {
 	cluster := status.GetCluster()
+	// On a single host, copies go to separate disks, if the licence allows the tier more than one.
 	onDisks := cluster.GetSingleHost() && license.Replicates(cluster, t)
 	return uint32(tierrules.MinCopies(cluster.GetTiers(), t, tierrules.Domains(onDisks, WorkersOf(status).Total)))
 }

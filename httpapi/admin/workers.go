@@ -45,6 +45,7 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 			a.DiskError = &c.Failing
 		}
 	}
+	// Only the master knows the lag. Without one it is null, not 0.
 	if w.Role != roleUnknown {
 		a.LagBytes = new(int64(w.LagBytes))
 		a.LagMs = &w.LagMs
@@ -176,6 +177,8 @@ func remove(c *request.Call, node, disk string) error {
 	_, err := request.Operate[*messages.RemoveNodeReply](c, &messages.RemoveNode{
 		Node: node, Disk: disk, Forced: c.Params["force"] == "true", RiskQuorum: c.Params["risk_quorum"] == "true",
 	})
+	// The removal is committed. Nodes also store it outside of the log, or a recovery there could undo it, so the
+	// response warns of those that have not.
 	if self := c.Env.Config.Node; err == nil && disk == "" && self != nil {
 		c.WarnUnstored("removal", self.AwaitRemoval(c.Context(), model.NodeID(node)))
 	}

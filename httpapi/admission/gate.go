@@ -41,6 +41,7 @@ var seed = maphash.MakeSeed()
 func (c Claim) shares() (s shares) {
 	name := uint64(c.Class)
 	for i, field := range [...]string{c.Owner, c.Credential, c.Grant} {
+		// An empty credential or grant repeats the wider share.
 		if i == 0 || field != "" {
 			name = maphash.Comparable(seed, [...]uint64{name, uint64(i), maphash.String(seed, field)})
 		}
@@ -93,6 +94,7 @@ func (g *Gate) enter(s *Session, c Claim) error {
 	g.mu.Lock()
 	var victim *Session
 	free := g.limits[c.Class] - len(g.holders[c.Class])
+	// An owner may hold at most three times as many slots as stay free, which leaves room for other owners.
 	if !credit.Allows(int64(g.held[own[0]]), 1, int64(free)) {
 		if victim = g.victimFor(c.Class, own); victim == nil {
 			g.mu.Unlock()
@@ -117,8 +119,9 @@ func (g *Gate) enter(s *Session, c Claim) error {
 // enough to keep others out is in nearly every sample.
 const victimSample = 64
 
-// victimFor returns a request of the largest share, the one that has waited longest for its client. It returns nil if
-// own does not outrank that share, or if the server is working on all of its requests.
+// victimFor returns a request of the largest share, the one that has waited longest for its client. Only a share with
+// more than twice as many slots as own qualifies. It returns nil if there is none, or if the server is working on all
+// sampled requests of the largest.
 func (g *Gate) victimFor(class Class, own shares) (victim *Session) {
 	var largest shares
 	var longest int64
@@ -173,6 +176,7 @@ func (g *Gate) remove(s *Session) {
 }
 
 func (g *Gate) count(own shares, change int) {
+	// A share that is repeated counts once.
 	for _, share := range slices.Compact(own[:]) {
 		if n := g.held[share] + change; n > 0 {
 			g.held[share] = n

@@ -104,6 +104,7 @@ func (s *Session) Finish(now time.Time) {
 		return
 	}
 	s.gate.leave(s)
+	// Anonymous requests do not reset the idle time, so they cannot protect a connection from eviction.
 	if s.claim.Class != Anonymous {
 		s.since = now
 	}
@@ -144,6 +145,7 @@ const (
 )
 
 // Recheck checks the credentials of the current request again. If they are no longer valid, it ends the context.
+// Finish clears the check, so a revoked session that still has one belongs to a request that has not ended.
 func (s *Session) Recheck(now time.Time) Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()

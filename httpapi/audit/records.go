@@ -31,6 +31,7 @@ func List(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// A tenant sees the operator's changes to it, but not the operator's address.
 	for i := range page.Records {
 		if a := &page.Records[i]; a.Operator && !q.Operator {
 			a.Remote = ""

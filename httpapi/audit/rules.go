@@ -49,7 +49,7 @@ func SetRule(c *request.Call) error {
 	return c.AnswerEmpty(change(c, rule))
 }
 
-// RemoveRule answers DELETE /audit/rules.
+// RemoveRule answers DELETE /audit/rules. Setting a rule without actions removes it.
 func RemoveRule(c *request.Call) error {
 	return c.AnswerEmpty(change(c, model.Grant{Prefix: c.Params["prefix"]}))
 }

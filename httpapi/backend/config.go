@@ -116,8 +116,8 @@ type Config struct {
 	// MaxRequestsPerConnection closes a connection that has served this many requests. Default 1,000,000.
 	MaxRequestsPerConnection int
 
-	// HeaderTimeout bounds the wait for a request's header and the first 8 KiB
-	// of its body, from its first byte (on a new connection: from accept). Default 30 s.
+	// HeaderTimeout bounds the wait for a request's header, from its first byte (on a new connection: from accept).
+	// Default 30 s.
 	HeaderTimeout time.Duration
 	// IdleTimeout bounds the wait for the next request. Default 2 min.
 	IdleTimeout time.Duration

@@ -23,7 +23,8 @@ type Gateway interface {
 		ctx context.Context, req *model.BatchRequest,
 		answer func(index int, path string, reply *messages.PutReply, err error),
 	) error
-	// Barrier waits until the standby has all that was read. Only package request calls it.
+	// Barrier waits until the standby cluster, if the tenant has one, has all that was read. It is for a response that
+	// reports a write as done which the request has only found. Only package request calls it.
 	Barrier(ctx context.Context, tenant string) error
 	// Stat returns a file's row as a quorum sees it, not_found when there is none.
 	// withVolumes adds the rows of the volumes that hold it, for the receipt.

@@ -83,6 +83,7 @@ func Post(c *request.Call) error {
 	if err != nil {
 		err = in.explain(err)
 	}
+	// Once an item has an outcome, the client must learn it, so the error becomes a part of the usual response.
 	if err != nil && a.items == 0 {
 		return err
 	}
@@ -210,6 +211,7 @@ func (b *batchBody) at() int64 {
 	if b.in == nil {
 		return 0
 	}
+	// A body with a checksum was read completely before decoding began.
 	if held, ok := b.from.(*bytes.Reader); ok {
 		return b.body.Consumed - int64(held.Len()+b.in.Buffered())
 	}
@@ -255,6 +257,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 		a.stored++
 		return
 	}
+	// The first listed item opens the JSON, and later ones begin with a comma. answerBatch closes it.
 	text := append(a.text[:0], `{"items":[`...)
 	if a.text != nil {
 		text = append(a.text[:0], ',')

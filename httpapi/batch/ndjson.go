@@ -26,6 +26,7 @@ func (d *ndjsonDecoder) next() (*model.BatchItem, error) {
 	for {
 		tooLong, err := d.readLine()
 		switch {
+		// The last line needs no line feed.
 		case err != nil && !(errors.Is(err, io.EOF) && len(d.line.data) > 0):
 			return nil, err
 		case tooLong:

@@ -28,6 +28,7 @@ func readBatchOptions(c *request.Call, q map[string]string, req *batchRequest) e
 	if err != nil {
 		return err
 	}
+	// The key is hashed to a fixed length, to which keyItem appends. The mark separates it from the keys of PUTs.
 	if key != "" {
 		sum := sha256.Sum256([]byte(key))
 		req.key = model.BatchKeyMark + c.HeldKey(base64.RawStdEncoding.EncodeToString(sum[:16]))

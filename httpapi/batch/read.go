@@ -227,6 +227,8 @@ func (st *tarStream) lookAhead() error {
 	})
 	st.paths = st.paths[n:]
 	st.decided = st.decided[n:]
+	// If the whole batch has failed for lack of a master, give the remaining paths that error without a lookup.
+	// Otherwise each batch would wait again.
 	for _, f := range st.ahead {
 		if model.CodeOf(f.err) != model.CodeNoMaster || f.unchecked() {
 			return nil
@@ -320,6 +322,7 @@ func (st *tarStream) read(src *download.Source, from, to int64) ([]byte, error) 
 
 // entry begins an entry. It reads the first piece of the file before it writes the header, because after that an error
 // can no longer be reported.
+// If the file is replaced between its lookup and that read, it is looked up again.
 func (st *tarStream) entry(f foundRow) error {
 	var first []byte
 	var wanted api.BatchRange

@@ -101,7 +101,7 @@ func recordMeta(r *messages.BatchRecord) (map[string]string, error) {
 	if err := model.CheckContentType(r.ContentType); err != nil {
 		return nil, err
 	}
-	if len(r.Meta) > model.MaxMetaEntries { // a record can have a million, which are not worth copying
+	if len(r.Meta) > model.MaxMetaEntries { // reject them before they are copied
 		return nil, badItem("the metadata has %d entries; at most %d are allowed", len(r.Meta), model.MaxMetaEntries)
 	}
 	var meta model.Meta

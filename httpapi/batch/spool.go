@@ -47,6 +47,7 @@ func (s *spool) add(p []byte) error {
 	if s.lost != nil {
 		return s.lost
 	}
+	// Once the file exists, everything goes there, to keep the order.
 	if s.file == nil && len(s.start.data)+len(p) <= spoolMemory && s.start.room(len(p)) == nil {
 		s.start.data = append(s.start.data, p...)
 		return nil
@@ -124,7 +125,7 @@ func (s *spool) finish() error {
 // empty reports whether nothing was added, or all of it is lost. Call finish first.
 func (s *spool) empty() bool { return len(s.start.data) == 0 && s.decoder == nil }
 
-// reader returns the spooled answer followed by end. Call settle first.
+// reader returns the spooled answer followed by end. Call finish first.
 func (s *spool) reader(end []byte) (r io.Reader, size int64) {
 	size = int64(len(s.start.data) + len(end))
 	if s.decoder == nil {

@@ -52,7 +52,8 @@ func Stat(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	// Readers must not wait for the standby, or append to the log.
+	// With ?confirm, the client skips the writes of the files that it finds, so the response waits for the standby
+	// cluster as a write of tier 1 would. That appends to the log, which a caller who may only read must not cause.
 	writable := func(path string) bool { return c.May(access.Write, access.File, path) }
 	var found []api.FileDetails
 	if ref, given := params["release"]; given && len(paths) > 0 {
@@ -104,6 +105,7 @@ func statReleased(c *request.Call, paths []string, ref string) ([]api.FileDetail
 		return len(releases.StoredPath(r, p)) > model.MaxStoredPathBytes // no file of the release has it
 	})
 	found, err := statAll(c, paths, func(path string) string { return releases.StoredPath(r, path) })
+	// A file counts as missing only if its release still exists, and is not partly mirrored.
 	if err == nil && len(found) < len(paths) { // the release may have been deleted meanwhile
 		_, err = service.Get(ctx, r.Directory, r.Id)
 		if err == nil {
@@ -143,6 +145,7 @@ func inDoubt(stat *messages.StatReply) bool {
 	for _, v := range stat.Volumes {
 		sound := false
 		for _, m := range v.Members {
+			// Copies are verified only when their volume is sealed.
 			whole := m.Verified || v.State == messages.VolumeState_OPEN
 			sound = sound || (whole && !m.Damaged && !slices.Contains(stat.Away, m.Disk))
 		}

@@ -78,6 +78,9 @@ func cutArchive(err error) error {
 }
 
 // plain reads a header that says nothing but the path and the size of a regular file. Any other stays unread.
+//
+// The offsets are those of a ustar header: name at 0, size at 124, checksum at 148, type at 156, magic and version at
+// 257, prefix of the name at 345. "tar\x00" at 508 marks the format of star, which has a shorter prefix.
 func (d *tarDecoder) plain() (path string, size int64, ok bool) {
 	b, err := d.in.Peek(TarBlock)
 	if err != nil || b[156] != tar.TypeReg || string(b[508:]) == "tar\x00" {
@@ -138,6 +141,7 @@ func octal(field []byte) (n int64, ok bool) {
 func (d *tarDecoder) file(path string, tier model.Tier, size int64) *model.BatchItem {
 	d.tar = nil
 	d.left = size
+	// Content is padded to whole blocks.
 	d.padding = -size & (TarBlock - 1)
 	path = plainPath(path)
 	if size > model.MaxContentBytes {
@@ -201,6 +205,7 @@ func nameOfType(flag byte) string {
 
 // end checks that the archive has its end marker and no data after it.
 func (d *tarDecoder) end() error {
+	// archive/tar also returns io.EOF if the input simply ends between two entries. One block of zeros is accepted.
 	if d.headers.zeros < TarBlock {
 		return badItem(
 			"the archive ends without its end marker (two blocks of zeros); whatever made it may not have finished")
@@ -208,6 +213,7 @@ func (d *tarDecoder) end() error {
 	var buf [4 << 10]byte
 	for {
 		n, err := d.headers.Read(buf[:])
+		// Only zeros may follow: tar pads an archive to a whole record.
 		if d.headers.zeros < int64(n) {
 			return badItem("the body goes on behind the end of the archive; send one archive a request")
 		}

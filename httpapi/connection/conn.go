@@ -60,7 +60,7 @@ type Conn struct {
 	Meter meters.Meter
 }
 
-// transfer measures one direction of one request.
+// transfer measures one direction of one request: its bytes, and how long the server has waited for the client.
 type transfer struct {
 	deadline time.Time // that is armed, zero: none of ours
 	waited   time.Duration
@@ -89,6 +89,7 @@ func (c *Conn) BeginBody(size int64) {
 	c.pacing = true
 	c.in = transfer{}
 	c.Taken = 0
+	// Only while this is set does cancelAbandoned check whether the client has left.
 	c.uploading.Store(size > credit.SmallBytes) // it may wait before its first read
 }
 
@@ -151,6 +152,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 		framing := c.in.bytes-c.Taken > framingBytes+framingPerTaken*c.Taken
 		c.in.add(n, time.Since(start))
 		switch {
+		// The deadline is only the short one, for a crowded server. If the client may pause for longer, keep waiting,
+		// and check again every shortageCheck.
 		case n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.owner.waitsFor(c, time.Since(silent)):
 			c.in.deadline = time.Time{}
 			wait = min(wait, shortageCheck)
@@ -180,6 +183,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	for {
 		start := time.Now()
 		discarded := c.discarded.Load()
+		// arm is about to set a new deadline. Note the send queue, to tell at that deadline whether the client has
+		// read.
 		if c.out.deadline.Sub(start) < wait {
 			c.out.held = queued(c.Conn)
 		}
@@ -247,6 +252,7 @@ func (c *Conn) lingerOn(longest time.Duration) {
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
+	// DiscardInBackground is reading already.
 	if c.discardDone != nil {
 		<-c.discardDone
 		return

@@ -94,6 +94,7 @@ func passes(err error) bool {
 func (l *Listener) Admit(c net.Conn) *Conn {
 	wrapped := &Conn{Conn: c, owner: l}
 	now := time.Now()
+	// The source of a balancer's connection is known only after its PROXY header; see Conn.identified.
 	if l.isBalancer(c.RemoteAddr()) {
 		wrapped.balancer = &balancerConn{Conn: c, identified: wrapped.identified}
 	} else {
@@ -113,6 +114,7 @@ func (l *Listener) Admit(c net.Conn) *Conn {
 }
 
 // makeRoomFor evicts a connection of a source that is at its limit.
+// Only connections that have never authenticated count.
 func (l *Listener) makeRoomFor(s Source) {
 	if len(l.unknown[s]) >= l.limits.MaxConnectionsPerIP {
 		l.evict(l.unknown[s], time.Now())
@@ -192,6 +194,7 @@ func (l *Listener) refuseConn(c net.Conn) {
 		// Set the read deadline, too: TLS waits for the client's hello.
 		if c.SetDeadline(time.Now().Add(l.limits.LingerTimeout)) == nil {
 			if _, err := to.Write(l.refuse()); err == nil {
+				// Closing with unread input would reset the connection, and the client could lose the response.
 				stray.lingerOn(l.limits.LingerTimeout)
 			}
 		}

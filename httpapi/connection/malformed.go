@@ -17,6 +17,7 @@ func Unreadable(ctx *fasthttp.RequestCtx, err error) *model.Error {
 	switch {
 	case own == nil:
 	case e.Code != model.CodeDeadlineExceeded:
+		// The client may still be sending, and would lose the response if the connection were closed now.
 		own.Linger.Store(true)
 	case closedUnused(ctx.Conn()):
 		_ = own.Close() // before fasthttp writes an answer

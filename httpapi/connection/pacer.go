@@ -54,6 +54,7 @@ func (d *download) release() {
 }
 
 // track adds a connection that writes a download, unless its client is on this host. p may be nil.
+// A connection from this host stays marked as tracked, so that it is not examined again.
 func (p *Pacer) track(c *Conn) {
 	c.downloading.Store(true)
 	if p == nil || c.tracked.Swap(true) || onSameHost(c.Conn) {
@@ -89,6 +90,7 @@ func (p *Pacer) adjust(ctx context.Context, e env.Env) {
 			bytes += delivered
 			return !active
 		})
+		// The sockets were read lag after now, and last time lastLag after last, so that is the measured interval.
 		egress.DownloadRate = bytes / (now.Sub(last) + lag - lastLag).Seconds()
 		if rule.Limit > 0 {
 			p.Waits.Add(pace.OutboundLink, len(downloads), now.Sub(last))

@@ -54,8 +54,8 @@ func (c *balancerConn) Read(p []byte) (int, error) {
 	return n, c.err
 }
 
-// readProxyHeader returns the client, or nil if that is on the balancer's machine. If r does not begin with a header,
-// it returns the bytes that it has read.
+// readProxyHeader returns the client, or nil if that is on the balancer's machine. The connection then keeps the
+// balancer's address. If r does not begin with a header, it returns the bytes that it has read.
 func readProxyHeader(r io.Reader) (client *net.TCPAddr, unread []byte, _ error) {
 	fixed := make([]byte, proxyFixedBytes)
 	if _, err := io.ReadFull(r, fixed); err != nil {
@@ -77,6 +77,7 @@ func readProxyHeader(r io.Reader) (client *net.TCPAddr, unread []byte, _ error) 
 	}
 	ip := net.IP(slices.Clone(rest[:size]))
 	switch {
+	// In bucket policies, 0.0.0.0 is the source address of the requests of a link to another cluster.
 	case ip.IsUnspecified(): // bucket policies would take it for a link
 		return nil, nil, errProxyHeader
 	case ip.IsLoopback(): // the balancer's loopback must not get the trust of ours

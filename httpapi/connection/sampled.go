@@ -58,10 +58,12 @@ func (s *sampled[T]) run(ctx context.Context, e env.Env, sample func(context.Con
 }
 
 // next waits for the next sample. It returns false if no connection is active, or ctx has ended.
+// The second adopt includes the connections that were added during the wait.
 func (s *sampled[T]) next(ctx context.Context, e env.Env, interval time.Duration) bool {
 	return s.adopt() == nil && e.Sleep(ctx, interval) && s.adopt() == nil
 }
 
+// onSameHost reports whether the traffic of c does not cross the node's network link, and so needs no limit.
 func onSameHost(c net.Conn) bool {
 	local, _ := c.LocalAddr().(*net.TCPAddr)
 	remote, _ := c.RemoteAddr().(*net.TCPAddr)

@@ -46,6 +46,7 @@ type tlsConn struct {
 const recheckEvery = time.Second
 
 // recheck repeats the VerifyConnection of the TLS config, and ends the connection when that fails.
+// Otherwise an open connection would outlive the trust in its client's certificate. It schedules its own next call.
 func (c *tlsConn) recheck() {
 	if c.closed.Load() {
 		return

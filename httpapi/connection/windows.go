@@ -106,6 +106,7 @@ func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) [
 	roundTrips := make(map[string]time.Duration) // by host: a connection that opened on a full link measures too much
 	sharedQueue := time.Hour                     // the shortest of any active connection
 	for i, f := range flows {
+		// A closed socket has no state. It keeps the last one, and is released as idle.
 		s := cmp.Or(receiveStateOf(f.conn), f.state)
 		f.idle++
 		if s.bytes-f.state.bytes >= trickleBytes {
@@ -122,6 +123,7 @@ func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) [
 	*rule = rule.Next(rates, client)
 	return slices.DeleteFunc(flows, func(f *inflow) bool {
 		if f.idle < idleSamples {
+			// The delay that all connections have is on this node's link. The excess of one is elsewhere on its path.
 			f.setLimit(rule.Limit(roundTrips[f.host], f.state.queue-sharedQueue, f.state.segmentBytes))
 			return false
 		}

@@ -73,6 +73,7 @@ func adopt(c *request.Call, f *parse.Fields, a access.Adoption) error {
 
 // planAdoption returns the row of the key, and the change that stores it. That is nil if the row is stored already.
 func (v *view) planAdoption(c *request.Call, a access.Adoption) (*messages.AccessRow, *messages.ChangeAccess, error) {
+	// This comes first, because the errors below reveal whether any tenant has the access key.
 	if err := v.MayAdopt(); err != nil {
 		return nil, nil, err
 	}

@@ -55,6 +55,7 @@ func (k Kind) Create(c *request.Call) error {
 		})
 	}
 	var made api.Credential
+	// Without scope.unnamed, names are compared only within the tenant of the new credential.
 	err := commit(c, scope{tenant: s.tenant}, func(v *view) (*messages.ChangeAccess, error) {
 		if err := v.claimNames(c, k, name, holder); err != nil {
 			return nil, err
@@ -68,6 +69,7 @@ func (k Kind) Create(c *request.Call) error {
 		if err != nil {
 			return nil, err
 		}
+		// The credential is the last row of the change. A new principal is not in the table yet.
 		made = showRow(change.Put[len(change.Put)-1], cmp.Or(v.table.Principal(s.tenant, holder), rights))
 		made.Token = secret.Token
 		made.SecretKey = secret.SecretKey

@@ -164,6 +164,7 @@ func changeAuthorities(
 			done.Withdrawn++
 		}
 	}
+	// The table is from before the change, so a new signer in change.Put must come last.
 	for _, row := range append(v.table.Rows(messages.AccessKind_ACCESS_AUTHORITY), change.Put...) {
 		if row.GetAuthority().Signs {
 			done.Signer = row.Name

@@ -78,6 +78,7 @@ func s3Endpoint(s3 *net.TCPAddr, local net.Addr, host string, secure bool) strin
 		return ""
 	}
 	name := (&url.URL{Host: host}).Hostname()
+	// If S3 listens on only one address, and the request has arrived at another, host does not lead there.
 	if arrived, ok := local.(*net.TCPAddr); !s3.IP.IsUnspecified() && (!ok || !arrived.IP.Equal(s3.IP)) {
 		name = s3.IP.String()
 	}
@@ -158,9 +159,9 @@ func (k Kind) DeletePersonal(c *request.Call) error {
 	return c.AnswerEmpty(c.Env.Config.Access.Change(c.Context(), change))
 }
 
-// removeCreatedWith deletes the personal credentials of a revoked token. They have ended with it, so a failure only
-// leaves their rows until they expire. As a part of the revocation they would let the holder make that fail, by
-// deleting one of them at the same time.
+// removeCreatedWith deletes the personal credentials that were created with a revoked token. They have ended with it,
+// so a failure only leaves their rows until they expire. They are not deleted in the same change as the token, because
+// its holder could then make the revocation fail, by deleting one of them at the same time.
 func removeCreatedWith(c *request.Call, token *messages.AccessRow) {
 	store := c.Env.Config.Access
 	table, err := store.Table(time.Now()) // the revocation has refreshed it
@@ -191,6 +192,7 @@ func showPersonal(t *access.Table, row *messages.AccessRow) api.Credential {
 	switch {
 	case !now.Before(ends):
 		shown.State = "expired"
+	// Its principal or its origin is gone, or the cluster has turned self-service off.
 	case err != nil && !row.Suspended:
 		shown.State = "ended"
 	}

@@ -54,7 +54,7 @@ func SetPrincipal(c *request.Call) error {
 }
 
 // claimName returns permission_denied if the name of a principal stands for rights that the caller lacks, in the token
-// file or in a bucket policy.
+// file or in a bucket policy. Otherwise an admin could gain rights by choosing that name. It reserves nothing.
 func (v *view) claimName(c *request.Call, name string) error {
 	for _, e := range slices.Concat(v.entries(Tokens), v.entries(Keys)) {
 		if p := e.Principal(); p.Tenant == v.tenant && p.Name == name {
@@ -63,6 +63,7 @@ func (v *view) claimName(c *request.Call, name string) error {
 			}
 		}
 	}
+	// No policy can give more than a caller has who may do everything with all files.
 	if c.Env.Config.Policies == nil || access.Holds(c.Who, model.FileActions) {
 		return nil
 	}

@@ -9,7 +9,8 @@ import (
 	"tiercel/messages"
 )
 
-// Resume answers POST /access/resume. A request that has failed part way can be repeated.
+// Resume answers POST /access/resume, which makes suspended credentials and issuers valid again. A request that has
+// failed part way can be repeated.
 func Resume(c *request.Call) error {
 	f := c.ReadObject("all", "kind", "name", "tenant", "cluster")
 	s := bodyScope(c, f)

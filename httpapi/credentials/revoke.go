@@ -69,7 +69,8 @@ func Revoke(c *request.Call) error {
 		err = cmp.Or(err, sessionsErr)
 	}
 	err = cmp.Or(r.deleteAll(), err)
-	// This route needs no allowance, and can be repeated without limit if it deletes nothing.
+	// This route is exempt from the allowance of audit records. A request that deletes nothing can be repeated without
+	// limit, so beyond the allowance its record is only routine, and cannot push changes out of the log.
 	c.AuditRoutine = len(changes) == 0 && c.AdmitChange() != nil
 	c.AuditDetail = fmt.Sprintf("revoked %q and %d entries: %s", person, len(r.done.Revoked),
 		strings.Join(r.done.Revoked, ", "))
@@ -94,6 +95,7 @@ func (r *revocation) deleteAll() error {
 			switch err := r.c.Env.Config.Access.Change(r.c.Context(), change); {
 			case err == nil:
 				r.note(change)
+			// After a conflict or not_found, the table has changed, and the next round plans again.
 			case model.CodeOf(err) != model.CodeConflict && model.CodeOf(err) != model.CodeNotFound:
 				return err
 			}

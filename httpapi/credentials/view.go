@@ -48,6 +48,7 @@ func openView(c *request.Call, s scope) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A request that names no tenant sees all of them, if the caller manages the cluster (the tenant "").
 	return &view{d, table, store.File(), s.tenant, s.unnamed && d.Reaches("") == nil}, d.Reaches(s.tenant)
 }
 
@@ -98,6 +99,7 @@ type item struct {
 }
 
 // position orders items, and is the place of a cursor.
+// The suffix separates an entry of the token file from a row of the same name, which sorts before it.
 func (i item) position() string {
 	if i.row == nil {
 		return i.tenant + " " + i.name + " file"
@@ -180,6 +182,7 @@ func page[T any](c *request.Call, k Kind, show func(*view, item) T) (shown []T, 
 		return nil, "", err
 	}
 	items := v.items(k, c.Params["name"])
+	// The NUL makes the search find the first position after the cursor.
 	first, _ := slices.BinarySearchFunc(items, after+"\x00", func(i item, place string) int {
 		return strings.Compare(i.position(), place)
 	})

@@ -45,6 +45,7 @@ func ReadWriteConditions(h *parse.Headers, mayCreate bool) (WriteConditions, err
 	w.mustNotExist = noneMatch.Any
 	w.mustExist = match.Any
 	for _, t := range match.Tags {
+		// If-Match compares strongly, so a weak tag, or one that this server has not made, matches nothing.
 		if t.Ours && !t.Weak {
 			w.versions = append(w.versions, t.Version)
 		}
@@ -68,6 +69,7 @@ func (w *WriteConditions) ResolveDate(ctx context.Context, gw backend.Gateway, t
 	stat, err := Stat(ctx, gw, tenant, path, false)
 	switch {
 	case model.CodeOf(err) == model.CodeNotFound:
+		// Without a file the condition holds, but only as long as nobody creates one before the commit.
 		w.mustNotExist = true
 	case err != nil:
 		return err
@@ -129,6 +131,7 @@ func parseReadConditions(h *parse.Headers) (c readConditions, err error) {
 		return c, err
 	}
 	if c.noneMatch, err = parse.ReadTagList("If-None-Match", h.IfNoneMatch); err != nil {
+		// An empty list matches nothing, and still overrides If-Modified-Since.
 		c.noneMatch = parse.TagList{Given: true}
 	}
 	c.modified = parseDate(h.IfModifiedSince)

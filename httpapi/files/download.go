@@ -42,6 +42,7 @@ func Share(c *request.Call) error {
 	if err := c.Authorize(access.Read, access.File, file); err != nil {
 		return err
 	}
+	// A link is signed only for a file that exists.
 	if _, err := StatVersion(c.Context(), c.Env.Gateway, c.Tenant(), file, 0, false); err != nil {
 		return err
 	}

@@ -113,6 +113,7 @@ func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, e
 	// The audit log cuts a body short, so padding could hide the rule.
 	c.AuditDetail = fmt.Sprintf("tenant=%s prefix=%q encrypt=%t", set.Tenant, set.Rule.Prefix, set.Rule.Encrypt)
 	set.ByAdmin = access.Holds(c.Who, model.ActionAdmin)
+	// The catalog checks this again when it applies the change, for the rules that an admin has set.
 	if !set.ByAdmin {
 		rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant)
 		if err != nil {
@@ -137,6 +138,7 @@ func checkMove(c *request.Call, from, to string) error {
 	return encoding.CheckMove(rules, from, to)
 }
 
+// answerEstimate answers a dry run. The estimate samples the content, so it needs the right to read.
 func answerEstimate(c *request.Call, set *messages.SetEncoding) error {
 	if err := c.Authorize(access.Read, access.Tree, set.Rule.Prefix); err != nil {
 		return err

@@ -82,6 +82,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 	if read.receipt {
 		return getReceipt(c, ctx, read, path)
 	}
+	// The file can be replaced between its lookup and the first read. Nothing has been sent then, so start over.
 	for range MaxResolves {
 		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, read.version, false)
 		if err != nil {
@@ -180,6 +181,7 @@ func sendVersion(c *request.Call, ctx context.Context, src *download.Source, con
 // sendSmall reads a whole file into the response's buffer.
 func sendSmall(c *request.Call, ctx context.Context, src *download.Source) error {
 	resp := &c.HTTP.Response
+	// Take the response's pooled buffer, so that the content is not copied again.
 	buf := resp.SwapBody(nil)
 	content, err := src.ReadAll(ctx, buf[:0])
 	if err != nil {

@@ -140,6 +140,7 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 		MoveAfterSeconds: age("move_after_seconds", 0), RemoveDeleteMarkers: f.Flag("remove_delete_markers"),
 		AbortUploadsAfterSeconds: age("abort_uploads_after_seconds", 1),
 	}
+	// The field is a pointer, because 0 is a valid time and differs from an absent one.
 	if f.Has("keep_versions_seconds") {
 		r.KeepVersionsSeconds = new(age("keep_versions_seconds", 0))
 	}

@@ -36,7 +36,8 @@ func List(c *request.Call) error {
 	return nil
 }
 
-// listReadable authorizes a listing, and returns one page. Above the caller's grants, it shows only what they cover.
+// listReadable authorizes a listing, and returns one page. If the caller may read only some parts below the prefix, it
+// lists those. A listing of the versions at one moment is never partial: it needs a grant on the whole prefix.
 func listReadable(c *request.Call, op *access.Operation, req *messages.List) (*messages.ListReply, error) {
 	if req.Delimiter != "" && strings.Count(req.Prefix, "/") < 2 {
 		op = access.Inspect // it looks into no bucket
@@ -50,6 +51,7 @@ func listReadable(c *request.Call, op *access.Operation, req *messages.List) (*m
 		parts = access.Readable(c.Who, req.Prefix)
 	}
 	if len(parts) == 0 {
+		// For one path, Authorize returns not_found if the caller's grants are only below it.
 		switch err := c.Authorize(op, scope, req.Prefix); {
 		case model.CodeOf(err) == model.CodeNotFound: // the name of a directory, which has no versions
 			return &messages.ListReply{}, nil

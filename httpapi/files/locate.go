@@ -67,6 +67,8 @@ func locate(found *messages.ReadManifestReply, span parse.Span) (ranges []api.Lo
 	holders := map[uint64][]string{}
 	for _, v := range found.Volumes {
 		for _, m := range v.Members {
+			// Copies are verified only when their volume is sealed. An unverified copy of a sealed one may be
+			// incomplete.
 			if !v.Scheme().Coded() && (m.Verified || v.State == messages.VolumeState_OPEN) {
 				holders[v.Id] = append(holders[v.Id], messages.NodeOf(m.Disk))
 			}

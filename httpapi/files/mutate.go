@@ -123,6 +123,7 @@ func Copy(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// The size of the source is not known here, so the copy gets the time of the largest PUT.
 	ctx := c.Within(PutTime(c, -1))
 	copyFrom := func(_ *messages.Release, from string) error {
 		reply, err := r.source.CopyTo(ctx, c.Env.Gateway, from, r.to, r.overwrite)

@@ -22,6 +22,7 @@ func Put(c *request.Call) error {
 	if err := cond.ResolveDate(ctx, c.Env.Gateway, req.Tenant, req.Path); err != nil {
 		return err
 	}
+	// The lookup is worthwhile only before a large body. The commit checks the conditions in any case.
 	if (req.Size < 0 || req.Size > model.MaxExtentBytes) && c.Headers.Expect == nil { // otherwise ExpectPut has done it
 		if err := cond.precheck(ctx, c.Env.Gateway, req); err != nil {
 			return err
@@ -143,6 +144,7 @@ func readFileType(contentType []byte) (string, error) {
 }
 
 // putContext returns the context of a PUT with a body of size bytes; -1 means unknown.
+// Small PUTs share a context, so that each needs no timer.
 func putContext(c *request.Call, size int64) context.Context {
 	if size < 0 || size > request.SmallFileBytes {
 		return c.Within(PutTime(c, size))

@@ -48,7 +48,8 @@ func CopiesWanted(tier model.Tier, factor uint32) uint32 {
 	return 1
 }
 
-// copiesWanted returns the copies of the tier, or fewer if a rule with per_host has asked for that.
+// copiesWanted returns the copies of the tier, or fewer if a rule with per_host has asked for that. With several
+// fragments on each host, a scheme survives the loss of Parity/PerHost hosts, as one more than that many copies do.
 func (r *Receipt) copiesWanted() uint32 {
 	wanted := cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
 	for _, v := range r.volumes {
@@ -101,12 +102,14 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 			copies = addReplica(copies, replica{m.Disk, synced && current, current, coded})
 		}
 		switch {
+		// Nothing was fsynced, so no copy is durable.
 		case !synced && !coded:
 		case v.SharesHosts:
 			durableHere = uint32(1 + durability.OfMembers(v, locate, inSync)[durability.Disk])
 		default:
 			durableHere = uint32(1 + r.place().HostsOf(v, locate, inSync))
 		}
+		// A file is as durable as its weakest volume.
 		if durable = min(durable, durableHere); v == volumes[0] {
 			durable = durableHere
 		}
@@ -200,6 +203,7 @@ func (r *Receipt) Append(dst []byte) []byte {
 func appendETagJSON(dst []byte, row *messages.FileRow) []byte {
 	dst = append(dst, '"', '\\')
 	dst = parse.AppendETag(dst, row.VersionID(), row.VisibleCRC())
+	// Replace the ETag's closing quote by an escaped one, and then end the string.
 	dst[len(dst)-1] = '\\'
 	return append(dst, '"', '"')
 }

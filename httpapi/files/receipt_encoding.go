@@ -23,6 +23,7 @@ func CurrentReceipt(c *request.Call, ctx context.Context, path string, stat *mes
 	}
 	r.extents, _ = c.Env.Gateway.Extents(ctx, c.Tenant(), path, stat.Row)
 	converting := func(v *messages.VolumeRow) bool { return len(v.ConvertBytes) > 0 }
+	// The wanted scheme costs two more lookups, so it is computed only if a volume has records to convert.
 	if !stat.Unchecked && slices.ContainsFunc(r.volumes, converting) {
 		rules, _ := c.Env.Gateway.EncodingRules(ctx, c.Tenant())
 		if status, err := c.Env.Gateway.Cluster(ctx); err == nil {
@@ -67,6 +68,7 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 		ErasureWanted: r.erasureWanted.String(), SurvivesLosses: r.place().Hosts(), Encrypted: r.row.Encryption != nil,
 	}
 	for _, v := range r.volumes {
+		// The first coded volume gives the scheme. That of a volume with replicas is "".
 		if a.Erasure == "" {
 			a.Erasure = v.Scheme().String()
 			a.PerHost = PerHost(v.Erasure)

@@ -40,9 +40,12 @@ func resolveAddress(c *request.Call, name string) error {
 	if err != nil {
 		return err
 	}
+	// A caller who may read neither the path nor the release learns nothing. One who may read only the path is refused
+	// below, because a plain file there must not pass for the release.
 	if a == nil || (!readsPlain && !c.May(access.Inspect, access.Somewhere, a.Directory)) {
 		return c.AnswerValue(out)
 	}
+	// A name such as llm@main can never serve a release, so a single plain file of that name stays readable.
 	if a.Unusable() && a.Prefix() == name+"/" && c.May(access.Inspect, access.Somewhere, name) {
 		if isFile, err := isOnlyAFile(c, name); err != nil {
 			return err
@@ -122,6 +125,7 @@ func listReleased(c *request.Call, ref string) error {
 	if err != nil {
 		return err
 	}
+	// The cursor has chosen the release. A response for an id may be cached, so it must be of that very release.
 	if model.IsReleaseID(ref) && ref != r.Id && ref != r.Name {
 		return parse.BadQuery("the cursor belongs to a listing of the release %s", releases.Label(r))
 	}

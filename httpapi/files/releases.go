@@ -64,7 +64,8 @@ func requiredText(f *parse.Fields, key string) string {
 	return text
 }
 
-// optionalText returns a string field that is absent or not empty. An unset variable must not disable it silently.
+// optionalText returns a string field that is absent or not empty. An empty value may come from an unset variable in a
+// script, and must not silently turn the option off.
 func optionalText(f *parse.Fields, key string) string {
 	f.Require(!f.Has(key) || f.Text(key) != "", "the field %q is empty; give it a value, or omit it", key)
 	return f.Text(key)
@@ -80,6 +81,7 @@ func requireParams(c *request.Call, keys ...string) error {
 	return nil
 }
 
+// ifCurrent returns the condition of a change, or nil if there is none. An empty one is a condition, too.
 func ifCurrent(f *parse.Fields) *string {
 	if !f.Has("if_current") {
 		return nil
@@ -133,6 +135,7 @@ func Publish(c *request.Call) error {
 
 // authorizePublish checks the directory of a new release, and its source, whose files the release takes away.
 func authorizePublish(c *request.Call, dir, from, digest string) error {
+	// Without a source, the release is made of the present files, and the directory stays as it is.
 	if from == "" {
 		return c.Authorize(access.Publish, access.Tree, dir)
 	}
@@ -140,6 +143,7 @@ func authorizePublish(c *request.Call, dir, from, digest string) error {
 		return err
 	}
 	taking := access.MoveFrom
+	// The files of the directory itself, or of one of its staging areas, need no right to move them.
 	if model.Destination(from) == dir {
 		taking = access.Activate
 	}
@@ -218,6 +222,7 @@ func ListReleases(c *request.Call) error {
 			out.Releases = append(out.Releases, describeRelease(r))
 		}
 	}
+	// Show the directories below it that have releases instead.
 	if len(out.Releases) == 0 {
 		var err error
 		if out.Directories, err = Releases(c).Directories(c.Context(), dir); err != nil {
@@ -285,6 +290,7 @@ func Stage(c *request.Call) error {
 	if err := c.Authorize(access.Stage, access.Tree, model.AsDirectory(dir)); err != nil {
 		return err
 	}
+	// With a name, StageFor reports whether the publish would fail, so the caller needs the right to publish.
 	if name != "" {
 		if err := c.Authorize(access.Activate, access.Tree, model.AsDirectory(dir)); err != nil {
 			return err
@@ -308,6 +314,7 @@ func ListStagings(c *request.Call) error {
 		return err
 	}
 	areas = slices.DeleteFunc(areas, func(area string) bool {
+		// An index area is a cache of the hub, and belongs to no upload.
 		return pending.IsIndexArea(area) || !c.May(access.Stage, access.Tree, area)
 	})
 	return c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)})

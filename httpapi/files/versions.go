@@ -192,6 +192,7 @@ func readVersionList(c *request.Call, scope string) (*messages.List, error) {
 	case text == "now":
 		req.AtUnixUs = math.MaxInt64
 	case err == nil:
+		// The catalog takes only positive times. A negative value is a moment that it has returned for a cursor.
 		req.AtUnixUs = max(at.UnixMicro(), 1)
 	default:
 		return nil, parse.BadQuery("at=%q must be \"now\" or a time such as 2026-12-24T18:00:00Z", parse.Clip(text))
@@ -203,6 +204,7 @@ func readVersionList(c *request.Call, scope string) (*messages.List, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The cursor has the moment and the version in 8 bytes each, and then the path.
 	if len(place) <= 16 || !utf8.ValidString(place[16:]) || (req.OnePath && place[16:] != req.Prefix) {
 		return nil, parse.BadQuery("the cursor is not one of this listing")
 	}
