@@ -29,12 +29,16 @@ func (t Audit) Call(call *messages.LinkCall, answer *messages.LinkAnswer, failed
 		code := render.ClientError(failed).Code
 		t.By.Outcome = string(code)
 		t.By.Status = render.Statuses[code].Code
+		// A failed attempt to change the link is recorded, too.
 		t.change(call)
 		return
 	}
 	t.By.Affected = call.Ref.GetTenant()
 	t.By.Detail = "link " + parse.Clip(call.Ref.GetName())
 	t.change(call)
+	// An entry can arrive in three ways: as an offer that is applied without content, as a whole file in a store call,
+	// or in parts, which count only when the file is finished. The answer has a result for each entry or piece, in the
+	// order of the call.
 	verdicts := answer.GetVerdicts()
 	results := answer.GetPieces()
 	for i, e := range call.GetChange().GetOffer().GetEntries() {
@@ -78,6 +82,7 @@ func (t Audit) received(e *messages.LinkEntry) {
 	a := t.By
 	row := e.GetRow()
 	a.Subject = e.GetPath()
+	// A lock or a public ACL is always recorded. The accesses below are recorded only if an audit rule covers them.
 	if row.GetLock() != nil || row.GetPublic() {
 		a.Kind = api.AuditRoutine
 		a.Body = fmt.Sprintf("public:%t lock:{%v}", row.Public, row.Lock)
@@ -93,6 +98,8 @@ func (t Audit) received(e *messages.LinkEntry) {
 	}
 }
 
+// access records an action on a path if an audit rule covers it. Rules name the paths that users see, so the stored
+// path of a release's file is translated first.
 func (t Audit) access(action model.Actions, path string) {
 	if place, ok := release.Parse(path); ok {
 		path = place.Directory + place.Relative

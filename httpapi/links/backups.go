@@ -21,12 +21,14 @@ func ServeBackupCall(c *request.Call) error {
 	}
 	asked := &messages.BackupCall{}
 	return exchange(c, model.BackupFormat, asked, func(x *linkExchange) (messages.LinkMessage, error) {
+		// Only these two calls handle content.
 		if asked.GetRead() != nil || asked.GetStore() != nil {
 			if err := x.takeTurn(); err != nil {
 				return nil, err
 			}
 		}
 		if asked.GetRead() != nil {
+			// A read names extents and no paths, so it is audited as a read of every watched prefix.
 			if err := c.AuthorizeExport(); err != nil {
 				return nil, err
 			}
@@ -35,6 +37,7 @@ func ServeBackupCall(c *request.Call) error {
 		if by.Detail = describeBackupCall(asked); by.Detail == "" || c.Env.Config.Audit == nil {
 			return c.Env.Config.Backups(c.Context(), asked)
 		}
+		// The call must be audited, so it runs only if the audit log can take its record.
 		if err := c.AdmitChange(); err != nil {
 			return nil, err
 		}

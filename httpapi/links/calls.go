@@ -53,6 +53,7 @@ func exchange(
 		return err
 	}
 	x := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}
+	// After a success, x is the body of the response, and is closed when that has been sent.
 	defer c.UnlessStreamed(func() { _ = x.Close() }) // it never fails
 	if err := x.read(c, asked); err != nil {
 		return err
@@ -79,6 +80,7 @@ func (x *linkExchange) serveLink(c *request.Call, asked *messages.LinkCall) (*me
 	if err := x.reserveAnswer(asked); err != nil {
 		return nil, err
 	}
+	// Audit.change records these three kinds, so they need room in the audit log before they run.
 	switch asked.GetChange().GetKind().(type) {
 	case *messages.ChangeLink_Create, *messages.ChangeLink_Remove, *messages.ChangeLink_Merge:
 		if err := c.AdmitChange(); err != nil {
@@ -98,6 +100,8 @@ func (x *linkExchange) serveLink(c *request.Call, asked *messages.LinkCall) (*me
 	return answer, err
 }
 
+// read decodes the body into asked. The body is buffered whole, so its size must be known, and is paid for first: with
+// a turn if it is large, and otherwise with memory.
 func (x *linkExchange) read(c *request.Call, asked messages.LinkMessage) error {
 	size, err := c.BodySize()
 	switch x.memory.Part = credit.For(size); {
@@ -124,7 +128,9 @@ func (x *linkExchange) read(c *request.Call, asked messages.LinkMessage) error {
 	return messages.DecodeLink(data, asked, x.memory.Take)
 }
 
-// reserveAnswer takes the memory for the data that a call reads in this cluster.
+// reserveAnswer takes the memory for the data that a call reads in this cluster. A small call needs a turn, too, if it
+// fetches content, queries entries with all their extents, or stores a file by reusing this cluster's copy. Other
+// queries return a page of entries, except for STATE and NAMES. A call without a query counts as STATE.
 func (x *linkExchange) reserveAnswer(asked *messages.LinkCall) error {
 	switch of := asked.GetQuery().GetOf(); {
 	case asked.GetFetch() != nil, of == messages.LinkQuery_CONTENT,
@@ -136,6 +142,7 @@ func (x *linkExchange) reserveAnswer(asked *messages.LinkCall) error {
 	return nil
 }
 
+// takeTurn waits for a turn, unless the call has one. It returns overloaded after linkTurnTimeout.
 func (x *linkExchange) takeTurn() error {
 	if x.turn {
 		return nil

@@ -19,6 +19,7 @@ func (r Request) Files(ctx context.Context) error {
 	asked := cmp.Or(r.Params["state"], strings.Join(fileStates, ","))
 	named := strings.Split(asked, ",")
 	states := slices.DeleteFunc(slices.Clone(fileStates), func(s string) bool { return !slices.Contains(named, s) })
+	// The lengths differ if a state is unknown or named twice.
 	if len(states) != len(named) {
 		return parse.BadQuery("the state %q must be held, missing, conflict, or several of them with commas between",
 			parse.Clip(asked))
@@ -35,6 +36,8 @@ func (r Request) Files(ctx context.Context) error {
 	}
 	out := api.LinkFileList{Files: []api.LinkFile{}}
 	for i, state := range states {
+		// Skip the states that earlier pages have finished. When a state is exhausted, place moves to the next one, so
+		// one page can span several states.
 		after, ok := strings.CutPrefix(place, state+":")
 		if !ok || len(out.Files) >= int(limit) {
 			continue

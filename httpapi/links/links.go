@@ -30,6 +30,7 @@ func Handler(serve func(Request, context.Context) error) func(*request.Call) err
 		switch {
 		case c.Env.Config.Links == nil:
 			return request.NoRoute(c)
+		// The names of links have the same syntax as those of tenants.
 		case named && model.CheckTenant(name) != nil:
 			return parse.BadTarget("%q is not the name of a link; 'tiercel link ls' lists them", parse.Clip(name))
 		}
@@ -126,6 +127,8 @@ func (r Request) Add(ctx context.Context) error {
 
 // Change answers PUT /cluster/links/{name}.
 func (r Request) Change(ctx context.Context) error {
+	// Only the fields in given change. The connection and the bandwidth limit are two separate changes, so the first
+	// stays if the second fails.
 	row, given, err := r.readLink("endpoints", "token_name", parse.BandwidthField)
 	if endpoints, token := given["endpoints"] != nil, given["token_name"] != nil; err == nil && (endpoints || token) {
 		err = r.links.Redial(ctx, r.name, func(dial *messages.LinkDial) {
@@ -173,6 +176,7 @@ func (r Request) Promote(ctx context.Context) error {
 
 // Compare answers POST /cluster/links/{name}/compare.
 func (r Request) Compare(ctx context.Context) error {
+	// The link starts a comparison when this counter differs from the value that its last comparison has recorded.
 	status, err := r.links.Configure(ctx, r.name, func(s *messages.LinkSettings) { s.Compares++ })
 	if err != nil {
 		return err

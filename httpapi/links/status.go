@@ -42,6 +42,8 @@ func Describe(s *messages.LinkStatus) api.Link {
 	if s.CopyEtaMs != 0 {
 		l.Copy.ETASeconds = new(float64(s.CopyEtaMs) / 1000)
 	}
+	// A walk compares all linked paths. The first walk of a new link, or after a recovery, does the initial copy. It is
+	// shown as a comparison only if one has ever been requested.
 	if w := row.Report.GetWalk(); w != nil && (!w.First || w.Compares > 0) {
 		l.Comparison = &api.LinkComparison{
 			StartedAt: render.OptionalTimestamp(w.StartedUnixMs), EndedAt: render.OptionalTimestamp(w.EndedUnixMs),

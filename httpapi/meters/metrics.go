@@ -11,8 +11,8 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
-// Metrics are the edge's own. Labels are bounded: routes as they are written in
-// routes.go, their methods, status classes; never a path.
+// Metrics are the metrics of the HTTP server; New has the meaning of each. Labels are bounded: routes as they are
+// written in httpapi/routes.go, their methods and status classes, but never a path.
 type Metrics struct {
 	Requests, errors   *prometheus.CounterVec
 	duration           *prometheus.HistogramVec
@@ -116,6 +116,7 @@ func (r *Route) CountError(code string) {
 
 // CountXMLError counts the code of an error response that is XML, as in S3.
 func (r *Route) CountXMLError(response *fasthttp.Response) {
+	// Body would read a streamed response into memory.
 	if response.StatusCode() < fasthttp.StatusBadRequest || response.IsBodyStream() {
 		return
 	}

@@ -50,6 +50,7 @@ func (r *Counter) Take() *messages.RequestCounts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	counts := &messages.RequestCounts{
+		// The buckets above that of the longest request are empty, and are left out.
 		Durations: append([]uint64(nil), r.durations[:history.Bucket(r.longest)+1]...),
 		Errors:    r.errors, Bytes: r.bytes.Swap(0), LongestMicros: uint64(r.longest.Microseconds()),
 	}

@@ -48,6 +48,7 @@ func IdempotencyKey(value []byte) (string, error) {
 // Meta returns the metadata in the headers of a request. EncodeMeta validates it.
 func Meta(h *Headers) (meta model.Meta, err error) {
 	for i, value := range h.kept {
+		// The encoding "identity" means no encoding, and is not stored.
 		if model.Header(i) != model.ContentEncoding || !EqualFold(value, "identity") {
 			meta.Headers[i] = string(value)
 		}

@@ -20,7 +20,8 @@ var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // bytes, big-endian) and the position. The checksum also covers the listing's tenant, prefix and delimiter, so a
 // truncated cursor or one from another listing is rejected instead of returning a wrong page.
 
-// EncodeCursor returns the cursor for a position in a listing.
+// EncodeCursor returns the cursor for a position in a listing. tenant, prefix and delimiter only enter the checksum, so
+// a listing of something other than files passes any three strings that identify it.
 func EncodeCursor(tenant, prefix, delimiter, place string) string {
 	buf := binary.BigEndian.AppendUint32(nil, cursorSum(tenant, prefix, delimiter, place))
 	return base64.RawURLEncoding.EncodeToString(append(buf, place...))
@@ -28,9 +29,9 @@ func EncodeCursor(tenant, prefix, delimiter, place string) string {
 
 // DecodeCursor returns the position in a cursor. It rejects a cursor of another listing.
 func DecodeCursor(cursor, tenant, prefix, delimiter string) (place string, err error) {
-	// a gateway may mark a place behind a prefix, or in the files of a tenant
+	// The checksum, the longest path, and room for what some listings add to the path, such as a tenant or a version.
 	const longest = 4 + model.MaxStoredPathBytes + 8 + maxTenantPlace
-	// the decoder passes over them
+	// The base64 decoder skips line breaks, so reject them here: each position has exactly one cursor.
 	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") {
 		raw, err := base64.RawURLEncoding.Strict().DecodeString(cursor)
 		if err == nil && len(raw) > 4 {
@@ -48,6 +49,7 @@ func DecodeCursor(cursor, tenant, prefix, delimiter string) (place string, err e
 func cursorSum(parts ...string) uint32 {
 	sum := crc32.New(Castagnoli)
 	for _, p := range parts {
+		// With the lengths, "ab" and "c" have another sum than "a" and "bc".
 		var size [4]byte
 		binary.BigEndian.PutUint32(size[:], uint32(len(p)))
 		sum.Write(size[:])

@@ -88,6 +88,7 @@ func (d Decoder) Token() (json.Token, error) {
 	if err != nil {
 		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 			why := syntax.Err.Error()
+			// jsontext quotes the offending part of a string in its message. Cut the message before that quote.
 			if quote := strings.IndexAny(why, "`\""); quote > 0 && strings.HasSuffix(why, " in string") {
 				why = why[:quote-1] // the string may be a secret
 			}

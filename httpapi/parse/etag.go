@@ -33,7 +33,8 @@ type EntityTag struct {
 	crc32c  uint32
 }
 
-// is reports whether the tag names this version of a file.
+// is reports whether the tag names this version of a file. VisibleCRC is 0 for a file with a customer's key, as in the
+// tag that the client was given.
 func (t EntityTag) is(row *messages.FileRow) bool {
 	return t.Ours && t.Version == row.VersionID() && t.crc32c == row.VisibleCRC()
 }

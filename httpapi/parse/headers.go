@@ -101,11 +101,13 @@ func (h *Headers) take(name, value []byte) error {
 	switch {
 	case slot == nil:
 	case *slot == nil:
+		// nil means that the header was not sent, so an empty value must not be nil.
 		if value == nil {
 			value = []byte{}
 		}
 		*slot = value
 	case list:
+		// Join them in a new slice. Appending to the first value would overwrite the raw header block.
 		*slot = append(append(append([]byte(nil), *slot...), ", "...), value...)
 	default:
 		return BadHeader("the header %s is given more than once", Clip(string(name)))
@@ -161,6 +163,7 @@ func (h *Headers) slot(lower []byte) (field *[]byte, list bool) {
 	case "range":
 		return &h.Range, false
 	}
+	// The remaining headers are those that are stored with a file. All but two of them are lists.
 	for i, name := range model.HeaderNames {
 		if kept := model.Header(i); string(lower) == name {
 			return &h.kept[i], kept != model.ContentDisposition && kept != model.Expires

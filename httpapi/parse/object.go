@@ -20,6 +20,7 @@ func (o Object) Keys() []string { return slices.Sorted(maps.Keys(o)) }
 // Count returns a field, and reports whether it is a whole number, 0 or more.
 func (o Object) Count(key string) (uint64, bool) {
 	text, _ := o[key].(json.Number)
+	// With 63 bits, the result also fits an int64.
 	n, err := strconv.ParseUint(string(text), 10, 63)
 	return n, err == nil
 }
@@ -80,7 +81,7 @@ func (f *Fields) Count(key string) uint64 {
 	return n
 }
 
-// Tier returns a tier field, which must be there.
+// Tier returns a tier field, which must be there. It is a JSON number or the name of a tier.
 func (f *Fields) Tier(key string) model.Tier {
 	text, _ := f.Object[key].(string)
 	if n, ok := f.Object[key].(json.Number); ok {

@@ -66,6 +66,7 @@ func (p *Problems) Whole(key string, value any, least, most uint64) uint64 {
 			return v
 		}
 	}
+	// This bound stands for "no limit", so the message leaves it out.
 	if most == math.MaxInt64 {
 		p.Add(key, "must be a whole number, %d or more, not %s", least, Shown(value))
 	} else {
@@ -106,7 +107,7 @@ func (p *Problems) OneOf(key string, value any, words []string) string {
 	return ""
 }
 
-// Patterns reads a list of distinct strings; null is none.
+// Patterns reads a list of distinct strings; null is none. check returns what is wrong with a string, or "".
 func (p *Problems) Patterns(key string, value any, check func(string) string) []string {
 	list, ok := value.([]any)
 	if value != nil && !ok {

@@ -94,6 +94,7 @@ func Suggest(name string, known []string) string {
 			return "; did you mean \"" + k + "\"?"
 		}
 	}
+	// A typo: the closest name within three edits, but not one that the edits would replace entirely.
 	best := ""
 	least := 4
 	for _, k := range known {

@@ -75,6 +75,7 @@ func parseRangeSpec(spec []byte, size int64) (s Span, within, ok bool) {
 	if !found {
 		return s, false, false
 	}
+	// "-n" means the last n bytes, or the whole file if that is shorter.
 	if len(first) == 0 {
 		n, ok := parseOffset(last)
 		n = min(n, size)
@@ -90,6 +91,7 @@ func parseRangeSpec(spec []byte, size int64) (s Span, within, ok bool) {
 		if !ok || end < from {
 			return s, false, false
 		}
+		// end is inclusive. An end beyond the file is allowed, and means the end of the file.
 		if end < size {
 			to = end + 1
 		}

@@ -20,6 +20,7 @@ const (
 
 // CheckRepeats rejects a request with too many repeated items. target is its request target, and raw its header block.
 func CheckRepeats(target, raw []byte) error {
+	// A shorter target cannot have too many parameters, and is not scanned.
 	if len(target) >= MaxParameters {
 		if _, query, _ := bytes.Cut(target, []byte("?")); bytes.Count(query, []byte("&")) >= MaxParameters {
 			return BadQuery("the query has more than %d parameters", MaxParameters)
@@ -28,6 +29,8 @@ func CheckRepeats(target, raw []byte) error {
 	if bytes.Count(raw, []byte("\n")) > MaxHeaderLines+1 { // an empty line ends the block
 		return BadHeader("the request has more than %d header fields", MaxHeaderLines)
 	}
+	// An ordinary request passes this count over the whole block. Only the others are split into lines, to leave out
+	// the separators in user metadata.
 	if countSeparators(raw) <= MaxListItems {
 		return nil
 	}

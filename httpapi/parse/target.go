@@ -36,6 +36,7 @@ func SplitTarget(target []byte) (path, query []byte, err error) {
 // DecodePath turns the part of the target after /files into a checked file path. It is decoded exactly once
 // (docs/api.md "Paths"), slashes too, and checked afterwards, so escapes cannot bypass the check.
 func DecodePath(raw []byte, check func(string) error) (string, error) {
+	// An escape takes three bytes for one, so no valid path is longer. check applies the exact limit after decoding.
 	if len(raw) > 3*model.MaxStoredPathBytes {
 		return "", BadTarget("the path has %d bytes as written; at most %d are allowed once decoded", len(raw),
 			model.MaxPathBytes)

@@ -15,6 +15,7 @@ type Caller struct {
 	Who    *model.Principal // nil for a request without credentials
 	Tenant string
 	// Grant identifies the presigned URL or form of a sender who does not have the key of Who. It is empty otherwise.
+	// It gives each URL or form a separate share of request slots, and is unrelated to the grants of a principal.
 	Grant string
 	// Check returns an error once the credentials are revoked or have expired. It is nil if there are none. It is
 	// called from any goroutine, also after the handler has returned.

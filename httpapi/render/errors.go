@@ -82,8 +82,8 @@ func AppendErrorMember(dst []byte, e *model.Error, requestID []byte) []byte {
 	return append(dst, '}')
 }
 
-// RetryAfterSeconds is the value of Retry-After for e, empty for none: whole
-// seconds, rounded up.
+// RetryAfterSeconds returns the value of Retry-After for e in whole seconds, rounded up. It returns "" for a code
+// without a default in Statuses, even if e has its own RetryAfter.
 func RetryAfterSeconds(e *model.Error) string {
 	a := Statuses[e.Code]
 	if a.retryAfter == 0 {

@@ -55,6 +55,7 @@ func (c *Call) awaitOpen() error {
 	if wait == nil || needs.Open {
 		return nil
 	}
+	// The second argument marks the diagnostic routes, which an operator needs while there is no cluster or no master.
 	return wait(c.Env.Base, *needs == NeedWatch || *needs == NeedMetrics || *needs == NeedToken ||
 		*needs == NeedIdentity || c.Route.Pattern == BasePath+"/cluster/init")
 }
@@ -75,6 +76,7 @@ func (c *Call) authorize() error {
 			return c.Refuse(err, "unauthenticated")
 		}
 	}
+	// On a node without tokens, every caller is Anonymous, which has all rights.
 	c.Who = &model.Anonymous
 	if tokens := c.Env.Config.Tokens; tokens != nil {
 		if c.Route.Needs.Open {
@@ -112,6 +114,8 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 	} else if who, err = tokens.Identify(token, c.Start); err == nil {
 		c.recheck = tokenCheck(tokens, token, who)
 	}
+	// This is the local token, which makes the operator of a node an admin on that machine only. A relayed address
+	// comes from a PROXY header, so it does not prove that the client is local.
 	if err == nil && who.Source == model.SourceNode {
 		if from := c.HTTP.RemoteIP(); c.conn.Relayed() || (!from.IsLoopback() && !from.Equal(c.HTTP.LocalIP())) {
 			err = model.Errorf(model.CodeUnauthenticated, op, "the local token is valid only on the node's machine; "+
@@ -139,6 +143,7 @@ func (n Need) Check(who *model.Principal) error {
 		all := &access.Request{Who: who, Path: "/", Actions: n.Actions | n.Also}
 		return access.Decide(all).Err(all)
 	}
+	// Try each bit of Actions: one action, granted on any path, is enough here. The denial is for the lowest bit.
 	r := access.Request{Who: who, Path: "/", Scope: access.Somewhere}
 	for r.Actions = 1; r.Actions <= n.Actions; r.Actions <<= 1 {
 		if r.Actions&n.Actions != 0 && access.Decide(&r).Allowed {
@@ -163,6 +168,7 @@ func (c *Call) ResolveTenant() error {
 	}
 	tenant, err := c.Who.TenantFor(named)
 	if err != nil {
+		// A caller who names another tenant gets not_found, and does not learn whether it exists.
 		return c.Refuse(err, "not_found")
 	}
 	c.Headers.Tenant = append([]byte(nil), tenant...)

@@ -24,6 +24,7 @@ func (c *Call) admit(claim admission.Claim, check admission.Check) error {
 	if c.Env.Config.Tokens != nil {
 		c.principal = cmp.Or(strings.TrimSuffix(claim.Credential, presigned), "(anonymous)")
 	}
+	// The connection no longer counts against the limit of its address, which tenants behind one proxy share.
 	if c.conn != nil && claim.Class != admission.Anonymous {
 		c.conn.Authenticated()
 	}
@@ -69,6 +70,9 @@ func (c *Call) admitREST() error {
 	}
 	claim := admission.Claim{Class: admission.Tenant, Owner: c.Who.Tenant, Credential: c.Who.Name}
 	administers := needs.Actions == model.ActionAdmin // a revocation must not wait for the requests that it ends
+	// A principal of a tenant uses that tenant's share, or the separate class Admin on a route that manages access. A
+	// principal of the cluster uses the share of the tenant that it works on, its own share as a link, and otherwise
+	// the class Operator.
 	switch {
 	case !c.Who.Cluster() && administers:
 		claim.Class = admission.Admin

@@ -64,6 +64,7 @@ func (c *Call) audit() {
 
 // Action returns the audit line of a call, or nil if it is not audited.
 func (c *Call) Action() *backend.Action {
+	// reportRefusal records a caller who is not known. A request that has passed Expect is recorded when it is served.
 	if c.Env.Config.Audit == nil || c.Who == nil || c.withdrawn {
 		return nil
 	}
@@ -88,6 +89,7 @@ func (c *Call) Action() *backend.Action {
 		a.Status = 0
 	}
 	a.Body = access.ForLog(string(c.auditBody), MaxJSONBytes)
+	// Only an operator can act on a tenant other than its own. The name may come from the request, so it is validated.
 	if a.Operator && c.AuditTenant != "" && model.CheckTenant(c.AuditTenant) == nil {
 		a.Affected = c.AuditTenant
 	}
@@ -110,7 +112,8 @@ func (c *Call) withAuthor(ctx context.Context) context.Context {
 	return audit.WithAuthor(ctx, *c.AuditAction())
 }
 
-// DryRun returns the query parameter dry_run, which the handler must then obey.
+// DryRun returns the query parameter dry_run, which the handler must then obey. A dry run sets AuditRoutine, so it is
+// audited as routine and not as a change, and does not wait for the standby.
 func (c *Call) DryRun() (_ bool, err error) {
 	c.AuditRoutine, err = parse.HasFlag(c.Query, "dry_run")
 	return c.AuditRoutine, err

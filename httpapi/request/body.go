@@ -42,6 +42,7 @@ func (c *Call) OpenBody(size int64) *Body {
 // NewBody returns a body that reads from from and verifies digests at its end. on is its connection, or nil.
 func NewBody(from io.Reader, size int64, on *connection.Conn, digests []parse.Digest) *Body {
 	b := &Body{from: from, conn: on, size: size, Digests: digests}
+	// An empty body may never be read, so it is complete and verified from the start. err is io.EOF if it matches.
 	if b.from == nil || size == 0 {
 		b.whole = true
 		b.err = parse.VerifyDigests(b.Digests)
@@ -62,6 +63,8 @@ func (b *Body) Read(p []byte) (int, error) {
 		return 0, b.err
 	}
 	n, err := b.from.Read(p)
+	// The credential may have been revoked while the read was blocked. Drop the bytes, so that the body cannot end
+	// successfully.
 	if b.conn != nil && b.conn.Session.Revoked() != nil {
 		n = 0
 		err = b.conn.Session.Revoked()
@@ -74,6 +77,7 @@ func (b *Body) Read(p []byte) (int, error) {
 		b.conn.Taken = b.Consumed
 	}
 	switch {
+	// End the body with its last bytes, so that the digests are verified even if the caller reads no further.
 	case b.Consumed == b.size:
 		err = io.EOF
 	case err == io.EOF && b.size >= 0:

@@ -89,8 +89,10 @@ func (s *Env) Serve(ctx *fasthttp.RequestCtx, rt *Route) {
 		err = rt.Serve(c)
 	}
 	if err == nil {
+		// A safety net: a handler for files that has never asked for an access decision must not answer.
 		err = c.checkDecided()
 	}
+	// In a two-node cluster, a response that confirms a write may first have to wait until the standby has it.
 	if err = c.awaitStandby(err); err != nil {
 		c.fail(err)
 	}
@@ -111,6 +113,7 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 		err = s.Config.ExpectPut(c.Owner(), int64(ctx.Request.Header.ContentLength()))
 	}
 	if err == nil {
+		// Serve gets the request again, with a new call. This one must leave no audit record and count no request.
 		c.withdrawn = true
 		return fasthttp.StatusContinue
 	}
@@ -142,7 +145,9 @@ func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
 	} else {
 		c.session = new(admission.Session)
 	}
-	// A read makes its response from the pages. A change has a small response, and may run for minutes.
+	// A listing of the catalog needs a turn, which bounds the memory of its pages. A read keeps its turn to the end,
+	// because it makes its response from those pages. A change holds one only while it lists: it has a small response,
+	// and may run for minutes.
 	c.session.Listing.Begin(s.ListingTurns, c.reads())
 	s.InFlight.Add(1)
 	return c
@@ -257,6 +262,7 @@ func (c *Call) check() error {
 	if err == nil {
 		err = c.Headers.Scan(head.RawHeaders(), c.Route.protocol != nil)
 	}
+	// Also after an error, so that the rejection has the client's id if Scan got that far.
 	if parse.SaneRequestID(c.Headers.RequestID) {
 		c.RequestID = append(c.idBuf[:0], c.Headers.RequestID...)
 	}
@@ -282,6 +288,7 @@ func (c *Call) check() error {
 	if err := c.authorize(); err != nil {
 		return err
 	}
+	// A change runs only if the audit log can take its record. A revocation is exempt, so that it always works.
 	if c.Route.Audit == api.AuditChange && !c.Route.Revokes {
 		if err := c.AdmitChange(); err != nil {
 			return err
@@ -290,7 +297,8 @@ func (c *Call) check() error {
 	return c.admitREST()
 }
 
-// readTarget sets c.path and c.query.
+// readTarget sets c.Path and c.Query. It rejects a target in which fasthttp finds another path, because the router has
+// chosen the route by that one, and the handler would act on ours.
 func (c *Call) readTarget() (err error) {
 	c.Path, c.Query, err = parse.SplitTarget(c.HTTP.Request.Header.RequestURI())
 	if err == nil && !bytes.Equal(c.Path, c.HTTP.URI().PathOriginal()) {
@@ -309,6 +317,7 @@ func (c *Call) closeAfter() {
 
 // fail answers with an error.
 func (c *Call) fail(err error) {
+	// A revocation cancels the request's context. Report the revocation, or the client would be told of a shutdown.
 	if revoked := c.session.Revoked(); revoked != nil && errors.Is(err, context.Canceled) {
 		err = revoked
 	}
@@ -318,6 +327,7 @@ func (c *Call) fail(err error) {
 		}
 		return
 	}
+	// Only S3 can store a file under such a long path. If there is none, the path is invalid and not merely unused.
 	if c.longPath && model.CodeOf(err) == model.CodeNotFound {
 		err = parse.BadTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
 			model.MaxPathBytes)

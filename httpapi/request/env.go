@@ -20,10 +20,11 @@ import (
 	"tiercel/internal/trust/permit"
 )
 
-// LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
+// linkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
 const linkTurns = 24
 
-// releaseListings is the size of Env.ReleaseTurns. It allows a tenant three listings at a time.
+// releaseListings is the size of Env.ReleaseTurns, which has a turn for each request that reads all files of a large
+// release. It allows a tenant three listings at a time.
 const releaseListings = 4
 
 // Env.ListingTurns has a turn for each listingBytes of Config.BatchMemory, and at least leastListings. A page of the
@@ -71,6 +72,8 @@ type Env struct {
 func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s := &Env{Config: cfg.WithDefaults(), Gateway: gw, Base: base, idPrefix: newIDPrefix()}
 	s.names.Store(new(cachedNames))
+	// Extend the node's own test with the server's slots and memory. While it is true, stalled transfers are cut
+	// sooner.
 	short := s.Config.Crowded
 	s.Config.Crowded = func() bool {
 		return s.Gate.Crowded() || s.Batches.short() || s.Spooled.short() || short()

@@ -103,6 +103,8 @@ func (c *Call) AnswerValue(v any) error { return c.AnswerValueAs(fasthttp.Status
 
 // AnswerValueAs answers with status and v as JSON.
 func (c *Call) AnswerValueAs(status int, v any) error {
+	// Responses about the cluster also show the names of nodes and disks. addNames needs an addressable value to set
+	// them in, and v is not one.
 	if strings.HasPrefix(c.Route.Pattern, BasePath+"/cluster/") {
 		copied := reflect.New(reflect.TypeOf(v)).Elem()
 		copied.Set(reflect.ValueOf(v))

@@ -50,6 +50,8 @@ const reservedEach = 512 << 10
 // Take adds bytes to the share, or returns overloaded.
 func (s *Share) Take(bytes int64) error {
 	part := s.Part
+	// Try uses the shared part first, and falls back to part, a small reserve. A request that would hold too much of
+	// that reserve gets no fallback, so that a few requests cannot exhaust it.
 	if s.held[part]+bytes > reservedEach {
 		part = credit.Shared
 	}

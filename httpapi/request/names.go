@@ -33,6 +33,8 @@ func (s *Env) LearnNames(r *messages.ClusterStatusReply) names.Table {
 func (c *Call) named(text string) string {
 	return names.ID.ReplaceAllStringFunc(text, func(id string) string {
 		known := c.Env.names.Load()
+		// Refresh the table if it lacks the id or is old, but not if it was refreshed since this request began.
+		// Otherwise each id without a name would cost another read.
 		if known.at.Before(c.Start) && (known.Name(id) == "" || time.Since(known.at) > namesMaxAge) {
 			c.Env.names.Store(&cachedNames{known.Table, time.Now()}) // also if the attempt fails
 			if reply, err := c.Env.Gateway.Cluster(c.Within(namesTimeout)); err == nil {

@@ -13,6 +13,7 @@ import (
 // checkBrowser keeps web sites from using a node without tokens through a visitor's browser. With tokens there is
 // nothing to check, because a browser never adds a token by itself.
 func (c *Call) checkBrowser() error {
+	// Of the open routes, only the dashboard at "/" is checked.
 	if c.Env.Config.Tokens != nil || (c.Route.Needs.Open && c.Route.Pattern != "/") { // probes come under any name
 		return nil
 	}

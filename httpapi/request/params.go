@@ -23,6 +23,7 @@ func (c *Call) FilePath(check func(string) error) (tenant, path string, err erro
 	if path, err = parse.DecodePath(c.Path[len(BasePath)+len("/files"):], check); err != nil {
 		return "", "", err
 	}
+	// check may accept the longer paths of S3 objects. If no such file exists, fail reports the path as too long.
 	c.longPath = len(path) > model.MaxPathBytes
 	if c.HTTP.IsGet() || c.HTTP.IsHead() {
 		return c.Tenant(), path, parse.CheckReadable(path)

@@ -39,7 +39,9 @@ func (c *Call) Permit(op *access.Operation, scope access.Scope, path string) (p 
 		return p, err
 	case scope == access.File && !d.Explicit && op.Actions&^access.MoveFrom.Actions == 0 &&
 		c.May(op, access.Somewhere, path+"/"):
-		// Clients try a name as a file before they take it for a directory. As in listings, such a file is not visible.
+		// The caller lacks only a grant to read or delete this file, and has one somewhere below path+"/". Clients try
+		// a name as a file before they take it for a directory, so answer not_found. As in listings, such a file is not
+		// visible.
 		return p, model.Errorf(model.CodeNotFound, "authorize", "there is no file at this path within your grants")
 	case c.decisions.refused: // a batch is reported once
 		return p, d.Err(&r)
@@ -60,6 +62,7 @@ func (c *Call) Allows(op *access.Operation, scope access.Scope, path string) (bo
 // PermitWithin returns the right to copy any file of a directory, or nil if the caller lacks it. Each file is recorded
 // when it is used.
 func (c *Call) PermitWithin(dir string) *permit.Tree {
+	// After an error the decision is a denial, for which Defer returns nil.
 	r, d, _ := c.Decide(access.CopyFrom, access.Tree, dir)
 	return c.Env.Uses().Defer(useOf(access.CopyFrom, &r, d), *c.AuditAction())
 }

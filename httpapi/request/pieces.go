@@ -53,6 +53,7 @@ func (r *protocolCall) Send(content io.ReadCloser, length int64) (err error) {
 			closeErr := content.Close()
 			err = cmp.Or(err, closeErr)
 		}()
+		// Read straight into the response's own buffer.
 		body := slices.Grow(response.SwapBody(nil)[:0], int(length))[:length]
 		n, err := io.ReadFull(content, body)
 		response.SwapBody(body[:n])

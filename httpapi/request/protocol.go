@@ -63,7 +63,8 @@ func (r *protocolCall) Admit(caller pipeline.Caller) error {
 	if r.owner = caller.MemoryOwner(); r.reserved.Of != r.Env.anonymous {
 		return nil
 	}
-	// The memory of a form moves to its tenant, too.
+	// A form is read before its signature is known, so its memory was taken from the pool for anonymous requests. Move
+	// that amount to the caller's share.
 	early := r.reserved
 	r.reserved = Share{}
 	return r.Reserve(early.Close())
@@ -101,6 +102,7 @@ func (r *protocolCall) Body() io.Reader {
 		if size < -1 { // neither a length nor chunks
 			size = 0
 		}
+		// Waiting for a body needs a slot. If none is free, the first Read returns that error.
 		if b := (*Call)(r).OpenBody(size); !b.whole {
 			_, b.err = r.claim()
 		}

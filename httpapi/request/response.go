@@ -37,6 +37,7 @@ func (c *Call) chargeResponse() {
 		return
 	}
 	body := response.Body()
+	// The second test compares addresses: the body is still the shared one of AnswerConstant.
 	if len(body) <= freeResponseBytes || (len(body) == len(c.constant) && &body[0] == &c.constant[0]) {
 		return
 	}
@@ -59,6 +60,7 @@ func (c *Call) reserveResponse(size, capacity int64) error {
 		held = new(unsentResponse)
 		c.HTTP.SetUserValue(unsentResponse{}, held)
 	}
+	// AnswerValueAs may have reserved an estimate before encoding. The new amount replaces it.
 	held.memory.Close()
 	pools := []*Memory{c.Env.Batches}
 	switch claim, admitted := c.session.Claim(); {
@@ -71,6 +73,8 @@ func (c *Call) reserveResponse(size, capacity int64) error {
 	for _, pool := range pools {
 		most = pool.credit.SharedBytes()
 		held.memory = Share{Of: pool, Owner: c.Owner(), Part: credit.Shared}
+		// Charge the whole buffer, but no more than the pool has, so that spare capacity alone never makes a response
+		// too large.
 		if size <= most && held.memory.Take(min(capacity, most)) == nil {
 			return nil
 		}

@@ -88,6 +88,8 @@ func (c *Call) authorizeShared() error {
 			return nil
 		}
 	}
+	// These three codes mean a malformed, forged, expired or revoked link, and get the same response as a denial. Any
+	// other error is the node's, and the client may retry.
 	if code := model.CodeOf(err); err != nil && code != model.CodeUnauthenticated &&
 		code != model.CodeInvalidArgument && code != model.CodeNotFound {
 		return err // the link may be valid
@@ -96,6 +98,8 @@ func (c *Call) authorizeShared() error {
 		"this link is incomplete, has expired or was revoked; ask for a new one"), "not_found")
 }
 
+// openShareLink decodes the link in the request's URL. It uses NoRoute only for its code, not_found: authorizeShared
+// replaces the message.
 func (c *Call) openShareLink() (*access.ShareLink, error) {
 	cfg := &c.Env.Config
 	link := new(access.ShareLink)
@@ -117,7 +121,8 @@ func (c *Call) openShareLink() (*access.ShareLink, error) {
 	return link, model.CheckStoredPath(link.Path)
 }
 
-// creatorOf returns the principal of a link. Before it rejects one, it reads the rows that another node has just used.
+// creatorOf returns the principal of a link. Before it rejects one, it tries again with a fresh access table, because
+// the node's copy may not have the credential yet with which another node has just created the link.
 func creatorOf(link *access.ShareLink, rows backend.Access, now time.Time) (who *model.Principal, err error) {
 	for _, read := range [...]func(time.Time) (*access.Table, error){rows.Table, rows.TableSince} {
 		var table *access.Table

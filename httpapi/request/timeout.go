@@ -35,6 +35,7 @@ type SharedTimeout struct {
 // after returns a context that ends between d and d+d/32 after now.
 func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Duration) context.Context {
 	if c := t.current.Load(); c != nil {
+		// Each context has d/32 to spare, and is reused until that is used up.
 		if deadline, _ := (*c).Deadline(); deadline.Sub(now) >= d {
 			return *c
 		}

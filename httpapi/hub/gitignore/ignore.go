@@ -39,28 +39,34 @@ func Parse(text string) *Ignore {
 		var p pattern
 		line, p.negated = strings.CutPrefix(line, "!")
 		line, p.onlyDirectories = strings.CutSuffix(line, "/")
+		// A pattern without a slash, except at its end, matches at any depth. Any other begins at the root.
 		if !strings.Contains(line, "/") {
 			line = "**/" + line
 		}
 		if strings.HasSuffix(line, "/**") { // matches only inside the directory
 			line += "/*"
 		}
+		// Git negates a character class with "[!", and path.Match with "[^".
 		p.segments = strings.Split(strings.ReplaceAll(strings.TrimPrefix(line, "/"), "[!", "[^"), "/")
 		ignore.patterns = append(ignore.patterns, p)
 	}
 	return ignore
 }
 
-// Matches reports whether a file, or a directory above it, is ignored.
+// Matches reports whether a file, or a directory above it, is ignored. It returns ErrTooLarge once all calls together
+// have exceeded maxIgnoreWork.
 func (g *Ignore) Matches(file string) (bool, error) {
 	names := strings.Split(file, "/")
-	// Index i of both is about the first i names.
+	// Index i of both is about the path of the first i names. matched says whether the segments of the pattern so far
+	// match that path, and ignored has the verdict of the last pattern that has matched it.
 	ignored := make([]bool, len(names)+1)
 	matched := make([]bool, len(names)+1)
 	for _, p := range g.patterns {
 		clear(matched)
 		matched[0] = true
 		for _, segment := range p.segments {
+			// The client chooses both patterns and paths, so charge an estimate of the cost before each comparison. A
+			// "*" can make path.Match try the segment at every position.
 			g.work += (len(segment) + 8) * len(names)
 			if segment != "**" && strings.Contains(segment, "*") {
 				g.work += len(segment) * len(file)
@@ -71,11 +77,13 @@ func (g *Ignore) Matches(file string) (bool, error) {
 			advance(matched, segment, names)
 		}
 		for i := range matched {
+			// Only the whole path, at i == len(names), is a file. The shorter ones are directories.
 			if matched[i] && (i < len(names) || !p.onlyDirectories) {
 				ignored[i] = !p.negated
 			}
 		}
 	}
+	// As in Git, a negated pattern cannot bring back a file whose directory is ignored.
 	return slices.Contains(ignored[1:], true), nil
 }
 
@@ -87,6 +95,7 @@ func advance(matched []bool, segment string, names []string) {
 		}
 		return
 	}
+	// Any other segment consumes exactly one name. Going backward, each entry is read before it is overwritten.
 	for i, name := range slices.Backward(names) {
 		matched[i+1] = false
 		if matched[i] {

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// rule says that each of some steps can follow the steps that match a pattern.
+// rule says that each letter in steps can be the next step of a load whose steps so far match after. step.go defines
+// the letters.
 type rule struct {
 	steps   string
 	after   *regexp.Regexp
@@ -59,7 +60,8 @@ var continuations = []rule{
 	follows("agtpqlAW", `^m(.*n)?[aC][^in]*$`, 0),
 }
 
-// tokenizerOfModel continues a pipeline. It does not apply to a client that loads its tokenizer by itself.
+// tokenizerOfModel continues a pipeline. It does not apply to a client that loads its tokenizer by itself. That
+// client's request for tokenizer_config.json begins a new load (State.ownTokenizer).
 var tokenizerOfModel = []rule{follows("t", `^(c|C[af])[cCkafxgG]*$`, 0)}
 
 // resumptions lists the steps which show that the last request for config.json has not begun a load after all. The
@@ -89,13 +91,16 @@ func (s State) Next(r Request) (id string, next State) {
 	case step == "":
 		return "", s
 	case step == info, step == push:
-		// A push ends other loads, because a process expects to load what it has pushed.
+		// These steps get the current release, and only mark the end of a load. info ends one of sentence-transformers,
+		// which begins with "m". A push ends any other, because a process expects to load what it has pushed. The
+		// letter is appended at most once in a row.
 		ends := strings.HasPrefix(steps, "m") == (step == info)
 		if ends && steps != "" && !strings.HasSuffix(steps, step) {
 			s.last.steps += step
 		}
 		return "", s
 	case r.matches(resumptions, s.previous.steps+"-"+steps):
+		// The request for config.json belonged to the previous load. Join the two, with the release of that load.
 		s.last = load{s.previous.release, s.previous.steps + steps + step}
 		s.previous = load{}
 	case r.matches(continuations, steps), !s.ownTokenizer && r.matches(tokenizerOfModel, steps):
@@ -105,6 +110,7 @@ func (s State) Next(r Request) (id string, next State) {
 	case s.last.release == "": // a rollback has ended the last load, so nothing can resume it
 		s.last = load{steps: step}
 	default:
+		// A new load. Its release is empty until Served sets it. The last load is kept for resumptions and Mixed.
 		s.previous = s.last
 		s.last = load{steps: step}
 	}
@@ -113,6 +119,7 @@ func (s State) Next(r Request) (id string, next State) {
 
 // Served returns the state after a request has got a release. missing is true if that has no such file.
 func (s State) Served(r Request, id string, missing bool) State {
+	// The first response of a load, or the first after a rollback, fixes its release.
 	if s.last.release == "" && s.last.steps != "" {
 		s.last.release = id
 		s.ownTokenizer = s.last.steps == "t" || (s.ownTokenizer && id == s.previous.release)

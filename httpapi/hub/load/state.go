@@ -14,6 +14,7 @@ type State struct {
 	since          uint64 // Release.ForwardSince at the last request
 }
 
+// load has the id of the release that a load reads, or "" if none is fixed yet, and a letter for each of its steps.
 type load struct{ release, steps string }
 
 // encoded also limits a load to 200 steps. The longest recorded one has fewer than 40.
@@ -37,7 +38,7 @@ func Parse(text string) State {
 }
 
 // Since returns the state without its releases if there has been a rollback, which changes Release.ForwardSince. The
-// steps stay, so the rest of a load reads one release.
+// steps of the last load stay: its next request gets the current release, and its remaining requests then keep that.
 func (s State) Since(forwardSince uint64) State {
 	if s.since == forwardSince {
 		return s

@@ -36,6 +36,8 @@ var (
 )
 
 const (
+	// The steps that the tables above do not list. code is a Python file of a model, and rootListing a listing of the
+	// repository's root.
 	otherFile    = "f" // of transformers or diffusers: weights, a vocabulary, the list of shards
 	sentenceFile = "n" // any other file of sentence-transformers
 	code         = "x"
