@@ -21,6 +21,8 @@ func (r *request) authenticate() (err error) {
 	if err == nil {
 		r.Caller, err = r.identify(r.signer())
 	}
+	// The sender of a form or a presigned URL does not have the key. Grant identifies that form or URL, so that it gets
+	// a separate share of the node's slots.
 	switch {
 	case err != nil || r.signed == nil:
 	case r.form != nil:
@@ -79,6 +81,7 @@ func (r *request) identify(key, token string) (pipeline.Caller, error) {
 	r.session = c.policy
 	tenant, err := who.TenantFor("")
 	if named != "" && named != tenant {
+		// Who is set so that the audit record of the refusal names the key's principal.
 		return pipeline.Caller{Who: who}, s3err.Denied("the key %q belongs to another tenant", who.Name)
 	}
 	return pipeline.Caller{Who: who, Tenant: tenant, Check: func(now time.Time) error {
@@ -104,6 +107,7 @@ func keyError(key string, err error) error {
 // authorize rejects a request that its row of the table does not allow. A caller who is denied does not learn whether
 // the bucket exists.
 func (r *request) authorize() (err error) {
+	// Only under these two rules can a policy or an ACL allow an unsigned request.
 	if r.Who == nil && r.op.access != standard && r.op.access != writesObject {
 		return s3err.AccessDenied
 	}
@@ -120,6 +124,7 @@ func (r *request) authorize() (err error) {
 		return errNoBucket(r.bucket)
 	case owner != "" && owner != r.Tenant:
 		return s3err.AccessDenied
+	// A condition on tags may have authorized the source already (tagFact).
 	case r.op.access == copiesObject && r.source == nil:
 		return r.authorizeSource()
 	}
@@ -138,9 +143,11 @@ func (r *request) authorizeAction() error {
 		n.purpose = access.ReadsPolicy
 	case n.action == "PutLifecycleConfiguration":
 		n.purpose = access.SetsExpiry
+	// The handler decides each key. A caller who cannot delete any gets the decision on the whole bucket, below.
 	case r.op.access == eachKey && r.mayDeleteSome():
 		return nil
 	case r.op.name == "HeadBucket" || r.op.name == "GetBucketLocation":
+		// Any grant anywhere in the bucket is enough for these two. A policy can still deny them.
 		if r.grantedIn(r.bucket) != 0 {
 			n.grants = 0
 		}
@@ -160,11 +167,13 @@ func (r *request) authorizeAction() error {
 func (r *request) withoutGrant(denied error) error {
 	switch r.op.name {
 	case "ListObjects", "ListObjectVersions", "ListMultipartUploads":
+		// The listing runs, and shows only the parts below its prefix that the caller may read.
 		r.visible = access.Readable(r.Who, prefixOf(r.bucket, r.prefix))
 		if len(r.visible) > 0 && cmp.Or(r.param("delimiter"), "/") == "/" {
 			return nil
 		}
 	case "HeadObject":
+		// The key is a directory above a grant. Clients try it as an object first, and must not be stopped by a 403.
 		if access.GrantedWithin(r.Who, model.AsDirectory(prefixOf(r.bucket, r.key)))&model.ActionRead != 0 {
 			return s3err.NoSuchKey
 		}
@@ -192,6 +201,7 @@ func (r *request) authorizeImplied() (err error) {
 	switch r.op.access {
 	case writesObject, copiesObject, startsUpload:
 		if r.field(fieldTagging) != "" {
+			// A need without grants: the grant to write the object covers its tags, unless a policy rejects them.
 			err = r.require(need{action: putObjectTags}, r.object)
 		}
 		if err == nil && r.field(fieldACL) == publicRead {
@@ -229,6 +239,7 @@ func (r *request) authorizeSource() (err error) {
 	if err != nil || !r.copiesTags() {
 		return err
 	}
+	// The copy would reveal the tags of its source. A denial matters only if the source has any.
 	denied := r.may("GetObjectTagging", "GetObjectVersionTagging", r.source)
 	if denied != nil {
 		if all, err := r.tagsOf(r.source); len(all) == 0 {
@@ -275,7 +286,8 @@ func (r *request) may(action, versionAction string, o *object) error {
 	return r.require(needOf(action, versionAction), o)
 }
 
-// mayMakePublic rejects the ACL public-read unless the caller may do all that it allows.
+// mayMakePublic rejects the ACL public-read unless the caller may do all that it allows: list a bucket and its
+// versions, or read an object. Otherwise callers could make it public, and then read it without a signature.
 func (r *request) mayMakePublic() error {
 	reading := func(action string) error {
 		n := needOf(action, "")
@@ -327,6 +339,7 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 		q.PolicyByAdmin = b.row.GetPolicyByAdmin()
 	}
 	var d access.Decision
+	// Without a bucket policy, an ACL or a session policy, the grants alone decide.
 	if q.Policy == nil && !n.byACL && (r.Who == nil || r.Who.SessionPolicy == "") {
 		d = access.Decide(&q)
 	} else if d, err = r.decideWithPolicies(&q, n, o, b); err != nil {
@@ -350,6 +363,7 @@ func (r *request) decideWithPolicies(q *access.Request, n need, o *object, b *re
 	q.S3 = &access.S3Request{
 		Action: "s3:" + n.action, Resource: policy.ARNPrefix + o.bucket, Session: r.session, Purpose: n.purpose,
 	}
+	// A deletion is always about an object, even if DeleteObjects names an empty key.
 	if o.key != "" || n.action == deleteObject {
 		q.S3.Resource += "/" + policyKey(o.bucket, o.key)
 	}

@@ -27,7 +27,8 @@ func (b *record) honorsACLs() bool {
 	return b != nil && b.row.GetOwnership() != ownerEnforced && !b.block.IgnorePublicAcls
 }
 
-// aclsOf returns the ACLs of an object and its bucket. If the store fails, it sets failure.
+// aclsOf returns the ACLs of an object and its bucket. The object is looked up only if the decision needs it. If the
+// store fails, it sets failure, so that the client gets an error that it can retry, and not AccessDenied.
 func (r *request) aclsOf(o *object, b *record, failure *error) *access.ACLs {
 	return &access.ACLs{Bucket: b.row.GetPublicRead(), Object: func() (public, missing bool) {
 		row, err := r.stat(o)
@@ -52,6 +53,7 @@ func (r *request) requestedACL(b *record) (public bool, err error) {
 	case publicRead:
 		return true, b.allowsPublicACL()
 	case "public-read-write", "authenticated-read":
+		// These are never supported. If the bucket's settings forbid public ACLs, that is the error to report.
 		if err := b.allowsPublicACL(); err != nil {
 			return false, err
 		}
@@ -121,6 +123,7 @@ func (r *request) aclInRequest(b *record) (public bool, err error) {
 	if r.decode("AccessControlPolicy", &in) != nil {
 		return false, s3err.New(http.StatusBadRequest, "MalformedACLError", "%s", s3err.MalformedXML.Message)
 	}
+	// Only two lists can be stored: the tenant's FULL_CONTROL, with or without READ for everybody.
 	owned := false
 	for _, g := range in.Grants {
 		switch {
@@ -174,6 +177,7 @@ func (r *request) putBucketACL() error {
 	case err != nil:
 		return err
 	case public:
+		// aclInRequest has used the cached settings, so check again against those that the change replaces.
 		return r.changeSettings(func(b *bucketRow) { b.PublicRead = true }, (*record).allowsPublicACL)
 	}
 	return r.changeSettings(func(b *bucketRow) { b.PublicRead = false }, nil)

@@ -101,6 +101,8 @@ func (a *attributes) request() (*model.PutRequest, error) {
 // namedTier returns the tier that the request's storage class gives the object, or TierUnset if it names no class.
 func (a *attributes) namedTier() model.Tier { return cmp.Or(a.tier, a.placed) }
 
+// addClass sets the tier for the request's storage class. The store returns it either as tier, an explicit choice that
+// needs a licence, or as placed, which needs none. STANDARD is always the latter, because clients send it by default.
 func (r *request) addClass(a *attributes) error {
 	class, err := storageclass.Tier(r.field(fieldStorageClass))
 	if err != nil || class == model.TierUnset {
@@ -134,6 +136,7 @@ func (r *request) checkFields() (err error) {
 		encrypts = encrypts || sse.IsField(f.Name)
 	}
 	if encrypts {
+		// A customer's key is accepted only over TLS, or from the node's own machine.
 		r.sse, err = sse.Parse(r.field, reads(r.method), r.http.IsTLS() || r.http.RemoteIP().IsLoopback())
 	}
 	return err

@@ -75,6 +75,8 @@ func (r *request) admitAudit(a api.AuditRecord) error {
 // auditRequest records an authorized request if it changes access, locks or rules.
 func (r *request) auditRequest(err error) {
 	kind := r.op.auditKind()
+	// issuePermits records data access. A write of an object also gets a record here if its headers set a lock or an
+	// ACL.
 	if r.Audit == nil || (kind == api.AuditData && r.op.action != putObject) {
 		return
 	}
@@ -96,7 +98,8 @@ func (r *request) auditRequest(err error) {
 	if version := cmp.Or(string(r.http.Response.Header.Peek(headerVersion)), r.version); version != "" {
 		a.Subject += "?version=" + version
 	}
-	// A long document takes several records, so that no rule can hide at its end.
+	// A long document takes several records, so that no rule can hide at its end. A request that was rejected with 4xx
+	// gets only the first.
 	for body = indentation.ReplaceAll(body, nil); ; {
 		n := min(len(body), maxAuditedBytes)
 		a.Body = string(body[:n])
@@ -115,6 +118,8 @@ func (r *request) issuePermits(o *object, allowed bool) (err error) {
 	case r.op == nil || r.op.access == preflight:
 		return nil
 	case o.key == "":
+		// Of the operations on a bucket, only the three listings count as access to data. HeadBucket has the action
+		// ListBucket, too, and is excluded by its method.
 		if r.method == http.MethodGet && strings.HasPrefix(r.op.action, listBucket) {
 			err = r.issuePermit(o, model.ActionRead, allowed)
 		}
@@ -232,6 +237,7 @@ func (r *request) reportSTS(o sts.Outcome) {
 func (r *request) report(o *object, err error) *s3err.Error {
 	e := s3err.From(lockError(err))
 	switch {
+	// A cancelled request also ends as InternalError, which is not worth logging.
 	case e.Code == s3err.InternalError.Code && r.ctx.Err() == nil:
 		r.Log.Error("an S3 request failed", "request_id", r.front.ID(), "error", err)
 	case isDenial(e.Code) && r.Refused != nil:

@@ -42,6 +42,7 @@ func (r *request) listBuckets() error {
 		return s3err.InvalidArgument("continuation-token", after, "The continuation token provided is incorrect")
 	}
 	var found []*messages.NamedBucket
+	// No bucket can have any other prefix, so the list is then empty.
 	if shortName.MatchString(prefix) {
 		if found, err = buckets.List(r.ctx, r.Store, r.Who, r.Tenant, prefix, after); err != nil {
 			return err
@@ -154,6 +155,7 @@ func (r *request) mayCreateWith(row *bucketRow) error {
 // deleteBucket removes an empty bucket with its uploads and rules, so that a new one starts without them.
 func (r *request) deleteBucket() error {
 	b, err := r.readRecord(r.bucket)
+	// Deleting the bucket deletes its policy. That must not be a way to remove a Deny that the caller may not change.
 	if err == nil && b.policy != nil && b.policy.HasDeny() {
 		err = r.mayChangePolicy(b)
 	}
@@ -184,6 +186,8 @@ func (r *request) deleteBucket() error {
 	if err := r.checkNoStaging(); err != nil {
 		return err
 	}
+	// Remove the versioning rules, the inner ones first; a SetVersioning without a state removes one. The rule of "/"
+	// is the whole tenant's, and stays.
 	for _, rule := range slices.Backward(rules) {
 		if err == nil && rule.Prefix != "/" {
 			err = r.Store.SetVersioning(r.ctx,
@@ -196,6 +200,7 @@ func (r *request) deleteBucket() error {
 	if err != nil {
 		return err
 	}
+	// The checks above were about b, so delete the row only if it still has that version.
 	switch err = r.writeBucket(nil, new(b.row.GetVersion())); {
 	case isNotFound(err):
 		return errNoBucket(r.bucket)

@@ -81,6 +81,7 @@ func errBadSum(algorithm checksum.Algorithm) error {
 func (r *request) sentSum(ofParts bool) (sent sum, err error) {
 	for _, f := range r.amz {
 		name, found := strings.CutPrefix(f.Name, sumPrefix)
+		// These three headers share the prefix, but do not carry a checksum.
 		if !found || name == "type" || name == "algorithm" || name == "mode" {
 			continue
 		}
@@ -93,6 +94,7 @@ func (r *request) sentSum(ofParts bool) (sent sum, err error) {
 		}
 		sent = sum{algorithm, f.Value}
 	}
+	// The value must be base64 of the right length. Only a composite checksum may add "-" and a number.
 	bare, count, counted := strings.Cut(sent.value, "-")
 	if sent.algorithm != "" && (!sent.algorithm.Valid(bare) ||
 		(counted && (!ofParts || count == "" || strings.Trim(count, "0123456789") != ""))) {

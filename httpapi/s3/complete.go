@@ -55,6 +55,7 @@ func (r *request) completeUpload() error {
 	c.upload = r.upload(r.uploadID())
 	row, err := c.upload.Complete(r.ctx,
 		multipart.Completion{Path: c.target, ID: r.uploadID(), Choose: c.choose, Verify: c.verifyRepeat})
+	// A part whose content has been lost is reported as InvalidPart, like one that was never uploaded.
 	lost := multipart.LostPart(err)
 	if i := slices.IndexFunc(c.named, func(p namedPart) bool { return *p.PartNumber == lost }); lost != 0 && i >= 0 {
 		return c.errPart(&c.named[i])
@@ -103,6 +104,8 @@ func (r *request) readCompletion() (c *completion, err error) {
 	return c, err
 }
 
+// verifyRepeat is called if an earlier request has already completed the upload as the object made. The request is a
+// repeat only if it names the same parts. For any other request the upload no longer exists.
 func (c *completion) verifyRepeat(made *messages.ListedFile) error {
 	if !bytes.Equal(made.Row.Digests.GetMd5(), c.md5) || partCount(made.Row) != len(c.named) {
 		return multipart.ErrNoUpload
@@ -133,6 +136,8 @@ func (c *completion) choose(file *messages.FileAttributes, stored multipart.Part
 	if err != nil {
 		return nil, err
 	}
+	// The upload has kept the object's lock and its choice of checksum in hidden attributes. The object has fields for
+	// both, so those attributes are removed.
 	file.Lock = deferredLock(upload)
 	meta := model.DecodeMeta(file.Meta)
 	for _, key := range []model.SystemKey{
@@ -222,6 +227,7 @@ func (c *completion) checkPartSum(p *namedPart, upload, row *messages.FileRow) e
 	case wanted != "" && sent.algorithm != wanted:
 		return s3err.New(http.StatusBadRequest, "BadDigest",
 			"The %s you specified for part %d did not match what we received.", sent.algorithm, *p.PartNumber)
+	// A checksum of an algorithm that was not stored for the part cannot be compared, and is ignored.
 	case sent.algorithm == storedSum(row).algorithm && sent != storedSum(row):
 		return c.errPart(p)
 	}
@@ -236,6 +242,8 @@ func (c *completion) wholeSum(upload *messages.FileRow, chosen []*messages.FileR
 	parts := make([]checksum.Part, len(chosen))
 	for i, row := range chosen {
 		stored := storedSum(row)
+		// In an upload without an algorithm, each part may have another one. Such a part also has the default checksum,
+		// CRC64NVME (beginPartChecksums).
 		if stored.algorithm != whole.algorithm {
 			stored.value = row.Digests.GetCrc64()
 		}

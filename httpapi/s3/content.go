@@ -35,6 +35,7 @@ type content struct {
 
 // openBody validates what the headers say about the body, and reads it unless it is the content of an object.
 func (r *request) openBody() (err error) {
+	// The body is open already if a condition of a policy has needed it (facts.go).
 	if r.content != nil || r.op.access == preflight {
 		return nil
 	}
@@ -48,6 +49,8 @@ func (r *request) openBody() (err error) {
 		}
 		return nil
 	}
+	// A negative op.body is the content of an object or a part, which the handler streams. A positive one is the size
+	// limit of a document, which is read here.
 	if r.content, err = r.newContent(); err != nil || r.op.body < 0 {
 		return err
 	}
@@ -87,6 +90,7 @@ func (r *request) newContent() (c *content, err error) {
 	if r.op.body != bodyContent && strings.HasPrefix(r.field(fieldBodyHash), "STREAMING-") {
 		return nil, s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
 	}
+	// OpenPayload looks only at the header, and a presigned URL may have the hash as a parameter.
 	if hash := r.field(fieldBodyHash); hash != "" && hash != "UNSIGNED-PAYLOAD" {
 		r.http.Request.Header.Set(fieldBodyHash, hash) // it also counts if it is in the query
 	}
@@ -108,6 +112,8 @@ func (r *request) newContent() (c *content, err error) {
 		c.trailer = payload
 	}
 	const field = "x-amz-sdk-checksum-algorithm"
+	// With streamed content, an algorithm in this header must be that of the checksum that the client sends. With a
+	// document (op.body > 0) it only has to be known.
 	switch named, err := r.algorithmIn(field); {
 	case err != nil || named == "" || r.op.body > 0:
 		return c, err
@@ -131,6 +137,7 @@ func (c *content) begin(algorithm checksum.Algorithm) {
 
 // into makes the content the body of a write. begin must have been called.
 func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
+	// Read an empty body here, because only reading it verifies its signature and its checksums.
 	if c.size == 0 { // the store need not read an empty body
 		if _, err := c.Read(make([]byte, 1)); err != io.EOF {
 			return nil, cmp.Or[error](err, s3err.IncompleteBody)
@@ -162,6 +169,7 @@ func (c *content) Read(p []byte) (n int, err error) {
 	if c.extra != nil {
 		c.extra.Write(p[:n])
 	}
+	// verify needs the MD5 as soon as the body ends. Without Content-MD5, the store feeds c.md5 instead (see into).
 	if c.sentMD5 != "" {
 		c.md5.Write(p[:n])
 	}

@@ -82,8 +82,11 @@ func (r *request) removeAt(path string, d deletion) (*messages.CommandResult, er
 	if err != nil {
 		return nil, err
 	}
+	// As in S3, a deletion in a versioned bucket leaves a delete marker even if the key has no object.
 	cond := &messages.Conditions{MarkMissing: true}
 	if d.ETag != "" || d.Size != "" || d.LastModifiedTime != "" {
+		// The catalog cannot check these conditions. Check them against a row here, and then delete only that version,
+		// so that a write in between is not deleted unchecked. A delete marker meets no condition.
 		row, err := r.statPath(path, d.VersionId)
 		switch {
 		case err == nil && !d.matches(row), d.VersionId != "" && markerIn(err) != "":
@@ -136,6 +139,7 @@ func (r *request) deleteObjects() error {
 	}
 	gone := make([]deleted, len(in.Object))
 	errs := make([]error, len(in.Object))
+	// Authorize the keys one by one, because that changes the request's caches. Only remove is safe for concurrent use.
 	for i, d := range in.Object {
 		o := &object{bucket: r.bucket, key: d.Key, version: d.VersionId}
 		if errs[i] = r.mayDelete(o, d); errs[i] == nil {

@@ -13,6 +13,11 @@
 // cluster's metadata. A sum is a checksum that S3 clients see, and a field is a header, or what stands for one in a
 // presigned URL or an HTML form.
 //
+// A grant gives a principal actions, such as read, on a prefix. A bucket policy can deny a request that grants allow,
+// and allow one that they do not. A record is the parsed settings of a bucket. A guard is a setting that only an admin
+// may weaken, because an admin has made it. A permit proves that a read was authorized and audited, and is needed to
+// open content. A reply is unchecked if it comes from the node's own catalog without the master, and so may be behind.
+//
 // S3's own state is stored in two places:
 //
 //   - System attributes of a file (attributes.go): its ETag, tags, checksum and ACL.

@@ -11,7 +11,8 @@ import (
 	"tiercel/messages"
 )
 
-// fact returns the value that a key of a condition has for a request about an object.
+// fact returns the value of a condition key of policies, such as aws:SourceIp, for a request about an object. found is
+// false if the request does not have that key. After an error, the request cannot be decided.
 func (r *request) fact(key string, o *object) (value string, found bool, err error) {
 	listing := r.op.action == listBucket || r.op.action == listVersions
 	copies := r.op.access == copiesObject
@@ -51,6 +52,9 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 	return value, value != "", err
 }
 
+// tagFact is fact for a tag that the request sets, or that the object has. It uses the tags that would really be
+// stored: those in the body of PutObjectTagging, those of the source of a copy, or else those in the header. Otherwise
+// a request could get around a condition on tags by sending them in another way.
 func (r *request) tagFact(key string, o *object) (value string, found bool, err error) {
 	var all tags
 	name, requested := strings.CutPrefix(key, policy.KeyRequestTag)
@@ -109,6 +113,7 @@ func (r *request) aclFact() (string, error) {
 	if err := r.openBody(); err != nil {
 		return "", err
 	}
+	// nil: the bucket's settings do not change what the request asks for. The handler checks them.
 	if public, err := r.aclInRequest(nil); !public {
 		return "private", err
 	}
@@ -138,6 +143,7 @@ func (r *request) uploadedFile() (*messages.FileRow, error) {
 	if s3err.Code(err) != "NoSuchUpload" {
 		return nil, err
 	}
+	// A repeated completion finds no upload any more. It is judged by the object that has the upload's id.
 	row, err := r.stat(r.object)
 	if isNotFound(err) || (err == nil && (r.uploadID() == "" || metaUpload.In(row.Meta) != r.uploadID())) {
 		return nil, nil

@@ -52,6 +52,8 @@ func (r *request) getObject() error {
 	if r.method == http.MethodHead {
 		r.http.Response.Header.SetContentLength(int(s.length))
 	} else {
+		// Send reads the first piece, and can still fail. The object's headers are set only afterwards, so an error
+		// response does not have them.
 		content, err := r.permit.Reader(r.ctx, r.Store, r.path, row, s.from, s.length)
 		if err == nil {
 			err = r.front.Send(content, int64(s.length))
@@ -104,13 +106,17 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 		if s, err = r.partSpan(row, part); err == nil && partCount(row) > 0 {
 			stored.value = partSums(row)[part-1]
 		}
+		// Content-Range cannot describe an empty part, so that is not a partial response.
 		return s, s.length > 0, stored, err
 	}
 	if header := r.field("range"); header != "" {
+		// If-Range has an ETag or a date. If the object no longer matches it, the range is ignored and all of it is
+		// sent.
 		current := r.field("if-range")
 		at, isDate := parseDate(current)
 		if current == "" || current == etagOf(row) || (isDate && at.Equal(modified(row))) {
 			if s, partial, err = parseRange(header, row.SizeBytes); partial || err != nil {
+				// The stored checksum is that of the whole object, and would not match a range.
 				return s, partial, sum{}, err
 			}
 		}
@@ -187,6 +193,8 @@ func (r *request) getAttributes() error {
 		return s3err.InvalidArgument(field, r.field(field), "Invalid attribute name specified.")
 	}
 	row, err := r.readable(r.object)
+	// r.err is the result of the lookup itself. For this operation a delete marker is NoSuchKey, even if the request
+	// names its version, for which readable returns MethodNotAllowed.
 	if markerIn(r.err) != "" {
 		return s3err.NoSuchKey
 	} else if err != nil {

@@ -121,6 +121,8 @@ func (r *request) releases() releases.Service {
 // addressOf returns the address with which a key begins, or nil. The result does not change during a request.
 func (r *request) addressOf(bucket, key string) (*address, error) {
 	dir := key[:strings.LastIndexByte(key, '/')+1]
+	// An address is a directory with "@" in its name. Look up the path through the last such directory, which includes
+	// all others. A key without one needs no lookup.
 	at := strings.LastIndexByte(dir, '@')
 	if at < 0 || hasReservedDirectory(dir) {
 		return nil, nil
@@ -160,9 +162,12 @@ func (r *request) locateTarget() (err error) {
 		switch r.address, err = r.addressOf(r.bucket, r.prefix+"/"); { // its slash may be missing
 		case r.address == nil:
 		case r.address.Unusable() && r.address.shown == r.prefix+"/":
+			// The prefix is a name such as llm@main, without a slash, whose address can never serve a release. List the
+			// plain files that begin with that name, but nothing below the address.
 			r.hidden = r.address.Prefix()
 			r.address = nil
 		default:
+			// Without its slash, the prefix is one byte shorter than the address.
 			r.prefix = r.address.real + r.prefix[min(len(r.address.shown), len(r.prefix)):]
 		}
 	default:
@@ -227,10 +232,12 @@ func (r *request) listRelease(req *messages.List, l *listing, after string) (pag
 		req.After = prefixOf(r.bucket, a.real+rest)
 	}
 	switch {
+	// The prefix is the address without its slash, so the delimiter groups the whole release into one common prefix.
 	case len(l.prefix) < len(a.shown) && l.delimiter == "/":
 		if after < a.shown {
 			page.Prefixes = []string{a.Directory}
 		}
+	// Otherwise the marker is beyond all keys of the release, and the page is empty.
 	case inside || after < a.shown:
 		if page, err = r.matchingEntries(req); err != nil {
 			return nil, err

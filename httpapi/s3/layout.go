@@ -34,7 +34,8 @@ const (
 	maxLayoutBytes = model.MaxMetaBytes / 2
 )
 
-// addLayout adds the description of its parts to the metadata of an object.
+// addLayout adds the description of its parts to the metadata of an object. What does not fit is left out without an
+// error: the object is valid, but may then not be readable by part number.
 func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool) {
 	room := min(model.MaxMetaBytes-model.MetaBytes(meta), maxLayoutBytes)
 	add := func(name model.SystemKey, value string) bool {
@@ -85,6 +86,7 @@ func (r *request) partSizes(row *messages.FileRow) ([]uint64, error) {
 	if sizes := unpack(metaPartSizes.In(row.Meta)); len(sizes) == count && addsUpTo(sizes, row.SizeBytes) {
 		return sizes, nil
 	}
+	// Add up the extents of each part. If the object was rewritten since, the sums differ, and so does their CRC.
 	if numbers := unpack(metaPartExtents.In(row.Meta)); len(numbers) == 1+count {
 		extents, err := r.Store.Extents(r.ctx, r.Tenant, r.path, row)
 		if err != nil {

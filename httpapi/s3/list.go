@@ -111,6 +111,7 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 	}
 	for _, file := range reply.Files {
 		key := r.address.show(access.KeyOf(r.bucket, file.Path))
+		// The versions of a key come newest first, so this ends with the last one on the page.
 		if key == p.next {
 			p.nextID = file.Row.VersionID()
 		}
@@ -127,6 +128,8 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 // r.hidden in the same way.
 func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, error) {
 	dir := req.Prefix[:strings.LastIndexByte(req.Prefix, '/')+1]
+	// gap is the directory to leave out. If the prefix can match it, the page is made of two listings: head has the
+	// entries before the gap, and tail those after it.
 	gap := cmp.Or(r.hidden, dir+emptySegment+"/")
 	if req.Prefix == dir || !strings.HasPrefix(gap, req.Prefix) {
 		return r.visibleEntries(req)
@@ -148,6 +151,7 @@ func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, erro
 		}
 		return head, nil
 	}
+	// end sorts after every path in the gap.
 	if end := gap + strings.Repeat(string(utf8.MaxRune), model.MaxStoredPathBytes/utf8.UTFMax); req.After < end {
 		// Continue after all paths of the gap, and after their common prefix.
 		rest.After = end
@@ -199,6 +203,7 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 	if of == messages.List_VERSIONS {
 		e.XMLName.Local = "Version"
 		e.VersionId = versionName(row)
+		// A release has exactly one version of each key.
 		e.IsLatest = new(file.Newest || r.address != nil)
 	}
 	if row.DeleteMarker {
@@ -214,7 +219,9 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 	return e
 }
 
-// resumeBelow returns List.after_version for the markers of a listing.
+// resumeBelow returns List.after_version for the markers of a listing: the page begins with the versions of the
+// marker's key that have a lower id. 0 skips that key and its whole common prefix. 1 skips only the key, because no
+// version has a lower id.
 func (r *request) resumeBelow(l *listing, after, afterVersion string) (uint64, error) {
 	if afterVersion == "" {
 		_, rest, grouped := strings.Cut(strings.TrimPrefix(after, l.prefix), l.delimiter)
@@ -230,6 +237,7 @@ func (r *request) resumeBelow(l *listing, after, afterVersion string) (uint64, e
 	if id != model.NullVersion {
 		return id, err
 	}
+	// "null" does not say where that version is among the others, so look up its id.
 	row, err := r.stat(&object{bucket: r.bucket, key: after, version: nullVersion})
 	if isNotFound(err) { // the client has deleted it since; repeating versions is better than missing some
 		return model.NullVersion, nil
@@ -263,6 +271,7 @@ func (r *request) listObjectsV2() error {
 	root := "/" + r.bucket + "/"
 	after := r.param("start-after")
 	if token, sent := lookup(r.query, "continuation-token"); sent {
+		// A token is the bucket and the last key in base64. At an address, "." and the id of the release follow.
 		place, release, _ := strings.Cut(token, ".")
 		last, err := base64.RawURLEncoding.DecodeString(place)
 		key, ours := strings.CutPrefix(string(last), root)

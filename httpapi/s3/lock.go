@@ -108,6 +108,7 @@ func retainUntil(lock *model.Lock, date string) (err error) {
 	if lock.Until, err = time.Parse(time.RFC3339, date); err != nil {
 		return s3err.InvalidArgument(fieldLockUntil, date, "The retain until date must be provided in ISO 8601 format")
 	}
+	// A retention has both a date and a period, and ends only when both have passed (decision 36).
 	if lock.Period = time.Until(lock.Until); lock.Period <= 0 {
 		return s3err.InvalidArgument(fieldLockUntil, date, "The retain until date must be in the future!")
 	}
@@ -153,7 +154,9 @@ func (r *request) checkRetentionOf(a *attributes) error {
 		return nil
 	}
 	reply, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.VersioningQuery{Prefix: a.path})
+	// The client has computed its date on its own clock, so the period may fall short of the default by SkewSeconds.
 	asked := &messages.LockRule{Mode: uint32(a.lock.Mode), Seconds: uint64(a.lock.Period.Seconds() + lock.SkewSeconds)}
+	// The first rule is the one that applies to the path.
 	if rules := reply.GetRules(); len(rules) > 0 {
 		return r.mayLift(rules[0].ByAdmin && lock.Weaker(asked, rules[0].Lock), "default retention")
 	}

@@ -48,6 +48,7 @@ func (r *request) stat(o *object) (*messages.FileRow, error) {
 // existing is stat with S3's errors and headers for a missing version or a delete marker.
 func (r *request) existing(o *object) (*messages.FileRow, error) {
 	row, err := r.stat(o)
+	// A file that a mirror has not fetched yet is a conflict and not NoSuchKey, because clients cache a missing file.
 	if o.address == nil {
 		err = r.Mirror.ExplainMissing(r.ctx, r.releases().Tenant, o.path, err)
 	} else if model.CodeOf(err) == model.CodeNotFound {
@@ -83,6 +84,7 @@ func (r *request) statPath(path, version string) (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The row is from a catalog that may be behind, and could be older than an acknowledged write.
 	if reply.Unchecked {
 		return nil, model.Errorf(model.CodeNoMaster, "stat", "there is no master at the moment; try again")
 	}
@@ -146,6 +148,8 @@ func versionName(row *messages.FileRow) string {
 
 // versionHeader returns x-amz-version-id for a row, or "" if versioning never applied to it.
 func versionHeader(row *messages.FileRow) string {
+	// A null version has the header, too, if it was stored while versioning was suspended (it has a stamp), or if it
+	// has been replaced and kept.
 	if !row.Versioned && row.StoredStamp == 0 && !row.Old() {
 		return ""
 	}
@@ -201,7 +205,8 @@ func (r *request) setAttribute(key model.SystemKey, value string) error {
 	})
 }
 
-// amend changes the request's object, which must exist. Its version and time stay.
+// amend changes the request's object, which must exist. Its version and time stay. The caller must have looked it up.
+// Unless the request names a version, the change applies to whichever one is current when it is committed.
 func (r *request) amend(change *messages.ChangeVersion) error {
 	change.Tenant = r.Tenant
 	change.Path = r.path
@@ -278,6 +283,7 @@ func (r *request) addConditions(req *model.PutRequest) error {
 		return err
 	}
 	switch row, err := r.statPath(req.Path, ""); {
+	// A missing object meets If-None-Match with any ETag, but only while it stays missing.
 	case isNotFound(err) && match == "":
 		req.MustNotExist = true
 	case err != nil:
@@ -307,6 +313,7 @@ func parseRange(header string, size uint64) (s span, ok bool, err error) {
 	from, badFirst := strconv.ParseUint(first, 10, 63)
 	to, badLast := strconv.ParseUint(last, 10, 63)
 	switch {
+	// "-n" means the last n bytes. For an empty object it is ignored, and not an error.
 	case first == "" && badLast == nil:
 		if size == 0 && to > 0 {
 			return s, false, nil

@@ -205,6 +205,7 @@ func grantsFor(action string) model.Actions {
 	case deleteObject:
 		return model.ActionDelete
 	case "DeleteBucket", "PutLifecycleConfiguration":
+		// Lifecycle rules can delete objects, so they need the same grants as deleting the bucket.
 		return model.ActionConfigure | model.ActionDelete
 	case "PutBucketPolicy", "DeleteBucketPolicy", "PutBucketPublicAccessBlock", "PutBucketOwnershipControls":
 		return model.FileActions // each can open the bucket to others
@@ -280,6 +281,7 @@ func (f absentFeature) put(r *request) error {
 	var sent struct {
 		Elements []struct{} `xml:",any"`
 	}
+	// An empty document turns a feature off only if GET returns an empty one for it, as for logging.
 	if f.root != "" && f.content == "" && r.decode(f.root, &sent) == nil && len(sent.Elements) == 0 {
 		return nil // it is the document that GET returns
 	}

@@ -65,6 +65,7 @@ func (r *request) putContent(c *content, req *model.PutRequest) (*messages.FileR
 
 // readForm reads the fields of an HTML form, which take the place of headers, and verifies its signature and policy.
 func (r *request) readForm() (err error) {
+	// The limit is checked against the declared length, so a chunked form (-1), which has none, is rejected.
 	if size := r.http.Request.Header.ContentLength(); int64(size) > maxFormBytes {
 		return s3err.EntityTooLarge.With("ProposedSize", size).With("MaxSizeAllowed", int64(maxFormBytes))
 	} else if size == -1 {
@@ -82,12 +83,16 @@ func (r *request) readForm() (err error) {
 		return s3err.InvalidArgument("key", "", "Bucket POST must contain a field named 'key'. If it is specified, "+
 			"please check the order of the fields.")
 	}
+	// The signature covers only the form's policy, which in turn restricts the fields. An unsigned form has no policy,
+	// and is authorized like any other anonymous write.
 	if r.signed, err = r.verifier.VerifyForm(fields, now); r.signed != nil {
 		err = r.form.CheckPolicy(r.bucket, now)
 	}
 	if err != nil {
 		return err
 	}
+	// Handlers and policies read r.amz. A form has other names for two headers: acl, and tagging, which is XML. Each
+	// takes precedence over a field with the header's name, and is added below under that name.
 	for name, value := range fields {
 		if isAmz(name) && name != fieldACL && name != fieldTagging {
 			r.amz = append(r.amz, signature.Param{Name: name, Value: value})

@@ -87,7 +87,8 @@ func NewBucketCache(store messages.Querier) *BucketCache {
 	return &BucketCache{store: store, tenants: map[string]*tenantBuckets{}}
 }
 
-// entry returns the buckets of a tenant. At times it first removes all but the policies in use. It needs c.mu.
+// entry returns the buckets of a tenant. It needs c.mu. From time to time it first sweeps the cache. That removes the
+// records without a policy, which All does not need, and the other tenants whose policies have not been listed lately.
 func (c *BucketCache) entry(tenant string, now time.Time) *tenantBuckets {
 	if c.kept >= maxRecords || now.Sub(c.sweptAt) > tenantIdleTime {
 		maps.DeleteFunc(c.tenants, func(name string, t *tenantBuckets) bool {
@@ -124,6 +125,7 @@ func (c *BucketCache) keep(id bucketID, b *record, changes uint64) {
 	t := c.entry(id.tenant, time.Now())
 	old := cmp.Or(t.records[id.name], &record{})
 	c.kept++
+	// An expiry counts from the start of its read, so the record with the later one is the fresher.
 	if changes != c.changes || old.expires.After(b.expires) {
 		return
 	}
@@ -140,6 +142,7 @@ func (c *BucketCache) drop(id bucketID) {
 	defer c.mu.Unlock()
 	c.changes++
 	if t := c.tenants[id.tenant]; t != nil {
+		// A listing in flight may have missed the change, so it must not be stored. The next All lists again.
 		t.listing = nil
 		t.listedAt = time.Now().Add(-recordLifetime)
 		if b := t.records[id.name]; b != nil {
@@ -164,6 +167,7 @@ func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*polic
 	l := t.listing
 	age := now.Sub(t.listedAt)
 	switch {
+	// The policies are fresh, or they are still valid and another caller is already listing them.
 	case age < recordLifetime/2, age < recordLifetime && l != nil:
 		defer c.mu.Unlock()
 		if t.policies == nil {
@@ -186,7 +190,9 @@ func (c *BucketCache) All(ctx context.Context, tenant string) (map[string]*polic
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for name, old := range t.records {
-		// An unchecked listing may be behind, so it replaces a record only with a newer one.
+		// A cached record survives the listing in three cases. It was read after the listing began. The listing lacks
+		// the bucket and proves nothing by that, because it is unchecked or the bucket had no policy to list. Or the
+		// listing is unchecked, and so may be behind, and has no newer version of the row.
 		if b := listed[name]; old.expires.After(expires) || (b == nil && (unchecked || old.policy == nil)) ||
 			(unchecked && old.row.GetVersion() >= b.row.Version) {
 			listed[name] = old
@@ -237,6 +243,8 @@ func (c *BucketCache) listPolicies(
 			}
 			b := &record{row: named.Row, expires: expires}
 			old := known[named.Name]
+			// An unchanged row is not parsed again. A bucket whose settings cannot be parsed denies everything, because
+			// its policy may have had a Deny.
 			if old != nil && !old.expires.IsZero() && proto.Equal(old.row, b.row) {
 				b = old.until(expires)
 			} else if b.parse(named.Name) != nil {
@@ -250,6 +258,7 @@ func (c *BucketCache) listPolicies(
 
 // recordOf returns the record of a bucket, from memory if possible, or nil if there is no such bucket.
 func (r *request) recordOf(bucket string) (*record, error) {
+	// A request keeps the first record of its own bucket, so that all its decisions use the same settings.
 	if bucket == "" || (bucket == r.bucket && r.recordKnown) {
 		return r.record, nil
 	}

@@ -115,6 +115,7 @@ func (r *request) parseTarget() (err error) {
 	head := &r.http.Request.Header
 	headers := signature.AppendHeaders(r.space.headers[:0], head)
 	target := string(head.RequestURI())
+	// The host is always that of head.Host. Taking it from headers, which are copied already, saves an allocation.
 	host, _ := lookup(headers, "host")
 	if host != string(head.Host()) {
 		host = string(head.Host())
@@ -200,6 +201,7 @@ func isAmz(name string) bool {
 // collectFields gathers the x-amz-* headers, and the parameters that a presigned URL has in their place. A signature
 // covers all of them. The signature of a form covers none, so a form uses only its own fields.
 func (r *request) collectFields() {
+	// A POST to a bucket is a form, unless it is DeleteObjects.
 	if r.method == http.MethodPost && r.key == "" && !r.hasParam("delete") {
 		return
 	}

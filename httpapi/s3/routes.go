@@ -40,6 +40,7 @@ func (s *Server) addRoutes(table []operation) {
 		if groups[route] == nil {
 			group := make(map[selector]*operation)
 			groups[route] = group
+			// The router only finds the operations of a method and a scope. route then chooses among them by the query.
 			s.router.Handle(method, patterns[scope], func(ctx *fasthttp.RequestCtx) {
 				ctx.UserValue(requestKey{}).(*request).candidates = group
 			})
@@ -47,6 +48,7 @@ func (s *Server) addRoutes(table []operation) {
 		groups[route][selector{subresource, op.access == copiesObject}] = op
 		s.subresources[subresource] = subresource != ""
 		names := &s.actions.bucket
+		// DeleteObjects and PostObject are sent to a bucket, but their actions are about objects.
 		if scope == "object" || op.access == eachKey || op.body == bodyForm {
 			names = &s.actions.object
 		}
@@ -95,6 +97,7 @@ func (r *request) route() error {
 	if err := r.checkParams(chosen.subresource); err != nil {
 		return err
 	}
+	// A PUT to an upload without a part number is no operation.
 	if chosen.subresource == "uploadId" && r.method == http.MethodPut && !r.hasParam("partNumber") {
 		r.op = nil
 		kind = "UPLOAD"
@@ -117,16 +120,20 @@ func (r *request) checkParams(subresource string) error {
 	for _, p := range r.query {
 		known := false
 		switch name := p.Name; {
+		// AWS SDKs add x-id, with the name of the operation.
 		case isAmz(name), name == "" || name == subresource || name == "x-id" || name == paramTenant,
 			signature.IsParam(name), r.method == http.MethodOptions:
 			known = true
 		case r.key == "" && reads(r.method):
+			// A parameter that selects an operation, such as ?acl, has no value. Without this test, an unknown one
+			// would get a listing of the bucket.
 			known = p.Value != "" || slices.Contains(listParams, name)
 		case r.method == http.MethodGet && name == "uploads":
 			return s3err.InvalidRequest("Key is not expected for the GET method ?uploads subresource")
 		case r.method == http.MethodGet && name == "versions":
 			return s3err.InvalidRequest("There is no such thing as the ?versions sub-resource for a key")
 		case reads(r.method):
+			// ?torrent selects GetObjectTorrent, whose client must not get the content instead.
 			known = name != "torrent"
 		case name == "versionId":
 			known = r.key != "" && r.op != nil && r.op.versionAction != ""
@@ -136,6 +143,7 @@ func (r *request) checkParams(subresource string) error {
 					"This operation does not accept partNumber without uploadId")
 			}
 		case name == "id":
+			// It names one configuration of a bucket's feature, as in ?inventory&id=NAME.
 			known = r.key == "" && subresource != ""
 		default: // presigned URLs of Signature Version 2 repeat these signed headers
 			known = strings.EqualFold(name, "content-type") || strings.EqualFold(name, "content-md5")

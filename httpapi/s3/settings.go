@@ -141,6 +141,7 @@ func (r *request) deletePublicAccessBlock() error {
 func (r *request) setBlock(block publicAccessBlock, text string) error {
 	return r.changeSettings(func(b *bucketRow) {
 		b.PublicAccessBlock = text
+		// The block is a guard once an admin has set it. Others can then only add flags, and it stays a guard.
 		b.BlockByAdmin = block != publicAccessBlock{} && (b.BlockByAdmin || r.isAdmin())
 	}, func(b *record) error {
 		return r.mayLift(b.row.GetBlockByAdmin() && !block.includes(b.block), "public access block")
@@ -174,6 +175,7 @@ func (r *request) mayDeleteSettings(b *record) error {
 	if err := r.mayLift(b.row.GetOwnershipByAdmin(), "object ownership"); err != nil {
 		return err
 	}
+	// Inherits marks a rule that PutBucketEncryption has created. Only such a rule is deleted with its bucket.
 	return r.mayLift(rule.GetInherits() && rule.ByAdmin, "default encryption")
 }
 
@@ -323,6 +325,7 @@ func (r *request) putEncryption() error {
 	if err != nil {
 		return err
 	}
+	// The rule with the longest prefix applies, so a rule within the bucket would override the new default.
 	for _, rule := range rules {
 		if rest, within := strings.CutPrefix(rule.Prefix, "/"+r.bucket+"/"); within && rest != "" && !rule.Encrypt {
 			return s3err.InvalidRequest("the encoding rule of %s would leave its objects unencrypted; "+

@@ -60,6 +60,7 @@ func checkTags(list []tag, most int) (tags, error) {
 
 // parseTags reads x-amz-tagging.
 func parseTags(header string) (tags, error) {
+	// ParseQuery rejects a bare ";". Escape it, so that checkTags reports it as an invalid character of a tag.
 	query, err := url.ParseQuery(strings.ReplaceAll(header, ";", "%3B"))
 	var list []tag
 	for _, key := range slices.Sorted(maps.Keys(query)) {

@@ -25,6 +25,7 @@ func (r *request) versioningRules() ([]*messages.VersioningRow, error) {
 // bucketRule returns the versioning rule that applies to the whole bucket, or nil.
 func (r *request) bucketRule() (*messages.VersioningRow, error) {
 	rules, err := r.versioningRules()
+	// If no rule covers the whole bucket, the first one is for a directory within it.
 	if len(rules) == 0 || !strings.HasPrefix("/"+r.bucket+"/", rules[0].Prefix) {
 		return nil, err
 	}
@@ -65,7 +66,8 @@ func (r *request) putVersioning() error {
 	return r.Store.SetVersioning(r.ctx, rule)
 }
 
-// This file has the object lock of buckets. It is a part of their versioning rule.
+// The rest of this file has the object lock of buckets. It is a part of their versioning rule. A LockRule without a
+// mode enables object lock, and has no default retention.
 
 const (
 	rootLock    = "ObjectLockConfiguration"

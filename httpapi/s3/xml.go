@@ -22,6 +22,7 @@ var xmlLimits = decode.Limits{Depth: 16, Items: 16_000}
 func decodeXML(text []byte, root string, into any) error {
 	limits := xmlLimits
 	if root == "CompleteMultipartUpload" {
+		// It lists up to maxParts parts, with several elements for each.
 		limits.Items = 6 * maxParts
 	}
 	d, err := limits.XMLDecoder(text)

@@ -51,6 +51,7 @@ func (a Algorithm) Combine(parts []Part) (string, error) {
 		if !valid {
 			return "", a.invalidPart(part)
 		}
+		// Multiply by x^(8*Size), with one factor for each bit of the size.
 		for i, rest := 0, part.Size; rest != 0; i, rest = i+1, rest>>1 {
 			if rest&1 != 0 {
 				crc = m.multiply(crc, shifts[i])
@@ -75,6 +76,7 @@ func (m modulus) multiply(a, b uint64) (product uint64) {
 		if a&bit != 0 {
 			product ^= b
 		}
+		// Multiply b by x, and reduce it if its highest coefficient overflows.
 		b = b>>1 ^ m.polynomial*(b&1)
 	}
 	return product

@@ -33,7 +33,8 @@ type rule struct {
 	MaxAgeSeconds *int32
 }
 
-// Parse reads a new or a stored configuration. Rejecting a text that it has accepted is a change of the format.
+// Parse reads a new or a stored configuration. It must keep accepting every text that it has ever accepted, because
+// stored rules that cannot be parsed allow nothing.
 func Parse(text []byte) (*Config, error) {
 	var d document
 	if len(text) > maxBytes || decode.Small.XML(text, &d) != nil || len(d.Rules) == 0 {

@@ -91,6 +91,7 @@ func (c *Config) allow(origin, method string, headers []string, response *fastht
 		if match < 0 || !slices.Contains(r.Methods, method) || !r.allowsHeaders(headers) {
 			continue
 		}
+		// A rule for every origin answers with "*" and allows no credentials. Browsers reject that combination anyway.
 		anyOrigin := r.Origins[match] == "*"
 		if anyOrigin {
 			origin = "*"

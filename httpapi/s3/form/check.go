@@ -29,7 +29,9 @@ func (f *Form) CheckPolicy(bucket string, now time.Time) error {
 		return violation("Policy expired.")
 	}
 	fields := maps.Clone(f.Fields)
+	// Conditions see the bucket of the URL, whatever a field of that name says.
 	fields["bucket"] = bucket
+	// These fields carry the policy and its signature, and need no condition. Nor do those that begin with x-ignore-.
 	covered := map[string]bool{"policy": true, "x-amz-signature": true, "signature": true, "awsaccesskeyid": true}
 	typePrefix := commonPrefix(fields["content-type"])
 	for _, c := range p.conditions {

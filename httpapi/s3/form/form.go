@@ -49,6 +49,7 @@ func Read(body io.Reader, contentType string) (*Form, error) {
 	parts := multipart.NewReader(in, parameters["boundary"])
 	values := make(map[string][]string)
 	for range maxFields + 1 {
+		// NextPart would decode a quoted-printable part, and so change the content of the file.
 		part, err := parts.NextRawPart()
 		if err == io.EOF && in.err == nil {
 			return nil, s3err.InvalidArgument("file", "0", "POST requires exactly one file upload per request.")
@@ -80,6 +81,7 @@ func newForm(values map[string][]string, filename string, content io.Reader) (*F
 		f.Fields[name] = strings.Join(list, ",")
 	}
 	filename = filename[strings.LastIndexByte(filename, '\\')+1:] // some browsers send a Windows path
+	// A key with many variables could otherwise expand to far more memory than the form has taken.
 	if strings.Count(f.Fields["key"], fileVariable)*len(filename) > MaxFieldsBytes {
 		return nil, errFieldsTooLarge
 	}

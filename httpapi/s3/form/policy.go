@@ -40,6 +40,7 @@ func parsePolicy(encoded string) (*policy, error) {
 	if encoded == "" {
 		return nil, invalid("Expecting '{' but found End-of-Input")
 	}
+	// The padding is optional, and a line break may follow it.
 	text, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "=\r\n"))
 	if err != nil {
 		return nil, invalid("invalid Base64 encoding.")
@@ -120,6 +121,7 @@ func (p *policy) addList(raw json.RawMessage) error {
 	case len(list) != 3:
 		return invalid("Invalid %s: wrong number of arguments.", operation)
 	case kind == "content-length-range":
+		// The bounds may be numbers or strings. If a policy has several ranges, all of them apply.
 		least, errLeast := strconv.ParseUint(strings.Trim(string(list[1]), `"`), 10, 63)
 		most, errMost := strconv.ParseUint(strings.Trim(string(list[2]), `"`), 10, 63)
 		if errLeast != nil || errMost != nil {

@@ -148,6 +148,7 @@ func checkElements(d *xml.Decoder, parent string) error {
 }
 
 func (r *Rule) check() (err error) {
+	// days keeps the first error in err. A missing number is an error, too.
 	days := func(name string, n *int64, least int64) {
 		most := int64(model.MaxKeepSeconds / daySeconds)
 		if err == nil && (n == nil || *n < least || *n > most) {
@@ -162,6 +163,7 @@ func (r *Rule) check() (err error) {
 	case r.Expiration == nil && r.Transition == nil && r.Versions == nil && r.Uploads == nil:
 		return badRule("a rule needs at least one action")
 	}
+	// An Expiration needs Days, unless it is only about delete markers.
 	if e := r.Expiration; e != nil && (e.Days != nil || e.ExpiredObjectDeleteMarker == nil) {
 		days("Days of Expiration", e.Days, 1)
 	}
@@ -187,6 +189,7 @@ func (r *Rule) check() (err error) {
 
 // prefixes returns the Prefix elements of a rule. A valid rule has at most one.
 func (r *Rule) prefixes() (all []string) {
+	// A Prefix can be in the rule itself, in its Filter, or in the And of that. Walk the three as one chain.
 	for f := (&ruleFilter{Prefix: r.Prefix, And: r.Filter}); f != nil; f = f.And {
 		if f.Prefix != nil {
 			all = append(all, *f.Prefix)

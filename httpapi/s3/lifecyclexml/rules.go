@@ -27,6 +27,7 @@ const renderedID = "tiercel-"
 func ToRules(dir string, config []Rule, old []*messages.LifecycleRule) ([]*messages.LifecycleRule, error) {
 	sources := map[string][]Rule{}
 	before := map[string]*messages.LifecycleRule{}
+	// The prefixes of old rules are visited even if config has nothing for them, because they may have actions to keep.
 	for _, rule := range old {
 		sources[rule.Prefix] = nil
 		before[rule.Prefix] = rule
@@ -54,6 +55,7 @@ func ToRules(dir string, config []Rule, old []*messages.LifecycleRule) ([]*messa
 		if before[prefix] != nil {
 			keepInexpressible(rule, before[prefix], sources[prefix])
 		}
+		// A rule without actions is stored for its source, such as a disabled S3 rule, which the client must get back.
 		if lifecycle.Acts(rule) || rule.Source != nil {
 			rules = append(rules, rule)
 		}
@@ -65,6 +67,7 @@ func ToRules(dir string, config []Rule, old []*messages.LifecycleRule) ([]*messa
 func mergeRules(prefix string, source []Rule) (*messages.LifecycleRule, error) {
 	rule := &messages.LifecycleRule{Prefix: prefix}
 	var versions []keptVersions
+	// An age of 0 counts as not set.
 	lower := func(age *uint64, days *int64) {
 		if days != nil {
 			*age = min(cmp.Or(*age, math.MaxUint64), uint64(*days)*daySeconds)
@@ -173,12 +176,15 @@ func FromRules(dir string, rules []*messages.LifecycleRule) (config []Rule) {
 		if decode.Small.JSON(rule.Source, &source) != nil {
 			source = nil
 		}
+		// The rule has no source, or was changed by other means since. Show its real actions in place of the enabled S3
+		// rules. The disabled ones have no effect, and stay.
 		if !describes(source, rule) {
 			source = slices.DeleteFunc(source, func(r Rule) bool { return r.Status == "Enabled" })
 			source = append(source, renderRule(strings.TrimPrefix(rule.Prefix, dir), rule)...)
 		}
 		config = append(config, source...)
 	}
+	// Restore the client's order. Rendered rules have no position, and come last.
 	slices.SortStableFunc(config, func(a, b Rule) int {
 		return cmp.Compare(cmp.Or(a.Position, math.MaxInt), cmp.Or(b.Position, math.MaxInt))
 	})

@@ -20,6 +20,7 @@ var dialects = [...]dialect{{}, {rawPath: true}, {rawPath: true, rawQuery: true}
 // dialectsFor returns the dialects, the likeliest first. Most clients send their query in canonical form, and the raw
 // form costs less.
 func dialectsFor(query []Param) [len(dialects)]dialect {
+	// A query that is not sorted is not in canonical form. Clients append the signature last, out of order.
 	for i := 1; i < len(query); i++ {
 		if query[i].Name < query[i-1].Name && query[i].Name != signatureParam {
 			return dialects
@@ -39,6 +40,8 @@ func (s *scratch) canonicalize(r *Request, c *claim, d dialect) {
 	s.text = append(s.text, '\n')
 	if d.rawQuery {
 		_, query, _ := bytes.Cut(r.Header.RequestURI(), []byte("?"))
+		// A presigned URL is signed without its signature. Cut that off if it is the last parameter. Anywhere else it
+		// stays, and this dialect does not match.
 		const name = "&" + signatureParam + "="
 		at := len(query) - len(name) - len(c.signature)
 		if at >= 0 && string(query[at:at+len(name)]) == name && string(query[at+len(name):]) == c.signature {

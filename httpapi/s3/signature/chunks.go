@@ -78,6 +78,7 @@ func (c *chunks) begin(contentLeft int64) error {
 	switch size := int64(parsed); {
 	case !ok || err != nil:
 		return s3err.IncompleteBody
+	// c.size is still that of the previous chunk. Only now is it known that it was not the last one with content.
 	case size > 0 && c.number > 0 && c.size < minChunkBytes:
 		return errSmallChunk.With("Chunk", c.number+1).With("BadChunkSize", c.size)
 	case size > contentLeft:

@@ -55,6 +55,7 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 		return nil, s3err.InvalidArgument("X-Amz-Date", fields["x-amz-date"],
 			"X-Amz-Date must be formated via ISO8601 Long format")
 	}
+	// This limit applies in addition to the expiration in the policy, which the caller checks.
 	if now.Sub(at) > maxLifetime {
 		return nil, s3err.Denied("Invalid according to Policy: Policy expired.")
 	}

@@ -64,6 +64,7 @@ func OpenPayload(body io.Reader, header *fasthttp.RequestHeader, s *Signed) (*Pa
 		p.Size = 0
 	}
 	mode := unsignedPayload
+	// Only Version 4 has a key. Use the value that was verified, which a presigned URL may have in its query.
 	if s != nil && s.key != nil {
 		mode = s.payloadHash
 	} else if value := header.Peek("X-Amz-Content-Sha256"); len(value) > 0 {
@@ -90,6 +91,7 @@ func OpenPayload(body io.Reader, header *fasthttp.RequestHeader, s *Signed) (*Pa
 func (p *Payload) openChunks(mode string, header *fasthttp.RequestHeader, s *Signed) error {
 	c := &chunks{trailerName: p.TrailerName}
 	switch {
+	// These chunks have no signatures, so any caller may send them.
 	case mode == unsignedWithTrailer:
 	case s == nil:
 		return s3err.InvalidRequest("Anonymous requests don't support this x-amz-content-sha256 value. " +
@@ -154,6 +156,7 @@ func (p *Payload) readPlain(b []byte) (int, error) {
 	if p.hash != nil {
 		p.hash.Write(b[:n])
 	}
+	// The body may end once it has delivered its declared length, or anywhere if that is unknown (-1).
 	if err == io.EOF && int64(n) >= p.left {
 		return n, io.EOF
 	}

@@ -85,6 +85,7 @@ func (s *scratch) named(name string) []header {
 			past = middle
 		}
 	}
+	// If the name is there, its first header is one of the next eight, or the one right after them.
 	for past := min(first+8, len(s.headers)); first < past && s.headers[first].name != name; {
 		first++
 	}
@@ -107,6 +108,7 @@ func (s *scratch) header(name string) string {
 // attacker could otherwise shorten a signed value, such as the source of a copy, by splitting it at a comma.
 func (s *scratch) checkRepeats() error {
 	for i, h := range s.headers[1:] {
+		// i counts from the second header, so s.headers[i] is the one before h. There is always one header: host.
 		if h.name == s.headers[i].name && strings.HasPrefix(h.name, amzPrefix) &&
 			!strings.HasPrefix(h.name, "x-amz-meta-") && !strings.HasSuffix(h.name, "-object-attributes") {
 			return s3err.InvalidArgument(h.name, h.value, "The header must not be repeated.")

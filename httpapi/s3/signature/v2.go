@@ -21,6 +21,7 @@ func (v *Verifier) verifyHeaderV2(r *Request, s *scratch, credentials string, no
 	}
 	dateLine := s.header("date")
 	date := dateLine
+	// x-amz-date is signed with the other x-amz-* headers. The line of Date in the string to sign is then empty.
 	if amzDate := s.named("x-amz-date"); len(amzDate) > 0 {
 		date = amzDate[0].value
 		dateLine = ""

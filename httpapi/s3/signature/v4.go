@@ -133,6 +133,7 @@ func (v *Verifier) verifyHeaderV4(r *Request, s *scratch, components string, now
 	if err != nil {
 		return nil, err
 	}
+	// Only a request without a body may lack the hash. A length of -1 is a chunked body.
 	if c.payloadHash = s.header(hashHeader); c.payloadHash == "" {
 		if size := r.Header.ContentLength(); size > 0 || size == -1 {
 			return nil, s3err.InvalidRequest("Missing required header for this request: " + hashHeader)
@@ -221,6 +222,7 @@ func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*S
 			}, nil
 		}
 	}
+	// No dialect has matched. Show the standard form in the error, and not the last one that was tried.
 	s.canonicalize(r, c, dialect{})
 	return nil, withText(mismatch(c.access, c.signature, s.toSign), "CanonicalRequest", s.text)
 }

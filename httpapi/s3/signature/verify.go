@@ -152,6 +152,8 @@ func (p *presigned) field(name string) *string {
 	return nil
 }
 
+// isV4 reports whether the query has a parameter that only a presigned URL of Version 4 has. One is enough, so that an
+// incomplete URL is rejected instead of being treated as anonymous.
 func (p *presigned) isV4() bool {
 	return cmp.Or(p.algorithm, p.credential, p.expires, p.headers, p.signature) != ""
 }

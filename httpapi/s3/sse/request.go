@@ -86,6 +86,8 @@ func (r Request) ForObject() model.Encryption {
 // a key counts only when the upload is created.
 func (r Request) CheckUpload(upload model.Encryption) error {
 	switch r.asked.Mode {
+	// A request without encryption headers accepts that of the upload. A part that needs a customer's key and lacks it
+	// is rejected by Key.
 	case model.NotEncrypted:
 		return nil
 	case upload.Mode:

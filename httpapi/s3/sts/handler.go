@@ -100,6 +100,7 @@ func (c *call) run() (*result, error) {
 // bySignature sets c.Who, and returns the longest session that the signing key or session can start.
 func (c *call) bySignature() (longest access.STSSession, err error) {
 	var who *model.Principal
+	// The lookup sets who and longest before the signature is compared. They count only if VerifySTS succeeds.
 	err = signature.VerifySTS(c.wire, c.body, c.now, func(key, token string, now time.Time) (secret string, err error) {
 		if token == "" {
 			if secret, who, err = c.sessions.Keys(key, now); err == nil {
@@ -167,6 +168,7 @@ func (c *call) start(longest access.STSSession) (*result, error) {
 	expires := who.Expires.UTC().Format(time.RFC3339)
 	c.Session = fmt.Sprintf("access_key=%s expires=%s name=%s", s.Access, expires, c.params.Get("RoleSessionName"))
 	c.Policy = s.Policy
+	// The audit record gets the subject of the new session. Set it in a copy of the principal.
 	c.Who = new(*c.Who)
 	c.Who.Subject = s.Subject
 	out := &result{

@@ -83,6 +83,7 @@ func (s *Sessions) issue(ctx context.Context, of *access.STSSession, now time.Ti
 	if err != nil {
 		return "", nil, err
 	}
+	// A token holds one line of JSON and then the policy as it is; open splits them again.
 	sealed, err := s.Sealer.Seal(ctx, purpose, append(head, "\n"+of.Policy...))
 	if err != nil {
 		return "", nil, err
@@ -100,7 +101,8 @@ func (s *Sessions) Resolve(accessKey, token string, now time.Time) (*Opened, *mo
 	if len(token) > maxTokenBytes || !strings.HasPrefix(token, model.TokenPrefix) {
 		return nil, nil, errInvalidToken
 	}
-	// The second table has the rows and the sealing key that another node has just used.
+	// The token may be so new that this node's copy of the access table lacks its credential or its sealing key. Before
+	// rejecting it, try again with a table that was read after now.
 	for _, read := range [...]func(Rows, time.Time) (*access.Table, error){Rows.Table, Rows.TableSince} {
 		table, err := read(s.Rows, now)
 		if err != nil {
