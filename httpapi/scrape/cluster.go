@@ -39,6 +39,7 @@ func readFigures(s *request.Env, ctx context.Context) *figures {
 	f.copies, _ = request.Ask[*messages.DescribeReplicationReply](ctx, s.Gateway, &messages.DescribeReplication{})
 	admin.AddSurvival(f.status, reply, f.copies)
 	f.archive, _ = request.Ask[*messages.DescribeArchiveReply](ctx, s.Gateway, &messages.DescribeArchive{})
+	// Warn also turns the state to degraded if a link is disconnected or has held files.
 	f.links = links.Warn(s, f.status)
 	f.disks = readDisks(s, ctx, s.LearnNames(reply))
 	return f
@@ -212,6 +213,7 @@ func countKeys(f *figures, emit metrics.Emit) {
 
 func countJobs(f *figures, emit metrics.Emit) {
 	for kind, name := range messages.JobKind_name {
+		// 0 is the unspecified kind. Every other kind has its series even without jobs.
 		if kind == 0 {
 			continue
 		}

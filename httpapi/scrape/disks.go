@@ -28,6 +28,7 @@ type meteredDisk struct {
 func readDisks(s *request.Env, ctx context.Context, table names.Table) (disks []meteredDisk) {
 	reply, _ := request.Ask[*messages.ListWorkersReply](ctx, s.Gateway, &messages.ListWorkers{})
 	for _, w := range reply.GetWorkers() {
+		// The later states are DECOMMISSIONED and LEFT.
 		if w.Row.GetState() >= messages.WorkerState_UNREACHABLE {
 			continue
 		}

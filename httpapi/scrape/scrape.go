@@ -25,8 +25,8 @@ const (
 	maxMeteredTenants = 10 * admin.MaxQuotasLimit
 )
 
-// Handler answers /metrics. Tenants may be many, so their series come only with ?tenants=true. It
-// registers every series in withTenants.
+// Handler answers /metrics. Tenants may be many, so their series come only with ?tenants=true. Handler registers the
+// series of the cluster in the node's registry, and both that registry and the series of tenants in withTenants.
 func Handler(s *request.Env, withTenants *prometheus.Registry) func(*request.Call) error {
 	s.Config.Registry.MustRegister(ofMaster(s, readFigures, slices.Concat(clusterFamilies, diskFamilies)))
 	withTenants.MustRegister(s.Config.Registry, ofMaster(s, readTenants, tenantFamilies))

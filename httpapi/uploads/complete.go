@@ -44,6 +44,7 @@ func Complete(c *request.Call) error {
 		return err
 	}
 	timeout := c.Env.Config.RequestTimeout
+	// Verifying a SHA-256 reads the whole file, so allow as much time as for writing it.
 	if len(m.sha256) > 0 {
 		timeout = files.PutTime(c, int64(m.size))
 	}
@@ -70,7 +71,9 @@ func Complete(c *request.Call) error {
 	return nil
 }
 
-// locate adds the replicas of the file, if they can be found. The file is stored in any case.
+// locate returns the receipt of the file, with its replicas if they can be found. The file is stored in any case, so a
+// failed lookup is no error. The placement is "replaced" if the version is gone, and "unknown" if the lookup has failed
+// or comes from a catalog that may be behind.
 func (m *completion) locate(ctx context.Context, row *messages.FileRow) files.Receipt {
 	stat, err := files.StatVersion(ctx, m.Env.Gateway, m.tenant, m.target, row.VersionID(), true)
 	switch {
@@ -109,7 +112,8 @@ func readCompletion(c *request.Call) (*completion, error) {
 	return m, cmp.Or(f.Err, err)
 }
 
-// choose returns the parts 1, 2, 3 and so on, until they reach the size of the file.
+// choose returns the parts 1, 2, 3 and so on, until they reach the size of the file. An empty file needs part 1, too.
+// Parts beyond that size are left out.
 func (m *completion) choose(
 	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts multipart.Parts,
 ) (multipart.Parts, error) {
@@ -165,6 +169,7 @@ func (m *completion) verify(ctx context.Context, u *multipart.Upload, pieces mul
 		return nil
 	}
 	sum, err := m.hash(ctx, u, pieces)
+	// A part was sent again while it was read. With this error, Upload.Complete starts again with the new parts.
 	if errors.Is(err, download.ErrVersionGone) {
 		return multipart.ErrReplaced
 	}

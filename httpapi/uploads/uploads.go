@@ -89,6 +89,7 @@ func findUpload(c *request.Call, op *access.Operation) (*multipart.Upload, error
 	if err != nil {
 		return nil, err
 	}
+	// Load the policies first. Authorize can then fail only with a denial, or with overloaded from the audit log.
 	if err := c.DecideEach(); err != nil {
 		return nil, err
 	}
@@ -111,8 +112,11 @@ func Begin(c *request.Call) error {
 		return err
 	}
 	ctx := c.Context()
+	// The same path and key give the same name, so a client can resume without having kept the id. Without a key, each
+	// request begins a new upload.
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(c.OwnKey(req.IdempotencyKey), rand.Text())))
 	u := uploadNamed(c, uploadMark+hex.EncodeToString(name[:16]))
+	// A completion copies no content, so the parts must already be stored in the tier of the file's path.
 	if req.Tier == model.TierUnset {
 		status, err := c.Env.Gateway.Cluster(ctx)
 		if err != nil {
@@ -124,6 +128,7 @@ func Begin(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// Begin may have found an earlier upload of this name, whose attributes would silently apply.
 	if r := u.Row.File; r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType ||
 		!maps.Equal(r.Meta, req.Meta) {
 		id := idOfUpload(u.Name, u.Row)

@@ -62,6 +62,8 @@ func keepOwner(f *os.File, replaced string) error {
 		return nil
 	}
 	err = f.Chown(old.User, old.Group)
+	// Only root can give a file away. A failure is harmless if this user owns the old file and its group cannot read
+	// it: then only the group changes, and no reader loses access.
 	groupCanRead := info.Mode()&0o040 != 0
 	if err != nil && (old.User != os.Geteuid() || groupCanRead) {
 		return fmt.Errorf("it would lose its owner or group; edit it as root: %w", err)

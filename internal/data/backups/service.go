@@ -58,6 +58,7 @@ func (s *Service) Serve(ctx context.Context, call *messages.BackupCall) (_ *mess
 		answer.Unfinished, err = s.hash(ctx, k.Hash)
 	case *messages.BackupCall_Restore:
 		switch k.Restore.Action {
+		// Only hash may log a SHA-256, after this node has computed it. A caller could claim any.
 		case messages.Restore_HASH: // ids of releases rely on these hashes
 			return nil, errInvalid
 		case messages.Restore_INSTALL:
@@ -75,6 +76,7 @@ func (s *Service) Serve(ctx context.Context, call *messages.BackupCall) (_ *mess
 func (s *Service) read(ctx context.Context, extents []*messages.Extent) ([]*messages.LinkPiece, error) {
 	var total uint64
 	for i, e := range extents {
+		// The caller chooses the sizes. min keeps the sum from overflowing.
 		total += min(e.BodyBytes, MaxCallBytes+1)
 		if total > MaxCallBytes || i == model.MaxBatchGroupItems {
 			return nil, errInvalid
@@ -124,6 +126,7 @@ func (s *Service) store(ctx context.Context, m *messages.RestoreRecords) ([]*mes
 	total := 0
 	for _, r := range m.Records {
 		body := r.Piece.GetBody()
+		// A compressed record counts with the size of its content.
 		total += max(len(body), int(r.Encoding.GetContentBytes()))
 		if total > MaxCallBytes || len(body) == 0 {
 			return nil, errInvalid
@@ -137,6 +140,8 @@ func (s *Service) store(ctx context.Context, m *messages.RestoreRecords) ([]*mes
 
 // hash continues to compute the SHA-256 of a part, and logs it once it is complete.
 func (s *Service) hash(ctx context.Context, ref *messages.MultipartRef) (unfinished bool, _ error) {
+	// Look up one part with a listing: it is the first after its own name without the last character, unless another
+	// name differs only there.
 	page, err := messages.Ask(ctx, s.Cluster, messages.RestoreTenant, &messages.PartsQuery{
 		Upload: ref, After: ref.Part[:max(len(ref.Part), 1)-1], Limit: 1, // the names are hashes of one length
 	})
@@ -153,6 +158,7 @@ func (s *Service) hash(ctx context.Context, ref *messages.MultipartRef) (unfinis
 	sum, _, err := s.hashes.Sum(ctx, func() bool { return s.Env.Now().After(until) }, &download.Source{
 		Gateway: s.Cluster, Tenant: messages.RestoreTenant, Path: ref.Label(), Part: ref, Row: row,
 	})
+	// The time is up, or a read has failed. The caller repeats the call, and s.hashes continues where it has stopped.
 	if sum == nil {
 		return true, err
 	}

@@ -4,4 +4,7 @@
 // done, such as a repeated completion of an upload, would acknowledge that write, and a takeover could then undo it.
 // The edge therefore tells a request's Tracker what it reads and commits, and the HTTP framework commits a Barrier
 // before it answers if the Tracker asks for one. No handler takes part.
+//
+// The standby is the second node of a two-node cluster. It receives the log without voting, and a takeover makes it the
+// master. A Barrier is a command that changes nothing, and is acknowledged like a write that waits for the standby.
 package barrier

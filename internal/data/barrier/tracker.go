@@ -69,6 +69,7 @@ func Record(ctx context.Context, request, reply proto.Message) {
 }
 
 func (t *Tracker) noteFile(request proto.Message, row *messages.FileRow) {
+	// Only the writes of tier 1 wait for the standby, so a file of another tier needs no Barrier.
 	if model.Tier(row.GetTier()) == model.TierCritical {
 		t.foundFile = true
 		t.tenant = tenantOf(request)
@@ -114,4 +115,5 @@ func isChange(request proto.Message) bool {
 	return false
 }
 
+// isStaged reports whether a file is in a staging area. Such a write only prepares a release.
 func isStaged(file *messages.FileAttributes) bool { return model.StagingOf(file.GetPath()) != "" }

@@ -39,6 +39,7 @@ func Create(ctx context.Context, store Store, tenant, name string, row *messages
 	if err := CheckName(name); err != nil {
 		return err
 	}
+	// IfVersion 0 means that the bucket must have no row yet.
 	err := store.ChangeBucket(ctx, &messages.ChangeBucket{Tenant: tenant, Name: name, Row: row, IfVersion: new(uint64)})
 	if model.CodeOf(err) == model.CodePreconditionFailed {
 		return model.Errorf(model.CodeConflict, "create bucket", "the bucket %s already exists", name).
@@ -53,6 +54,8 @@ func List(
 	ctx context.Context, store Store, who *model.Principal, tenant, prefix, after string,
 ) (found []*messages.NamedBucket, _ error) {
 	rows := make(map[string]*messages.BucketRow)
+	// Collect the top-level directories first, and then the buckets with a row, which may be empty. After MaxPages of
+	// either, the rest is left out without an error.
 	for n, next := 0, "/"+after; n < MaxPages && next != ""; n++ {
 		page, err := store.List(ctx, &messages.List{
 			Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, Prefix: "/" + prefix, Delimiter: "/",

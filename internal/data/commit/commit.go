@@ -106,6 +106,7 @@ func Create(
 	if err := a.stageGroup(ctx); err != nil {
 		return err
 	}
+	// An empty parent means that there must be no current release.
 	a.commit.Parent = new("")
 	_, err := a.publish(ctx)
 	return err
@@ -136,6 +137,8 @@ func (a *Draft) AddFile(ctx context.Context, path string, content []byte) error 
 	if err := a.CheckPath(path); err != nil {
 		return err
 	}
+	// References are staged last, so an earlier one for this path would overwrite the file. For the same reason,
+	// AddReference need not remove an earlier file.
 	delete(a.references, path)
 	a.group[path] = content
 	a.groupBytes += len(content)
@@ -147,6 +150,7 @@ func (a *Draft) AddFile(ctx context.Context, path string, content []byte) error 
 
 // AddReference adds a file whose content is pending, or in a release. size may be nil.
 func (a *Draft) AddReference(ctx context.Context, path string, id pending.OID, size *uint64) error {
+	// Empty content is known from its hash, so it need not have been uploaded.
 	if id == emptyOID {
 		return a.AddFile(ctx, path, nil)
 	}
@@ -218,6 +222,8 @@ func (a *Draft) stageGroup(ctx context.Context) error {
 	return Each(ctx, a.Pending.Env, a.timeout, paths, func(ctx context.Context, path *string) error {
 		content := group[*path]
 		id := pending.OID(sha256.Sum256(content))
+		// Once one file differs there will be a new release, and the others need no comparison. An unchanged file is
+		// staged anyway, because a later one may differ.
 		if !a.changed.Load() {
 			old, err := a.Stat(ctx, *path)
 			if err != nil {
@@ -235,11 +241,14 @@ func (a *Draft) stageGroup(ctx context.Context) error {
 }
 
 func (a *Draft) publish(ctx context.Context) (*messages.Release, error) {
+	// A commit without changes creates no release. If it names another parent than the current release, it still goes
+	// to Commit, which recognizes a repeat by its key, and otherwise checks that condition.
 	if parent := a.commit.Parent; !a.changed.Load() && (parent == nil || *parent == releases.CommitID(a.Current)) {
 		return a.Current, nil
 	}
 	r, err := a.Releases.Commit(ctx, a.commit)
 	if err == nil {
+		// The staging area has been published, so discard has nothing to remove.
 		a.commit.From = ""
 	}
 	return r, err

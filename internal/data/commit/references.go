@@ -25,6 +25,8 @@ func (a *Draft) stageReferences(ctx context.Context, references []reference) err
 	if err := Each(ctx, a.Pending.Env, a.timeout, references, a.stageDirectly); err != nil {
 		return err
 	}
+	// The remaining references are neither unchanged nor pending. Look for their content under any path in the
+	// repository's releases, the current one first.
 	wanted := map[pending.OID]File{}
 	for _, ref := range references {
 		if !ref.staged {
@@ -64,6 +66,8 @@ func (a *Draft) stageDirectly(ctx context.Context, ref *reference) error {
 	if err != nil {
 		return err
 	}
+	// Prefer the file that the current release has at this path. If copying it fails and the client has uploaded the
+	// content again, use that: it counts as a change, so that pushing again repairs a damaged file.
 	if !ref.id.Describes(old.Row) {
 		a.changed.Store(true)
 	} else if err := a.stageFrom(ctx, ref, old); err != nil && !ref.uploaded {
@@ -86,6 +90,7 @@ func (a *Draft) stageFrom(ctx context.Context, ref *reference, source File) erro
 	if err = messages.PutError(reply, err); model.CodeOf(err) == model.CodeNotFound {
 		return nil
 	}
+	// The source is copied by its path, so verify that the copy has the wanted hash.
 	ref.staged = err == nil && ref.id.Describes(reply.Row)
 	return err
 }

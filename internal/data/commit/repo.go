@@ -88,7 +88,8 @@ func isTransient(err error) bool {
 	return false
 }
 
-// Each calls step for all items, Parallel at a time, and retries it as Retry does. It returns the first error.
+// Each calls step for all items, Parallel at a time, and retries it as retry does, without a deadline for the step. It
+// returns the first error.
 func Each[T any](
 	ctx context.Context, e env.Env, timeout time.Duration, items []T, step func(context.Context, *T) error,
 ) error {
@@ -140,6 +141,7 @@ func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int,
 	for _, release := range among {
 		for after, more := "", true; more && missing > 0 && most > 0; more = after != "" {
 			page, err := r.Releases.ListFiles(ctx, release, &messages.List{After: after, Limit: model.MaxListLimit})
+			// A release that has been deleted meanwhile has no page, and the search continues with the next one.
 			if err != nil && !releases.IsGone(err) {
 				return err
 			}
