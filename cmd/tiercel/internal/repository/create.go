@@ -80,6 +80,7 @@ func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o Creat
 	if o.Scope != (Scope{}) {
 		m.Scope = salted(salt, []byte(o.String()))
 	}
+	// The id sorts after that of the newest backup, if there is one. Open and Prune order backups by their ids.
 	m.Id = newID(time.Now(), cmp.Or(earlier[max(len(earlier), 1)-1:]...).GetId())
 	c := &creating{
 		Repository: r, Created: Created{BackupManifest: m}, client: client,
@@ -157,6 +158,8 @@ func dropSparse(packs map[string]target.Object, earlier []*messages.BackupManife
 		}
 	}
 	maps.DeleteFunc(packs, func(name string, o target.Object) bool {
+		// Small packs stay. So do those that the newest backups do not use at all, such as the packs of an interrupted
+		// backup, which this one continues.
 		return o.Bytes > minPackBytes/2 && used[name] > 0 && int64(used[name]) < o.Bytes/4
 	})
 }
@@ -180,6 +183,7 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	if err = pipeline(ctx, c.produce, c.load, c.consume); err == nil {
 		err = c.tree.flush()
 	}
+	// This also runs after an error, so that the next backup finds the blobs that were already read.
 	finishErr := c.packs.finish()
 	if err != nil {
 		return err
@@ -195,10 +199,13 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	}
 	c.Packs = c.packs.used
 	c.UploadedBytes = c.packs.uploaded
+	// An entry of 0 bytes keeps a prune from deleting a pack of which only the hints are used. hasPacks ignores such
+	// entries, because the backup is complete without them.
 	for name := range c.hinted {
 		c.Packs[name] += 0
 	}
 	c.Finished = finishedAmong(c.Packs, earlier)
+	// The backup names only the key versions that its records and sealing keys are encrypted with.
 	c.Keys = slices.DeleteFunc(c.export.cluster.Keys, func(v *messages.KeyVersion) bool { return !c.keys[v.Id] })
 	c.NeedsSealingFile = c.export.needsFile && c.contents.Prefix == ""
 	c.Links = c.export.links
@@ -215,8 +222,9 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	return c.commit(ctx)
 }
 
-// commit writes the manifest. A prune first lists the packs that it condemns, and then reads the manifests. This writes
-// first and reads then, so at least one of them sees the other. The same holds for the first backups of two clusters.
+// commit writes the manifest, and then checks again for conflicts. A prune does the opposite: it writes its list of
+// condemned packs, and then reads the manifests. So at least one of the two sees the other. The same holds for the
+// concurrent first backups of two clusters.
 func (c *creating) commit(ctx context.Context) error {
 	if err := c.checkConflicts(ctx); err != nil {
 		return err
@@ -255,7 +263,7 @@ func (c *creating) hintOf(x *messages.Extent) []byte {
 	return salted(c.contents.Salt, append(place, c.ClusterId...))[:16]
 }
 
-// produce adds the records of each entry, and then its end.
+// produce adds a piece for each record of an entry, and then one that ends the entry.
 func (c *creating) produce(add func(*piece) error) error {
 	return each(c.scratch, entryKeys, func(e *messages.BackupEntry) error {
 		f := e.GetFile()
@@ -280,6 +288,8 @@ func (c *creating) produce(add func(*piece) error) error {
 			p := &piece{entry: e, extent: x, record: &messages.BackupFile_Record{Encoding: x.Encoding}}
 			hint := &messages.BlobRef{}
 			ref := &messages.BlobRef{}
+			// The record need not be read if a hint names its blob, and a usable pack has that. load skips a piece
+			// without an extent.
 			if c.scratch.get(hintKeys+string(c.hintOf(x)), hint) && c.scratch.get(blobKeys+string(hint.Id), ref) {
 				p.extent = nil
 				p.record.Blob = ref
@@ -294,10 +304,13 @@ func (c *creating) produce(add func(*piece) error) error {
 	})
 }
 
-// load reads the records that have no hint, and computes their ids.
+// load reads the records that have no hint, and computes their ids. A record that stays unreadable gets an error in its
+// piece, which fails only its file.
 func (c *creating) load(ctx context.Context, pieces []*piece) error {
 	pieces = slices.DeleteFunc(slices.Clone(pieces), func(p *piece) bool { return p.extent == nil })
 	for try := 0; try < readTries && len(pieces) > 0; try++ {
+		// Without the pin, compaction may have moved the record. Its file is then intact, and must not be reported as
+		// unreadable.
 		if try > 0 && model.CodeOf(c.pin.renew(ctx)) == model.CodeNotFound {
 			return model.Errorf(model.CodeConflict, "", "the pin of this backup has expired or was released, and "+
 				"content has moved since; run the backup again, and it continues")
@@ -328,6 +341,7 @@ func (c *creating) load(ctx context.Context, pieces []*piece) error {
 	return nil
 }
 
+// consume stores the blob of a piece unless a hint has found it, and adds the record to its file.
 func (c *creating) consume(p *piece) (err error) {
 	e := p.entry
 	f := p.entry.GetFile()
@@ -346,6 +360,7 @@ func (c *creating) consume(p *piece) (err error) {
 	return err
 }
 
+// endEntry adds a complete entry to the tree. A file with an unreadable record is left out, and named in the manifest.
 func (c *creating) endEntry(e *messages.BackupEntry) error {
 	if f := e.GetFile(); f != nil {
 		c.Progress.Done()

@@ -61,6 +61,8 @@ func (x *export) addRows(rows []kv.Pair) error {
 }
 
 func (x *export) addRow(key string, m proto.Message) {
+	// Most keys are a table prefix of two bytes, the tenant, a zero byte, and a name. A row that sets no e.Kind is
+	// dropped by add.
 	tenant, name, _ := strings.Cut(key[min(2, len(key)):], "\x00")
 	e := &messages.BackupEntry{Tenant: tenant, Path: name}
 	switch row := m.(type) {
@@ -71,6 +73,7 @@ func (x *export) addRow(key string, m proto.Message) {
 		}}
 	case *messages.AccessRow:
 		x.needsFile = x.needsFile || (row.GetSealingKey() != nil && row.GetSealingKey().KeyringKey == 0)
+		// The certificate authority and the join tokens are not saved.
 		if row.GetAuthority() == nil && row.GetJoinToken() == nil { // they admit nodes of the old cluster
 			e.Tenant = row.Tenant
 			e.Path = ""
@@ -92,6 +95,7 @@ func (x *export) addRow(key string, m proto.Message) {
 	case *messages.BindingRow:
 		binding := &messages.BackupBinding{Row: row}
 		binding.Ref, e.Path, _ = strings.Cut(name, "\x00")
+		// These keys say where this cluster stores the releases, which a backup does not record.
 		row.Keys = nil
 		e.Kind = &messages.BackupEntry_Binding{Binding: binding}
 	case *messages.ReleaseRow:
@@ -116,6 +120,7 @@ func (x *export) addRow(key string, m proto.Message) {
 	case *messages.LinkRow:
 		x.links++
 	default:
+		// These rows are no entries. Later rows look them up, as a file does with the list of its extents.
 		x.set(rowKeys+key, m)
 	}
 	x.add(e)
@@ -146,12 +151,14 @@ func (x *export) addFile(key string, row *messages.FileRow) {
 			x.set(wantedKeys+tenant+place.Directory+f.Release.Name, f.Release)
 		}
 	}
+	// Files in a staging area are not published yet, and are not saved.
 	if model.StagingOf(path) == "" {
 		x.add(e)
 	}
 }
 
-// leavesOut reports whether an entry is in tier 3, and not wanted. A release counts as that only if all its files are.
+// leavesOut reports whether an entry is omitted because it is in tier 3. A release is saved entirely or not at all, so
+// it is omitted only if it has no file of another tier.
 func (x *export) leavesOut(e *messages.BackupEntry) bool {
 	if r := cmp.Or(e.GetRelease(), e.GetFile().GetRelease()); r != nil {
 		return !x.withTier3 && !x.get(wantedKeys+e.Tenant+cmp.Or(r.Directory, e.Path)+r.Name, nil)
@@ -177,7 +184,8 @@ func (x *export) addTenant(tenant string, row *messages.TenantRow) {
 	}
 }
 
-// extentsOf returns all extents of a row.
+// extentsOf returns all extents of a row. Those of a large file are in separate rows, which the catalog calls its
+// manifest. That is unrelated to the manifest of a backup.
 func (x *export) extentsOf(row *messages.FileRow) ([]*messages.Extent, error) {
 	extents := row.Extents
 	for n := uint32(0); uint64(len(extents)) < row.ManifestExtents; n++ {

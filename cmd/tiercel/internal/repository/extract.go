@@ -101,10 +101,11 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 		return err
 	}, x.load, x.consume)
 	if x.file != nil {
-		// The next run replaces it.
+		// An error has ended the run in the middle of a file. If the removal fails, the next run replaces the file.
 		_ = root.Remove(x.partial)
 		_ = x.file.Close()
 	}
+	// The complete files are kept even after an error, so that the next run skips them.
 	installErr := x.install()
 	syncErr := x.syncDirs(dir)
 	err = cmp.Or(err, installErr, syncErr)
@@ -123,7 +124,7 @@ func isPlain(e *messages.BackupEntry) bool {
 	return f != nil && f.Release == nil && !f.Attributes.Old() && !release.IsMarker(e.Path)
 }
 
-// nameOf returns the name of a file in the directory.
+// nameOf returns the name of a file in the directory. If the prefix is the file itself, that is its base name.
 func (x *extracting) nameOf(e *messages.BackupEntry) string {
 	return cmp.Or(strings.TrimPrefix(strings.TrimPrefix(e.Path, x.o.Prefix), "/"), path.Base(e.Path))
 }
@@ -154,6 +155,7 @@ func (x *extracting) check(e *messages.BackupEntry) error {
 	if !filepath.IsLocal(name) || path.Clean(name) != name {
 		return errors.New("its path is not a name within the directory")
 	}
+	// On a file system that ignores case or Unicode normalization, two saved paths can lead to the same file.
 	if err := x.spellings.Claim(x.root, name); err != nil {
 		return err
 	}
@@ -174,7 +176,8 @@ func (x *extracting) check(e *messages.BackupEntry) error {
 	return nil
 }
 
-// hasContent reports whether a local file is the saved one. A CRC alone does not prove that.
+// hasContent reports whether a local file is the saved one. Without a saved SHA-256, the CRC and the modification time
+// must both match, because a CRC alone does not prove equal content.
 func (x *extracting) hasContent(name string, info fs.FileInfo, row *messages.FileRow) bool {
 	f, err := x.root.Open(name)
 	if err != nil {
@@ -201,6 +204,7 @@ func modifiedAt(row *messages.FileRow) time.Time {
 	return time.UnixMilli(row.ModifiedUnixMs)
 }
 
+// secretOf returns the key that decrypts a record, or nil if the record is not encrypted.
 func (x *extracting) secretOf(record *messages.BackupFile_Record) (secret *[32]byte, _ error) {
 	id := record.Encoding.Model().Key
 	switch i := slices.IndexFunc(x.o.Keyring, func(v keyring.Version) bool { return v.ID == id }); {
@@ -228,6 +232,8 @@ func (x *extracting) load(ctx context.Context, pieces []*piece) error {
 	return nil
 }
 
+// consume writes a record to its file, or completes the file if the piece has no record. A failure concerns only that
+// file, except for a full disk, which ends the run.
 func (x *extracting) consume(p *piece) error {
 	name := x.nameOf(p.entry)
 	row := p.entry.GetFile().Attributes

@@ -36,6 +36,7 @@ func damage(name string) error { return fmt.Errorf("%s is %w", name, target.ErrU
 
 // encodeObject signs the object, unless key is nil.
 func encodeObject(m proto.Message, key []byte) ([]byte, error) {
+	// Objects get the oldest version that this program reads, so that the previous program can read them, too.
 	header := binary.BigEndian.AppendUint32([]byte(magic), model.BackupFormat.Oldest)
 	data, err := proto.MarshalOptions{}.MarshalAppend(header, m)
 	if key != nil {
@@ -140,5 +141,6 @@ func packCipher(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// nonceAt returns the nonce of the blob at an offset of its pack.
+// nonceAt returns the nonce of the blob at an offset of its pack. No nonce is used twice, because each pack has its own
+// key and is never rewritten.
 func nonceAt(offset uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 4, 12), offset) }

@@ -43,6 +43,7 @@ func (c *creating) record() *messages.BackupOwner {
 		own.Recipients = salted(c.contents.Salt, []byte("recipients"))
 	}
 	if c.SigningKey != nil {
+		// With this, a backup that has another signing key, or none, produces a different record and is rejected.
 		own.Recipients = mac(c.SigningKey, append([]byte(ownerDir), own.Recipients...))
 	}
 	return own
@@ -71,6 +72,7 @@ func (c *creating) checkOwner(ctx context.Context, backups []*messages.BackupMan
 	switch {
 	case err != nil:
 		return false, err
+	// The owner record is missing or damaged. The oldest manifest then stands in for it, and claim writes a new one.
 	case owner == nil && len(backups) > 0:
 		return false, c.checkSameOrigin(backups[0])
 	case owner == nil:

@@ -28,6 +28,7 @@ const (
 // learn adds an item of a pack's index to the scratch database.
 func (r *Repository) learn(pack string, item *messages.PackIndex_Item) {
 	b := item.Blob
+	// An item without bytes is only a hint for a blob in another pack.
 	if b.GetBytes() > 0 {
 		r.scratch.set(blobKeys+string(b.Id), &messages.BlobRef{Id: b.Id, Pack: pack, Offset: b.Offset, Bytes: b.Bytes})
 	}
@@ -176,11 +177,15 @@ func (b *Backup) readInPlace(ctx context.Context, pieces []*piece) error {
 	return nil
 }
 
+// readRange reads pieces of one pack with one request of length bytes. They must be sorted by offset. Damage goes into
+// the pieces, and only other errors are returned.
 func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) error {
 	first := pieces[0].record.Blob
 	name := packsDir + "/" + first.Pack
 	var data []byte
 	var key cipher.AEAD
+	// The reference comes from the target. If its pack name or its range is impossible, it counts as damage and nothing
+	// is read.
 	err := damage(name)
 	if packPattern.MatchString(first.Pack) && length <= maxObjectBytes && first.Offset <= maxObjectBytes {
 		key, err = b.cipherOf(ctx, name)
@@ -189,6 +194,7 @@ func (b *Backup) readRange(ctx context.Context, pieces []*piece, length uint64) 
 		data = make([]byte, length)
 		err = b.read(ctx, name, data, first.Offset)
 		if isDamage(err) && len(pieces) > 1 && b.mayHaveIntact(ctx, name, pieces) {
+			// One bad sector fails the whole request, so the halves are read separately to save the other blobs.
 			firstErr := b.readInPlace(ctx, pieces[:len(pieces)/2])
 			secondErr := b.readInPlace(ctx, pieces[len(pieces)/2:])
 			return cmp.Or(firstErr, secondErr)
@@ -227,6 +233,7 @@ func (b *Backup) mayHaveIntact(ctx context.Context, name string, pieces []*piece
 			return true
 		}
 	}
+	// All probes have failed. If the first byte of the pack is readable, the blobs between them may still be intact.
 	return !isLost(0)
 }
 
@@ -236,6 +243,7 @@ func (b *Backup) cipherOf(ctx context.Context, name string) (found cipher.AEAD, 
 	if found, _ = known.(cipher.AEAD); found != nil || !b.Manifest.Encrypted {
 		return found, nil
 	}
+	// A pack begins with the length of its wrapped key, and that key.
 	length := make([]byte, 4)
 	if err := b.read(ctx, name, length, 0); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"tiercel/messages"
 )
 
-// Each stream fills separate packs.
+// Each stream fills separate packs. So the two copies of a leaf never share a pack.
 const (
 	contentStream = iota
 	firstLeaves
@@ -73,6 +73,7 @@ func (w *packWriter) add(stream int, id, blob, hint []byte) (*messages.BlobRef, 
 		if hint == nil {
 			return ref, nil
 		}
+		// The target has the blob, but the cluster has the record at a new place. Only the hint is stored.
 		stream = hintStream
 		blob = nil
 	}
@@ -99,6 +100,7 @@ func (w *packWriter) add(stream int, id, blob, hint []byte) (*messages.BlobRef, 
 
 // packFor returns the open pack of a stream, which has room for a blob or is empty.
 func (w *packWriter) packFor(stream, blobBytes int) (*pack, error) {
+	// AES-GCM adds this to each blob.
 	const tagBytes = 16
 	limit := leafPackBytes
 	if stream == contentStream {
@@ -129,6 +131,7 @@ func (w *packWriter) packFor(stream, blobBytes int) (*pack, error) {
 	}
 	p.data = append(binary.BigEndian.AppendUint32(p.data, uint32(len(wrapped))), wrapped...)
 	w.open[stream] = p
+	// This is where the caller learns that an upload in the background has failed.
 	return p, context.Cause(w.ctx)
 }
 

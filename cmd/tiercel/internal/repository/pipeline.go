@@ -44,6 +44,7 @@ func pipeline(
 		loaded chan error
 	}
 	g, ctx := errgroup.WithContext(ctx)
+	// The consumer holds one further group, which it has taken from the queue.
 	queue := make(chan *group, loaders-1)
 	next := &group{}
 	flush := func() error {

@@ -86,6 +86,7 @@ func (p Policy) expired(all []*messages.BackupManifest, usable map[string]target
 	good := map[string]int{}
 	for _, m := range slices.Backward(all) {
 		young := p.Within > 0 && now.Sub(time.UnixMilli(m.AtUnixMs)) <= p.Within
+		// good counts the newer backups of the series that are complete.
 		if good[seriesOf(m)] >= max(p.Last, 1) && !young {
 			ids = append(ids, m.Id)
 		} else if m.Files > 0 && m.UnreadableFiles == 0 && hasPacks(m, usable) {
@@ -190,6 +191,7 @@ func (r *Repository) spareCopies(
 	}); err != nil {
 		return err
 	}
+	// The blobs of a damaged pack are unknown if its index is lost, too, or if there are too many of them.
 	if indexed < len(damaged) { // any pack may have a copy
 		clear(garbage)
 		return nil
@@ -233,9 +235,12 @@ func (r *Repository) finishedPacks(
 			id := path.Dir(name)
 			name := strings.TrimSuffix(name, target.Unfinished)
 			packs[name] = append(packs[name], o)
+			// A backup that is newer than all manifests may be running, or be continued by the next one. An older one
+			// may still be running if it has written recently.
 			active[id] = active[id] || id > all[len(all)-1].Id || (!exclusive && time.Since(o.Modified) < runningFor)
 		}
 	}
+	// A backup that has had a manifest has ended, however recent its packs are.
 	for _, id := range finishedAmong(packs, all) {
 		delete(active, id)
 	}
@@ -246,6 +251,7 @@ func (r *Repository) finishedPacks(
 	return packs, err
 }
 
+// spare removes the packs that some backups need from garbage.
 func spare(garbage map[string][]target.Object, needing []*messages.BackupManifest) {
 	for _, m := range needing {
 		for name := range m.Packs {
@@ -254,7 +260,8 @@ func spare(garbage map[string][]target.Object, needing []*messages.BackupManifes
 	}
 }
 
-// remove deletes manifests, and then those of some packs that no manifest needs by then.
+// remove deletes the manifests with the ids, and then the packs in garbage. Packs that turn out to be needed stay, and
+// are removed from garbage.
 func (r *Repository) remove(
 	ctx context.Context, ids []string, garbage map[string][]target.Object, exclusive bool,
 ) error {
@@ -276,6 +283,8 @@ func (r *Repository) remove(
 			return fmt.Errorf("%w. If the target is full, stop all backups to it and add --exclusive", err)
 		}
 	}
+	// The manifests are read again after the list is written. A backup that has finished meanwhile shows up here, and
+	// one that finishes later sees the list and fails (see commit).
 	all, err := r.allManifests(ctx)
 	if err != nil {
 		return err
@@ -326,7 +335,7 @@ func (r *Repository) spareForLateReaders(
 	return nil
 }
 
-// removeLists deletes the lists of packs that are all gone.
+// removeLists deletes each list of damaged or condemned packs whose packs are all gone.
 func (r *Repository) removeLists(ctx context.Context) error {
 	for _, dir := range []string{damagedDir, condemnedDir} {
 		lists, err := r.list(ctx, dir, idPattern)

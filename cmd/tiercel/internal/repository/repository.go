@@ -95,6 +95,7 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 	for _, id := range slices.Sorted(maps.Keys(objects)) {
 		m := &messages.BackupManifest{}
 		switch err := r.get(ctx, objects[id], m); {
+		// A manifest under another name than its id counts as damaged, because the names determine the order.
 		case isDamage(err), err == nil && m.Id != id:
 			damaged = append(damaged, id)
 			unsigned = unsigned || errors.Is(err, errUnsigned)
@@ -110,6 +111,7 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 		}
 		damaged = slices.DeleteFunc(damaged, func(id string) bool { return objects[id].Name == "" })
 	}
+	// If no manifest at all has a valid signature, the key is probably wrong.
 	if r.SigningKey != nil && len(all) == 0 && unsigned {
 		return nil, nil, model.Errorf(model.CodeConflict, "", "the backups in %s are not signed with this key; use "+
 			"--signing-key exactly as for the first of them", r.Name)
@@ -118,7 +120,7 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 	return all, damaged, nil
 }
 
-// noticed returns the packs that the lists in some directories name.
+// noticed returns the packs that are listed in dirs, which are damagedDir, condemnedDir or both.
 func (r *Repository) noticed(ctx context.Context, dirs ...string) (map[string]bool, error) {
 	packs := map[string]bool{}
 	for _, dir := range dirs {
@@ -139,8 +141,9 @@ func (r *Repository) noticed(ctx context.Context, dirs ...string) (map[string]bo
 	return packs, nil
 }
 
-// usablePacks returns the packs that exist, and that the lists in some directories do not name. It reads the lists
-// first, so it cannot miss both a prune's list and its deletions.
+// usablePacks returns the packs that exist, and that are not listed in dirs. A prune writes its list, deletes the
+// packs, and then deletes the list. Reading the lists before the packs therefore shows either the list or the
+// deletions.
 func (r *Repository) usablePacks(ctx context.Context, dirs ...string) (map[string]target.Object, error) {
 	noticed, err := r.noticed(ctx, dirs...)
 	if err != nil {
@@ -151,7 +154,7 @@ func (r *Repository) usablePacks(ctx context.Context, dirs ...string) (map[strin
 	return packs, err
 }
 
-// hasPacks reports whether all content of a backup is in some packs.
+// hasPacks reports whether packs has all content of a backup. The packs of which it needs 0 bytes have only hints.
 func hasPacks(m *messages.BackupManifest, packs map[string]target.Object) bool {
 	for name, bytes := range m.Packs {
 		if _, found := packs[name]; !found && bytes > 0 {
@@ -174,8 +177,8 @@ type Backup struct {
 	contents *messages.BackupContents
 }
 
-// Open returns the backup with an id. Without one, it returns the newest that covers a scope, or else the newest of
-// the only part of it that has backups.
+// Open returns the backup with an id. Without an id, it returns the newest backup that covers the scope. If none does,
+// it returns the newest that has a part of the scope, and fails if an older one has a part that this one lacks.
 func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup, error) {
 	all, damaged, err := r.Manifests(ctx)
 	if err != nil {
@@ -205,6 +208,8 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 		return nil, invalid("no backup covers %s, and there are separate ones of %s and %s; "+
 			"choose one with --tenant and --prefix", scope, found.Scope(), other.Scope())
 	}
+	// A damaged manifest that is newer than the choice may be the wanted one. An older backup must not silently take
+	// its place.
 	for _, bad := range damaged {
 		if bad == id || (id == "" && (found == nil || bad > found.Manifest.Id)) {
 			return nil, model.Errorf(model.CodeCorrupt, "",

@@ -86,7 +86,8 @@ func (r *restoring) install(ctx context.Context, batch []*item) error {
 	return r.decide(ctx, messages.Restore_INSTALL, batch, r.count)
 }
 
-// decide repeats a command until each item has its verdict.
+// decide repeats a command until each item has its verdict, which it passes to then. A command decides only the first
+// entries, as many as the catalog's budget for one command allows.
 func (r *restoring) decide(
 	ctx context.Context, action messages.Restore_Action, items []*item,
 	then func(it *item, v messages.RestoreVerdict, refusal string),
@@ -100,6 +101,7 @@ func (r *restoring) decide(
 		if err != nil || res == nil || len(res.Verdicts) > len(items) {
 			return cmp.Or(err, errAnswer)
 		}
+		// In this result, Id is the number of pauses of lifecycle rules.
 		r.Paused = res.Id > 0
 		most = 2*len(res.Verdicts) + 1 // entries without a verdict only fill the log
 		if len(res.Verdicts) == 0 {    // a release is being published
@@ -113,6 +115,8 @@ func (r *restoring) decide(
 			if guard.Private.On(res, i) {
 				r.Private++
 			}
+			// UNHASHED is not final, and is always the last verdict of a command. Its item stays first, and is sent
+			// again once a node has hashed its content.
 			if v := messages.RestoreVerdict(v); v != messages.RestoreVerdict_RESTORE_UNHASHED {
 				then(items[0], v, why.Message)
 				items = items[1:]

@@ -21,7 +21,8 @@ import (
 // partsPerCommand is the number of names in one FIND or APPEND.
 const partsPerCommand = 1024
 
-// partOf returns the name of a record's part.
+// partOf returns the name of a record's part. Equal content shares a part only if tenant, tier and encryption are
+// equal, too.
 func partOf(e *messages.BackupEntry, r *messages.BackupFile_Record) string {
 	row := e.GetFile().Attributes
 	key := row.Encryption
@@ -52,14 +53,18 @@ func (r *restoring) prepare(ctx context.Context, it *item) error {
 	switch row := f.Attributes; {
 	case row.NeedsCustomerKey():
 		row.Digests = row.Digests.WithSHA256(nil) // no node can verify it
-	// Like a file from a link, it gets the named key of an admin's rule. A whole tenant is restored as it was.
+	// In the restore of a prefix, a file gets the named key that an admin's rule requires, like a file from a link. The
+	// restore of a whole tenant keeps the saved keys.
 	case r.opt.Prefix != "" && row.SizeBytes > 0 && encoding.Guard(r.rules[it.Tenant], it.Path).GetKeyName() != "":
 		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
+	// A file that was saved without encryption settings gets them if this cluster's rule encrypts, or if any of its
+	// records is encrypted.
 	case row.Encryption == nil && row.SizeBytes > 0 && (rule.GetEncrypt() || slices.ContainsFunc(f.Records, encrypted)):
 		row.Encryption = keys.EncryptionWith(rule.GetKeyName())
 	}
 	it.records = f.Records
 	f.Records = nil
+	// A file with one record uses the part of that record. For several records, join builds a further part.
 	if names := it.parts(); len(names) == 1 {
 		f.Part = names[0]
 	} else {
@@ -80,6 +85,7 @@ func (r *restoring) sendContent(ctx context.Context, files []*item, fail func(*i
 	for _, it := range files {
 		names := it.parts()
 		f := it.GetFile()
+		// Files with equal content share a part, which is built only once.
 		if outcomes[f.Part] != nil {
 			continue
 		}
@@ -121,6 +127,7 @@ func (r *restoring) sendRecords(ctx context.Context, files []*item) (map[string]
 		for _, record := range it.records {
 			p := &piece{entry: it.BackupEntry, record: record}
 			name := partOf(it.BackupEntry, record)
+			// failures also serves as the set of the parts seen so far, so that a shared record is sent only once.
 			if _, listed := failures[name]; listed {
 				r.Progress.Moved(int64(p.weight()))
 			} else {

@@ -19,6 +19,7 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 	switch v {
 	case messages.RestoreVerdict_RESTORE_REFUSED:
 		r.Failed++
+		// This matches a file of the reserved directory, whether or not moveOutOfReserved has redirected it.
 		if model.InRecordsDir("/" + strings.TrimPrefix(strings.TrimPrefix(it.Path, model.LostFoundDir), "/")) {
 			why += "; to get it, name its directory with --prefix and another place with --into"
 		}
@@ -39,6 +40,7 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 				"restored; check 'tiercel storage tier' and 'tiercel config'")
 			return
 		case it.GetAccess() != nil:
+			// If this row is a principal, add skips its credentials.
 			r.foreignPrincipals[access.RowKey(it.GetAccess())] = true
 		}
 		r.Note("%s: %s, which was kept", describe(it.BackupEntry), what)
@@ -51,6 +53,8 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 	}
 }
 
+// countRestored counts an item that was written. adapted means that the cluster has accepted it only with a change: a
+// file without its lock, a release without its activation, or a bucket or the settings as the notes below say.
 func (r *restoring) countRestored(it *item, adapted bool) {
 	switch f := it.GetFile(); {
 	case f != nil:

@@ -71,7 +71,8 @@ func (r *restoring) releasesAt(ctx context.Context, at place) (*releasesAt, erro
 		return nil, err
 	}
 	found := &releasesAt{below: list.Directories}
-	// The server leaves the directory itself out of a full page.
+	// The list of directories may be cut off at the limit. The server leaves the directory itself out, so a full page
+	// can be one short.
 	found.complete = len(list.Releases) == 0 && len(list.Directories) < model.MaxListLimit-1
 	if i := slices.IndexFunc(list.Releases, func(r api.Release) bool { return r.Current }); i >= 0 {
 		found.current = &list.Releases[i]
@@ -135,6 +136,8 @@ func (r *restoring) surveyReleases(ctx context.Context) error {
 			}
 			at := place{e.Tenant, r.destinationOf(e.Path)}
 			r.scratch.set(currentKeys+at.key(), e)
+			// A release above the scope is not restored, so it is only noted. With Overwrite, other plain files are no
+			// obstacle.
 			if r.opt.Overwrite || !r.opt.includes(e) {
 				return nil
 			}
@@ -246,6 +249,7 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) error {
 	var obstacles []obstacle
 	blocked := map[obstacle][]*item{}
 	for _, it := range needed {
+		// An operator who names one file and gives --overwrite gets it, whatever its directory holds.
 		if !isPlain(it.BackupEntry) || (r.opt.Overwrite && it.isScope) {
 			continue
 		}

@@ -34,6 +34,7 @@ func (r *restoring) store(ctx context.Context, pieces []*piece) error {
 	for _, p := range pieces {
 		row := p.entry.GetFile().Attributes
 		class := storageClass{tier: row.Tier}
+		// Small files stay replicated. The limit here is the default one, not the cluster's setting.
 		if row.SizeBytes >= codedFrom { // with a lower setting, a conversion follows
 			class.erasure = encoding.For(r.rules[p.entry.Tenant], p.entry.Path).GetErasure()
 		}

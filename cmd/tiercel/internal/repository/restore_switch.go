@@ -10,7 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// keepCurrent prevents the releases of a batch from becoming current in a directory that has other content.
+// keepCurrent prevents the releases of a batch from becoming current in a directory that has other content. It clears
+// their field Current, so they are still restored.
 func (r *restoring) keepCurrent(ctx context.Context, batch []*item) error {
 	for _, it := range batch {
 		if !it.GetRelease().GetCurrent() {
@@ -88,6 +89,7 @@ func (r *restoring) switchRelease(ctx context.Context, saved *messages.BackupEnt
 			other.Name+"; move such files away, or run 'tiercel release activate', and repeat this command")
 		return nil
 	}
+	// IfCurrent makes this fail if another release has become current since the check above.
 	_, err = client.Activate(ctx, api.ActivateRequest{Directory: saved.Path, Name: wanted.Name, IfCurrent: &other.Name})
 	switch model.CodeOf(err) {
 	case "":
@@ -97,6 +99,7 @@ func (r *restoring) switchRelease(ctx context.Context, saved *messages.BackupEnt
 	default:
 		return err
 	}
+	// The cache may have the release that was current before.
 	clear(r.places)
 	return nil
 }

@@ -87,6 +87,8 @@ func removeAbandoned() {
 		if err != nil || !info.IsDir() || !ownedBySelf(info) || time.Since(info.ModTime()) < time.Minute {
 			continue
 		}
+		// Pebble holds this lock while its process runs. A new directory may not be locked yet, and was skipped above
+		// by its age.
 		if lock, err := vfs.Default.Lock(filepath.Join(dir, "LOCK")); err == nil {
 			// The next run tries again.
 			_ = os.RemoveAll(dir)

@@ -25,6 +25,7 @@ func (r *Repository) keyFor(name string) []byte {
 	if dir, _, _ := strings.Cut(name, "/"); r.SigningKey == nil || (dir != backupsDir && dir != indexDir) {
 		return nil
 	}
+	// The key depends on the name, so a signed object is not valid under another name.
 	return mac(r.SigningKey, []byte(name))
 }
 
@@ -45,6 +46,7 @@ func isSignedBy(key, data []byte) bool {
 // warnIfUnchecked reminds an operator who has forgotten the key of a signed target.
 func (r *Repository) warnIfUnchecked(all []*messages.BackupManifest) {
 	if r.SigningKey == nil && slices.ContainsFunc(all, func(m *messages.BackupManifest) bool {
+		// The message does not declare the signature, so it is among the unknown fields.
 		return bytes.Contains(m.ProtoReflect().GetUnknown(), []byte(signatureTag))
 	}) {
 		r.warned.Do(func() {

@@ -53,6 +53,8 @@ func (p *pin) renew(ctx context.Context) error {
 	return p.send(ctx, &messages.SetPin{Id: p.id, AfterSeconds: pinSeconds})
 }
 
+// send changes the end of the pin. The same call renews and releases: the pin ends after m.AfterSeconds, so 0 releases
+// it.
 func (p *pin) send(ctx context.Context, m *messages.SetPin) error {
 	_, err := call(ctx, p.client, &messages.BackupCall{Kind: &messages.BackupCall_Release{Release: m}}, 0)
 	return err
@@ -67,8 +69,9 @@ func (p *pin) release(saved *messages.SavedBackup) error {
 	return p.send(ctx, &messages.SetPin{Id: p.id, Saved: saved})
 }
 
-// takeSnapshot exports the catalog. A large publish changes its plain files in many steps, so it prefers a moment
-// without one.
+// takeSnapshot exports the catalog, and returns the pin of its content. A large publish changes the plain files of its
+// directory in many steps, so a snapshot can have a mix of two releases. takeSnapshot then starts again with an empty
+// scratch database, and accepts the last try with a warning.
 func (c *creating) takeSnapshot(ctx context.Context, o CreateOptions) (*pin, error) {
 	for try := 1; ; try++ {
 		var files, bytes int64
@@ -111,6 +114,7 @@ func (c *creating) exportOnce(ctx context.Context) (*pin, error) {
 	if err = cmp.Or(err, closeErr); err != nil {
 		return nil, err
 	}
+	// The id is that of the pin. Without one, content could be freed before the backup has read it.
 	if made.ID == 0 {
 		return nil, model.Errorf(model.CodeConflict, "", "the cluster does not keep content for this backup; "+
 			"set backup.keep_seconds above 0, or release some of the pins in 'tiercel backup ls'")

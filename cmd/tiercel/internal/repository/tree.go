@@ -65,6 +65,7 @@ func keyOf(e *messages.BackupEntry) string {
 		rest = k.Binding.Ref
 	case *messages.BackupEntry_File:
 		section = fileSection
+		// Inverting the id sorts the newest version first.
 		rest = table.Hex(^k.File.Attributes.VersionID(), 16)
 		if r := k.File.Release; r != nil {
 			section = releaseSection
@@ -73,6 +74,7 @@ func keyOf(e *messages.BackupEntry) string {
 		}
 	case *messages.BackupEntry_Release:
 		section = releaseSection
+		// "r" follows "f", so a release comes after its files, which a restore must stage before it publishes them.
 		rest = ofRelease(k.Release) + "r"
 	case *messages.BackupEntry_Quota:
 		section = quotaSection
@@ -127,13 +129,15 @@ func (s Scope) overlaps(other Scope) bool {
 	return s.covers(other) || other.covers(s)
 }
 
-// includes reports whether an entry belongs to the scope. A release belongs to it entirely or not at all, and a tenant
-// needs the sealing keys for its S3 keys.
+// includes reports whether an entry belongs to the scope. A release belongs to it entirely or not at all. A tenant also
+// needs the cluster's sealing keys, for its S3 keys. A prefix also needs the buckets, versioning rules and encoding
+// rules above it, because they protect its files.
 func (s Scope) includes(e *messages.BackupEntry) bool {
 	return s.has(e.Tenant, cmp.Or(e.GetFile().GetRelease().GetDirectory(), e.Path)) ||
 		(s.Prefix == "" && e.GetAccess().GetSealingKey() != nil) || (e.Protects() && s.isBelow(e))
 }
 
+// isBelow reports whether the scope lies within the path of an entry, such as a rule of a parent directory.
 func (s Scope) isBelow(e *messages.BackupEntry) bool {
 	return s.has(e.Tenant, s.Prefix) && strings.HasPrefix(s.Prefix, e.Path)
 }
@@ -143,6 +147,8 @@ func (s Scope) touches(leaf *messages.BackupContents_Leaf) bool {
 	if s.Tenant == "" || len(leaf.FirstKey) == 0 || (leaf.FirstKey[0] == sealingSection && s.Prefix == "") {
 		return true
 	}
+	// The keys of the scope continue this stem with "/" or a zero byte. Buckets, versioning rules and encoding rules
+	// can be above the prefix, so in their sections the stem covers the whole tenant.
 	stem := string(leaf.FirstKey[:1]) + s.Tenant + "\x00"
 	if section := leaf.FirstKey[0]; section < bucketSection || section > encodingSection { // those may be above
 		stem += s.Prefix
@@ -150,7 +156,8 @@ func (s Scope) touches(leaf *messages.BackupContents_Leaf) bool {
 	return string(leaf.LastKey) >= stem && string(leaf.FirstKey) < stem+"0" // "0" follows "/"
 }
 
-// A leaf ends after a key whose hash says so. So a change alters only the leaves around it, and backups share the rest.
+// A leaf ends after a key whose hash is a multiple of leafEntries, or at leafBytes. The cuts depend on the keys and not
+// on their positions, so a change alters only the leaves around it, and backups share the rest.
 const leafEntries, leafBytes = 512, 1 << 20
 
 // treeWriter cuts sorted entries into leaves.
@@ -182,6 +189,8 @@ func (t *treeWriter) add(e *messages.BackupEntry) (err error) {
 	t.open = cmp.Or(t.open, &messages.BackupContents_Leaf{FirstKey: key})
 	t.open.LastKey = key
 	one := &messages.BackupEntries{Entries: []*messages.BackupEntry{e}}
+	// Concatenated protobuf messages decode as one, with all their entries. Equal entries must give equal bytes, or
+	// backups could not share the leaf.
 	t.encoded, err = proto.MarshalOptions{Deterministic: true}.MarshalAppend(t.encoded, one)
 	if err == nil && (xxhash.Sum64(key)%leafEntries == 0 || len(t.encoded) >= leafBytes) {
 		return t.flush()
@@ -189,7 +198,8 @@ func (t *treeWriter) add(e *messages.BackupEntry) (err error) {
 	return err
 }
 
-// flush stores the open leaf twice. A first byte makes the copies different blobs.
+// flush stores the open leaf twice, because its loss would cost all its files. The copies differ in their first byte;
+// otherwise the second one would be deduplicated.
 func (t *treeWriter) flush() error {
 	if t.open == nil {
 		return nil
@@ -226,6 +236,8 @@ func decodeLeaf(blob []byte) ([]*messages.BackupEntry, error) {
 	return leaf.Entries, nil
 }
 
+// readLeaf tries both copies of a leaf at their own places first. Only then does it look for replacements, which needs
+// the indexes of all packs.
 func (b *Backup) readLeaf(ctx context.Context, leaf *messages.BackupContents_Leaf) ([]*messages.BackupEntry, error) {
 	for _, read := range []func(context.Context, []*piece) error{b.readInPlace, b.readPieces} {
 		for _, ref := range leaf.Copies {

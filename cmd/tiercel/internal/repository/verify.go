@@ -68,7 +68,8 @@ func (r *Repository) Verify(ctx context.Context, id string, share float64) (Veri
 		if !v.reported[pack] {
 			news.Packs = append(news.Packs, pack)
 		}
-		// The other copy of a leaf is enough once the damage is reported, because no later backup may need that leaf.
+		// A pack with leaves counts as damaged only in the run that finds the damage. Each leaf has a second copy, and
+		// later backups may never store that leaf again, so it would otherwise fail every run.
 		if v.damaged[pack] && !(v.reported[pack] && leafPacks[pack]) {
 			v.DamagedPacks = append(v.DamagedPacks, packsDir+"/"+pack)
 		}
@@ -85,6 +86,7 @@ func (v *verifying) open(ctx context.Context, r *Repository, id string) (all []*
 	manifests, damaged, err := r.Manifests(ctx)
 	v.DamagedPacks = []string{}
 	v.DamagedManifests = []string{}
+	// In an empty target, Open returns the error that there is no backup.
 	if err == nil && (id != "" || len(manifests)+len(damaged) == 0) {
 		v.Backups = 1
 		v.reader, err = r.Open(ctx, id, Scope{})
@@ -111,6 +113,7 @@ func (v *verifying) collect(ctx context.Context, all []*Backup) (leafPacks map[s
 				leafPacks[ref.Pack] = true
 				s.set(placeKeys+placeOf(ref), ref)
 			}
+			// Backups share leaves, and this one was already read for another backup.
 			if seen {
 				continue
 			}
@@ -137,6 +140,7 @@ func (v *verifying) check(ctx context.Context, leafPacks map[string]bool, share 
 	if err != nil {
 		return err
 	}
+	// Packs with leaves and those with known damage are always read. The share applies to the packs with content.
 	chosen := maps.Clone(leafPacks)
 	maps.Copy(chosen, v.reported)
 	names := slices.Collect(maps.Keys(v.contentPacks))
@@ -148,6 +152,7 @@ func (v *verifying) check(ctx context.Context, leafPacks map[string]bool, share 
 	}
 	produce := func(add func(*piece) error) error {
 		return each(b.scratch, placeKeys, func(ref *messages.BlobRef) error {
+			// In the other packs, the listing is enough to show that a blob is there. A missing pack has the size 0.
 			if !chosen[ref.Pack] && ref.Offset+uint64(ref.Bytes) <= uint64(packs[ref.Pack].Bytes) {
 				return nil
 			}
@@ -160,6 +165,7 @@ func (v *verifying) check(ctx context.Context, leafPacks map[string]bool, share 
 		if p.err != nil {
 			b.scratch.set(badKeys+placeOf(ref), ref)
 		}
+		// A changed record means that readPieces has used another copy. The pack is damaged, but nothing is lost.
 		if p.err != nil || p.record != p.saved {
 			v.damaged[ref.Pack] = v.damaged[ref.Pack] || p.err != nil
 		}

@@ -72,7 +72,8 @@ func openBucket(location string, o Options, limit *rate.Limiter) (Target, error)
 	return b, err
 }
 
-// transfer calls try until it succeeds or the service refuses. try must call moved while it makes progress.
+// transfer calls try until it succeeds, the service refuses, or the pauses reach maxPause. try must call moved while it
+// makes progress. Nothing is retried before the first success, so that a wrong address fails quickly.
 func (b *bucket) transfer(ctx context.Context, try func(ctx context.Context, moved func()) error) (err error) {
 	for pause := time.Second; ; pause *= 2 {
 		watched, cancel := context.WithCancelCause(ctx)
@@ -96,6 +97,7 @@ func (b *bucket) transfer(ctx context.Context, try func(ctx context.Context, mov
 	}
 }
 
+// isFinal reports whether a retry is useless. S3 sends RequestTimeout with the status 400, although a retry can help.
 func isFinal(err error) bool {
 	r := minio.ToErrorResponse(err)
 	return errors.Is(err, ErrUnreadable) || r.StatusCode == http.StatusInsufficientStorage ||
@@ -107,6 +109,7 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 	sum := md5.Sum(data)
 	return b.transfer(ctx, func(ctx context.Context, moved func()) error {
 		content := bytes.NewReader(data)
+		// The library repeats a request only if it can seek in the body.
 		body := struct {
 			io.Reader
 			io.Seeker
@@ -164,6 +167,8 @@ func (b *bucket) retain(
 	if hasUntil.After(until) {
 		until = hasUntil // a bypass would also permit an earlier date
 	}
+	// The cases: raise governance to compliance, which needs the right to bypass; accept a retention that lasts long
+	// enough; report a refusal that has neither cause; or extend the retention in the mode that it has.
 	switch {
 	case hasMode == minio.Governance && mode == minio.Compliance && set(mode, until, true) == nil:
 		return mode, nil
@@ -220,6 +225,8 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 		_, err = io.ReadFull(&paced{body, ctx, b.limit, moved}, buf)
 		return err
 	})
+	// A service can report a damaged object as an internal error, or break off its body. The listing only tests whether
+	// the service itself works; its result is not used.
 	if minio.ToErrorResponse(err).StatusCode == http.StatusInternalServerError || errors.Is(err, io.ErrUnexpectedEOF) {
 		if _, down := b.List(ctx, name); down == nil { // the service works, but keeps failing for this object
 			return fmt.Errorf("%w (%w)", unreadable, err)

@@ -52,13 +52,15 @@ func (d *directory) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	err = root.Rename(name+Unfinished, name)
+	// Any directory on the path may be new, so all of them are synced.
 	for ; err == nil && name != "."; name = path.Dir(name) {
 		err = syncDir(root, path.Dir(name))
 	}
 	return err
 }
 
-// create returns a new, empty file. It never opens an existing one: that may be a link to a file of root.
+// create returns a new, empty file. It never opens an existing one: another user may have put a link to a file of the
+// superuser there.
 func create(root *os.Root, name string) (*os.File, error) {
 	owner, err := ownershipOf(root)
 	if err != nil {
@@ -106,6 +108,8 @@ func (d *directory) ReadAt(ctx context.Context, name string, buf []byte, offset 
 		defer f.Close()
 		_, err = io.ReadFull(&paced{io.NewSectionReader(f, offset, int64(len(buf))), ctx, d.limit, func() {}}, buf)
 	}
+	// The listed errors concern only this object. File systems report a bad sector as EIO, and a bad checksum as EIO or
+	// EBADMSG.
 	if !isAny(err, fs.ErrNotExist, io.EOF, io.ErrUnexpectedEOF, syscall.EIO, syscall.EBADMSG, syscall.EISDIR) {
 		return err
 	}
@@ -132,7 +136,8 @@ func (d *directory) List(ctx context.Context, dir string) (objects []Object, _ e
 	return objects, err
 }
 
-// Delete implements Target. It syncs, because a manifest must not come back after its packs are gone.
+// Delete implements Target. It syncs, because a manifest must not come back after its packs are gone. Packs and
+// indexes, which are one level deeper, are not synced: if one comes back, the next prune deletes it.
 func (d *directory) Delete(_ context.Context, name string) error {
 	root, err := os.OpenRoot(d.path)
 	if err != nil {

@@ -76,6 +76,7 @@ func (o ownership) apply(f *os.File) error {
 		return err
 	}
 	has, _ := platform.OwnerOf(info)
+	// The superuser has created the file in another user's target, who could not read it otherwise.
 	if has.User == 0 && o.User != 0 {
 		if err := f.Chown(o.User, o.Group); err != nil {
 			return fmt.Errorf("run the command as the user %d, who owns the target: %w", o.User, err)
@@ -88,6 +89,7 @@ func (o ownership) apply(f *os.File) error {
 	// the file system decides who has access.
 	mode := info.Mode() | o.groupBits
 	if !info.IsDir() {
+		// The bits come from a directory; a file must not become executable.
 		mode &^= 0o010
 	}
 	if has.Group != o.Group {

@@ -55,6 +55,7 @@ type Options struct {
 func Open(location string, o Options) (Target, error) {
 	limit := rate.NewLimiter(rate.Inf, 0)
 	if o.BytesPerSecond > 0 {
+		// The burst is the bytes of 50 ms, at most 1 MiB. It also limits the size of each read; see paced.
 		limit = rate.NewLimiter(rate.Limit(o.BytesPerSecond), int(min(max(o.BytesPerSecond/20, 1), 1<<20)))
 	}
 	if rest, isBucket := strings.CutPrefix(location, "s3://"); isBucket {
@@ -76,6 +77,7 @@ type paced struct {
 
 // Read implements io.Reader.
 func (r *paced) Read(p []byte) (int, error) {
+	// WaitN fails for more than the burst. Without a limit, the burst is 0.
 	n, err := r.Reader.Read(p[:min(len(p), cmp.Or(r.limit.Burst(), len(p)))])
 	err = cmp.Or(r.limit.WaitN(r.ctx, n), err)
 	r.moved()
