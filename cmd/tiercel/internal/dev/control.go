@@ -87,11 +87,13 @@ func (c *cluster) apply(ctx context.Context, action, name string) string {
 // listen opens the control socket. It returns an error if another cluster runs in the directory.
 func (c *cluster) listen() (err error) {
 	name := socket(c.opt.Dir)
+	// The file alone proves nothing, because a crash leaves it behind.
 	if conn, err := net.Dial("unix", name); err == nil {
 		_ = conn.Close()
 		return model.Errorf(model.CodeConflict, starting, "another 'tiercel dev' is running in %s", c.opt.Dir)
 	}
 	_ = os.Remove(name) // left behind by a crash, or absent
+	// The path of a socket is limited to about 100 bytes. The cluster is usable without it, so this is no error.
 	if c.control, err = net.Listen("unix", name); err != nil {
 		c.printf("'tiercel dev stop', 'kill' and 'start' will not work; try a shorter --data-dir (%v)", err)
 	}

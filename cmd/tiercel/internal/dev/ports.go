@@ -38,6 +38,8 @@ func choosePorts(dir string, n int, preferred ports) ([]ports, error) {
 	known = append(known, make([]ports, max(0, n-len(known)))...)
 	for i := range known {
 		p := &known[i]
+		// Each port is the first free one of: the preferred port (only for the first node), the port of the previous
+		// run, and 0, for which the system picks one.
 		for port, first := range map[*int]int{&p.HTTP: preferred.HTTP, &p.RPC: preferred.RPC, &p.S3: preferred.S3} {
 			if port == &p.RPC && *port != 0 {
 				continue

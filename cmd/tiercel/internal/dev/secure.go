@@ -37,6 +37,7 @@ func secure(dir string, n int) (*secured, error) {
 		admin: filepath.Join(dir, "admin.token"),
 	}
 	now := time.Now()
+	// Here and below, a conflict means that an earlier run has made the files. They are reused.
 	if _, err := certs.InitCA(s.certs, now); err != nil && model.CodeOf(err) != model.CodeConflict {
 		return nil, err
 	}
@@ -80,6 +81,7 @@ func (s *secured) admitS3() error {
 // start can finish an interrupted one.
 func (s *secured) admit() error {
 	_, err := os.Stat(s.tokens)
+	// The token file is created below, together with the admin's entry. So if it exists, it has that entry.
 	known := err == nil
 	text, err := os.ReadFile(s.admin)
 	switch {

@@ -113,6 +113,7 @@ func (s *secured) admitLink() error {
 	if err != nil {
 		return err
 	}
+	// The file of secrets is written last, because it marks this step as done.
 	name := fmt.Sprintf("%s-%x", linkName, hash[:3]) // a start that was cut short may have left another one
 	if err := tokens.Add(s.tokens,
 		access.Entry{Name: name, Hash: hash, Role: model.RoleLink, Cluster: true}); err != nil {

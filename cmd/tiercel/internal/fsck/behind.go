@@ -31,9 +31,12 @@ func (c *diskCheck) noteBehind(row *messages.VolumeRow) {
 func catchesUp(row *messages.VolumeRow, disk string, state volume.State) bool {
 	own := row.MemberOn(disk)
 	receiving := state.Partial && !own.Verified // a new copy, or the successor of a lost one
-	// The original members create their files before the first write.
+	// The original members create their files before the first write. So a missing file is normal only for a member
+	// that was added later, which has a Job or a Cause, or in a volume without content.
 	opened := state.End > 0 || own.Job != 0 || own.Cause != "" || row.CommittedEnd <= volume.DataStart
 	intact := opened && !own.Damaged && !own.Absent && max(state.End, volume.DataStart) >= confirmedEnd(row, own)
+	// A source is another member from which this copy can get the rest. There must be enough of them to read the
+	// volume.
 	source := func(m *messages.VolumeMember) bool {
 		if m.Fenced && !m.Verified && m.FencedEnd < min(row.CommittedEnd, fullEnd(row)) {
 			return false // the seal has found it short
@@ -49,7 +52,8 @@ func confirmedEnd(row *messages.VolumeRow, m *messages.VolumeMember) uint64 {
 		return fullEnd(row)
 	}
 	end := m.FencedEnd
-	// A write waits for the primary. In tier 1 and in coded volumes it waits for all original members.
+	// A write waits for the primary. In tier 1 and in coded volumes it waits for all original members. So these have
+	// had everything that is committed. That does not follow for a volume whose row comes from a recovery.
 	original := m.Job == 0 && m.Cause == "" && !row.Recovered
 	awaited := m == row.Members[0] || model.Tier(row.Tier) == model.TierCritical || row.Scheme().Coded()
 	if original && awaited {

@@ -51,7 +51,7 @@ func (c *check) eachDisk(step func(*diskCheck)) {
 }
 
 // holderOf returns the disk from which the files of a volume are read, or nil. A node has two copies while a volume
-// moves between its disks; scanVolumes reads the other one.
+// moves between its disks. holderOf prefers one that is not catching up, and scanVolumes reads the other one.
 func (c *check) holderOf(row *messages.VolumeRow) (best *diskCheck) {
 	for _, d := range c.disks {
 		if row != nil && d.holdsReplica(row) && (best == nil || best.behind[model.VolumeID(row.Id)]) {

@@ -30,7 +30,7 @@ type oneFile struct {
 	row          *messages.FileRow
 }
 
-// own reports whether the file is part of the cluster's archive.
+// own reports whether the file is one that the cluster itself has stored: a checkpoint or the journal of its catalog.
 func (f oneFile) own() bool { return f.tenant == model.SystemTenant }
 
 // checkFiles checks every file of every tenant. One goroutine walks the catalog, and several read content.
@@ -39,6 +39,7 @@ func (c *check) checkFiles() {
 	view := c.catalog.View()
 	defer view.Close()
 	var workers sync.WaitGroup
+	// These run in reverse order: the queue is closed, the workers finish, and only then is their view closed.
 	defer workers.Wait()
 	defer close(queue)
 	for range c.opt.Jobs {
@@ -93,6 +94,7 @@ var errLost = errors.New("the log says that its content is gone; delete it or st
 func (r *reader) file(f oneFile) {
 	sum := content{}
 	err := r.extents(f.row, func(e *messages.Extent) error { return r.extent(&sum, e) })
+	// The checksum of the whole file cannot be computed from the part that this node has.
 	if err == nil && sum.partial {
 		err = errElsewhere
 	}
@@ -107,6 +109,7 @@ func (r *reader) file(f oneFile) {
 		}
 		return
 	}
+	// After an interruption, err may be that of the context, which is no damage.
 	if r.c.ctx.Err() != nil {
 		return
 	}
@@ -185,6 +188,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 		return errElsewhere
 	}
 	end := d.states[id].End
+	// The record is in the part of the volume that this copy has yet to receive.
 	if d.behind[id] && e.Offset+e.RecordBytes > end && e.Offset+e.RecordBytes <= fullEnd(row) {
 		sum.partial = true
 		return nil // the file's other extents are still checked

@@ -116,6 +116,7 @@ func (o *overlay) openToRead(name string, openBelow func(string) (vfs.File, erro
 func (o *overlay) Remove(name string) error {
 	_, errBelow := o.statBelow("remove", name)
 	err := o.above.Remove(name)
+	// The file exists only below, so hiding it is the whole removal.
 	if errBelow == nil && errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
@@ -241,7 +242,7 @@ func (f *overlayFile) current() vfs.File {
 	return f.file
 }
 
-// own moves the file above.
+// own copies the file into memory on its first call, and returns that copy.
 func (f *overlayFile) own() (vfs.File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -10,6 +10,7 @@ import (
 	"tiercel/store/volume"
 )
 
+// countVolumes notes the state of each volume file on the disk, and reports the damage that opening it has found.
 func (c *diskCheck) countVolumes() {
 	c.states = map[model.VolumeID]volume.State{}
 	c.covered = map[model.VolumeID]*int64{}
@@ -56,6 +57,8 @@ func (c *diskCheck) checkVolumes() {
 			continue
 		}
 		c.report.OrphanedBytes += payload(state.End)
+		// A file without a row is normal if its volume was dropped. An id that the catalog has not assigned yet is not,
+		// once the file has records.
 		if uint64(id) >= next && state.End > volume.DataStart {
 			c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(
 				"it has %d bytes on disk, but the catalog has never made it: the catalog is older than the data",
@@ -80,6 +83,7 @@ func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 	if !state.Broken && state.Fragment != f {
 		wrong("it has another fragment than the catalog says; a running cluster rebuilds it")
 	}
+	// A copy may lag behind the catalog's generation, so only a higher one is reported.
 	if state.Generation > row.Generation {
 		wrong("it has generation %d on disk but %d in the catalog: the catalog is older than the data",
 			state.Generation, row.Generation)
@@ -99,6 +103,8 @@ func (c *diskCheck) reportMissing(row *messages.VolumeRow) {
 // payload is the length of the records in a volume that ends at end.
 func payload(end uint64) int64 { return max(0, int64(end)-volume.DataStart) }
 
+// holdsReplica reports whether the disk should have a copy of a volume. A copy that is gone does not count if one of
+// the newest log entries removes it; confirmRemovals checks those.
 func (c *diskCheck) holdsReplica(row *messages.VolumeRow) bool {
 	if _, exists := c.states[model.VolumeID(row.Id)]; !exists && c.pendingRemovals[row.Id] {
 		return false
@@ -122,6 +128,7 @@ func (c *diskCheck) scanVolumes() {
 		if c.ctx.Err() != nil {
 			return
 		}
+		// checkFiles has already read as many bytes of records as the volume has.
 		if *c.covered[id] >= payload(state.End) {
 			continue
 		}

@@ -35,6 +35,7 @@ func FromCache(dir, revision string, verify bool) (all []Snapshot, err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err
 	}
+	// The patterns are for a dir that is a snapshot, the directory snapshots, a repository, a cache, and HF_HOME.
 	for _, pattern := range []string{".", "*", "snapshots/*", "*--*/snapshots/*", "hub/*--*/snapshots/*"} {
 		matches, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are well-formed
 		for _, match := range matches {
@@ -42,6 +43,7 @@ func FromCache(dir, revision string, verify bool) (all []Snapshot, err error) {
 			if !ok {
 				continue
 			}
+			// Import returns this error, so that one broken snapshot does not prevent the import of the others.
 			s.err = s.read(root, verify)
 			if strings.HasPrefix(s.Commit, revision) || slices.Contains(s.refs, revision) {
 				all = append(all, s)
@@ -107,6 +109,7 @@ func (s *Snapshot) read(root string, verify bool) error {
 			return err
 		}
 		f := upstream.File{Path: path, Size: size}
+		// A blob is named by the hash of its content. A plain file has no hash to check.
 		if blob, err := os.Readlink(filepath.Join(dir, path)); err == nil && verify {
 			f.Sum = filepath.Base(blob)
 		}
@@ -126,7 +129,8 @@ func readOptional(root, name string, limit int64) []byte {
 	return content
 }
 
-// openInside opens a regular file, unless its links lead out of the repository and the cache's shared blobs.
+// openInside opens a regular file, unless its links lead out of the repository and the cache's shared blobs. Otherwise
+// a link in a cache could make the import publish any file that the user can read.
 func openInside(root, path string) (_ *os.File, size int64, _ error) {
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {

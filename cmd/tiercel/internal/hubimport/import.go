@@ -57,7 +57,8 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	slices.SortFunc(s.files, func(a, b upstream.File) int { return strings.Compare(a.Path, b.Path) })
 	m := &importer{Snapshot: s, Options: o, c: c, dir: s.Repo.Directory()}
 	anyFile := []string{m.dir + s.files[0].Path} // inspect may clear the list
-	// An earlier publish may be visible, but still wait for the standby.
+	// A release from an earlier publish can be visible before the standby has it. confirm waits until it is as durable
+	// as an acknowledged write. Any path in the release serves for that.
 	confirm := func(r api.Release) error {
 		_, err := c.InRelease(r.ID).ConfirmMany(ctx, anyFile)
 		return err
@@ -65,6 +66,7 @@ func Import(ctx context.Context, c *tiercel.Client, s Snapshot, o Options) (Resu
 	if err := m.inspect(ctx); err != nil {
 		return Result{}, err
 	}
+	// The hub shows the id of a local release as its commit, whereas an imported release has the commit as its name.
 	if i := slices.IndexFunc(m.releases, func(r api.Release) bool { return r.ID == s.Commit }); i >= 0 {
 		own := m.releases[i] // the snapshot came from this cluster
 		return Result{Release: own, Existed: true, CommitFiles: s.total}, confirm(own)
@@ -163,6 +165,7 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 		Tags: tags, Move: m.moves(tags...),
 		Inactive: m.current.Name != m.Commit && !m.becomesMain(), Message: "Imported from " + m.origin,
 	}
+	// The publish fails if another release has become current since readReleases. An empty id requires that none is.
 	if !req.Inactive {
 		req.IfCurrent = &m.current.ID
 	}
@@ -172,8 +175,9 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	return m.c.Publish(ctx, req)
 }
 
-// becomesMain reports whether the import activates its release. It never displaces a local release, and a repeated
-// import does not undo a rollback.
+// becomesMain reports whether the import activates its release. The snapshot must be that of main. It replaces a
+// current release only if that was imported, too, and the commit is new here. So it never displaces a local release,
+// and a repeated import does not undo a rollback.
 func (m *importer) becomesMain() bool {
 	return slices.Contains(m.refs, mirroring.Main) &&
 		(m.current.ID == "" || (m.same.ID == "" && model.IsReleaseID(m.current.Name)))

@@ -59,5 +59,6 @@ func compile(patterns []string) *regexp.Regexp {
 		}
 		all = append(all, strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(p)))
 	}
+	// A pattern that is not valid UTF-8 would make MustCompile panic. Without patterns, no path matches.
 	return regexp.MustCompile(strings.ToValidUTF8("^("+strings.Join(all, "|")+")$", "."))
 }

@@ -48,6 +48,7 @@ func (m *importer) stage(ctx context.Context) (err error) {
 		}
 		for i, f := range chunk {
 			group.Go(func() error {
+				// sendParts holds two parts at a time. A request above bufferBytes could never be granted.
 				need := min(f.Size, 2*f.PartBytes(), bufferBytes)
 				if err := memory.Acquire(ctx, need); err != nil {
 					return err
@@ -85,6 +86,7 @@ func (m *importer) findStored(ctx context.Context, files []upstream.File) (map[s
 // stageFile reuses one of the candidates, or sends the file. It replaces any other hash of f by its SHA-256: only that
 // is verified by the cluster, and any publisher may have stored the candidates.
 func (m *importer) stageFile(ctx context.Context, f *upstream.File, candidates []stored) error {
+	// A file that fits into one part is kept in memory while it is hashed, so that it is read only once.
 	small := &bytes.Buffer{}
 	content := io.Discard
 	if f.Size <= f.PartBytes() {
@@ -98,6 +100,7 @@ func (m *importer) stageFile(ctx context.Context, f *upstream.File, candidates [
 	for _, s := range candidates {
 		equal := s.SizeBytes == f.Size && !s.InDoubt && s.SHA256 == f.Sum
 		from := m.c.InRelease(s.release)
+		// A staged file is already in place. One in a release is copied within the cluster, and sent if that fails.
 		if equal && (s.release == "" || from.Copy(ctx, s.Path, m.area+f.Path, f.Size, true) == nil) {
 			m.Progress.Moved(f.Size)
 			return nil
@@ -110,6 +113,7 @@ func (m *importer) stageFile(ctx context.Context, f *upstream.File, candidates [
 	if f.Size > f.PartBytes() {
 		return m.sendLarge(ctx, *f, o)
 	}
+	// The file has not been read yet if its SHA-256 was known.
 	if small.Len() == 0 {
 		if err := m.verify(ctx, f, small); err != nil {
 			return err
@@ -167,6 +171,7 @@ func (m *importer) sendLarge(ctx context.Context, f upstream.File, o tiercel.Put
 		parts, _ := u.Stored()
 		_, err = u.CompleteWithHash(ctx, parts, f.Sum)
 	}
+	// The stored parts do not make up the file, so the upload is not worth resuming.
 	if model.CodeOf(err) == model.CodeConflict || model.CodeOf(err) == model.CodeCorrupt {
 		_ = m.c.AbortUpload(ctx, u.ID()) // otherwise the next attempt does
 	}

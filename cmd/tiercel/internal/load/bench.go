@@ -133,6 +133,7 @@ func (b *bench) connect(ctx context.Context) error {
 		c.client = made
 		b.connections = append(b.connections, c)
 		group.Go(func() error {
+			// The file does not exist. The request only opens the connection.
 			_, _, err := made.Find(ctx, b.o.Dir+"nothing")
 			return err
 		})
@@ -196,6 +197,7 @@ func (b *bench) measure(ctx context.Context, w Workload) (Result, error) {
 	b.run(ctx, p)
 	result := p.result()
 	if w == Delete {
+		// The request with the number n deletes stored[n], so the files that were tried are the first ones.
 		sent := p.all.Latency.Count() + p.all.Failed()
 		b.stored = b.stored[sent:] // also forget the files whose deletion failed
 		if b.o.Duration > 0 && int64(sent) == p.limit {

@@ -92,6 +92,7 @@ func (b *bench) run(ctx context.Context, p *phase) {
 	p.parts = map[Workload]*tally{Put: newTally(), Get: newTally(), Delete: newTally()}
 	p.running, p.stop = context.WithCancel(ctx)
 	defer p.stop()
+	// Requests do not end with ctx or p.running, which only prevent new ones.
 	requests, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
 	// After an interruption, let short requests finish so that their outcome is known. Cancel the rest after Grace.
@@ -119,12 +120,14 @@ func (c *connection) request(user, requests context.Context, p *phase, n uint64)
 	case user.Err() != nil && ctx.Err() != nil:
 		o.Code = codeUnfinished
 		return o
+	// err is only the cancellation by retried. Count the error that caused the retry.
 	case c.gaveUp != nil:
 		err = c.gaveUp
 	}
 	code := cmp.Or(model.CodeOf(err), model.CodeInternal)
 	c.count(func(t *tally) {
 		t.first[code] = cmp.Or(t.first[code], err)
+		// A request that was abandoned at the end of the phase has not used up its retries, so its error is not fatal.
 		if c.gaveUp == nil && isFatal(err) {
 			p.fatal = cmp.Or(p.fatal, err)
 			p.stop()

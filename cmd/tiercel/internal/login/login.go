@@ -55,7 +55,8 @@ func (l *Login) accept(ctx context.Context, response *oauth2.Token, nonce string
 	if nonce != "" && token.Nonce != nonce {
 		return errors.New("the ID token belongs to another sign-in: its nonce differs")
 	}
-	// A request in flight fails when its token expires. Refreshing halfway leaves each request half the lifetime.
+	// A request in flight fails when its token expires. Refreshing halfway leaves each request half the lifetime. Only
+	// the lifetime is taken from the token, because the issuer's clock may differ from this one.
 	lifetime := token.Expiry.Sub(cmp.Or(token.IssuedAt, now))
 	now = now.Round(0) // the monotonic clock stops while a laptop sleeps
 	l.IDToken = raw

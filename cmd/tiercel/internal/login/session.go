@@ -38,6 +38,7 @@ func (s Store) Open(servers string) (*Session, error) {
 		return nil, nil // HOME belongs to another user, as it may under sudo
 	}
 	for _, l := range all {
+		// The client may send the token to any of the servers, so the login must cover each of them.
 		if len(slices.DeleteFunc(origins(servers), l.covers)) == 0 {
 			return &Session{store: s, now: time.Now, login: l}, nil
 		}
@@ -67,6 +68,7 @@ func (s *Session) Token(ctx context.Context) (string, error) {
 	return "", model.Errorf(model.CodeUnauthenticated, "", "your login has expired: %w; run 'tiercel login'", cause)
 }
 
+// due reports whether a refresh is possible and should be tried now.
 func (s *Session) due() bool {
 	now := s.now()
 	pause := retryWhenExpired

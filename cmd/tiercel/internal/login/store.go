@@ -25,6 +25,7 @@ type Store string
 func UserStore(getenv func(string) string) Store {
 	home := cmp.Or(getenv("HOME"), getenv("USERPROFILE")) // the latter is that of Windows
 	dir := cmp.Or(getenv("XDG_CONFIG_HOME"), filepath.Join(home, ".config"))
+	// Without a home directory, the path would be relative to the working directory.
 	if !filepath.IsAbs(dir) {
 		return ""
 	}

@@ -32,6 +32,7 @@ func (s Store) Bind(servers, issuer, clientID string, consent Consent) error {
 	var refusal error
 	err := editList(file, func(all []*binding) []*binding {
 		i := slices.IndexFunc(all, func(b *binding) bool { return b.Issuer == issuer && b.ClientID == clientID })
+		// A known client needs no --trust, but one that is given must match. An unknown client always needs it.
 		switch {
 		case i >= 0 && (consent.Client == "" || consent.Client == clientID+"@"+issuer):
 			refusal = all[i].extend(servers, consent)
