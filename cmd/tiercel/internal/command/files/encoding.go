@@ -134,6 +134,8 @@ files stay compressed and encrypted.
 			return err
 		}
 		old := applyingRule(rules, prefix)
+		// Without its last byte, the prefix no longer matches its own rule. That finds the rule that applies
+		// afterwards.
 		summary := changeText(prefix, old, applyingRule(rules, prefix[:len(prefix)-1]))
 		if dryRun {
 			estimate, err := c.Conn.RemoveEncodingEstimate(c.Context(), prefix)
@@ -145,7 +147,8 @@ files stay compressed and encrypted.
 	return cmd
 }
 
-// applyingRule returns the rule with the longest prefix of a path, or the zero rule.
+// applyingRule returns the rule with the longest prefix of a path, or the zero rule. It relies on the list being sorted
+// by prefix, so that the last match is the longest.
 func applyingRule(list api.EncodingRules, path string) (rule api.EncodingRule) {
 	for _, r := range list.Rules {
 		if strings.HasPrefix(path, r.Prefix) {
@@ -175,6 +178,7 @@ func perHostText(s model.Scheme) string {
 	if s.PerHost() == 1 {
 		return ""
 	}
+	// A lost host takes up to PerHost fragments with it, and Parity fragments may be lost.
 	hosts := s.Parity() / s.PerHost()
 	text := fmt.Sprintf("these files survive the loss of %s or %s", cli.Count(hosts, "host"),
 		cli.Count(s.Parity(), "disk"))

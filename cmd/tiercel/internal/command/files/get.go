@@ -89,16 +89,19 @@ release, all files are verified against that id, so the server need not be trust
 	return cmd
 }
 
+// pinnedAddress matches DIRECTORY@ID/REST, in which a release is named by its full id.
 var pinnedAddress = regexp.MustCompile(`(?s)^(.*?[^/])@([0-9a-f]{40})(/.*)?$`)
 
-// sourceOfGet returns the path to fetch, and sets its release. The server resolves an address, but cannot change the
-// meaning of one that has an id.
+// sourceOfGet returns the path to fetch, and sets its release in o. An address is a path that names a release, such as
+// /models/llm@v2. The server resolves it. But if it has a full id, directory and id are taken from the argument, so
+// that the files are verified against what the user has typed.
 func sourceOfGet(c *cli.Call, o *transfer.GetOptions) (string, error) {
 	source := c.Args[0]
 	release, address, err := chosenRelease(c, source)
 	o.Release = release
 	switch pin := pinnedAddress.FindStringSubmatch(source); {
 	case err != nil || c.Changed("release"):
+	// The server says that this is a plain path. Accepting that would let it bypass the verification.
 	case pin != nil && !o.TrustServer && address == nil:
 		err = model.Errorf(model.CodeNotFound, "get "+source,
 			"%s has no such release; if this is a plain path, %s", pin[1], transfer.TrustAdvice)

@@ -105,6 +105,7 @@ func (f *importFlags) run(c *cli.Call) error {
 		}
 		c.Notef("%s@%.7s was not imported: %v", s.Repo, s.Commit, err)
 	}
+	// The patterns need not match in every snapshot of a cache, so empty ones fail the command only if all are empty.
 	if failed > 0 || empty == len(snapshots) {
 		return fmt.Errorf("%d of %d snapshots were not imported", failed+empty, len(snapshots))
 	}

@@ -103,6 +103,8 @@ func carryVersions(c *cli.Call, rule, old *api.LifecycleRule) error {
 	if !c.Changed("keep-versions") {
 		rule.KeepVersionsSeconds = old.KeepVersionsSeconds
 	}
+	// nil means that the time is inherited, and 0 forever. The number of newest versions to keep is an exception to an
+	// expiry, so it needs a time in the same rule.
 	switch expires := rule.KeepVersionsSeconds != nil && *rule.KeepVersionsSeconds != 0; {
 	case expires && !c.Changed("keep-newest-versions"):
 		rule.KeepNewestVersions = old.KeepNewestVersions
@@ -150,6 +152,7 @@ then apply to its files; --dry-run shows their effect.
 // findRule returns the rule with exactly this prefix, or nil.
 func findRule(c *cli.Call, prefix string) (rule *api.LifecycleRule, tenant string, err error) {
 	list, err := c.Conn.Lifecycle(c.Context(), prefix)
+	// The list has the rules at and below the prefix, in order. So an exact match comes first.
 	if len(list.Rules) > 0 && list.Rules[0].Prefix == prefix {
 		rule = &list.Rules[0]
 	}
@@ -227,6 +230,7 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 		err = cli.Usagef("--keep-newest-versions %d must be at most %d", rule.KeepNewestVersions, model.MaxKeptVersions)
 	case given("after") && !given("to-tier"):
 		err = cli.Usagef("--after needs --to-tier; to delete files by age, use --expire-after")
+	// --keep-newest-versions 0 leaves the rule empty here, but is an action: carryVersions then drops the old number.
 	case rule == api.LifecycleRule{Prefix: rule.Prefix} && !given("keep-newest-versions"):
 		err = cli.Usagef("give an action, such as --expire-after, --to-tier or --evict; " +
 			"'tiercel storage lifecycle rm' removes a rule")

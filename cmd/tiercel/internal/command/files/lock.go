@@ -49,6 +49,7 @@ Without them, new versions get none. Existing versions keep their locks.`,
 		switch {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
+		// Without both flags, the directory gets no default retention. With one of them, both must be valid.
 		case mode+period != "" && (!retains(mode) || !ok || span < time.Second):
 			return cli.Usagef(
 				"a default retention needs --mode governance or compliance, and --for, such as 12h or 30d")

@@ -43,6 +43,8 @@ for a file, {"prefix":…} for a directory.`,
 		if err != nil {
 			return err
 		}
+		// An address such as /models/llm@v2 names a release. Its files are listed under the real directory, and printed
+		// under the address again. Shown changes nothing if address is nil.
 		listed := path
 		if address != nil {
 			listed = address.Real(path)
@@ -90,6 +92,7 @@ func listEntries(c *cli.Call, path, release string, recursive bool) (iter.Seq2[t
 	if starred || strings.HasSuffix(prefix, "/") {
 		return conn.List(c.Context(), prefix, delimiter), nil
 	}
+	// A path can be both a file and a directory, so both are listed.
 	file, found, err := conn.Find(c.Context(), prefix)
 	if err != nil {
 		return nil, err

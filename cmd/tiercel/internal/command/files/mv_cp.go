@@ -44,6 +44,8 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
   tiercel %[1]s /models/a.bin /projects/x/
   tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand) + example,
 	}, func(c *cli.Call) error {
+		// An address such as /models/llm@v2 names a release, which would hide files written there. As the source of a
+		// copy, it would yield the plain files at that path, and not those of the release.
 		if err := rejectAddress(c, c.Args[1]); err != nil {
 			return err
 		}
@@ -62,6 +64,7 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
 		sum, err := transfer.Relocate(c.Context(), c.Conn, c.Args[0], c.Args[1], o)
 		if !o.Overwrite && !c.JSON &&
 			slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
+			// Deferred, so that the advice follows the failures that report prints.
 			defer c.Note("--overwrite replaces existing files at TO")
 		}
 		return report(c, past, false, sum, err)

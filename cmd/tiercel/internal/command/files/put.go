@@ -60,6 +60,7 @@ files are kept, and the same command resumes with them.`,
 		if o.Meta, err = parseMeta(meta); err != nil {
 			return err
 		}
+		// An address such as /models/llm@v2 names a release, which would hide files written there.
 		if err := rejectAddress(c, c.Args[len(c.Args)-1]); err != nil {
 			return err
 		}
@@ -100,6 +101,7 @@ func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {
 	o.IfCurrent = ifCurrent(c)
 	progress, stop := c.WatchProgress("storing")
 	o.Progress = progress
+	// The progress bar ends when the server begins to hash, or else when PutRelease returns.
 	stop = sync.OnceFunc(stop)
 	o.Hashing = func(p api.HashProgress) {
 		stop() // the upload is complete

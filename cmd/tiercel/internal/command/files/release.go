@@ -46,6 +46,8 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 		request.Name = c.Args[1]
 		request.IfCurrent = ifCurrent(c)
 		request.From = cli.RemotePath(request.From)
+		// An empty value, as from an unset shell variable, must not count as an omitted flag: the command would publish
+		// other files, replace the current release, or skip the check.
 		if c.Changed("from") && request.From == "" {
 			return cli.Usagef("--from is empty; name the staging directory, or omit the flag")
 		}
@@ -84,6 +86,8 @@ func addIfCurrent(cmd *cli.Command) {
 	cmd.Flags().String("if-current", "", "fail unless the release `NAME` is current; '' requires that none is")
 }
 
+// ifCurrent returns the value of --if-current, or nil without the flag. An empty value is a condition, too: that no
+// release is current.
 func ifCurrent(c *cli.Call) *string {
 	if !c.Changed("if-current") {
 		return nil
@@ -137,6 +141,7 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 				state = append(state, "current")
 			}
 			if r.UpstreamFiles > 0 {
+				// A mirrored release fetches its files on demand. Files also counts the stored listing of the commit.
 				state = append(state, fmt.Sprintf("%d of %d fetched", r.Files-1, r.UpstreamFiles))
 			}
 			if r.Keep {
@@ -147,6 +152,7 @@ If PATH has none, it lists the directories below PATH that have releases.`,
 			}
 			title, _, _ := strings.Cut(r.Message, "\n")
 			commit := r.ID // as the hub shows it
+			// An imported or mirrored release is named by its upstream commit.
 			if model.IsReleaseID(r.Name) {
 				commit = r.Name
 			}
@@ -297,6 +303,8 @@ as 'tiercel release ls' shows it, or a full id.`,
 		if err != nil {
 			return err
 		}
+		// Deleting by id removes the release that was listed, even if its name has a new meaning by now. The server
+		// refuses an id that several releases share; the name is then used, if the user has given it.
 		err = c.Conn.DeleteRelease(c.Context(), r.Directory, r.ID)
 		if model.ReasonOf(err) == "shared_id" && r.Name == c.Args[1] {
 			err = c.Conn.DeleteRelease(c.Context(), r.Directory, r.Name)

@@ -72,6 +72,7 @@ func printRollback(c *cli.Call, steps []api.VersionRef, outcome string) error {
 		return nil
 	}
 	for _, step := range steps {
+		// The file did not exist at the chosen moment.
 		if step.Version == 0 {
 			fmt.Fprintf(c, "delete   %s\n", step.Path)
 		} else {

@@ -58,6 +58,7 @@ func setVersioningCommand(state string, cmd *cli.Command) *cli.Command {
 		switch span, ok := cli.ParseSpan(keep); {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
+		// For "forever", span is 0, which the API takes as no expiry. Without the flag, nil keeps the present time.
 		case keep == "forever" || (ok && span >= time.Second):
 			change.KeepSeconds = new(uint64(span.Seconds()))
 		case keep != "":

@@ -88,8 +88,9 @@ func nearSettings(key string, known []string) string {
 	return "; did you mean " + strings.Join(near, " or ") + "?"
 }
 
-// settingsOf are the values of a configuration by their full names, and why some of them
-// have no effect. The values come from the raw answer, because a newer server has settings that api.Config lacks.
+// settingsOf returns the values of a configuration by their full names. idle has the keys that have no effect at the
+// current licence level, each with the reason. The values come from the raw answer, because a newer server has settings
+// that api.Config lacks.
 func settingsOf(now api.Config, answer json.RawMessage) (values map[string]any, idle map[string]string, err error) {
 	if values, err = flatten(answer); err != nil {
 		return nil, nil, err

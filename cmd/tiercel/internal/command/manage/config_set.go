@@ -41,6 +41,7 @@ version (the index in the log of the last change).`,
 		if err != nil {
 			return &cli.UsageError{Err: err, Hint: hint}
 		}
+		// Every change is conditional on a version. Without the flag, that is the current one.
 		if !c.Changed("if-version") {
 			now, err := c.Conn.Config(c.Context())
 			if err != nil && model.CodeOf(err) != model.CodeNotFound { // not found: there is no version yet
@@ -102,6 +103,7 @@ func patchOf(args []string) (api.ConfigChange, error) {
 	if len(problems) == 0 {
 		return patch, nil
 	}
+	// The server will not see this patch, so the unknown keys are reported here, with the other problems.
 	return nil, joinProblems(append(problems, unknown...))
 }
 

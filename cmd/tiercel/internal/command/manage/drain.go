@@ -63,7 +63,8 @@ func (d *drain) run(c *cli.Call) error {
 	}
 	answer, err := d.ofWorker(c, name)
 	owner, _, isDisk := strings.Cut(name, ":")
-	// The workers of a host share its name by default, which makes the name invalid for a single worker.
+	// The name is tried as a worker first, and then as a host. The workers of a host share its name by default, which
+	// makes it invalid for a single worker. If there is no such host either, the first error is reported.
 	if code := model.CodeOf(err); !isDisk && (code == model.CodeNotFound || code == model.CodeInvalidArgument) {
 		if hostErr := d.ofHost(c, name); model.CodeOf(hostErr) != model.CodeNotFound {
 			return hostErr
@@ -77,12 +78,14 @@ func (d *drain) run(c *cli.Call) error {
 	case c.JSON && c.Raw != nil:
 		return c.ShowRaw(nil, nil)
 	}
+	// A drain was cancelled. For JSON, this is reached only if the response had no body, so a result is built here.
 	drained, _ := c.Conn.Worker(c.Context(), owner) // only for its id
 	result := map[string]any{"worker_id": cmp.Or(drained.WorkerID, messages.NodeOf(owner)), "draining": false}
 	return c.Result(result, nil, "%s accepts new data again\n", name)
 }
 
-// checksFirst reports whether a shortage keeps the drain from starting. In a script it does not.
+// checksFirst reports whether a dry run precedes the drain, and stops it if too few hosts would remain. That applies
+// only on a terminal: a script gets the warnings, and the drain starts.
 func (d *drain) checksFirst(c *cli.Call) bool { return !d.dryRun && !d.yes && cli.IsTerminal(c.Stderr) }
 
 // ofWorker sends the request for a worker, or for one of its disks.

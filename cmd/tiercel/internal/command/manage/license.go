@@ -65,6 +65,7 @@ func verifyLicenseCommand() *cli.Command {
 		if err := l.CheckValid(now, ""); err != nil {
 			return err
 		}
+		// There is no cluster here, so the number of workers is 0.
 		info := license.Describe(l.Facts(), 0, now)
 		shown := api.License{
 			Level: info.Level, State: info.State, ID: &l.ID, Customer: &l.Customer, Key: &l.Key,

@@ -81,11 +81,13 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	l.Issued = l.Issued.UTC().Truncate(time.Second)
 	l.Expires = l.Issued.Add(i.valid)
 	if i.end != "" {
+		// A date is the last valid day, so the licence expires at the next midnight.
 		if l.Expires, err = readMoment("--expires", i.end, 1); err != nil {
 			return "", err
 		}
 	}
 	l.Expires = l.Expires.UTC().Truncate(time.Second)
+	// MaxWorkers returns the lower of the flag and the level's limit. So they differ if the flag would have no effect.
 	if most := license.Of(l.Facts()).MaxWorkers(); l.MaxWorkers > 0 && most != l.MaxWorkers {
 		return "", cli.Usagef("--max-workers %d is not below the limit of the level %s", l.MaxWorkers, i.level)
 	}

@@ -51,6 +51,7 @@ func licenseTable(d *api.License, ofCluster bool) string {
 	}
 	row("workers", "%s", most)
 	for _, f := range license.Features() {
+		// The limit on workers has its own row above.
 		if value, given := d.Features[string(f)]; given && f != license.DataWorkers {
 			row("feature", "%s: %s", f.Title(), featureText(value))
 		}

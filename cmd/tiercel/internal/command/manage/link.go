@@ -130,6 +130,7 @@ the link was added. For other directories or another mode, remove the link and a
 		if f.limit != "" {
 			change.Limit = &rate
 		}
+		// An empty name is a change, too, so the value does not tell whether the flag was given.
 		if cmd.Flags().Changed("token-name") {
 			change.TokenName = &f.tokenName
 		}

@@ -106,6 +106,7 @@ func describeAmount(a api.LinkAmount) string {
 
 // tenths rounds seconds to a tenth.
 func tenths(seconds float64) time.Duration {
+	// The limit keeps the conversion from overflowing.
 	return time.Duration(min(seconds, 1e9) * float64(time.Second)).Round(100 * time.Millisecond)
 }
 

@@ -32,6 +32,9 @@ files are held. It reads no content; 'tiercel cluster scrub' does that in each c
 	}, func(c *cli.Call) error {
 		began := time.Now()
 		l, err := await(c, "compare", func(l api.Link) bool {
+			// Under constant writes the backlog is never empty. The earlier changes have then arrived once the lag is
+			// shorter than the time since the start. Held files and differences fail the command anyway, so they end
+			// the wait.
 			arrived := l.Backlog.Files == 0 || (l.CompleteUntil != nil && l.LagSeconds < time.Since(began).Seconds())
 			return !l.Comparing && l.Comparison != nil && (arrived || l.Held > 0 || l.Comparison.Differences > 0)
 		})

@@ -65,11 +65,14 @@ func startMaintenance(c *cli.Call, request api.MaintenanceRequest, wait time.Dur
 	if refusal, ok := errors.AsType[*model.Error](err); ok && refusal.Code == model.CodeConflict {
 		refusal.Message += "; --force starts it anyway"
 	}
+	// A start that was forced despite blockers does not wait for the host to become safe. A blocker is a reason why a
+	// stop would do harm; pending work, such as moving the master away, ends by itself.
 	if err == nil && !request.DryRun && (len(m.Blockers) == 0 || !request.Force) {
 		m, err = awaitSafe(c, m, wait)
 	}
 	err = c.Show(m, err, func() {
 		switch {
+		// Until is nil after a dry run, unless the host is in maintenance already.
 		case m.Until != nil:
 			fmt.Fprintf(c, "%s is in maintenance until %s: %s\n", m.Host, until(m), verdict(m))
 		case len(m.Blockers) == 0:
@@ -93,6 +96,7 @@ func awaitSafe(c *cli.Call, m api.Maintenance, wait time.Duration) (api.Maintena
 			return m, err
 		}
 		list, err := c.Conn.Maintenance(c.Context())
+		// This is expected while the leadership moves away from the host.
 		if model.CodeOf(err) == model.CodeNoMaster {
 			continue
 		} else if err != nil {

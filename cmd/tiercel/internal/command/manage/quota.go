@@ -139,6 +139,7 @@ func removeQuotaCommand() *cli.Command {
 		if err := checkTenantArgument(c.Args[0]); err != nil {
 			return err
 		}
+		// A pointer to nil is sent as null, which removes the limit. A nil field leaves the limit as it is.
 		change := api.QuotaChange{Tenant: c.Args[0], LimitFiles: new(*int64)}
 		if !onlyFiles {
 			change.LimitBytes = new(*int64)

@@ -46,6 +46,7 @@ func tierArgument(text string) (int, error) {
 
 // showTiers prints all tiers, or only one.
 func showTiers(c *cli.Call) error {
+	// Without an argument this fails, and only is 0, which selects all tiers.
 	only, err := tierArgument(c.Arg())
 	if err != nil && len(c.Args) > 0 {
 		return err
@@ -149,6 +150,7 @@ func (f *tierFlags) fields(c *cli.Call) (api.TierChange, error) {
 		n, err := strconv.ParseUint(number.text, 10, 32)
 		switch {
 		case number.text == "default":
+			// It is sent as null, which resets the field to its default.
 			fields[number.key] = nil
 		case err != nil:
 			return nil, cli.Usagef("--%s %q is neither a number nor the word default", number.flag, number.text)

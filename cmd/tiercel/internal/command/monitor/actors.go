@@ -53,6 +53,8 @@ func printActors(out io.Writer, list api.Actors) error {
 			rest = rest[end:]
 		}
 	}
+	// printTree needs each actor to be followed directly by its descendants. Comparing whole paths would put "a-b"
+	// between "a" and "a/c".
 	slices.SortStableFunc(list.Actors, func(a, b api.Actor) int {
 		return cmp.Or(cmp.Compare(a.NodeName, b.NodeName), cmp.Compare(a.Node, b.Node),
 			slices.Compare(strings.Split(a.Path, "/"), strings.Split(b.Path, "/")))

@@ -33,7 +33,8 @@ func disksOf(workers ...worker) (disks []disk) {
 
 func (d disk) name() string { return cmp.Or(d.of.Name, d.of.WorkerID) + ":" + d.Path }
 
-// condition returns the state of the disk, unless that is outdated.
+// condition returns the state of the disk. That comes from its worker, so it is replaced if the worker is down, and
+// "healthy" is not trusted while the worker is silent or its role is unknown.
 func (d disk) condition() string {
 	switch {
 	case d.of.down():
@@ -188,6 +189,7 @@ If the worker's settings name the disk, delete it there, too.`,
 	}, func(c *cli.Call) error {
 		remove := func(force bool) error { return c.Conn.RemoveDisk(c.Context(), c.Args[0], force) }
 		warnings, err := removeOrForce(c, c.Args[0], force, remove)
+		// The disk works and has content. Once it is drained, the removal needs no force.
 		if model.ReasonOf(err) == model.ReasonNotDrained {
 			if err = drainDisk(c, c.Args[0]); err == nil {
 				err = remove(false)
@@ -247,6 +249,7 @@ func removeOrForce(c *cli.Call, target string, force bool, remove func(force boo
 	if model.CodeOf(err) != model.CodeConflict {
 		return []string{}, err
 	}
+	// A disk that only needs a drain still works, so no loss is previewed for it.
 	if refusal, ok := errors.AsType[*model.Error](err); ok && model.ReasonOf(err) != model.ReasonNotDrained {
 		refusal.Message += previewLoss(c, target)
 	}

@@ -62,6 +62,7 @@ func (v *eventsRun) run(c *cli.Call) (err error) {
 		}
 	}
 	if v.follow {
+		// An interrupt is the normal end of --follow, and no error.
 		if err := c.Conn.FollowEvents(c.Context(), v.after, v.print); c.Context().Err() == nil {
 			return err
 		}
@@ -70,6 +71,7 @@ func (v *eventsRun) run(c *cli.Call) (err error) {
 }
 
 func (v *eventsRun) print(e api.Event) error {
+	// Ids are consecutive, so a gap means that the cluster has discarded old events.
 	if v.after != 0 && e.ID > v.after+1 {
 		v.c.Notef("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1)
 	}

@@ -49,6 +49,7 @@ of the tier takes writes.`,
 			tier = strconv.Itoa(int(asked))
 		}
 		answer, err := c.Conn.Explain(c.KeepRaw(), c.Args[0], bytes, tier, from)
+		// An error that quotes this name means that the server does not know the worker.
 		if from != "" && err != nil && strings.Contains(tiercel.Message(err), fmt.Sprintf("worker %q", from)) {
 			return cli.Usagef(
 				"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)
@@ -130,6 +131,8 @@ func (e *explanation) printWorkers(out io.Writer) {
 	for row, k := range cli.Table(out, header, e.Workers) {
 		verdict := ""
 		refusal := cli.Text(k.Refusal)
+		// Place is the disk's position in the choice for a new volume, and Refusal the filter that excludes it. A disk
+		// with neither is eligible, but was not chosen.
 		switch {
 		case k.Place != nil:
 			verdict = fmt.Sprint(*k.Place)

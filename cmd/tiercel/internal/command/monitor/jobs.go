@@ -81,6 +81,7 @@ func listJobs(c *cli.Call, kind, state string, all bool) error {
 		}
 		shown := jobview.JobsOf(list.Jobs)
 		if !all {
+			// Leaves describes the work that a job could not do. An ended job with such work stays in the list.
 			shown = slices.DeleteFunc(shown, func(j jobview.Job) bool { return j.Ended() && j.Leaves() == "" })
 		}
 		for _, j := range shown {

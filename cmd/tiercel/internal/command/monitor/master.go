@@ -73,6 +73,7 @@ func awaitMaster(ctx context.Context, conn *tiercel.Client, id, name string) (m 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for err == nil {
+		// Errors of this request are ignored. Only the end of ctx, which Sleep reports, ends the loop.
 		if m, err := conn.Master(ctx); err == nil && m.WorkerID == id {
 			return m, nil
 		}

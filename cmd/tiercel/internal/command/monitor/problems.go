@@ -32,6 +32,8 @@ func (t problem) print(out io.Writer) {
 func (s *clusterStatus) printProblems(out io.Writer) {
 	all := s.Warnings
 	switch {
+	// The server's warnings are printed as they are. Without any, one is derived from the state, so that an unhealthy
+	// cluster always shows a problem.
 	case len(all) > 0:
 	case s.State == "healthy":
 		return

@@ -90,6 +90,7 @@ func (d *dropping) page(files []api.AffectedFile) error {
 		for n < len(files) && files[n].Tenant == files[0].Tenant {
 			n++
 		}
+		// The list is sorted by tenant, and each run of files gets a client for its tenant.
 		d.c.Options.Tenant = files[0].Tenant
 		conn, err := cli.NewClient(d.c.Options)
 		if err != nil {
@@ -119,6 +120,8 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 				done[i] = &dropped{f, false, "in a release of " + f.ReleaseDirectory}
 				return nil
 			}
+			// The last argument is dryRun. The context is not that of the group, so a deletion in flight finishes and
+			// is reported even if another one fails.
 			kept, err := conn.DropUnreadable(d.c.Context(), f.Path, f.Version, !d.yes)
 			if err == nil {
 				done[i] = &dropped{f, d.yes && kept == "", kept}

@@ -35,6 +35,7 @@ none, or if no node answers.`,
 		err = c.ShowRaw(err, func() {
 			s.printProblems(c)
 			var list api.WorkerList
+			// The lines for each host are shown only if some worker has several disks.
 			if s.Disks != nil && s.Workers != nil && s.Disks.Total > s.Workers.Total {
 				list, _ = c.Conn.Workers(c.Context()) // without it, only the counts are shown
 			}
@@ -51,6 +52,7 @@ none, or if no node answers.`,
 func (s clusterStatus) table(disks []disk) string {
 	var b strings.Builder
 	row := cli.RowPrinter(&b, 10)
+	// After a failover, the states of the workers are those in the log until they report to the new master.
 	if s.State == "healthy" && s.warns(warning.WorkersUnreported) {
 		row("state", "healthy, not confirmed yet")
 	} else {
@@ -78,6 +80,8 @@ func (s clusterStatus) table(disks []disk) string {
 	if c := s.Capacity; c != nil {
 		row("capacity", "%s free of %s, %s used", cli.Bytes(c.FreeBytes), cli.Bytes(c.TotalBytes),
 			cli.Bytes(c.UsedBytes))
+		// FreeBytes is what every tier may write. The reserve is further space for tiers 1 and 2, and is shown only
+		// once it is the larger part.
 		if c.ReservedBytes > c.FreeBytes {
 			row("reserved", "%s more for tiers 1 and 2", cli.Bytes(c.ReservedBytes))
 		}
@@ -123,7 +127,8 @@ func (s clusterStatus) table(disks []disk) string {
 	return b.String()
 }
 
-// printArchive prints what is left if the log is lost.
+// printArchive prints what a recovery could use if the log is lost: the archive, which is a checkpoint of the catalog
+// and a journal of later changes, and the last backup.
 func (s clusterStatus) printArchive(row func(name, format string, args ...any)) {
 	if r := s.Archive; r != nil {
 		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,

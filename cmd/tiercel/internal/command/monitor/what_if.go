@@ -98,10 +98,12 @@ func printWhatIf(out io.Writer, a api.WhatIf, harm string) {
 
 // survivalText says in one sentence what tier 1 and the log survive.
 func survivalText(s api.Survival) string {
+	// The fields count the further losses that are survived. A negative one means that too much is lost already.
 	if s.Hosts < 0 {
 		return "some files of tier 1 are unavailable now"
 	}
 	var survived, fatal []string
+	// The order is that of durability.Level, so fatal[0] is the smallest loss that is not survived.
 	for i, n := range []int{s.Disks, s.Hosts, s.Racks, s.Datacenters} {
 		if level := durability.Level(i).String(); n > 0 {
 			survived = append(survived, cli.Count(n, level))

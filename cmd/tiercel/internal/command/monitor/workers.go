@@ -57,6 +57,7 @@ Removed workers are shown only with --all or --output json.`,
 			if !all {
 				shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
 			}
+			// Unchecked means that there is no master, so the states in the list may be stale.
 			if list.Unchecked {
 				probeNodes(c.Context(), c.Conn, shown)
 			}
@@ -98,7 +99,7 @@ func printWorkers(out io.Writer, workers []worker) {
 	}
 }
 
-// listedDisks returns the worker's disks, or nil if its data directory is the only one.
+// listedDisks returns the worker's disks, or nil if its data directory is the only one. That disk has the worker's id.
 func (w *worker) listedDisks() []disk {
 	if len(w.Disks) == 1 && w.Disks[0].DiskID == w.WorkerID {
 		return nil
@@ -118,6 +119,7 @@ func (w *worker) condition(now time.Time) string {
 		return "left (removed by an operator)"
 	case w.recovering():
 		return state + ", recovering"
+	// Sizes come with heartbeats, so this master has had none from the worker yet.
 	case w.State == "healthy" && w.TotalBytes == nil && w.SilentSince == nil:
 		return "healthy, has not reported yet"
 	case w.down() && !w.Draining && w.MaintenanceUntil == nil:
@@ -269,6 +271,7 @@ audit/ from its data directory before you erase the disk.`,
 		}
 		id := cmp.Or(w.WorkerID, c.Args[0])
 		already := w.State == "left"
+		// The warnings before and after are compared, to show only the shortages that the removal causes.
 		before := warningsNow(c.Context(), c.Conn)
 		remove := c.Conn.RemoveWorker
 		if riskQuorum {

@@ -59,6 +59,7 @@ settings are wrong.`,
 		case err != nil:
 			return cli.Usage(err)
 		case check:
+			// The settings name no credentials, but the data directory has had some, so the node still requires them.
 			if cfg.StaysClosed() {
 				fmt.Fprintln(c.Stderr, "note: "+config.ClosedNotice)
 			}
@@ -97,6 +98,7 @@ func runNode(c *cli.Call, cfg config.Server) error {
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
 	}
+	// If the node has asked for a restart, this replaces the process and does not return. Otherwise it returns err.
 	return serve.StartAgain(err)
 }
 
@@ -141,6 +143,7 @@ func explainServer(c *cli.Call, cfg config.Server) error {
 		return cli.Usage(err)
 	}
 	for i, e := range list {
+		// No setting names the address, so show the one that the node would choose.
 		if e.Name == "advertise" && cfg.ChoosesAddress() {
 			list[i].Value = serve.Advertised(c.Context(), cfg)
 		}

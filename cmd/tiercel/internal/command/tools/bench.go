@@ -201,6 +201,7 @@ const cleaningPasses = 5
 // removeBench deletes the benchmark's files. It runs even if the load was interrupted; a new interruption stops it.
 func removeBench(c *cli.Call, report *load.Report) error {
 	ctx := c.Context()
+	// Ctrl-C has ended the load, but not the cleanup. A second one ends the process.
 	if ctx.Err() != nil {
 		ctx = context.WithoutCancel(ctx)
 	}

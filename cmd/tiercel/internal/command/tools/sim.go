@@ -76,6 +76,7 @@ func (f *simFlags) params(c *cli.Call) (simtest.Params, error) {
 	faults, err := simtest.FaultsNamed(f.faults, f.Nodes)
 	p := f.Params
 	p.Faults = faults
+	// The empty pattern matches every name, so the seed may vary all tunable limits. nil would keep their defaults.
 	p.Knobs = regexp.MustCompile("")
 	if f.log {
 		p.Log = slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -95,6 +96,7 @@ func simulate(c *cli.Call, f *simFlags) error {
 	for n := range f.runs {
 		p.Seed = f.seed + n
 		out := simtest.Run(p)
+		// The second run only checks that the hash is the same, and would repeat all output.
 		quiet := p
 		quiet.Log = nil
 		quiet.Trace = nil
