@@ -44,6 +44,21 @@ func TestBatchStat_DoubtsContentWithoutASoundReplica(t *testing.T) {
 	assert.True(t, inDoubt(stat))
 }
 
+// An upload that skipped such a file as unchanged would leave it unreadable.
+func TestBatchStat_DoubtsCodedContentWithTooFewSoundFragments(t *testing.T) {
+	scheme, err := model.ParseScheme("2+1")
+	require.NoError(t, err)
+	v := fixtures.OpenVolume(1, 2, "n-1", "n-2", "n-3")
+	v.Erasure = uint32(scheme)
+	for i, m := range v.Members {
+		m.Fragment = uint32(i)
+	}
+	stat := &messages.StatReply{Volumes: []*messages.VolumeRow{v}, Away: []string{"n-1"}}
+	assert.False(t, inDoubt(stat))
+	v.Members[1].Damaged = true
+	assert.True(t, inDoubt(stat), "one fragment is sound, and a read needs two")
+}
+
 func TestTarChecksum_IsTheSumOfBytesWithABlankChecksumField(t *testing.T) {
 	assert.EqualValues(t, 504*0xff+8*' ', tarChecksum([]byte(strings.Repeat("\xff", TarBlock))))
 	assert.EqualValues(t, 63*36+8*' ', tarChecksum([]byte(strings.Repeat("\x01\x02\x03\x04\x05\x06\x07\x08", 64))))

@@ -140,16 +140,16 @@ func detailsOf(ctx context.Context, gw backend.Gateway, tenant, path string) (d 
 	return d, nil
 }
 
-// inDoubt reports whether a volume of the file has lost content, or has no sound replica on a worker that is up.
+// inDoubt reports whether a volume of the file has lost content, or has too few sound members on workers that are up.
+// A read needs one replica, or k different fragments of a coded volume.
 func inDoubt(stat *messages.StatReply) bool {
 	for _, v := range stat.Volumes {
-		sound := false
-		for _, m := range v.Members {
+		sound := func(m *messages.VolumeMember) bool {
 			// Copies are verified only when their volume is sealed.
 			whole := m.Verified || v.State == messages.VolumeState_OPEN
-			sound = sound || (whole && !m.Damaged && !slices.Contains(stat.Away, m.Disk))
+			return whole && !m.Damaged && !slices.Contains(stat.Away, m.Disk)
 		}
-		if !sound || len(v.Lost) > 0 {
+		if v.Tolerates(sound) < 0 || len(v.Lost) > 0 {
 			return true
 		}
 	}
