@@ -32,6 +32,8 @@ func (s *story) checkContent(in input, m *messages.StatReply) string {
 // instead.
 func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	tier := model.Tier(m.Row.GetTier())
+	// Tier 3 promises no sync. A file in several volumes is skipped, because the loop compares all extents with the
+	// members of one volume.
 	if tier == model.TierRebuildable || len(m.Volumes) != 1 {
 		return
 	}
@@ -86,6 +88,8 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 	if c == nil {
 		return // no current catalog is available
 	}
+	// The row comes from a reply, and may be older than the catalog. If its version has been overwritten since, its
+	// content may rightly be gone.
 	extents := row.Extents
 	current := c.Version(clientTenant, path, row.VersionID())
 	overwritten := current.GetVersion() != row.Version
@@ -202,6 +206,7 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		d := s.diskOf(m.Disk)
 		switch {
 		case h == nil:
+		// This case and the next are losses that invariant 1 allows. The last two are temporary.
 		case h.gone && len(v.Members) == 1:
 			s.count("content of the first node's only copy lost with its disk")
 			return true

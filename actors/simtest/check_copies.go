@@ -72,6 +72,7 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 			continue // a longer copy has extended it, so all copies are verified again
 		}
 		kept := func(disk string) bool { return !slices.Contains(s.forcedOut, model.NodeID(messages.NodeOf(disk))) }
+		// w.verified still has the state of the previous check. A copy that an operator has given up does not count.
 		hadCopy := slices.ContainsFunc(w.verified[row.Id], kept)
 		if hadCopy && len(now[row.Id]) == 0 && row.LiveBytes > 0 && !damaged && len(row.Lost) == 0 {
 			s.violate("the last whole copy of volume %d was given up: %v", row.Id, row.Members)
@@ -109,6 +110,7 @@ func (s *story) whole() (bool, string) {
 	if c == nil {
 		return false, "there is no master"
 	}
+	// able has the hosts with a healthy disk that is not draining. They limit how many copies can be expected.
 	able := make(map[string]bool)
 	hostOf := make(map[string]string)
 	ableDisks := 0
@@ -134,6 +136,8 @@ func (s *story) whole() (bool, string) {
 		hosts := make(map[string]bool)
 		for _, m := range row.Members {
 			w, _ := c.Worker(messages.NodeOf(m.Disk))
+			// With fewer hosts than copies, a replica on a decommissioned worker stays a member. kept counts such
+			// members, so that they do not fail the check for surplus members below.
 			irreplaceable := len(able) < byTier && !able[hostOf[m.Disk]] && !row.Scheme().Coded()
 			if d := s.diskOf(m.Disk); !d.gone() && !d.faulty && m.Verified {
 				good++
@@ -143,6 +147,7 @@ func (s *story) whole() (bool, string) {
 			}
 		}
 		wanted := min(len(able), byTier)
+		// These volumes may have several members on one host, so the number of disks limits their copies.
 		onDisks := row.SharesHosts || row.Archive || c.Cluster().SingleHost
 		if onDisks {
 			wanted = min(ableDisks, byTier)
@@ -179,6 +184,7 @@ func (s *story) badOpenMember(row *messages.VolumeRow) string {
 	}
 	for _, m := range row.Members {
 		d := s.diskOf(m.Disk)
+		// Lost bytes count only if the volume has another member.
 		if d != nil && (d.faulty || (d.tampered && len(row.Members) > 1 && d.durableEnd(row.Id) < row.CommittedEnd)) {
 			return m.Disk
 		}
@@ -302,6 +308,7 @@ func (s *story) compareCopies(row *messages.VolumeRow) {
 // watchCopied calls see with the size of each piece of a volume that crosses the network from now on.
 func (s *story) watchCopied(see func(bytes int)) {
 	s.world.Tap(func(_, _ model.NodeID, message string, size int) {
+		// A replica is copied with ReadVolume, whereas the rebuild of a fragment fetches the others with ReadExtent.
 		fragment := s.params.Erasure && strings.HasSuffix(message, ".ReadExtentReply")
 		if fragment || strings.HasSuffix(message, ".ReadVolumeReply") {
 			see(size)

@@ -56,6 +56,7 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 	if err != nil {
 		return nil, errors.Join(err, failures)
 	}
+	// The read needs only k fragments. Encode the body again to check the others, too.
 	body := read.Append(nil, 0, e.BodyBytes)
 	fragments := make([][]byte, scheme.Fragments())
 	for i := range fragments {
@@ -95,6 +96,7 @@ func (s *story) checkFragmentsKept(c *rules.Catalog, before, row *messages.Volum
 			continue
 		}
 		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+			// An equal replica generation means that the old member itself is still there.
 			return m.Fragment == old.Fragment && (m.Verified || m.Damaged || m.ReplicaGen == old.ReplicaGen)
 		}) {
 			s.violate("the last member with fragment %d of volume %d was given up: %v", old.Fragment, row.Id, row)
@@ -105,6 +107,7 @@ func (s *story) checkFragmentsKept(c *rules.Catalog, before, row *messages.Volum
 // compareFragments checks that all members of a whole volume have the same records, each with its own fragment.
 func (s *story) compareFragments(row *messages.VolumeRow) {
 	for _, m := range row.Members {
+		// An empty extent at the sealed end is covered only by a copy that reaches that end.
 		if !s.covers(s.diskOf(m.Disk),
 			&messages.Extent{Volume: row.Id, Generation: row.Generation, Offset: row.SealedEnd}) {
 			s.violate("%s is a whole member of volume %d and does not reach its end", m.Disk, row.Id)
@@ -164,6 +167,8 @@ func (s *story) unconverted(c *rules.Catalog) string {
 		page := c.Query(messages.NewQuery(named.Tenant, &messages.EncodingQuery{}))
 		scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
 		row, _ := c.Volume(at.volume)
+		// Tier 1 needs two parity fragments, and tier 2 one. No scheme has as many as tier 3 is given here, so it is
+		// always replicated.
 		leastParity := [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier]
 		// A small record must be coded if it is a piece of a large file, and may stay coded otherwise.
 		size := c.Version(named.Tenant, named.Path, named.Version).GetSizeBytes()

@@ -82,8 +82,8 @@ func describe(in input, out output) string {
 	return fmt.Sprintf("%s -> %d (created %v)", s, out.version, out.created)
 }
 
-// refusedForGood reports whether the answer promises that nothing happened and
-// says nothing about the state.
+// refusedForGood reports whether the answer promises that nothing happened and says nothing about the state. The three
+// listed errors do reveal the state of the path, so the search must explain them like a read.
 func refusedForGood(o output) bool {
 	switch model.Code(o.code) {
 	case "", model.CodePreconditionFailed, model.CodeNotFound, model.CodeConflict:
@@ -101,6 +101,7 @@ func step1(s pair, in input, out output) []pair {
 			(out.present && r.version != 0 && out.version != r.version) {
 			return nil
 		}
+		// If the write got no response, this read reveals its version, and later reads must agree with it.
 		s[in.path].version = out.version
 		return []pair{s}
 	case opMove:
@@ -132,7 +133,8 @@ func conditionMet(r register, in input) []bool {
 	return []bool{true}
 }
 
-// stepWrite applies a put or delete whose condition was met or not.
+// stepWrite applies a put or delete whose condition was met or not. It returns false if the response contradicts that.
+// An unknown outcome contradicts nothing.
 func stepWrite(s pair, in input, out output, met bool) (pair, bool) {
 	r := s[in.path]
 	if !met {

@@ -30,6 +30,7 @@ type point struct {
 func newOrderSearch(history []operation) *orderSearch {
 	ops := slices.Clone(history)
 	for i, o := range ops {
+		// Giving all unread values one name makes the inputs of such writes equal, and so interchangeable below.
 		if o.out.unknown && !slices.ContainsFunc(ops, func(r operation) bool { return r.out.value == o.in.value }) {
 			ops[i].in.value = "never read"
 		}
@@ -38,11 +39,14 @@ func newOrderSearch(history []operation) *orderSearch {
 	s.answers = opsWhere(ops, func(_ int, o operation) bool { return !o.out.unknown })
 	for i, o := range ops {
 		s.needs = append(s.needs, opsWhere(ops, func(j int, p operation) bool {
+			// An unanswered write may never take effect, so nothing has to wait for it, except an interchangeable write
+			// that was called later.
 			if p.out.unknown {
 				return j < i && o.out.unknown && p.in == o.in
 			}
 			return p.ret < o.call || sentBefore(p, o) || olderVersion(p, o)
 		}))
+		// Once a write of a burst has taken effect, the earlier writes of that burst no longer can.
 		s.uses = append(s.uses, opsWhere(ops, func(j int, p operation) bool { return j == i || sentBefore(p, o) }))
 	}
 	return s

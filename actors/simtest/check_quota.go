@@ -61,6 +61,7 @@ func (s *story) scheduleQuotas(horizon time.Duration) {
 			case draw == 1:
 				s.sendRequest(&messages.VerifyQuotas{Header: s.header()})
 			case draw == 2:
+				// A request with Files changes only the limit on files, so the -1 is no limit on bytes.
 				files := &messages.SetFileLimit{Tenant: clientTenant, Files: limit / 1000, Remove: limit%4 == 0}
 				s.sendRequest(&messages.ChangeQuota{
 					Header: s.header(), Tenant: clientTenant, LimitBytes: -1, Files: files,

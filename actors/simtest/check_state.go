@@ -71,6 +71,7 @@ func (s *story) checkHost(h *host) {
 			h.epoch = e
 		}
 	}
+	// A log with the stale Raft id is known to differ from the cluster's, so its catalog is not compared.
 	if h.catalog == nil || h.catalog.Applied() == 0 || h.data.Dir.Identity().RaftID == h.staleRaftID {
 		return
 	}
@@ -106,6 +107,7 @@ func (s *story) checkHealthRows(c *rules.Catalog) {
 			}
 			s.watch.missed[nodes[i]] = t.Index
 			s.count("worker becomes " + t.To.String())
+			// The states are numbered from best to worst, so From < To excludes a worker that is recovering.
 			if want, ok := missedAt[t.To]; ok && t.Missed != want && t.From < t.To {
 				s.violate("%s became %v at %d missed intervals, not %d", nodes[i], t.To, t.Missed, want)
 			}

@@ -272,11 +272,13 @@ func (c *client) onUpload(ctx *runtime.Context, h *messages.Header, refused *mes
 	if !c.mine(h) {
 		return
 	}
+	// This handles the replies to both OpenUpload and UploadPart.
 	if refused != nil {
 		// A part that is refused or unknown commits nothing: only FinishUpload does.
 		c.finish(ctx, output{code: string(model.CodeUnavailable)})
 		return
 	}
+	// The first reply only opens the upload. Each later one acknowledges a part.
 	if c.now.upload != 0 {
 		c.now.sent++
 	}
@@ -288,6 +290,8 @@ func (c *client) onStat(ctx *runtime.Context, m *messages.StatReply) {
 	if !c.mine(m.Header) {
 		return
 	}
+	// A node without a master marks its reply as unchecked. Such a reply may be stale, so it is recorded as unknown,
+	// which keeps it out of the linearizability check. Its content must still be intact.
 	c.checkShown(m)
 	switch {
 	case m.Error.GetCode() == string(model.CodeNotFound) && m.Unchecked:
@@ -362,6 +366,7 @@ func (c *client) finish(ctx *runtime.Context, out output) {
 
 type againDue struct{}
 
+// retriable reports whether an error code may change with another attempt. The empty code is a success.
 func retriable(code string) bool {
 	switch model.Code(code) {
 	case "", model.CodePreconditionFailed, model.CodeNotFound, model.CodeConflict, model.CodeInvalidArgument:

@@ -60,6 +60,7 @@ func (c *client) onBatch(ctx *runtime.Context, m *messages.PutBatchReply) {
 		}
 		s.items[i].out = out
 	}
+	// Each item has its outcome by now, so the batch needs none.
 	c.finish(ctx, output{})
 }
 

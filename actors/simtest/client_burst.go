@@ -59,9 +59,11 @@ func (c *client) sendBurst(ctx *runtime.Context) {
 		req.GetHeader().BudgetMs = clientBudget.Milliseconds()
 		ctx.Request(to, req)
 	}
+	// One timer covers the whole burst. It has the number of the last request, with which Receive compares it.
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
+// waitsFor reports whether a request belongs to the burst and has no reply yet, which is when its ret is still 0.
 func (b *pipelined) waitsFor(request uint64) bool {
 	return request >= b.first && request < b.first+uint64(len(b.sent)) && b.sent[request-b.first].ret == 0
 }

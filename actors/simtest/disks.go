@@ -61,7 +61,8 @@ func (h *host) openOffline(path string) (vfs.FS, error) {
 	return nil, errUnavailable
 }
 
-// contentDisks returns those of allDisks that take volumes.
+// contentDisks returns those of allDisks that take volumes. The data directory, which is the first, takes them only on
+// a host without --disk flags.
 func (h *host) contentDisks() []*disk { return h.allDisks()[min(1, len(h.mounts)):] }
 
 // currentDisks returns allDisks of all current hosts.
@@ -216,6 +217,9 @@ func (d *disk) noteOnlyCopies() {
 			safe := false
 			for i, m := range row.Members {
 				if other := s.diskOf(m.Disk); !other.gone() && other.host != d.host {
+					// Another host has the content if its copy of the sealed volume is verified, or if the writes had
+					// to wait for it. They did for the primary, and in tier 1 for all members, but not for one that a
+					// job has added.
 					safe = safe || (m.Verified && row.State != messages.VolumeState_OPEN) ||
 						(m.Job == 0 && !m.Absent && (i == 0 || syncsAllMembers(row)))
 				}

@@ -95,6 +95,7 @@ func (s *story) putStriped(group int) {
 	if !scheme.Coded() {
 		return
 	}
+	// One full stripe, and a second whose size ranges from a byte to a block. The shift makes tiny ones likely.
 	s.sendFile(file, scheme.Data()*erasure.BlockBytes+1+random.IntN(erasure.BlockBytes>>random.IntN(16)))
 }
 
@@ -137,6 +138,7 @@ func (s *story) survivesWithout(victim *host) bool {
 		needed := model.Tier(row.Tier) != model.TierRebuildable &&
 			(row.LiveBytes > 0 || row.State == messages.VolumeState_OPEN)
 		return needed && row.Tolerates(func(m *messages.VolumeMember) bool {
+			// A member that a job has added counts only once it is verified.
 			return stays(s.hostOf(m.Disk)) && s.corruptedOn[row.Id] != m.Disk && !m.Damaged &&
 				(m.Verified || (m.Job == 0 && !m.Absent))
 		}) < 0

@@ -211,6 +211,7 @@ func (s *story) cutOff(h *host) {
 // cutOneWay cuts either the outgoing or the incoming direction between a node and some of its peers.
 func (s *story) cutOneWay() {
 	h := s.masterOrAny()
+	// If hears is set, the node still receives from those peers, but cannot send to them.
 	hears := s.world.Rand().IntN(2) == 0
 	var pairs [][2]*host
 	for _, other := range s.currentHosts() {

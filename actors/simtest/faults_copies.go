@@ -55,6 +55,7 @@ func (o *operator) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
+// header returns a header with a random request number, which is never 0.
 func (s *story) header() *messages.Header {
 	return &messages.Header{Request: s.world.Rand().Uint64() | 1}
 }
@@ -86,6 +87,7 @@ func (s *story) flip() {
 		if row.State == messages.VolumeState_OPEN {
 			end = row.CommittedEnd
 		}
+		// Skip empty volumes, and open ones whose followers may lag: no other copy may have the flipped byte.
 		if end <= volume.DataStart || (row.State == messages.VolumeState_OPEN && !syncsAllMembers(row)) {
 			continue
 		}
@@ -142,6 +144,7 @@ func (s *story) scrubAll() {
 		}
 		c := s.masterCatalog()
 		return c != nil && slices.ContainsFunc(c.Jobs(), func(j *messages.JobRow) bool {
+			// A job's id is its log index. A scrub that began earlier may have read a copy before it was corrupted.
 			return j.Kind == messages.JobKind_SCRUB && j.Id > faultsEndedAt && j.State == messages.JobState_DONE
 		})
 	}, 5*time.Minute) {

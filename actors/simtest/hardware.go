@@ -33,6 +33,7 @@ func drawModel(random *rand.Rand, leastBytes int64) diskModel {
 	m.bandwidth >>= random.IntN(3)
 	m.roomBytes = leastBytes * [...]int64{1, 1, 2, 3, 5, 10}[random.IntN(6)]
 	if random.IntN(3) == 0 {
+		// Others take only from the space above leastBytes, so that the node keeps at least that much.
 		m.foreignBytes = random.Int64N((m.roomBytes-leastBytes)*3/4 + 1)
 		m.roomBytes -= m.foreignBytes
 	}

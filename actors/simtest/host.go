@@ -110,6 +110,7 @@ func (h *host) boot(rt runtime.Runtime) error {
 	if observe := h.story.params.observe; observe != nil {
 		disk = observe(h, rt)
 	}
+	// A host that has lost its data directory takes its node id from the disks that it can read.
 	var former []datadir.DiskFile
 	for _, d := range h.disks {
 		if file := d.identity(); file != nil && !d.faulty {
@@ -276,6 +277,7 @@ func (h *host) keepUp() {
 		w.At(h.story.duration(time.Millisecond, 500*time.Millisecond), func() {
 			if !h.node.Up() && !h.gone && !h.awaitsItsIdentity() {
 				if h.data != nil {
+					// The incarnation on disk can be ahead of the simulator's count, as after a lost data directory.
 					h.node.CountStarts(h.data.Dir.Identity().Incarnation)
 				}
 				h.node.Restart()
@@ -403,6 +405,7 @@ func (s *story) formed(n int) bool {
 		}
 	}
 	conf := m.conf()
+	// Outgoing voters exist only during a change of the Raft configuration. A standby is a learner.
 	settled := len(conf.VotersOutgoing) == 0 && len(conf.Voters)+len(conf.Learners) >= wanted
 	return len(nodes) >= n && held >= wanted && settled && s.disksListed(m.catalog) && !m.voteMoveDue()
 }

@@ -27,6 +27,7 @@ func (s *storedIndex) boot() (attach func() kv.Store) {
 	case s.fs == nil:
 		s.fs = vfs.NewCrashableMem()
 	case s.boots%2 == 0:
+		// Clone before the close below, so that nothing that the old process writes while it closes survives.
 		s.fs = s.fs.CrashClone(vfs.CrashCloneCfg{})
 	}
 	s.close()

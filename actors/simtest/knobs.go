@@ -65,6 +65,7 @@ func (c *client) thinkTime() time.Duration {
 	vary(s, "client.thinkTime", &longest, time.Millisecond)
 	pause := time.Duration(c.random.Int64N(int64(longest)))
 	if waves := len(s.faultTimes); s.params.Knobs != nil && waves > 0 && c.left > 0 {
+		// The client's operations are divided evenly among the faults. Each waits until shortly before its fault.
 		fault := s.faultTimes[(s.params.Operations-c.left)*waves/s.params.Operations]
 		pause += max(0, fault-longest-15*time.Millisecond-s.world.Elapsed())
 	}
@@ -75,6 +76,7 @@ func (c *client) thinkTime() time.Duration {
 // Offsets in different volumes then coincide, which exposes code that confuses two volumes.
 func (c *client) blobBytes(in input) int {
 	if c.story.world.Knob("client.recordSizes", 2, 1) == 1 {
+		// A record also holds the path, so this gives records of equal size for all paths.
 		return maxBlobBytes/2 - len(pathOf(in.group, in.path))
 	}
 	return 1 + c.random.IntN(maxBlobBytes)

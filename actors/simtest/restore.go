@@ -46,6 +46,8 @@ func (s *story) restoreLog() {
 	})
 }
 
+// putLogBack crashes a host, and replaces its log and snapshots with those in old. It ends all other faults and
+// suspends new ones, so that the lost entries are still available from other nodes. keepUp restarts the host.
 func (s *story) putLogBack(h *host, old diskState) {
 	s.heal()
 	s.noFaultsUntil = s.world.Elapsed() + logRecoveryTime
@@ -66,6 +68,7 @@ func (s *story) restoreMastersLog() {
 		return
 	}
 	old := h.copyDisk()
+	// Poll each millisecond, for two seconds at most, until the standby has caught up.
 	tries := 2000
 	var look func()
 	look = func() {

@@ -159,6 +159,7 @@ func newStory(p Params) *story {
 		Log: slog.New(panics{log, s}), Knobs: p.Knobs, ShareLocal: p.Knobs != nil && sharesMessages(p.Seed),
 	})
 	runtime.OverwriteReleased()
+	// These features follow from the seed's remainders, so that any six consecutive seeds have all combinations.
 	s.limited = p.Seed%2 == 0
 	s.batches = p.Seed%3 == 0
 	s.pipelined = p.Seed%3 != 0
@@ -252,6 +253,7 @@ func (s *story) converge() {
 	s.checkCopies()
 	s.checkState()
 	for _, h := range s.currentHosts() {
+		// The restart also completes an upgrade, so that checkVersion can finalize it.
 		h.older = false
 		h.node.Crash(true)
 	}

@@ -28,6 +28,7 @@ var nextAdds = slices.Concat(upgrade.Added, upgrade.Additions{
 // upgradeOne restarts a node with the newest program. The operator then tries to finalize the upgrade, often too early.
 func (s *story) upgradeOne() {
 	h := s.anyHost()
+	// Prefer a node that still runs the older program. If none is left, this is a plain restart.
 	for _, other := range s.currentHosts() {
 		if other.older {
 			h = other
@@ -65,6 +66,8 @@ func (s *story) checkVersion() {
 		s.world.RunUntil(finalized, 5*time.Second)
 	}
 	recent := s.master().catalog.Events(&messages.EventQuery{Limit: events.MaxPage}).Events
+	// Go from the newest event to the oldest. Those from VERSION_RAISED on predate the upgrade, and must lack the
+	// election, which nextAdds declares as new.
 	early := progress.Version == priorVersion
 	for _, e := range slices.Backward(recent) {
 		early = early || e.Kind == messages.EventRow_VERSION_RAISED

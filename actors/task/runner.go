@@ -54,7 +54,8 @@ type run struct {
 	cancelledAt time.Time // guarded by Runner.mu
 }
 
-// Go implements env.Env.
+// Go implements env.Env. The run ends when its last goroutine returns, which may be after Task.Run has. The count is
+// lowered without a defer, because the env.Guard of the run catches panics within f.
 func (r *run) Go(f func()) (wait func()) {
 	r.goroutines.Add(1)
 	return r.Env.Go(func() {
@@ -113,6 +114,7 @@ func (r *Runner) start(owner *runtime.Context, t Task) bool {
 	}}
 	e.Go(func() {
 		defer cancel()
+		// Wait fails only if the run was cancelled, which is no failure.
 		if t.After != nil && e.Wait(ctx, t.After) != nil {
 			return
 		}

@@ -76,6 +76,7 @@ func (s *supervisor) Receive(ctx *runtime.Context, msg any) {
 			ctx.Runtime().Halt(fmt.Errorf("the task %s keeps failing (%s), so this node cannot tell which peers to "+
 				"trust; see its log", path, m.reason))
 		}
+		// This restarts the actor: Restarting cancels what is left of the run, and Started begins the backoff.
 		ctx.Fail(m.reason)
 	case *actor.Restarting:
 		s.runner.cancel(path)

@@ -52,6 +52,8 @@ func (w *Worker) onAdoptionChecked(ctx *runtime.Context, r *messages.CheckAdopti
 		if m.adoption.disk != r.Disk {
 			continue
 		}
+		// Only the first answer, or a permission after a refusal, counts as new. Each examination asks again, so
+		// examining after every answer would be a busy loop.
 		if before := m.adoption.answer; before == nil || (before.Error != nil && r.Error == nil) {
 			m.nextAt = ctx.Now()
 		}

@@ -95,7 +95,10 @@ func (w *Worker) noteAbsent(path, present string) {
 	}
 }
 
-// mustWait reports whether a disk that was found through h must stay closed for now.
+// mustWait reports whether a disk that was found through h must stay closed for now. That is so while the actor or the
+// files of its previous use are still closing. It is so for a drained disk that has not left its path, which would
+// otherwise be opened again before the operator can unmount it. And it is so during the rest after a failure, unless
+// the disk has been mounted anew.
 func (w *Worker) mustWait(ctx *runtime.Context, d *disk, h *handle) bool {
 	return d.child != nil || slices.ContainsFunc(w.closing, func(old *handle) bool { return old.id == d.ID }) ||
 		(d.unused && !d.absent && w.row(d.ID).GetDraining()) ||
@@ -111,6 +114,8 @@ func (w *Worker) attach(ctx *runtime.Context, m *mount) {
 	}
 	d := w.disks[i]
 	w.attachments++
+	// Only the history of failures carries over, so that a relapse prolongs the next rest. The incarnation of the
+	// process in the upper half keeps attachments distinct across restarts.
 	*d = disk{
 		KnownDisk: datadir.KnownDisk{ID: file.DiskID, Path: m.Path, Incarnation: file.Incarnation},
 		at:        m, attachment: ctx.Runtime().Incarnation()<<32 + w.attachments, readableAt: ctx.Now(),
@@ -130,6 +135,7 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	}
 	failing := d.report.GetFailing()
 	draining := w.row(d.ID).GetDraining()
+	// unused comes from the master, and is void once the disk works again or its drain is cancelled.
 	d.unused = d.unused && (failing != "" || draining)
 	switch {
 	case d.Removed:
@@ -137,8 +143,11 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	case d.report.GetMissing():
 		d.absent = true
 		w.release(ctx, d, failing)
+	// A failing disk that can still be read stays open until the log has no volume on it, so that its content can be
+	// saved.
 	case ctx.Now().Sub(d.readableAt) > unreadableFor, failing != "" && d.unused:
 		w.fail(ctx, d, failing)
+	// A draining disk also stays open until it has deleted its own copies.
 	case d.unused && d.report != nil && d.report.Volumes == 0:
 		w.release(ctx, d, "it is drained")
 	case d.child == nil:
@@ -181,6 +190,8 @@ func (w *Worker) release(ctx *runtime.Context, d *disk, cause string) {
 		ctx.Stop(d.child.pid)
 	}
 	w.endAttempt(ctx, d.at, nil)
+	// The worker keeps sending this report in place of the stopped actor. It changes a copy, because a message that was
+	// sent must not change.
 	d.report = proto.CloneOf(cmp.Or(d.report, &messages.CapacityReport{Disk: d.ID, Path: d.Path}))
 	d.report.AcceptsWrites = false
 	d.report.WritableBytes = 0
@@ -191,6 +202,7 @@ func (w *Worker) release(ctx *runtime.Context, d *disk, cause string) {
 // fail releases a disk, reports it as unreadable, and lets it rest.
 func (w *Worker) fail(ctx *runtime.Context, d *disk, cause string) {
 	d.relapses = min(d.relapses+1, maxRelapses)
+	// This also holds for the first failure, and after the disk was absent, because restUntil is zero then.
 	if ctx.Now().Sub(d.restUntil) > relapseWithin {
 		d.relapses = 0
 	}

@@ -116,9 +116,11 @@ func (h *handle) open(dir *datadir.Dir, action disks.Action, found string, mustW
 	if err != nil {
 		return err
 	}
+	// The directory no longer has the disk that was examined.
 	if h.disk.ID() != h.id {
 		return vfs.ErrDetached
 	}
+	// A disk that is merely full is opened even with mustWrite.
 	if err := h.disk.Prepare(); err != nil && mustWrite && model.CodeOf(err) != model.CodeClusterFull {
 		return err
 	}

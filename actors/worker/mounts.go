@@ -87,6 +87,7 @@ func (w *Worker) watch(ctx *runtime.Context, m *mount) {
 		return
 	}
 	w.setProblem(ctx, m, model.Errorf(model.CodeUnavailable, op, "%s does not respond", m.Path))
+	// Abandoning an attempt does not end its call. The handle stays in w.closing until the call returns.
 	if !m.listed() || stall > 2*hangsAfter<<m.abandoned || w.mountID(m.Path) != m.handle.mountID {
 		m.abandoned = min(m.abandoned+1, 20)
 		w.endAttempt(ctx, m, m.problem)
@@ -118,6 +119,7 @@ func (w *Worker) setProblem(ctx *runtime.Context, m *mount, problem error) {
 
 func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, err error) {
 	m.examined = true
+	// Any other error leaves open whether the known disk is still at this path.
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		w.noteAbsent(m.Path, found.Label.Disk)
 	}
@@ -136,12 +138,17 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 	if d != nil {
 		home := w.mount(d.Path)
 		listed := home != nil && home.listed()
+		// This may be a clone whose original is slower to respond. Wait until the disk's last path was examined.
+		// m.examining stays set, so each reconcile comes back here.
 		if listed && !home.examined {
 			return // the original of a clone must win
 		}
 		known.Path = d.Path
 		known.Incarnation = d.Incarnation
+		// A disk has a report only if this process has opened it. An entry in node.yaml alone proves nothing.
 		known.StillThere = listed && !d.absent && d.report != nil
+		// The disk is open at another path, so this is a clone or a second mount. Raise the incarnation of the
+		// original, which makes a clone outdated. Clearing savedAt has disk.yaml written without delay.
 		if d.at != nil && d.minIncarnation == 0 && found.Label.Incarnation == d.Incarnation {
 			d.minIncarnation = d.Incarnation + 1
 			d.savedAt = time.Time{}
@@ -164,10 +171,12 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		return
 	}
 	h.id = found.Label.Disk
+	// A formatted or adopted disk gets a new id, which begins with that of this node.
 	if action != disks.Attach {
 		h.id = fmt.Sprintf("%s.%08x", ctx.Runtime().Node(), uint32(ctx.Rand()))
 	}
 	dir := w.cfg.Dir
+	// An unused disk has no content to save, so it is opened again only if it can be written.
 	mustWrite := d != nil && d.unused
 	m.examining = nil
 	m.began = ctx.Now()

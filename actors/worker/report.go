@@ -36,11 +36,13 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 	d := w.disk(m.Capacity.GetDisk())
 	epoch := model.Epoch{Generation: m.EpochGeneration, Term: m.EpochTerm}
 	switch {
+	// The worker is stopping or restarting.
 	case from == nil:
 		return
 	case m.Capacity.GetDisk() == string(ctx.Runtime().Node()):
 		w.dataDirReport = m.Capacity
 		w.reportDue = true
+	// A report with another attachment is a late one from an earlier use of the disk, and is ignored.
 	case d != nil && d.at != nil && d.child != nil && d.attachment == m.Capacity.Attachment:
 		w.reportDue = w.reportDue || m.Urgent || d.report == nil
 		from = d.child
@@ -64,6 +66,7 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 func (w *Worker) report(ctx *runtime.Context) {
 	untried := slices.ContainsFunc(w.mounts, func(m *mount) bool { return !m.tried && m.listed() })
 	opening := untried || slices.ContainsFunc(w.disks, func(d *disk) bool { return d.at != nil && d.report == nil })
+	// Report immediately when all paths have been tried for the first time.
 	if !opening && !w.started.Swap(true) {
 		w.reportDue = true
 	}
@@ -105,6 +108,7 @@ func (w *Worker) whyMissing(d *disk) string {
 // warnings names the paths that cannot be used, and the first two that share a device.
 func (w *Worker) warnings() (out []*messages.Warning) {
 	for _, m := range w.mounts {
+		// A removed disk usually stays mounted, so its refusal is expected.
 		if m.problem != nil && m.listed() && !w.lastDiskAt(m.Path).Removed {
 			out = append(out, warning.DiskRefused.Newf("%s", text(m.problem)))
 		}
