@@ -93,6 +93,7 @@ func (b *backupBench) second() error {
 		return fmt.Sprintf("uploads %.2f %%", 100*float64(c.sent)/float64(b.size))
 	}
 	return untilError(
+		// Turn compaction off, so that the records move only between the two backups.
 		func() error { return b.configure("compaction.dead_share=0", "compaction.merge_below_bytes=0") },
 		func() error { return b.set.put(files, 1, 0) },
 		func() error { return b.create("first backup", uploaded) },
@@ -169,6 +170,7 @@ func (b *backupBench) create(row string, result backupResult) error {
 	if err != nil || b.restic == "" {
 		return err
 	}
+	// restic needs an init before its first backup, and only then.
 	if objects, _, err := b.target.usage(b.ctx, "restic"); err == nil && objects == 0 {
 		if out, err := b.resticCommand("init").CombinedOutput(); err != nil {
 			return fmt.Errorf("restic init: %w: %s", err, out)

@@ -69,9 +69,11 @@ func (a *appender) commit() {
 		a.mu.Lock()
 		batch := a.queued
 		waiting := a.waiting
+		// Two buffers take turns: writers fill one while the other is written.
 		a.queued = spare[:0]
 		a.waiting = nil
 		a.mu.Unlock()
+		// The previous batch has already taken the record that caused this wakeup.
 		if len(waiting) == 0 {
 			spare = batch
 			continue
@@ -186,6 +188,7 @@ func receiveFor(conn net.Conn, d time.Duration) (bytes float64, err error) {
 		n, err = conn.Read(block)
 		bytes += float64(n)
 	}
+	// The deadline is the normal end of the measurement.
 	if errors.Is(err, os.ErrDeadlineExceeded) && bytes > 0 {
 		return bytes, nil
 	}

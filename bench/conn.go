@@ -177,6 +177,7 @@ func (c *conn) receive(q request) (a answer, closing bool, err error) {
 	default:
 		return a, true, errors.New("the answer declares neither a length nor chunks")
 	}
+	// The body of an error never goes to the sink, because the caller reads the error code from it.
 	if q.sink != nil && h.status < 300 {
 		a.length, err = io.Copy(q.sink, body)
 	} else {
@@ -195,6 +196,7 @@ func (c *conn) receive(q request) (a answer, closing bool, err error) {
 
 // readInto reads to the end, growing buf as needed.
 func readInto(buf []byte, r io.Reader) ([]byte, error) {
+	// The extra byte leaves room for the read that returns io.EOF, which would otherwise grow the buffer.
 	if l, ok := r.(*io.LimitedReader); ok && int64(cap(buf)) < l.N+1 {
 		buf = make([]byte, 0, min(l.N+1, 64<<20))
 	}

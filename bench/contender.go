@@ -105,6 +105,8 @@ func (c *contender) startWeed(dir string) error {
 	c.set.route = ""
 	c.set.sync = "?fsync=true"
 	c.stop = (&server{child: child}).kill
+	// SeaweedFS prints no ready line, so it counts as started once it stores a file. That file's number is far above
+	// those of the workload.
 	probe := loop{addr: c.addrs[0], connections: 1, count: 1, op: put(c.set), first: 1 << 60}
 	var last measurement
 	procs.Until(procs.Timeout, func() bool {
@@ -146,6 +148,7 @@ func (c *contender) turn(round int, length time.Duration) error {
 	if err != nil {
 		return err
 	}
+	// Each turn has its own range of 2^32 file numbers, so that no PUT overwrites a file. prepare uses the first two.
 	m, err := loop{conns: c.conns, op: c.op, duration: length, first: uint64(round+2) << 32}.run()
 	if err != nil {
 		return err
@@ -225,6 +228,7 @@ func (f *floor) handle(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	body := ctx.PostBody()
+	// Only the amounts matter. Prefixes of the body stand in for the unpacked content and for the log entries.
 	content := body[:min(len(body), f.work.files*f.work.size)]
 	err := appendToAll(f.content, content)
 	if err == nil {
@@ -257,6 +261,7 @@ func appendToAll(copies []*appender, record []byte) error {
 // startCluster starts a cluster that has only the security and the disks that a benchmark's flags give it.
 func startCluster(opt procs.Options) (*procs.Cluster, error) {
 	const reason = "results must be comparable with the recorded ones, and with other stores"
+	// These two options are switched on by stating a reason.
 	opt.Plain = reason
 	opt.OneDisk = reason
 	return procs.Start(opt)

@@ -215,10 +215,13 @@ func (b *costBench) turn(
 			return err
 		}
 	}
+	// The sync above keeps earlier writes out of this turn, and the one below forces this turn's to the device. The
+	// other stores may write in the background meanwhile, so their charged bytes are subtracted.
 	chargedBefore := chargedTo(s)
 	allBefore := chargedTo(all...)
 	deviceBefore, beforeErr := deviceWrites(b.dir)
 	m, err := l.runWithoutFailures()
+	// A store that defers its writes is charged the time that they take.
 	m.Seconds += b.awaitQuiet(time.Second/4, s).Seconds()
 	syscall.Sync()
 	device, afterErr := deviceWrites(b.dir)
@@ -301,6 +304,7 @@ func (b *costBench) ranges(s *costStore) error {
 		}
 	}
 	var seconds, cpu [2][]float64
+	// Only the fourth node, which has no vote.
 	l := loop{conns: s.conns[3:], duration: b.duration / (2 * costRounds)}
 	want := make([]byte, 4096)
 	for turn := range 2 * costRounds {

@@ -67,6 +67,8 @@ func (b *costBench) issueCertificates(nodes int) error {
 	for _, h := range b.network.Hosts {
 		names += "," + h.IP
 	}
+	// Tiercel's nodes use n1 and up. All servers of the other stores share n0, which MinIO expects as public.crt and
+	// private.key.
 	script := fmt.Sprintf(`"$0" certs init-ca --dir "$1"
 		for n in $(seq 0 %d); do "$0" certs node n$n --dir "$1" --names %s; done
 		cd "$1"; mkdir CAs; cp ca.crt CAs; cp n0.crt public.crt; cp n0.key private.key`, nodes, names)
@@ -141,6 +143,7 @@ func (b *costBench) startMinIO(s *costStore, nodes int) error {
 	for i, c := range s.conns {
 		cmd := minioCommand(b.ctx, b.minio, b.dir, append(args, "--address", c.addr))
 		if nodes == 1 {
+			// One disk has no parity. This overrides the default of minioCommand.
 			cmd.Env = append(cmd.Env, "MINIO_STORAGE_CLASS_STANDARD=EC:0")
 		}
 		if err := s.launch(b.network.Hosts[i], cmd); err != nil {

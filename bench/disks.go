@@ -216,6 +216,7 @@ func (b *disksBench) besideMinio(dir string) error {
 	if err != nil {
 		return err
 	}
+	// The first three processes are Tiercel's, and the next three MinIO's.
 	total := func(v []float64) float64 { return v[0] + v[1] + v[2] }
 	ours := total(megabytes)
 	theirs := total(megabytes[hosts:])

@@ -92,6 +92,7 @@ func (r *disksRun) download(via *procs.Node, file int) error {
 	return via.Download(r.ctx, r.files[file])
 }
 
+// slowDown evicts the files from the page cache, so that reads reach the disks, and limits the disks to --rate.
 func (r *disksRun) slowDown() error {
 	if err := r.Evict(); err != nil {
 		return err
@@ -103,6 +104,7 @@ func (b *disksBench) scale(dir string) error {
 	var rates [3][2]float64 // by pass and number of disks
 	for i, disks := range []int{1, 8} {
 		err := b.onLoopDevices(dir, fullCopies, disks, func(r *disksRun) (err error) {
+			// The first writes are reported separately, because an idle cluster has yet to open volumes on most disks.
 			for pass, move := range []func(*procs.Node, int) error{r.upload, r.upload, r.download} {
 				r.pass = pass
 				if err = r.slowDown(); err != nil {
@@ -198,6 +200,7 @@ func (r *disksRun) loseDisk() (lost listedDisk, took time.Duration, err error) {
 	if err := r.Unmount(lost.Path); err != nil {
 		return lost, 0, err
 	}
+	// await waits until tier 1 does, or does not, lack copies. The status calls the missing bytes debt.
 	await := func(indebted bool) bool {
 		return procs.Until(procs.Timeout+r.duration, func() bool {
 			var s struct {

@@ -14,5 +14,9 @@
 // figures without saying how they were synced, and counts an operation only when the answer was right. bench/README.md
 // explains the method. To measure a cluster that is already running, use `tiercel tools bench`.
 //
+// A turn is a short time in which one program or variant works alone, and a round gives each of them one turn. Ratios
+// are taken within a round, so that changes in the machine's speed cancel out. An aim is the result that the project
+// wants to reach. A peer is another store, such as MinIO. A worker is one connection of the client.
+//
 // Read first: workload.go (what one operation is, and how it is measured).
 package main

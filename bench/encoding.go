@@ -113,6 +113,7 @@ func (b *encodingBench) table(forms []*form) error {
 		if err == nil {
 			err = b.byTurns(forms, b.writeAndRead)
 		}
+		// Two hosts are the most that 4+2 can lose.
 		b.keepHosts(encodingNodes - 2)
 		if err == nil {
 			err = b.byTurns(forms, b.readDegraded)
@@ -251,6 +252,7 @@ func (b *encodingBench) transfer(f *form, method string, round int, via func(int
 	}
 	running.Wait()
 	bytes := float64(b.clients * len(f.content))
+	// Nanoseconds for each byte equal seconds for each GB.
 	return bytes / 1e6 / time.Since(began).Seconds(), float64(b.cpu(f)-before) / bytes, errors.Join(errs...)
 }
 
@@ -275,7 +277,7 @@ func (b *encodingBench) usage() (disk, traffic int64, err error) {
 	return disk, t.Total, cmp.Or(err, trafficErr)
 }
 
-// readHost is the host of a file's first read.
+// readHost is the host of a file's first read: the one after the host through which it was written.
 func readHost(number int) int { return (number + 1) % encodingNodes }
 
 func (b *encodingBench) writeAndRead(f *form, round int) error {

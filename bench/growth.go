@@ -224,6 +224,7 @@ func inTurns(rounds int, work func(*growth) loop, all ...*growth) (cpu []float64
 		}
 	}
 	cpu = make([]float64, len(all))
+	// Backwards, so that peak ends up as that of the first server.
 	for i, g := range slices.Backward(all) {
 		after, err := loop{server: &g.server.process}.settle()
 		if err != nil {
@@ -280,6 +281,7 @@ func (l loop) settle() (used, error) {
 		}
 		time.Sleep(period)
 		var now used
+		// The server is idle if it has used at most 5 % of a core. That last period is not charged.
 		if now, err = l.usage(false); now.server-before.server <= period/20 {
 			return used{server: before.server, peak: now.peak}, err
 		}
@@ -338,6 +340,8 @@ func (g *growth) get(w *worker, _ uint64) (int64, string) {
 // list reads a page of 100 files near a random one.
 func (g *growth) list(w *worker, n uint64) (int64, string) {
 	path := g.appendPath([]byte(filesRoute+"?limit=100&prefix="), w.random.Uint64N(g.Files))
+	// Shorten the file's name to a prefix that enough files share to fill the page: 256 with ascending names, and on
+	// average at least 200 with random ones.
 	cut := 2 // hexadecimal digits
 	if g.Random {
 		cut = 16 - (bits.Len64(g.Files/200)-1)/4

@@ -146,6 +146,7 @@ func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clie
 	if b.spread {
 		opt.Args = []string{"--hub-spread"}
 	}
+	// Without a limit, client stays nil, and its Do runs the commands on this machine's own network.
 	var client *procs.Host
 	if b.megabits > 0 {
 		if opt.Network, err = procs.NewNetwork(b.nodes, procs.Path{}); err != nil {

@@ -111,6 +111,8 @@ func (b *besideJobs) turnsWhile(running func() bool) (p99s []float64, err error)
 	return p99s, nil
 }
 
+// compare measures turns on the idle cluster, then has during start the background work and measure it, and prints one
+// row.
 func (b *besideJobs) compare(name string, during func(name string) ([]float64, error)) error {
 	rest, err := b.turnsWhile(func() bool { return true })
 	if err != nil {
@@ -154,6 +156,7 @@ func (b *besideJobs) job(kind string) ([]float64, error) {
 	procs.Until(20*time.Second, func() bool { return !running() || job.Progress.DoneBytes > 0 })
 	before := job.Progress.DoneBytes
 	p99s, err := b.turnsWhile(running)
+	// Cancel a job that has outlasted the turns, so that it does not affect the next measurement.
 	if running() {
 		err = errors.Join(err, b.call("POST", path+"/cancel", "", nil))
 	}

@@ -131,6 +131,7 @@ func awaitStatus(c *conn, path string, status int) error {
 	})
 }
 
+// pause pauses the link at the source, and waits until the target knows and nothing is sent any more.
 func (b *linkBench) pause() error {
 	if err := b.call("POST", "/cluster/links/"+b.name+"/pause", ""); err != nil {
 		return err
@@ -211,6 +212,7 @@ func (b *linkBench) lag() error {
 	began := time.Now()
 	store := put(set)
 	m, err := b.write(loop{connections: 16, count: count, op: func(w *worker, n uint64) (int64, string) {
+		// File n is due at a fixed time, which turns the closed loop into a steady rate.
 		time.Sleep(time.Until(began.Add(time.Duration(n) * time.Second / time.Duration(b.rate))))
 		moved, code := store(w, n)
 		if code == "" {

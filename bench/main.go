@@ -125,6 +125,8 @@ func parse(flags *flag.FlagSet, arguments []string, positive ...string) error {
 		return fmt.Errorf("%w: unexpected argument %q", errUsage, flags.Arg(0))
 	}
 	for _, name := range positive {
+		// Testing the text works for numbers, sizes and durations alike. Only a zero begins with "0": half a second
+		// prints as "500ms". It does not work for floating-point flags.
 		if value := flags.Lookup(name).Value.String(); value[0] == '0' || value[0] == '-' {
 			return fmt.Errorf("%w: --%s must be above zero", errUsage, name)
 		}

@@ -68,6 +68,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 		if err := os.MkdirAll(profiles, 0o755); err != nil {
 			return fmt.Errorf("make the directory for profiles: %w", err)
 		}
+		// o.Workers is read at each call, so every size gets its own files.
 		o.Measuring = func(part string) func() {
 			return profile(filepath.Join(profiles, fmt.Sprintf("%d-%s.pprof", o.Workers, part)))
 		}
@@ -112,6 +113,7 @@ func masterWithVolumes(w io.Writer, o *master.Options, workers sizes, volumes, c
 	if slices.Min(workers) < 4 {
 		return fmt.Errorf("%w: volumes need at least 4 workers", errUsage)
 	}
+	// The negated form also rejects NaN.
 	if !(o.DeadShare >= 0 && o.DeadShare < 1) {
 		return fmt.Errorf("%w: --dead-share must be at least 0 and less than 1", errUsage)
 	}

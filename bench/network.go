@@ -139,6 +139,7 @@ func (b *networkBench) runRow(ctx context.Context, row networkRow, dir string) e
 	if err := cluster.WaitCopies(ctx, fullCopies); err != nil {
 		return err
 	}
+	// Each election raises the Raft term, so the difference afterwards counts them.
 	firstTerm, err := cluster.Term()
 	if err != nil {
 		return err
@@ -236,6 +237,7 @@ func (r *networkRun) fill(count int, size int64, entryNodes int) (files []procs.
 		files = append(files, r.upload(i%entryNodes, size))
 	}
 	traffic, err := r.network.Traffic()
+	// The bytes that a node has received stand in for the content that it holds.
 	return files, slices.Index(traffic.Received, slices.Min(traffic.Received)), err
 }
 

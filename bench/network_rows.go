@@ -31,6 +31,7 @@ func writers(clients int, aimPercent float64) func(*networkRun) (finding, error)
 	return func(r *networkRun) (finding, error) {
 		size := r.fileSize(r.writeRate(clients), clients, minLargeFile)
 		t, err := r.measure(clients, func(i int) { r.upload(i, size) })
+		// One client is limited by the link of its node, so only several show the peak of the cluster.
 		if clients > 1 {
 			r.peak = max(r.peak, t.goodput)
 		}
@@ -96,6 +97,7 @@ func sustained(factor float64) func(*networkRun) (finding, error) {
 			time.Sleep(time.Duration(i) * gap)
 			ctx, cancel := context.WithTimeout(load, patience)
 			defer cancel()
+			// A client that has given up is expected under overload, and is no error of the row.
 			if receipt, err := r.put(ctx, i, size); ctx.Err() == nil {
 				r.record(receipt, err)
 			}
@@ -192,6 +194,7 @@ func (r *networkRun) smallGets(writing int) (finding, error) {
 		}
 	})
 	ms := func(h *loadgen.Histogram, q float64) float64 { return 1000 * h.Quantile(q).Seconds() }
+	// The pings over the full link measure the delay in its queue, so only the time beyond that is charged to Tiercel.
 	above := gets.Quantile(0.99) - pings.Quantile(0.99)
 	f := finding{
 		result: fmt.Sprintf("%+.1f ms", 1000*above.Seconds()), aim: fmt.Sprintf("<= +%v", aim),

@@ -201,6 +201,7 @@ func (b *releaseBench) loading(ctx context.Context, s *server) error {
 		warmUp := loader{commands: l.commands}
 		for _, run := range []*loader{&warmUp, l} {
 			if err := inDirectory(s.dir, func(dir string) error {
+				// The warm-up is not verified, and its times are discarded with warmUp.
 				if err := run.load(ctx, dir); err != nil || run != l {
 					return err
 				}
@@ -325,6 +326,7 @@ func renames(s *server) error {
 					method: "POST", path: "/api/v1/storage/move", header: "Content-Type: application/json\r\n",
 					body: fmt.Appendf(nil, `{"from":%q,"to":%q}`, dirs[n%2], dirs[1-n%2]),
 				})
+				// 404 means that another connection has just moved the files. 429 and 503 are expected under this load.
 				if code := failure(a, err, 200); code != "" && !slices.Contains([]int{404, 429, 503}, a.status) {
 					errs[i] = fmt.Errorf("rename: %s", code)
 				}

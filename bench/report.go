@@ -110,6 +110,7 @@ func (b *byteSize) Set(text string) error {
 	number := text
 	unit := int64(1)
 	for suffix, bytes := range map[string]int64{"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "B": 1} {
+		// "4KiB" also ends in "B", and the order of a map is random, so the larger unit must win.
 		if rest, ok := strings.CutSuffix(text, suffix); ok && bytes >= unit {
 			number = rest
 			unit = bytes

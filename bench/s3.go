@@ -99,6 +99,7 @@ func (r *s3Run) smallRows(ctx context.Context, w io.Writer, variant string, rest
 	files := newFileSet("/bench/rest"+name+"/", 4<<10, 0, 64)
 	objects := newFileSet("/bench/s3"+name+"/", 4<<10, 0, 64)
 	objects.route = ""
+	// small also configures the connections, which keep these settings until its next call.
 	small := func(conns []*conn, etag string, op operation) loop {
 		for _, c := range conns {
 			if c.header = ""; name == "conditional" {
@@ -147,6 +148,7 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 		}
 	}
 	_, err = fmt.Fprintf(w, "| %s | %.1f | %.1f | %s | %.1f | %.1f | %s |\n", name,
+		// The ratio of the times, S3 : REST, is that of the rates, REST : S3.
 		median(rates[0]), median(rates[1]), quotient(rates[0], rates[1]),
 		median(cpus[0]), median(cpus[1]), quotient(cpus[1], cpus[0]))
 	return stored, err
@@ -247,6 +249,7 @@ func putInParts(s *fileSet, parts int, conns []*conn) operation {
 	}
 	complete = append(complete, "</CompleteMultipartUpload>"...)
 	return func(w *worker, n uint64) (int64, string) {
+		// The signer takes the query as it is, and a canonical query has "=" even after a name without a value.
 		a, err := w.conn.do(request{method: "POST", path: s.path(n) + "?uploads="})
 		if code := failure(a, err, 200); code != "" {
 			return 0, code

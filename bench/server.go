@@ -163,6 +163,7 @@ func parseStatus(text, name string) (int64, error) {
 // resetPeak begins a new VmHWM. Where that is not permitted the peak is that of
 // the process's life, which is never too low.
 func (p *process) resetPeak() {
+	// 5 resets the peak to the current resident size; see proc(5).
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.pid), []byte("5"), 0)
 }
 

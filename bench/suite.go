@@ -104,6 +104,7 @@ func (s *suite) small(ctx context.Context) error {
 		return errors.New("nothing was stored, so there is nothing to read")
 	}
 	for _, l := range []loop{
+		// The PUTs of the mixed workload use high numbers, so that they overwrite no file that is being read.
 		{name: "get 4 KiB", sync: "–", op: get(keptSet, kept.stored, 16)},
 		{name: "mixed 3 get : 1 put, 4 KiB", sync: syncMode(1), op: mixed(keptSet, kept.stored, 16), first: 1 << 40},
 		{name: "list, pages of 100", sync: "–", op: list(keptSet, kept.stored)},

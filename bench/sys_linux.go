@@ -16,6 +16,7 @@ import (
 func (p *process) cpu() (time.Duration, error) {
 	const allThreads = 2 // CPUCLOCK_SCHED of the whole process
 	var t unix.Timespec
+	// Linux encodes the id of that clock as the complement of the pid, with the kind of clock in the low three bits.
 	if err := unix.ClockGettime(int32(^p.pid<<3|allThreads), &t); err != nil {
 		return 0, fmt.Errorf("read the processor time of process %d: %w", p.pid, err)
 	}
@@ -35,6 +36,7 @@ func deviceWrites(dir string) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%s is on no block device; set --data-dir: %w", dir, err)
 	}
+	// The seventh field counts the written sectors, always in units of 512 bytes.
 	var other, sectors int64
 	_, err = fmt.Sscan(string(text), &other, &other, &other, &other, &other, &other, &sectors)
 	return 512 * sectors, err

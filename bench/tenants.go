@@ -95,6 +95,7 @@ func medianAt(rounds [][]float64, workload int) float64 {
 
 // turn returns the victim's operations a second in each of fairnessWorkloads, on new connections.
 func (r *fairnessRun) turn() (rates []float64, err error) {
+	// After an error, measure skips the remaining workloads.
 	measure := func(connections int, op operation) (m measurement) {
 		if err == nil {
 			m, err = loop{
@@ -118,6 +119,7 @@ func (r *fairnessRun) abuse() (stop func() error, err error) {
 	var uploads, idle []net.Conn
 	var sending sync.WaitGroup
 	stop = func() (err error) {
+		// An upload that is still in flight has no response, so a read from it must time out.
 		for _, c := range uploads {
 			_ = c.SetReadDeadline(time.Now().Add(time.Millisecond)) // the read reports a closed connection
 			if _, e := c.Read(make([]byte, 1)); !errors.Is(e, os.ErrDeadlineExceeded) {

@@ -316,6 +316,7 @@ func (l loop) run() (measurement, error) {
 	}}
 	if l.warmUp > 0 {
 		engine.Run(context.Background(), l.warmUp, &m.Tally)
+		// Discard the figures of the warm-up, but still report its failures.
 		m.Tally = loadgen.Tally{Failures: m.Failures}
 	}
 	before, err := l.usage(true)

@@ -64,6 +64,7 @@ func (c *cluster) addReal(number int, random *rand.Rand, interval time.Duration)
 		}
 		opt := actors.DefaultOptions()
 		opt.HeartbeatInterval = interval
+		// Never hand leadership to a better candidate, because the meter measures m-1.
 		opt.HandOverAfter = 0
 		opt.License = signed.DevelopmentSet(license.Enterprise, c.world.Now())
 		opt.CatalogLoaded = func(cat *rules.Catalog, conf func() *raftpb.ConfState) {
@@ -120,7 +121,7 @@ func (c *cluster) checkAlive() error {
 // oversize counts the messages of the master's node that were too large to travel.
 func (c *cluster) oversize() uint64 { return c.real[0].node.Counters().OversizeMessages.Load() }
 
-// stop ends one of the master's actors and forgets it.
+// stop stops one of the actors of the master's node, and waits until its memory can be collected.
 func (c *cluster) stop(path string) {
 	host := c.real[0].node.Runtime().(runtime.Host)
 	host.System().Root.Stop(host.Local(path))

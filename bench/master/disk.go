@@ -37,6 +37,7 @@ func (d *disk) orders(sender *actor.PID, e *messages.Envelope) {
 	switch e.GetType() {
 	case reportVolumesName:
 		d.send(messages.DiskPath(d.id), sender, d.volumes(decode(e, &messages.ReportVolumes{})))
+		// The master's first request starts the periodic reports. Each request says where they go from now on.
 		if d.master == nil {
 			d.host().StartTimer(time.Duration(d.swarm.world.Rand().Int64N(int64(reportEvery))), d.report)
 		}
@@ -59,6 +60,8 @@ func (d *disk) orders(sender *actor.PID, e *messages.Envelope) {
 		}
 		d.send(messages.DiskPath(d.id), sender, &messages.FenceVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Disk: d.id,
+			// Nothing is written to the volumes that the master opens, so all their copies have the same end and
+			// digest.
 			Watermark: volumeStart, Digest: []byte("empty"),
 		})
 	case settleVolumeName:

@@ -6,8 +6,9 @@
 // processor time is that of this thread, taken around each turn of the master node's actors and nowhere else, so that
 // neither the workers nor the simulator are in the figures.
 //
-// A turn includes decoding the message that came, the actor's work, encoding what it sends and handing that to the
-// simulated network. The baseline is a turn of an actor that decodes a heartbeat and answers it, and does nothing else.
+// A turn is the handling of one message by one actor. It includes decoding the message that came, the actor's work,
+// encoding what it sends and handing that to the simulated network. The baseline is a turn of an actor that decodes a
+// heartbeat and answers it, and does nothing else.
 //
 // Read first: run.go (the phases), volumes.go (runs with many volumes), worker.go (what a simulated worker says).
 package master

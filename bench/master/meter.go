@@ -35,6 +35,7 @@ type meter struct {
 	all      map[turnKey]*turns
 }
 
+// newMeter measures how long a reading of the clock takes. That time is subtracted from each turn in the sums.
 func newMeter() *meter {
 	m := &meter{all: make(map[turnKey]*turns)}
 	const looks = 100_000
@@ -53,7 +54,7 @@ func (m *meter) begin(what mode) {
 	m.all = make(map[turnKey]*turns)
 }
 
-// around is the world's hook.
+// around is sim.Options.Around: the simulator calls it for each turn of an actor, and it must call turn once.
 func (m *meter) around(node model.NodeID, actor, message string, turn func()) {
 	if m.mode == nothing || (m.node != "" && node != m.node) {
 		turn()

@@ -43,6 +43,7 @@ func RunRestart(o Options, volumes int) (took time.Duration, heap uint64, err er
 		}
 		return ix.Flush()()
 	})
+	// Close the index, so that the measured Open has to read it from disk.
 	closeErr := dir.Close()
 	if err = cmp.Or(err, closeErr); err != nil {
 		return 0, 0, err

@@ -203,7 +203,8 @@ func (c *cluster) serve(r *Result, o Options) error {
 	return nil
 }
 
-// kill lets some workers fall silent, each at its own moment, and reads from the catalog when that was detected.
+// kill silences some workers, and reads from the catalog when that was detected. Each time counts from the worker's own
+// last heartbeat.
 func (c *cluster) kill(r *Result, o Options) error {
 	died := make(map[string]time.Time)
 	for i := range o.Killed {
@@ -211,6 +212,7 @@ func (c *cluster) kill(r *Result, o Options) error {
 		w.dead = true
 		died[string(w.node.ID())] = w.lastBeat
 	}
+	// A worker is decommissioned after ten missed heartbeats.
 	c.world.Run(11 * o.Interval)
 	seen := [len(r.Detected)]int{}
 	nodes, rows := c.catalog().Workers()
@@ -221,6 +223,7 @@ func (c *cluster) kill(r *Result, o Options) error {
 			continue
 		}
 		for _, t := range rows[i].Transitions {
+			// The three states of r.Detected have consecutive numbers.
 			step := int(t.To - messages.WorkerState_DEGRADED)
 			if step < 0 || step >= len(r.Detected) {
 				return fmt.Errorf("%s went to %s", node, t.To)
@@ -260,6 +263,7 @@ func (c *cluster) weigh(r *Result) {
 	r.NodeBytes = r.MembershipBytes + r.CoordinatorBytes + weight("node")
 }
 
+// heap returns the live bytes. It collects twice, because the content of a sync.Pool survives one collection.
 func heap() int64 {
 	goruntime.GC()
 	goruntime.GC()

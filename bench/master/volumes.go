@@ -133,6 +133,8 @@ func RunVolumes(o Options, volumes int) (VolumesResult, error) {
 	return r, err
 }
 
+// failOver crashes the master, and loads the volumes into the other voters before they elect the next one. The new
+// master thus starts with all of them. It meters all nodes, because any voter may win.
 func (c *cluster) failOver(r *VolumesResult, deadShare float64) error {
 	old := c.swarm.master
 	from := c.world.Elapsed()
@@ -209,6 +211,7 @@ func RunRepair(o Options, copies int) (took time.Duration, mostBusy int, err err
 		}
 		lost := c.swarm.workers[len(c.swarm.workers)-1]
 		lost.dead = true
+		// Each volume has three copies, so this gives each worker that many copies on average.
 		if err := c.preload(copies*o.Workers/3, o.DeadShare); err != nil {
 			return err
 		}

@@ -55,6 +55,7 @@ type swarm struct {
 
 // add boots one worker; it does nothing until it is told to join.
 func (s *swarm) add() *worker {
+	// The lowest bit keeps the Raft id from being 0, which means none.
 	w := &worker{swarm: s, number: len(s.workers) + 1, raftID: s.world.Rand().Uint64() | 1}
 	s.workers = append(s.workers, w)
 	w.node = s.world.Client(fmt.Sprintf("w-%05d", w.number))

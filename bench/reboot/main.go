@@ -59,6 +59,7 @@ func run() error {
 				return err
 			}
 			fmt.Printf("%s, silent=%t:", role, silent)
+			// Nodes are numbered from 1, so this is first the master, and then the node after it.
 			if err := reboot(c, c.Nodes[(master.Number()-1+i)%*hosts], silent); err != nil {
 				return fmt.Errorf("%w\n%s", err, c.Logs(20))
 			}
@@ -87,6 +88,7 @@ func reboot(c *procs.Cluster, n *procs.Node, silent bool) error {
 		{"before", c.Nodes, func() error { return nil }},
 		{"start and stop", others, func() error {
 			if err := tiercel(others[0], "maintenance", "start", host, "--for", "10m"); err != nil || silent {
+				// SIGSTOP leaves the connections open. The step "boot" kills the process.
 				n.Pause()
 				return err
 			}
@@ -109,6 +111,7 @@ func reboot(c *procs.Cluster, n *procs.Node, silent bool) error {
 
 // slowestWrite writes small and large files of each tier through each node, during a step and for one phase after it.
 func slowestWrite(c *procs.Cluster, nodes []*procs.Node, step func() error) (time.Duration, error) {
+	// By default, these directories are in the tiers 1, 2 and 3.
 	prefixes := []string{"models", "sessions", "cache"}
 	bodies := []string{"small", strings.Repeat("x", 300<<10)}
 	slowest := make([]time.Duration, len(nodes)*len(prefixes))
