@@ -9,8 +9,8 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// Scope selects the principals and credentials of one tenant, or those that are bound to the cluster. The zero value
-// selects Options.Tenant, or else all that the caller manages.
+// Scope selects the principals and credentials of one tenant or, with Cluster, those that are not limited to a tenant.
+// The zero value selects Options.Tenant, or else all that the caller manages.
 type Scope struct {
 	Tenant  string
 	Cluster bool

@@ -59,7 +59,8 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 	ctx, w := newWatch(ctx, c.timeout, errStalled)
 	defer w.stop()
 	k := &call{op: "backup", method: http.MethodGet, path: "/cluster/backup"}
-	// The server answers 202 after each step of progress until its snapshot is complete.
+	// The server answers 202 after each step of progress until its snapshot is complete. The header asks for that: 0
+	// begins a backup, and the number in a 202 continues it.
 	const pending = "X-Backup-Pending"
 	k.header = http.Header{pending: {"0"}}
 	resp, err := c.send(ctx, k)
@@ -119,6 +120,8 @@ func (c *Client) BackupCall(
 	err = c.repeat(ctx, op, true, func(time.Duration) (bool, error) {
 		ctx, w := newWatch(ctx, c.timeout, errStalled)
 		defer w.stop()
+		// Each attempt has its own copy of the call. It also needs its own slice of chunks, because reading net.Buffers
+		// consumes the slice.
 		k := k
 		k.watch = w
 		k.body = func() (io.Reader, error) {

@@ -46,6 +46,7 @@ func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tie
 			return false, err
 		}
 		var last *model.Error
+		// Unlike a Writer, send the whole batch again. With the same key, the server stores only the missing files.
 		if _, refused, last = c.classifyOutcome(k, b, answer.Items); last != nil {
 			return false, &failure{err: last, retryable: true, server: k.server}
 		}
@@ -119,6 +120,7 @@ func (b *batch) add(f BatchFile) {
 		hash := sha256.Sum256(content)
 		front = appendField(front, recordHash, hash[:])
 	}
+	// The content is the last field, and only its tag and length go into front, so that it is copied just once.
 	front = append(front, recordData)
 	front = binary.AppendUvarint(front, uint64(len(content)))
 	b.body = slices.Grow(b.body, len(front)+len(content)+binary.MaxVarintLen64)

@@ -63,12 +63,16 @@ func (s Source) hash(ctx context.Context) ([]byte, error) {
 // HasContent reports whether a stored file is known to have the content of f, by a SHA-256 that the server has verified
 // (PutOptions.Hash). Size and CRC prove nothing: all files that end with their own CRC have the same one.
 func HasContent(ctx context.Context, stored api.FileDetails, f io.ReaderAt) bool {
+	// A byte at the stored size means that f is longer, which the hashes below would not notice. Without a hash, only
+	// two empty files are known to be equal.
 	if n, _ := f.ReadAt(make([]byte, 1), stored.SizeBytes); n > 0 || stored.SHA256+stored.PartsSHA256 == "" {
 		return n == 0 && stored.SizeBytes == 0
 	}
 	if stored.SHA256 != "" {
 		return section(f, 0, stored.SizeBytes).hashesTo(ctx, stored.SHA256)
 	}
+	// A file that was uploaded in parts has only the hash of its parts' hashes. It matches only if the uploader has cut
+	// the file as cutParts does.
 	var hashes []byte
 	for _, part := range cutParts(f, stored.SizeBytes) {
 		hash, err := part.hash(ctx)
@@ -119,6 +123,7 @@ func (d *download) verifyHash(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	// sum is nil if the sink of a resumed download cannot be read. Content that cannot be verified is rejected.
 	if sum == nil || hex.EncodeToString(sum) != d.info.SHA256 {
 		return model.Errorf(model.CodeCorrupt, d.op,
 			"the content's SHA-256 is %x, but the release states %s; it was changed in transit or in the store",

@@ -222,8 +222,8 @@ func newTransport(o Options) *http.Transport {
 	return transport
 }
 
-// InTenant returns a client that acts in another tenant, which needs a token that is bound to the cluster. It reads the
-// plain files, even if c reads a release. Both clients share their connections; close only one of them.
+// InTenant returns a client that acts in another tenant, which needs a token that is not limited to one tenant. It
+// reads the plain files, even if c reads a release. Both clients share their connections; close only one of them.
 func (c *Client) InTenant(tenant string) *Client { return &Client{core: c.core, tenant: tenant} }
 
 func newHTTPClient(transport *http.Transport) *http.Client {
@@ -344,12 +344,14 @@ func (c *Client) sendTo(
 		return nil, f
 	}
 	if c.learns {
-		// Wait a little, because most commands end before they could use another node.
+		// Wait a little, because most commands end before they could use another node. Passing discoverBytes makes
+		// discover start as if that much content had been transferred.
 		c.startLearning.Do(func() { time.AfterFunc(learnAfter, func() { c.discover(c.background, discoverBytes) }) })
 	}
 
 	// A node without a master answers reads from its own catalog, and marks them as unchecked. Test that before the
-	// status, because a 404 or a 412 may be just as much out of date as a 200.
+	// status, because a 404 or a 412 may be just as much out of date as a 200. A 5xx says nothing about the catalog,
+	// and keeps its own error.
 	mayBeStale := isUnchecked(resp) && resp.StatusCode < 500 && k.needsCheck()
 	if mayBeStale {
 		if err := c.checkStale(k, allowStale); err != nil {

@@ -239,6 +239,7 @@ func (c *Client) FollowEvents(ctx context.Context, after uint64, each func(api.E
 		switch {
 		case err != nil && ctx.Err() == nil && !worthWaiting(err):
 			return err
+		// A node without a master may merely be behind, so its newest id proves nothing.
 		case err == nil && !page.Unchecked && page.NewestID < after:
 			return model.Errorf(model.CodeConflict, "events",
 				"the newest event is %d, so none follows %d; was the cluster restored or replaced?",
@@ -257,7 +258,7 @@ func (c *Client) FollowEvents(ctx context.Context, after uint64, each func(api.E
 	return ctx.Err()
 }
 
-// worthWaiting reports whether a question may succeed later as it is.
+// worthWaiting reports whether the same request may succeed later, or on another server.
 func worthWaiting(err error) bool {
 	var f *failure
 	return errors.As(err, &f) && (f.retryable || f.failover)

@@ -78,7 +78,9 @@ func (c *Client) watchTransfer(ctx context.Context, k *call, limit time.Duration
 	return ctx, k.watch
 }
 
-// probeWith sets the function that asks the node whether it is ready. w may be nil.
+// probeWith sets the function that asks the node whether it is ready. w may be nil. It does nothing unless patience
+// exceeds limit, because a probe could not extend the wait then. Probes begin after a quarter of limit, so that a
+// response can arrive before the attempt is cancelled.
 func (w *watch) probeWith(ready func() bool) {
 	if w == nil || w.limit >= w.patience {
 		return
@@ -92,6 +94,7 @@ func (w *watch) probeWith(ready func() bool) {
 		ok := ready()
 		w.mu.Lock()
 		defer w.mu.Unlock()
+		// The watch was paused or stopped during the probe, and its timers must stay off.
 		if w.movedAt.IsZero() {
 			return
 		}

@@ -55,6 +55,11 @@
 // A server that refuses an upload may close the connection before it has read the body. The
 // client looks for its answer before it reports the failure to write (conn.go).
 //
+// In the source, the server in use is the node that gets all calls until it fails. A peer is a discovered node over
+// which transfers are spread, the entry node is the one that first listed the peers, and a holder is a node that stores
+// a range of a file. A download is split into pieces, and an upload into parts. A call is repeatable if carrying it out
+// twice is harmless.
+//
 // Read first: client.go (one attempt), errors.go (what its failure allows), retry.go (the decision to retry), then
 // servers.go, put.go, get.go, order.go, peers.go, route.go.
 package tiercel

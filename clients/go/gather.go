@@ -30,7 +30,7 @@ const (
 // while they read; on the way to the client only the connection guards the content.
 func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		var broken error // no server answers
+		var broken error // of a request that has failed despite its retries; all remaining paths get it
 		for len(paths) > 0 {
 			err := broken
 			if err == nil {
@@ -43,6 +43,7 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 				paths = paths[1:]
 				continue
 			}
+			// A request ends before the next invalid path, which then gets its own error in its place in the order.
 			n := 1
 			for n < min(len(paths), gatherPaths) && model.CheckStoredPath(paths[n]) == nil {
 				n++
@@ -56,6 +57,7 @@ func (c *Client) Gather(ctx context.Context, paths []string) iter.Seq2[[]byte, e
 			if g.over {
 				return
 			}
+			// After a failure, the paths in g.paths have not been yielded, and so they stay.
 			paths = paths[n-len(g.paths):]
 		}
 	}
@@ -97,6 +99,7 @@ func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
 		if code := h.PAXRecords[paxError]; code != "" {
 			missing = &model.Error{Op: k.op, Code: model.Code(code), Message: h.PAXRecords[paxMessage]}
 		}
+		// Results must be yielded in order, so drop the rest of the response. The retry begins with this path.
 		if missing != nil && temporary(missing.Code) {
 			return &failure{err: missing, retryable: true, server: k.server}
 		}

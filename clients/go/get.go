@@ -162,6 +162,7 @@ func (d *download) once(parent context.Context, timeout time.Duration) error {
 	resp, err := d.open(ctx, k)
 	if err != nil {
 		code := model.CodeOf(err)
+		// The sink has a part of another version, or at least as many bytes as the whole file. Neither can be resumed.
 		if d.at.Bytes > 0 && (code == model.CodePreconditionFailed || code == model.CodeRangeNotSatisfiable) {
 			return errChanged
 		}
@@ -199,9 +200,12 @@ func (d *download) open(ctx context.Context, k *call) (*http.Response, error) {
 		return nil, d.c.classifyReadError(ctx, k, err)
 	}
 	k.watch.pause()
+	// Only large content has locations, so look for the peers now. The watch is paused, because this may wait for their
+	// probes.
 	d.c.discover(ctx, discoverBytes)
 	k.watch.moved()
 	d.ranges = found.Ranges
+	// k points to the same route, so the second send prefers a holder of the next byte.
 	*d.route = route{holders: pieceAt(found.Ranges, d.at.Bytes, math.MaxInt64).holders}
 	k.query.Del("locate")
 	return d.c.send(ctx, k)
@@ -268,12 +272,15 @@ func (d *download) copy(parent, ctx context.Context, k *call, body io.Reader) er
 	for split := false; d.at.Bytes < d.info.SizeBytes; {
 		rest := d.info.SizeBytes - d.at.Bytes
 		if !split && rest > 2*pieceBytes && d.ranges != nil && d.c.peers.width() > 0 {
+			// From now on this response only keeps the version readable. Its peer must not count as busy or slow for
+			// that.
 			if b, ok := body.(*peerBody); ok {
 				body = b.detach()
 			}
 			if err := d.copyPieces(parent, k.watch, body); err != nil {
 				return err
 			}
+			// If bytes are still missing, the file was replaced, and body has been advanced to the first of them.
 			split = true
 			continue
 		}

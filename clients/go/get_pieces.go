@@ -71,11 +71,13 @@ func (d *download) copyPieces(ctx context.Context, w *watch, whole io.Reader) er
 		go func(written int64) { // the pieces must not wait for it: its node may have become unreachable
 			defer reading.give()
 			if time.Since(touched) >= keepAliveEvery {
+				// Never skip more than the sink has, because whole may have to supply the rest.
 				_ = advance(min(written, at+keepAliveBytes))
 			}
 		}(d.at.Bytes)
 	})
 	if errors.Is(err, errChanged) {
+		// Wait for a keep-alive read in flight. If whole has failed, too, errChanged makes the download start over.
 		reading <- struct{}{}
 		if advance(d.at.Bytes) == nil {
 			return nil
@@ -96,9 +98,12 @@ func (d *download) readPieces(ctx context.Context, written func()) (err error) {
 	var queue []*piece
 	next := d.at.Bytes
 	size := d.info.SizeBytes
+	// After an error the queue is still drained, because deliver frees the buffers.
 	for len(queue) > 0 || (next < size && err == nil) {
 		for next < size && err == nil && len(queue) <= 2*d.c.peers.width() {
 			p := pieceAt(d.ranges, next, size)
+			// A piece at the head of an empty queue is next for the sink, so it needs no buffer, and deliver fetches
+			// it.
 			if len(queue) > 0 {
 				if !d.c.readAhead.take() {
 					break

@@ -55,6 +55,7 @@ func (c *Client) Manifest(ctx context.Context, prefix string) (m Manifest, err e
 		if err != nil {
 			return nil, err
 		}
+		// The files were just listed, so one that StatMany leaves out is taken to be one that the token may not read.
 		if len(files) != len(chunk) {
 			return nil, model.Errorf(model.CodePermissionDenied, op, "this token may not read some of the files")
 		}

@@ -32,8 +32,8 @@ func (c *Client) do(ctx context.Context, o order) error {
 	return err
 }
 
-// doJSON sends an order and reads its answer; T's zero value is returned where there is none. Only reads and repeatable
-// orders are repeated: anything else could be done twice.
+// doJSON sends an order and decodes its response. It returns the zero value for a response without content. An order
+// that is neither a GET nor repeatable is retried only after an attempt that certainly had no effect.
 func doJSON[T any](ctx context.Context, c *Client, o order) (answer T, err error) {
 	k := &call{op: o.op, method: o.method, path: o.path, query: o.query, header: o.header}
 	if o.text != nil {
@@ -117,7 +117,7 @@ func decodeJSON(ctx context.Context, op string, resp *http.Response, into any) e
 	return nil
 }
 
-// given is a query of the pairs whose value is not empty.
+// given returns a query from alternating names and values. It leaves out the names whose value is empty.
 func given(pairs ...string) url.Values {
 	query := url.Values{}
 	for i := 0; i+1 < len(pairs); i += 2 {

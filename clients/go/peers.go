@@ -101,6 +101,7 @@ func (c *Client) refresh() {
 		}
 		_ = resp.Body.Close()
 	}
+	// The time of the listing stands for one round trip. Transfers must not wait for nodes that never respond.
 	time.AfterFunc(probeWait+4*time.Since(began), ps.endWait)
 	var probes sync.WaitGroup
 	for _, p := range ps.list() {
@@ -110,6 +111,7 @@ func (c *Client) refresh() {
 			defer ps.mu.Unlock()
 			p.up = up
 			p.seen = p.seen || up
+			// A peer that has ever passed a probe can also replace the server in use, even if it is down now.
 			c.servers.setLearned(slices.DeleteFunc(slices.Clone(ps.all), func(p *peer) bool { return !p.seen }))
 		})
 	}
@@ -132,6 +134,7 @@ func (ps *peers) update(source *url.URL, list api.NodeList) {
 	}
 	var all []*peer
 	for _, n := range list.Nodes[:min(len(list.Nodes), api.MaxNodes)] {
+		// An unchanged node keeps its peer, and so its connections and measurements.
 		if i := slices.IndexFunc(ps.all, func(p *peer) bool { return p.Node == n }); i >= 0 {
 			all = append(all, ps.all[i])
 		} else if u, err := parseServer(n.URL); err == nil && n.NodeID != "" && ps.mayUse(source, u) {
@@ -142,7 +145,8 @@ func (ps *peers) update(source *url.URL, list api.NodeList) {
 }
 
 // mayUse reports whether an address that source has listed may be probed. It must have the same scheme, may be loopback
-// only if source is, and must not need an HTTP proxy.
+// only if source is, and must not need an HTTP proxy. Another scheme could send the token in clear, and the loopback
+// address of a remote node would lead to the client's own machine.
 func (ps *peers) mayUse(source, u *url.URL) bool {
 	proxy, err := ps.transport.Proxy(&http.Request{URL: u})
 	return err == nil && proxy == nil && u.Scheme == source.Scheme && (!isLoopback(u) || isLoopback(source))
@@ -166,6 +170,7 @@ func (ps *peers) newPeer(n api.Node, u *url.URL) *peer {
 		}
 		if err := p.identify(conn); err != nil {
 			_ = conn.Close()
+			// As a dial error, this tells transportError that the request was not sent, and may go to another node.
 			return nil, &net.OpError{Op: "dial", Net: network, Err: err}
 		}
 		here := conn.LocalAddr().(*net.TCPAddr).IP
@@ -174,6 +179,7 @@ func (ps *peers) newPeer(n api.Node, u *url.URL) *peer {
 		return conn, nil
 	}
 	transport.DialContext = dial
+	// dial does the TLS handshake itself, because identify must run within TLS, before net/http uses the connection.
 	transport.DialTLSContext = dial
 	return p
 }

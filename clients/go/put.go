@@ -28,7 +28,8 @@ const smallBytes = 1 << 20
 type Source struct {
 	Size int64 // bytes; -1: unknown, sent chunked
 	Open func() (io.ReadCloser, error)
-	// Spent, if not nil, reports whether Open would fail from now on.
+	// Spent marks a source that can be read only once, and reports whether Open would fail from now on. It is nil for
+	// any other source.
 	Spent func() bool
 	// At, if not nil, reads the same content at any offset. It lets Put send large content to several nodes.
 	At io.ReaderAt
@@ -109,7 +110,7 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, o PutOpti
 		}
 		k.header.Set("Content-Digest", "sha-256=:"+base64.StdEncoding.EncodeToString(hash)+":")
 	}
-	if src.Spent == nil { // otherwise a peer that fails could not be left
+	if src.Spent == nil { // content that can be read only once could not be sent again after a peer fails
 		c.spreadBody(ctx, k, src.Size)
 	}
 	var receipt api.Receipt
@@ -140,6 +141,7 @@ func putCall(path string, o PutOptions) (*call, error) {
 	if err := model.CheckPath(path); err != nil {
 		return nil, err
 	}
+	// All attempts send the same key, which makes the write repeatable.
 	k.header.Set("Idempotency-Key", rand.Text())
 	if o.Tier != model.TierUnset {
 		k.header.Set("X-Storage-Tier", strconv.Itoa(int(o.Tier)))
@@ -176,6 +178,7 @@ func (c *Client) putOnce(
 ) (receipt api.Receipt, err error) {
 	ctx, w := c.watchTransfer(ctx, &k, timeout)
 	defer w.stop()
+	// Large content has no checksum in the request. It is computed on the way, and compared with the receipt.
 	sent := &sending{size: src.Size, watch: w, progress: progress}
 	if src.Size == 0 {
 		sent.complete.Store(1 << 32) // nothing will be read; the crc32c of nothing is 0

@@ -67,6 +67,8 @@ func (c *Client) PublishReporting(
 		o.longer = time.Duration(*r.ExpectFiles) * publishTimePerFile
 	}
 	for {
+		// A response has either the release or, with TotalBytes, the progress of the hashing. In the second case
+		// nothing is published yet, and the request must be repeated.
 		got, err := doJSON[response](ctx, c, o)
 		if err != nil || got.TotalBytes == 0 {
 			return got.Release, err
@@ -154,6 +156,7 @@ func (c *Client) AddressOf(ctx context.Context, path string) (*Address, error) {
 		return nil, err
 	}
 	dir := strings.TrimSuffix(list.Releases[0].Directory, "/")
+	// For /models/llm@v2/a.bin, dir is /models/llm and ref is "@v2".
 	ref, _, _ := strings.Cut(strings.TrimPrefix(path, dir), "/")
 	return &Address{Root: dir + ref, Release: list.Releases[0]}, nil
 }
@@ -183,6 +186,7 @@ func (c *Client) HoldRelease(ctx context.Context, path, name string) (release ap
 	if err != nil {
 		return release, nil, err
 	}
+	// Renew by id, because the name may come to mean another release.
 	renewal := api.LeaseRequest{Directory: lease.Release.Directory, Name: lease.Release.ID, Lease: lease.Lease}
 	held, stop := context.WithCancel(ctx)
 	stopped := make(chan struct{})
@@ -205,7 +209,8 @@ func (c *Client) HoldRelease(ctx context.Context, path, name string) (release ap
 	}, nil
 }
 
-// readsRelease reports whether a call of c reads a release.
+// readsRelease reports whether a call of c reads a release. needsCheck serves here as the test for a read. It does not
+// cover /batch/stat.
 func (c *Client) readsRelease(k *call) bool {
 	return c.release != "" && (k.needsCheck() || k.path == "/batch/stat")
 }

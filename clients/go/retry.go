@@ -28,16 +28,21 @@ type attempt func(timeout time.Duration) (progress bool, err error)
 // repeat tries each server in turn, with a pause between rounds. It stops on success, on a permanent error, or after
 // Options.Timeout without progress. An attempt that may have taken effect is retried only if repeatable is set.
 func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try attempt) error {
+	// Options.Timeout counts from failingSince, and Options.StaleTimeout from staleSince.
 	var failingSince, staleSince time.Time
-	var last *failure // of an attempt that was answered
+	var last *failure // the failure to report if the call gives up
 	pause := c.backOff
+	// These count the moves to another server since the last pause, the failures with a large body, and the attempts
+	// that stalled.
 	var elsewhere, resends, stalls int
+	// needed is how long an attempt may stall. It doubles with each stall, and carries over to later calls.
 	needed := max(c.firstStall, time.Duration(c.learnedStall.Load()))
 	for number := 1; ; number++ {
 		began := time.Now()
 		timeout := min(c.timeout, max(needed, c.stallTimeout(number)))
 		progress, err := try(timeout)
 		if err == nil {
+			// A fast success lowers the value again, so that later calls leave a dead server soon.
 			c.learnedStall.Store(int64(min(needed, 2*time.Since(began))))
 			return nil
 		}
@@ -51,6 +56,8 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		if f.largeBody {
 			resends++
 		}
+		// The failure of a peer is retried immediately elsewhere. That is safe, because only repeatable calls use
+		// peers.
 		if c.peers.avoid(f) {
 			continue // its route limits how often
 		}
@@ -73,6 +80,7 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 			pause = c.backOff
 			elsewhere = 0
 			stalls = 0
+		// The time for which the attempt has stalled counts towards the timeout.
 		case failingSince.IsZero() && f.err.Code == model.CodeDeadlineExceeded:
 			failingSince = now.Add(-min(timeout, now.Sub(began)))
 		case failingSince.IsZero(): // a long upload may have advanced until now
@@ -82,6 +90,8 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 			needed = min(c.timeout, 2*needed)
 			stalls++
 		}
+		// Try each other server once without a pause, unless that would add to the load of a busy or slow cluster.
+		// leave comes before the other tests, so that the attempt after a pause goes to the next server, too.
 		immediate := !f.busy && stalls < maxStalls && (!f.largeBody || resends <= maxHastyResends)
 		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && immediate {
 			elsewhere++

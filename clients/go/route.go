@@ -68,7 +68,8 @@ func (ps *peers) width() int {
 	return len(ps.usable())
 }
 
-// wantLocations reports whether peers are usable, or may turn out to be.
+// wantLocations reports whether peers are usable, or may turn out to be: the nodes have not been listed yet, or there
+// are several and their probes are due again.
 func (ps *peers) wantLocations() bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -90,6 +91,7 @@ func (ps *peers) pick(r *route) (best *peer) {
 	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+	// avoid marks a peer as down when its attempt fails. Leaving a slow holder does not count as a failure.
 	if r.last != nil && !r.last.up {
 		r.failures++
 	}
@@ -98,10 +100,13 @@ func (ps *peers) pick(r *route) (best *peer) {
 	}
 	var least float64
 	for _, p := range ps.candidates(r) {
+		// The cost is the number of requests in flight, and a random fraction breaks ties. For small content, the entry
+		// node gets no fraction, and so wins them.
 		cost := float64(p.busy)
 		if !r.small || p.NodeID != ps.entry {
 			cost += rand.Float64() // separate clients must not all choose the same node
 		}
+		// The peer of the previous attempt and slow peers stay eligible, but only if the others are much busier.
 		if p == r.last || time.Now().Before(p.slowUntil) {
 			cost = (cost + 2) * slowFactor
 		}
@@ -132,6 +137,7 @@ func (ps *peers) release(p *peer) {
 func (ps *peers) avoid(f *failure) bool {
 	code := f.err.Code
 	refused := code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInternal
+	// Overload and permanent errors would be the same on any node.
 	if f.busy || (!f.retryable && !f.failover && !refused) {
 		return false
 	}
@@ -144,7 +150,8 @@ func (ps *peers) avoid(f *failure) bool {
 	return p != nil
 }
 
-// at returns the peer that pick has chosen for an attempt at u, or nil. The lock is held.
+// at returns the peer that pick has chosen for an attempt at u, or nil. The lock is held. It compares pointers, so that
+// an attempt at the server in use never matches a peer with the same address.
 func (ps *peers) at(u *url.URL) *peer {
 	if i := slices.IndexFunc(ps.all, func(p *peer) bool { return p.url == u }); i >= 0 {
 		return ps.all[i]
@@ -172,6 +179,7 @@ func (b *peerBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.read += int64(n)
 	b.waited += time.Since(began)
+	// A fast peer finishes before slowAfter. Its rate is recorded at the end, so that others can be compared with it.
 	measurable := b.waited >= slowAfter || (b.read == b.size && b.size >= discoverBytes)
 	if len(b.route.holders) > 0 && measurable && b.tooSlow() && err == nil {
 		err = errSlow
@@ -185,11 +193,13 @@ func (b *peerBody) tooSlow() bool {
 	defer b.peers.mu.Unlock()
 	rate := float64(b.read) / max(b.waited, time.Microsecond).Seconds()
 	b.peer.rate = rate * float64(b.peer.busy)
+	// A move is not worthwhile if the rest arrives within slowAfter anyway.
 	if b.route.moves == maxMoves || float64(b.size-b.read) <= rate*slowAfter.Seconds() {
 		return false
 	}
 	best := slowFactor * rate
 	for _, p := range b.peers.candidates(b.route) {
+		// share is the rate that this download would get next to the peer's other requests.
 		if share := p.rate / float64(p.busy+1); share > best {
 			best = share
 			b.route.faster = p

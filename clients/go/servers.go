@@ -80,12 +80,14 @@ func (s *servers) setLearned(learned []*peer) {
 	inUse := s.all[s.current]
 	s.all = s.all[:s.named]
 	for _, p := range learned {
+		// Keep the same entry, because calls in flight pass its url to leave, which compares pointers.
 		if p.http == inUse.http {
 			s.all = append(s.all, inUse)
 		} else if !slices.ContainsFunc(s.all, func(known server) bool { return known.url.Host == p.url.Host }) {
 			s.all = append(s.all, server{new(*p.url), p.http}) // a copy, because p.url marks attempts with a route
 		}
 	}
+	// If the server in use is no longer listed, return to the first one that the user named.
 	s.current = max(0, slices.Index(s.all, inUse))
 }
 
@@ -100,7 +102,8 @@ func (s *servers) names() string {
 	return strings.Join(names, ", ")
 }
 
-// stallTimeout is the least time that attempt number may stand still before another server is tried.
+// stallTimeout is the least time that attempt number may stand still before another server is tried. It doubles with
+// each round through the servers. A single server gets the whole timeout, because there is no other to try.
 func (c *Client) stallTimeout(number int) time.Duration {
 	n := c.servers.count()
 	if n == 1 {

@@ -94,6 +94,7 @@ func (c *Client) retryIfReplaced(ctx context.Context, sent string, f *failure) *
 		if token, _ := c.bearer(ctx, ""); token != sent { // the next attempt reports an error of the source
 			f.retryable = true
 			f.ambiguous = true
+			// The server is not at fault, so the retry stays with it.
 			f.server = nil
 		}
 	}

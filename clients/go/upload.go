@@ -36,6 +36,7 @@ func (c *Client) BeginUpload(ctx context.Context, path, key string, o PutOptions
 	if err != nil {
 		return nil, err
 	}
+	// Without a key, the random one of putCall stays, so that a retry does not begin a second upload.
 	if key != "" {
 		k.header.Set("Idempotency-Key", key)
 	}
@@ -117,6 +118,7 @@ func (u *Upload) CompleteWithHash(ctx context.Context, last int, sha256 string) 
 	if count < last {
 		return api.Receipt{}, model.Errorf(model.CodeConflict, o.op, "part %d has not been stored", count+1)
 	}
+	// The server compares the size and the checksum with its parts, which detects one that another client has replaced.
 	o.body = api.UploadCompletion{
 		Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc), SHA256: sha256,
 	}

@@ -50,9 +50,12 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 		return api.Receipt{}, model.Errorf(model.CodeInvalidArgument, "put "+path,
 			"%s is not a regular file, so its upload cannot resume; store it with Put", f.Name())
 	}
+	// Some regular files, such as those in /proc, report less than their true size, and would be stored truncated.
 	if n, _ := f.ReadAt(make([]byte, 1), before.Size()); n > 0 {
 		return api.Receipt{}, fmt.Errorf("%s is longer than its reported size, so it was not stored", f.Name())
 	}
+	// With the time in the metadata, the unfinished upload of an older state of the file conflicts, and resumeFile
+	// replaces it.
 	meta := map[string]string{MetaModified: FormatModified(before.ModTime())}
 	maps.Copy(meta, o.Meta)
 	o.Meta = meta
@@ -69,6 +72,7 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 		return err
 	})
 	code := model.CodeOf(err)
+	// After any other error the upload stays, so that the next call can resume it.
 	if errors.Is(err, ErrFileChanged) || code == model.CodeQuotaExceeded || code == model.CodePreconditionFailed {
 		_ = c.AbortUpload(ctx, u.id) // it only frees the space before the upload expires
 	}
@@ -112,8 +116,10 @@ func (c *Client) resumeFile(ctx context.Context, path, name string, o PutOptions
 	if err := cmp.Or(err, unnamed); err != nil {
 		return nil, err
 	}
+	// The key depends only on the machine and the local path, so a later process finds the upload without saved state.
 	key := fmt.Sprintf("%x", sha256.Sum256([]byte(host+"\x00"+name)))
 	u, err := c.BeginUpload(ctx, path, key, o)
+	// The conflict with an upload that has other attributes carries the id of that upload.
 	stale := detail(err, "upload_id")
 	if stale == "" {
 		return u, err
@@ -144,6 +150,7 @@ func section(f io.ReaderAt, at, length int64) Source {
 func (u *Upload) store(ctx context.Context, parts []Source, check func() error) (receipt api.Receipt, err error) {
 	resent := map[int]bool{}
 	for err = u.sendMissing(ctx, parts); ; {
+		// The error of check comes first, because a file that has changed may also be why a part has failed.
 		if err := cmp.Or(check(), err); err != nil {
 			return api.Receipt{}, err
 		}
@@ -167,6 +174,8 @@ func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 	running := 0
 	for next := 0; running > 0 || (next < len(parts) && ctx.Err() == nil); {
 		more := next < len(parts) && ctx.Err() == nil
+		// Each part in flight beyond partsAtOnce needs another node and one of the client's extra slots. Without them,
+		// wait for a part to end, which frees a slot if this upload holds any.
 		if !more || (running >= partsAtOnce && (running >= u.c.peers.width() || !u.c.extraParts.take())) {
 			<-done
 			running--

@@ -118,6 +118,7 @@ func (w *Writer) Add(path string, content []byte) error {
 		time.AfterFunc(linger, func() {
 			w.mu.Lock()
 			defer w.mu.Unlock()
+			// The batch for which this timer was set may have been sent already.
 			if w.batch == first {
 				w.send()
 			}
@@ -138,6 +139,7 @@ func (w *Writer) reserve(path string, size int64) error {
 			return err
 		}
 		_, again := w.pending[path] // connections may overtake each other
+		// A file that is larger than MaxInFlight is accepted when nothing else is in flight.
 		if !again && (w.inFlight == 0 || w.inFlight+size <= w.o.MaxInFlight) {
 			w.pending[path] = struct{}{}
 			w.inFlight += size
@@ -165,6 +167,7 @@ func (w *Writer) outcome() error {
 	if len(w.failed) == 0 {
 		return nil
 	}
+	// The capacity is clipped, so that an append by the caller cannot overwrite failures that are added later.
 	return &WriteError{Stored: w.stored, Failed: w.failed[:len(w.failed):len(w.failed)]}
 }
 
@@ -332,6 +335,7 @@ func (c *Client) classifyOutcome(
 			} else {
 				refused = append(refused, FileError{Path: f.path, Err: err})
 			}
+		// The server has stored damaged content. Sending the file again replaces it.
 		case item.Receipt.ChecksumCRC32C != f.checksum:
 			rest = append(rest, i)
 			last = model.Errorf(model.CodeCorrupt, k.op,
