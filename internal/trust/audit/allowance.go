@@ -66,9 +66,11 @@ func accountOf(a *api.AuditRecord) (account string) {
 	for _, creator := range creators[:min(len(creators), maxDepth)] {
 		account += segment("creator", creator)
 	}
+	// A caller without a principal has one account for each tenant that it affects.
 	return account + segment("principal", cmp.Or(a.Principal, a.Name+"@"+a.Affected))
 }
 
+// charge adds bytes to an account and to its groups, whose names are the prefixes of the account's name.
 func (w *allowance) charge(account string, bytes float64) {
 	before := min(w.accounts[account], w.bytes)
 	w.accounts[account] += bytes
@@ -88,6 +90,8 @@ func (w *allowance) load(account string) float64 {
 }
 
 // loadIn is load within one group, for a member that has used `own` bytes. A sole member reaches 1 with one allowance.
+// The group's total already includes own. Adding own/depth limits the member to depth/(depth+1) of what the other
+// members have left: a half in the outermost group.
 func (w *allowance) loadIn(group string, own float64) float64 {
 	depth := float64(len(group) / segmentBytes)
 	return (w.groups[group] + own/depth) / (w.bytes + w.bytes/depth)
@@ -159,6 +163,7 @@ func (l *Log) Admit(a api.AuditRecord) error {
 			"you have used up your allowance of audit records; slow down, or ask the operator to raise "+
 				"--audit-allowance").With(model.DetailReason, "audit_allowance")
 	}
+	// Reject the write before the queue is full, because its record would then lose its protection.
 	if q := l.queues[k]; k.class == watched && q != nil && len(q.records) >= maxQueuedForWrites {
 		return model.Errorf(model.CodeOverloaded, "audit", "the audit log of this node is behind; try again")
 	}

@@ -18,6 +18,7 @@ func ShowsCredentials(dataDir string) bool {
 	dir := filepath.Join(dataDir, dirName)
 	entries, _ := os.ReadDir(dir) // none after an error
 	for _, entry := range entries {
+		// Only the current file of a series has the name without a number.
 		if k, ours := keyOfFile(entry.Name()); !ours || entry.Name() != k.fileName() || !entry.Type().IsRegular() {
 			continue
 		}
@@ -37,6 +38,7 @@ func needsCredentials(a *api.AuditRecord) bool {
 	if a.Outcome == string(model.CodeUnauthenticated) {
 		return strings.HasPrefix(a.Route, basePath) || a.Route == "/metrics"
 	}
+	// A credential has identified the caller, or the node has had a token file.
 	return (a.Source != "" && a.Principal != model.Anonymous.Name) || a.Route == "reload tokens"
 }
 

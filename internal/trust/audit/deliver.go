@@ -82,6 +82,7 @@ func (l *Log) deliver(ctx context.Context, send Collector, sent map[string]int64
 		progress = true
 		more = more || len(lines) >= deliveryBytes
 	}
+	// If this write is lost, a restarted node only sends some records again.
 	if progress {
 		text, _ := json.Marshal(sent) // a map of numbers
 		saveErr := atomicfile.Replace(filepath.Join(l.dir, deliveredName), append(text, '\n'), 0o600)
@@ -93,6 +94,7 @@ func (l *Log) deliver(ctx context.Context, send Collector, sent map[string]int64
 
 const notDelivered = "audit records are not delivered to the collector"
 
+// noteGap warns and records that rotation may have removed records of a series before they were delivered.
 func (l *Log) noteGap(s *series) {
 	l.mu.Lock()
 	l.lostAt = l.env.Now()

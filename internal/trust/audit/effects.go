@@ -69,6 +69,8 @@ func (l *Log) collect(ctx context.Context) {
 		if err != nil || l.writeRows(page.Rows) != nil {
 			return
 		}
+		// The rows are durable now, so the catalog may delete them. Without rows, an acknowledgement is worth a log
+		// entry only if the exhausted accounts have changed.
 		ack := &messages.AckAudit{Throttled: l.throttled()}
 		if len(page.Rows) > 0 {
 			ack.Through = page.Rows[len(page.Rows)-1].Id
@@ -88,6 +90,8 @@ func (l *Log) throttled() []string {
 
 // writeRows writes the rows that this process has not written yet. Consecutive rows of a series share one sync.
 func (l *Log) writeRows(rows []*messages.AuditRow) error {
+	// After a failed acknowledgement, the page begins with rows that are written already. Skip them up to the last such
+	// row; if the page lacks it, the index is -1 and no row is skipped.
 	rows = rows[1+slices.IndexFunc(rows, func(row *messages.AuditRow) bool { return proto.Equal(row, l.collected) }):]
 	records := make([]api.AuditRecord, len(rows))
 	for i, row := range rows {
@@ -135,6 +139,7 @@ func recordOf(row *messages.AuditRow) (a api.AuditRecord) {
 			Before: e.Before, After: e.After, Files: e.Files, Bytes: e.Bytes,
 		}
 		if e.Kind == messages.AuditEffect_KIND_UNSPECIFIED { // of configuration, into which a user may paste a secret
+			// Such an effect has its kind as the first word of its name.
 			effect.Kind, effect.Name, _ = strings.Cut(e.Name, " ")
 			for _, text := range []*string{&effect.Name, &effect.Before, &effect.After} {
 				*text = access.ForLog(*text, api.MaxJSONBytes)

@@ -75,6 +75,7 @@ func Open(e env.Env, dataDir, node string, log *slog.Logger) *Log {
 	}
 	err := os.MkdirAll(l.dir, 0o700)
 	if err == nil {
+		// Append nothing to the file of changes, so that a log that cannot be written causes a warning from the start.
 		first := series{path: filepath.Join(l.dir, key{class: changes}.fileName())}
 		_, err = first.fill(nil, false, 0)
 	}
@@ -130,6 +131,8 @@ func (l *Log) Write(a api.AuditRecord) {
 	case a.Kind == api.AuditData:
 		l.queueData(a)
 		return
+	// A request that changed nothing is recorded as a refusal, so that failed attempts cannot push out changes. Without
+	// a name the caller is unknown, and must not make the node wait for the disk.
 	case hadNoEffect(&a) && a.Name == "":
 		l.Refuse(a)
 		return
@@ -151,6 +154,7 @@ func (l *Log) count(s *series, a *api.AuditRecord) (repeated bool) {
 	if s.class == changes {
 		l.allowances[changes].charge(accountOf(a), float64(bytes))
 	}
+	// Only denials are summed up. Each other failure of a known caller gets a line.
 	return a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(a)
 }
 
@@ -160,6 +164,8 @@ func (l *Log) store(s *series, records []api.AuditRecord) ([][]byte, error) {
 	defer s.mu.Unlock()
 	now := l.env.Now()
 	l.mu.Lock()
+	// A sequence is the time in microseconds, raised if necessary to keep it unique. So the records of several nodes
+	// can be merged by it. s.mu is held until the lines are written, which keeps the file in that order.
 	first := max(l.sequence+1, now.UnixMicro())
 	last := first + int64(len(records)) - 1
 	l.sequence = last
@@ -173,6 +179,7 @@ func (l *Log) store(s *series, records []api.AuditRecord) ([][]byte, error) {
 		lines[i] = encode(&a)
 	}
 	err := l.appendLines(s, lines)
+	// Also after an error, because some of the lines may have been written.
 	s.newest.Store(last)
 	l.report(notWritten(s.class), err)
 	return lines, err

@@ -67,6 +67,7 @@ func (l *Log) queueData(a api.AuditRecord) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Beyond its allowance, watched access is still recorded, but in the class that rotation may remove at any age.
 	if k.class == watched && !l.protect(l.queueOf(k), &a, bytes) {
 		k.class = data
 	}
@@ -185,6 +186,7 @@ func (l *Log) takeQueued(due map[key][]api.AuditRecord, sums func(*refusals) []a
 			due[k] = append(due[k], q.lost)
 			q.lost.Repeated = 0
 		}
+		// A queue with an open window of refusals must stay, because it holds their counts.
 		if len(q.rows) == 0 {
 			delete(l.queues, k)
 		}

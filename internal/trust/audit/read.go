@@ -21,6 +21,8 @@ type Filter = api.AuditFilter
 
 func matches(f *Filter, a *api.AuditRecord) bool {
 	among := func(wanted string, values ...string) bool { return wanted == "" || slices.Contains(values, wanted) }
+	// A record that sums up several others covers the time from At to Until. It matches if any of that is recent
+	// enough.
 	return (!a.At.Before(f.Since) || !a.Until.Before(f.Since)) &&
 		among(f.Outcome, a.Outcome) && among(f.Kind, a.Kind) && among(f.Tenant, a.Tenant, a.Affected) &&
 		(among(f.Principal, a.Principal, a.Name, a.Identity) || goesBackTo(a, f.Principal)) &&
@@ -65,6 +67,7 @@ func Summary(a *api.AuditRecord) string {
 		case e.Kind != "main" && e.Name != "": // the name of main is also "main"
 			what += " " + e.Name
 		}
+		// An effect with Files stands for that many files, and names only one of them.
 		if e.Files > 0 {
 			what += fmt.Sprintf(" and %d more, %d bytes", e.Files-1, e.Bytes)
 		} else {

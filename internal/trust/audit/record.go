@@ -49,6 +49,7 @@ func encode(a *api.AuditRecord) []byte {
 // decodeLine reads a line. It returns false if the line is damaged.
 func decodeLine(line []byte) (a api.AuditRecord, ok bool) {
 	ok = decode.Large.JSON(line, &a) == nil && !a.At.IsZero()
+	// A line without a sequence is ordered by its time, which has the same unit.
 	if a.Sequence == 0 {
 		a.Sequence = a.At.UnixMicro()
 	}

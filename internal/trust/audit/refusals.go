@@ -41,6 +41,7 @@ type row struct {
 
 // note counts a refusal, and reports whether to log it on a separate line. When the table is full, new kinds are
 // grouped by outcome alone.
+// It then replaces *a with a record that names no caller.
 func (r *refusals) note(a *api.AuditRecord) (report bool) {
 	if r.rows == nil {
 		r.rows = map[kind]*row{}

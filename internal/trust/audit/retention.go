@@ -74,6 +74,7 @@ func (k key) size(tenants int, unit int64) int64 {
 	if k.owner == "" {
 		return classes[k.class].operator * unit
 	}
+	// 0 for up to fullShares tenants, 1 for up to twice as many, and so on.
 	halvings := bits.Len(uint(max(tenants-1, 0) / fullShares))
 	return max(classes[k.class].tenant*unit>>halvings, unit/4)
 }
@@ -81,6 +82,7 @@ func (k key) size(tenants int, unit int64) int64 {
 // ownerOf returns whose room a record takes: that of its author, or of the tenant that admits anonymous requests.
 func ownerOf(a *api.AuditRecord) string {
 	owner := cmp.Or(a.Tenant, a.Affected)
+	// The owner becomes part of a file name, so a record with an invalid tenant goes to the operator's series.
 	if a.Operator || owner == "" || model.CheckTenant(owner) != nil {
 		return ""
 	}

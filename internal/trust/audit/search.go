@@ -50,6 +50,8 @@ type page struct {
 // merge adds the page of another series or node. It exceeds the limit only by records of the same sequence.
 func (p *page) merge(other page, limit int) {
 	p.Records = append(p.Records, other.Records...)
+	// Each page is complete only down to its own Next, so the merged page is complete down to the higher one. Older
+	// records are dropped below, and return with the next page.
 	p.Next = max(p.Next, other.Next)
 	slices.SortFunc(p.Records, func(a, b api.AuditRecord) int {
 		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), cmp.Compare(a.Node, b.Node))
@@ -76,13 +78,17 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 	l.collect(collecting) // so that the page has all changes that were acknowledged
 	budget := maxScanBytes
 	for _, s := range l.allSeries() {
+		// merge would drop records below all.Next. Since can bound the sequence, because that follows the time in
+		// microseconds.
 		floor := max(all.Next, q.Since.UnixMicro())
+		// The operator's series are also searched for a tenant, because their records may affect it.
 		if (q.Tenant != "" && s.owner != "" && s.owner != q.Tenant) ||
 			(q.Kind != "" && q.Kind != classes[s.class].kind) ||
 			s.newest.Load() < floor {
 			continue
 		}
 		var found page
+		// A series may use half of the remaining budget, so that one with few matches leaves some for the others.
 		stop := budget - max(budget/2, minScanBytes)
 		err := s.before(q.Before, func(a *api.AuditRecord) bool {
 			if a.Sequence < floor {
@@ -93,6 +99,7 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 			}
 			budget -= weight(a)
 			if budget <= stop || len(found.Records) > q.Limit {
+				// This series may have older matches, so the page must end here.
 				found.Next = a.Sequence
 			}
 			return found.Next == 0

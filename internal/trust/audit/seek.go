@@ -62,6 +62,8 @@ func (f *sortedFile) forward(from int64, visit func(offset, sequence int64, line
 
 // find returns the offset of the first line with at least that sequence, or the size of the file.
 func (f *sortedFile) find(sequence int64) int64 {
+	// next finds the first valid line from a byte offset on, and reports whether it has reached the sequence. The lines
+	// are sorted, so a binary search over the offsets works.
 	next := func(from int) (offset int64, reached bool) {
 		offset = f.Size()
 		reached = true
@@ -114,6 +116,7 @@ func (s *series) before(sequence int64, visit func(*api.AuditRecord) bool) (err 
 	for n, more := 0, true; n < seriesFiles && more && err == nil; n++ {
 		err = s.withFile(n, func(f *sortedFile) {
 			f.backward(f.find(sequence), func(a *api.AuditRecord) bool {
+				// Lowering the bound with each record skips those of a file that is opened twice.
 				if a.Sequence < sequence {
 					sequence = a.Sequence
 					more = visit(a)
@@ -139,6 +142,8 @@ func (s *series) lastSequence() (last int64) {
 func (s *series) after(sequence int64, limit int) (lines []byte, through int64, gap bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// Go back to the newest file that has a line up to the sequence. reached stays false if none has, and then the
+	// oldest file is the start.
 	oldest := -1
 	reached := false
 	for n := 0; n < seriesFiles && !reached && err == nil; n++ {
@@ -157,7 +162,11 @@ func (s *series) after(sequence int64, limit int) (lines []byte, through int64, 
 		})
 	}
 	if len(lines) < limit {
+		// All files were read to their end. Skip the sequences whose lines are missing, or the caller would ask for
+		// them forever.
 		through = s.newest.Load()
 	}
+	// If the last delivered line is gone, later ones may be gone, too. Before the first delivery there is no such line,
+	// and only a series that uses its last file number counts as having lost any.
 	return lines, through, !reached && (sequence > 0 || oldest == seriesFiles-1), err
 }

@@ -30,6 +30,7 @@ type series struct {
 func (s *series) append(lines [][]byte, durable bool) error {
 	for len(lines) > 0 {
 		limit := s.size.Load() / seriesFiles
+		// A rotation would overwrite the oldest file. While that is protected, the current file grows without a limit.
 		if s.protects(seriesFiles - 1) {
 			limit = math.MaxInt64
 		}
@@ -126,6 +127,7 @@ func keepEnd(path string, used, size int64) error {
 		return err
 	}
 	defer f.Close()
+	// Read one more byte, so that cutting at the first newline keeps a line that begins exactly at the limit.
 	text := make([]byte, size+1)
 	if _, err := f.ReadAt(text, used-size-1); err != nil {
 		return err

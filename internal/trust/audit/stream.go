@@ -77,13 +77,16 @@ func (s *stream) rewind() error {
 	return s.next()
 }
 
-// older advances to the next older file.
+// older advances to the next file in the order of reading. That is the next newer one, because files has the newest
+// first.
 func (s *stream) older() {
 	s.at--
 	if s.at < 0 {
 		return
 	}
 	from := io.NewSectionReader(s.files[s.at].file, 0, s.files[s.at].bytes)
+	// The buffer is the limit of a line. The extra byte keeps a file that is one line without a newline from filling
+	// it.
 	s.in = bufio.NewReaderSize(from, int(min(from.Size()+1, maxLineBytes)))
 }
 
@@ -109,6 +112,8 @@ func (s *stream) next() error {
 			s.more = decode.Large.JSON(text, &s.line) == nil && !s.line.At.IsZero()
 			switch {
 			case s.more:
+			// An invalid last line without a newline is being written, or was cut short by a crash. It is no sign of
+			// damage.
 			case ends:
 				s.torn++
 			default:

@@ -55,6 +55,8 @@ func (n *Node) ServeJoin(conn net.Conn) {
 	switch code := model.CodeOf(err); {
 	case err == nil:
 		n.cfg.Records.Write(record)
+	// These errors are decisions about the request, so the client gives up. After any other it tries again, or tries
+	// another member.
 	case code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInvalidArgument:
 		record.Outcome = string(code)
 		record.Detail = reasonOf(err)
@@ -75,6 +77,7 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	if err != nil {
 		return none, err
 	}
+	// Read the table again, so that a token that was just created works, and one that was just revoked does not.
 	table, err := n.cluster.Rows.TableSince(n.cfg.Env.Now())
 	if err != nil {
 		return none, err
@@ -114,6 +117,7 @@ func (n *Node) checkToken(table *access.Table, token access.JoinToken) (*message
 	return row, err
 }
 
+// checkNode returns an error unless the token may get a certificate for the node id of the request.
 func (n *Node) checkNode(ctx context.Context, token access.JoinToken, r request) error {
 	status, err := n.status(ctx)
 	if err != nil {
@@ -127,6 +131,7 @@ func (n *Node) checkNode(ctx context.Context, token access.JoinToken, r request)
 	if i := slices.Index(status.WorkerNodes, string(r.Node)); i >= 0 {
 		worker = status.Workers[i]
 	}
+	// A rejoin token must not yield the identity of a member that still responds.
 	running := worker != nil && token.Rejoin && n.certificateAt(ctx, string(r.Node)) != nil
 	if err := ctx.Err(); err != nil {
 		return err // the node had no time to respond

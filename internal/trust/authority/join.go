@@ -97,6 +97,8 @@ func (n *Node) requestUntilDecided(ctx context.Context, pin access.Hash, r reque
 		if len(problems) == 0 {
 			return response{}, errors.New("give --join with the rpc address of a node")
 		}
+		// If every address has answered with another authority, waiting cannot help. Any other problem may be a member
+		// that is still starting.
 		if !slices.ContainsFunc(problems, func(err error) bool { return !errors.Is(err, errPin) }) {
 			return response{}, problems[0]
 		}
@@ -153,6 +155,7 @@ func exchange(ctx context.Context, e env.Env, address string, pin access.Hash, r
 // verifyPinned returns nil if the first certificate is a node's, and is signed through the others by the pinned key.
 func verifyPinned(chain []*x509.Certificate, pin access.Hash) error {
 	i := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return pinOf(c) == pin })
+	// Index 0 is the server's own certificate, which cannot be its authority.
 	if i < 1 || certs.NodeOf(chain[0]) == "" {
 		return errPin
 	}

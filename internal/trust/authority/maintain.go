@@ -65,11 +65,14 @@ func (n *Node) Run(ctx context.Context, started func()) error {
 		}
 		table := n.cluster.Rows.Last()
 		if table == nil {
+			// The node has not read the table yet. That wait is no failure, and does not use up the grace period.
 			if succeeded = n.cfg.Env.Now(); n.provisional == nil {
 				_ = n.resume(*n.state.Load()) // the wait for a quorum may outlast the certificate
 			}
 			continue
 		}
+		// After the grace period, a node that has only a provisional certificate exits. Any other logs the first
+		// failure, and serves with the certificate that it has.
 		switch err := n.maintain(ctx, table); {
 		case err == nil:
 			succeeded = n.cfg.Env.Now()
@@ -90,6 +93,7 @@ func (n *Node) Run(ctx context.Context, started func()) error {
 
 // Ready returns an error until the node has the certificate that clients expect, or has failed to get it.
 func (n *Node) Ready() error {
+	// A node with stored rows has had the cluster's authority at an earlier start, and need not wait for Run.
 	if !n.serving.Load() && n.state.Load().Rows == nil {
 		return errNoAuthority
 	}
@@ -106,6 +110,8 @@ func (n *Node) checkAlone(ctx context.Context) error {
 		return cmp.Or(ctx.Err(), errNotAlone)
 	}
 	status, err := n.cluster.Nodes.Cluster(ctx)
+	// If the catalog has an authority, the node can adopt it. Without one, the other members are not secure, and a new
+	// authority would lock them out.
 	if err == nil && len(status.Workers)-len(services.Removed(status)) > 1 && len(n.authorities(ctx)) == 0 {
 		return errNotAlone
 	}
@@ -126,6 +132,8 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 	s := *n.state.Load()
 	rows := n.trusted(table)
 	if n.provisional == nil {
+		// The root of a provisional certificate is not in the table, but that is no withdrawal. Other withdrawals take
+		// effect here, even if the steps below fail.
 		s.noteWithdrawals(table)
 		n.state.Store(new(s))
 	}
@@ -137,6 +145,7 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 			return err
 		}
 	}
+	// Forget the first join token once it no longer works, so that its command is not shown any more.
 	if token, err := access.ParseJoinToken(s.Offered); err == nil {
 		if _, err := n.checkToken(table, token); err != nil {
 			s.Offered = ""
@@ -161,6 +170,8 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 	a := n.provisional
 	s := *n.state.Load()
 	if signer := signerOf(n.trusted(table)); signer != nil {
+		// Only a node with a provisional certificate replaces a signer that it cannot decrypt. Any other keeps its
+		// certificate, and may just not have fetched the sealing key yet.
 		if _, err := n.cluster.Sealer.Unseal(signer); err == nil || a == nil {
 			return table, nil
 		}
@@ -168,6 +179,8 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 	if !n.cluster.Master() {
 		return nil, errNoAuthority
 	}
+	// The initial authority can only be a cluster's first, so that it does not return after its withdrawal. Otherwise
+	// the provisional one is stored, or else the last one that this node knows.
 	if len(rows) == 0 && n.knowsOnlyInitial(s) {
 		a = n.initial
 	} else if a == nil {
@@ -186,6 +199,7 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 	if err != nil {
 		return nil, err
 	}
+	// Only the first authority of a cluster comes with a join token. Nodes with an initial authority need none.
 	if len(rows) == 0 && n.provisional != nil {
 		if err := n.offerToken(change, a); err != nil {
 			return nil, err

@@ -84,6 +84,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if certs.NodeOf(s.leaf()) != cfg.Identity.NodeID { // a takeover gives the other nodes new ids
 		s = state{Withdrawn: withdrawn}
 	}
+	// noToken is nil if the node has a token. Likewise, unusable below is nil if its stored certificate is in force.
 	token, noToken := access.ParseJoinToken(cfg.JoinToken)
 	outside := cfg.Identity.ClusterID == ""
 	// Only a node outside the cluster turns to the initial authority. A restored member must not revive it.
@@ -99,6 +100,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		len(cfg.Identity.Peers) == 0
 	switch {
 	case unusable == nil:
+		// A token stays in the settings after the join. A node with a certificate uses it only if it is a new one, and
+		// is either meant for a rejoin or given to a node that is not a member yet.
 		if noToken == nil && (token.Rejoin || outside) && !bytes.Equal(token.Hash(), s.Redeemed) {
 			// The cluster may have withdrawn the authority of the stored certificate.
 			ctx, cancel := n.cfg.Env.Timeout(ctx, optionalJoinTimeout)
@@ -113,6 +116,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	case outside:
 		return nil, errors.New("this node has no valid certificate; start it with the --join and --join-token of " +
 			"'tiercel access join-token create'")
+	// This member knows the cluster's authorities. Starting provisionally could replace them, so the operator decides.
 	case len(s.Roots) > 0:
 		return nil, fmt.Errorf("this node cannot use or renew its certificate: %s. Check the clock and the keyring, "+
 			"or %s. If it is the only node, delete %s instead", unusable.Error(), rejoinAdvice, n.path(StateFile))
@@ -184,6 +188,7 @@ func (n *Node) startProvisionally(s state) (err error) {
 func (n *Node) due(s *state, signer *x509.Certificate) bool {
 	leaf := s.leaf()
 	now := n.cfg.Env.Now()
+	// More than a lifetime is left if the clock was ahead at the signing, or if --tls-lifetime was lowered since.
 	left := leaf.NotAfter.Sub(now)
 	return left <= n.cfg.TLSLifetime*2/3 || left > n.cfg.TLSLifetime || now.Before(leaf.NotBefore) ||
 		!slices.Equal(s.Names, n.cfg.Names) || !bytes.Equal(leaf.RawIssuer, signer.RawSubject)

@@ -106,13 +106,17 @@ func (n *Node) PlanWithdrawal(
 	if len(rows) < 2 {
 		return nil
 	}
+	// rows[0] is the signer. All older authorities are deleted, but only if it has not changed in the meantime.
 	change.Require = append(change.Require, rows[0])
 	change.Delete = rows[1:]
+	// A join token from before the rotation pins an old authority. Only as many are deleted as safely fit into one
+	// change.
 	for _, token := range table.Rows(messages.AccessKind_ACCESS_JOIN_TOKEN) { // checkToken rejects any that remain
 		if token.CreatedUnixMs < rows[0].CreatedUnixMs && len(change.Delete) < access.MaxChangeRows/2 {
 			change.Delete = append(change.Delete, token)
 		}
 	}
+	// A node whose certificate is still of an old authority would be locked out, so wait for all to renew.
 	for deadline := n.cfg.Env.Now().Add(switchTimeout); ; {
 		shown, err := n.Describe(ctx, table)
 		if err != nil {
@@ -142,6 +146,7 @@ func (n *Node) checkCutOff(ctx context.Context, late []string, signer string, fo
 	voters := services.Voters(status)
 	left := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return slices.Contains(late, v) })
 	advice := "start or remove them, or use force, after which they need a rejoin token"
+	// Not even force may lock out the quorum, because the nodes could then never rejoin.
 	if len(left) <= len(voters)/2 {
 		advice = "the cluster has no quorum without them; see 'tiercel status'"
 	} else if force {
@@ -199,7 +204,8 @@ func (n *Node) Describe(ctx context.Context, table *access.Table) (shown api.Aut
 	return shown, nil
 }
 
-// certificateAt returns the certificate of a node, or nil if that does not respond.
+// certificateAt returns the certificate of a node, or nil if that does not respond. An overloaded node gets an empty
+// certificate: it is running, but has not shown its authority.
 func (n *Node) certificateAt(ctx context.Context, node string) *x509.Certificate {
 	ctx, cancel := n.cfg.Env.Timeout(ctx, callTimeout)
 	defer cancel()

@@ -52,6 +52,7 @@ func rootsOf(rows []*messages.AccessRow) (all [][]byte) {
 }
 
 // crossSigned returns the chain from the newest authority to the older ones.
+// It ends at an authority that its predecessor has not signed, as after a forced rotation without the old key.
 func crossSigned(rows []*messages.AccessRow) (chain [][]byte) {
 	for _, row := range rows {
 		if len(row.GetAuthority().GetCrossSignedDer()) == 0 {

@@ -123,6 +123,7 @@ func readState(dataDir string) (s state, err error) {
 	} else if err != nil {
 		return s, err
 	}
+	// If the key is wrapped, only the certificates can be checked here.
 	if err = decode.Large.JSON(text, &s); err == nil && len(s.Wrapped) == 0 {
 		_, _, err = s.parse()
 	} else if err == nil {
@@ -160,6 +161,7 @@ func (n *Node) save(s state) error {
 	if err := errors.Join(err, mark(n.cfg.DataDir)); err != nil {
 		return err
 	}
+	// offerToken saves a state without roots, which must not empty the CA file.
 	if len(s.Roots) > 0 {
 		err = update(n.cfg.CAFile, toPEM("CERTIFICATE", s.Roots...), 0o644)
 	}

@@ -47,6 +47,8 @@ func (s *state) noteWithdrawals(table *access.Table) {
 	index := func(roots [][]byte, der []byte) int {
 		return slices.IndexFunc(roots, func(root []byte) bool { return bytes.Equal(root, der) })
 	}
+	// Roots has the newest first, so those after the signer are older. If the node does not know the signer yet, the
+	// index is -1, and all its roots count as older.
 	for _, root := range s.Roots[index(s.Roots, signer.GetAuthority().CertificateDer)+1:] {
 		if index(rootsOf(rows), root) < 0 && !s.withdrew(root) {
 			s.Withdrawn = append(slices.Clip(s.Withdrawn), fingerprint(root))

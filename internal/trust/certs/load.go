@@ -189,6 +189,8 @@ func (l *loaded) check(files Files, now time.Time) (problems []error) {
 			between.AddCert(c)
 		}
 	}
+	// A node is both server and client. Verify accepts a chain that has any one of the given usages, so each needs a
+	// call.
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		chains, err := leaf.Verify(x509.VerifyOptions{
 			Roots: l.roots, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
@@ -299,6 +301,7 @@ func (l *Live) HTTP() *tls.Config {
 	config.VerifyConnection = l.stillTrusts
 	strict := config.Clone()
 	strict.ClientAuth = tls.RequireAndVerifyClientCert
+	// ClientCAs has no callback, so each connection gets a configuration with the current authorities.
 	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		now := strict.Clone()
 		now.ClientCAs = l.current.Load().roots

@@ -107,6 +107,7 @@ func Issue(r Request, now time.Time) (Pair, error) {
 func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	const op = "make a certificate"
 	switch {
+	// The name becomes that of the files, and "ca" would be those of the authority.
 	case !fileName.MatchString(r.Name) || r.Name == caName:
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"the name %q must be 1 to 63 letters, digits, dots, hyphens and underscores, and not %q", r.Name, caName)

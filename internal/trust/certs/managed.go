@@ -52,6 +52,8 @@ func ReadAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
+	// MaxPathLen is -1 without a limit. Each rotation adds a cross-signed certificate to the chain, which a limit could
+	// forbid.
 	if cert.MaxPathLen >= 0 || cert.NotAfter.Before(cert.NotBefore.AddDate(minAuthorityYears, 0, 0)) {
 		return nil, model.Errorf(model.CodeInvalidArgument, "read the authority",
 			"%s must be valid for %d years and have no path length limit; docs/operations/kubernetes.md shows how to "+
@@ -71,6 +73,7 @@ func (a *Authority) SignNode(
 ) ([]byte, error) {
 	names = slices.Concat(names, []string{NodeName, "localhost", "127.0.0.1", "::1"})
 	slices.Sort(names)
+	// Days only has to pass the validation. NotAfter is replaced below.
 	r := Request{Name: string(node), Names: slices.Compact(names), Days: 1}
 	t, err := r.template(now)
 	if err != nil {

@@ -90,6 +90,7 @@ func (d *Directory) Identify(secret string, now time.Time) (*model.Principal, er
 
 // Token is Identify for the hash of a token of the cluster or of the token file.
 func (d *Directory) Token(hash access.Hash, now time.Time) (*model.Principal, error) {
+	// The file comes first and needs no lease, so its tokens work without a quorum.
 	if file := d.File(); file.HasToken(hash) {
 		if err := d.checkFile(); err != nil {
 			return nil, err
@@ -117,6 +118,7 @@ func (d *Directory) Key(accessKey string, now time.Time) (secret string, who *mo
 // HasPrincipal reports whether the token file or the last table has a principal whose requests are about a tenant
 // unless they name another.
 func (d *Directory) HasPrincipal(tenant, name string) bool {
+	// A principal of the whole cluster has no tenant, and its requests are about the default one.
 	if tenant == model.DefaultTenant && d.HasPrincipal("", name) {
 		return true
 	}

@@ -60,6 +60,7 @@ func (p *pacer) delay(r *round, now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r.due.IsZero() {
+		// Idle time is saved, up to a burst. It moves due into the past, so the delay can be negative.
 		saved := min(max(now.Sub(p.last), 0), unknownBurst*unknownInterval)
 		r.due = now.Add(unknownInterval - saved)
 		p.last = r.due
@@ -82,6 +83,8 @@ func (d *Directory) Run(ctx context.Context, e env.Env) error {
 
 // runRound reads and publishes the table. It returns when it began, and the interval from then to the next round.
 func (d *Directory) runRound(ctx context.Context, f *access.Follower) (began time.Time, interval time.Duration) {
+	// Swap before the read begins. A later caller then waits for the next round, and never gets a table that was read
+	// before its call.
 	r := d.next.Swap(newRound())
 	defer close(r.done)
 	r.err = context.Canceled // after a panic, the waiters must not take the old table for a fresh one
@@ -118,6 +121,8 @@ func (d *Directory) read(ctx context.Context, f *access.Follower) (*access.Table
 
 func (d *Directory) publish(l *leased) {
 	before := d.current.Load()
+	// A read without changes returns the same table, and only renews the lease. Waiters are woken after the store, so
+	// that they find the new table.
 	if l.changed = before.changed; l.table != before.table {
 		l.changed = make(chan struct{})
 		defer close(before.changed)
@@ -173,6 +178,7 @@ func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 	if delay := d.pacer.delay(r, clock.Now()); delay > left() {
 		return nil, unconfirmed(nil)
 	} else if delay > 0 {
+		// The round may begin earlier for another reason, and then serves this caller, too.
 		clock.WaitFor(ctx, delay, r.done)
 	}
 	return d.await(ctx, r, left())

@@ -37,6 +37,7 @@ func parseKeys(jwks []byte) (keys []jose.JSONWebKey, hasSecret bool, err error) 
 		return nil, false, fmt.Errorf(`it is not a JSON object with a list of at most %d "keys"`, maxKeys)
 	}
 	for _, raw := range set.Keys {
+		// In a JWK, "d" is the private part of an asymmetric key, and "k" a symmetric key.
 		var secret struct{ D, K any }
 		if decode.Small.JSON(raw, &secret) == nil && (secret.D != nil || secret.K != nil) {
 			hasSecret = true
@@ -69,6 +70,7 @@ func verifySignature(token *jose.JSONWebSignature, keys []jose.JSONWebKey) (veri
 	header := token.Signatures[0].Header
 	tried := 0
 	for _, key := range keys {
+		// The key id and the algorithm are optional, so they rule a key out only if they are stated and differ.
 		if (key.KeyID != header.KeyID && key.KeyID != "" && header.KeyID != "") ||
 			(key.Algorithm != "" && key.Algorithm != header.Algorithm) {
 			continue
@@ -81,6 +83,7 @@ func verifySignature(token *jose.JSONWebSignature, keys []jose.JSONWebKey) (veri
 			break
 		}
 	}
+	// Without a key id, a wrong signature cannot be told from that of a key which the issuer has just added.
 	if tried == 0 || header.KeyID == "" {
 		return nil, errUnknownKey
 	}

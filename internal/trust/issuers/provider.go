@@ -43,6 +43,8 @@ type origin struct {
 	discovers        bool
 }
 
+// originOf returns the origin of an issuer. An issuer with static keys is contacted only if it has a client id, because
+// people who sign in need its endpoints.
 func originOf(issuer *messages.IssuerRow) origin {
 	return origin{issuer.Url, issuer.CaPem, issuer.Jwks, issuer.Jwks == "" || issuer.ClientId != ""}
 }
@@ -143,9 +145,11 @@ func (p *provider) awaitKey(token *token, now time.Time) error {
 		if _, err := verifySignature(token.signed, state.usableKeys(now)); !errors.Is(err, errUnknownKey) {
 			return nil
 		}
+		// Static keys never change, and keys that were fetched after the token arrived would include its key.
 		if p.jwks != "" || state.keysAt.After(now) {
 			return errUnknownKey
 		}
+		// A fetch began after the token arrived, but brought no keys.
 		if state.began.After(now) {
 			break
 		}
@@ -161,6 +165,7 @@ var errUnreachable = errors.New("this node cannot fetch the keys of the token's 
 
 // fetch updates f. If only the discovery fails, it still reads the keys from their last known URL.
 func (p *provider) fetch(ctx context.Context, f *fetched) (discoveryErr error) {
+	// An early fetch, as for an unknown key, does not repeat a recent discovery.
 	if f.began.Sub(f.endpointsAt) >= refreshInterval {
 		discoveryErr = p.discover(ctx, f)
 	}

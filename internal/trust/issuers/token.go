@@ -56,6 +56,8 @@ func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time
 		return nil, rejected("%w", err)
 	}
 	issuer := row.GetIssuer()
+	// go-oidc checks the issuer and the times. The signature is verified already, so its key set just returns the
+	// payload.
 	id, err := oidc.NewVerifier(issuer.Url, payload, &oidc.Config{
 		SupportedSigningAlgs: []string{t.signed.Signatures[0].Header.Algorithm}, // checked by parseToken
 		SkipClientIDCheck:    true,                                              // it supports only one audience

@@ -118,6 +118,7 @@ func (v *Verifier) trusted() *trusted {
 
 // Identify is an identity.Bearer. It returns the first principal of a JWT.
 func (v *Verifier) Identify(secret string, now time.Time) (*model.Principal, error) {
+	// Leave the cluster's own tokens, and anything else without the three parts of a JWT, to the directory.
 	if strings.HasPrefix(secret, model.TokenPrefix) || strings.Count(secret, ".") != 2 {
 		return nil, nil
 	}
@@ -142,6 +143,8 @@ func (v *Verifier) Principals(jwt string, now time.Time) ([]model.Principal, err
 	t := v.trusted()
 	hash := sha256.Sum256([]byte(jwt))
 	if cached := t.cache.get(hash, now); cached != nil {
+		// The cache saves only the verification. The principals come from the current table, and a rejection takes the
+		// full path below, which may read a newer one.
 		if all, err := cached.Principals(table, now); err == nil {
 			return all, nil
 		}
@@ -151,6 +154,7 @@ func (v *Verifier) Principals(jwt string, now time.Time) ([]model.Principal, err
 		return nil, err
 	}
 	all, err := t.verify(token, table, now)
+	// Neither a newer table nor newer keys can help an expired token.
 	if err == nil || errors.Is(err, access.ErrJWTExpired) {
 		return all, err
 	}
@@ -163,6 +167,7 @@ func (v *Verifier) Principals(jwt string, now time.Time) ([]model.Principal, err
 		t = v.trusted()
 		all, err = t.verify(token, newer, now)
 	}
+	// Only an unknown key is a reason to contact the issuer, which may have rotated its keys.
 	if !errors.Is(err, errUnknownKey) {
 		return all, err
 	}
@@ -196,6 +201,7 @@ func (t *trusted) verify(token *token, table *access.Table, now time.Time) ([]mo
 				return all, nil
 			}
 		}
+		// An issuer that lacks the key is probably not the token's, so prefer the reason of any other.
 		if reason == nil || errors.Is(reason, errUnknownKey) {
 			reason = err
 		}

@@ -59,6 +59,8 @@ func (l *Live) Follow(ctx context.Context) error {
 		return err
 	}
 	now := l.view.Load()
+	// A node that reports a waiting version tries again even if it is not the master. Otherwise its warning could
+	// outlast the cause.
 	activate := (local.IsMaster && len(l.ring().pending(local.Keys)) > 0) || now.waiting != ""
 	if activate || !now.has(local.Keys) {
 		_, err = l.refresh(ctx, activate)
@@ -96,6 +98,8 @@ func (l *Live) refresh(ctx context.Context, activate bool) (*view, error) {
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "find key", "the active keys are not known yet")
 	}
 	defer func() { l.turn <- struct{}{} }()
+	// Another caller has finished a round during the wait. It serves unless it skipped the activation that this one
+	// needs.
 	if now := l.view.Load(); now.round > begun && (now.activating || !activate) {
 		return now, nil
 	}
@@ -127,6 +131,7 @@ func (l *Live) activate(
 	for _, v := range pending {
 		var lacking []string
 		for i, r := range replies {
+			// A node that does not answer does not delay the activation.
 			if r != nil && !slices.Contains(r.Held, v.Id) {
 				lacking = append(lacking, status.WorkerNodes[i])
 			}
@@ -191,6 +196,8 @@ func (l *Live) RetireUnused(ctx context.Context) error {
 	replies := sync.OnceValue(func() []*messages.ListKeysReply { return l.poll(ctx, status) })
 	for _, u := range keys.AccountOf(status).Versions {
 		holds := func(r *messages.ListKeysReply) bool { return slices.Contains(r.GetHeld(), u.Id) }
+		// An active version without content stays as long as any node holds it. This node is checked directly, because
+		// the poll may get no answer at all.
 		if u.ContentBytes > 0 || u.RetiredAt != 0 ||
 			(u.State == keys.StateActive &&
 				(slices.Contains(l.Held(), u.Id) || slices.ContainsFunc(replies(), holds))) {

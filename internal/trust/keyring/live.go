@@ -108,6 +108,8 @@ func (l *Live) Active(ctx context.Context, tenant, name string) (model.Key, erro
 	if held && !own.allows(tenant) && tenant != messages.RestoreTenant {
 		return model.Key{}, l.noKey(name)
 	}
+	// If this node holds the key, try to activate it. If not, read the catalog only if that has never been done, to
+	// tell a key that this node lacks from one that does not exist.
 	if keys.Active(now.versions, name) == nil && (held || now.round == 0) {
 		var err error
 		if now, err = l.refresh(ctx, held); err != nil {
@@ -117,6 +119,7 @@ func (l *Live) Active(ctx context.Context, tenant, name string) (model.Key, erro
 	active := keys.Active(now.versions, name)
 	switch {
 	case active != nil && held:
+		// The active version need not be the newest in the keyring, and the keyring may even lack it.
 		return l.ByID(model.KeyID(active.Id))
 	case active != nil:
 		return model.Key{}, missing(l.lacks(active))

@@ -68,6 +68,7 @@ func (v Version) allows(tenant string) bool {
 }
 
 // fingerprint identifies a secret without revealing it. Records store it, so it must never change.
+// It is never 0 or model.CustomerKeyID, which are reserved.
 func fingerprint(secret *[32]byte) model.KeyID {
 	mac := hmac.New(sha256.New, secret[:])
 	mac.Write([]byte("tiercel key fingerprint"))
@@ -157,6 +158,7 @@ func Run(ctx context.Context, command string) (Ring, error) {
 	cmd.Stdout = &out
 	cmd.WaitDelay = 5 * time.Second
 	switch err := cmd.Run(); {
+	// Too much output makes the command fail. Parse then reports the real cause.
 	case err == nil || len(out) > MaxBytes:
 		return Parse(out)
 	case ctx.Err() != nil:

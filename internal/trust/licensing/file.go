@@ -112,12 +112,14 @@ func (l File) Offer(ctx context.Context, e env.Env, cluster Cluster, log *slog.L
 		switch {
 		case ctx.Err() != nil:
 			return
+		// The cluster's licence is at least as new, and stays.
 		case err == nil && kept:
 			return
 		case err == nil:
 			log.Info("the licence given with --license is installed", "license", info.GetLicense().GetId(),
 				"level", info.GetLevel())
 			return
+		// An error with a reason counts as a rejection of the licence itself, so it is not retried.
 		case signed.Reason(err) != "":
 			log.Warn("the licence given with --license was not installed", "error", err)
 			return

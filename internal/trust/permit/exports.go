@@ -31,6 +31,7 @@ type export struct {
 func (x *Exports) Record(log Log, watched []Prefix, caller api.AuditRecord) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	// With Abs, a clock that was set back also begins a new interval, instead of suppressing records.
 	if x.recorded == nil || caller.At.Sub(x.since).Abs() >= exportInterval {
 		x.since = caller.At
 		x.recorded = map[export]bool{}

@@ -52,6 +52,7 @@ func (l Log) Issue(u Use, caller func() api.AuditRecord) (Permit, error) {
 	return Permit{tenant: u.Tenant, path: path, tree: u.Tree}, nil
 }
 
+// opens reports whether the use yields a permit: it is allowed, and includes reading content.
 func (u *Use) opens() bool { return u.Allowed && u.Content && u.Actions&model.ActionRead != 0 }
 
 // Tree is the right to use any file of a directory, for a request that finds its files later, such as by their hash. It
@@ -73,6 +74,7 @@ func (l Log) Defer(u Use, caller api.AuditRecord) *Tree {
 // File records the read of a file of the directory, and returns its permit. A nil Tree covers no file.
 func (t *Tree) File(stored string) (Permit, error) {
 	if t == nil {
+		// The zero Permit covers nothing, so this is always an error.
 		return Permit{}, Permit{}.Check(stored)
 	}
 	if err := t.within.Check(stored); err != nil {

@@ -42,6 +42,7 @@ func (l *List) Run(ctx context.Context, e env.Env) error {
 		}
 		master := model.NodeID(status.Cluster.GetMaster())
 		current := status.Cluster.GetGeneration()
+		// A new generation may have lost removals, so the other nodes then send their lists to the master immediately.
 		if master == l.self {
 			l.removeAgain(ctx, status, removed)
 		} else if (current != generation || e.Now().Sub(exchanged) >= exchangeEvery) && l.exchange(ctx, master) == nil {
@@ -52,6 +53,8 @@ func (l *List) Run(ctx context.Context, e env.Env) error {
 	return nil
 }
 
+// removedIn returns the removals of a status. A removed node that still votes may have to commit its own replacement,
+// so for now it is rejected only from the next generation on. A later status lowers that to 0.
 func removedIn(status *messages.ClusterStatusReply) nodes {
 	removed := nodes{}
 	voters := services.Voters(status)

@@ -86,6 +86,7 @@ func (l *List) add(more nodes) nodes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(more)) {
+		// Of two entries for a node, the one that rejects it earlier wins. A node never lists itself.
 		if from, known := l.removed[node]; node != l.self && (!known || more[node] < from) {
 			l.removed[node] = more[node]
 		}

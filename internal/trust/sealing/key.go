@@ -41,9 +41,11 @@ func (k key) derive(label string, salt []byte) []byte {
 
 func (k key) fingerprint() []byte { return k.derive("fingerprint", nil) }
 
-// id returns the id of the key's row.
+// id returns the id of the key's row. It is never 0, which stands for no key.
 func (k key) id() uint64 { return max(1, binary.BigEndian.Uint64(k.fingerprint())) }
 
+// cipher returns the cipher for the value with this header. The nonce can be zero, because each value has a separate
+// key.
 func (k key) cipher(header []byte) (aead cipher.AEAD, nonce []byte) {
 	block, _ := aes.NewCipher(k.derive("value", header)) // it fails only for other key sizes
 	aead, _ = cipher.NewGCM(block)                       // it fails only for other block sizes

@@ -51,6 +51,7 @@ func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error
 	var warnings []*messages.Warning
 	unused := map[uint64]time.Time{}
 	due := false
+	// expired also notes that a key is unused in this pass. A key that it is not called for starts its period anew.
 	expired := func(id uint64) bool {
 		if unused[id] = s.unusedSince[id]; unused[id].IsZero() {
 			unused[id] = now
@@ -68,10 +69,13 @@ func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error
 			problems = append(problems, err)
 			warnings = append(warnings, lacks(table, row, err)...)
 		} else if replaced {
+			// Rows still need this replaced key, so a rotation is unfinished and they must be resealed.
 			due = true
 		}
 	}
 	for id := range s.file.all() {
+		// A new key is in the file before its row is committed, so a key without a row is not removed immediately. A
+		// key that the keyring can unwrap must not stay on the disk in clear.
 		if row := table.ByID(id); (row == nil && expired(id)) || s.unwraps(row) {
 			problems = append(problems, s.file.remove(id))
 		}
@@ -88,6 +92,7 @@ func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error
 	return errors.Join(problems...)
 }
 
+// unwraps reports whether this node can get the key of a row, which may be nil, through its keyring.
 func (s *Sealer) unwraps(row *messages.AccessRow) bool {
 	if wrapperOf(row) == 0 {
 		return false
@@ -196,6 +201,7 @@ func (s *Sealer) resealBatch(
 	if newest(table).GetId() != id {
 		return done, model.Errorf(model.CodeUnavailable, "reseal", "another rotation has begun, and continues this one")
 	}
+	// Require makes the change fail if the key's row has changed or was deleted since the table was read.
 	change := &messages.ChangeAccess{Require: []*messages.AccessRow{newest(table)}}
 	for _, listed := range rows {
 		row := proto.CloneOf(table.ByID(listed.Id))

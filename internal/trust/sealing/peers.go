@@ -126,6 +126,7 @@ func (s *Sealer) call(ctx context.Context, nodes []string, service string, id ui
 // it and a majority of the voters lacks it.
 func (s *Sealer) obtain(ctx context.Context, row *messages.AccessRow, holders ...string) (key, error) {
 	k, missing := s.held(row)
+	// A wrapped key is never fetched. Only the keyring can provide it.
 	if missing == nil || wrapperOf(row) != 0 {
 		return k, missing
 	}
@@ -144,6 +145,8 @@ func (s *Sealer) obtain(ctx context.Context, row *messages.AccessRow, holders ..
 			}
 		}
 	}
+	// A key is used only after a majority of the voters has stored it. So it counts as lost only if a majority has
+	// answered that it lacks it. Silence proves nothing.
 	if len(lacking) <= len(voters)/2 {
 		return k, missing
 	}
@@ -168,6 +171,7 @@ func (s *Sealer) spread(ctx context.Context, row *messages.AccessRow) error {
 	recent := s.cfg.Env.Now().Sub(time.UnixMilli(row.CreatedUnixMs)).Abs() < recentFor
 	needed := len(voters)/2 + 1
 	if wrapperOf(row) != 0 {
+		// A wrapped key is in its row, and so in the log already.
 		needed = 0
 	}
 	for node := range s.call(ctx, slices.Concat(voters, others), holdService, row.Id) {

@@ -98,6 +98,8 @@ func (s *Sealer) Unseal(row *messages.AccessRow) ([]byte, error) {
 
 func (s *Sealer) open(table *access.Table, purpose string, sealed []byte) ([]byte, error) {
 	row := table.ByID(idOf(sealed))
+	// A value that a client presents, such as a session token, must have the newest key. So a rotation ends all of
+	// them.
 	if row.GetSealingKey() == nil || (!stored(purpose) && row != newest(table)) {
 		return nil, errInvalid
 	}
@@ -183,6 +185,8 @@ func (s *Sealer) create(ctx context.Context, table *access.Table) (k key, row *m
 	}
 	_, _ = rand.Read(k[:]) // it never fails
 	wrapper, err := s.wrapper(ctx)
+	// Without a keyring, store the key before its row is logged. Otherwise a crash could leave a row whose key no node
+	// has.
 	if err == nil && wrapper.ID == 0 {
 		err = s.file.add(k)
 	}

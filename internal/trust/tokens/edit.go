@@ -136,6 +136,7 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 	if len(problems) > 0 {
 		return model.Errorf(model.CodeInvalidArgument, op, "%w", &Problems{path, problems})
 	}
+	// Unlike tokens, S3 keys are stored in clear, and Read rejects such a file if others can read it.
 	if len(table.Keys()) > 0 {
 		mode &= 0o700
 	}

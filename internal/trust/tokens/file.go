@@ -111,6 +111,7 @@ func Read(path string, more ...access.Key) (*access.Table, error) {
 		return nil, &Problems{path, []error{err}}
 	}
 	table, problems := parse(text, more...)
+	// Only a file with S3 keys must be private. Of tokens it has just the hashes.
 	if len(problems) == 0 && len(table.Keys()) > len(more) {
 		problems = append(problems, othersRead(path)...)
 	}
@@ -161,6 +162,7 @@ func parse(text []byte, more ...access.Key) (*access.Table, []error) {
 	switch err := dec.Decode(&doc); {
 	case errors.Is(err, io.EOF):
 		return nil, []error{errors.New("it is empty; write \"tokens: []\" if nobody shall have access")}
+	// After a type error the rest of the document is still decoded, so its problems can be reported, too.
 	case errors.As(err, &wrong):
 		for _, text := range wrong.Errors {
 			problems = append(problems, errors.New(redactTypeError(text)))

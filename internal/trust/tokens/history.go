@@ -131,12 +131,15 @@ func (h *history) record(seen []sighting, sources []source, serving bool, now ti
 		case s.isRevoked():
 			s.ReturnedAs = nameOf[s.Fingerprint]
 			s.Reinstated = s.Reinstated && s.ReturnedAs != ""
+			// A serving node drops a reinstated credential from the revoked ones. It is accepted below, like a new one.
 			if !s.Reinstated || !serving {
 				revoked = append(revoked, s)
 			}
 		case !serving:
 			accepted = append(accepted, s)
 		case nameOf[s.Fingerprint] != "": // added below, with its current name and source
+		// The credential has left a setting that the node still has. If the whole setting is missing, that may be a
+		// mistake, and the default case keeps the credential; see Live.RevokeUnconfigured.
 		case slices.Contains(sources, s.Source):
 			s.Revoked = now.UTC().Truncate(time.Second)
 			justRevoked = append(justRevoked, s)

@@ -145,6 +145,7 @@ func (l *Live) sources() (sources []source) {
 }
 
 // apply revokes the credentials that the given sources no longer have, and publishes the table.
+// Without sources it revokes nothing, and only brings the table and the file up to date. It needs l.mu.
 func (l *Live) apply(sources ...source) {
 	if l.history == nil {
 		l.table.Store(l.configured)
