@@ -34,6 +34,7 @@ func All(ctx context.Context, e Env, n, atOnce int, f func(ctx context.Context, 
 	defer cancel(nil)
 	var first atomic.Pointer[error]
 	Each(e, n, atOnce, func(i int) {
+		// The deferred call also runs if f panics, so that a panic cancels the other calls, too.
 		err := context.Canceled // unless f returns
 		defer func() {
 			if err != nil && first.CompareAndSwap(nil, &err) {

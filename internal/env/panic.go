@@ -27,6 +27,7 @@ func Catch(f func()) (caught *Panic) {
 }
 
 // Recovered converts the result of recover. It returns nil if there was no panic.
+// The panic with which the simulator stops a dead process continues, so that no code of that process runs on.
 func Recovered(value any) *Panic {
 	switch r := value.(type) {
 	case nil:

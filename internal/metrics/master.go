@@ -37,6 +37,7 @@ func (m *OfMaster[T]) Get() *T {
 	m.Env.WaitFor(context.Background(), m.Timeout, m.refresh(term))
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	// Read the term again: this node may have lost the leadership while it waited.
 	if m.term != m.Term() || m.Env.Now().Sub(m.at) > maxAge {
 		return nil
 	}

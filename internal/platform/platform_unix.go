@@ -26,7 +26,8 @@ func TryLock(f *os.File) (bool, error) {
 	return err == nil, err
 }
 
-// IsLocked reports whether another open file holds the lock. If not, Lock is blocked until f is closed.
+// IsLocked reports whether another open file holds the lock. If none does, f keeps a shared lock, which blocks Lock
+// until f is closed.
 func IsLocked(f *os.File) bool {
 	return errors.Is(flock(f, syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

@@ -15,6 +15,8 @@ import (
 )
 
 // Voters returns the nodes that vote, according to a status.
+// During a change of the configuration, that includes the outgoing voters. It returns nil if the configuration cannot
+// be decoded.
 func Voters(status *messages.ClusterStatusReply) (nodes []string) {
 	var conf raftpb.ConfState
 	if messages.FromPeer.Decode(status.ConfState, &conf) != nil {
@@ -54,6 +56,8 @@ func Confirm(
 	defer cancel()
 	problems := make([]error, len(status.Workers))
 	env.Each(e, len(problems), maxConfirms, func(i int) {
+		// The status never changes here, so this skips the members that are unreachable, decommissioned or removed. For
+		// the others, only a return ends the loop.
 		for status.Workers[i].State < messages.WorkerState_UNREACHABLE {
 			attempt, cancel := e.Timeout(ctx, attemptTimeout)
 			err := call(attempt, model.NodeID(status.WorkerNodes[i]))

@@ -81,6 +81,7 @@ func (r *Registry) run(handle Handler, from model.NodeID, request []byte) ([]byt
 	}
 	ctx, cancel := r.env.Timeout(r.base, timeout)
 	defer cancel()
+	// The status may be stale while there is no master. A service that must not miss a removal checks again itself.
 	if from != r.self {
 		status, err := r.status(ctx)
 		if err == nil {

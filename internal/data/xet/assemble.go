@@ -48,6 +48,7 @@ func plan(spans []span, like *messages.FileRow, limit int) (parts []part) {
 	for _, s := range spans {
 		shareable := s.row.Tier == like.Tier && proto.Equal(s.row.Encryption, like.Encryption)
 		for shareable && len(parts)+3 <= limit { // a copied part may precede and follow
+			// The extents [first, end) are entirely within the span. If there are none, whole has a size of at most 0.
 			first, _ := slices.BinarySearch(s.bounds, s.from)
 			beyond, _ := slices.BinarySearch(s.bounds, s.to+1)
 			end := min(beyond-1, first+model.MaxSharedExtents)
@@ -67,11 +68,14 @@ func plan(spans []span, like *messages.FileRow, limit int) (parts []part) {
 // assemble stores the concatenation of spans as a pending object, if it has this hash.
 func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []span) (err error) {
 	parts := plan(spans, j.stored.row, model.MaxComposeParts)
+	// If no part shares extents, a plain write is enough. Put verifies the hash.
 	if !slices.ContainsFunc(parts, func(p part) bool { return p.extents > 0 }) {
 		content := readSpans(ctx, spans...)
 		defer content.close()
 		return j.objects.Put(ctx, id, size, content)
 	}
+	// This request is never sent. It reserves the principal's room for the copied parts; shared parts need no new
+	// records.
 	copied := &model.PutRequest{}
 	for _, p := range parts {
 		if p.extents == 0 {
@@ -105,6 +109,7 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 	if err := id.Verify(pending.OID(sum.Sum(nil))); err != nil {
 		return err
 	}
+	// The parts are in the session, but the file goes to the area of the pending objects, which may not exist.
 	if err := j.objects.Open(ctx); err != nil {
 		return err
 	}
@@ -122,6 +127,7 @@ func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []
 }
 
 // store adds the part to an upload, and writes its content to sum.
+// A shared part is not written, but it is still read, because sum must cover the whole file.
 func (p part) store(ctx context.Context, u *multipart.Upload, name string, sum io.Writer, buf []byte) error {
 	content := readSpans(ctx, p.spans...)
 	defer content.close()

@@ -35,12 +35,15 @@ type run struct {
 
 func baseName(id []byte) string { return hex.EncodeToString(id[:baseIDBytes]) }
 
+// runName returns the name under which a run is presented as a xorb. It is no hash: the client repeats it in its terms,
+// and parseRun reads the place of the run from it. offset and entries are as in run.
 func runName(base wire.Hash, offset, entries int64) wire.Hash {
 	name := binary.BigEndian.AppendUint64(nil, uint64(offset))
 	name = binary.BigEndian.AppendUint32(name, uint32(entries/wire.EntryBytes))
 	return wire.Hash(slices.Concat(name, base[:baseIDBytes], []byte(runMark)))
 }
 
+// parseRun is the inverse of runName. It returns false for the hash of a real xorb, and for an impossible offset.
 func parseRun(name wire.Hash) (run, bool) {
 	offset := binary.BigEndian.Uint64(name[:])
 	entry := binary.BigEndian.Uint32(name[8:])
@@ -119,11 +122,14 @@ func (j *job) saveList(ctx context.Context, f wire.File, entries map[wire.Hash]p
 	r := &listReader{ctx: ctx, job: j, file: f, entries: entries, unread: wire.AppendHead(nil)}
 	var count int64
 	for _, t := range f.Terms {
+		// No shard so far describes the chunks of this term.
 		if r.placeOf(t).name == "" {
 			return nil
 		}
 		count += int64(t.End - t.First)
 	}
+	// A small file needs no list. A file that claims implausibly many chunks gets none, because the list would be too
+	// large.
 	if f.Bytes < max(minListedBytes, count*minAverageChunkBytes) {
 		return nil
 	}
@@ -183,6 +189,7 @@ func (r *listReader) Read(p []byte) (int, error) {
 			continue
 		}
 		t := terms[r.term]
+		// A term that repeats the previous one, as in a run of zeros, has no new chunks. Only the offset advances.
 		if r.term == 0 || t != terms[r.term-1] {
 			chunks, err := r.chunks(t)
 			if err != nil {

@@ -18,6 +18,7 @@ type place struct {
 type survey struct {
 	shards  map[string]bool
 	entries map[wire.Hash]place // of each xorb's chunks
+	// hasLast is true if a shard that is not full has arrived. A client begins another shard only after a full one.
 	hasLast bool
 }
 
@@ -67,6 +68,7 @@ func (j *job) endIfDone(ctx context.Context, v *survey) error {
 	if err := v.update(ctx, j); err != nil {
 		return err
 	}
+	// From here on, v.shards keeps only the shards whose files are not stored yet. They still need the xorbs.
 	delete(v.shards, j.name)
 	complete := v.hasLast
 	err := errors.Join(
@@ -76,6 +78,7 @@ func (j *job) endIfDone(ctx context.Context, v *survey) error {
 		}),
 		j.each(ctx, xorbsDir, func(name string) error {
 			hash, err := wire.ParseHash(name)
+			// A xorb that no shard describes means that another shard is still to come.
 			complete = complete && v.entries[hash] != place{}
 			return err
 		}))

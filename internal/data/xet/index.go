@@ -116,6 +116,7 @@ func (x Index) Note(ctx context.Context, path string, old commit.File, sample []
 		return err
 	}
 	head, err := stored.readAt(ctx, 0, wire.MaxChunkBytes)
+	// If the new file begins differently, it has another first chunk, and the client would not ask for this entry.
 	if err != nil || !bytes.HasPrefix(head, sample) {
 		return err
 	}
@@ -123,6 +124,7 @@ func (x Index) Note(ctx context.Context, path string, old commit.File, sample []
 	e := &entry{path: path}
 	copy(e.id[:], old.Row.SHA256())
 	e.name = x.nameOf(wire.NewChunkHasher().Sum(chunk), e.id.String())
+	// An existing entry stays as it is.
 	if known, err := x.find(ctx, e.name); err != nil || len(known) > 0 {
 		return err
 	}
@@ -153,6 +155,8 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 	bases := make([]Base, min(len(entries), maxLocated))
 	wanted := map[pending.OID]commit.File{}
 	for i, e := range entries[:len(bases)] {
+		// Try the noted path, and then the pending objects. The files that remain are searched in the current release
+		// by their hashes, all in one pass.
 		f, err := noted(ctx, repo, e)
 		if f.Row == nil && err == nil && e.id != (pending.OID{}) {
 			var row *messages.FileRow

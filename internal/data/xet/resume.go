@@ -28,6 +28,7 @@ func (s *Session) siblings(ctx context.Context) (all []*Session, _ error) {
 	page, err := messages.AskAll(ctx, s.objects.Store, s.objects.Tenant,
 		&messages.StagingsQuery{Prefix: model.StagingPrefix(model.Destination(s.scratch.Area))})
 	for _, area := range page.GetAreas() {
+		// The pending objects of this principal are in an area of the same kind, but that is not a session.
 		own := model.InObjectStaging(area) && model.WritersOf(area) == model.WritersOf(s.objects.Area)
 		if own && area != s.objects.Area && area != s.scratch.Area && len(all) < maxSiblings {
 			other := *s
@@ -109,6 +110,8 @@ func (j *job) endInterrupted(ctx context.Context, shard wire.Shard) error {
 	if len(siblings) == 0 {
 		return err
 	}
+	// A row's version is the log index of its write, so the lowest one tells when this session began. A session that
+	// has written since then is a concurrent push, and must stay.
 	began := j.stored.row.Version
 	if err := j.eachRow(ctx, "", func(_ string, row *messages.FileRow) error {
 		began = min(began, row.Version)
@@ -163,6 +166,7 @@ func (s *Session) inventory(ctx context.Context) (inventory, error) {
 		case chunksDir: // it sorts before xorbsDir
 			listed[name] = true
 		case xorbsDir:
+			// PutXorb writes the chunk list last. A xorb without one is incomplete, and is never offered.
 			if listed[name] {
 				v.content[name[:2*baseIDBytes]] = row.SizeBytes
 			}
@@ -188,6 +192,8 @@ func (s *Session) endIfRedundant(ctx context.Context, idleSince uint64, used map
 	case v.newest == 0: // a write that is in flight opens the area again
 		return s.scratch.CloseIfEmpty(ctx)
 	}
+	// Of the xorbs that no other session has marked, select those of which this shard has used more than half. If that
+	// is all of them, the session can end.
 	maps.DeleteFunc(v.content, func(name string, _ uint64) bool { return v.marked[name] })
 	redundant := slices.DeleteFunc(slices.Sorted(maps.Keys(v.content)), func(name string) bool {
 		return used[name] <= v.content[name]/2

@@ -49,11 +49,13 @@ func (x Index) scan(ctx context.Context, b Base, may Budget) error {
 	return x.read(ctx, b.entry, b.file, memory.Take)
 }
 
+// read computes the chunk list of a base from its content, and stores it with the entry.
 func (x Index) read(ctx context.Context, e *entry, file commit.File, reserve func(int64) error) error {
 	stored, err := openSource(ctx, x.objects, file.Path)
 	if err != nil {
 		return err
 	}
+	// The file was replaced after it was located, so its content may not be that of the entry.
 	if stored.row.VersionID() != file.Row.VersionID() {
 		return retryIfGone(ErrUnknownChunk)
 	}

@@ -37,7 +37,9 @@ type Session struct {
 	scratch pending.Objects
 }
 
-// NewSession returns the session with an id that uploads to objects. It begins with its first write.
+// NewSession returns the session with this id, which stores its files in objects. It writes nothing: the session's
+// private area exists from its first write. The address of that area follows from the id, the repository and the
+// principal, so any node can serve any request of the session.
 func NewSession(objects pending.Objects, id string) *Session {
 	sum := sha256.Sum256([]byte(objects.Area + id))
 	s := &Session{objects: objects, index: IndexOf(objects), scratch: objects}
@@ -57,7 +59,7 @@ func (s *Session) put(ctx context.Context, name string, size int64, content io.R
 	return s.scratch.PutFile(ctx, name, &model.PutRequest{Size: size, Body: content})
 }
 
-// PutXorb stores a xorb.
+// PutXorb stores the decoded content of a xorb, and then its chunk list. Only a xorb with a list is complete.
 func (s *Session) PutXorb(ctx context.Context, hash wire.Hash, body io.Reader) error {
 	xorb := wire.NewXorbReader(body)
 	if err := s.put(ctx, xorbsDir+hash.String(), -1, xorb); err != nil {
@@ -66,10 +68,13 @@ func (s *Session) PutXorb(ctx context.Context, hash wire.Hash, body io.Reader) e
 	if len(xorb.Chunks()) == 0 {
 		return invalid("the xorb %s has no chunks", hash)
 	}
+	// The list presents the xorb as a base with one run, so that a later push can reuse it (resume.go). The run begins
+	// at offset 0, and its chunks follow the first entry of the list.
 	chunks := wire.AppendXorb(nil, runName(hash, 0, wire.EntryBytes), xorb.Chunks())
 	return s.put(ctx, chunksDir+hash.String(), int64(len(chunks)), bytes.NewReader(chunks))
 }
 
+// list returns one page of files. It waits for a master, and never returns a listing that no quorum has confirmed.
 func list(ctx context.Context, store pending.Objects, prefix, after string) (*messages.ListReply, error) {
 	return store.Store.List(ctx, &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: store.Tenant, Prefix: prefix, After: after,
@@ -107,6 +112,7 @@ func copyTo(ctx context.Context, area pending.Objects, from, to string) error {
 		err = reply.GetResult().Err("copy")
 	}
 	if model.CodeOf(err) == model.CodeConflict { // an earlier copy is only one of its causes
+		// earlier is nil if the earlier copy exists. If there is none, the conflict is returned below.
 		if _, earlier := openSource(ctx, area, to); model.CodeOf(earlier) != model.CodeNotFound {
 			return earlier
 		}
@@ -124,6 +130,7 @@ func shareBase(ctx context.Context, area pending.Objects, name string, from Base
 		return err
 	}
 	row := original.row
+	// The file was replaced after FindBases found it. It is not offered, so the client sends its content.
 	if row.VersionID() != from.file.Row.VersionID() {
 		return retryIfGone(ErrUnknownChunk)
 	}
@@ -132,6 +139,8 @@ func shareBase(ctx context.Context, area pending.Objects, name string, from Base
 		Size: original.size(), Checksum: &row.Crc32C, Body: unshared{}, Inherited: row.Encryption.Request(),
 		Digests: model.Digests{SHA256: from.id[:]},
 	}
+	// The write reads its body only if it cannot share the records, and then fails. precondition_failed means that the
+	// session has this base already.
 	if err := area.PutFile(ctx, name, req); model.CodeOf(err) != model.CodePreconditionFailed {
 		return err
 	}
@@ -141,7 +150,7 @@ func shareBase(ctx context.Context, area pending.Objects, name string, from Base
 // unshared is the body of a copy that must not be written.
 type unshared struct{}
 
-// Read implements io.Reader.
+// Read always fails, with the reasons for which records cannot be shared.
 func (unshared) Read([]byte) (int, error) {
 	return 0, model.Errorf(model.CodeUnavailable, "copy",
 		"the stored file has another tier or encryption than new files, or a replica of it is unavailable")
@@ -156,7 +165,8 @@ func (s *Session) end(ctx context.Context) error {
 }
 
 // EndIfOverQuota ends the session if a write, whose result is err, or an earlier one has exceeded the quota. Concurrent
-// writes would otherwise begin it again, and keep the quota full. What a failed step leaves behind expires.
+// writes would otherwise begin it again, and keep the quota full. It remembers the failure in an entry of the index,
+// which outlives the session. The errors of save and end are ignored, because the entry and the area both expire.
 func (s *Session) EndIfOverQuota(ctx context.Context, err error) error {
 	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.path(""))), "")}
 	message := "the push has exceeded the quota; see 'tiercel storage quota'"

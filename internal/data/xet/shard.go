@@ -60,6 +60,7 @@ func (s *Session) PutShard(ctx context.Context, size int64, body io.Reader) (nam
 	if size < 0 || size > maxShardBytes {
 		return "", invalid("a shard needs a Content-Length of at most %d; set HF_HUB_DISABLE_XET=1", maxShardBytes)
 	}
+	// The name of a shard is its hash, which is known only after the upload.
 	temporary := s.uniqueName()
 	sum := sha256.New()
 	if err := s.put(ctx, temporary, size, io.TeeReader(body, sum)); err != nil {
@@ -77,6 +78,7 @@ func (s *Session) StoreFiles(ctx context.Context, name string, reserve func(int6
 	j.opening <- struct{}{}
 	shard, err := j.storeFiles(ctx)
 	if err != nil {
+		// Keep the xorbs as long as a repeat of the shard may succeed.
 		if !Retryable(err) && ctx.Err() == nil {
 			_ = s.end(ctx) // otherwise it expires
 		}
@@ -192,6 +194,8 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 			return copyTo(ctx, j.objects, s.path, j.objects.Path(id))
 		}
 	}
+	// A small shard can make the node read much stored content. Such reads take turns with those of other principals;
+	// reading what the client has just sent does not.
 	if owner := credit.OwnerOf(ctx, j.objects.Tenant); j.Turns != nil && j.rereads(f.Bytes) {
 		if err := j.Turns.Wait(ctx, owner, 1); err != nil {
 			return err
@@ -218,7 +222,7 @@ func (j *job) rereads(bytes int64) bool {
 	return j.readBytes+bytes > j.sentBytes
 }
 
-// admit counts a file that must be read against the limit of repeats.
+// admit counts bytes that must be read against the limit of repeats. A negative number gives them back.
 func (j *job) admit(bytes int64) error {
 	j.lock.Lock()
 	defer j.lock.Unlock()
@@ -255,6 +259,7 @@ func (j *job) locateTerm(ctx context.Context, t wire.Term) (s span, err error) {
 	content := xorbsDir + t.Xorb.String()
 	index := chunksDir + t.Xorb.String()
 	at := int64(wire.EntryBytes)
+	// The term refers to a run of a base instead of an uploaded xorb.
 	if r, ok := parseRun(t.Xorb); ok {
 		content = basesDir + r.base
 		index = listsDir + r.base
@@ -265,6 +270,7 @@ func (j *job) locateTerm(ctx context.Context, t wire.Term) (s span, err error) {
 	if s.source, err = j.open(ctx, content); err != nil {
 		return s, err
 	}
+	// A term has only the number of its first chunk. The chunk list has the offset of that chunk within the run.
 	if t.First > 0 {
 		offset, err := j.readAt(ctx, index, at, 4)
 		if err != nil {

@@ -18,6 +18,8 @@ type source struct {
 	bounds  []int64 // where each extent begins, and where the last one ends
 }
 
+// openSource returns the current file at a path. It rejects an answer that no quorum has confirmed, also a negative
+// one: callers take not_found for certain, and may end the session because of it.
 func openSource(ctx context.Context, store pending.Objects, path string) (*source, error) {
 	stat, err := store.Store.Stat(ctx, store.Tenant, path, false)
 	if stat.GetUnchecked() ||
@@ -42,7 +44,8 @@ func sourceOf(ctx context.Context, store pending.Objects, path string, row *mess
 	return s, nil
 }
 
-// retryIfGone makes a client repeat a request whose source was replaced, or moved by compaction.
+// retryIfGone replaces not_found with unavailable, and returns other errors unchanged. A source is not found if it was
+// replaced, or moved by compaction. Where the error reaches the client, it then repeats its request.
 func retryIfGone(err error) error {
 	if model.CodeOf(err) == model.CodeNotFound {
 		return model.Errorf(model.CodeUnavailable, "push", "the uploaded content is being moved; try again")
@@ -98,6 +101,7 @@ func (r *spanReader) Read(p []byte) (int, error) {
 	}
 	r.close()
 	now, _ := openSource(r.ctx, r.current.store, r.current.path) // after a failure, the client retries
+	// Continue only with the same version. The rest of another one would not belong to the bytes that were read.
 	if now != nil && now.row.VersionID() == r.current.row.VersionID() {
 		r.current.source = now
 		n, err = r.read(p)

@@ -19,6 +19,7 @@ func SplitChunks(data []byte, atEOF bool) (advance int, chunk []byte, _ error) {
 	}
 	data = data[:min(len(data), MaxChunkBytes)]
 	var h uint64
+	// No chunk ends before minChunkBytes, so the hash needs only the window that precedes that offset.
 	for i := minChunkBytes - windowBytes; i < len(data); i++ {
 		h = h<<1 + gear[data[i]]
 		if h&boundaryMask == 0 && i+1 >= minChunkBytes {

@@ -41,6 +41,7 @@ func ParseHash(text string) (Hash, error) {
 
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
+// swapped converts between the byte order of a hash's text and that of a shard, in either direction.
 func (h Hash) swapped() Hash {
 	for i := 0; i < len(h); i += 8 {
 		slices.Reverse(h[i : i+8])
@@ -142,9 +143,11 @@ func ReadShard(from io.Reader, reserve func(bytes int64) error) (Shard, error) {
 	r.require(string(r.entry[:len(shardTag)]) == shardTag && header[0] == shardVersion, "this is no shard of version 2")
 	s := Shard{Xorbs: map[Hash]int64{}}
 	for h, fields := r.keep(); h != bookend; h, fields = r.keep() {
+		// The first section has the files. The header of each has its flags and its number of terms.
 		s.Files = append(s.Files, r.readFile(fields[0], fields[1]))
 	}
 	for h, fields := r.keep(); h != bookend; h, fields = r.keep() {
+		// The second section has the xorbs. The header of each has its number of chunks, which have one entry each.
 		s.Xorbs[h] = r.offset
 		r.skip(fields[1])
 	}
@@ -161,6 +164,7 @@ func (r *shardReader) readFile(flags, terms uint32) (f File) {
 		f.Terms = append(f.Terms, t)
 		f.Bytes += int64(t.Bytes)
 	}
+	// Each term then has a verification entry. They are not needed, because the file's SHA-256 is verified.
 	if flags&withVerification != 0 {
 		r.skip(terms)
 	}

@@ -82,17 +82,20 @@ func (x *XorbReader) Read(p []byte) (n int, _ error) {
 	return n, x.err
 }
 
+// readChunk decodes the next chunk into p, which must have MaxChunkBytes. It returns io.EOF after the last one.
 func (x *XorbReader) readChunk(p []byte) (int, error) {
 	header := x.frame[:8]
 	if _, err := io.ReadFull(x.from, header); err != nil {
 		return 0, err
 	}
 	if bytes.HasPrefix(header, []byte(footerTag)) {
+		// A valid footer is shorter than the limit, so the copy returns io.EOF, which is the end of the xorb.
 		if _, err := io.CopyN(io.Discard, x.from, maxFooterBytes); err != nil {
 			return 0, err
 		}
 		return 0, malformed("the footer of the xorb is too long")
 	}
+	// The header has two words. Each is one byte, followed by a size of three bytes.
 	version := header[0]
 	stored := int(binary.LittleEndian.Uint32(header) >> 8)
 	scheme := header[4]
@@ -141,6 +144,7 @@ func decompress(dst, frame []byte) bool {
 		return false
 	}
 	flags := frame[len(magic)]
+	// Skip the frame descriptor: the flags, the block size and a checksum, and the content size if there is one.
 	at := len(magic) + 3
 	filled := 0
 	if flags&withSize != 0 {
@@ -150,6 +154,7 @@ func decompress(dst, frame []byte) bool {
 		header := binary.LittleEndian.Uint32(frame[at:])
 		rest := frame[at+4:]
 		size := int(header &^ rawBlock)
+		// A header of 0 is the end mark of the frame.
 		if header == 0 || size > len(rest) {
 			return header == 0 && filled == len(dst)
 		}
