@@ -38,6 +38,7 @@ func (e *Envelope) Share() *Envelope {
 }
 
 // Classify sets how the bulk transport treats the envelope of m.
+// Messages without content keep the default, PRIORITY_CONTROL.
 func (e *Envelope) Classify(m proto.Message) {
 	var header *Header
 	if h, ok := m.(Headed); ok {
@@ -81,6 +82,7 @@ func marshalShared(m protoreflect.Message, depth int) (parts [][]byte, err error
 			case !m.Has(field):
 			case field.Kind() == protoreflect.BytesKind && !field.IsList():
 				add(field, value.Bytes())
+			// The items of a list become parts only if they are large on average. Many small items are cheaper to copy.
 			case depth > 1 && field.IsList() && sharable(field) && size/value.List().Len() >= referencedBytes:
 				for j := range value.List().Len() {
 					item, err := marshalShared(value.List().Get(j).Message(), depth-1)

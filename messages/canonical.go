@@ -81,6 +81,8 @@ func layoutOf(message reflect.Value) []structField {
 		f.index = indexes[strconv.Itoa(int(d.Number()))]
 		if oneof := d.ContainingOneof(); oneof != nil && !oneof.IsSynthetic() {
 			f.index = indexes[string(oneof.Name())]
+			// The struct does not name the wrapper type of a oneof member. Set the member, and read the type that
+			// results.
 			sample.Set(d, sample.NewField(d))
 			f.wrapper = generated.Field(f.index).Elem().Type()
 		}
@@ -109,6 +111,8 @@ func (e *canonicalEncoder) message(pointer reflect.Value) {
 	for i := range layout {
 		f := &layout[i]
 		switch v := generated.Field(f.index); {
+		// All members of a oneof share one field of the struct. Only the one whose wrapper it holds is encoded, even if
+		// zero.
 		case f.wrapper != nil:
 			if !v.IsNil() && v.Elem().Type() == f.wrapper && !v.Elem().IsNil() {
 				e.field(f, v.Elem().Elem().Field(0))
@@ -228,6 +232,7 @@ func numberBits(kind protoreflect.Kind, v reflect.Value) uint64 {
 	case protoreflect.DoubleKind:
 		return math.Float64bits(v.Float())
 	}
+	// Signed integers and enum values are sign-extended to 64 bits, as protobuf requires.
 	return uint64(v.Int())
 }
 

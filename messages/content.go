@@ -35,6 +35,7 @@ func EqualContent(a, b *FileRow) bool {
 }
 
 // SHA256 returns the hash of a file's whole content if this cluster has computed or verified it, or else nil.
+// The hash of an empty file is known without a digest.
 func (x *FileRow) SHA256() []byte {
 	if x != nil && x.SizeBytes == 0 {
 		return sha256.New().Sum(nil)
@@ -68,6 +69,8 @@ const (
 )
 
 // NameOriginal makes the record's header name the record that it is a copy of, in place of a write.
+// It reuses the fields that identify a write: Session gets the volume, Sequence the offset, and Parts the checksum of
+// the header. After a recovery, the scan can then give a moved record back to its files.
 func (x *AppendItem) NameOriginal(e *Extent) {
 	x.Session = copySession | e.GetVolume()
 	x.Sequence = e.GetOffset()
@@ -143,5 +146,6 @@ func (x *Digests) Valid() bool {
 // Mirrored reports whether a mirror has published a release, which may be nil.
 func (x *Release) Mirrored() bool { return x.GetUpstreamFiles() > 0 }
 
-// Partial reports whether a mirrored release lacks files of its commit. Files includes the listing.
+// Partial reports whether a mirrored release lacks files of its commit. Files also counts the listing that the mirror
+// adds, so a complete release has one more than UpstreamFiles.
 func (x *Release) Partial() bool { return x.Mirrored() && x.Files <= x.UpstreamFiles }

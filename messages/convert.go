@@ -37,6 +37,7 @@ func (f *FileAttributes) CopyFrom(from *FileAttributes) *FileAttributes {
 		Digests: from.GetDigests(), Public: from.GetPublic(), ReplayOf: from.GetReplayOf(),
 		Fingerprint: from.GetFingerprint(), Erasure: from.GetErasure(), Encryption: from.GetEncryption(),
 	}
+	// RulesVersion is optional. Its getter would turn a missing value, which is not checked, into 0.
 	if from != nil {
 		f.RulesVersion = from.RulesVersion
 	}
@@ -63,6 +64,8 @@ func (x *BucketsPage) Bucket(name string) *BucketRow {
 // SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
 // proto.Size.
 func SizeAtMost(c *Command) int {
+	// numbersAndTags covers all fields of a fixed size at their largest; a test in actors/gateway checks that. perEntry
+	// covers the tags and lengths of one nested message or map entry.
 	const numbersAndTags, perEntry = 350, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
@@ -168,7 +171,8 @@ func StateName(s WorkerState) string {
 	return "unknown"
 }
 
-// MemberOn returns the copy of a volume that a node holds; nil if it is no member, or the row is nil.
+// MemberOn returns the copy of a volume on a disk, or nil if that is no member or the row is nil. The argument is the
+// id of a disk, which equals that of its node only for the data directory.
 func (x *VolumeRow) MemberOn(node string) *VolumeMember {
 	for _, m := range x.GetMembers() {
 		if m.Disk == node {
@@ -189,7 +193,7 @@ func (x *VolumeRow) NextUnscanned() (from, below uint64, ok bool) {
 	return from, below, from < below
 }
 
-// Nodes returns the nodes of the members.
+// Nodes returns the ids of the members' disks. NodeOf gives the node of each.
 func (x *VolumeRow) Nodes() []string {
 	nodes := make([]string, len(x.GetMembers()))
 	for i, m := range x.GetMembers() {
@@ -203,6 +207,8 @@ func (x *VolumeRow) Nodes() []string {
 func (x *VolumeRow) AwaitsScan() bool {
 	_, _, unscanned := x.NextUnscanned()
 	for _, m := range x.GetMembers() {
+		// An unreported copy may be longer than the catalog knows. A known range waits for the scan only if some member
+		// can provide it: one that has not reported its copy as absent, or has a verified one.
 		if m.Unreported || (unscanned && (m.Verified || !m.Absent)) {
 			return true
 		}

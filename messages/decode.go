@@ -101,6 +101,7 @@ func (s *scan) message(data []byte, of *shape, recursion int) error {
 			return errMalformed
 		}
 		data = data[n:]
+		// The library treats a known number with the wrong wire type as an unknown field, so this does, too.
 		if f := of.field(number); f != nil && (wire == f.wire || (f.packable && wire == protowire.BytesType)) {
 			if err := s.field(value, f, wire, recursion); err != nil {
 				return err
@@ -115,6 +116,7 @@ func (s *scan) message(data []byte, of *shape, recursion int) error {
 // field checks one value of a known field, or a packed list of values.
 func (s *scan) field(value []byte, f *fieldShape, wire protowire.Type, recursion int) error {
 	items := 1
+	// The caller allows another wire type only for a packed list.
 	if wire != f.wire {
 		items = packedItems(value, f.wire)
 	}
@@ -123,6 +125,7 @@ func (s *scan) field(value []byte, f *fieldShape, wire protowire.Type, recursion
 		return fmt.Errorf("the message has too many items: at %s they take more than %d bytes of memory",
 			f.name, s.allowedBytes)
 	}
+	// A scalar that is not in a list has no memoryBytes, and is no item.
 	if f.memoryBytes > 0 && s.limits.Items > 0 {
 		s.items += items
 		if s.items > s.limits.Items {

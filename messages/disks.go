@@ -16,6 +16,7 @@ func NodeOf(disk string) string {
 // unless MetadataOnly is set, even if Disks has no row for it.
 func (x *WorkerRow) ContentDisks(node string) []*DiskRow {
 	disks := x.GetDisks()
+	// The id of the data directory is a prefix of all others, so its row is the first if there is one.
 	if x == nil || x.MetadataOnly || (len(disks) > 0 && disks[0].Id == node) {
 		return disks
 	}
@@ -34,12 +35,14 @@ func (x *WorkerRow) Disk(id string) *DiskRow {
 // ForDisk returns the worker's row as it applies to one of its disks: with the disk's type, draining if either is, and
 // in the worse of their states. Disks has only that disk, and Host is never empty. The result must not be changed.
 func (x *WorkerRow) ForDisk(d *DiskRow) *WorkerRow {
+	// MetadataOnly is set so that ContentDisks does not add the data directory to this one disk.
 	row := &WorkerRow{
 		Address: x.Address, Dc: x.Dc, Rack: x.Rack, Host: x.HostID(d.Id), Name: x.Name, Hostname: x.Hostname,
 		Incarnation: x.Incarnation, Transitions: x.Transitions, RegisteredAt: x.RegisteredAt, ChangedAt: x.ChangedAt,
 		DcAsked: x.DcAsked, DiskType: d.DiskType, State: x.State, Draining: x.Draining || d.Draining,
 		Disks: []*DiskRow{d}, MetadataOnly: true,
 	}
+	// Worker states are ordered from healthy to left, so max picks the worse one.
 	switch d.State {
 	case DiskState_DISK_MISSING:
 		row.State = max(row.State, WorkerState_UNREACHABLE)

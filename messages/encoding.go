@@ -67,7 +67,8 @@ func (x *VolumeRow) Tolerates(good func(*VolumeMember) bool) int {
 func (x *VolumeMember) Whole() bool { return x.GetVerified() && !x.GetDamaged() }
 
 // Holders returns all members of a coded volume in the order in which to read them: whole, unverified, damaged, and
-// unfinished ones. Those on offline nodes come last; offline may be nil. It returns nil for a replicated volume.
+// unfinished ones. Those on offline disks come last; offline gets the id of a disk, and may be nil. It returns nil for
+// a replicated volume.
 func (x *VolumeRow) Holders(offline func(node string) bool) (holders []*FragmentHolder) {
 	if !x.Scheme().Coded() {
 		return nil
@@ -80,6 +81,7 @@ func (x *VolumeRow) Holders(offline func(node string) bool) (holders []*Fragment
 			return 2
 		case m.Verified:
 			return 0
+		// An unverified member is unfinished if a job has added it, or if it has reported no copy after a recovery.
 		case m.Job == 0 && !m.Absent:
 			return 1
 		}

@@ -44,6 +44,7 @@ func (c *BackupCall) carried() (pieces []*LinkPiece) {
 // EncodeLink returns the frames of m and their total size. They share the bodies of its pieces. No other goroutine may
 // use the pieces during the call.
 func EncodeLink(m LinkMessage) (chunks [][]byte, size int, err error) {
+	// Take the bodies out of m while it is marshalled into the first frame, and restore them afterwards.
 	frames := [][]byte{nil}
 	for _, p := range m.carried() {
 		frames = append(frames, p.Body)
@@ -83,6 +84,7 @@ func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error
 		if p.Body, n = protowire.ConsumeBytes(data); n < 0 {
 			return errLinkFrames(errMalformed)
 		}
+		// Limit the capacity, so that an append cannot overwrite the next frame.
 		p.Body = p.Body[:len(p.Body):len(p.Body)]
 	}
 	if n != len(data) {

@@ -56,6 +56,7 @@ func (f QueryFunc) Query(_ context.Context, q *Query) (*QueryReply, error) {
 }
 
 // Ask returns the result of a query as a quorum sees it, or nil and an error. It waits for a master.
+// Some kinds cover all tenants, and ignore tenant.
 func Ask[R any](ctx context.Context, from Querier, tenant string, kind QueryFor[R]) (none R, _ error) {
 	q := NewQuery(tenant, kind)
 	q.Header.CheckedOnly = true

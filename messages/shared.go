@@ -39,6 +39,8 @@ func mergeShared(data []byte, m protoreflect.Message, depth int) error {
 		if field == nil || !sharable(field) {
 			continue
 		}
+		// Decode the preceding small fields first. That keeps the order of the items of a list, and lets a later value
+		// of a field replace an earlier one.
 		if err := merge.Unmarshal(data[done:at], m.Interface()); err != nil {
 			return err
 		}
@@ -59,6 +61,7 @@ func sharable(f protoreflect.FieldDescriptor) bool {
 func share(m protoreflect.Message, field protoreflect.FieldDescriptor, value []byte, depth int) error {
 	switch {
 	case field.Kind() == protoreflect.BytesKind:
+		// The capacity is limited, so that an append cannot overwrite the rest of the input.
 		m.Set(field, protoreflect.ValueOfBytes(value[:len(value):len(value)]))
 		return nil
 	case field.IsList():

@@ -30,6 +30,7 @@ const OriginBytes = 16
 // and for a file that a download reads in one piece and therefore never has to find again.
 func (x *FileRow) OriginAt(path string) []byte {
 	onePiece := x.GetSizeBytes() <= model.LeastPieceBytes && len(x.GetExtents()) <= 1 && x.GetManifest() == 0
+	// A stored origin takes precedence, because the file may have been renamed since it was computed.
 	if onePiece || len(x.Origin) > 0 {
 		return x.GetOrigin()
 	}

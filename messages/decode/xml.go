@@ -48,6 +48,7 @@ func (l Limits) checkXML(text []byte) error {
 		}
 		switch token := token.(type) {
 		case xml.EndElement:
+			// RawToken does not match end tags to start tags. Surplus end tags must not buy room for deeper nesting.
 			depth = max(depth-1, 0)
 		case xml.StartElement:
 			if len(token.Attr) > maxAttributes {

@@ -33,6 +33,7 @@ func AllKinds(m protoreflect.MessageDescriptor) (all []string) {
 		return []string{""}
 	}
 	if action := m.Fields().ByName("action"); action != nil {
+		// The first value is the unspecified action, which no valid message has.
 		for i := 1; i < action.Enum().Values().Len(); i++ {
 			all = append(all, string(action.Enum().Values().Get(i).Name()))
 		}
