@@ -32,7 +32,8 @@ var ErrAlone = errors.New("this machine has no network address")
 var hostOnly = regexp.MustCompile(`^((docker|podman|cni-podman|cni|virbr|lxcbr|lxdbr|incusbr|vmnet|vboxnet|kube-ipvs|` +
 	`tunl|flannel\.)\d+|br-[0-9a-f]{12}|docker_gwbridge|cilium_host|nodelocaldns|vxlan\.calico)$`)
 
-// A default route leads to these addresses, which are reserved for documentation.
+// elsewhere has addresses that are reserved for documentation, so only a default route leads to them. Nothing is sent
+// there.
 var elsewhere = []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:9"), netip.MustParseAddrPort("[2001:db8::1]:9")}
 
 // route leads from an address of this machine to a peer.
@@ -55,6 +56,7 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 	alone := n.isAlone(peers, unresolved)
 	interfaces, unlisted := m.Interfaces()
 	previous, _ := netip.ParseAddr(n.Previous) // invalid if there is none
+	// IsGlobalUnicast is also true for private networks. It excludes loopback, link-local and invalid addresses.
 	hasPrevious := previous.IsGlobalUnicast() && m.Has(previous)
 
 	var routes []route

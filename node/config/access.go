@@ -49,6 +49,7 @@ const (
 // authentication and TLS unless the operator says so. Between nodes the certificate is
 // the authentication.
 func checkExposure(s *Server) []error {
+	// A managed node always has TLS and authentication.
 	if s.Insecure || s.Managed() {
 		return nil
 	}
@@ -97,6 +98,7 @@ func (s *Server) Warnings() []string {
 
 // Exposed describes the protections missing from listeners beyond loopback, or returns "".
 func (s *Server) Exposed() string {
+	// checkExposure reports nothing under --insecure, so ask it about a copy without that setting.
 	bare := *s
 	bare.Insecure = false
 	var out []string

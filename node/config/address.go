@@ -84,6 +84,7 @@ func (s *Server) RPCIsLoopback() bool {
 }
 
 // checkAddresses refuses two listeners that ask for one address.
+// Port 0 is no conflict, because each listener then gets a free port.
 func checkAddresses(s *Server) []error {
 	if _, port, err := splitAddress(s.HTTP); err == nil && port != 0 && s.HTTP == s.RPC {
 		return []error{errors.New("http and rpc: both are " + s.HTTP + "; use different ports")}

@@ -27,11 +27,14 @@ func ParseBytes(text string) (int64, error) {
 			continue
 		}
 		number = strings.TrimSpace(number)
+		// Plain bytes are parsed as an integer, because a float64 would round large numbers.
 		if n, err := strconv.ParseInt(number, 10, 64); err == nil && u.factor == 1 && n >= 0 {
 			return n, nil
 		}
 		f, err := strconv.ParseFloat(number, 64)
 		switch {
+		// The letters exclude what else ParseFloat accepts: hexadecimal numbers, exponents, "inf", "nan" and
+		// underscores.
 		case err != nil || math.IsNaN(f) || f < 0 || strings.ContainsAny(number, "XPEIN_"):
 			return 0, badBytes(text)
 		case f*u.factor >= math.MaxInt64:
@@ -66,6 +69,7 @@ func FormatBytes(n int64) string {
 	}
 	f := float64(n) / 1024
 	unit := 0
+	// From 999.95 on, the number would be printed as 1000.0 or more, so it takes the next unit.
 	for math.Abs(f) >= 999.95 && unit < len(units)-1 {
 		f /= 1024
 		unit++

@@ -30,6 +30,7 @@ func findPastCredentials(s *Server) {
 	if s.namesCredentials() || s.DataDir == "" {
 		return
 	}
+	// noLocalToken is nil if the file exists. Only a node with authentication writes it.
 	_, noLocalToken := os.Lstat(filepath.Join(s.DataDir, localnode.FileName))
 	s.hadCredentials = datadir.RequiresAuth(os.DirFS(s.DataDir)) || noLocalToken == nil ||
 		audit.ShowsCredentials(s.DataDir)

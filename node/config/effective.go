@@ -29,6 +29,7 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 	for _, set := range settings {
 		value, where := set.find(layers)
 		switch address := s.listeners()[set.name]; {
+		// Show the address in force, because applyManaged may have replaced the default.
 		case address != nil && *address != "":
 			value = *address
 		case set.secret && value != "":

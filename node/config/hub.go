@@ -46,6 +46,7 @@ func parseHubMaxSize(s *Server, v string) (err error) {
 	return err
 }
 
+// parseHubRefresh parses --hub-refresh. For "never" it leaves the interval at 0.
 func parseHubRefresh(s *Server, v string) error {
 	if v == "never" {
 		return nil

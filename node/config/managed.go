@@ -68,6 +68,8 @@ func applyManaged(s *Server, layers []layer) {
 	if !s.Managed() {
 		return
 	}
+	// A managed node listens on all interfaces, unless --advertise, or else an explicit --rpc, is on loopback. Its rpc
+	// port is that of --advertise. An address that the operator has set is never changed.
 	host, rpcPort, _ := splitAddress(s.Advertise) // it may be empty
 	if host == "" && isSet(layers, "rpc") {
 		host, _, _ = splitAddress(s.RPC)
@@ -120,6 +122,7 @@ func checkManaged(s *Server) (problems []error) {
 	add(s.TLSCert+s.TLSKey+s.TLSCA != "",
 		"tls-cert, tls-key and tls-ca: "+why+"so the cluster issues its certificate; leave them out")
 	add(s.Insecure, "insecure: "+why+"and never serves without TLS; leave it out")
+	// These two rules apply only until the data directory is secure. From then on, the node needs no token to start.
 	add(!s.markedSecure && s.JoinToken != "" && len(s.Join) == 0,
 		"join-token: it needs --join with the rpc address of a node")
 	add(!s.markedSecure && s.JoinToken+s.InitialCA == "" && len(s.Join) > 0,

@@ -39,6 +39,8 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 		n, err := read(dir, dataDir != "" || dir != defaultDir)
 		switch {
 		case errors.Is(err, ErrStopped), errors.Is(err, os.ErrNotExist) && datadir.IsSecure(os.DirFS(dir)):
+			// This reason replaces any earlier one: the caller must not fall back to a port that another user may have
+			// taken.
 			skipped = fmt.Errorf("the secured node in %s %w", dir, ErrStopped)
 		case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		case errors.Is(err, os.ErrPermission):

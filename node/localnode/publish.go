@@ -55,6 +55,8 @@ func (n *Node) Publish(dir string) (err error) {
 			_, err = f.Write(text)
 		}
 		if err == nil {
+			// Lock the file before it gets its name, so that no reader finds it unlocked. The lock needs a second
+			// descriptor, which stays open after the write.
 			n.locked, err = os.OpenFile(f.Name(), os.O_RDWR, 0)
 		}
 		if err == nil {

@@ -35,6 +35,8 @@ func (n *Node) Serve(ctx context.Context, _ env.Env) error {
 	for err == nil {
 		var conn *net.UnixConn
 		if conn, err = n.listener.AcceptUnix(); err == nil {
+			// An abstract socket has no permissions, so any user can connect. Others get an empty response, which
+			// fetchToken reports as ErrPermission.
 			if uid := peerUser(conn); uid == 0 || uid == os.Geteuid() {
 				_, _ = io.WriteString(conn, n.Token) // it fits the buffer, and fails only if the client has left
 			}

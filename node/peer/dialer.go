@@ -72,6 +72,7 @@ func (d *Dialer) Warnings() []string {
 // Dial is links.Config.Dial. It returns invalid_argument for endpoints or a token name that cannot be used.
 func (d *Dialer) Dial(dial *messages.LinkDial) (links.Site, error) {
 	turns := make(chan struct{}, bulkCalls)
+	// This only validates the link. Each call chooses again, and so uses the secrets of the latest Reload.
 	_, err := d.choose(dial)
 	return func(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error) {
 		if contentBytes(call) > messages.LinkBulkBytes {
@@ -94,6 +95,7 @@ func (d *Dialer) Dial(dial *messages.LinkDial) (links.Site, error) {
 	}, err
 }
 
+// contentBytes returns the content that a call sends or asks for.
 func contentBytes(call *messages.LinkCall) (bytes uint64) {
 	for _, p := range slices.Concat(call.GetFetch().GetPieces(), call.GetStore().GetPieces()) {
 		bytes += p.Length

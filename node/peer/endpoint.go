@@ -100,6 +100,8 @@ func (p progress) Read(into []byte) (int, error) {
 // watch returns when a request has ended or should be given up. With others to try, it does not wait long for a node
 // that is not ready.
 func (e *endpoint) watch(ctx context.Context, moved *atomic.Uint64, others bool) {
+	// The probe of ready takes time, so moved is read again afterwards: a request that has progressed meanwhile
+	// continues.
 	for last := e.env.Now(); e.env.Sleep(ctx, e.timeouts.quiet); {
 		if moved.Swap(0) > 0 {
 			last = e.env.Now()
@@ -118,6 +120,7 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 		defer cancel()
 		e.watch(ctx, &moved, others)
 	})
+	// Reading net.Buffers consumes the slice, so each attempt gets a copy of it. The content is not copied.
 	body := func() io.ReadCloser { return io.NopCloser(progress{new(net.Buffers(slices.Clone(chunks))), &moved}) }
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url+callPath, body())
 	if err != nil {

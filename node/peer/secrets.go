@@ -55,6 +55,7 @@ func readSecrets(path string) (map[string]secret, error) {
 	}
 	byName := map[string]secret{}
 	for i, s := range doc.Secrets {
+		// The names of secrets have the same syntax as those of tenants.
 		if _, twice := byName[s.Name]; twice || model.CheckTenant(s.Name) != nil {
 			return nil, fmt.Errorf("secret %d needs a unique name of 1 to 63 characters: a-z, 0-9, _ and -", i+1)
 		}
@@ -97,6 +98,7 @@ func (s *secret) load(dir string) (err error) {
 	if !filepath.IsAbs(s.CA) {
 		s.CA = filepath.Join(dir, s.CA)
 	}
+	// A certificate is public, so others may read it. It only must not be writable by everybody.
 	pem, err := readFile(s.CA, 0o002)
 	if err != nil {
 		return fmt.Errorf("ca: %w", err)
@@ -112,6 +114,8 @@ const badEndpoint = "endpoint %d must be a URL such as https://node-1.example:88
 
 const maxEndpointBytes = 300
 
+// parseEndpoint returns the URL in lower case, and reports whether it consists of only a scheme and a host with an
+// optional port.
 func parseEndpoint(text string) (*url.URL, bool) {
 	text = strings.ToLower(strings.TrimSuffix(text, "/"))
 	u, err := url.Parse(text)
@@ -125,6 +129,7 @@ func (s *secret) allows(u *url.URL) error {
 	switch {
 	case s.Token != "" && u.Scheme != "https" && !loopback:
 		return invalid("the token would go to %s unencrypted; use https://", u)
+	// An entry without the key allows all endpoints, and one with an empty list allows none.
 	case s.Endpoints != nil && !slices.Contains(s.Endpoints, u.String()):
 		return invalid("%s is not among the endpoints of the secret %s in --link-secrets", u, s.Name)
 	}

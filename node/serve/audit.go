@@ -29,6 +29,7 @@ func (s *serving) collectAudit(ctx context.Context, e env.Env) error {
 
 // deliverAudit sends the audit log to the collector until ctx ends.
 func (s *serving) deliverAudit(ctx context.Context, e env.Env) error {
+	// ToWriter gets the node's Env and not the task's, so that a blocked stdout cannot delay the shutdown.
 	if to := s.cfg.Audit; to.Collector != config.Stdout {
 		s.secrets.audit.Deliver(ctx, audit.ToURL(to.Collector, to.AuthFile))
 	} else if e.Wait(ctx, s.printedReady) == nil { // scripts expect the ready line first
@@ -88,6 +89,7 @@ func (s *serving) watchedPrefixes() (all []permit.Prefix) {
 }
 
 // requiredByOperator reports whether a rule of the operator may cover a data record.
+// Before the node has read the rules, it assumes so, which gives the record the longer retention.
 func (s *serving) requiredByOperator(a *api.AuditRecord) bool {
 	table := s.identity.Last()
 	return table == nil || slices.ContainsFunc(table.WatchedBy(a.Affected, true, a.Subject, true).Names(),

@@ -26,6 +26,7 @@ func (s *serving) prepareAuthentication() {
 	case s.cfg.HasHadCredentials():
 		_ = dir.MarkAuthRequired() // the node must start on a full disk; the task repeats this and reports a failure
 	case s.cfg.NoAuth:
+	// The first start of a node that does not join creates a cluster, which cannot have credentials yet.
 	case id.Incarnation == 1 && !id.Joined, dir.WasOpen():
 		_ = dir.MarkOpen() // without it, clients wait at the next start
 	default:
@@ -89,6 +90,8 @@ func (s *serving) clusterHasCredentials(ctx context.Context) (bool, error) {
 		err = model.Errorf(model.CodeNoMaster, "list workers", "no master has answered")
 	}
 	return slices.ContainsFunc(list.GetWorkers(), func(w *messages.WorkerInfo) bool {
+		// A worker reports a digest other than 0 if it authenticates clients. Decommissioned and removed workers do not
+		// count.
 		return w.GetCapacity().GetTokenFile() != 0 && w.GetRow().GetState() < messages.WorkerState_DECOMMISSIONED
 	}), err
 }
@@ -122,6 +125,8 @@ func (s *serving) checkDecided() error {
 }
 
 // awaitOpen implements httpapi.Config.AwaitOpen.
+// Diagnostic requests pass until the node first has a master, because it cannot decide before, and an operator needs
+// them to see why or to run 'tiercel cluster init'.
 func (s *serving) awaitOpen(ctx context.Context, diagnostic bool) error {
 	if !s.undecided() || (diagnostic && !s.wasReady.Load()) {
 		return nil

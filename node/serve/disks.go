@@ -75,6 +75,7 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 		case found[i] != nil:
 			former = append(former, *found[i])
 			own = append(own, s.cfg.Disks[i].Path)
+			// Each disk lists the disks of its node, so had is how many that node had.
 			had = max(had, len(found[i].Mounts))
 			s.log.Warn("the data directory is new, but a disk belongs to an existing node",
 				"path", s.cfg.Disks[i].Path, "disk", found[i].DiskID, "cluster", found[i].ClusterID)
@@ -82,6 +83,8 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 			empty++
 		}
 	}
+	// A returning node starts although some of its disks are unusable, so errs is ignored. CheckReturn keeps a new host
+	// with a reused disk from taking the identity of that disk's node.
 	if len(former) > 0 {
 		owner := disks.Label{Cluster: former[0].ClusterID, Node: former[0].NodeID}
 		return former, disks.CheckReturn(owner, own, had, empty)
@@ -110,6 +113,7 @@ func examineDisk(path string) (*datadir.DiskFile, error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, "use disk",
 			"%s is not writable for this user: %w", path, err)
 	}
+	// The directory has no identity. Only the error matters, which rejects one with foreign files.
 	_, err = disks.Decide(disks.Found{Path: path, Foreign: content.Foreign}, disks.Known{})
 	return nil, err
 }
@@ -184,6 +188,7 @@ func (s *serving) awaitDisks(ctx context.Context) {
 	}
 	ctx, cancel := s.env.Timeout(ctx, registerTimeout)
 	defer cancel()
+	// The data directory has the id of the node, and needs no row.
 	waiting := slices.DeleteFunc(s.data.Disks.IDs(), func(id string) bool { return id == node })
 	s.poll(ctx, func() bool {
 		if len(waiting) == 0 {
@@ -193,6 +198,8 @@ func (s *serving) awaitDisks(ctx context.Context) {
 		if i := slices.Index(status.GetWorkerNodes(), node); i >= 0 {
 			waiting = slices.DeleteFunc(waiting, func(id string) bool {
 				row := status.Workers[i].Disk(id)
+				// The disk is registered as healthy or failed. Any later state means that the log does not know yet
+				// that it is here.
 				return row != nil && row.State <= messages.DiskState_DISK_FAILED
 			})
 		}

@@ -51,6 +51,8 @@ func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(mountinfo) {
 		fields := strings.Fields(line)
+		// Six fixed fields and any number of optional ones precede the dash. The type and the source follow it; see
+		// proc(5).
 		dash := slices.Index(fields, "-")
 		if dash < 6 || len(fields) < dash+3 {
 			continue
@@ -105,5 +107,6 @@ func deviceBytes(sys string) uint64 {
 	if err != nil {
 		return 0
 	}
+	// sysfs counts sectors of 512 bytes, whatever the device uses.
 	return sectors * 512
 }

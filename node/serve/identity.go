@@ -68,6 +68,7 @@ func (s *serving) tokenFile() uint64 {
 // publishLocal creates the local token of a node with authentication, unless it has a token file and no mutual TLS. The
 // node also runs without it, for example on a full disk.
 func (s *serving) publishLocal() {
+	// The file of an earlier start must not stay, even if this start writes none.
 	err := localnode.Remove(s.cfg.DataDir)
 	files := certFiles(s.cfg)
 	if s.cfg.Managed() {
@@ -80,6 +81,8 @@ func (s *serving) publishLocal() {
 		// Loopback is better: a connection to the advertised address may pass a proxy or NAT.
 		names, _ := certs.Names(files.Cert)
 		for _, host := range []string{"localhost", "127.0.0.1"} {
+			// A certificate from files must cover the host; a managed one always does. httpURL ignores the port given
+			// here.
 			if files.Cert == "" || slices.Contains(names, host) {
 				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
 			}

@@ -22,6 +22,8 @@ const (
 // cluster exists already: the caller's next command needs that.
 func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 	addresses := bootstrap.Addresses(s.cfg.Join)
+	// The first survey only asks. If no node has a cluster, Decide chooses one, and the surveys below tell it to
+	// bootstrap.
 	replies := s.survey(ctx, addresses, "")
 	decision, err := bootstrap.Decide(string(s.data.Dir.Identity().ClusterID), addresses, replies)
 	if err != nil {
@@ -45,6 +47,7 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 		}
 		return len(out.NotJoined) == 0 && serves()
 	})
+	// This node may be in the cluster without serving yet. It is then reported like one that has not joined.
 	if own := s.node.Address(); !serves() && !slices.Contains(out.NotJoined, own) {
 		out.NotJoined = append(out.NotJoined, own)
 	}
@@ -58,6 +61,7 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 
 // survey sends AskFounding to the first address and then to all others, as bootstrap.Decide requires. The reply of a
 // node that does not answer is nil.
+// chosen is the id of the node that must bootstrap the cluster, or "" for a query that changes nothing.
 func (s *serving) survey(ctx context.Context, addresses []string, chosen string) []*messages.AskFoundingReply {
 	replies := make([]*messages.AskFoundingReply, len(addresses))
 	ask := func(i int) {

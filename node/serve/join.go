@@ -17,6 +17,7 @@ import (
 )
 
 // checkJoin returns an error if the --join of a new node names a port for clients.
+// A node that has started before is not checked, because its --join is only a hint.
 func (s *serving) checkJoin(ctx context.Context, fs vfs.FS) error {
 	if fresh, err := datadir.IsNew(fs); err == nil && fresh {
 		for _, address := range s.cfg.Join {

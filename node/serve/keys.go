@@ -37,6 +37,7 @@ func (s *serving) openKeyring() (err error) {
 	if path := s.cfg.Keyring; path != "" {
 		s.reloadOnChange(watch.Files(path), "keyring", path, reload)
 	} else if s.cfg.KeyringCommand != "" {
+		// A command has no file to watch. This handles SIGHUP, and repeatKeyCommand the periodic runs.
 		s.reloadOnChange(watch.Files(), "keyring", "--keyring-command", reload)
 	}
 	sec.keys, err = keyring.Open(s.env, func() (keyring.Ring, error) {
@@ -63,6 +64,8 @@ func (s *serving) mover() mover.Config {
 	return mover.Config{
 		Edge: s.client, Asker: s.node.Edge(), Repair: s.node.Local(messages.RepairPath),
 		RetireKeys: func(ctx context.Context) error {
+			// The sealing keys are wrapped with a version of the default key, too. Move them to the active one before
+			// old versions are retired.
 			rewrapErr := s.sealer.Rewrap(ctx)
 			retireErr := s.secrets.keys.RetireUnused(ctx)
 			return cmp.Or(rewrapErr, retireErr)

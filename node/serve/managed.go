@@ -76,6 +76,8 @@ func (s *serving) printJoinCommand(stdout io.Writer) {
 		s.log.Info("other nodes join with the command in this file",
 			"path", filepath.Join(s.cfg.DataDir, authority.CommandFile))
 	}
+	// The command contains the join token, which must not end up in collected logs. systemd sets JOURNAL_STREAM, and
+	// Kubernetes the other variable.
 	if s.cfg.Audit.Collector != config.Stdout && s.cfg.LogFormat != "json" && os.Getenv("JOURNAL_STREAM") == "" &&
 		os.Getenv("KUBERNETES_SERVICE_HOST") == "" {
 		fmt.Fprintf(stdout, "To add a node, run this on it:\n%s\n", s.secrets.managed.FirstCommand())

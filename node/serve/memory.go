@@ -68,6 +68,7 @@ func sizeMemory(limit int64) memory {
 }
 
 func (s *serving) readLimits() fetch.Config {
+	// ReadCache is 0 for the default, and negative for no cache.
 	return fetch.Config{CacheBytes: max(0, cmp.Or(s.cfg.ReadCache, s.memory.reads)), ReadAheadBytes: s.memory.ahead}
 }
 

@@ -51,6 +51,7 @@ func (s *serving) awaitNetwork(ctx context.Context) error {
 		}
 		reason := address.Line(err)
 		s.state.Store(&readiness{reason: "waiting for the network: " + reason})
+		// The mark has no lock while the data directory is missing, so try again in each round.
 		if reason != logged || mark.lock == nil {
 			if err := mark.set(s.cfg.DataDir, "the network: "+reason); err != nil {
 				return err
@@ -146,6 +147,7 @@ func knownPeers(cfg config.Server) address.Node {
 
 // saveAddress stores the chosen address for the next start.
 func (s *serving) saveAddress() {
+	// The fallback to loopback must not replace a real address, which the node prefers when its network returns.
 	if s.chosenIP == loopback || s.chosenIP == s.data.Dir.Identity().Address {
 		return
 	}
@@ -168,6 +170,7 @@ func (s *serving) noteAddress(text string) {
 
 // watchAddress is the task that follows up on an advertised address that was provisional or not usable at the start.
 func (s *serving) watchAddress(ctx context.Context, e env.Env) error {
+	// chosenIP is empty, and does not parse, if the settings name the address.
 	if chosen, err := netip.ParseAddr(s.chosenIP); err == nil {
 		s.awaitBetterAddress(ctx, e, chosen)
 		return nil
@@ -187,6 +190,7 @@ func (s *serving) awaitBetterAddress(ctx context.Context, e env.Env, chosen neti
 			continue
 		}
 		node := knownPeers(s.cfg)
+		// No other machine can be using a loopback address, so that is given up even if the node has peers.
 		if !chosen.IsLoopback() && !node.IsAlone(ctx, e, s.machine) {
 			return
 		}

@@ -17,6 +17,7 @@ import (
 // ReadsAlone implements httpapi.Node. That needs a current catalog, and contact with a master since the start.
 func (s *serving) ReadsAlone() bool {
 	id := s.data.Dir.Identity()
+	// A node has a catalog if it is a member of the log, or has created the cluster.
 	return s.wasReady.Load() && (id.HeldLog || !id.Joined)
 }
 
@@ -28,6 +29,7 @@ func (s *serving) tokensReady() error {
 	switch {
 	case s.secrets.managed != nil:
 		return errors.Join(s.secrets.managed.Ready(), s.identity.Ready())
+	// The node is open, but may still be asking whether its cluster has credentials.
 	case s.mayOpen != nil:
 		return s.checkDecided()
 	case s.cfg.Authenticates():
@@ -86,6 +88,7 @@ func (s *serving) lag(ctx context.Context) startup.Lag {
 	}
 	c := &s.catchUp
 	id := s.data.Dir.Identity()
+	// The target stays fixed, or a node of a busy cluster might never reach it.
 	c.target = cmp.Or(c.target, status.Applied)
 	return startup.Behind(startup.Input{
 		Node: string(id.NodeID), Incarnation: id.Incarnation, Status: status, Voters: conf.Voters,

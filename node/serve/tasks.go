@@ -11,6 +11,8 @@ import (
 // tasks returns the background tasks of this node. docs/operations/monitor.md lists them.
 func (s *serving) tasks() []task.Task {
 	sec := &s.secrets
+	// A task waits until its After is closed; identity.Changed is closed when the node first has the access table. The
+	// node exits if a Vital task keeps failing, because it could miss the removal of a node or the withdrawal of a CA.
 	tasks := []task.Task{
 		{Name: "access-table", Run: s.identity.Run, After: s.ready, Vital: sec.managed != nil},
 		{Name: "address", Run: s.watchAddress},

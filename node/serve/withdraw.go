@@ -29,11 +29,14 @@ func (s *serving) withdraw() {
 func (s *serving) handOver() {
 	ctx, cancel := s.env.Timeout(context.Background(), handOverTimeout)
 	defer cancel()
+	// Without a connection to another node, there is nobody to take over.
 	if !s.describeLog(ctx).GetLeading() || s.node.Stats().LinksUp == 0 {
 		return
 	}
 	reply, err := s.client.Ask(ctx, &messages.DescribeMaster{})
 	master, _ := reply.(*messages.DescribeMasterReply)
+	// Repeat the offer until another node leads, because a candidate may first have to catch up. If no candidate runs,
+	// there is nothing to wait for.
 	done := err == nil && s.poll(ctx, func() bool {
 		if log := s.describeLog(ctx); log.GetLeader() != 0 && log.Leader != log.RaftId {
 			s.log.Info("leadership transferred")
