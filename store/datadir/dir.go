@@ -103,6 +103,8 @@ func OpenToStart(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) 
 	})
 }
 
+// openDir calls judge with the node's identity before it changes anything but the lock file. judge may replace the
+// identity, or reject the directory.
 func openDir(fsys vfs.FS, random io.Reader, joins bool, former []DiskFile, judge func(*NodeFile) error) (*Dir, error) {
 	const op = "open data directory"
 	// Check before anything is written, so that a directory of another version stays unchanged.
@@ -146,6 +148,7 @@ func inUse(fsys vfs.FS, op string) error {
 // prepare checks the directory, creates its layout and counts the start. It changes nothing if a check fails.
 func (d *Dir) prepare(random io.Reader, joins bool, former []DiskFile, judge func(*NodeFile) error) error {
 	const op = "open data directory"
+	// Check again under the lock: another process may have used the directory since the first check.
 	version, err := checkVersion(d.FS)
 	if err != nil {
 		return err
@@ -225,6 +228,7 @@ func checkVersion(fsys vfs.FS) (uint32, error) {
 	if err != nil {
 		return 0, files.Unavailable(err, op, "the data directory cannot be listed")
 	}
+	// Without VERSION, any of these shows that this is a damaged data directory, and not a new or a foreign one.
 	for _, name := range names {
 		switch name {
 		case nodeFile, files.LogDir + "/", files.VolumesDir + "/", files.SnapshotsDir + "/", files.QuarantineDir + "/":

@@ -110,6 +110,7 @@ func (d *Disk) Identity() DiskFile { return *d.file.Load() }
 
 // Prepare empties tmp/, creates the layout and updates disk.yaml. After an error, the disk may still be readable.
 func (d *Disk) Prepare() error {
+	// disk.yaml is written even if one of these steps fails. Its error takes precedence.
 	err := errors.Join(d.FS.MkdirAll(files.TmpDir), emptyTmp(d.FS), d.FS.MkdirAll(files.QuarantineDir))
 	if err := d.save(model.Epoch{}, 0); err != nil {
 		return err
@@ -137,6 +138,8 @@ func (d *Disk) KeepFile(least uint64) error {
 // and mounts.
 func (d *Disk) RaiseEpoch(epoch model.Epoch) error { return d.save(epoch, 0) }
 
+// save writes disk.yaml with the node's current mounts. The epoch and the incarnation become the highest of the stored
+// one, the argument and the node's, so zero arguments only bring the file up to date with the node.
 func (d *Disk) save(epoch model.Epoch, incarnation uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -182,6 +185,7 @@ func (n *NodeFile) adopt(disks []DiskFile) error {
 			n.HighestEpoch = d.HighestEpoch
 		}
 	}
+	// Without --join the node would bootstrap a second cluster on the disks of an existing one.
 	if !n.Joined {
 		return model.Errorf(model.CodeConflict, op, "the data directory is new, but disk %s belongs to cluster %s, so "+
 			"this node does not create another cluster. Check --data-dir. If that directory was lost, start with "+
@@ -198,7 +202,8 @@ func (n *NodeFile) adopt(disks []DiskFile) error {
 // Cluster returns the cluster of the node, or else the only one that it may join, or "".
 func (n NodeFile) Cluster() model.ClusterID { return cmp.Or(n.ClusterID, n.DisksOf) }
 
-// Returning reports whether the node has taken its id from its disks, and has not been admitted since.
+// Returning reports whether the node has taken its id from its disks, and has not been admitted since. A successor also
+// has DisksOf, but its id is new.
 func (n NodeFile) Returning() bool {
 	return n.ClusterID == "" && n.DisksOf != "" && n.Predecessor == ""
 }

@@ -68,6 +68,7 @@ func (f DiskFile) write(fsys vfs.FS) error {
 func decodeDiskFile(data []byte) (*DiskFile, error) {
 	var y DiskFile
 	err := decodeYAML(data, &y)
+	// The format is checked before err, so that a disk of another format is not reported as damaged.
 	if y.Format != 0 {
 		if err := model.ContentFormat.Check(opDisk, "the disk (file disk.yaml)", y.Format); err != nil {
 			return nil, err
@@ -119,8 +120,10 @@ func readDiskFile(fsys vfs.FS, name string) (*DiskFile, error) {
 }
 
 // foreignFiles lists the entries below dir, except for the remains of an emptied disk or of an interrupted FormatDisk.
+// Files in volumes/ are listed too, which lets ExamineDisk recognize a disk that has lost only its disk.yaml.
 func foreignFiles(fsys vfs.FS, dir string) (foreign []string, err error) {
 	ownDirs := withTierDirs(files.TmpDir, files.VolumesDir, files.QuarantineDir)
+	// files.Replace writes the two YAML files to tmp/ first. The last two names are those of the probes in probe.go.
 	harmless := []string{
 		lockFile, dirLostFound, spareDiskFile, "tmp/" + spareDiskFile, "tmp/" + diskFile, "tmp/probe", "tmp/sync",
 	}

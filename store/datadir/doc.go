@@ -6,5 +6,10 @@
 // durable before Identity returns it. Nothing is deleted: unusable data is moved to quarantine/, together with the
 // reason.
 //
+// A takeover, a recovery or a restore begins a new generation of the cluster, which has an id, the fork. A node with a
+// log is superseded once it has met a higher generation. It is also abandoned if that is the next generation and comes
+// from a takeover; it can then join again as a successor, a new node with the old volumes. A returning node has a new
+// data directory, and has taken its node id from its disks. In names, "aside" means quarantine/.
+//
 // Read dir.go first (Open), then nodefile.go and disk.go.
 package datadir

@@ -65,6 +65,7 @@ type logMark struct {
 func (d *Dir) MarkLog(raftID, index uint64) error {
 	m := &d.mark
 	mark := LogMark{RaftID: raftID, Index: index}
+	// Publish the mark first, so that the other disks get it even if this write hangs or fails.
 	m.newest.Store(&mark)
 	m.mu.Lock()
 	defer m.mu.Unlock()

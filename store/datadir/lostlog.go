@@ -23,6 +23,7 @@ func LostLog(fsys vfs.FS, node NodeFile) (what string, err error) {
 	if err != nil {
 		return "", err
 	}
+	// After the third case only a bootstrap node without HeldLog is left. Its files must show whether it had a log.
 	switch {
 	case node.HeldLog && !entries:
 		return "log/ is empty, but this node was a member of its cluster's log: " +
@@ -65,7 +66,8 @@ func RefuseLostLog(fsys vfs.FS, node NodeFile) error {
 		LostLogHelp(fsys, node))
 }
 
-// LostLogHelp returns the advice for a lost log. For a node without known peers there is only one way.
+// LostLogHelp returns the advice for a lost log. A node counts as a single node if it knows no peers and has a log
+// mark, which only a sole voter writes.
 func LostLogHelp(fsys vfs.FS, node NodeFile) string {
 	if len(node.Peers) > 0 || ReadLogMark(fsys, node) == 0 {
 		return wal.LostHelp

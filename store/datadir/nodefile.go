@@ -238,6 +238,8 @@ func (d *Dir) Identity() NodeFile {
 	return n
 }
 
+// saveNode writes node.yaml. On a full disk it releases the ballast in steps until the write succeeds, and afterwards
+// takes back as much of that space as it can.
 func (d *Dir) saveNode(n NodeFile) error {
 	const op = "save node.yaml"
 	data, err := n.encode()

@@ -32,6 +32,7 @@ func (d *Dir) KeepBallast(size int64) int64 {
 	least := size / lastBallast
 	switch {
 	case err != nil:
+	// Growing needs far more room than shrinking leaves, so the ballast does not alternate between the two.
 	case free >= 4*size:
 		want = size
 	case held < least: // after a start, before the log takes the space
@@ -44,6 +45,7 @@ func (d *Dir) KeepBallast(size int64) int64 {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// After Close another process may own the directory.
 	if d.lock != nil {
 		_ = d.resizeBallast(want)
 	}

@@ -18,6 +18,7 @@ const (
 
 // Supersede records that a node with a log has met a higher generation. fork is its id, or "" if that is unknown.
 func (n *NodeFile) Supersede(generation uint64, fork string) {
+	// A generation may be met first without its id. A later call with the id can then show that it was a takeover.
 	if generation > n.SupersededBy || (generation == n.SupersededBy && fork != "") {
 		n.SupersededBy = generation
 		// A generation in between may have been a restore, which needs this node's volumes.

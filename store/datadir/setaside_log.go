@@ -36,7 +36,8 @@ func (d *Dir) SetLogAside(name, reason string) (target string, err error) {
 	return target, nil
 }
 
-// freeAside returns a directory below quarantine/ that is not in use yet.
+// freeAside returns a directory below quarantine/ that is not in use yet. moveAside writes node.yaml before it moves
+// any data, so a directory without that file has none and is reused.
 func (d *Dir) freeAside(name string) (string, error) {
 	for n := 1; ; n++ {
 		target := path.Join(files.QuarantineDir, name)

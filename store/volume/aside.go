@@ -51,6 +51,7 @@ func (v *Store) readAside(id model.VolumeID, at Placed, from, to uint64, use fun
 		r.file = f
 		err = use(r)
 		_ = f.Close() // it was only read
+		// After any error try the next copy, which may have the record at this offset.
 		if err == nil {
 			return nil
 		}

@@ -51,6 +51,7 @@ func (v *Store) OpenCheck(id model.VolumeID) (*Check, error) {
 		c.end = c.meta.sealedEnd
 	}
 	c.file, err = v.fs.OpenDirect(volName(vol.tier, id))
+	// The file was deleted under the running node. restore rewrites it from an open descriptor, or marks it as lost.
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := v.restore(vol); err != nil {
 			return nil, err
@@ -107,6 +108,7 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	w := c.window
 	from := c.at
 	w.Size = min(size, int64(c.end))
+	// The digest covers only the records, so the first step of a full check verifies the file's header.
 	if from == 0 && c.meta.sealed && !c.meta.hasFileHeader(w) {
 		c.cause = "the header of its file is damaged"
 		return 0, true, nil
@@ -145,6 +147,8 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 	c.vol.work.Lock()
 	defer c.vol.work.Unlock()
 	now := c.vol.meta
+	// The check ran without the work lock. If the copy was removed, adopted, reopened or sealed at another length
+	// meanwhile, the result describes an earlier state and is discarded.
 	if c.vol.gone.Load() || now.replicaGen != c.meta.replicaGen || now.generation != c.meta.generation ||
 		now.sealedEnd != c.meta.sealedEnd {
 		return "", nil
@@ -152,6 +156,8 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 	return c.cause, c.remember()
 }
 
+// remember publishes the result of the check, and stores in the meta whether it found damage. The caller holds the work
+// lock. c.meta is the meta from the beginning of the check, and c.vol.meta the current one.
 func (c *Check) remember() error {
 	state := c.vol.snapshot()
 	meta := c.vol.meta

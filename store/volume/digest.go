@@ -30,7 +30,9 @@ func (d *digester) sum() []byte {
 	return sum[:]
 }
 
-// digestAt returns the digest of the records up to end, or nil if they must be read for it. The writer may be nil.
+// digestAt returns the digest of the records up to end, or nil if they must be read for it. The writer may be nil. The
+// writer's running digest is used only if the writer is healthy, ends exactly at end, and its file was neither deleted
+// nor truncated.
 func (w *Writer) digestAt(end uint64) []byte {
 	if w == nil || w.digest == nil || w.poisoned != nil || end != w.End() ||
 		w.file.Linked() != nil || files.SizeAtLeast(w.file, end) != nil {
@@ -83,7 +85,8 @@ func (m *volumeMeta) hashRecord(w *files.Window, offset uint64, digest *digester
 	return uint64(h.recordBytes()), nil
 }
 
-// hasFileHeader is false if the file's header can be read and is wrong.
+// hasFileHeader returns false only if the file's header can be read and is wrong. A read error is left to the read of
+// the first record, which reports it as an error of the disk.
 func (m *volumeMeta) hasFileHeader(w *files.Window) bool {
 	header, err := w.Need(0, DataStart)
 	return err != nil || bytes.Equal(header, m.fileHeader())

@@ -1,5 +1,11 @@
-// Package volume keeps a disk's copies of volumes: append-only files of records under volumes/, one
-// piece of a file in each record.
+// Package volume keeps a disk's copies of volumes: append-only files of records under volumes/, one piece of a file in
+// each record.
+//
+// A copy is a .vol file with the records and a .meta file with its state. Its end is where its intact records end, and
+// its watermark is how far they are durable. Its generation rises when the volume is reopened; its replica generation
+// tells it from earlier and later copies of the volume on this disk. A copy is broken if its .meta or its file header
+// is unusable, and partial while it is received from other copies. To settle a copy is to verify it and record its
+// seal. In names, "aside" means quarantine/.
 //
 // Store has all copies, and a Writer appends to an open one. Their promises:
 //   - AppendBatch places all records of a batch or none. With sync they survive a power loss.

@@ -46,6 +46,7 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 	return v.leave(op, id, replicaGen, func(vol *volume) error {
 		what := fmt.Sprintf("the copy of volume %d cannot be moved to quarantine/", id)
 		for _, tier := range model.Tiers {
+			// Open reports a volume with files in two tiers as one damaged copy. Move the files of every tier.
 			if tier != vol.tier && !v.hasFileIn(tier, id) {
 				continue
 			}
@@ -69,6 +70,7 @@ func (v *Store) setAside(id model.VolumeID, replicaGen uint64, reason string) er
 // leave checks that the local copy is the named one and accepts no appends, and calls away to remove it. The caller
 // holds the opening lock, so no other copy can replace it meanwhile.
 func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func(*volume) error) error {
+	// An earlier attempt may have removed the copy from the index, and then failed to remove its files.
 	if !v.Has(id) {
 		return files.Unavailable(v.finishLeaving(id), op, "the remaining files of volume %d cannot be removed", id)
 	}
@@ -211,6 +213,7 @@ func (v *Store) finishAside(tier model.Tier, id model.VolumeID) error {
 	for _, m := range [][2]string{{extVol, extVol}, {extAside, extMeta}} {
 		from := copyName(tier, id, m[0])
 		to := path.Join(dir, id.String()+"."+m[1])
+		// If the file has both names already, a rename would change nothing. Remove the old name instead.
 		move := func() error { return v.fs.Rename(from, to) }
 		if _, err := v.fs.Stat(to); err == nil {
 			move = func() error { return v.fs.Remove(from) }

@@ -24,6 +24,7 @@ func (v *Store) ReadFragment(
 		p, err = r.readFragment(fragment, buf)
 		return err
 	})
+	// Bad blocks beyond the intact end mean that the copy is behind, not damaged.
 	if state, _ := v.State(id); len(p.Damaged) > 0 && at.Offset+at.RecordBytes <= state.End {
 		v.suspect(id)
 		v.damagedReads.Add(1)
@@ -58,6 +59,7 @@ func (r *bodyReader) readFragment(fragment int, buf []byte) (erasure.Piece, erro
 	}
 	p := erasure.Piece{Data: slices.Grow(buf[:0], r.to-r.from)[:r.to-r.from], Checksums: h.checksums()}
 	bodyAt := r.offset + int64(h.bytes())
+	// After EIO the loop below reads each block separately, so that a bad sector costs only its own stripe.
 	err = vfs.ReadFull(r.file, p.Data, bodyAt+int64(r.from))
 	if err != nil && !errors.Is(err, syscall.EIO) {
 		return erasure.Piece{}, err
@@ -76,6 +78,7 @@ func (r *bodyReader) readFragment(fragment int, buf []byte) (erasure.Piece, erro
 // RawHeader returns the header of the record that contains an offset, and where that record begins. It searches from
 // the record boundary from. unavailable: this copy has no such intact header.
 func (v *Store) RawHeader(id model.VolumeID, from, offset uint64) (header []byte, at uint64, _ error) {
+	// The callback stops the walk with io.EOF. The walk skips damaged records, so the one found may begin after offset.
 	err := v.walk(id, from, func(h *recordHeader, begin uint64) error {
 		if begin+uint64(h.recordBytes()) <= offset {
 			return nil
@@ -97,6 +100,7 @@ func HeaderFor(f model.Fragment, raw []byte, offset uint64) ([]byte, Placed, err
 	if err != nil || !f.Scheme.Coded() || h.fragment.Scheme != f.Scheme {
 		return nil, Placed{}, model.Errorf(model.CodeCorrupt, "read header", "it is no header of a %s record", f.Scheme)
 	}
+	// The header's checksum leaves out this byte, and so stays valid.
 	h.raw[recordIndexOffset] = byte(f.Index)
 	return h.raw, h.placed(offset), nil
 }

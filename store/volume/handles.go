@@ -41,6 +41,7 @@ func (c *handleCache) take(of *volume) (*handle, error) {
 	if h := c.opened(of); h != nil {
 		return h, nil
 	}
+	// The file is opened without the lock. Read fileGen first, to detect a call of forget in the meantime.
 	fileGen := of.fileGen.Load()
 	f, err := c.fs.OpenReadOnly(volName(of.tier, of.id))
 	if err != nil {

@@ -118,6 +118,7 @@ func (m *volumeMeta) encode() []byte {
 		buf = le.AppendUint64(buf, v)
 	}
 	buf = appendFragment(append(buf, m.digest[:]...), m.fragment)
+	// Both reslices extend buf into its zeroed capacity: up to the checksum, and then over the blocks of the hints.
 	buf = buf[:metaBodyBytes-4]
 	buf = le.AppendUint32(buf, crc32.Checksum(buf, castagnoli))
 	return buf[:metaFileBytes]
@@ -133,7 +134,7 @@ func encodeHint(generation, watermark uint64) []byte {
 }
 
 // decodeVolumeMeta reads a .meta file; its watermark is the highest of the meta's and the intact hints of its
-// generation.
+// generation. A file that ends before its hints is still valid.
 func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 	var m volumeMeta
 	switch {

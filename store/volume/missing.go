@@ -13,7 +13,8 @@ import (
 
 // MissingFiles returns the copies whose files were deleted or truncated while this process was running. It checks up to
 // most copies, and the next call continues after them. It takes no work locks, so RestoreFiles checks each result
-// again. It recreates deleted directories that new copies need.
+// again. It recreates deleted directories that new copies need. With most 0, it only checks that the directory of the
+// volumes exists.
 //
 // unavailable: the directory of the volumes itself is gone, with every copy.
 func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
@@ -119,6 +120,7 @@ func (v *Store) restoreVol(vol *volume) error {
 	name := volName(vol.tier, vol.id)
 	end := vol.snapshot().End
 	if w := vol.writer; w != nil && w.poisoned == nil {
+		// The writer's file still has its name, so only the .meta may be missing. Truncated bytes cannot be restored.
 		if w.file.Linked() == nil {
 			return files.SizeAtLeast(w.file, end)
 		}
@@ -127,6 +129,8 @@ func (v *Store) restoreVol(vol *volume) error {
 	if info, err := v.fs.Stat(name); err == nil && uint64(info.Size) >= end {
 		return nil
 	}
+	// Without a healthy writer, only a cached read handle can still reach the deleted file. It is evicted afterwards,
+	// so that later reads open the new file.
 	h := v.handles.opened(vol)
 	if h == nil {
 		return fs.ErrNotExist

@@ -58,6 +58,7 @@ func (v *Store) createFile(vol *volume) (vfs.File, error) {
 	name := volName(vol.tier, vol.id)
 	f, err := v.fs.Create(name)
 	if errors.Is(err, fs.ErrExist) {
+		// Replace the file only if an interrupted Create has left it. Any other may hold records.
 		unfinished, statErr := v.leftover(vol.tier, vol.id)
 		if statErr != nil || !unfinished {
 			return nil, errors.Join(err, statErr)
@@ -140,6 +141,8 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	if err := vol.endWriter(); err != nil {
 		return files.Unavailable(err, op, "the earlier writer of volume %d cannot be closed", vol.id)
 	}
+	// Bytes between the stored watermark and start may be only in the page cache. They count as durable once they have
+	// been rewritten below.
 	durable := min(vol.meta.watermark, start)
 	meta := vol.meta
 	meta.generation = generation
@@ -177,6 +180,7 @@ func (v *volume) rescan(f vfs.File) (uint64, error) {
 		return 0, err
 	}
 	from := v.meta.watermark
+	// The file has lost durable bytes, so no record boundary is known but the first.
 	if from > uint64(size) {
 		from = DataStart
 	}
@@ -215,6 +219,7 @@ func (v *Store) fence(vol *volume) (uint64, error) {
 	if err != nil {
 		return 0, files.Unavailable(err, op, "volume %d cannot be read", vol.id)
 	}
+	// The stored watermark never falls here. If the file is shorter, the next start must still report the loss.
 	meta := vol.meta
 	meta.fenced = true
 	meta.watermark = max(meta.watermark, watermark)
@@ -229,6 +234,7 @@ func (v *Store) fence(vol *volume) (uint64, error) {
 // error.
 func (v *Store) makeDurable(vol *volume) (end, watermark uint64, err error) {
 	state := vol.snapshot()
+	// A poisoned writer is not synced again: that could succeed although the kernel has dropped the data.
 	if w := vol.writer; w != nil {
 		if w.poisoned == nil && state.Watermark < state.End {
 			if err := w.sync(); err == nil {

@@ -92,6 +92,7 @@ var errRange = errors.New("the record's body is shorter than the range")
 func (v *volume) readError(offset, recordBytes uint64, err error) error {
 	const op = "read"
 	end := v.snapshot().End
+	// A file that ends within the record also counts as behind. MissingFiles detects a truncated one.
 	behind := errors.Is(err, io.ErrUnexpectedEOF) || offset+recordBytes > end
 	switch {
 	case errors.Is(err, errRange):
@@ -151,6 +152,7 @@ func (r *bodyReader) read(dst []byte) ([]byte, error) {
 	body := p[h.bytes():]
 	first := r.from / recordBlock
 	last := blocksOf(r.to)
+	// Verify only the blocks that cover the range, so that damage in another block does not fail this read.
 	if first < last {
 		if err := h.checkBlocks(body[first*recordBlock:min(last*recordBlock, len(body))], first); err != nil {
 			return nil, err

@@ -58,6 +58,7 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 			id, vol.meta.generation, vol.meta.replicaGen, generation, replicaGen)
 	}
 	meta := vol.meta
+	// The existing records are of older generations, which a scan accepts only before start (see follows).
 	if meta.generation < generation {
 		meta.start = vol.snapshot().End
 	}
@@ -94,6 +95,7 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 		return nil, model.Errorf(model.CodeConflict, op,
 			"volume %d is durable up to byte %d; it cannot be sealed at %d", id, state.Watermark, end)
 	}
+	// own: the copy already has a seal at this length, whose digest can be reused or compared.
 	own := vol.meta.sealed && vol.meta.sealedEnd == end
 	if own && !again && state.Damage == "" {
 		digest = append([]byte(nil), vol.meta.digest[:]...)
@@ -160,6 +162,7 @@ func (v *Store) NoteRow(id model.VolumeID, row RowVersion) error {
 		return err
 	}
 	defer vol.work.Unlock()
+	// Only orders of the same master are compared. An order of another epoch always replaces the noted one.
 	if row.Epoch == vol.row.Epoch && row.Index < vol.row.Index {
 		return model.Errorf(model.CodeConflict, op,
 			"the order for volume %d is from log index %d, but its copy follows index %d", id, row.Index, vol.row.Index)

@@ -53,6 +53,8 @@ const (
 	// without reading the rest.
 	recordBlock = erasure.BlockBytes
 
+	// A coded header has the checksums of all fragments. They are most numerous with the fewest data fragments and the
+	// most parity fragments.
 	maxRecordBlocks = (model.MaxBodyBytes/recordBlock/model.MinDataFragments + 1) *
 		(model.MinDataFragments + model.MaxParityFragments)
 	maxHeaderBytes = recordFixedBytes + recordCodedBytes + recordEncodedBytes + model.MaxTenantBytes +
@@ -261,6 +263,7 @@ func appendRecordHeader(buf []byte, volume, generation uint64, r *Record, f mode
 	return buf, crc
 }
 
+// headerCRC leaves out the checksum field, and in a coded record also the fragment's index.
 func headerCRC(header []byte) uint32 {
 	crc := crc32.Update(0, castagnoli, header[:recordCRCOffset])
 	if header[4]&recordCoded != 0 {

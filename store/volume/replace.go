@@ -101,6 +101,8 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	if err := errors.Join(v.fs.Rename(r.name, in), v.fs.SyncDir(files.TierDir(vol.tier))); err != nil {
 		return nil, files.Unavailable(err, op, "%s", what)
 	}
+	// The old copy must be gone before the new meta is written, because finishReplace installs an .in file only if
+	// there is a .meta without a .vol.
 	if err := v.quarantineReplaced(vol, reason); err != nil {
 		return nil, err
 	}

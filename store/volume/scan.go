@@ -138,6 +138,7 @@ func (v *Store) CheckTail(id model.VolumeID) error {
 	return closed(f, err)
 }
 
+// scanRecords does the work of Scan. Bad or missing bytes count as damage only before the offset promised.
 func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64, Record, Placed) error) error {
 	const op = "scan volume"
 	size, err := f.Size()
@@ -189,8 +190,8 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 			"a running cluster restores them from that", id, firstAt, firstWhat, damaged)
 }
 
-// nextRecord finds the next intact record after a bad one at off, or the end of
-// the file.
+// nextRecord finds the next intact record after a bad one at off, or the end of the file. The magic number may also
+// occur within a body, so a match counts only if a whole record of this volume verifies there.
 func nextRecord(w *files.Window, id model.VolumeID, off int64) (_ int64, err error) {
 	for {
 		if off, err = w.Find(off+1, recordMagic); err != nil || off == w.Size {

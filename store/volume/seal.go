@@ -35,10 +35,12 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"volume %d is durable up to byte %d; it cannot be sealed at %d", id, watermark, end)
 	}
+	// Take the writer's digest before the writer is closed. sum is nil if the records must be read.
 	sum := vol.writer.digestAt(end)
 	if err := vol.endWriter(); err != nil {
 		return nil, files.Unavailable(err, op, "the writer of volume %d cannot be closed", id)
 	}
+	// Read the device, because intact pages in the cache could hide the known damage.
 	if vol.snapshot().Damage != "" {
 		sum, err = v.readDigest(op, vol, end, v.fs.OpenDirect)
 	} else if sum == nil { // a failover waits for the seal, so the cache and read-ahead may help

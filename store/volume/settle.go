@@ -32,6 +32,8 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 	if err != nil {
 		return 0, files.Unavailable(err, op, "volume %d cannot be measured", id)
 	}
+	// The file may have bytes beyond its intact records, or may have been truncated by another process. So both lengths
+	// are compared, and the size passed to cut never extends the file.
 	if end = max(end, DataStart); uint64(size) > end || state.End > end {
 		if err := vol.cut(v.fs, f, end, min(end, uint64(size))); err != nil {
 			return 0, err
@@ -54,6 +56,7 @@ func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	state := v.snapshot()
 	meta := v.meta
 	meta.watermark = min(meta.watermark, end)
+	// The digest covers bytes that are cut off, so the copy must be verified and sealed again.
 	if meta.sealedEnd > end {
 		meta.sealed = false
 		meta.sealedEnd = 0
@@ -138,7 +141,8 @@ func (v *Store) readRaw(id model.VolumeID, offset uint64, most int, unsynced boo
 	return data, watermark, nil
 }
 
-// fenced returns a copy that takes no more appends, with its work lock held.
+// fenced returns a copy that takes no more appends, with its work lock held. It returns conflict if the copy is not
+// fenced, and does not fence it.
 func (v *Store) fenced(op string, id model.VolumeID) (*volume, error) {
 	vol, err := v.locked(op, id)
 	if err != nil {
@@ -157,6 +161,7 @@ func (v *Store) fenced(op string, id model.VolumeID) (*volume, error) {
 	return vol, nil
 }
 
+// closed closes f. It returns err, or else the error of closing.
 func closed(f vfs.File, err error) error {
 	closeErr := files.Unavailable(f.Close(), "close volume", "a volume cannot be closed")
 	return cmp.Or(err, closeErr)

@@ -17,7 +17,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// openAttempts is how often Open reads a copy before a disk error counts as damage. A damaged copy is not rescued.
+// openAttempts is how often Open reads a copy before a disk error counts as damage. A transient error must not count,
+// because repair does not rescue a damaged copy from a failed disk.
 const openAttempts = 4
 
 // Open reads the meta of every volume under volumes/ and finds the end of
@@ -89,6 +90,7 @@ func (v *Store) openTier(tier model.Tier) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		p := found[id]
+		// A crash has interrupted a Replacement.
 		if p.in {
 			p.vol = v.finishReplace(tier, id, p.vol, p.meta)
 		}
@@ -144,6 +146,7 @@ func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta b
 		damage = "an earlier check found that its bytes are not what was sealed; if the volume has another copy, " +
 			"a running cluster restores it from that"
 	}
+	// The records of a broken copy are scanned too, so that they can still be read.
 	if hasVol {
 		var problem string
 		end, problem = vol.findEnd(v.fs)
@@ -199,6 +202,8 @@ func (v *volume) scanFile(f vfs.File, name string) (end uint64, damage string, e
 		return 0, "", err
 	}
 	expected := v.meta
+	// The meta is unusable, so take the fragment and the format from the header. The comparison below still verifies
+	// its checksum, id and tier.
 	if v.broken && size >= DataStart {
 		expected.fragment = decodeFragment(header[13:])
 		if format := le.Uint32(header[8:]); model.ContentFormat.Check("open volume", name, format) == nil {

@@ -205,6 +205,7 @@ type Summary struct {
 func (v *Store) Summary() *Summary {
 	v.summaryMu.Lock()
 	defer v.summaryMu.Unlock()
+	// Clear the flag before reading the states, so that a concurrent change sets it again for the next call.
 	if v.changed.Swap(false) || v.summary == nil {
 		v.summary = &Summary{States: v.States()}
 		for _, s := range v.summary.States {
@@ -232,6 +233,7 @@ func (v *Store) Close() error {
 			continue
 		}
 		w := vol.writer
+		// Writer.Close takes the work lock itself.
 		vol.work.Unlock()
 		if w != nil {
 			errs = append(errs, w.Close())

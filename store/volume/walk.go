@@ -31,6 +31,7 @@ func (v *Store) walk(id model.VolumeID, from uint64, fn func(*recordHeader, uint
 
 // Header returns the record at an offset, without its body.
 func (v *Store) Header(id model.VolumeID, offset uint64) (found Record, err error) {
+	// Stop at the first record. Walk skips damaged bytes, so that record may begin after offset.
 	err = v.Walk(id, offset, func(rec Record, placed Placed) error {
 		if placed.Offset == offset {
 			found = rec
@@ -48,6 +49,7 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(*recordH
 	buf := make([]byte, maxHeaderBytes)
 	var p []byte // what was read from off on; one read has the headers of several small records
 	for off < end {
+		// An error may only mean that the rest of the previous read is too short. Read at off before judging.
 		h, err := decodeHeader(p)
 		if err != nil {
 			p = buf[:min(int64(len(buf)), end-off)]

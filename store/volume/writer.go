@@ -69,6 +69,7 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 	}
 	placed, end, err := w.write(recs, start, sync)
 	if err != nil {
+		// The digest already includes the headers of this batch. Seal must now read the records instead.
 		w.digest = nil
 		if cutErr := w.file.Truncate(int64(start)); cutErr != nil {
 			w.poison(fmt.Errorf("the remains of a failed write could not be truncated: %w", cutErr))
@@ -81,6 +82,7 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 		}
 		return placed, nil
 	}
+	// Even an unsynced append must not be acknowledged into a deleted file. syncTo makes the same check.
 	if err := w.keep(end); err != nil {
 		return nil, err
 	}
@@ -213,6 +215,7 @@ func (w *Writer) hint(watermark uint64) {
 	if err != nil {
 		return
 	}
+	// The slots alternate, so that a torn write leaves the previous hint intact.
 	slot := int64(metaBlock * (1 + w.hints%metaHints))
 	if _, err := f.WriteAt(encodeHint(w.generation, watermark), slot); err == nil {
 		w.hints++

@@ -134,7 +134,8 @@ func decodeHeader(p []byte) (header, error) {
 }
 
 // appendFrame appends one frame with a prefix of entries, up to frameTarget bytes, and returns how many. state is
-// written only with the last entries, so that a torn append never leaves a commit index beyond the entries.
+// written only with the last entries, so that a torn append never leaves a commit index beyond the entries. durable is
+// the synced length of the segment, by which Open tells damage from a torn tail (see durableBeyond).
 func appendFrame(buf []byte, state *HardState, entries []Entry, durable uint64) ([]byte, int) {
 	n := 0
 	size := 0
@@ -229,6 +230,7 @@ func decodeFrame(p []byte) (frame, error) {
 		f.state = decodeState(p)
 		p = p[stateBytes:]
 	}
+	// Bound count before it sizes an allocation. Append never writes a frame with neither entries nor a state.
 	if count > len(p)/entryHeader || (count == 0 && !f.hasState) {
 		return frame{}, errFrameForm
 	}

@@ -64,6 +64,8 @@ func (x *logIndex) cutFrom(index uint64) {
 // add appends frames and their entries, which follow the last.
 func (x *logIndex) add(frames []span, entries []Entry) {
 	for _, f := range frames {
+		// Extend the last span if it stays small. It may then also cover frames whose entries were replaced, which
+		// span.read resolves.
 		if n := len(x.spans) - 1; n >= 0 && x.spans[n].segment == f.segment &&
 			f.offset+f.bytes-x.spans[n].offset <= x.spanBytes {
 			x.spans[n].last = f.last
@@ -89,7 +91,8 @@ func (x *logIndex) spanOf(index uint64) int {
 	return sort.Search(len(x.spans), func(i int) bool { return x.spans[i].last >= index })
 }
 
-// remember keeps recent entries up to limit bytes of data.
+// remember adds entries to the cache of recent ones, and evicts the oldest beyond limit bytes of data. The cache has no
+// gaps, so it is emptied first if the entries do not continue it.
 func (x *logIndex) remember(entries []Entry, limit int) {
 	if len(x.recent) > 0 && x.recent[len(x.recent)-1].Index+1 != entries[0].Index {
 		clear(x.recent)

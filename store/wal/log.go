@@ -83,6 +83,7 @@ func (w *Log) Append(state *HardState, entries []Entry, sync bool) error {
 	if err := w.checkAppend(entries); err != nil {
 		return err
 	}
+	// An unchanged state is not written again. Even with nothing to write, sync still covers earlier appends.
 	if state != nil && w.hasState && *state == w.state {
 		state = nil
 	}
@@ -146,6 +147,8 @@ func (w *Log) rotateFor(entries []Entry) error {
 	if a.size < w.opt.SegmentBytes && first >= a.first {
 		return nil
 	}
+	// Open treats any invalid byte in an older segment as damage. So sync this one and remove its padding before the
+	// next one exists.
 	if err := w.finishActive(); err != nil {
 		return err
 	}
@@ -171,6 +174,7 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 	a := w.active()
 	buf := w.buf[:0]
 	rest := entries
+	// Appending to a file that has lost its newest frames would leave a hole before the new ones.
 	if err := a.checkEnd(); err != nil {
 		w.poisoned = err
 		return w.usable("append to log")
@@ -218,6 +222,7 @@ func (w *Log) syncActive() error {
 			"%s could not be made durable beyond byte %d; end this process and check the disk: %w", a.path(),
 			a.durable, err)
 	}
+	// A sync also succeeds on a deleted file. Before the entries count as durable, make sure that a restart finds them.
 	if err := errors.Join(w.keep(a), w.keepOneMore()); err != nil {
 		w.poisoned = err
 		return w.usable("sync log")

@@ -46,6 +46,7 @@ func (w *Log) finishActive() error {
 
 // checkEnd returns an error if the file has lost its newest frames: it was cut, or overwritten with an older copy.
 func (s *segment) checkEnd() error {
+	// Because of its padding, an older copy can be long enough. It then has padding where the last append began.
 	if s.padded >= s.size && s.lastWrite > 0 {
 		var head [frameHeader]byte
 		if _, err := s.file.ReadAt(head[:], s.lastWrite); err == nil && bytes.HasPrefix(padding, head[:]) {

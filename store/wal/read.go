@@ -25,11 +25,13 @@ func (w *Log) Entries(lo, hi uint64, maxBytes int) ([]Entry, error) {
 			return c.out, nil
 		}
 		var entries []Entry
+		// Index the segment first. The next iteration then finds the span of the entry.
 		if s.unread {
 			err = w.indexSegment(at)
 		} else if entries, err = s.read(file); err == nil {
 			c.take(entries[at-s.first:])
 		} else if w.closedSince(s.segment, file) {
+			// The read failed because its file was closed concurrently. Look the entry up again.
 			continue
 		}
 		if err != nil {
@@ -64,7 +66,8 @@ func (w *Log) closedSince(s *segment, file vfs.File) bool {
 	return s.file != file || !slices.Contains(w.segments, s)
 }
 
-// BytesAfter estimates how many bytes the entries after index take on disk. It does not read the disk.
+// BytesAfter estimates how many bytes the entries after index take on disk. It does not read the disk. For the span
+// that contains index, it assumes that all entries have the same size.
 func (w *Log) BytesAfter(index uint64) (bytes int64) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()

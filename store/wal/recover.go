@@ -13,10 +13,10 @@ import (
 	"tiercel/store/vfs"
 )
 
-// maxSpanBytes is the most that is read to find one small entry.
+// maxSpanBytes limits a span of several frames, and so how much is read to get one small entry.
 const maxSpanBytes = 256 << 10
 
-// Recovery is what Open found.
+// Recovery describes the log as Open has recovered it.
 type Recovery struct {
 	State       HardState
 	HasState    bool
@@ -84,6 +84,8 @@ func (r *recoverer) run() error {
 		case newest || r.w.opt.Verify || !live[i+1].isNextFileAfter(s):
 			err = r.readSegment(s, newest)
 		default:
+			// The next header says where this segment ends, so it need not be read. If a file between the two is
+			// missing, it is read instead, so that beginSegment finds the hole.
 			r.w.index.addUnread(s, live[i+1])
 		}
 		if err != nil {
@@ -178,6 +180,7 @@ func splitSuperseded(segments []*segment) (void, live []*segment) {
 // beginSegment checks that a segment continues the log, and applies its header.
 func (r *recoverer) beginSegment(s *segment, oldest bool) error {
 	w := r.w
+	// A segment that replaced entries can begin before the oldest remaining one. Nothing read so far counts then.
 	if oldest || s.first <= w.index.base {
 		w.index.reset(s.first-1, s.prevTerm)
 	}
@@ -187,6 +190,7 @@ func (r *recoverer) beginSegment(s *segment, oldest bool) error {
 			"there is a hole in log/: entries %d to %d are missing before %s; restore the missing segment",
 			w.index.last+1, s.first-1, s.path())
 	}
+	// The term may be unknown if the previous segment was not read. This header then supplies it.
 	if prevTerm != s.prevTerm && prevTerm != unknownTerm {
 		return damaged(s.path(), 0,
 			fmt.Errorf("it follows term %d but the log before it ends with term %d", s.prevTerm, prevTerm))
@@ -211,6 +215,7 @@ func (r *recoverer) readSegment(s *segment, newest bool) error {
 	if !isPadding(s, end) {
 		r.torn += s.size - end
 	}
+	// Keep the size of the file, including any torn tail or padding, for renew.
 	s.padded = s.size
 	s.size = end
 	return nil
@@ -276,12 +281,15 @@ func (r *recoverer) renew() error {
 		return nil
 	}
 	old := w.active()
+	// The file has only its header, which was synced before the file got its name. Only the name may not be durable.
 	if old.padded == segmentHeader {
 		old.durable = old.size
 		return files.SyncDir(w.fs, "open log", files.LogDir)
 	}
 	s := &segment{header: old.header}
 	s.seq++
+	// The copy supersedes the original. An existing value is lower and is kept, so that the copy also supersedes all
+	// that the original did.
 	if s.supersedes == 0 {
 		s.supersedes = old.seq
 	}
@@ -307,7 +315,7 @@ func (r *recoverer) remove(s *segment) error {
 	return removeSegment(r.w.fs, s.path())
 }
 
-// frameAt reads the frame at off.
+// frameAt returns the frame at off and its length. files.IsReadFailure tells an I/O error from an invalid frame.
 func frameAt(win *files.Window, off int64) (frame, int, error) {
 	p, err := win.Need(off, frameHeader)
 	if err != nil {
@@ -342,8 +350,8 @@ func durableBeyond(win *files.Window, off int64) (bool, error) {
 	}
 }
 
-// HoldsEntries reports whether log/ holds anything. A member's log starts after a snapshot, so a segment's name usually
-// answers that. Only a log that starts at index 1 is read.
+// HoldsEntries reports whether log/ holds anything. The log of a member starts after a snapshot, so a segment's name
+// usually answers that. Only a log that starts at index 1 is read.
 func HoldsEntries(fsys vfs.FS) (bool, error) {
 	names, err := files.ListIfExists(fsys, files.LogDir)
 	if err != nil {
@@ -361,6 +369,7 @@ func HoldsEntries(fsys vfs.FS) (bool, error) {
 		return false, nil
 	}
 	wal, rec, err := Open(fsys, Options{ReadOnly: true})
+	// A damaged log must not be taken for an empty one.
 	if model.CodeOf(err) == model.CodeCorrupt {
 		return true, nil
 	}

@@ -27,6 +27,7 @@ func (w *Log) createSegment(s *segment, from *segment) error {
 	}
 	err = w.fs.Rename(tmp, s.path())
 	if err != nil {
+		// A failed rename may have taken effect. The log stays usable only if the new name is certainly absent.
 		if _, statErr := w.fs.Stat(s.path()); errors.Is(statErr, fs.ErrNotExist) {
 			return files.Unavailable(errors.Join(err, files.IgnoreMissing(w.fs.Remove(tmp))), op, "%s", what)
 		}
@@ -158,6 +159,7 @@ func (w *Log) Reset(index, term uint64) error {
 		return model.Errorf(model.CodeInvalidArgument, op,
 			"entry %d is committed; the log cannot be truncated after %d", w.state.Commit, index)
 	}
+	// supersedes: 1 voids all existing segments in one atomic step, so a crash during their removal is harmless.
 	next := &segment{header: header{
 		seq: w.active().seq + 1, supersedes: 1, first: index + 1, prevTerm: term, state: w.state, hasState: w.hasState,
 	}}

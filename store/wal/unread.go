@@ -8,7 +8,8 @@ import (
 	"sort"
 )
 
-// isNextFileAfter reports whether no segment file is missing between prev and h.
+// isNextFileAfter reports whether no segment file is missing between prev and h. It compares sequence numbers. A
+// segment that Open has rewritten has a new one, and keeps its original one in supersedes.
 func (h *header) isNextFileAfter(prev *segment) bool {
 	return cmp.Or(h.supersedes, h.seq) == prev.seq+1
 }
@@ -31,6 +32,7 @@ func (x *logIndex) addUnread(s, next *segment) {
 
 // setLastTerm records the term of the last entry, which was unknown.
 func (x *logIndex) setLastTerm(term uint64) {
+	// The unknown run has only this entry, so it is replaced instead of split.
 	if n := len(x.runs) - 1; x.runs[n].first == x.last {
 		x.runs = x.runs[:n]
 	}
@@ -121,6 +123,7 @@ func (x *logIndex) replaceUnread(i int, found *logIndex) error {
 	if found.last < old.last {
 		return damaged(s.path(), s.size, fmt.Errorf("entries %d to %d are missing", found.last+1, old.last))
 	}
+	// The file may have further entries, which a later segment has replaced.
 	found.cutFrom(old.last + 1)
 	if want, _ := x.term(old.last); want != found.runs[len(found.runs)-1].term {
 		return damaged(s.path(), s.size, errors.New("the next segment follows another term"))
