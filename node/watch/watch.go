@@ -36,10 +36,11 @@ func (w *Watch) Stale(now time.Time, lease time.Duration) bool {
 }
 
 // Run polls the files until ctx ends. It calls reload when a file has changed, for each signal on now, and as a retry
-// after an error.
+// after an error. retry is true only in that last case. If reload panics, so does Run, which may then be called again.
 func (w *Watch) Run(
 	ctx context.Context, e env.Env, every time.Duration, now <-chan os.Signal, reload func(retry bool) error,
 ) {
+	// Only the first call starts the lease. A restart after a panic proves nothing about the files.
 	w.current.CompareAndSwap(nil, new(e.Now()))
 	for {
 		pause, cancel := e.Timeout(ctx, every)
@@ -55,6 +56,7 @@ func (w *Watch) Run(
 		// Take the state before reading, so that the next check sees a concurrent change.
 		began := e.Now()
 		seen := fingerprint(w.paths)
+		// After a panic the loaded state is unknown, so reload even if the files are unchanged.
 		changed := w.due || w.stale.Load() || seen != w.last
 		if changed || (!w.retryAt.IsZero() && !began.Before(w.retryAt)) {
 			var err error
@@ -70,13 +72,15 @@ func (w *Watch) Run(
 				w.retryAt = began.Add(retryEvery)
 			}
 		}
+		// The content in use is that on disk, so renew the lease (see Stale).
 		if w.retryAt.IsZero() {
 			w.current.Store(&began)
 		}
 	}
 }
 
-// fingerprint returns a fingerprint of the files' metadata.
+// fingerprint returns a text that changes when one of the files is written, replaced, deleted or given another mode. It
+// reads no content.
 func fingerprint(paths []string) string {
 	var b strings.Builder
 	for _, path := range paths {

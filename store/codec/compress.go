@@ -31,6 +31,7 @@ var workspaces = sync.Pool{New: func() any { return new(workspace) }}
 // valid until the next call.
 func (w *workspace) compress(block []byte, limit int) (blockCodec, []byte) {
 	skewed := sample(block)
+	// The block looks random, or is too small to sample.
 	if skewed == [planes]bool{} {
 		return raw, block
 	}
@@ -41,6 +42,7 @@ func (w *workspace) compress(block []byte, limit int) (blockCodec, []byte) {
 		codec = text
 		best = w.text
 	}
+	// Try the tensor codec, unless s2 has already halved the block.
 	if len(best) > len(block)/2 {
 		if packed := w.encodeTensor(block, skewed); len(packed) < len(best) {
 			codec = tensor
@@ -85,6 +87,7 @@ func sample(block []byte) (skewed [planes]bool) {
 	}
 	var seen [planes][256]uint8
 	var pairs [planes]int
+	// A multiple of 8, so that each sampled byte counts for the plane in which encodeTensor would put it.
 	stride := (len(block) - runBytes) / (sampleRuns - 1) &^ 7
 	for run := range sampleRuns {
 		for at := 0; at < runBytes; at += 8 {

@@ -37,6 +37,7 @@ func Open(head []byte, e model.Encoding, bodyBytes int, secret *[32]byte) (*Body
 	b.setPreamble(bytes.Clone(head[:PreambleBytes(e)]))
 	for i := range b.blocks() {
 		codec, n := b.entry(i)
+		// The encoder stores a block raw unless compression shortens it, so only raw blocks have their full length.
 		if codec > text || n > b.ContentBytes(i) || (codec == raw) != (n == b.ContentBytes(i)) {
 			return nil, malformed("table")
 		}
@@ -106,6 +107,7 @@ func (b *Body) DecodeBlock(dst, stored []byte, block int) (err error) {
 		_, err = b.decrypt(dst, stored, block)
 		return err
 	}
+	// A compressed block is decrypted into the workspace, because stored must not change and dst receives the output.
 	w := workspaces.Get().(*workspace)
 	defer workspaces.Put(w)
 	if b.aead != nil {

@@ -71,6 +71,7 @@ func Encode(content []byte, o Options) ([]byte, model.Encoding, error) {
 	w := workspaces.Get().(*workspace)
 	defer workspaces.Put(w)
 	packed := b.pack(w, content, o.Compress)
+	// No block was compressed, so content is unchanged, and pack has not set the checksum.
 	if packed == len(content) {
 		if b.aead == nil {
 			return content, model.Encoding{}, nil
@@ -115,7 +116,7 @@ func newBody(contentBytes int, o Options) (*Body, error) {
 }
 
 // pack compresses the blocks in place, fills the table, and returns their total length. If it changes content, it sets
-// the checksum first.
+// the checksum first. A block is compressed only if that saves at least 5 %.
 func (b *Body) pack(w *workspace, content []byte, compress bool) (packed int) {
 	changed := false
 	for i := range b.blocks() {

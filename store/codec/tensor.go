@@ -52,8 +52,10 @@ func (w *workspace) encodeTensor(block []byte, skewed [planes]bool) []byte {
 		le.PutUint64(p[3][at:at+8], d)
 	}
 	w.tensor = w.tensor[:0]
+	// Each plane gets a Huffman table in its output, which decodePlane expects.
 	w.encoder.Reuse = huff0.ReusePolicyNone
 	for i, plane := range p {
+		// After any other error, such as for an incompressible plane, the plane is stored unchanged.
 		if skewed[i] {
 			switch packed, _, err := huff0.Compress4X(plane, &w.encoder); {
 			case err == nil:
@@ -69,6 +71,7 @@ func (w *workspace) encodeTensor(block []byte, skewed [planes]bool) []byte {
 }
 
 func (w *workspace) decodeTensor(dst, packed []byte) bool {
+	// The encoder never compresses a block that is too small to sample.
 	if len(dst) < sampleRuns*runBytes {
 		return false
 	}
@@ -79,6 +82,7 @@ func (w *workspace) decodeTensor(dst, packed []byte) bool {
 		}
 		plane := packed[2:][:le.Uint16(packed)]
 		packed = packed[2+len(plane):]
+		// The length identifies the form: the full length is unchanged, 1 is a single value, and any other is huff0.
 		if len(plane) == len(p[i]) {
 			p[i] = plane
 		} else if !w.decodePlane(p[i], plane) {

@@ -92,6 +92,7 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 		for i, block := range blocks[:s.Data()] {
 			n := copy(block, body)
 			clear(block[n:])
+			// The body's checksum excludes the padding, and the block's includes it. One pass computes both.
 			sum := crc32.Checksum(block[:n], castagnoli)
 			sums.BodyCRC = model.JoinChecksums(sums.BodyCRC, sum, uint64(n))
 			body = body[n:]
@@ -104,6 +105,8 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Checksum(blocks[i], castagnoli))
 		}
 	}
+	// Drop the first m blocks of one stripe, so that they must be reconstructed from the parity. The body's checksum
+	// selects the stripe, which therefore varies between records without a random source.
 	sample := int(sums.BodyCRC % uint32(l.stripes))
 	selectStripe(sample)
 	clear(blocks[:s.Parity()])
@@ -121,6 +124,7 @@ func (l layout) reconstruct(blocks [][]byte, missing set, stripe int, checksums 
 	code, err := coder(l.scheme)
 	switch {
 	case err != nil:
+	// Only data blocks are needed, so absent parity is not computed.
 	case missing>>l.scheme.Data() == 0:
 		err = code.ReconstructData(blocks)
 	default:

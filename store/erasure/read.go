@@ -52,6 +52,7 @@ type Read struct {
 func newRead(s model.Scheme, bodyBytes uint64, holders []Holder) *Read {
 	r := &Read{layout: layoutOf(s, int(bodyBytes)), sources: make([]source, len(holders))}
 	for i, h := range holders {
+		// A holder with an invalid fragment number counts as asked, so it never becomes a candidate.
 		r.sources[i] = source{Holder: h, asked: !model.Fragment{Scheme: s, Index: h.Fragment}.Valid()}
 	}
 	return r
@@ -104,7 +105,8 @@ func (r *Read) fragments(of func(*source) bool) (s set) {
 	return s
 }
 
-// lacking returns the fragments that would help if the expected ones arrive, and which of them are wanted.
+// lacking returns the fragments that would help if the expected ones arrive, and which of them are wanted. A stripe is
+// satisfied by all its wanted blocks, or by any k blocks.
 func (r *Read) lacking(expected set) (useful, wanted set) {
 	for _, row := range r.rows {
 		if have := row.present | expected; row.wanted&^have != 0 && !r.enough(have) {
@@ -130,6 +132,8 @@ func (r *Read) Candidates(trusted func(holder int) bool) []int {
 			unserved = unserved &^ (1 << s.Fragment)
 		}
 	}
+	// Reading fewer than k fragments directly transfers less than a reconstruction. If k are wanted, any k cost the
+	// same, so the caller may choose among all holders.
 	if unserved == 0 && !r.enough(r.wanted) {
 		return direct
 	}
@@ -237,6 +241,7 @@ func (r *Read) failure() error {
 			causes = append(causes, fmt.Errorf("%s: %w", s.Node, s.err))
 		}
 	}
+	// Report corruption only if some stripe would lack blocks even with all the holders that failed for another reason.
 	mayReturn := r.fragments(func(s *source) bool { return s.err != nil && !s.damaged })
 	if useful, _ := r.lacking(mayReturn); useful != 0 && len(damaged) > 0 {
 		return model.Errorf(model.CodeCorrupt, "read",

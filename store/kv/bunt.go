@@ -151,12 +151,14 @@ func (x *buntIndex) Range(from, to string, fn func(key, value string) bool) {
 
 // FindByValue implements Index.
 func (x *buntIndex) FindByValue(table, prefix string) (key, value string, found bool) {
+	// The buntdb index is named after the table. buntdb keeps it up to date from then on.
 	if !slices.Contains(x.indexed, table) {
 		x.write(func(tx *buntdb.Tx) { must(tx.CreateIndex(table, table+"*", buntdb.IndexBinary)) })
 		x.indexed = append(x.indexed, table)
 	}
 	x.read(func(tx *buntdb.Tx) {
 		must(tx.AscendGreaterOrEqual(table, prefix, func(k, v string) bool {
+			// Values with the prefix sort first among those not below it, so only the first one needs to be tested.
 			if strings.HasPrefix(v, prefix) {
 				key = k
 				value = v

@@ -8,8 +8,8 @@ import (
 	"github.com/tidwall/buntdb"
 )
 
-// buntView reads the current rows, except those that were written after it was made. Its reads wait while a batch is
-// open, and the lock of buntdb also protects before.
+// buntView reads the current rows, except for keys that were written after it was made: their old rows are in the field
+// before. buntdb's lock also protects that field, and makes reads wait while a batch is open.
 type buntView struct {
 	index  *buntIndex
 	before btree.Map[string, oldRow]
@@ -37,6 +37,8 @@ func (x *buntIndex) changed(key string, old oldRow) {
 	}
 }
 
+// read calls fn under buntdb's read lock, or panics as Try expects if the view is closed. It checks again under the
+// lock, because the view may have been closed while it waited for a batch.
 func (v *buntView) read(fn func(*buntdb.Tx) error) {
 	open := !v.closed.Load()
 	if open {
@@ -71,6 +73,8 @@ func (v *buntView) Range(from, to string, fn func(key, value string) bool) {
 	more := true
 	emit := func(key, value string) { more = more && (to == "" || key < to) && fn(key, value) }
 	v.read(func(tx *buntdb.Tx) error {
+		// Merge the current rows with the saved ones, which take precedence. A saved row that did not exist hides a
+		// newer key, and a saved key without a current row was deleted since.
 		old := v.before.Iter()
 		hasOld := old.Seek(from)
 		emitOld := func() {

@@ -55,6 +55,7 @@ func (w *Walk) Next(maxBytes int) (pairs []Pair) {
 		return maxBytes > 0
 	})
 	if pairs != nil {
+		// The smallest key after the last one.
 		w.from = pairs[len(pairs)-1].Key + "\x00"
 	}
 	return pairs
@@ -67,6 +68,7 @@ type Pair struct{ Key, Value string }
 func Each(x Index, prefix string, fn func(key, value string)) {
 	const pageBytes = 64 << 10
 	var page []Pair
+	// left is the unused part of a page. If some remains, the scan has reached the end of the prefix.
 	for from, left := prefix, 0; left <= 0; {
 		page = page[:0]
 		left = pageBytes
@@ -96,6 +98,7 @@ func AscendOutside(x Index, prefixes []string, fn func(key, value string) bool) 
 			for len(prefixes) > 0 && key >= prefixes[0] {
 				prefix := prefixes[0]
 				if prefixes = prefixes[1:]; strings.HasPrefix(key, prefix) {
+					// Restart the scan at the first key after all those with this prefix.
 					last := len(prefix) - 1
 					from = prefix[:last] + string([]byte{prefix[last] + 1})
 					more = true

@@ -41,6 +41,7 @@ func unpackArchive(p []byte) ([]byte, error) {
 		return nil, errors.New("its header is invalid")
 	}
 	size := le.Uint32(p[4:])
+	// Check the length before Decode allocates that much.
 	n, err := s2.DecodedLen(p[archiveHeader:])
 	if err != nil || n != int(size) || n > maxArchiveBytes {
 		return nil, errors.New("its length differs from the declared one")

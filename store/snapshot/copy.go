@@ -46,6 +46,7 @@ func fetchedName(index uint64) string {
 func removeFetchedBefore(fsys vfs.FS, index uint64) {
 	names, _ := fsys.List(files.TmpDir)
 	for _, name := range names {
+		// Indexes in names have a fixed width, so the order of the names is that of the indexes.
 		if strings.HasPrefix(name, fetchedPrefix) && name < path.Base(fetchedName(index)) {
 			_ = fsys.Remove(path.Join(files.TmpDir, name))
 		}

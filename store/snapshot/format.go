@@ -125,6 +125,7 @@ func (m *Meta) encode() []byte {
 // decodeMeta reads the payload of an intact header. name is that of the snapshot, for the error about its version.
 func decodeMeta(name string, p []byte) (Meta, error) {
 	const fixed = 28
+	// Check the version before the layout, so that a snapshot of another format is not reported as damaged.
 	if len(p) >= 4 {
 		if err := model.CatalogFormat.Check(opLoad, name, le.Uint32(p)); err != nil {
 			return Meta{}, err
@@ -162,6 +163,7 @@ func unpackChunk(payload, raw []byte, visit func(key, value []byte) error) ([]by
 	}
 	count := le.Uint32(payload)
 	size := le.Uint32(payload[4:])
+	// Check the sizes before Decode allocates. A pair takes at least two bytes, those of its lengths.
 	n, err := s2.DecodedLen(payload[chunkHeader:])
 	if err != nil || n != int(size) || n > maxChunkBytes || uint64(count)*2 > uint64(n) {
 		return nil, errChunkForm

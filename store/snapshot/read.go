@@ -44,7 +44,8 @@ func IsFile(fsys vfs.FS, name string) bool {
 	return err != nil || le.Uint32(magic[:]) == headerMagic
 }
 
-// CheckHeader returns the error that LoadFile would return for the header of a file, such as that of another format.
+// CheckHeader returns the error that LoadFile would return for the header of a file, such as that of another format. It
+// does not read the rest of the file.
 func CheckHeader(fsys vfs.FS, name string) error {
 	r := Reader{fs: fsys, name: name, index: anyIndex}
 	defer r.Close()
@@ -161,6 +162,7 @@ func (r *Reader) explain(err error) error {
 	}
 	var callback fnError
 	switch {
+	// The file has an unsupported version, and is not damaged.
 	case model.ReasonOf(err) == model.ReasonFormat:
 		return err
 	case errors.As(err, &callback):
@@ -248,6 +250,8 @@ func (r *Reader) chunk(payload []byte) error {
 	return nil
 }
 
+// trailer checks the file as a whole. The checksums of single blocks cannot reveal a missing or foreign chunk, or a
+// snapshot under the name of another index.
 func (r *Reader) trailer(payload []byte) error {
 	switch {
 	case len(payload) != trailerBytes:

@@ -170,6 +170,7 @@ func (w *Writer) Abort() error {
 		w.done = true
 		err = w.file.Close()
 	}
+	// Later calls must fail, and a second Abort must not take done for a successful Finish.
 	if w.failed == nil {
 		w.failed = model.Errorf(model.CodeUnavailable, "write snapshot", "snapshot %d was aborted", w.index)
 	}

@@ -142,6 +142,7 @@ func (d *DirFS) file(f *os.File) (dirFile, error) {
 
 // Create implements FS.
 func (d *DirFS) Create(name string) (File, error) {
+	// The descriptor of a moved or lazily unmounted root still works, but a restart would not find the new file.
 	if err := d.Attached(); err != nil {
 		return nil, err
 	}
@@ -186,6 +187,7 @@ func (d *DirFS) MkdirAll(name string) error {
 		err = d.at("mkdir", name, mkdir)
 	}
 	switch {
+	// An existing directory is a success, and its parent is not synced. An existing file is an error.
 	case errors.Is(err, fs.ErrExist):
 		if info, err := d.Stat(name); err != nil || info.IsDir {
 			return err
@@ -323,6 +325,7 @@ func (d *DirFS) Mount() (Mount, error) {
 	}
 	point := root
 	device := deviceOf(d.dir.opened)
+	// Walk up to the mount point. The comparison of devices finds it where isMountRoot cannot tell.
 	for ; point != filepath.Dir(point) && !isMountRoot(point); point = filepath.Dir(point) {
 		parent, err := os.Stat(filepath.Dir(point))
 		if err != nil {

@@ -46,6 +46,7 @@ func (d *DirFS) OpenDirect(name string) (File, error) {
 	if direct.control(func(fd int) error { return setDirect(fd, true) }) == nil {
 		return direct, nil
 	}
+	// The file system has no direct I/O, so reads use the page cache.
 	return f, nil
 }
 
@@ -76,6 +77,7 @@ func (f directFile) ReadAt(p []byte, offset int64) (read int, _ error) {
 		if err != nil {
 			return read, &fs.PathError{Op: "read", Path: f.Name(), Err: err}
 		}
+		// The file ends at or before the requested offset, within the first block.
 		if n <= skip {
 			return read, io.EOF
 		}

@@ -25,6 +25,7 @@ var writeBuffers = sync.Pool{New: func() any { return newWriteBuffer() }}
 // newWriteBuffer returns directWriteBytes in one huge page if possible, or nil without memory. The device then gets one
 // segment in place of hundreds, which doubled the rate of a virtual disk. The memory is valid while the pointer is.
 func newWriteBuffer() *[]byte {
+	// Twice the size, so that the mapping contains a range that is aligned to a huge page.
 	mapped, err := unix.Mmap(-1, 0, 2*directWriteBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		return nil
@@ -77,6 +78,7 @@ func (f dirFile) writePages(p []byte, offset int64) (written int, err error) {
 		n, err = f.writePiece((*buffer)[:n], offset+int64(written))
 		written += n
 	}
+	// The file system has rejected the direct write. writeDirect writes the rest through the page cache.
 	if errors.Is(err, unix.EINVAL) {
 		err = nil
 	}

@@ -24,6 +24,7 @@ func startWriteback(fd int, offset, bytes int64) {
 // kernel's source), or nil if it has none. A counter that cannot be read is 0.
 func deviceUnder(dir string) func() deviceCounters {
 	var st unix.Stat_t
+	// Major number 0 marks a file system without a single block device, such as tmpfs, NFS or Btrfs.
 	if err := unix.Stat(dir, &st); err != nil || unix.Major(st.Dev) == 0 {
 		return nil
 	}

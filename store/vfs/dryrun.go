@@ -24,6 +24,7 @@ type dryRunFS struct {
 }
 
 func (d *dryRunFS) Create(name string) (File, error) {
+	// Rename does nothing here, so a temporary file keeps its name. Creating it again must still succeed.
 	if err := errors.Join(d.Remove(name), d.created.MkdirAll(path.Dir(name))); err != nil {
 		return nil, err
 	}

@@ -163,7 +163,8 @@ func (r *FaultRule) err(op FaultOp, name string) error {
 	return &fs.PathError{Op: string(op), Path: name, Err: err}
 }
 
-// check fails operations that have no bytes to flip or shorten.
+// check returns the injected error, if any, for an operation that transfers no bytes. A BitFlip rule that matches it
+// counts as a hit, but has no effect.
 func (f *FaultFS) check(op FaultOp, name string) error {
 	if r := f.fault(op, name); r != nil && !r.BitFlip {
 		return r.err(op, name)

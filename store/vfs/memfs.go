@@ -125,6 +125,7 @@ func (m *MemFS) do(op, name string, mutating bool, fn func() error) error {
 	if crash != nil {
 		crash()
 	}
+	// io.EOF stays unwrapped, because callers of ReadAt compare it with ==.
 	if err == nil || err == io.EOF {
 		return err
 	}
@@ -256,6 +257,7 @@ func (m *MemFS) Rename(oldname, newname string) error {
 		switch {
 		case inode == nil:
 			return fs.ErrNotExist
+		// Both names lead to the same file, as after a power loss during a rename. Like rename(2), keep both.
 		case to.current[toBase] == inode:
 			return nil
 		}

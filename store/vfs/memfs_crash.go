@@ -94,6 +94,8 @@ func (m *MemFS) losePower(random *rand.Rand, next *MemFS) {
 			op.apply(durable)
 		}
 	}
+	// A half-synced rename leaves a file under two names, which must share one outcome. The names are sorted, so that
+	// the same seed makes the same choices.
 	left := map[*memInode]*memInode{}
 	for _, name := range slices.Sorted(maps.Keys(durable)) {
 		dir := newMemDir()
@@ -188,6 +190,7 @@ func (n *memInode) afterPowerLoss(random *rand.Rand) *memInode {
 
 func (n *memInode) sizeAfterPowerLoss(random *rand.Rand) int64 {
 	size := int64(len(n.data))
+	// The size has not changed since the last Sync. If that failed, the file may be longer now than it is on disk.
 	if !n.sizeDirty {
 		return n.durableSize
 	}
@@ -222,6 +225,7 @@ func tearBlock(random *rand.Rand, data []byte, block int64, old []byte) {
 	putBlock(data, block, old)
 	for at := 0; at < len(dst); at += memSector {
 		end := min(at+memSector, len(dst))
+		// The sector gets its new bytes (0, 1), only the first of them (2), or keeps its old ones (3).
 		switch random.IntN(4) {
 		case 0, 1:
 			copy(dst[at:end], torn[at:end])

@@ -54,6 +54,7 @@ func (n *memInode) resize(size int64) {
 		return
 	case size < old:
 		n.touchRange(size, old)
+		// A later growth reuses this capacity, and must find zeros.
 		clear(n.data[size:])
 		n.data = n.data[:size]
 	case size <= int64(cap(n.data)):
@@ -139,6 +140,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (n int, err error) {
 		full := error(nil)
 		if room := f.room(); end > room {
 			full = syscall.ENOSPC
+			// Write a prefix of random length, which need not use all the room that is left.
 			if end = off; room > off {
 				end += f.fs.random.Int64N(room - off + 1)
 			}
@@ -160,7 +162,8 @@ func (f *memFile) room() int64 {
 	return size + max(0, f.fs.capacity-f.fs.used)
 }
 
-// account brings the file system's used bytes up to date with a file's size.
+// account brings the file system's used bytes up to date with a file's size. An unlinked file no longer counts, even
+// while it is open.
 func (f *memFile) account() {
 	n := f.inode
 	if n.links > 0 {

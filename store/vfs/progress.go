@@ -19,11 +19,13 @@ const longestOperation = 2 * time.Minute
 // WriteStall returns for how long a pending write or sync has seen no progress.
 func (p Progress) WriteStall(began, now time.Time) time.Duration { return stall(p.Wrote, began, now) }
 
-// ReadStall returns for how long a pending read has seen no progress.
+// ReadStall returns for how long a pending read has seen no progress. Completed writes count too, because the read may
+// be queued behind them.
 func (p Progress) ReadStall(began, now time.Time) time.Duration {
 	return min(stall(p.Read, began, now), stall(p.Wrote, began, now))
 }
 
+// stall returns the time since the later of progress and began. Beyond longestOperation, it ignores progress.
 func stall(progress, began, now time.Time) time.Duration {
 	if age := now.Sub(began); age > longestOperation || progress.Before(began) {
 		return age

@@ -47,6 +47,7 @@ func (s *sequenceStep) run() {
 	})
 }
 
+// forget removes a key whose last step has finished. If a later step was appended, that step removes it.
 func (q *Sequences[K]) forget(key K, s *sequenceStep) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Replace puts data at name atomically: a file in tmp/, fsync, rename,
-// fsync of the directory. When it returns nil the content is durable; when it
-// fails, the old content or the new is there, whole.
+// Replace puts data at name atomically: a file in tmp/, fsync, rename, fsync of the directory. When it returns nil the
+// content is durable; when it fails, the old content or the new is there, whole. The temporary file has the base name
+// of name, so concurrent calls must use different base names.
 func Replace(fsys vfs.FS, name string, data []byte) error {
 	tmp := path.Join(TmpDir, path.Base(name))
 	if err := WriteTmp(fsys, tmp, data); err != nil {

@@ -8,7 +8,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Rewrite durably replaces the file name with the first end bytes of src.
+// Rewrite durably replaces the file name with the first end bytes of src. src may be the open descriptor of that file
+// after it was deleted, so Rewrite also recreates the directory.
 func Rewrite(fsys vfs.FS, src vfs.File, name string, end uint64) error {
 	tmp := path.Join(TmpDir, path.Base(name))
 	f, err := CreateTmp(fsys, tmp)

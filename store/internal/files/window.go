@@ -56,6 +56,7 @@ func (w *Window) Need(off int64, n int) ([]byte, error) {
 // Find returns the offset of the first little-endian magic number at or after off, or Size if there is none.
 func (w *Window) Find(off int64, magic uint32) (int64, error) {
 	for off < w.Size {
+		// Less than a full window, so that repeated calls at nearby offsets are served from the buffer.
 		p, err := w.Need(off, WindowBytes/2)
 		if i := bytes.Index(p, binary.LittleEndian.AppendUint32(nil, magic)); i >= 0 || err != nil {
 			return off + int64(i), err

@@ -82,6 +82,8 @@ func (s CrashSuite) Run(t *testing.T) {
 		acked := s.Scenario(fsys)
 		for seed := range s.Seeds {
 			random := Rand(uint64(n)<<16 | seed)
+			// Seeds cycle through four cases. 0 and 2: one power loss. 1: a power loss, and another during recovery. 3:
+			// the process dies, and dies again during recovery.
 			next := fsys.Crash(random, seed%4 != 3)
 			if seed%2 == 1 {
 				next.CrashAfter(1+random.IntN(8), nil)

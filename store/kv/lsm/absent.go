@@ -50,6 +50,7 @@ func (a *absentKeys) fill(key string) {
 	*word |= bit
 	a.filtered++
 	if a.filtered == maxFiltered {
+		// Without the filter, the rows that it recorded would count as absent. Keep only the ranges that have no rows.
 		a.sparse = gaps{sorted: slices.Clone(a.empty.sorted), clock: a.empty.clock}
 		a.filtered = 0
 		clear(a.filter[:])

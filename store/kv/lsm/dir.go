@@ -121,9 +121,12 @@ func (u user) Open(use func(kv.Stored, []byte) error) error {
 		if err != nil {
 			return err
 		}
+		// These include the directories that Invalidate has renamed.
 		for _, name := range others {
 			u.remove(u.opt.FS.PathJoin(u.opt.Path, name))
 		}
+		// Try the newest index first. An incomplete one is removed, and the next older one is tried. After any other
+		// result, including an error, the remaining older ones are removed.
 		err = kv.ErrNoIndex
 		for _, number := range slices.Backward(numbers) {
 			if !errors.Is(err, kv.ErrNoIndex) {
@@ -154,7 +157,8 @@ func (u user) Create(fill func(kv.Stored) error) error {
 	})
 }
 
-// with opens or creates an index and calls fn. It removes the index after any error, unless its user was replaced.
+// with opens or creates an index and calls fn. It removes the index after any error, unless its user was replaced. The
+// failure of a replaced user says nothing about the index, which the next user may still open.
 func (u user) with(number uint64, exists bool, fn func(*index) error) error {
 	u.newest = max(u.newest, number)
 	x, err := openIndex(u, number, exists)

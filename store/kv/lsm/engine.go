@@ -146,6 +146,7 @@ func (x *index) throttle(written int) {
 		x.check(nil)
 		m := x.db.Metrics()
 		x.unsplit.Store(m.Total().TablesSize < min(maxUnsplitBuffers*buffer, maxBufferBytes))
+		// Write buffers may be smaller than the configured size, so their number alone does not show a backlog.
 		if (m.MemTable.Count <= maxBuffers || int64(m.MemTable.Size) <= maxBuffers*buffer) &&
 			m.Levels[0].Sublevels <= maxSublevels {
 			return
@@ -155,6 +156,7 @@ func (x *index) throttle(written int) {
 
 // Flush implements kv.Stored.
 func (x *index) Flush() func() error {
+	// An empty batch stores the current state, which may have changed since the last one.
 	x.Begin()
 	x.End()
 	flushed, err := x.db.AsyncFlush()
@@ -192,6 +194,7 @@ func (x *index) Close() (err error) {
 		if !x.invalid.Load() {
 			x.flushBriefly()
 		}
+		// This must follow the flush: once the index is closed, patientFile rejects writes to Pebble's table files.
 		x.closed.Store(true)
 		x.views.close()
 		x.closeCursors()

@@ -29,7 +29,8 @@ func (g *gaps) freeze() *gaps {
 	return g.frozen
 }
 
-// skip is end without a change of g.
+// skip returns the end of the gap that contains key, or key. Unlike end, it does not record the use, so it is safe on a
+// frozen copy.
 func (g *gaps) skip(key string) string {
 	if i := g.after(key); i < len(g.sorted) && g.sorted[i].from <= key {
 		return g.sorted[i].to
@@ -86,7 +87,7 @@ func (g *gaps) add(from, to string) {
 	g.replace(i, j, gap{from: strings.Clone(from), to: strings.Clone(to), used: g.clock})
 }
 
-// fill records a new row.
+// fill records a new row. It splits the gap that contains the key.
 func (g *gaps) fill(key string) {
 	i := g.after(key)
 	if i == len(g.sorted) || g.sorted[i].from > key {

@@ -143,6 +143,7 @@ func (x *index) lookup(key string) (value string, found bool) {
 		return value, true
 	}
 	x.misses++
+	// Probe: find the next row, and remember that the keys up to it are absent.
 	if x.misses%probeEvery == 0 || x.spendCredit() {
 		x.ascend(-1, key, func(next, _ string) bool {
 			x.absent.add(key, next)
@@ -163,7 +164,8 @@ func (x *index) spendCredit() bool {
 	return true
 }
 
-// readRow uses the table's cursor, unless a gap follows there: a seek for a missing row could cross it again.
+// readRow reads a row from Pebble. Outside a batch it uses the row cache, which knows only committed versions. Within a
+// batch it uses the table's cursor, unless a gap follows there: a seek for a missing row could cross it again.
 func (x *index) readRow(key string) (value string, found bool) {
 	if x.batch == nil {
 		return x.readCached(x.reader(), x.version, key)
@@ -189,6 +191,7 @@ func (x *index) Set(key, value string) (previous string, replaced bool) {
 	}
 	if x.onDiskOnly(key) {
 		previous, replaced = x.Get(key)
+		// Get has just made x.last the entry of this key. Keep it up to date.
 		x.last.value = value
 		x.last.found = true
 	} else {
@@ -201,6 +204,7 @@ func (x *index) Set(key, value string) (previous string, replaced bool) {
 }
 
 func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
+	// The write belongs to the version that the commit of this batch creates.
 	x.cache.invalidate(key, x.version+1)
 	x.value = append(x.value[:0], value...)
 	x.check(batch.Set(x.encode(key), x.value, nil))
@@ -272,6 +276,7 @@ func (x *index) commit(batch *pebble.Batch) {
 	x.closeCursors()
 	x.check(nil)
 	x.small.End()
+	// The state is in the same batch as the rows, so a crash keeps both or neither. An index without it is incomplete.
 	if x.state != nil {
 		state := x.state()
 		x.value = append(binary.AppendUvarint(x.value[:0], uint64(x.rows)), state...)

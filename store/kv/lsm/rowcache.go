@@ -59,6 +59,7 @@ func (c *rowCache) get(key string, version uint64, read func() (string, bool)) (
 		}
 	}
 	value, found = read()
+	// The new row takes the first place of the slot, and moves the previous one to the second.
 	if s.missed.Swap(hash) == hash && len(key)+len(value) <= maxCachedRowBytes {
 		pair := key + "\x00" + value // a copy, because key may be part of a large string
 		s.rows[1].Store(s.rows[0].Swap(&cachedRow{pair[:len(key)], pair[len(key)+1:], found, version}))

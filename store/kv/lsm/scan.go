@@ -23,6 +23,8 @@ func (x *index) Ascend(from string, fn func(key, value string) bool) {
 	x.ascend(x.table(from), from, fn)
 }
 
+// ascend is Ascend with the cursor of a table, or with a new iterator for table -1. It seeks past known gaps, and
+// records those that it finds.
 func (x *index) ascend(table int, from string, fn func(key, value string) bool) {
 	it := x.iterator(table)
 	defer x.park(table, it)
@@ -30,6 +32,7 @@ func (x *index) ascend(table int, from string, fn func(key, value string) bool) 
 	value := ""
 	steps := 0
 	for first := true; ; first = false {
+		// from is needed only to look up a gap, so a scan without gaps saves this allocation for each row.
 		if !first && len(x.gaps.sorted) > 0 {
 			from = key + "\x00"
 		}
@@ -47,6 +50,8 @@ func (x *index) ascend(table int, from string, fn func(key, value string) bool) 
 		previous := key
 		before := steps
 		key, value = x.pairAt(it)
+		// Many internal steps for one row mean that the iterator has crossed tombstones. A known gap is extended up to
+		// the row that follows it.
 		if steps = it.Stats().ForwardStepCount[pebble.InternalIterCall]; inGap || steps-before >= minGapSteps {
 			if !first {
 				from = previous + "\x00"
@@ -62,6 +67,7 @@ func (x *index) ascend(table int, from string, fn func(key, value string) bool) 
 // Range implements kv.Reader.
 func (x *index) Range(from, to string, fn func(key, value string) bool) {
 	overlaps := func(table string) bool { return table < to && (table >= from || strings.HasPrefix(from, table)) }
+	// A range that touches no table on disk is served from memory.
 	if to != "" && !slices.ContainsFunc(x.opt.Tables, overlaps) {
 		x.small.Range(from, to, fn)
 		return

@@ -88,6 +88,8 @@ func (x *spilling) Range(from, to string, fn func(key, value string) bool) {
 	})
 }
 
+// spill moves the rows to disk once there are enough. It tries only once: without a temporary directory, they stay in
+// memory. It runs between batches, as Snapshot requires.
 func (x *spilling) spill() {
 	x.scratch.Poll()
 	if x.settled || x.Len() < x.scratch.spillRows {

@@ -34,6 +34,7 @@ type views struct {
 
 // Snapshot implements kv.Index.
 func (x *index) Snapshot() kv.View {
+	// A view's gap may have rows by now, so the index scans from its start, and records what is empty today.
 	if from := x.views.crossed.Swap(nil); from != nil {
 		x.ascend(-1, *from, func(string, string) bool { return false })
 	}
@@ -61,6 +62,7 @@ func (all *views) retire(v *view) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	delete(all.open, v)
+	// free keeps a snapshot in the list until it is closed. So a longer list means that its goroutine is running.
 	if all.unused = append(all.unused, v.snapshot); len(all.unused) == 1 {
 		all.freeing.Go(all.free)
 	}
@@ -82,6 +84,7 @@ func (all *views) free() {
 func (v *view) reader() pebble.Reader {
 	v.x.check(nil)
 	if v.snapshot == nil {
+		// This fails only the read. The index does not record ErrClosed as a failure.
 		v.x.check(kv.ErrClosed)
 	}
 	return v.snapshot
@@ -107,6 +110,7 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 	known := v.gaps.Load()
 	steps := 0
 	for found := it.SeekGE([]byte(rowSpace + known.skip(from))); ; {
+		// If no row follows, the tombstones that were crossed reach up to the end of the range.
 		key := to
 		value := ""
 		before := steps
