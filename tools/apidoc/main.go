@@ -77,12 +77,15 @@ func generate(doc []byte, list []settings.Setting) (map[string][]byte, error) {
 	return files, nil
 }
 
-// findSchema returns where the document has the schema of that name.
+// findSchema returns where the document has the schema of that name. It searches the text, so that the hand-written
+// rest keeps its order and layout. It relies on the indentation: a schema's name and its closing brace are indented by
+// three spaces.
 func findSchema(doc []byte, name string) (from, to int, err error) {
 	begin := fmt.Sprintf("\n   %q: ", name)
 	end := "\n   }"
 	from = bytes.Index(doc, []byte(begin)) + len(begin)
 	size := bytes.Index(doc[from:], []byte(end))
+	// from is less than len(begin) if the first search has returned -1.
 	if from < len(begin) || size < 0 {
 		return 0, 0, fmt.Errorf("%s has no schema %s", document, name)
 	}
@@ -104,7 +107,8 @@ func withSchema(doc []byte, name string, schema json.RawMessage) ([]byte, error)
 	return out.Bytes(), nil
 }
 
-// enumSchema lists the values of an enum of messages, as the API writes them. Value 0 is left out.
+// enumSchema lists the values of an enum of messages, as the API writes them. Value 0 is left out. The list ends at the
+// first unused number.
 func enumSchema(names map[int32]string) json.RawMessage {
 	schema := struct {
 		Type string   `json:"type"`

@@ -32,6 +32,7 @@ func (o *object) schema() json.RawMessage {
 			schema = f.object.schema()
 		}
 		properties = append(properties, fmt.Sprintf("%q:%s", f.name, schema))
+		// Such a field is always sent, as null if it has no value.
 		if strings.HasPrefix(f.goType, "*") && !f.absent {
 			required = append(required, f.name)
 		}

@@ -44,7 +44,7 @@ func configObject(doc []byte, list []settings.Setting) (*object, error) {
 	return config, nil
 }
 
-// child returns the object of the settings below a name.
+// child returns the object of the settings below a name, and adds it if it is new. key is its full dotted path.
 func (o *object) child(name, key string) *object {
 	if at := slices.IndexFunc(o.fields, func(f field) bool { return f.name == name }); at >= 0 {
 		return o.fields[at].object

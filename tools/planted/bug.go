@@ -78,7 +78,7 @@ type parser struct {
 	old, new []string
 }
 
-// follows says which section may come after which.
+// follows maps a section of an edit to the one that must come next.
 var follows = map[string]string{"file": "old", "old": "new", "new": "end"}
 
 func (p *parser) line(line string) error {

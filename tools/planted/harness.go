@@ -67,6 +67,7 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 	if err != nil {
 		return Caught{}, fmt.Errorf("the mutant does not compile, which is no catch: %w", err)
 	}
+	// Find the seed first, so that the run without the bug uses the same one.
 	if bug.Seeds > 0 {
 		if bug, err = h.withSeed(ctx, mutant, bug); err != nil {
 			return Caught{}, err
@@ -301,6 +302,7 @@ func (h *Harness) run(ctx context.Context, binary string, bug Bug) (testOutput, 
 		return testOutput{}, fmt.Errorf("%s was killed (%w), so it proves nothing:\n%s", bug.Run, err,
 			tail(text.String()))
 	}
+	// A test binary succeeds if its pattern matches nothing. -test.v prints this marker for each test that starts.
 	if !strings.Contains(text.String(), "=== RUN") {
 		return testOutput{}, fmt.Errorf("-run %s matches no test in %s:\n%s", bug.Run, bug.Package, tail(text.String()))
 	}

@@ -39,6 +39,7 @@ func (h *Harness) Share(bugs []Bug) error {
 				mutants[sources[name]] = mutant
 			}
 		}
+		// An edit changes a declaration or does not parse, so Try builds this bug separately.
 		if len(mutants) < len(texts) {
 			continue
 		}
@@ -129,6 +130,7 @@ func (s *source) plant(bug string, mutant *source) {
 func (s *source) render() string {
 	s.inserts[s.file.Name.End()] += `; import plantedos "os"`
 	text := s.text
+	// Insert from the end, so that the remaining positions stay valid.
 	for _, pos := range slices.Backward(slices.Sorted(maps.Keys(s.inserts))) {
 		offset := pos - s.file.FileStart
 		text = text[:offset] + s.inserts[pos] + text[offset:]

@@ -92,6 +92,7 @@ func (o operator) create(kind string, into any, flags ...string) (err error) {
 		}
 		var stdout, stderr strings.Builder
 		cmd := exec.Command(o.binary, append(args, flags...)...)
+		// Nothing is inherited, so the caller's TIERCEL_SERVER or TIERCEL_TOKEN cannot replace the node's local token.
 		cmd.Env = []string{"TIERCEL_DATA_DIR=" + o.dataDir}
 		cmd.Stdout = &stdout
 		cmd.Stderr = &stderr

@@ -80,7 +80,7 @@ func Build(dir string) (string, error) {
 	return binary, nil
 }
 
-// diskTypes and racks are given out in turn.
+// diskTypes are assigned to the nodes in rotation, by their numbers.
 var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 
 // Timeout bounds waits for events that must happen. It is long because a slow machine can stall a process or a sync
@@ -220,6 +220,7 @@ func FreePorts(n int) ([]int, error) {
 		if err != nil {
 			return nil, err
 		}
+		// Keep each listener open until the end, so that the system offers another port each time.
 		open = append(open, l)
 		port := l.Addr().(*net.TCPAddr).Port
 		if _, used := usedPorts.LoadOrStore(port, true); !used {
@@ -276,6 +277,7 @@ func (c *Cluster) formed() error {
 			voters++
 		}
 	}
+	// The cluster has formed only when it has all its voters: 1, 3 or 5, as the number of hosts allows.
 	wanted := 1
 	if min(len(c.Nodes), len(hosts)) >= 5 {
 		wanted = 5

@@ -100,6 +100,7 @@ func (l *Line) carry(from, to net.Conn) {
 		}
 		l.bytes.Add(int64(len(c.data)))
 	}
+	// Closing now would reveal the cut to both ends. Keep the connection silent until Heal.
 	for l.cut.Load() {
 		time.Sleep(50 * time.Millisecond)
 	}

@@ -147,6 +147,7 @@ func (l *Load) FirstAck(within time.Duration) (time.Duration, error) {
 		l.mu.Lock()
 		took := l.first.Sub(l.mark)
 		l.mu.Unlock()
+		// took is negative while l.first is zero.
 		if took > 0 {
 			return took, nil
 		}
@@ -166,6 +167,8 @@ func (w *writer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		f := w.files[w.random.IntN(len(w.files))]
 		if w.random.IntN(6) == 0 && f.content != nil {
+			// After do the file is absent, or f has a new, unused path. An unexpected response is recorded as a
+			// failure.
 			w.do(http.MethodDelete, f, nil, map[int]bool{204: true, 404: true})
 			f.content = nil
 			continue
@@ -195,7 +198,8 @@ var errStopping = errors.New("the node is stopping")
 // only before its ready line, while /readyz keeps load balancers away.
 var errStarting = errors.New("the node is starting")
 
-// do sends one request until it is answered.
+// do sends one request until it is answered. It reports whether the response had a wanted status. It also returns true
+// for a delete without a response, after giving f a new path.
 func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool {
 	w.puts++
 	key := fmt.Sprintf("%d-%d-%d", w.load.seed, w.number, w.puts)
@@ -246,7 +250,7 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 	return false
 }
 
-// note counts an answer.
+// note records a response. began is the time of the request's first attempt, and sent that of its last.
 func (l *Load) note(began, sent time.Time, ok bool, what string) {
 	now := time.Now()
 	l.mu.Lock()

@@ -14,6 +14,7 @@ const threadNamespace = "/proc/thread-self/ns/net"
 func onThread(fn func() error) error {
 	done := make(chan error)
 	go func() {
+		// Never unlocked: Go terminates a thread whose goroutine exits while it is locked.
 		runtime.LockOSThread()
 		done <- fn()
 	}()

@@ -47,6 +47,7 @@ func NewNetwork(hosts int, path Path) (*Network, error) {
 	}
 	n := &Network{bridge: &Host{namespace: ns}, files: []*os.File{ns}, Hosts: make([]*Host, hosts)}
 	if err = n.bridge.shell("ip link add switch up type bridge"); err == nil {
+		// The client's address follows those of all possible nodes.
 		n.Client, err = n.attach(maxHosts+1, path)
 	}
 	for i := 0; i < hosts && err == nil; i++ {
@@ -86,6 +87,7 @@ func (n *Network) connect(h *Host, path Path) error {
 		n.bridge.Do(func() (err error) { outer, err = openTap(h.port, offload); return err }))
 	n.files = append(n.files, inner, outer)
 	if err == nil {
+		// Only the way into the switch adds delay and loss, so each packet between two hosts meets them once.
 		go relay(inner, outer, path.RoundTrip/2, path.Loss)
 		go relay(outer, inner, 0, 0)
 	}

@@ -112,6 +112,7 @@ func (n *Node) args() []string {
 		"--host", fmt.Sprintf("host-%d", n.number), "--rack", fmt.Sprintf("rack-%d", n.number%2),
 		"--disk-type", diskTypes[n.number%len(diskTypes)],
 	}
+	// On a Network all nodes are alike. These flags override the ones above.
 	if n.host() != nil {
 		args = append(args, "--rack", "rack-1", "--disk-type", "ssd")
 	}
@@ -139,6 +140,7 @@ func (n *Node) args() []string {
 	case join != nil:
 		args = append(args, "--join", join.RPC)
 	}
+	// A node that joins itself starts a restored cluster (see Join), and gets no token.
 	if n.cluster.opt.secure() && join != nil && join != n {
 		args = append(args, "--join-token", n.cluster.joinToken)
 	}

@@ -36,11 +36,13 @@ func Launch(cmd *exec.Cmd) (*Process, error) {
 		defer close(p.done)
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			rest, ok := strings.CutPrefix(lines.Text(), "ready http=")
+			// A process can print several ready lines (see wasStartingAt). Only the first closes the channel.
 			if ok && p.lastReady.Swap(new(time.Now())) == nil {
 				p.address, _, _ = strings.Cut(rest, " ")
 				close(p.ready)
 			}
 		}
+		// The scanner stops at an overlong line. Drain the pipe, so that the process never blocks on it.
 		_, _ = io.Copy(io.Discard, out)
 		_ = cmd.Wait() // its status is in ProcessState
 	}()
@@ -64,6 +66,7 @@ func (p *Process) WaitReady(within time.Duration) (string, error) {
 func (p *Process) wasStartingAt(moment time.Time) bool {
 	readyLater := func() bool { return p.lastReady.Load() != nil && p.lastReady.Load().After(moment) }
 	Until(Timeout, func() bool { return readyLater() || !p.Running() })
+	// A process that has never become ready was starting all the time.
 	return readyLater() || p.lastReady.Load() == nil
 }
 

@@ -54,7 +54,8 @@ func (t *Throttle) set(file, format string, args ...any) error {
 	return os.WriteFile(filepath.Join(t.group, file), fmt.Appendf(nil, format, args...), 0)
 }
 
-// Limit applies the rate to the reads, and separately to the writes, of each device.
+// Limit applies the rate to the reads, and separately to the writes, of each device. It also moves the current
+// processes of the cluster's nodes into the control group.
 func (t *Throttle) Limit(c *Cluster, bytesPerSecond int64) error {
 	var errs []error
 	for _, path := range t.mounts {
@@ -76,6 +77,7 @@ func (t *Throttle) Limit(c *Cluster, bytesPerSecond int64) error {
 
 // Evict drops the volumes from the page cache.
 func (t *Throttle) Evict() error {
+	// With iflag=nocache and count=0, dd reads nothing and drops the cached pages of the whole file.
 	return t.each(`find "$1/volumes" -ignore_readdir_race -name '*.vol' ` +
 		`-exec dd if={} iflag=nocache count=0 status=none ';'`)
 }

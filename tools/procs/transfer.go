@@ -43,6 +43,7 @@ func (n *Node) Download(ctx context.Context, r Receipt) error {
 	}
 	defer func() { _ = body.Close() }()
 	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	// The buffer has at least one byte, because CopyBuffer panics on an empty one.
 	size, err := io.CopyBuffer(sum, body, make([]byte, min(r.Size+1, 256<<10)))
 	if err == nil && (size != r.Size || base64.StdEncoding.EncodeToString(sum.Sum(nil)) != r.Checksum) {
 		err = errors.New("the content differs from the receipt")
@@ -79,6 +80,7 @@ func (n *Node) transfer(
 			return nil, fmt.Errorf("%s %s of %s: %s %s", method, path, n, resp.Status, text)
 		}
 		n.cluster.Rejected.Add(1)
+		// If ctx ends, the next request returns its error.
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Duration(seconds) * time.Second):
@@ -107,6 +109,7 @@ func (c *Cluster) Term() (int, error) {
 	if err := c.Soon(c.Nodes[0], "/cluster/master", &master); err != nil {
 		return 0, err
 	}
+	// An epoch is written as generation.term.
 	_, term, _ := strings.Cut(master.Epoch, ".")
 	return strconv.Atoi(term)
 }

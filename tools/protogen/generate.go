@@ -50,6 +50,7 @@ func generate(ctx context.Context, root string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("compile the .proto files: %w", err)
 	}
+	// The parameter removes the module's prefix from the output names, which makes them relative to root.
 	request := &pluginpb.CodeGeneratorRequest{
 		FileToGenerate: names,
 		Parameter:      proto.String("module=tiercel"),

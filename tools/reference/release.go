@@ -41,7 +41,8 @@ func (s Source) Program() (string, error) {
 	return filepath.Join(string(s), "bin", "tiercel"), run(string(s), "make", "-s", "build", "VERSION="+Release)
 }
 
-// Replayer builds the replayer of a repository with the catalog of the release, and returns its path.
+// Replayer builds the replayer of a repository with the catalog of the release, and returns its path. It copies the
+// repository's tools/reference into the release's source, where its imports resolve to the release's packages.
 func (s Source) Replayer(repository string) (string, error) {
 	const dir = "tools/reference"
 	if err := os.RemoveAll(filepath.Join(string(s), dir)); err != nil {

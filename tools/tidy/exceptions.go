@@ -114,6 +114,7 @@ func staleExceptions(t *Tree, table []exception) []Violation {
 				e.path, 1, "exception", "no such path; remove it from tools/tidy/exceptions.go",
 			})
 		}
+		// Fewer than four words count as no reason.
 		if len(strings.Fields(e.reason)) < 4 {
 			found = append(found, Violation{e.path, 1, "exception", "give the reason in a sentence"})
 		}

@@ -20,7 +20,8 @@ func (f *file) serverLogic() bool {
 	return !f.test && (under(f.dir, "internal") || under(f.dir, "node"))
 }
 
-// readsForeignBytes reports whether a file is part of the server, or reads backup targets.
+// readsForeignBytes reports whether a file is part of the server, or reads backup targets. The server is node and all
+// directories after it in order (imports.go).
 func (f *file) readsForeignBytes() bool {
 	return !f.test && (rank(f.dir) >= rank("node") || under(f.dir, "cmd/tiercel/internal/repository") ||
 		under(f.dir, "cmd/tiercel/internal/target") || under(f.dir, "cmd/tiercel/internal/command/backup"))
@@ -177,6 +178,7 @@ func checkFutures(t *Tree) []Violation {
 	return inspect(t, (*file).confined, func(f *file, n ast.Node) string {
 		switch n := n.(type) {
 		case *ast.CallExpr:
+			// There is no type information, so any method Result without arguments counts as that of a future.
 			if sel, ok := n.Fun.(*ast.SelectorExpr); ok && sel.Sel.Name == "Result" && len(n.Args) == 0 {
 				return ".Result() blocks; " + instead
 			}

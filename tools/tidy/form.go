@@ -79,6 +79,7 @@ func checkPrints(t *Tree) []Violation {
 
 // printed names the printing function a call goes to, or nothing.
 func printed(f *file, call *ast.CallExpr) string {
+	// Obj is nil unless this file declares the name, which would hide the builtin.
 	if id, ok := call.Fun.(*ast.Ident); ok && id.Obj == nil && hasWord("print println", id.Name) {
 		return id.Name
 	}
@@ -99,6 +100,7 @@ func checkSkips(t *Tree) []Violation {
 		if !ok || !hasWord("Skip Skipf SkipNow", sel.Sel.Name) {
 			return ""
 		}
+		// There is no type information, so a testing.TB is recognized by its conventional names.
 		if id, ok := sel.X.(*ast.Ident); !ok || !hasWord("t b f tb", id.Name) {
 			return ""
 		}

@@ -44,7 +44,7 @@ var (
 	belowStore = []string{"cluster/model", "store/vfs", "store/internal/files"}
 )
 
-// layers has a row for every package.
+// layers has a row that matches each package. The first match applies, so a directory must precede its parent.
 var layers = []layer{
 	{dir: "cluster/model"},
 	{dir: "cluster/catalog", may: []string{"cluster/model", "cluster/catalog", "messages", "store/kv/."},
@@ -234,6 +234,7 @@ func upwardProblem(from, to string) string {
 
 // externalImportProblem says what is wrong with an import from outside the module. Tests may use any library.
 func externalImportProblem(f *file, l layer, target string) string {
+	// Only paths outside the standard library have a dot in their first element.
 	if !strings.Contains(strings.SplitN(target, "/", 2)[0], ".") {
 		return "" // standard library
 	}

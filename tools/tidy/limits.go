@@ -84,6 +84,8 @@ func linesWithCode(source string) map[int]bool {
 		}
 		first := positions.Line(pos)
 		last := first
+		// Only strings span lines. The text of an automatically inserted semicolon is a newline too, and must not
+		// count.
 		if kind == token.STRING {
 			last += strings.Count(text, "\n")
 		}

@@ -59,6 +59,7 @@ func (y *typed) check(dir string, info *types.Info) (*types.Package, []*file) {
 			parsed = append(parsed, f.ast)
 		}
 	}
+	// A package that was checked as an import is checked again if the caller wants its type information.
 	if pkg, ok := y.done[dir]; ok && info == nil {
 		return pkg, files
 	}
@@ -184,6 +185,7 @@ func (j *orderChecker) functionSends(fn *ast.FuncDecl) bool {
 	if known, ok := j.sending[fn]; ok {
 		return known
 	}
+	// This entry ends the recursion if the function calls itself, directly or indirectly.
 	j.sending[fn] = false
 	j.sending[fn] = j.sends(fn.Body)
 	return j.sending[fn]

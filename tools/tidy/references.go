@@ -86,6 +86,7 @@ func (t *Tree) hasTarget(from, link string) bool {
 	if text, ok := t.texts[target]; ok {
 		return anchor == "" || hasHeading(text, anchor)
 	}
+	// The tree has only files, so a directory exists if some file is below it.
 	for name := range t.texts {
 		if under(name, target) {
 			return true

@@ -56,8 +56,8 @@ var rules = []rule{
 	{"sleep", checkSleeps},
 }
 
-// Check applies every rule to the tree, less the exceptions, and reports what
-// remains in order of place. It also reports exceptions that nothing uses.
+// Check applies every rule to the tree, and returns the violations that no exception covers, sorted by file and line.
+// It also reports exceptions that lack a reason, or name a path or a rule that does not exist.
 func Check(t *Tree) []Violation {
 	return check(t, exceptions)
 }

@@ -41,6 +41,7 @@ func checkWidths(t *Tree) []Violation {
 		inCode := false
 		for i, line := range strings.Split(t.documents[path], "\n") {
 			begin := strings.TrimSpace(line)
+			// Each fence line toggles inCode. A line that begins with | is a row of a table.
 			if inCode = inCode != strings.HasPrefix(begin, "```"); !inCode && !strings.HasPrefix(begin, "|") {
 				check(path, i+1, line)
 			}

@@ -60,6 +60,7 @@ func Run(request Request) (response Response) {
 	c := catalog.NewAs(rows, anyVersion)
 	hashes := map[uint64]string{}
 	for done := 0; done < len(request.Entries); done = len(response.Outcomes) {
+		// Restart whenever the number of applied entries is a power of two.
 		if request.Restart && bits.OnesCount(uint(done)) == 1 { // the cost stays linear in the length of the log
 			c = catalog.NewAs(rows, anyVersion)
 		}
@@ -104,6 +105,7 @@ func apply(c *catalog.Catalog, e Entry, hashes map[uint64]string) (outcome Outco
 	cmd := &messages.Command{}
 	result := &messages.CommandResult{}
 	err := proto.Unmarshal(e.Command, cmd)
+	// A hash of another length is left unchanged, so that the catalog still rejects it as malformed.
 	if check := cmd.GetCheckStateHash(); len(check.GetHash()) == hashBytes {
 		// The recorded hash is that of another cluster version. If ours is not known, the empty one is refused.
 		check.Hash = []byte(hashes[check.AtIndex])
