@@ -6,5 +6,6 @@
 //
 // The package never shrinks the set because of failures. It replaces a working voter only to spread the votes over
 // hosts, racks and datacenters, or to move one from a hard disk to an SSD (moves.go). It is pure; it imports
-// cluster/election for the order of candidates and messages. Read plan.go.
+// cluster/election for the order of candidates, cluster/durability for the losses that a set of voters survives, and
+// messages. Read plan.go.
 package voters
