@@ -19,3 +19,8 @@ with concurrent.futures.ThreadPoolExecutor(4) as pool:
     list(pool.map(append, range(1, 33)))
 rows = deltalake.DeltaTable(TABLE).to_pyarrow_table()["id"].to_pylist()
 assert sorted(rows) == list(range(33)), rows
+
+# A process that exits right after this read can abort with "terminate called without an active exception", because
+# threads of the libraries outlive the interpreter (https://github.com/delta-io/delta-rs/issues/2184). All checks have
+# passed here, so the interpreter's shutdown is skipped.
+os._exit(0)
