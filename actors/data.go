@@ -66,6 +66,8 @@ func OpenDataWithDisks(
 		d.GaveUp, err = recovery.GiveUpLog(dir, open, random)
 	}
 	if err == nil {
+		// The log mark is an index that the log is known to have reached. The other disks keep copies of it, so a data
+		// directory that was rolled back is noticed as a log that has lost its end.
 		err = recovery.RaiseLogMark(dir, open)
 	}
 	if err == nil {
@@ -131,6 +133,8 @@ func (d *Data) firstSnapshot() error {
 // one.
 func (d *Data) holdsLog() (bool, error) {
 	snapshots, err := snapshot.List(d.Dir.FS)
+	// A node that has bootstrapped its cluster has held the log from the start. One that has joined has a snapshot only
+	// if it was sent the log.
 	return !d.Dir.Identity().Joined || len(snapshots) > 0, err
 }
 
@@ -177,6 +181,8 @@ func (d *Data) leaveLog() error {
 		return err
 	}
 	d.Lookups.Reset()
+	// The other disks (nil) are needed only to keep changes that the cluster's log has replaced. A removal replaces
+	// none.
 	_, err := recovery.GiveUpLog(d.Dir, nil, d.random)
 	return err
 }

@@ -96,6 +96,7 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 	case node.ClusterID == "":
 		return model.Errorf(model.CodeConflict, op,
 			"this node has not joined a cluster yet; there is nothing to take over")
+	// The node has met a higher generation: another node has already taken over, or the cluster was recovered.
 	case node.SupersededBy != 0:
 		return model.Errorf(model.CodeConflict, op, "%s", node.SupersededError().Message)
 	}
@@ -128,6 +129,7 @@ func (t *Takeover) read(dir *datadir.Dir, open recovery.OpenPath, apply bool) er
 func (t *Takeover) checkAllowed(conf *raftpb.ConfState, node datadir.NodeFile) error {
 	const op = "take over"
 	self := node.RaftID
+	// The log can still list a node that the master has since removed from it. GaveUpLog then records the removal.
 	if !logconf.Contains(conf, self) || node.GaveUpLog == datadir.RemovedFromLog {
 		return model.Errorf(model.CodeConflict, op,
 			"this node no longer follows the log of its cluster; take over on the standby or on a voter. "+

@@ -253,6 +253,7 @@ func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(messages.CatalogPa
 
 // notices returns messages about this node for operators.
 func (t *tree) notices() (out []*messages.Warning) {
+	// Removed means that the master has taken the node out of the log. That is routine, and needs no warning.
 	if g := t.data.GaveUp; g != nil && !g.Removed {
 		out = append(out, warning.LogGivenUp.Newf("%s", g.Notice()))
 	}

@@ -28,6 +28,7 @@ func (t *tree) worker() runtime.Actor {
 		State: &t.data.Worker, Dir: t.data.Dir, DirPath: t.opt.DataDir, Mounts: t.opt.Disks, Readers: &t.data.Disks,
 		DataDir: t.dataDir, Disk: t.contentDisk, Inspect: t.opt.InspectDisk, MountID: t.opt.MountID,
 	}
+	// The worker warns if a disk shares DirDevice. That matters only if the data directory holds volumes, too.
 	if !t.metadataOnly {
 		cfg.DirDevice = t.opt.DataDevice
 	}
@@ -65,6 +66,7 @@ func (t *tree) dataDir() runtime.Actor {
 	c.RaiseEpoch = dir.RaiseEpoch
 	c.Notices = t.notices
 	c.TokenFile = opt.TokenFile
+	// Predecessor is the former id of a node that a takeover has left behind. Its volumes are still here.
 	c.Inherited = dir.Identity().Predecessor != ""
 	c.NodeEpoch = func() model.Epoch { return dir.Identity().HighestEpoch }
 	return disk.New(c)
@@ -87,6 +89,7 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c.DiskBusy = o.Hardware.Busy
 	c.CapacityBytes = o.CapacityBytes
 	c.ReserveBytes = min(t.opt.ReserveBytes, contentReserveBytes)
+	// The disk shares the file system of the data directory, and no capacity keeps it from filling that.
 	if c.FileSystem != "" && c.FileSystem == t.opt.FileSystem && c.CapacityBytes == 0 {
 		c.ReserveBytes = t.opt.ReserveBytes // its content must leave room for the log
 	}

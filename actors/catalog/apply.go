@@ -91,6 +91,7 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 	}
 	c.endBatch()
 	if c.logMembersChanged || len(c.registrations) > 0 {
+		// The log needs the Raft ids and addresses of new workers to reach them.
 		c.registered(ctx)
 	}
 	ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.EntriesApplied{Applied: c.cat.Applied()})
@@ -109,6 +110,7 @@ func (c *Catalog) endBatch() {
 
 // applyOne applies one entry. The outcome is nil unless this node proposed the command and expects a reply.
 func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*messages.CommitOutcome, error) {
+	// These entries have no command: a change of the voters, or the empty entry with which a leader begins its term.
 	if e.Kind != raftNormal || len(e.Data) == 0 {
 		// Raft's own entries change nothing but the voters and the applied index.
 		conf, err := logconf.Fold(c.conf, e.Index, raftpb.EntryType(e.Kind), e.Data, c.cfg.Takeover)
@@ -130,6 +132,7 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 		return nil, err
 	}
 	c.logMembersChanged = c.logMembersChanged || changesLogMembers(cmd)
+	// An empty code means that the catalog has accepted the command.
 	if r := cmd.GetRegisterWorker(); r != nil && result.GetCode() == "" {
 		c.registrations = append(c.registrations, r.Node)
 	}

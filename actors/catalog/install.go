@@ -90,6 +90,7 @@ func (c *Catalog) onFetchSnapshot(ctx *runtime.Context, m *messages.FetchSnapsho
 	to := ctx.Sender()
 	fs := ctx.Runtime().FS()
 	most := fetchPiece.Get(ctx)
+	// The pin keeps the file while it is being fetched, even if newer snapshots are taken meanwhile.
 	c.pins.hold(m.Index, ctx.Now())
 	ctx.Offload(func() any {
 		r := &messages.FetchSnapshotReply{Header: messages.ReplyHeader(m.Header), Index: m.Index, Offset: m.Offset}
@@ -196,6 +197,7 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 		return
 	}
 	c.fetch = nil
+	// Entries are applied during a download. If they have reached the snapshot, the current state stays.
 	if c.cat == nil || c.cat.Applied() < m.state.meta.Index {
 		unused = nil
 		c.takeOver(ctx, m.state)

@@ -102,6 +102,7 @@ func (l loader) newest(rebuild error) *loaded {
 		l.log.Warn("the index cannot be used; it is rebuilt from the newest snapshot and the log", "reason", err)
 	}
 	if len(snapshots) == 0 && l.cfg.Joined { // this node has never held the log
+		// It gets an empty catalog in memory, without voters, until the leader sends it a snapshot.
 		ix := kv.NewIndex()
 		return &loaded{cat: rules.NewAs(ix, l.cfg.Knows), ix: ix, conf: &raftpb.ConfState{}}
 	}
@@ -214,6 +215,7 @@ func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 	c.meta = l.meta
 	c.term = l.term
 	c.setConf(logconf.Start(l.conf, l.cat.Applied(), c.cfg.Takeover))
+	// From here on, each batch of the index also stores what reopen needs. The flush stores it for the first time.
 	c.ix.Persist(c.indexState)
 	c.ix.Flush()
 	c.cfg.Direct.publish(c.cat)
@@ -274,6 +276,7 @@ func (c *Catalog) onAttach(ctx *runtime.Context) {
 }
 
 func (c *Catalog) reportLoaded(ctx *runtime.Context) {
+	// Term and ConfState describe the newest snapshot. The Applied fields describe the state, which may be ahead of it.
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.CatalogLoaded{
 		Applied: c.cat.Applied(), Term: c.meta.Term, ConfState: c.meta.Conf, Snapshot: c.meta.Index,
 		AppliedTerm: c.term, AppliedConfState: c.encodedConf, Rows: uint64(c.ix.Len()),

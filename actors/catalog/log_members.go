@@ -62,5 +62,6 @@ func changesLogMembers(cmd *messages.Command) bool {
 	case *messages.Command_RemoveWorker, *messages.Command_RaiseGeneration, *messages.Command_Bootstrap:
 		return true
 	}
+	// A worker with a predecessor supersedes that node, so two rows change.
 	return cmd.GetRegisterWorker().GetPredecessor() != ""
 }

@@ -134,6 +134,7 @@ func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *m
 }
 
 func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages.ReadLinkReply {
+	// While there is a master, gateways send these lookups to its catalog, so the time is that of its clock.
 	page, err := c.cat.ReadLink(m.Ref, m.Query, ctx.WallClock().UnixMilli())
 	var extents []*messages.Extent
 	for _, entry := range page.GetEntries() {
@@ -150,6 +151,7 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsReply {
 	reply := &messages.FindExtentsReply{Header: messages.ReplyHeader(m.Header)}
 	find := c.cat.LiveRecords
+	// The caller wants only the records that are marked as needing another erasure scheme.
 	if m.ToConvert {
 		find = c.cat.MarkedRecords
 	}
@@ -180,6 +182,7 @@ func (c *Catalog) describeVolumes(m *messages.DescribeVolumes) *messages.Describ
 }
 
 func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply {
+	// A request for a page of events gets nothing else.
 	if m.Events != nil {
 		return &messages.ClusterStatusReply{Header: messages.ReplyHeader(m.Header), Events: c.cat.Events(m.Events)}
 	}
@@ -197,6 +200,8 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 	}
 }
 
+// selectVolumes returns the volume rows of a status: one page of changes, the volumes on some nodes, or by default the
+// open ones. An empty selection names no node, and so gets no rows.
 func (c *Catalog) selectVolumes(m *messages.ClusterStatus) ([]*messages.VolumeRow, *messages.VolumeChanges) {
 	switch {
 	case m.Select.GetChangedSince() != nil:

@@ -37,6 +37,8 @@ func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
 		if m.Tenant == model.SystemTenant { // the archive replaces such files
 			for _, f := range reply.Files {
 				volumes := c.volumesOf(f.Row.GetExtents())
+				// The rows alone do not show these two dangers: all copies are on failed disks, or there will never be
+				// a second one.
 				f.Unreadable = f.Unreadable || slices.ContainsFunc(volumes, c.onFailedDisks)
 				f.SingleCopy = slices.ContainsFunc(volumes, c.wantsOneCopy)
 			}
@@ -84,6 +86,7 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 	cluster := c.cat.Cluster()
 	reply.EpochGeneration = cluster.GetGeneration()
 	reply.EpochTerm = cluster.GetTerm()
+	// The file is about to be copied to the path TierOf, and the caller needs the tier of that path.
 	if m.TierOf != "" {
 		reply.TierOf = uint32(tier.NewTable(cluster.GetTiers()).For(m.TierOf))
 	}
@@ -149,6 +152,7 @@ func (c files) withoutDecommissioned(row *messages.VolumeRow) *messages.VolumeRo
 		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
 		return m.Whole() && w.ReadState(m.Disk) == messages.WorkerState_HEALTHY
 	}
+	// In a coded volume, one readable member is only a fragment, and cannot stand in for the others.
 	if row.State == messages.VolumeState_SEALED && !row.Scheme().Coded() &&
 		slices.ContainsFunc(row.Members, gone) && slices.ContainsFunc(row.Members, readable) {
 		row = proto.CloneOf(row)
@@ -175,6 +179,8 @@ func (c files) onFailedDisks(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
 		d := w.Disk(m.Disk)
+		// A copy that a job is still filling does not count. The states below MISSING are HEALTHY and FAILED, and a
+		// failed disk may still be readable.
 		return replication.Filled(m) && d.GetState() < messages.DiskState_DISK_MISSING && !d.GetUnreadable()
 	})
 }
@@ -198,9 +204,12 @@ func (c files) locations(rows []*messages.VolumeRow) []*messages.NodeLocation {
 func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 	reply := &messages.ReadManifestReply{Header: messages.ReplyHeader(m.Header)}
 	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
+	// The content is a part of a multipart upload, and not a file yet.
 	if m.Part != nil {
 		row = c.cat.Part(m.Tenant, m.Part)
 	}
+	// VersionId selects the row, and is 0 for the current one. Version is that of the row which the reader began to
+	// read; pages of another one would mix two files.
 	if row == nil || row.Version != m.Version || row.Manifest == 0 {
 		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "read manifest",
 			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read",

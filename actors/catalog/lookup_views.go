@@ -42,6 +42,7 @@ func (c *Catalog) hasApplied(m *messages.Lookup) bool {
 // offload answers the lookups of files and the listings from the current view, so that they delay neither the next
 // batch nor other lookups. It reports whether it has taken the lookup.
 func (c *Catalog) offload(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) bool {
+	// An index in memory never waits for a disk, and is read in the mailbox.
 	if !c.onDisk || c.offloaded >= maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, readsView) {
 		return false
 	}

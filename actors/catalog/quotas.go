@@ -19,6 +19,7 @@ const (
 func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 	r := &messages.QuotaStandReply{Header: messages.ReplyHeader(m.Header)}
 	for _, w := range m.Writes {
+		// row is the tenant's, and more is by how many bytes the write would raise its usage.
 		row, more := c.cat.Raises(w.Tenant, w.Path, w.Tier, w.Bytes)
 		// A part that is uploaded again replaces the stored one, whose charge is freed.
 		if w.Part != nil {
@@ -29,6 +30,7 @@ func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 			RulesVersion: c.cat.RulesVersion(w.Tenant),
 		})
 	}
+	// A new master asks once for all tenants with a limit, and for what their unfinished uploads have stored.
 	if m.All {
 		r.All = true
 		r.Limited = c.cat.Limited()
@@ -67,7 +69,8 @@ func (c *Catalog) listTenants(m *messages.ListTenants) *messages.ListTenantsRepl
 	return r
 }
 
-// surveyUsage runs one step of a usage survey, and returns the result after the last step.
+// surveyUsage runs one step of a survey, which recounts the usage of tenants from their rows and compares it with the
+// stored counters. The result follows the last step. Gone means that the catalog has no survey in progress.
 func (c *Catalog) surveyUsage(m *messages.SurveyUsage) *messages.SurveyUsageReply {
 	r := &messages.SurveyUsageReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
 	if err := c.cat.Err(); err != nil {

@@ -104,6 +104,7 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 	more := s.more
 	ctx.Offload(func() any {
 		err := s.advance(rt.FS(), bytes)
+		// The further chunks end after reportEvery, so that the log still hears of the progress in time.
 		for ; more > 0 && err == nil && !s.verified && rt.Now().Sub(began) < reportEvery; more-- {
 			err = s.advance(rt.FS(), bytes)
 		}
@@ -188,6 +189,7 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 		c.meta = s.meta
 		fs := ctx.Runtime().FS()
 		log := ctx.Log()
+		// The previous snapshot stays, because a start falls back to it if the new one is damaged.
 		previous = c.pins.below(previous, ctx.Now())
 		ctx.Offload(func() any {
 			if err := snapshot.RemoveBelow(fs, previous); err != nil {
@@ -195,6 +197,7 @@ func (c *Catalog) finish(ctx *runtime.Context, err error) {
 			}
 			return nil
 		})
+	// The snapshot has failed while it was only reading an earlier file, so there is nothing to remove.
 	case s.existing != nil:
 		s.existing.Close()
 	case s.out != nil:

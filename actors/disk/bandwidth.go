@@ -55,6 +55,7 @@ func (d *Disk) onBandwidthSilent(ctx *runtime.Context, s *settling) {
 
 // onGranted continues with the piece, or ends the settling if the master refused the bandwidth.
 func (d *Disk) onGranted(ctx *runtime.Context, m *messages.BandwidthGranted) {
+	// The grant is either for the running check of a scrub job, or for the settling of the volume that it names.
 	if c := d.scrub.now; c != nil && c.grant.request != 0 && c.grant.request == m.Header.GetRequest() {
 		d.onScrubGranted(ctx, c, m)
 		return
@@ -83,6 +84,7 @@ func (d *Disk) takeTurn(ctx *runtime.Context, s *settling) {
 		return
 	}
 	s.awaits = awaitTurn
+	// With a new number, the pending timeout of the request for bandwidth does not end this wait.
 	s.requestID = ctx.Rand()
 	ctx.After(wait, settleDue{s.req.Volume, s.requestID})
 }

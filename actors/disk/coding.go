@@ -29,6 +29,8 @@ func fragmentsOf(scheme model.Scheme, it *messages.AppendItem) ([]*messages.Appe
 	bodies := make([][]byte, scheme.Fragments())
 	size := int(scheme.MemberBytes(uint64(len(it.Body))))
 	for i := range bodies {
+		// releaseFragments returns these buffers. Those of a stopped volume may still be in use, and are left to the
+		// garbage collector.
 		bodies[i] = runtime.PooledPayload(size)[:size]
 	}
 	sums, err := erasure.Encode(scheme, it.Body, bodies)

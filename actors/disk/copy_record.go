@@ -40,6 +40,7 @@ func (d *Disk) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.CopyR
 	timeout := min(time.Duration(m.Header.GetBudgetMs())*time.Millisecond, recordStepTimeout.Get(ctx))
 	d.records[number] = &recordCopy{to: to, req: m}
 	d.recordBytes += bytes
+	// Erasure is the scheme of the source. A coded record is read from several holders, and not from m.Source.
 	if m.Erasure != 0 {
 		d.gatherRecord(ctx, number)
 		return
@@ -92,8 +93,10 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		return
 	}
 	m := c.req
+	// The read has taken time, so the epoch is checked again: the order of a replaced master must not append.
 	d.followNodeEpoch()
 	switch {
+	// Unread tells the compactor that the source has failed, and that another copy may have the record.
 	case r.Error != nil || uint64(len(r.Body)) != m.Extent.GetBodyBytes():
 		d.endRecord(ctx, number, &messages.CopyRecordReply{Unread: true, Error: r.Error})
 		return
@@ -108,6 +111,7 @@ func (d *Disk) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	// as a copy. That is the source, or with KeepOriginal the record of which the source is itself a copy.
 	if m.KeepOriginal && r.CopyOf != nil {
 		original := proto.CloneOf(r.CopyOf)
+		// The master decides whether the header says so, because Tiercel 0.1.0 would misread the mark.
 		original.Indirect = m.MarkIndirect
 		item.NameOriginal(original)
 	} else {

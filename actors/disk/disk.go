@@ -292,6 +292,8 @@ func (d *Disk) report(s *volume.State) *messages.VolumeReport {
 		Erasure: uint32(s.Fragment.Scheme), Fragment: uint32(s.Fragment.Index),
 	}
 	if o := d.open[r.Volume]; o != nil && o.generation == s.Generation {
+		// A copy without a Volume actor of its generation, as after a restart, is reported as neither writable nor
+		// stopped.
 		r.Writable = o.writable && !s.Fenced
 		r.Stopped = !o.writable
 		r.Full = o.full
@@ -353,6 +355,7 @@ func (d *Disk) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) 
 		o.writable = false
 		o.suspect = m.Suspect
 		switch {
+		// Only a stop that this disk has caused counts against its health. A lost follower or a fence does not.
 		case o.shared.diskHangs.Load():
 			d.diskHangs(ctx)
 		case o.shared.diskFailed.Load():

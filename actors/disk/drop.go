@@ -39,6 +39,8 @@ func (d *Disk) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropCop
 		d.closeVolume(ctx, m.Volume)
 	}
 	volumes := d.cfg.Volumes
+	// The store refuses to drop a copy that still accepts appends. A broken copy, whose meta or header cannot be read,
+	// accepts none.
 	fence := named && !state.Fenced && !state.Broken
 	// A copy on an adopted disk may be the only one of some records, so it is quarantined unless the master has ruled
 	// that out (Checked). A master of release 0.1.0 never sets that field.

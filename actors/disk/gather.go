@@ -80,6 +80,7 @@ func (d *Disk) onFragment(ctx *runtime.Context, m *messages.ReadExtentReply) {
 	delete(d.fragments, m.Header.GetRequest())
 	r.timer.Stop()
 	g := r.of
+	// The header of every fragment has the record's name, so any successful reply can provide it.
 	if m.Error == nil {
 		g.named = m
 	}

@@ -107,6 +107,7 @@ func (d *Disk) watchDisk(ctx *runtime.Context) {
 
 func (d *Disk) onFromDisk(ctx *runtime.Context, m *fromDisk) {
 	d.atWork.end(m.number)
+	// The result is an ordinary message of the actor, such as volumeOpened.
 	d.Receive(ctx, m.result)
 }
 
@@ -149,9 +150,11 @@ func (d *Disk) reportProgress(ctx *runtime.Context) {
 		}
 	}
 	add(&d.reads)
+	// A fence on a failing disk gets no Progress, so the master's timeout runs for it.
 	if d.health.failing() == "" {
 		add(&d.fences)
 	}
+	// These wait for the actor's own writes: orders for the write of a new epoch, and openings for their files.
 	if advances(d.atWork.oldest(now), disk.WriteStall) {
 		for _, o := range d.orders {
 			requesters.Add(o.from, o.m.GetHeader().GetRequest())

@@ -81,6 +81,7 @@ func (h *diskHealth) count(now time.Time, kind errorKind, key uint64, cause stri
 	if len(recent) < limit.count {
 		return false
 	}
+	// The disk fails now. A first failure, or the first after relapseWithin, is no relapse.
 	h.relapses = min(h.relapses+1, maxRelapses)
 	if now.Sub(h.failedAt) > relapseWithin {
 		h.relapses = 0

@@ -37,6 +37,7 @@ func (l *load) measure(now time.Time, disk diskCounter) {
 	busy := foreground
 	l.disk = disk
 	l.at = now
+	// The difference needs two readings of a counter that has not been reset between them.
 	if disk.known && before.known && disk.busy >= before.busy {
 		busy = disk.busy - before.busy
 	}

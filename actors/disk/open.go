@@ -52,6 +52,7 @@ func openWriter(volumes *volume.Store, m *messages.OpenVolume, disk string) (*vo
 	id := model.VolumeID(m.Volume)
 	fragment := model.Fragment{Scheme: model.Scheme(m.Erasure)}
 	if fragment.Scheme.Coded() {
+		// The position of a disk among the members is the number of the fragment that it stores.
 		if fragment.Index = slices.Index(m.Members, disk); len(m.Members) != fragment.Scheme.Fragments() {
 			return nil, model.Errorf(model.CodeInvalidArgument, "open volume",
 				"volume %d has %d members for the scheme %s", id, len(m.Members), fragment.Scheme)
@@ -69,6 +70,8 @@ func openWriter(volumes *volume.Store, m *messages.OpenVolume, disk string) (*vo
 			return nil, err
 		}
 	}
+	// Start is the offset at which the appends of this generation begin. An existing copy is cut there, and Reopen
+	// refuses it unless the order has a higher generation.
 	if m.Start == 0 && !volumes.Has(id) {
 		return volumes.Create(model.Tier(m.Tier), id, m.Generation, m.ReplicaGen, fragment)
 	}
@@ -81,6 +84,7 @@ func (d *Disk) onOpened(ctx *runtime.Context, m *volumeOpened) {
 	}
 	state, here := d.cfg.Volumes.State(model.VolumeID(m.req.Volume)) // a later order may have fenced or dropped it
 	writable := m.err == nil && here && !state.Fenced
+	// The orders of two generations can overlap. The older one must not replace the actor of the newer one.
 	if o := d.open[m.req.Volume]; writable && (o == nil || o.generation < m.req.Generation) {
 		d.spawnVolume(ctx, m)
 	}

@@ -182,6 +182,8 @@ func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsRep
 	if m.Disk != p.peer || (isGap(m) && p.resend(ctx, s, m.End)) {
 		return
 	}
+	// After an error the primary stops the volume, so its batches are not needed. Otherwise the batches up to the
+	// watermark, which the peer has synced, leave the window.
 	if m.Error != nil {
 		p.discard(ctx, s)
 	} else if p.release(s, m.Watermark) {
@@ -226,6 +228,8 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 			l.age = ctx.Now().Sub(t.since)
 			streams = append(streams, t.stream)
 		}
+		// sent is the offset of the empty batch below. It excludes queued batches, which the peer would report as a
+		// gap.
 		if i < len(p.flight) {
 			l.sent = t.end
 		}

@@ -77,6 +77,7 @@ func (d *Disk) probeRead(ctx *runtime.Context) {
 // testRead returns a blocking function that fails if the disk cannot read.
 func (d *Disk) testRead() func() error {
 	volumes := d.cfg.Volumes
+	// The identity file exists on every disk, even on one without volumes.
 	first := datadir.IdentityFile(d.isDataDir())
 	return func() error { return probeFailure(volumes.ProbeRead(first)) }
 }

@@ -74,6 +74,8 @@ func (d *Disk) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 		e := m.Extent
 		piece, err := readPiece(volumes, m)
 		var name volume.Record
+		// Compaction needs the name in the record's header for the header of its copy. CopyOf is set if the record is
+		// itself such a copy.
 		if err == nil && m.WithName {
 			name, err = volumes.Header(model.VolumeID(e.GetVolume()), e.GetOffset())
 		}
@@ -126,6 +128,8 @@ func (d *Disk) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 	d.read(ctx, m.Header, func() proto.Message {
 		r := &messages.ReadVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset}
 		var err error
+		// A rebuild of a coded member asks only for the header of the record at Offset. The search begins at
+		// HeaderFrom.
 		if m.HeaderFrom != 0 { // a header has a checksum, so any copy may provide it
 			r.Data, r.Offset, err = volumes.RawHeader(model.VolumeID(m.Volume), m.HeaderFrom, m.Offset)
 		} else if err = checkSource(volumes, m); err == nil {

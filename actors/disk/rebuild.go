@@ -51,6 +51,7 @@ func (s *settling) within() (header, fragment uint64) {
 func (d *Disk) planRebuild(ctx *runtime.Context, s *settling) bool {
 	r := &s.rebuild
 	k := uint64(fragmentOf(s.req).Scheme.Data())
+	// The copy continues outside of the record whose header is known, or none is known yet.
 	if s.nextOffset() < r.record.Offset || s.nextOffset() >= r.record.Offset+r.record.RecordBytes {
 		d.requestHeader(ctx, s)
 		return false
@@ -73,10 +74,12 @@ func (d *Disk) requestHeader(ctx *runtime.Context, s *settling) {
 	r := &s.rebuild
 	disk := ""
 	for _, h := range s.req.Holders {
+		// Take the first holder that was not asked yet, but prefer one that has had no recent timeout (answers).
 		if !slices.Contains(r.asked, h.Node) && (disk == "" || (!d.answers(ctx, disk) && d.answers(ctx, h.Node))) {
 			disk = h.Node
 		}
 	}
+	// No holder has provided the header, so the rebuild has failed as a source.
 	if disk == "" {
 		s.source++
 		d.failIfOutOfSources(ctx, s)

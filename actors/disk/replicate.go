@@ -62,6 +62,7 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 		// fragments.
 		if ship == nil || v.scheme.Coded() {
 			var err error
+			// Member 0 is the primary.
 			if ship, err = v.shipment(ctx, b, 1+i); err != nil {
 				v.fail(ctx, err.Error(), "")
 				return
@@ -140,6 +141,7 @@ func (v *Volume) onPipelineActive(ctx *runtime.Context) {
 // reportProgress tells all who wait for this volume that neither its disk nor a follower has stalled.
 func (v *Volume) reportProgress(ctx *runtime.Context) {
 	var waiting runtime.Requesters
+	// On a follower, the primary's pipeline waits. The request number of its batches is the volume id.
 	waiting.Add(v.upstream, v.id)
 	for _, b := range append(slices.Clip(v.flight), &batch{items: v.pending}) {
 		for _, it := range b.items {
@@ -198,6 +200,7 @@ func (v *Volume) onFollowerGone(ctx *runtime.Context, m *actor.Terminated) {
 // holders returns the members that have fsynced up to end, and all members that hold the bytes.
 func (v *Volume) holders(end uint64) (durable, inSync []string) {
 	inSync = []string{v.self}
+	// The primary of an unsynced tier replies before its own sync. Followers always sync before they acknowledge.
 	if v.tier.Synced() {
 		durable = []string{v.self}
 	}
@@ -234,6 +237,7 @@ func isGap(m *messages.ReplicateRecordsReply) bool {
 // overlap stops this copy.
 func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords) {
 	switch {
+	// Only a follower of the same generation takes batches.
 	case m.Generation != v.generation || v.primary == v.self:
 		v.acknowledge(ctx, ctx.Sender(),
 			model.Errorf(model.CodeVolumeSealed, "replicate",

@@ -114,6 +114,8 @@ func (d *Disk) readCapacity(ctx *runtime.Context, extra bool) {
 		if !r.brief {
 			r.disk = readDisk(cfg.DiskBusy)
 		}
+		// The ballast is a file that holds a part of the reserve, and shrinks when the disk is nearly full, so that the
+		// log can still be written. Only a data directory with a reserve has one.
 		if ballast := (placement.Reserve{BaseBytes: cfg.ReserveBytes}).WantedBallast(); dataDir && ballast > 0 {
 			r.ballast = cfg.KeepBallast(int64(ballast))
 			r.catalog = datadir.MeasureCatalog(cfg.FS)
@@ -157,6 +159,7 @@ func (d *Disk) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	if !m.brief {
 		d.load.measure(ctx.Now(), m.disk)
 	}
+	// The reserve grows with the catalog, whose snapshots need room, and excludes what the ballast already holds.
 	d.reserve.update(d.cfg.ReserveBytes, m.catalog, m.ballast)
 	if regular {
 		sync, probe := d.syncs.report()
@@ -319,6 +322,7 @@ func (d *Disk) isFilling(r *messages.CapacityReport) bool {
 // percent to the free space. A quarantine does not count against --capacity, so it is harmless if that is the limit.
 func (d *Disk) quarantineWarnings(r *messages.CapacityReport) []*messages.Warning {
 	bytes := uint64(d.rounds.quarantine.bytes)
+	// The report has fewer free bytes than the file system (rounds.free) exactly if --capacity is the limit.
 	if bytes == 0 || bytes < d.rounds.free/100 || r.FreeBytes < d.rounds.free || !d.isFilling(r) {
 		return nil
 	}

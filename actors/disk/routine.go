@@ -43,15 +43,18 @@ func (d *Disk) planRoutine(ctx *runtime.Context) {
 	r := &d.routine
 	now := ctx.Now()
 	copies := d.cfg.Volumes.Summary()
+	// The period and the rate of the scrub are not known yet.
 	if d.settings == nil {
 		return
 	}
+	// A disk without copies has nothing unchecked, so its ages stay at zero.
 	if len(copies.States) == 0 {
 		r.ScrubCursor = volume.ScrubCursor{}
 		r.at = now
 		return
 	}
 	r.age(now.Sub(r.at))
+	// Once after a start, the ages grow by the time since an earlier process saved the cursor.
 	if !r.started && r.SavedUnixMs != 0 {
 		r.age(d.scrubTiming().Downtime(time.UnixMilli(r.SavedUnixMs), ctx.WallClock()))
 	}

@@ -44,9 +44,11 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 		return model.Errorf(model.CodeUnavailable, "scan volume", "the copy of volume %d ends at %d", id, state.End)
 	}
 	return volumes.Walk(id, m.From, func(rec volume.Record, at volume.Placed) error {
+		// The requested range ends here. r.Below stays, so the caller asks for no further page.
 		if at.Offset+at.RecordBytes > m.Below {
 			return errPageFull
 		}
+		// The page is full, by the number of records or by the bytes read. The next one begins with this record.
 		if len(r.Records) == records || at.Offset > m.From+scanPageBytes {
 			r.Below = at.Offset
 			return errPageFull

@@ -178,6 +178,8 @@ func (d *Disk) openCheck(ctx *runtime.Context, c *check) {
 	offset := d.routine.Offset
 	ctx.OffloadTo(d.cfg.Device, func() any {
 		copy, err := volumes.OpenCheck(model.VolumeID(c.volume))
+		// Only a routine check continues within a copy. It then verifies the records' checksums, but not the seal's
+		// digest.
 		if err == nil && c.by == bySelf {
 			copy.Resume(offset)
 		}
@@ -233,6 +235,7 @@ func (d *Disk) nextStep(ctx *runtime.Context, c *check) {
 	// A job also counts against the limit of the cluster, so the master must grant the step first. Only a check of a
 	// job has a shared rate.
 	if d.sharedRate(c) != 0 && c.job.credit < int64(c.paid) {
+		// The number must not be 0, which means that no request is pending.
 		c.grant = scrubGrant{request: ctx.Rand() | 1}
 		d.requestScrubGrant(ctx, c)
 		return
@@ -314,6 +317,7 @@ func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 	} else {
 		s.now = nil
 	}
+	// An interrupted check moves no cursor and counts for nothing, because it runs again.
 	if c.abandoned && m.err == nil {
 		d.continueScrub(ctx)
 		return
@@ -322,6 +326,7 @@ func (d *Disk) onCheckEnded(ctx *runtime.Context, m *checkEnded) {
 		d.noteError(ctx, badBlocks, c.volume, m.err.Error())
 	}
 	r := &d.routine
+	// cause describes damage. An error without it means that the check has no verdict on the copy.
 	skipped := m.err != nil && m.cause == ""
 	if r.follows(c) {
 		r.Volume++

@@ -38,9 +38,11 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	switch {
 	case state.Broken:
 		return &settled{req: m, absent: true, why: state.Damage}
+	// A replica fails the order. A fragment is settled, and keeps its tail below.
 	case keepsTail && m.Erasure == 0:
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d has records that the catalog does not expect yet; it is not trimmed", m.Volume)}
+	// The order is outdated: the copy belongs to a later membership of this disk, or to a later reopening.
 	case state.ReplicaGen > m.ReplicaGen || state.Generation > m.Generation:
 		return &settled{req: m, err: model.Errorf(model.CodeConflict, "settle volume",
 			"the copy of volume %d is of generation %d and replica generation %d, not %d and %d; it is left alone",
@@ -62,6 +64,8 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 			return &settled{req: m, err: err}
 		}
 		adopted = true
+	// The copy has missed a reopening after which records were committed, or several reopenings. Its bytes may differ
+	// from those of the volume, so it is replaced.
 	case state.Generation < m.Generation:
 		return &settled{
 			req: m, absent: true,
@@ -94,6 +98,8 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 // be writes that a takeover has lost, or live records that the old master has moved there.
 func saveBeforeTrim(volumes *volume.Store, m *messages.SettleVolume) error {
 	state, here := volumes.State(model.VolumeID(m.Volume))
+	// Only a copy of an older replica generation is being adopted. One that has the ordered number is already known to
+	// this master's catalog.
 	if !here || state.Broken || state.ReplicaGen >= m.ReplicaGen || state.End <= max(m.SealedEnd, volume.DataStart) {
 		return nil
 	}

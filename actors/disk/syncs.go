@@ -57,6 +57,7 @@ func (s *syncs) report() (median time.Duration, probe bool) {
 	}
 	sorted := slices.Sorted(slices.Values(s.recent))
 	median = sorted[len(sorted)/2]
+	// The slowest sample decides, and not the median, so one slow report is enough to keep the probes frequent.
 	return median, s.idle >= idleReports || (s.idle > 0 && sorted[len(sorted)-1] >= watchedSync)
 }
 

@@ -48,6 +48,7 @@ func (d *Disk) sealedHere(m *messages.VerifyCopy) error {
 		return model.Errorf(model.CodeConflict, "verify copy", "there is no copy of volume %d", m.Volume)
 	case state.Damage != "":
 		return model.Errorf(model.CodeCorrupt, "verify copy", "%s", state.Damage)
+	// A longer copy passes: it has all bytes of the sealed volume.
 	case !state.Sealed || state.Generation != m.Generation || state.ReplicaGen != m.ReplicaGen ||
 		state.End < m.SealedEnd:
 		return model.Errorf(model.CodeConflict, "verify copy",

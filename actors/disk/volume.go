@@ -225,6 +225,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	}
 	n := 0
 	bytes := 0
+	// The first append is always taken, even if it exceeds the limit on its own.
 	for n < len(v.pending) && (n == 0 || bytes+len(v.pending[n].item.Body) <= maxBatchBytes.Get(ctx)) {
 		bytes += len(v.pending[n].item.Body)
 		n++
@@ -253,6 +254,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 
 func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.busy = false
+	// The duration is a sample of the disk's sync time only in a tier that syncs each write.
 	v.meter(ctx, m.err == nil && v.tier.Synced())
 	b := m.batch
 	b.done = true

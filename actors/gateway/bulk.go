@@ -69,6 +69,7 @@ func (g *Gateway) onPauseEnded(ctx *runtime.Context, queueKey string) {
 // missedTurn reports whether a bulk command has waited too long for the earlier ones of its tenant. A later step
 // of a release keeps waiting, because its rejection would leave the outcome of the request unknown.
 func (g *Gateway) missedTurn(o *op) bool {
+	// An op that is no bulk command has the key "", which has no queue. Continues is set on a later step of a release.
 	return len(g.queues[o.bulkQueue]) > 0 && o.state == inQueue && g.serving() && g.idle(o) > maxBulkWait &&
 		o.build(o).GetChangeRelease().GetContinues() == ""
 }

@@ -52,6 +52,7 @@ func (g *Gateway) schemeFor(o *op) model.Scheme {
 
 // forJob reports whether o is a write of a rewrite or of a tier move.
 func (o *op) forJob() bool {
+	// A rewrite replaces one record. A tier move writes the file again, with the condition ByRule.
 	return o.replaces != nil || o.wholeFile().Conditions.GetByRule()
 }
 

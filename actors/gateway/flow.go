@@ -22,6 +22,7 @@ type flow struct {
 
 // flowOf returns the flow of a write whose tier is resolved.
 func (g *Gateway) flowOf(o *op) *flow {
+	// Tiers count from 1, so the remainder gives the last tier the first two flows.
 	i := 2 * (int(o.file.Tier) % len(model.Tiers))
 	if o.large {
 		i++
@@ -123,6 +124,7 @@ func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
 				g.beginQueue = append(g.beginQueue, o)
 			}
 			f.waiting[tenant] = rest
+			// The tenant leaves the rotation, or goes to its end. It keeps its turn until its batch is complete.
 			if len(rest) == 0 {
 				delete(f.waiting, tenant)
 				f.turns = slices.Delete(f.turns, 0, 1)

@@ -121,6 +121,7 @@ func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 	if list, ok := reply.(*messages.ListWorkersReply); ok {
 		g.markSilent(list.Workers)
 	}
+	// Remember the new version for clusterVersion, because the announcement of it comes later.
 	if done, ok := reply.(*messages.FinalizeUpgradeReply); ok && done.Error == nil {
 		g.finalized = finalization{generation: f.sent.GetEpochGeneration(), version: done.Version}
 	}
@@ -141,6 +142,8 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 			g.refuseForward(ctx, f, model.Errorf(model.CodeOutcomeUnknown, "ask the master",
 				"the master did not answer, and may have done it; check the result before you repeat it"))
 			continue
+		// The request has changed nothing: it is a query, or no master has accepted it. sendBy ends only the wait for a
+		// master.
 		case now.After(f.deadline) || (f.sent == nil && !g.master.GetReady() && now.After(f.sendBy)):
 			delete(g.forwards, id)
 			g.refuseForward(ctx, f, g.noMaster("ask the master"))

@@ -180,9 +180,11 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 }
 
 func (g *Gateway) onStarted(ctx *runtime.Context) {
-	// Start at a random id: replies to requests from before a restart of this actor may still arrive.
+	// Start at a random id: replies to requests from before a restart of this actor may still arrive. The shifts keep
+	// it below 2^60, so that counting up never wraps to 0, which means "none".
 	g.nextID = 1 + ctx.Rand()>>8<<4
 	g.announce("no master is known yet")
+	// An empty MasterReady asks for the newest announcement.
 	ctx.Request(ctx.Runtime().Local(messages.MemberPath), &messages.MasterReady{})
 	ctx.After(sweepEvery, sweepDue{})
 }
@@ -217,6 +219,7 @@ func (g *Gateway) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 		g.announce(m.Reason)
 		return
 	}
+	// The master repeats its announcement regularly. Only a new or returned master needs the pending requests again.
 	if old == nil || !old.Ready || old.EpochTerm != m.EpochTerm {
 		// A pending OpenSession went to the previous master, so the next one need not wait for its backoff.
 		g.opening = time.Time{}
@@ -306,6 +309,7 @@ func (g *Gateway) sessionLost(ctx *runtime.Context) {
 	g.session = 0
 	g.opening = time.Time{}
 	for _, o := range g.opsByID() {
+		// A write has a sequence from its first proposal on. The others continue under the new session.
 		if o.sequence != 0 {
 			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit",
 				"the session ended while the request was in flight; read the file to see whether it took effect"))

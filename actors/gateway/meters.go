@@ -24,6 +24,7 @@ func (g *Gateway) meter(ctx *runtime.Context) {
 	}
 	m.HasMaster.Set(1)
 	epoch := model.Epoch{Generation: g.master.EpochGeneration, Term: g.master.EpochTerm}
+	// The first master that this gateway sees is no change.
 	if g.metered != epoch && g.metered != (model.Epoch{}) {
 		m.MasterChanges.Inc()
 	}
@@ -41,6 +42,7 @@ func (g *Gateway) waiters() map[pace.Resource]int {
 
 func (g *Gateway) waitsFor(o *op) pace.Resource {
 	switch {
+	// This comes first, because an append continues without a master.
 	case o.state == appending:
 		return pace.Replicas
 	case !g.serving():

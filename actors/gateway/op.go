@@ -125,6 +125,7 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	g.ops[o.id] = o
 	g.held += int64(len(o.body))
 	if o.small {
+		// grouping learns from the arrivals and ends of small puts whether waiting for further ones pays.
 		g.grouping.Arrived()
 	}
 	for _, queueKey := range o.queueKeys {
@@ -165,6 +166,8 @@ func (g *Gateway) inProgress(o *op) bool { return g.ops[o.id] == o }
 
 // mayCommit reports whether it is o's turn in all its commit queues.
 func (g *Gateway) mayCommit(o *op) bool {
+	// The parts of an upload may arrive out of order, so one that is first in its queue can still await an earlier one.
+	// A bulk queue is paused after each command for as long as the master says.
 	return g.firstInQueues(o) && !o.awaitsPart() && !g.paused[o.bulkQueue]
 }
 
@@ -245,6 +248,7 @@ func (g *Gateway) sweepPause() time.Duration {
 // onSweep fails expired requests and retries steps that got no reply.
 func (g *Gateway) onSweep(ctx *runtime.Context) {
 	ctx.After(g.sweepPause(), sweepDue{})
+	// A mark serves one sweep. A write that was already proposed then continues to its outcome.
 	defer clear(g.abandoned)
 	g.meter(ctx)
 	now := ctx.Now()
@@ -300,10 +304,12 @@ func timeoutOf(ctx *runtime.Context, s state) time.Duration {
 // late returns the error for a write whose deadline has passed: outcome_unknown if it may have been committed.
 func (g *Gateway) late(o *op) error {
 	switch refusal := g.refusalOf(o); {
+	// It was proposed at least once.
 	case o.sequence != 0:
 		return model.Errorf(model.CodeOutcomeUnknown, "commit",
 			"the time ran out before the outcome was known; read to see what happened, or repeat with the same "+
 				"Idempotency-Key")
+	// The master's reason for refusing a volume, such as full disks, says more than a timeout.
 	case refusal != nil:
 		return refusal
 	case !g.serving():

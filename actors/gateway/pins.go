@@ -63,6 +63,7 @@ func (g *Gateway) onUpdatePin(ctx *runtime.Context, m *messages.UpdatePin) {
 // onListPins answers with the pins on some volumes, and leaves their other volumes out.
 func (g *Gateway) onListPins(ctx *runtime.Context, m *messages.ListPins) {
 	pins := g.cfg.Pins
+	// Short means that one of the volumes is on a disk that is short of space.
 	pins.expire(g.now, m.Short)
 	var held []*messages.ReaderPin
 	for _, id := range slices.Sorted(maps.Keys(pins.byID)) {

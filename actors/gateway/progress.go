@@ -84,6 +84,7 @@ func (g *Gateway) extendAtMaster(ctx *runtime.Context, o *op) {
 	if g.now.Sub(o.delayedAt) > maxMasterDelay || o.appends > maxExtendedAppends {
 		return
 	}
+	// This also extends the deadlines of the writes that wait for room in the flow; see extend.
 	if o.flow != nil {
 		o.flow.progressAt = g.now
 	}
@@ -130,6 +131,7 @@ func (g *Gateway) extend(ctx *runtime.Context, o *op) {
 		g.progressed(ctx, o)
 	}
 	for _, queueKey := range o.queueKeys {
+		// It waits behind the head of a commit queue, and that write has advanced.
 		if o.state == inQueue && g.queues[queueKey][0].progressAt.After(o.progressAt) {
 			g.progressed(ctx, o)
 		}

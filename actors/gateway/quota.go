@@ -41,6 +41,7 @@ func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o
 // reservationEndedBy returns the write whose quota reservation o's command ends, or 0. A put and the commit of an
 // upload end their reservation; a part does not.
 func (g *Gateway) reservationEndedBy(o *op) uint64 {
+	// All parts of an upload share one reservation. The step that commits the upload is one without content.
 	if (o.upload == nil && o.reserved) || (o.upload != nil && !o.hasContent && o.upload.reserved) {
 		return o.write
 	}

@@ -279,7 +279,8 @@ func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		g.onFollowerFailed(ctx, b.id)
 		return
 	}
-	// A duplicate of a poll can have been answered at another index.
+	// A duplicate of a poll can have been answered at another index. It is ignored if that is below the confirmed one.
+	// A reply without the answers is ignored, too, and the sweep requeues the reads.
 	if !ok || len(m.Answers) != len(b.items) || (b.poll.withLookup && m.Applied != 0 && m.Applied < b.index) {
 		return
 	}
@@ -331,6 +332,8 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	var reply proto.Message
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
+		// The catalog has only logged states. The master's announcement adds the workers that have just stopped
+		// reporting, and the faults that it has detected.
 		k.Stat.Silent = g.silentWorkers(nil)
 		k.Stat.Faults = g.faults()
 		reply = k.Stat
@@ -341,6 +344,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	case *messages.LookupAnswer_Query:
 		reply = k.Query
 	case *messages.LookupAnswer_Status:
+		// A reply with a page of events has no status to complete.
 		if k.Status.Events == nil {
 			g.completeStatus(k.Status)
 		}
@@ -360,7 +364,8 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 
 // sweepReads retries unanswered reads and fails the expired ones.
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
-	// The request keeps its number, so that a late read index still counts.
+	// The request keeps its number, so that a late read index still counts. A batch with an expired read is not
+	// repeated. It is requeued below, because only waiting reads are failed.
 	if b := g.reads.batch; b != nil && g.serving() && now.Sub(b.since) >= stepTimeout.Get(ctx) &&
 		!slices.ContainsFunc(b.items, func(r *read) bool { return now.After(r.deadline) }) {
 		b.since = now

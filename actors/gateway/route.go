@@ -26,6 +26,7 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) 
 	// which the index was confirmed.
 	announced := g.master.GetCluster() != nil && g.master.Cluster.Term == term
 	switch {
+	// The reads went to the master together with the poll. Its answers have arrived already, or are on their way.
 	case b.poll.withLookup:
 		g.reads.lookups[b.id] = b
 		b.since = g.now
@@ -85,6 +86,7 @@ func (g *Gateway) probeCatalogs(ctx *runtime.Context, index uint64) {
 
 // onProbePassed sends the next lookups to the catalog of a node. The local one is preferred.
 func (g *Gateway) onProbePassed(ctx *runtime.Context, node model.NodeID) {
+	// Another follower is used only while the local catalog is out of use, which a set probeAt means.
 	if node == ctx.Runtime().Node() {
 		g.reads.probeAt = time.Time{}
 		g.reads.remote = ""
@@ -106,6 +108,7 @@ func (g *Gateway) onFollowerFailed(ctx *runtime.Context, id uint64) {
 	if b.follower == ctx.Runtime().Node() {
 		g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
 	}
+	// A probe has no reads to pass on.
 	if len(b.items) == 0 {
 		return
 	}

@@ -86,6 +86,7 @@ func (g *Gateway) outcomeOfPut(o *op, result *messages.CommandResult, err error)
 			Version: result.Version, ModifiedUnixMs: result.ModifiedUnixMs, Versioned: result.Versioned,
 		}
 		r.Row.SetAttributes(o.file)
+		// A put has its own extent, and the commit of an upload has those of its parts. A put with Shares has neither.
 		if o.extent != nil {
 			r.InSync = o.inSync
 			r.ErasureWanted = o.missedScheme()
@@ -122,12 +123,15 @@ func (g *Gateway) volumeOf(o *op) *messages.VolumeRow {
 		Id: o.volume, Tier: o.file.Tier, Generation: o.extent.Generation, State: messages.VolumeState_OPEN,
 		Erasure: uint32(o.scheme),
 	}
+	// The licence, and not a lack of workers, is why this tier has one copy.
 	if !license.Replicates(g.master.GetCluster(), model.Tier(o.file.Tier)) && len(o.replicas) == 1 {
 		v.LicensedCopies = 1 // as in the catalog's row
 	}
+	// In a cluster on a single host, the volume has more members there than its scheme allows on one host.
 	v.SharesHosts = g.master.GetCluster().GetSingleHost() && len(o.replicas) > o.scheme.PerHost() // likewise
 	for i, node := range o.replicas {
 		v.Members = append(v.Members, &messages.VolumeMember{
+			// Verified marks the members that have synced the write. Replicas all have fragment 0.
 			Disk: node, Verified: slices.Contains(o.durableOn, node), Fragment: uint32(i % o.scheme.Fragments()),
 		})
 	}
@@ -149,6 +153,7 @@ func mutation(cmd *messages.Command, tenant string, paths ...string) *op {
 	for _, path := range slices.Compact(paths) {
 		o.queueKeys = append(o.queueKeys, pathQueue(tenant, path))
 	}
+	// A bulk command may change many rows, so those of a tenant run one at a time; see bulk.go.
 	if _, bulk := pace.Classify(cmd); bulk {
 		o.bulkQueue = bulkQueue(tenant)
 	}
@@ -245,6 +250,7 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	}
 	change := m.GetVersion()
 	paths := []string{change.GetPath()}
+	// A rollback changes several files, and is ordered among the writes to each of them.
 	if change.GetAction() == messages.ChangeVersion_ROLL_BACK {
 		paths = nil
 		for _, step := range change.Steps {

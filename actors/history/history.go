@@ -76,6 +76,7 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	case m.Cluster == nil: // no master has announced itself
 	case master != ctx.Runtime().Node():
 		ctx.Request(ctx.Runtime().Master(messages.HistoryPath), h.kept.Report(traffic))
+	// From here on, this node is the master. Its current step has not ended yet.
 	case step == h.step:
 		h.traffic = rules.AddTraffic(h.traffic, traffic)
 		return
@@ -99,6 +100,7 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	h.traffic = nil
 }
 
+// onDebt keeps the redundancy debt, which is what each tier lacks of its copies, and then requests the status.
 func (h *History) onDebt(ctx *runtime.Context, m *messages.DescribeReplicationReply) {
 	if m.Error != nil {
 		return
@@ -132,6 +134,7 @@ func (h *History) onReport(ctx *runtime.Context, r *messages.ReportTraffic) {
 }
 
 func (h *History) onPoints(ctx *runtime.Context, p *messages.HistoryPoints) {
+	// A new master has a shorter history than this node, and asks for the rest.
 	if p.WantsOlder {
 		ctx.Reply(&messages.OfferHistory{Points: h.kept.Points()})
 	}

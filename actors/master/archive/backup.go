@@ -48,6 +48,8 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 	a.advanceBackup(ctx, b)
 }
 
+// setPin logs a change of a backup's pin, which keeps the volumes that the backup needs from being dropped. A SetPin
+// without an id makes a pin, whose id is the index of its log entry. One with only an id renews the pin.
 func (a *Archive) setPin(
 	ctx *runtime.Context, set *messages.SetPin, then func(*runtime.Context, *messages.CommitOutcome),
 ) {

@@ -49,6 +49,7 @@ const (
 
 // onTrim replaces an oversized archive. Deletes add little to the journal, so they cause no checkpoint by themselves.
 func (a *Archive) onTrim(ctx *runtime.Context, m *messages.TrimMetadata) {
+	// The stored bytes are known only after the archive has listed its files.
 	if a.listed && a.checkpoint == nil && a.storedBytes() > oversizedCopies*m.CatalogBytes+oversizedBytes {
 		a.beginCheckpoint(ctx)
 	}
@@ -71,6 +72,7 @@ func (a *Archive) onSnapshotAdvanced(ctx *runtime.Context) {
 func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	a.backupTaken(ctx, m)
 	c := a.checkpoint
+	// No checkpoint waits for a snapshot. This one was requested for a backup.
 	if c == nil || c.index != 0 {
 		return
 	}

@@ -63,6 +63,7 @@ func (a *Archive) worth(entries []*messages.LogEntry) bool {
 	bytes := 0
 	for _, e := range entries {
 		bytes += len(e.Data)
+		// An entry without a readable command, such as one of Raft's own, gives nil, which is not visible to users.
 		if cmd, _ := e.Command(); rules.UserVisible(cmd) {
 			return true
 		}
@@ -79,6 +80,7 @@ func (a *Archive) extendJournal(ctx *runtime.Context, entries []*messages.LogEnt
 			a.mergeJournal(ctx)
 			return
 		}
+		// The journal is still behind the log, so the time at which it was last up to date stays.
 		a.markCovered(ctx, to, a.upToDateAt)
 		a.startDueWork(ctx) // there is more
 	})

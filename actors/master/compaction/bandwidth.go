@@ -26,6 +26,8 @@ func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 // onBandwidth continues with an extent whose bandwidth was granted. A refusal means that the job is paused, has
 // ended, or has yielded to a repair for too long; the next pass finds out which.
 func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGranted) {
+	// A move asks twice under the same number: for the read, and later for the members of its target. Its step tells
+	// which request this answers.
 	if m := c.moveAt(b.Header.GetRequest(), moveAwaitsMembers); m != nil {
 		c.onMembersReady(ctx, m, b)
 		return
@@ -45,6 +47,7 @@ func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGrant
 // awaitMembers orders a copy as soon as the bandwidth limit of each member of its target allows.
 func (c *Compactor) awaitMembers(ctx *runtime.Context, m *move, g *messages.BeginGrant) {
 	m.grant = g
+	// 0 means no limit.
 	if c.space.Settings.GetNodeBackgroundBytesPerSecond() == 0 {
 		c.orderCopy(ctx, m)
 		return
@@ -67,6 +70,7 @@ func (c *Compactor) onMembersReady(ctx *runtime.Context, m *move, b *messages.Ba
 		c.endMove(ctx, m)
 		return
 	}
+	// The move has waited long for its target's limit. The zero Window is the smallest amount of content in flight.
 	if ctx.Now().Sub(m.stepBeganAt) >= busyRoundInterval {
 		m.pass.window = rules.Window{} // further moves would only wait longer
 	}

@@ -44,6 +44,7 @@ func (c *Compactor) planConversion(ctx *runtime.Context, reviewing bool) (conver
 		converting[row.Id] = !c.space.Urgent(row)
 	}
 	for _, p := range c.passes {
+		// A reserved pass has one volume. Its conversion is what frees space there, so even an urgent compaction waits.
 		if p.reserved {
 			converting[p.Volumes[0]] = true
 		}
@@ -55,6 +56,7 @@ func (c *Compactor) reportConversion(ctx *runtime.Context, reviewing bool) {
 	report := c.space.ConversionReport()
 	failing := 0
 	for _, b := range c.conversion.backoffs { // a count: the order does not matter
+		// At least two passes in a row have tried this volume, and have moved nothing.
 		if b.idlePasses > 1 {
 			failing++
 		}
@@ -72,6 +74,8 @@ func (c *Compactor) reportConversion(ctx *runtime.Context, reviewing bool) {
 
 // targetOf returns where a pass moves a record of a volume, or false if the record stays for now.
 func (c *Compactor) targetOf(p *pass, row *messages.VolumeRow, n *messages.NamedExtent) (rules.Target, bool) {
+	// n.Erasure is the scheme that the record should have. Compaction lets the rules choose the target. A conversion
+	// moves the record only to that scheme.
 	if p.activity == &c.compaction {
 		return c.space.TargetOf(row, model.Scheme(n.Erasure))
 	}

@@ -64,6 +64,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		}
 		req.Volumes = append(req.Volumes, row.Id)
 		req.VolumeBytes = append(req.VolumeBytes, row.SealedEnd)
+		// Only a retiring volume that no backup has pinned can be dropped. The cluster's row has the pins of backups.
 		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
 			// Only answers to this request or a later one prove that the volume has no pin. An earlier answer may
 			// precede a pin that was made before the volume was emptied.
@@ -71,10 +72,12 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 				first[row.Id] = c.lastRequest
 				r.news = c.lastRequest
 			}
+			// Short makes the nodes end the pins of stalled readers, because a disk needs the space.
 			req.Short = req.Short ||
 				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Disk) })
 		}
 	}
+	// A newly emptied volume is asked about immediately. Otherwise the request is repeated at intervals.
 	due := r.news == c.lastRequest || now.Sub(r.askedAt) >= pinsEvery.Get(ctx)
 	if due {
 		r.askedAt = now
@@ -107,7 +110,8 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 	}
 }
 
-// lookupAllowances asks the catalog for the quotas of the tenants whose downloads hold volumes.
+// lookupAllowances asks the catalog for the quotas of the tenants whose downloads hold volumes. A tenant's allowance,
+// which follows from its quota, limits the deleted content that its downloads may pin.
 func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
 	r := &c.readers
 	var tenants []string
@@ -180,6 +184,8 @@ func (c *Compactor) dropUnpinned(ctx *runtime.Context) {
 	// answered becomes the newest request that all nodes have answered, except for the silent ones.
 	answered := c.lastRequest
 	pinned := make(map[uint64]bool)
+	// These coded volumes are kept for nodes that this master has not seen yet. Such a node may have log entries that
+	// the cluster has lost, and needs the fragments to replay them.
 	for _, id := range c.readers.forReplays {
 		pinned[id] = true
 	}

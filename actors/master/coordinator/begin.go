@@ -51,6 +51,7 @@ const maxWaitingWrites = 1 << 15
 
 // effectOf returns what the outcome of a command will change about quotas.
 func effectOf(cmd *messages.Command) effect {
+	// Reserved is the number of the write whose reservation the command ends, or 0.
 	e := effect{key: quota.Key{Session: cmd.Session, Write: cmd.Reserved}}
 	switch k := cmd.Kind.(type) {
 	case *messages.Command_SetQuota:
@@ -164,6 +165,8 @@ func (c *Coordinator) requestUsage(ctx *runtime.Context, usage *messages.QuotaSt
 // onQuotaUsage handles an answer of the catalog.
 func (c *Coordinator) onQuotaUsage(ctx *runtime.Context, number uint64, r *messages.QuotaStandReply) {
 	q := &c.quotas
+	// Three kinds of lookups are answered here: that of learnLimits (All), that of maintainQuotas (gone sessions and
+	// uploads), and the one for waiting writes, whose number is q.lookup.
 	if r.All && q.limited == nil {
 		c.learn(r)
 	}
@@ -216,6 +219,8 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 			continue
 		}
 		w := r.Writes[i]
+		// The sender has compressed or encrypted the content by the tenant's rules as it knew them, which may have
+		// changed.
 		if err := c.encodings.check(a.item, w.RulesVersion); err != nil {
 			last.Grants = append(last.Grants, &messages.BeginGrant{Item: a.item.Item, Error: messages.FromError(err)})
 			continue
@@ -251,7 +256,10 @@ func (c *Coordinator) room(
 ) *messages.BeginGrant {
 	if item.ReserveOnly {
 		c.requestRoute(ctx, item, model.Scheme(item.Erasure)) // the volume is opened while the first part arrives
+		// On a single node no part crosses the network, so the uploader chooses larger parts.
 		g := &messages.BeginGrant{Item: item.Item, SingleNode: len(c.Nodes) == 1}
+		// A tier move or a rewrite must leave the room that clients need. A client may also count on the space that
+		// compaction and eviction can free.
 		if item.ForJob && !c.JobFits(item.WriteBytes, model.Tier(item.Tier), model.Scheme(item.Erasure)) {
 			g.Error = messages.FromError(c.noRoomForJob())
 		} else if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {

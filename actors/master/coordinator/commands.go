@@ -59,21 +59,26 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	terms := c.terms(sentByMaster(ctx))
 	for _, cmd := range m.Commands {
 		w := write{cmd.GetSession(), cmd.GetSequence()}
+		// This is a retry of a command that is still on its way through the log. The outcome of that one answers it.
 		if c.redundant(ctx, w) {
 			continue
 		}
+		// The message must not change, so the master's fields go into a copy. Origin and Proposal make the local
+		// catalog return the outcome here.
 		own := messages.CopyCommand(cmd)
 		own.Origin = string(ctx.Runtime().Node())
 		own.Proposal = c.lastRequest + 1
 		own.RunningMs = running
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
+		// While there is no room for metadata, this marks the command, so that the catalog refuses it if it adds rows.
 		c.metadata.restrict(own)
 		entry, err := proposal.Admit(own, terms)
 		if err != nil {
 			c.reject(ctx, m.Header, cmd, rejection(err))
 			continue
 		}
-		// These obstacles pass. Dropped is no rejection: it makes the sender repeat the command.
+		// These obstacles pass. Dropped is no rejection: it makes the sender repeat the command. The first two hold
+		// back the drop of a volume until the standby and the archive have the entries that emptied it.
 		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) || !c.metadata.spend(cmd) {
 			c.reject(ctx, m.Header, cmd, &messages.CommitOutcome{Dropped: true})
 			continue
@@ -224,6 +229,8 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		// An outcome that waits for the standby passes through here again, so the steps up to mustWait may be repeated.
 		c.applyQuotaOutcome(p, o)
 		if p.worker != "" && !o.Dropped && o.Result.GetCode() == "" && !slices.Contains(c.Nodes, p.worker) {
+			// A new worker is known here before the next round has read it, so writes can wait for the copies that it
+			// brings.
 			c.joined[p.worker] = now
 		}
 		if p.disks && !o.Dropped && o.Result.GetCode() == "" {
@@ -255,6 +262,8 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		}
 		replies[i].Outcomes = append(replies[i].Outcomes, &messages.CommitOutcome{
 			Proposal: p.id, Result: o.Result, Index: o.Index, Dropped: o.Dropped,
+			// The gateway waits this long before the tenant's next bulk command, so that other tenants get their share
+			// of the log.
 			PauseUs: c.bulk.Applied(now, p.tenant, p.paced(o), o.WorkRows).Microseconds(),
 		})
 		if len(replies[i].Outcomes) == maxReplyItems.Get(ctx) {

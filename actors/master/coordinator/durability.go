@@ -20,6 +20,7 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 	among := func(open []placement.Open, scheme model.Scheme) []placement.Open {
 		return slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {
 			g := c.usableByID[o.Volume]
+			// The volumes of the archive take only its own files, which belong to the system tenant.
 			foreign := g.archive && item.Tenant != model.SystemTenant
 			return foreign || g.scheme != scheme || !c.Survival(scheme, g.replicas).Keeps(owed)
 		})
@@ -44,6 +45,8 @@ func (c *Coordinator) safeFor(item *messages.BeginItem, preferred []placement.Op
 func (c *Coordinator) owed(item *messages.BeginItem) rules.Owed {
 	now := durability.FromMessage(item.Keeps)
 	shape := durability.ShapeIn(c.Cluster, model.Tier(item.Tier), model.Scheme(item.Erasure))
+	// Content from a single host survives more lost disks than lost hosts. While there are too few hosts, only a volume
+	// whose members share hosts keeps that.
 	shape = c.Staying().ForMove(c.Cluster, now, shape)
 	return rules.Owed{Survives: c.Staying().Owed(now, shape), SharesHosts: shape.Domain() == durability.Disk}
 }
@@ -62,6 +65,7 @@ func (c *Coordinator) keepWidest(ctx *runtime.Context, item *messages.BeginItem)
 // replicated volume that was chosen for it. Compaction would reject that one, or take more space.
 func (c *Coordinator) awaitWidest(ctx *runtime.Context, item *messages.BeginItem, chosen uint64) bool {
 	scheme := model.Scheme(item.Erasure)
+	// Keeps is set only for content that a job moves, and only a coded scheme is valid.
 	if item.Keeps == nil || !scheme.Valid() || c.usableByID[chosen].scheme == scheme {
 		return false
 	}

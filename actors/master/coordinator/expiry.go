@@ -39,6 +39,7 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 	if x.zero.IsZero() || logged > x.runningMs(now) {
 		x.zero = now.Add(-time.Duration(logged) * time.Millisecond)
 	}
+	// The status was read before the last Expire, and would ask for work that is already done.
 	if status.Applied < x.applied {
 		return
 	}
@@ -53,6 +54,7 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 func (c *Coordinator) onExpiryDue(ctx *runtime.Context) {
 	x := &c.expiry
 	now := ctx.Now()
+	// The terms differ until the start of this master is in the catalog, which must precede any Expire.
 	if x.dueMs == 0 || c.Cluster.GetTerm() != c.cfg.Term {
 		return
 	}

@@ -28,6 +28,7 @@ func (c *Coordinator) atHome(
 	if len(item.Avoid) > 0 || len(open) == 0 {
 		return open, ""
 	}
+	// Home is set for a record with one copy that a job moves: the disk on which it should stay.
 	home := item.Home
 	if file, inParts := fileOf(session, item); inParts {
 		home = c.homes.Of(file)
@@ -38,6 +39,7 @@ func (c *Coordinator) atHome(
 		return open, ""
 	}
 	elsewhere := func(o placement.Open) bool {
+		// A reserve volume takes writes only while the others of its tier cannot.
 		return o.Reserve || !slices.Equal(c.usableByID[o.Volume].replicas, []string{home})
 	}
 	if there := slices.DeleteFunc(slices.Clone(open), elsewhere); len(there) > 0 {

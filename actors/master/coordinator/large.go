@@ -19,6 +19,7 @@ func routeOf(item *messages.BeginItem, scheme model.Scheme) rules.Route {
 // candidates returns the volumes with room for an item. It prefers those of its coded route, then any of its scheme,
 // then those of its replicated route, and then the ordinary ones. full is as in withRoom.
 func (c *Coordinator) candidates(item *messages.BeginItem) (fit []placement.Open, full bool) {
+	// The files of the system tenant are the archive of the catalog, which may have its own volumes.
 	if item.Tenant == model.SystemTenant {
 		if fit = c.forArchive(item); len(fit) > 0 {
 			return fit, false
@@ -110,8 +111,11 @@ func (c *Coordinator) awaitRoute(ctx *runtime.Context, item *messages.BeginItem,
 	if len(c.routes[r]) > 0 {
 		return false
 	}
+	// All writes of a route share one wait, so a route that gets no volume delays writes only once. A route that had
+	// ended and is added again starts a new wait.
 	if added || c.unrouted[r].IsZero() {
 		c.unrouted[r] = ctx.Now()
 	}
+	// Avoid has the volumes on which the item has failed. Such a retry does not wait.
 	return len(item.Avoid) == 0 && ctx.Now().Sub(c.unrouted[r]) < routeTimeout.Get(ctx)
 }

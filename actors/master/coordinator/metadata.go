@@ -73,6 +73,7 @@ func (m *metadata) restrict(cmd *messages.Command) {
 		return
 	}
 	cmd.NoRoom = true
+	// The catalog refuses every PutFile with NoRoom, so an empty one gets the same answer.
 	if cmd.GetPutFile() != nil { // its attributes would fill the log
 		cmd.IdempotencyKey = ""
 		cmd.Kind = &messages.Command_PutFile{PutFile: &messages.PutFile{}}

@@ -50,6 +50,7 @@ func (c *Coordinator) replyBegin(ctx *runtime.Context, to *actor.PID, reply *mes
 	if ctx.Now().Sub(c.busy.volumes) < c.cfg.MasterInterval {
 		var gateway runtime.Requesters
 		for _, g := range reply.Grants {
+			// The gateway retries a write that was refused as unavailable. Progress extends its deadline meanwhile.
 			if g.Error.GetCode() == string(model.CodeUnavailable) && c.volumes.Changing() {
 				gateway.Add(to, g.Item)
 			}

@@ -33,6 +33,7 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 		}
 	}
 	first := false
+	// Opening means that the worker is still opening disks, so its list may be incomplete.
 	changed := before.GetOpening() != m.Opening
 	renewed := make(map[string]*placement.Space, 1+len(m.Disks))
 	for _, r := range append([]*messages.CapacityReport{m.DataDir}, m.Disks...) {
@@ -47,6 +48,7 @@ func (c *Coordinator) onWorkerReport(ctx *runtime.Context, m *messages.WorkerRep
 			changed = true
 		}
 		if old != nil && r != m.DataDir { // it may have waited in the worker for a tick, and lack that tick's writes
+			// So the bytes that were granted since the previous report still count against this one.
 			s.Earlier = old.Granted - old.Earlier
 			s.Granted = s.Earlier
 		}
@@ -127,6 +129,7 @@ func (c *Coordinator) awaitDisks(now time.Time, t model.Tier, volume uint64) boo
 	for _, since := range c.diskless { // any of them: the order does not matter
 		if now.Sub(since) < disksTimeout {
 			wanted := tier.Wanted(c.Cluster.GetTiers(), t, int(c.Cluster.GetReplicationFactor()))
+			// A copy that the licence does not allow will never come, so no write waits for it.
 			return len(c.usableByID[volume].replicas) < license.Copies(c.Cluster, t, wanted)
 		}
 	}

@@ -52,6 +52,8 @@ func (c *Coordinator) hasRoom(volume uint64, item *messages.BeginItem) bool {
 		if item.ForJob {
 			room = placement.JobRoom(s.Report, fullShare)
 		}
+		// Reserved marks the writes of compaction and of the archive. They free space, so they may use a part of the
+		// disk's reserve.
 		if item.Reserved {
 			room = int64(placement.CompactionRoom(s.Report))
 			// Compaction must leave the last part to the archive, because no volume is dropped before that has its
@@ -74,6 +76,8 @@ const reportLag = 4 * time.Second
 // compactor has not seen the newest deletions yet, the error tells the gateway to try again until the write's deadline.
 func (c *Coordinator) noRoom(text string, freeing bool) error {
 	err := model.Errorf(model.CodeClusterFull, "begin", "%s", text)
+	// c.space is the compactor's newest report, and freedAt the log index of the newest command that may have deleted
+	// content.
 	if freeing || c.space == nil || c.space.Applied < c.freedAt {
 		return err.With(model.DetailReason, model.ReasonReclaiming)
 	}
@@ -95,6 +99,7 @@ func classOf(item *messages.BeginItem) writeClass {
 
 // noteRoomFor notes that writes like this one have room again.
 func (c *Coordinator) noteRoomFor(item *messages.BeginItem) {
+	// A reserved write may use space that is closed to clients, so its grant does not show that they have room.
 	if !item.Reserved && len(c.fullSince) > 0 {
 		delete(c.fullSince, classOf(item))
 	}
@@ -110,6 +115,7 @@ func (c *Coordinator) spaceMayBeFreed(item *messages.BeginItem, now time.Time) b
 	return now.Sub(c.fullSince[class]) < reportLag
 }
 
+// reclaiming reports whether space is about to be freed, or would be but for pins that may end within seconds.
 func (c *Coordinator) reclaiming() bool { return c.space.GetReclaiming() || c.space.GetUnpinning() }
 
 // withPins adds to a text about full disks which pins hold space.
@@ -123,6 +129,7 @@ func (c *Coordinator) withPins(text string) string {
 // whyFull says that the disks have no room for a tier, and what to do.
 func (c *Coordinator) whyFull(tier model.Tier) string {
 	text := "the disks are full " + c.FullUpTo() + "; delete files or add space"
+	// If a tiny write of tier 1 still fits, the disks are full only for the less valuable tiers.
 	if _, full := c.candidates(smallWrite(model.TierCritical)); !full && !c.AllFull() &&
 		tier != model.TierCritical {
 		text = fmt.Sprintf("the disks are too full for tier %d, and the rest is kept for more valuable data; "+
@@ -145,6 +152,8 @@ func (c *Coordinator) fullTier() model.Tier {
 				int64(min(model.MaxExtentBytes, placement.RoomForVolume(s.Report.TotalBytes)))
 		}
 		hasRoom := func(o placement.Open) bool {
+			// With headroom, clients may fill the volume's disks beyond the usual limit, because another disk has
+			// failed.
 			return c.usableByID[o.Volume].headroom || !slices.ContainsFunc(c.usableByID[o.Volume].replicas, nearlyFull)
 		}
 		if open := c.ordinary(tier); len(open) > 0 && !slices.ContainsFunc(open, hasRoom) && !c.space.GetReclaiming() {

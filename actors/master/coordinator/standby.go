@@ -106,6 +106,7 @@ func confirmsCritical(cmd *messages.Command, tiers []*messages.TierRow) bool {
 		return model.Tier(e.GetRow().GetTier()) == model.TierCritical ||
 			(e.GetRelease() != nil && tier.NewTable(tiers).For(e.Path) == model.TierCritical)
 	}
+	// The last step of a restore confirms all that the restore has written.
 	return cmd.GetRestore().GetAction() == messages.Restore_END ||
 		slices.ContainsFunc(cmd.GetChangeLink().GetOffer().GetEntries(), critical)
 }
@@ -113,6 +114,7 @@ func confirmsCritical(cmd *messages.Command, tiers []*messages.TierRow) bool {
 // mustWait reports whether an outcome has to wait for the standby. Until the log has answered whether there is a
 // standby, it assumes one.
 func (c *Coordinator) mustWait(p *pending, o *messages.CommitOutcome) bool {
+	// A command that was dropped or refused promises nothing that a takeover could undo.
 	if p.waits == waitsNot || o.Dropped || o.Result.GetCode() != "" {
 		return false
 	}

@@ -75,6 +75,8 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 	switch {
 	case c.Cluster == nil:
 		cmd = &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: c.cfg.Bootstrap}}
+	// A takeover or a recovery has raised the generation in this node's data directory, and the log does not have it
+	// yet.
 	case c.Cluster.Generation < c.cfg.Generation:
 		cmd = &messages.Command{Kind: &messages.Command_RaiseGeneration{
 			RaiseGeneration: &messages.RaiseGeneration{
@@ -106,6 +108,7 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 		if o.Dropped {
 			return // the log takes no entries now; the next tick tries again
 		}
+		// A conflict is no failure: a repeated Bootstrap gets it when the first one has succeeded.
 		if err := o.Result.Err("start master"); err != nil && model.CodeOf(err) != model.CodeConflict {
 			ctx.Log().Warn("the start of this master was refused", "error", err)
 			return // there is a newer master

@@ -35,6 +35,8 @@ func (l *Links) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started, tick:
 		ctx.After(listEvery, tick{})
+		// CheckedOnly and AsMaster make the read fail unless a quorum confirms it and this node is the master. So a
+		// replaced master starts no drivers. The read expires when the next one is due.
 		ctx.Request(ctx.Runtime().Local(messages.GatewayPath), &messages.ReadLink{
 			Header: &messages.Header{CheckedOnly: true, BudgetMs: listEvery.Milliseconds()},
 			Query:  &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, AsMaster: true,

@@ -53,6 +53,7 @@ func New(t *testing.T, workers int) *Rig {
 		Status: &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{
 			ClusterId: "c", Generation: Generation, Term: Term, Master: "m", ReplicationFactor: 2,
 			Settings: &messages.Settings{WarnUsedShare: 0.8},
+			// The licence never expires, and its time was noted so late that no NoteLicenseTime is due during a test.
 			License: &messages.LicenseRow{
 				Id: "l", Level: "enterprise", ExpiresUnixMs: math.MaxInt64, SeenUnixMs: math.MaxInt64 - 1,
 			},

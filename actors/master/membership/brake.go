@@ -27,6 +27,7 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 				ms.brake.Seed(node, since, now)
 			}
 		case messages.WorkerState_DECOMMISSIONED:
+			// While the brake is engaged, the worker may have been lost in this storm, and still counts as missing.
 			if !ms.brake.Held {
 				continue // evacuated before: counts neither as missing nor as a worker
 			}
@@ -42,6 +43,7 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 				ms.brake.Seed(node, time.UnixMilli(t[len(t)-1].AtUnixMs), now)
 			}
 			_, sum := ms.describeDisks(node, ms.rows[i])
+			// Operators are shown how much repair would move if they released the brake.
 			bytes += sum.GetUsedBytes()
 		}
 		n++

@@ -103,6 +103,8 @@ func (ms *Membership) onClaimDue(ctx *runtime.Context, d claimDue) {
 func (ms *Membership) admit(ctx *runtime.Context, node string) {
 	who := ms.claims[node]
 	delete(ms.claims, node)
+	// Refuse and Confirm both mean that the claim is from an older start than the known process: at another address, or
+	// at the same one. Silence at the known address does not make such a claim valid.
 	if v := health.CheckClaim(ms.knownProcess(node), who.claim); v == health.Refuse || v == health.Confirm {
 		return // the identity has changed meanwhile, or the claim needs an answer; the process repeats its claim
 	}

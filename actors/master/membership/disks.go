@@ -50,6 +50,8 @@ func (ms *Membership) onDisks(ctx *runtime.Context, node string, m *messages.Wor
 	ms.updateDisks(ctx, node, row)
 	if slices.ContainsFunc(row.GetDisks(), func(d *messages.DiskRow) bool {
 		leaving := d.Draining || d.State != messages.DiskState_DISK_HEALTHY
+		// The disk with the node's id is the data directory, which is never closed. A disk that is no longer reported
+		// needs no notice.
 		return leaving && d.Id != node && health.ReportOf(m, d.Id) != nil
 	}) { // the worker closes such a disk once it has no volumes
 		infos, _ := ms.describeDisks(node, row)
@@ -100,6 +102,7 @@ func (ms *Membership) watchLosses(ctx *runtime.Context, totals *messages.VolumeT
 	for _, c := range totals.GetClasses() {
 		if model.Tier(c.Tier) == model.TierCritical &&
 			(c.Content == messages.ContentState_CONTENT_LOST || c.Content == messages.ContentState_CONTENT_DAMAGED) {
+			// The sum only serves to notice a change. The 1 makes a class count even if it has no live bytes.
 			bytes += 1 + c.LiveBytes // a retiring volume adds no bytes
 		}
 	}
@@ -167,6 +170,7 @@ func sumOf(dataDir *messages.CapacityReport, disks []*messages.CapacityReport) *
 		r := disks[i]
 		sum.TotalBytes += part.Total
 		sum.WritableBytes += part.Free
+		// A disk contributes the same share of its free bytes as of its size.
 		sum.FreeBytes += uint64(float64(r.FreeBytes) * (float64(part.Total) / float64(max(1, r.TotalBytes))))
 		sum.UsedBytes += r.UsedBytes
 		sum.Volumes += r.Volumes

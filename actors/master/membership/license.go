@@ -34,6 +34,7 @@ func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 	// The time is the median of the workers' clocks, so one wrong clock does not end a licence. Nothing is logged
 	// unless the clocks of most healthy workers are known.
 	clock, agreed := license.AgreedTime(ms.clocks(ctx, now))
+	// If the logged time has leapt ahead and the clocks have gone back, this undoes the leap, but goes no further back.
 	clock = license.TimeToNote(row, clock)
 	if !agreed || !license.NoteDue(row, clock) || ms.awaitsOutcome(key, now) {
 		return
@@ -107,6 +108,7 @@ func (ms *Membership) installLicenses(ctx *runtime.Context) {
 	waiting := ms.installs
 	ms.installs = nil
 	for _, w := range waiting {
+		// Unlike noteLicenseTime, this uses the known clocks even if they are not those of most workers.
 		clock, _ := license.AgreedTime(ms.clocks(ctx, ctx.Now()))
 		set, err := ms.cfg.LicenseKeys.Set(w.m.Text, clock, ms.cluster.GetClusterId(), ms.cluster.GetLicense())
 		if err != nil {

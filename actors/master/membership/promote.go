@@ -102,6 +102,7 @@ func (ms *Membership) checkPromotion(ctx *runtime.Context, node string) error {
 		return model.Errorf(model.CodeNotFound, op, "there is no worker %s", node)
 	}
 	for _, cand := range ms.candidates {
+		// The present master is exempt: promoting it only keeps the leadership where it is.
 		if cand.Node == node && cand.Refusal != "" && node != string(ctx.Runtime().Node()) {
 			return model.Errorf(model.CodeConflict, op, "%s cannot be master: %s", node, cand.Refusal)
 		}
@@ -142,6 +143,7 @@ func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLe
 		ms.handOver = nil
 		ctx.Log().Warn("leadership transfer failed", "worker", h.node, "reason", m.Error.Message)
 	}
+	// to is nil if no operator has asked for this handover, or if the operator has been answered.
 	if h.to != nil {
 		ctx.Send(h.to, &messages.PromoteWorkerReply{
 			Header: messages.ReplyHeader(h.m.Header), Error: m.Error, Node: h.node,
@@ -172,6 +174,8 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
 	// Every write waits for the master's disk, so hand over immediately. A disk is marked slow only after some time.
 	urgent := (self.SlowDisk && !best.SlowDisk) || (self.Maintenance && !best.Maintenance)
+	// betterReads counts the consecutive checks that found a better candidate. Even an urgent handover waits until the
+	// catalog has the start of this master, because the candidates come from its rows.
 	if (!urgent && (time.Duration(ms.betterReads)*ms.checkInterval() < window || now.Before(ms.noHandOverBefore))) ||
 		ms.cluster.GetTerm() != ms.cfg.Term {
 		return

@@ -35,6 +35,7 @@ func (ms *Membership) answerLists(ctx *runtime.Context) {
 	}
 	ranks := make(map[string]int32, len(ms.candidates))
 	for _, cand := range ms.candidates {
+		// A node with a refusal cannot be master, and gets no rank.
 		if cand.Refusal == "" {
 			ranks[cand.Node] = int32(cand.Rank)
 		}
@@ -72,6 +73,8 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 	disks, sum := ms.describeDisks(node, row)
 	out := &messages.WorkerInfo{
 		Node: node, Row: row, Capacity: sum, Disks: disks,
+		// If this master has had no heartbeat from the worker, the count continues from its last logged transition. The
+		// rank -1 means no candidate; answerLists sets that of the others.
 		Missed: uint32(ms.tracker.Shown(node, last, ctx.Now(), ctx.WallClock())), Role: ms.role(ctx, node, row),
 		CandidateRank: -1, VolumeCount: sum.GetVolumes(),
 	}
@@ -82,6 +85,7 @@ func (ms *Membership) info(ctx *runtime.Context, i int, withVolumes bool) *messa
 	if seenAt := ms.tracker.LastHeartbeat(node); !seenAt.IsZero() {
 		out.LastHeartbeatUnixMs = seenAt.UnixMilli()
 	}
+	// The worker reports its latency to several peers. The one to the master is shown.
 	for _, l := range beat.GetLatency() {
 		if l.Node == string(ctx.Runtime().Node()) {
 			out.LatencyMs = float64(l.Micros) / 1000
@@ -132,6 +136,7 @@ func (ms *Membership) onReleaseBrake(ctx *runtime.Context, m *messages.ReleaseBr
 		ctx.Reply(&messages.ReleaseBrakeReply{Header: messages.ReplyHeader(header)})
 		return
 	}
+	// This keeps the workers that are already missing from engaging the brake again at the next check.
 	ms.brake.Release(ctx.Now())
 	ms.setBrake(ctx, &messages.StormBrake{Reason: "released by an operator"},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {

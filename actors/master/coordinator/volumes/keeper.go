@@ -112,6 +112,7 @@ func (k *Keeper) Receive(ctx *runtime.Context, msg any) {
 	case stepDue:
 		k.onStepDue(ctx, m)
 	case *messages.VolumeFilled:
+		// The round seals the full volume, and creates its successor.
 		k.Reconcile(ctx)
 	case *messages.VolumesInUse:
 		k.onVolumesInUse(ctx, m)

@@ -83,6 +83,8 @@ func (k *Keeper) measureLoad(
 	for _, volume := range slices.Sorted(maps.Keys(k.flights)) {
 		f := k.flights[volume]
 		k.Traffic.Add(f.replicas, f.bytes, f.local)
+		// The entry in uses, the lease, expires when neither a grant nor a gateway's report renews it. The commits of
+		// these writes are no longer expected.
 		if _, leased := k.uses[volume]; !leased {
 			k.removeLoad(now, volume, f.writes)
 		}
@@ -92,6 +94,8 @@ func (k *Keeper) measureLoad(
 	for _, pool := range k.pools {
 		d := k.meters[pool].Demand(now, hold)
 		for _, entry := range entries[pool.Class] {
+			// Entries are the nodes through which large writes have entered recently. A route can last much longer than
+			// its use.
 			if pool.Large && now.Sub(k.routes[rules.Route{Class: pool.Class, Entry: entry}]) < hold {
 				d.Entries = append(d.Entries, entry)
 			}

@@ -27,6 +27,8 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			}
 			if s := k.Space[m.Disk]; s != nil {
 				disk = max(disk, s.Report.TotalBytes)
+				// The disk is about to reject tier 3. Under pressure, a volume is sealed without waiting for
+				// reclaimAfter.
 				if placement.Shortfall(s.Report, k.Cluster.GetSettings().GetFullUsedShare(), 0) > 0 {
 					pressure = max(pressure, compaction.LowPressure)
 				}
@@ -40,6 +42,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "a backup holds it")
 		}
+		// An operator has asked to purge deleted content from the disks, and only a sealed volume can be rewritten.
 		if compaction.PurgeOf(k.Cluster.GetSettings()).Awaits(row) && row.State == messages.VolumeState_OPEN &&
 			!sealing[row.Tier] {
 			sealing[row.Tier] = true

@@ -97,6 +97,8 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			continue
 		}
 		healthy := row.State == messages.WorkerState_HEALTHY
+		// A skipped disk counts as reached, by its recent capacity report. k.short means that a tier has too few
+		// workers.
 		if (healthy || !k.short) && held[disk] == nil && recent && !k.nodeInDoubt(disk) {
 			k.round.skipped[disk] = true
 			continue
@@ -162,9 +164,13 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 		return
 	}
 	k.responded(ctx, m.Disk, m.Header.GetRequest())
+	// A new master may not have the worker's regular report yet. An existing entry stays, because it counts granted
+	// bytes.
 	if m.Capacity != nil && k.Space[m.Disk] == nil {
 		k.Space[m.Disk] = &placement.Space{Report: m.Capacity, At: ctx.Now()}
 	}
+	// The reply counts only while its round collects: after the catalog has answered, and before the scores are
+	// requested.
 	if k.round == nil || k.round.reports == nil || k.round.collected != nil || m.Header.GetRequest() != k.round.number {
 		return
 	}
@@ -183,6 +189,7 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 // requestScores ends the collection of reports, and passes them to the placement actor.
 func (k *Keeper) requestScores(ctx *runtime.Context) {
 	r := k.round
+	// collected is already set if this call repeats a request for scores that got no reply.
 	if r.collected == nil && k.askDoubted(ctx) {
 		return
 	}
@@ -286,6 +293,8 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[
 		for _, number := range slices.Sorted(maps.Keys(creating)) {
 			v := creating[number]
 			seen := slices.ContainsFunc(r.rows, func(row *messages.VolumeRow) bool { return row.Id == v.volume })
+			// A created volume stops being pending when a round has its row, or has read the catalog after its
+			// creation. If such a round lacks the row, the volume is no longer open.
 			if (v.volume != 0 && (seen || v.round != r.number)) || !k.withinTimeout(ctx, v.since) {
 				delete(creating, number)
 				continue

@@ -113,6 +113,7 @@ func (k *Keeper) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 // onRoundDue gives up the disks that make no progress, or repeats the request for scores.
 func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 	r := k.round
+	// reports is nil while the round still waits for the catalog.
 	if r == nil || r.number != m.number || r.reports == nil {
 		return
 	}

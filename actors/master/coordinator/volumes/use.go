@@ -57,6 +57,7 @@ func (k *Keeper) postpone(a *rules.Action) bool {
 		r := k.lastRound.reports[disk][a.Volume]
 		busy = busy || (r != nil && r.End != k.lastRound.reports[a.Replicas[0]][a.Volume].GetEnd())
 	}
+	// closing has the cause of each postponed seal, by volume. Only the first postponement starts another round.
 	if busy && k.closing[a.Volume] == "" {
 		k.closing[a.Volume] = a.Cause
 		k.anotherRound = true // the next round creates its successor, if it has none yet
@@ -93,6 +94,8 @@ func (k *Keeper) Owe(class rules.Class, least rules.Owed) { k.owed[class] = leas
 func (k *Keeper) entries(ctx *runtime.Context) map[rules.Class][]string {
 	maps.DeleteFunc(k.routes, func(r rules.Route, at time.Time) bool {
 		_, isHome := r.Home()
+		// OnDemand is true for the coded, widest and archive classes. A home route keeps a volume open on the disk that
+		// has the other parts of a file with one copy.
 		return (r.OnDemand() || isHome) && ctx.Now().Sub(at) >= codedIdle.Get(ctx)
 	})
 	out := make(map[rules.Class][]string)
