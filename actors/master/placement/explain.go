@@ -44,6 +44,7 @@ func (p *Scorer) latencyBetween(from, to string) (time.Duration, bool) {
 func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	m := e.Request
 	t := model.Tier(e.Request.Tier)
+	// The round is the coordinator's newest status of the cluster. It is nil until the coordinator has collected one.
 	status := e.Round.GetStatus()
 	if err := explainable(m, status); err != nil {
 		ctx.Reply(&messages.ExplainPlacementReply{Header: e.Header, Tier: m.Tier, Error: messages.FromError(err)})
@@ -58,6 +59,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	r.WeightDisk = weights.Disk
 	r.WeightLoad = weights.Load
 	r.WeightLatency = weights.Latency
+	// The tier's settings ask for a number of copies, and the licence may allow only one.
 	r.Copies = uint32(license.Copies(cluster, t,
 		tier.Wanted(cluster.GetTiers(), t, int(cluster.GetReplicationFactor()))))
 	open := make(map[string]int)
@@ -81,6 +83,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 		}
 		disks = append(disks, d)
 	}
+	// Pick needs the group of each disk. Groups are derived from all disks of the cluster, so this follows the loop.
 	rules.AssignGroups(len(disks), func(i int) *rules.Disk { return &disks[i] })
 	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
 	req.Goal = rules.GoalFor(model.Replicated, durability.DomainIn(cluster), disks)
@@ -96,6 +99,7 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 			req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), disks)
 		}
 	}
+	// Only now is the scheme of the write known. r.Erasure is 0 for replicas, which includes a fallback.
 	r.Volumes = slices.DeleteFunc(r.Volumes, func(v *messages.VolumeRow) bool { return v.Erasure != r.Erasure })
 	var judged []rules.Evaluation
 	if len(r.Chosen) > 0 {
@@ -132,6 +136,7 @@ func explainCoded(
 	if i := slices.IndexFunc(usable, func(v *messages.VolumeRow) bool { return v.Erasure == m.Erasure }); i >= 0 {
 		return usable[i].Nodes(), ""
 	}
+	// No open volume has this scheme, so find out whether one could be created. Slow disks do not count for that.
 	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
 	req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), fast)

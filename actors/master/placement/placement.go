@@ -54,11 +54,13 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 	case *messages.NetworkReport:
 		p.links.Report(m, ctx.Now())
 	case *messages.NetworkStatus:
+		// This node's member actor passes on the slow links that the previous master had found.
 		p.links.Adopt(m.SlowLinks, ctx.Now())
 	case *messages.TestLinkReply:
 		p.links.Tested(m, p.endpoints(ctx.Now()), ctx.Now())
 	case *messages.CapacityReport:
 		p.Space[m.Disk] = &rules.Space{Report: m, At: ctx.Now()}
+		// A report ends a suspicion only if the pause of that suspicion is over.
 		p.suspects.MarkAlive(m.Disk, ctx.Now())
 	case *messages.WorkerLatency:
 		p.latency[m.Node] = m
@@ -66,6 +68,8 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 		p.onSuspect(ctx, m)
 	case *messages.ScoreDisks:
 		p.learn(ctx, m.Round)
+		// Before the first round, reports may be missing, and a plan would take their disks for lost. The sender
+		// repeats its request.
 		if p.round != nil {
 			ctx.Reply(p.scores(ctx.Now(), m))
 		}
@@ -74,7 +78,9 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// learn stores a round, which may be nil, and takes from it the reports that are missing after a start.
+// learn stores a round, which may be nil: the coordinator's status of the cluster, with the reports that it has just
+// collected. Reports usually arrive one by one as CapacityReport, so the round only supplies those that are missing, as
+// after a start of this actor.
 func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
 	if round == nil {
 		return
@@ -91,6 +97,7 @@ func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
 	maps.DeleteFunc(p.Space, func(disk string, s *rules.Space) bool { // disks that the log has forgotten
 		return !s.Present(ctx.Now()) && disk != messages.NodeOf(disk) && p.DiskRow(disk) == nil
 	})
+	// Until now the workers were unknown, so no comparison has run. Run one before the first scores are returned.
 	if first {
 		p.detectSlowDisks(ctx)
 	}

@@ -14,6 +14,8 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	if p.round == nil {
 		return
 	}
+	// Data directories hold the log, so their speed decides who may lead. They are compared only with each other. A
+	// data directory has the id of its node, and is also among p.Disks if it takes volumes.
 	dataDirs := p.speeds(ctx.Now(), p.Nodes, p.Rows)
 	p.slowDataDirs.Update(dataDirs, ctx.Now())
 	p.slow.Update(p.speeds(ctx.Now(), p.Disks, p.DiskRows), ctx.Now())
@@ -35,6 +37,7 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 			reasons[d.Node] = reason
 		}
 	}
+	// Log only when a verdict begins or ends. The text of a reason may change while the disk stays slow.
 	for disk := range p.Reporters() {
 		if was, reason := p.slowReasons[disk] != "", reasons[disk]; reason != "" && !was {
 			ctx.Log().Warn("a disk or link is much slower than the others; new content goes elsewhere "+

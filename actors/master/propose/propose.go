@@ -61,6 +61,7 @@ func (p *Proposer) Propose(
 	p.newest++
 	p.waiting.Add(ctx, p.newest, then)
 	cmd.Proposal = p.newest
+	// The catalog takes the time from the command, so that all nodes get the same result when they apply it.
 	cmd.ProposedUnixMs = ctx.WallClock().UnixMilli()
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Commit{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},

@@ -122,6 +122,7 @@ func (q *Quotas) sendLookup(
 }
 
 func (q *Quotas) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
+	// sendLookup sends one item. A reply with any other number of answers is treated as lost, and its callback expires.
 	if len(m.Answers) == 1 {
 		q.lookups.Call(ctx, m.Header.GetRequest(), m.Answers[0])
 	}
@@ -187,6 +188,7 @@ func (q *Quotas) info(now time.Time, t *messages.NamedTenant, reserved int64) *m
 		Tenant: t.Name, Limited: t.Row.Limited, LimitBytes: t.Row.LimitBytes, UsedBytes: t.Row.UsedBytes,
 		Files: t.Row.Files, ReservedBytes: reserved, FileLimit: t.Row.FileLimit,
 	}
+	// The samples of a tenant outlive the removal of its limit until the next round, so Limited is checked, too.
 	if h := q.histories[t.Name]; h != nil && t.Row.Limited {
 		if at, ok := h.FullAt(t.Row.LimitBytes, t.Row.UsedBytes, now); ok {
 			info.FullUnixMs = at.UnixMilli()

@@ -13,6 +13,8 @@ import (
 func (r *Repair) adopt(
 	ctx *runtime.Context, disk string, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
+	// A replica generation is the number that the log gives to each new copy. If this log never issued the copy's
+	// number, the copy was made under log entries that are lost.
 	if !replication.Adoptable(r.cluster(), row, m, report, !storage.IssuedGeneration(r.cluster(), report.ReplicaGen)) {
 		return false
 	}
@@ -20,10 +22,12 @@ func (r *Repair) adopt(
 	return true
 }
 
-// resolveUnlisted deletes, keeps or adopts a copy that has stopped being a member.
+// resolveUnlisted deletes, keeps or adopts a copy that has stopped being a member. It is deleted only if the volume is
+// not in use or a working disk has the same bytes, and adopted only if the volume cannot be read without it.
 func (r *Repair) resolveUnlisted(
 	ctx *runtime.Context, disk string, row *messages.VolumeRow, report *messages.VolumeReport,
 ) replication.Verdict {
+	// Works is what the log records about a disk. Reports is newer: the disk has recently reported to this master.
 	reach := replication.Reach{
 		Works:   func(other string) bool { return durability.Works(other, r.workerOf(other)) },
 		Reports: r.reached,

@@ -29,6 +29,8 @@ const (
 // assignSteps adds the new steps of the plan, and those still in progress, to the work of their jobs.
 func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 	add := func(s *assignment) {
+		// Offline lists the members that the step reads only as a last resort. RowIndex is the log index at which the
+		// row was read. With it, a disk rejects a delayed order that would trim a copy which has grown since.
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
 			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Disk: s.Disk, Why: s.Why, CopiedBytes: s.copied,
 			Fragment: s.Fragment, Offline: slices.DeleteFunc(r.rows[s.Volume].Nodes(), r.isOnline),
@@ -41,7 +43,9 @@ func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 			// The disk's report of free space is about to be outdated; see onScores.
 			r.usageChangedAt[s.Disk] = now
 		}
-		// A change of members is sent once and not tracked. If it fails, a later plan has it again.
+		// A change of members is sent once and not tracked. If it fails, a later plan has it again. For the other
+		// steps, a copy that is in progress keeps its assignment and its id, so that the job does not take it for a new
+		// step.
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
 			add(&assignment{Step: s})
 		} else if r.copies[key] == nil {
@@ -64,6 +68,8 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 		return
 	}
 	key := replication.Copy{Volume: m.Volume, Disk: m.Disk}
+	// The copy has just been read or written in full. For a while, the plan may remove another copy without checking
+	// this one first.
 	if m.SoundReplicaGen != 0 {
 		r.verified[key] = verifiedCopy{m.SoundReplicaGen, ctx.Now()}
 	}
@@ -80,6 +86,7 @@ func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
 			r.fail(ctx, key, check, m.Error.Err(a.Kind.String()))
 		}
 	}
+	// A report that names no copy deletes nothing here, and only requests a new plan.
 	if m.Succeeded {
 		delete(r.failed, key)
 		r.startRound(ctx)

@@ -37,6 +37,7 @@ type bandwidthKey struct {
 
 func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) {
 	if a := r.copies[replication.Copy{Volume: m.Volume, Disk: m.Disk}]; a != nil {
+		// The request doubles as the progress report of a copy, which reaches its job with the next JobWork.
 		a.copied = m.CopiedBytes
 	}
 	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
@@ -86,6 +87,7 @@ func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
 		received = r.receivers(m, bytes)
 	}
 	wait, ok := r.budget.Take(ctx.Now(), rates, m.Job, bytes, received)
+	// These two kinds restore missing copies. Their wait is what makes HoldsRecords above hold back the others.
 	if kind == messages.JobKind_REPAIR || kind == messages.JobKind_EVACUATION {
 		r.precedence.RepairWaits(ctx.Now(), wait)
 	}
@@ -116,7 +118,8 @@ func (r *Repair) yieldToRepair(ctx *runtime.Context, q bandwidthRequest) {
 	r.refuseBandwidth(ctx, q, model.Errorf(model.CodeOverloaded, "ask for bandwidth", "a repair goes first"))
 }
 
-// receivers returns how many bytes each node may receive under a grant.
+// receivers returns how many bytes each node may receive under a grant. A request names one disk, or the members of a
+// volume with the bytes of each, or has AnyNode because its receivers are not chosen yet.
 func (r *Repair) receivers(m *messages.AskBandwidth, bytes uint64) map[string]uint64 {
 	switch {
 	case m.Disk != "":
@@ -144,6 +147,7 @@ func (r *Repair) refuseBandwidth(ctx *runtime.Context, q bandwidthRequest, err e
 
 func (r *Repair) onGrantDue(ctx *runtime.Context, d grantDue) {
 	delete(r.waiting, d.key)
+	// This list only serves to show the rate of an active job. The grant itself is sent in any case.
 	if r.job(d.m.Job).Active() {
 		r.granted[d.m.Job] = append(r.recentGrants(ctx.Now(), d.m.Job), grant{ctx.Now(), d.bytes})
 	}

@@ -2,6 +2,10 @@
 // A volume is an append-only file of records. Its row in the catalog lists its members: one entry for each copy or, in
 // an erasure-coded volume, for each fragment. A member is verified once its copy is known to equal the sealed volume.
 //
+// The log gives each new copy a number, its replica generation, which tells it from earlier copies on the same disk.
+// The generation of a volume is another number, which grows when the volume is reopened. A disk is reached if it has
+// recently reported to this master and is not missing.
+//
 // The package has three parts, which all run on the master:
 //
 //   - The planner (Repair) compares the catalog with the disks' reports about once a second, using the rules in

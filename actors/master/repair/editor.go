@@ -25,7 +25,7 @@ func newEditor(cfg Config) editor {
 	return editor{Proposer: propose.New(), cfg: cfg, changing: make(map[uint64]time.Time)}
 }
 
-// expire forgets the proposals whose outcome was lost.
+// expire forgets the proposals whose outcome was lost. Otherwise edit would never change their volumes again.
 func (e *editor) expire(ctx *runtime.Context) {
 	oldest := ctx.Now().Add(-decisionTimeout.Get(ctx))
 	e.Expire(ctx.Now())
@@ -71,6 +71,8 @@ func (e *editor) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *m
 
 // recordLoss truncates a volume to end, the length of its only copy. The catalog records the missing range as lost.
 func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, end uint64) {
+	// A verified copy was complete once, so the catalog shortens its volume only with Outdated. That says that the disk
+	// has since returned with older content, for example from a snapshot.
 	e.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
 		TruncateVolume: &messages.TruncateVolume{
 			Volume: row.Id, Generation: row.Generation, Disk: m.Disk, ReplicaGen: m.ReplicaGen, End: end,
@@ -90,7 +92,8 @@ func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *me
 func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
 
 // drop orders a disk to delete a copy that no row lists, or to quarantine it if setAside is true. The caller has
-// checked that no content depends on a copy that is deleted.
+// checked that no content depends on a copy that is deleted. Checked tells the disk so; compare dropUnchecked.
+// replicaGen names the copy, so that a delayed order cannot delete a newer copy of the same volume.
 func (e *editor) drop(ctx *runtime.Context, disk string, volume, replicaGen uint64, setAside bool, cause string) {
 	ctx.Request(e.diskActor(ctx, disk), &messages.DropCopy{
 		Header: e.header(), Volume: volume, ReplicaGen: replicaGen, SetAside: setAside, Cause: clipText(cause),
@@ -112,6 +115,7 @@ func (e *editor) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
 			"error", m.Error.Message)
 		return
 	}
+	// The disk's last report of free space is outdated now. A rebalance waits for the next one.
 	e.report(ctx, &messages.StepReport{Disk: m.Disk, UsageChanged: true})
 }
 

@@ -40,6 +40,7 @@ func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.Dr
 	reply := &messages.StartJobReply{Header: messages.ReplyHeader(m.Header)}
 	left := len(host.Nodes)
 	if !m.Cancel {
+		// The warnings say what the cluster will lack without this host. They do not prevent the drain.
 		reply.Warnings = r.lacksWithout(ctx, drains...)
 	}
 	for _, key := range drains {
@@ -98,7 +99,10 @@ func (r *Repair) whatIfInput() whatif.Input {
 	in := whatif.Input{
 		Cluster: r.cluster(), Hosts: r.hosts(), Workers: make(map[string]*messages.WorkerRow), VolumesOn: r.view.On,
 		Log: r.log.GetProgress(), Network: r.network, Disks: r.scores.GetDisks(),
+		// Writes of tier 2 do not wait for their followers, so a lagging follower's copy of an open volume does not
+		// count.
 		Lagging: whatif.Lagging(r.lag(uint32(model.TierImportant))),
+		// The report of a data directory has the id of its node, and so shows whether the node runs.
 		Responds: func(node string) bool {
 			age := r.scores.GetDisks()[node].GetReportAgeMicros()
 			return r.reached(node) && age < silentTicks*r.cfg.ReconcileTick.Microseconds()

@@ -74,6 +74,8 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 	j.work = w
 	j.expire(ctx)
 	j.takeSteps(ctx)
+	// The planner knows what blocks a job, and when it is done. The exceptions are scrubs and movers, whose progress
+	// only this actor sees.
 	blockers := w.Blockers
 	done := w.Done
 	switch w.Job.GetKind() {
@@ -116,7 +118,8 @@ func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
 		TotalBytes: j.totalBytes, DoneBytes: j.doneBytes + partial, TotalItems: j.totalItems, DoneItems: j.doneItems,
 	}
 	// A row from an earlier term counts as changed, so that the catalog learns the new owner and rejects the updates of
-	// the old one.
+	// the old one. The owner is the master that runs the job. Walk is the position of a mover. Quarantined lists the
+	// volumes that the job has failed on and continues without; it has nothing to do with quarantined files.
 	same := row.TotalBytes == j.totalBytes && row.DoneBytes == update.DoneBytes && row.TotalItems == j.totalItems &&
 		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) && proto.Equal(row.Walk, update.Walk) &&
 		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term

@@ -56,7 +56,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		work[j.Id] = w
 	}
 	for _, v := range slices.Concat(r.output.Jobs, r.compaction(), r.conversion()) {
-		// A view without an id is work for which no job exists yet.
+		// A view is the planner's summary of one job's work. One without an id is work for which no job exists yet.
 		if w := work[v.ID]; v.ID != 0 {
 			w.RemainingBytes = v.RemainingBytes
 			w.RemainingItems = v.RemainingItems
@@ -73,6 +73,8 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 	ctx.Request(ctx.Runtime().Local(messages.MasterPath), run)
 }
 
+// scrubTargets returns the disks that a scrub must cover. Removed disks are left out, and so are drained ones that are
+// empty, because their workers may have closed them.
 func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
 	for i, disk := range r.disks {
 		if state := r.diskRows[i].State; !r.retired(i) {
@@ -100,6 +102,7 @@ func (r *Repair) onJobCrashed(ctx *runtime.Context, m *messages.JobCrashed) {
 // startRebalance starts an automatic rebalance if the disks are unevenly full.
 func (r *Repair) startRebalance(ctx *runtime.Context) {
 	key := replication.JobKey{Kind: messages.JobKind_REBALANCE}
+	// denyRebalance returns an error if the licence has no rebalance. An automatic one is then skipped silently.
 	if r.jobID(key) != 0 || ctx.Now().Before(r.nextRebalanceCheck) || r.denyRebalance() != nil {
 		return
 	}
@@ -128,6 +131,7 @@ func (r *Repair) createJob(ctx *runtime.Context, key replication.JobKey, cause s
 		if propose.TookEffect(ctx, "create a job", o) {
 			ctx.Log().Info("a job begins", "job", o.Result.Id, "kind", key.Kind.String(), "subject", key.Subject,
 				"cause", cause)
+			// The command also succeeds if such a job is active already. It then returns that job, without Created.
 			if o.Result.Created {
 				r.startRound(ctx) // its steps need not wait for the next tick
 			}
@@ -143,9 +147,12 @@ func (r *Repair) compaction() []replication.JobView {
 		Key: key, ID: r.jobID(key), Cause: "volumes are mostly deleted content, very small, or damaged",
 	}
 	for _, row := range r.plannedRows {
+		// The compactor moves the live records out of RETIRING volumes. An emptied one is no work any more, although
+		// pins may keep it for a long time.
 		if row.State == messages.VolumeState_RETIRING && !compaction.Emptied(row) {
 			v.RemainingBytes += uint64(max(0, row.LiveBytes))
 			v.RemainingItems++
+			// r.unread has the files that the compactor has failed to read from every copy of the volume.
 			if compaction.Damaged(row) || len(r.unread[row.Id]) > 0 {
 				v.Blockers = append(v.Blockers, fmt.Sprintf(
 					"each copy of volume %d is damaged; %d bytes in it must be moved, and the unreadable ones stay: "+

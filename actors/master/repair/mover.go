@@ -37,7 +37,8 @@ func (j *job) superviseMover(ctx *runtime.Context) (blockers []string, done bool
 	}
 	switch running := row.State == messages.JobState_RUNNING; {
 	case j.mover != nil && (restarted || !running):
-		// j.mover stays set until Terminated arrives, so two movers never run concurrently.
+		// The next JobWork after Terminated starts a new mover, if the job runs. j.mover stays set until then, so two
+		// movers never run concurrently.
 		ctx.Stop(j.mover)
 	case j.mover == nil && running && !j.moved.Done && j.cfg.SpawnMover != nil:
 		notify := ctx.Callback()
@@ -97,6 +98,8 @@ func (r *Repair) onDueMoves(ctx *runtime.Context, answer *messages.LookupAnswer)
 	switch page := answer.GetQuery().GetDueMoves(); {
 	case len(page.GetMoves()) > 0:
 		r.createJob(ctx, tierMoveKey, "lifecycle rules ask for files in another tier", 0, 0)
+	// This page has no movable file, but a later one may. The search ends at the first, because the mover finds the
+	// others itself.
 	case page.GetNext() != "":
 		r.requestDueMoves(ctx, page.Next)
 	}

@@ -169,6 +169,7 @@ func (r *Repair) whileDraining(drains []replication.JobKey) (*messages.ClusterRo
 			workers[i] = w
 			// This adds a row for the data directory if it takes volumes and has none, so that it can be marked.
 			w.Disks = w.ContentDisks(node)
+			// The drain of a worker marks the worker and all its disks. That of one disk marks only the disk.
 			w.Draining = w.Draining || !key.OneDisk
 			for _, d := range w.Disks {
 				d.Draining = d.Draining || key.Covers(d.Id)
@@ -180,6 +181,7 @@ func (r *Repair) whileDraining(drains []replication.JobKey) (*messages.ClusterRo
 	for i, w := range workers {
 		byNode[r.status.WorkerNodes[i]] = w
 	}
+	// The catalog derives this field from the workers that are not draining, so it must be derived again here.
 	cluster.SingleHost = durability.IsSingleHost(cluster.Settings, byNode)
 	return cluster, workers
 }
@@ -208,6 +210,7 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 		refuse(model.CodeNotFound, "there is no %s %s", noun, key.Subject)
 	case m.DryRun:
 		r.draft(ctx, to, m.Header, 0, key)
+	// Only a request for one disk can match: the disk has no separate drain, but its whole worker is being drained.
 	case m.Cancel && !draining && w.Draining:
 		refuse(model.CodeConflict, "%s is drained with its worker; cancel that drain", key.Subject)
 	case m.Cancel && !draining:
@@ -306,6 +309,7 @@ func (r *Repair) onDescribeReplication(ctx *runtime.Context, to *actor.PID, m *m
 			OldestDebtSeconds: r.debtAge(ctx.Now(), i), Stranded: uint64(d.Stranded), Lost: uint64(d.Lost),
 			Followers: r.lag(uint32(i + 1)), Narrow: uint64(d.Narrow), NarrowReason: d.NarrowReason,
 		})
+		// Pending are the copies in progress, counted above, and one for each volume that lacks a copy.
 		reply.PendingOperations += uint64(d.Degraded)
 	}
 	ctx.SendBulk(to, reply)

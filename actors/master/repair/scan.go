@@ -36,6 +36,8 @@ func (r *Repair) adoptRecovered(
 	cluster := r.cluster()
 	m := row.MemberOn(disk)
 	switch {
+	// The catalog would refuse the adoption: the id is beyond those that it accepts, or the row is not marked as
+	// Recovered, which means that the volume can have records that the catalog does not know.
 	case !storage.MayAdoptVolume(cluster, report.Volume) || (row != nil && !row.Recovered):
 		return false
 	case !r.predatesRecovery(report):
@@ -64,6 +66,7 @@ func (r *Repair) adoptRecovered(
 		if !archive.Extends(row, report.Generation, report.End) {
 			return false
 		}
+		// Before that version, the catalog refuses to adopt a RETIRING volume. Returning true keeps the copy.
 		if cluster.ClusterVersion < model.Version02 {
 			return true // it is adopted once the row is dropped
 		}
@@ -74,6 +77,7 @@ func (r *Repair) adoptRecovered(
 	r.Propose(ctx, adoption(disk, report, report.End), func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		// Not Created means that the volume has no row, and the copy has nothing to scan.
 		if tookEffect(ctx, "adopt a volume", o) && !o.Result.Created {
+			// If this log never created the copy, it is quarantined instead of deleted.
 			r.drop(ctx, disk, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
 		}
 	})
@@ -88,7 +92,8 @@ func adoption(disk string, report *messages.VolumeReport, end uint64) *messages.
 	}}}
 }
 
-// awaitFragments is how long a volume with fewer than k members waits for disks that the catalog does not know.
+// awaitFragments is how long a coded volume with too few fragments to decode it waits for disks that the catalog does
+// not know.
 const awaitFragments = 24 * time.Hour
 
 // giveUpTail stops waiting for the other fragments of a member's last records, once every disk has reported. It
@@ -96,6 +101,8 @@ const awaitFragments = 24 * time.Hour
 func (r *Repair) giveUpTail(
 	ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
+	// Any disk may have a missing fragment. Each must have finished a sweep before this report was requested, unless it
+	// is removed, or drained and empty.
 	for i, disk := range r.disks {
 		if !r.retired(i) && !r.swept(disk, r.sweeps[m.Disk].requestedAt) {
 			return false
@@ -123,6 +130,8 @@ func (r *Repair) giveUpTail(
 // without a replica generation says that.
 func (r *Repair) reportAbsent(ctx *runtime.Context, disk string, s *sweep) {
 	for _, row := range r.view.On(disk) {
+		// The disk has no copy of the volume, or only one that was made after the recovery. Neither is the expected
+		// one.
 		if row.MemberOn(disk).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
 			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 				Volume: row.Id, Copies: []*messages.MemberRef{{Disk: disk}},
@@ -137,7 +146,8 @@ func undecided(m *messages.VolumeMember) bool {
 	return !m.Verified && (m.Unreported || (!m.Damaged && m.Job == 0 && !m.Absent))
 }
 
-// How long after the start of a master a copied record waits for the volume of its original.
+// A copied record is one that was moved from another volume, as compaction does; the record there is its original.
+// These are the times, from the start of a master, for which a copied record waits for the volume of its original.
 const (
 	awaitWorkers      = 10 * time.Minute
 	awaitVerification = 24 * time.Hour // on disks that have joined
@@ -155,6 +165,7 @@ func (r *Repair) awaitsOriginal(ctx *runtime.Context, original *messages.Extent)
 		mayJoin := waited < awaitWorkers && !r.givenUp(m.Disk)
 		return (m.Verified || undecided(m)) && (r.reached(m.Disk) || mayJoin)
 	}
+	// Tolerates is negative if the members that match are too few to read the volume.
 	unverified := row.LiveBytes > 0 && row.Tolerates((*messages.VolumeMember).GetVerified) < 0
 	// Waiting helps only if the members that can still be expected are enough to read the original.
 	return (unverified || storage.Unscanned(row, original.Offset)) && row.Tolerates(expected) >= 0
@@ -198,6 +209,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		if len(sources) == 0 {
 			continue
 		}
+		// The number must not be 0, which stands for no request in flight (onScanned).
 		s := &scan{request: ctx.Rand() | 1, from: from, since: now}
 		r.scans[row.Id] = s
 		source := sources[ctx.Rand()%uint64(len(sources))]
@@ -244,12 +256,15 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 		r.markScanned(ctx, s, m)
 	}
 	for _, rec := range records {
-		// TierAsked stays unset, because the tier may not be licensed.
+		// The file gets the tier of its volume. TierAsked, which marks a tier that a client has requested, stays unset,
+		// because the tier may not be licensed.
 		file := &messages.FileAttributes{
 			Tenant: rec.Tenant, Tier: row.Tier, SizeBytes: rec.Extent.ContentBytes(), Crc32C: rec.Crc32C,
 			Path: archive.LostPath(r.cfg.Generation, rec.Path, row.Id, rec.Extent.GetOffset(), rec.Part),
 			Meta: archive.LostMeta(rec.Path, rec.Part), Encryption: archive.LostEncryption(rec.Extent),
 		}
+		// With the record's former path (FoundFor) and its original (FoundCopyOf), the catalog recognizes content that
+		// it has already, and stores no second file for it.
 		r.storeFound(ctx, &messages.PutFile{
 			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path, FoundCopyOf: rec.CopyOf,
 		}, func(ctx *runtime.Context) {

@@ -23,8 +23,11 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 		}
 		switch {
 		case reply.GetFinished():
+		// The worker is unreachable, decommissioned or removed, or the disk has failed (scrubTargets). Waiting for it
+		// could keep the job from ever ending.
 		case w.State >= messages.WorkerState_UNREACHABLE:
 			found = append(found, w.Disk+" is offline or has failed; its copies are skipped")
+		// The log records no fault of this disk, so the job waits until it reports or a fault is logged.
 		case !w.Reporting:
 			waiting++
 			found = append(found, w.Disk+" has not reported to this master yet")
@@ -37,6 +40,8 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 		}
 	}
 	disks := uint64(len(j.work.Targets))
+	// total covers only the disks that have replied to this actor. After a restart it is lower than the row's total,
+	// which must not shrink.
 	j.totalBytes = max(j.totalBytes, total)
 	j.doneBytes = done
 	j.totalItems = max(j.totalItems, disks)
@@ -47,6 +52,7 @@ func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
 // stopScrub pauses the disks that still check copies. If the job is still active, the next master resumes them.
 func (j *job) stopScrub(ctx *runtime.Context) {
 	for _, w := range j.work.GetTargets() {
+		// This also runs when the job is cancelled. A disk scrubs by itself between two orders, so it must be told.
 		if reply := j.scrubbed[w.Disk]; reply != nil && !reply.Finished {
 			ctx.Request(j.diskActor(ctx, w.Disk), &messages.ScrubCopies{Header: j.header(), Job: j.id(), Pause: true})
 		}

@@ -32,6 +32,7 @@ func (r *Repair) changeCluster(
 }
 
 func (r *Repair) onChangeSettings(ctx *runtime.Context, to *actor.PID, m *messages.ChangeSettings) {
+	// AutoRebalanceAsked says that the request has named that setting, and not only kept its value.
 	set := &messages.SetSettings{Settings: m.Settings, IfVersion: m.IfVersion, AutoRebalanceAsked: m.AutoRebalanceAsked}
 	r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetSettings{SetSettings: set}},
 		func(ctx *runtime.Context, reply *messages.ChangeClusterReply) { ctx.Send(to, reply) })
@@ -49,6 +50,8 @@ func (r *Repair) onChangeTier(ctx *runtime.Context, to *actor.PID, m *messages.C
 	for _, j := range r.status.Jobs {
 		newest = max(newest, j.Id)
 	}
+	// CopiesAsked and DiskAsked say that the request has named several copies or a disk type, and not only kept the
+	// values of the row.
 	set := &messages.SetTier{Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked}
 	r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetTier{SetTier: set}},
 		func(ctx *runtime.Context, reply *messages.ChangeClusterReply) {

@@ -71,6 +71,7 @@ func (s *Supervisor) onRunJobs(ctx *runtime.Context, m *messages.RunJobs) {
 		}
 		ctx.Request(s.running[path], w)
 	}
+	// The planner lists every active job, so these have ended. The order is fixed to keep simulations reproducible.
 	for _, path := range slices.Sorted(maps.Keys(unlisted)) {
 		ctx.Stop(unlisted[path])
 	}

@@ -54,6 +54,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		i := (first + n) % len(disks)
 		disk := disks[i]
 		state := r.diskRows[i].State
+		// Any state but HEALTHY, even DEGRADED, postpones the sweep. A sweep in progress keeps its pages.
 		if state != messages.WorkerState_HEALTHY || !r.reached(disk) {
 			continue
 		}
@@ -67,6 +68,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 			// The rows of this round were requested after the last page had arrived, so they are newer than the
 			// reports.
 			pause := time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick
+			// True means that an unreadable volume needs a copy on this disk, and that its return was proposed.
 			if r.reconcileSweep(ctx, disk, s) {
 				pause = min(pause, orderAgain.Get(ctx)) // in case the proposal fails
 			}
@@ -120,6 +122,8 @@ func (r *Repair) verifiedOn(disk string) map[uint64]*messages.VolumeMember {
 
 // unlistedIn returns the volumes of which a sweep has found a copy that is no member.
 func (r *Repair) unlistedIn(disk string, s *sweep) map[uint64]bool {
+	// The plan adds no new member on a disk that has such a copy of an unreadable volume. The new copy would overwrite
+	// the old one, which the volume may need.
 	unlisted := make(map[uint64]bool)
 	for id := range s.reports {
 		if r.rows[id].MemberOn(disk) == nil {
@@ -130,6 +134,7 @@ func (r *Repair) unlistedIn(disk string, s *sweep) map[uint64]bool {
 }
 
 func (r *Repair) requestPage(ctx *runtime.Context, disk string, s *sweep, after uint64) {
+	// The number must not be 0, which stands for no page in flight.
 	s.request = ctx.Rand() | 1
 	s.requestedAt = ctx.Now()
 	m := &messages.ReportVolumes{Header: r.header(), After: after}
@@ -174,17 +179,22 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
+		// The volume was truncated after a loss, and this copy has bytes beyond its new end.
 		case replication.HasLostContent(r.cluster(), row, disk, report):
 			r.extend(ctx, disk, row, report.End)
 			needed = true
 		case r.adoptRecovered(ctx, disk, row, report, unknown):
 		case r.adopt(ctx, disk, row, m, report):
+		// The volume's id is one that this log has not used, or has skipped or quarantined. So it was not dropped, and
+		// may have content that is newer than the catalog. With true, drop quarantines the copy.
 		case row == nil && storage.MayBeData(r.cluster(), id):
 			r.drop(ctx, disk, id, report.ReplicaGen, true,
 				fmt.Sprintf("volume %d was never made here, as far as the catalog knows; the counter is at %d", id,
 					r.cluster().NextVolume))
+		// The volume was dropped, but this copy comes from lost log entries, and may have other content.
 		case row == nil && unknown:
 			r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
+		// The usual case: the disk has missed the order to delete the copy.
 		case row == nil:
 			r.dropUnchecked(ctx, disk, id, report.ReplicaGen, "its volume was dropped")
 		case row.State == messages.VolumeState_OPEN:
@@ -194,6 +204,7 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 			if r.seenElsewhere(row, disk, s.requestedAt) {
 				r.drop(ctx, disk, id, report.ReplicaGen, true, lostPart)
 			}
+		// The copy was a member once, and was replaced, for example while its disk was offline.
 		case m == nil:
 			if r.resolveUnlisted(ctx, disk, row, report) == replication.Adopt {
 				needed = true
@@ -201,6 +212,8 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
 			// Only a member that was verified before the sweep began can be judged. The report of any other may show a
 			// copy that was still being filled.
+			// The volume's only copy is intact but lacks committed bytes, as on a disk restored from a snapshot. It
+			// must not count as damaged, because compaction would then move its records.
 			if replication.Outdated(row, report) {
 				r.recordLoss(ctx, row, m, report.End)
 			} else if why := wrongCopy(row, m, report); why != "" {
@@ -232,6 +245,8 @@ func (r *Repair) seenElsewhere(row *messages.VolumeRow, disk string, before time
 	}) >= 0
 }
 
+// swept reports whether this master has finished a sweep of a disk, since the disk was last opened and before the given
+// time.
 func (r *Repair) swept(disk string, before time.Time) bool {
 	s := r.sweeps[disk]
 	return s != nil && !s.finishedAt.IsZero() && s.finishedAt.Before(before)
@@ -258,6 +273,7 @@ func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messag
 func (r *Repair) onDamaged(ctx *runtime.Context, m *messages.CopyDamaged) {
 	row := r.rows[m.Volume]
 	member := row.MemberOn(m.Disk)
+	// With another replica generation, the report is about an earlier copy on that disk, which was replaced.
 	if member == nil || member.ReplicaGen != m.ReplicaGen || member.Damaged || row.State == messages.VolumeState_OPEN {
 		return
 	}

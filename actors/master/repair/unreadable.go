@@ -33,6 +33,7 @@ func (r *Repair) onFileUnread(ctx *runtime.Context, m *messages.FileUnread) {
 		m.Version,
 		strings.ToValidUTF8(m.Path[:min(len(m.Path), maxNamedBytes)], "") + " of tenant " + m.Tenant, ctx.Now(),
 	}
+	// The compactor knows no path for an extent that belongs to a piece of a large file.
 	if m.Path == "" {
 		found.name = "a piece of a large file; " +
 			"'tiercel cluster replication files --state damaged' lists the files in question"
@@ -58,6 +59,7 @@ func (r *Repair) unreadIn(volume uint64) (lines []string) {
 	return lines
 }
 
+// forgetUnread drops the files that were not reported again, and the lists of volumes that no longer exist.
 func (r *Repair) forgetUnread(now time.Time) {
 	for volume, list := range r.unread {
 		list = slices.DeleteFunc(list, func(u unreadFile) bool { return now.Sub(u.at) > unreadFor })

@@ -38,6 +38,8 @@ func (r *Repair) spaceWarnings(drains []replication.JobKey) []string {
 	if len(disks) == 0 {
 		return nil
 	}
+	// A drain needs the same space elsewhere as the loss of its disks. The other effects of a loss do not apply,
+	// because a drain copies the content first.
 	return slices.DeleteFunc(r.whatIf(whatif.Loss{Disks: disks}).Reasons,
 		func(why string) bool { return !strings.HasPrefix(why, whatif.TooLittleSpace) })
 }
@@ -49,6 +51,7 @@ func (r *Repair) onRemove(ctx *runtime.Context, to *actor.PID, m *messages.Remov
 	answer := func(ctx *runtime.Context, err error) {
 		ctx.Send(to, &messages.RemoveNodeReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})
 	}
+	// This code runs on the master. One of its disks may be removed, but not the node itself.
 	if m.Disk == "" && m.Node == string(ctx.Runtime().Node()) {
 		answer(ctx, model.Errorf(model.CodeConflict, op, "%s is the master; promote another worker first", m.Node))
 		return
@@ -83,6 +86,8 @@ func (r *Repair) checkRemoval(in whatif.Input, m *messages.RemoveNode) error {
 		return model.Errorf(model.CodeConflict, "remove disk", "%s works and has content, whose other copies may be "+
 			"damaged; drain it first", m.Disk).With(model.DetailReason, model.ReasonNotDrained)
 	}
+	// --force accepts the loss of content, and --risk-quorum that of the quorum. Below model.Version02 a gateway may
+	// run an older program, which passes on only --force, so that counts for both.
 	flag := "--risk-quorum"
 	accepted := m.RiskQuorum
 	if r.cluster().GetClusterVersion() < model.Version02 { // gateways omit RiskQuorum
