@@ -46,6 +46,8 @@ func (m *Member) checkAddress(ctx *runtime.Context) {
 			m.cfg.Warn(nil)
 		}
 	}
+	// The runtime drops a request that names another node, and remembers its sender. With a port that the system has
+	// chosen, such a request is a coincidence and shows no mistake.
 	if caller := ctx.TakeMisdirected(); caller != "" && !m.cfg.RandomPort {
 		g := m.newGreeting(ctx)
 		g.Header.Request = addressRequest
@@ -57,6 +59,8 @@ func (m *Member) checkAddress(ctx *runtime.Context) {
 
 // onCallerRoster asks a caller of another cluster about the node that its roster has at this address.
 func (m *Member) onCallerRoster(ctx *runtime.Context, r *messages.GreetReply) {
+	// Boot echoes the greeting, so another value means a reply to an earlier process. A caller of this node's own
+	// cluster only has an outdated address, which is no conflict.
 	if r.Boot != m.cfg.Boot || !m.fromOtherCluster(r) {
 		return
 	}
@@ -97,6 +101,8 @@ func (m *Member) onOwnStatus(ctx *runtime.Context, s *messages.ClusterStatusRepl
 	if c.node == "" || s.Error != nil || s.Cluster == nil {
 		return // the next misdirected request starts the check again
 	}
+	// Only a node that is alone in a cluster that it has created itself, and that is new or has no files, counts as a
+	// mistake. Otherwise any caller could stop an established cluster.
 	self := bootstrap.Node{
 		Joins: len(m.cfg.Join) > 0, Generation: id.Generation, Workers: len(s.Workers),
 		HasData: slices.ContainsFunc(s.Totals, func(t *messages.TenantRow) bool { return t.Files+t.UsedBytes > 0 }),

@@ -20,6 +20,7 @@ func (m *Member) adoptIfNewer(ctx *runtime.Context, generation uint64, fork stri
 	if generation <= m.cfg.Identity().Generation {
 		return false
 	}
+	// The write for this generation, or a higher one, is in flight. Messages stay ignored until it is durable.
 	if m.adoptingGeneration >= generation {
 		return true
 	}
@@ -32,7 +33,10 @@ func (m *Member) adoptIfNewer(ctx *runtime.Context, generation uint64, fork stri
 			err = update(func(n *datadir.NodeFile) {
 				switch {
 				case holder:
+					// The node keeps its own generation, to which its log belongs. The record forbids the next start,
+					// too.
 					n.Supersede(generation, fork)
+				// Offloaded writes run in any order, so one for a higher generation may have finished first.
 				case generation > n.Generation:
 					n.Generation = generation
 					n.Fork = fork

@@ -148,11 +148,14 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 	case *messages.Padding:
 		ctx.Reply(&messages.PaddingReply{Header: messages.ReplyHeader(msg.Header)})
 	case *messages.PaddingReply:
+		// A link test measures how long Padding takes to reach a peer. It ends with the reply (true), or with its
+		// timeout (false).
 		m.endLinkTest(ctx, msg.Header.GetRequest(), true)
 	case linkTestDue:
 		m.endLinkTest(ctx, msg.request, false)
 	case *messages.Progress:
 		m.onProgress(msg)
+	// This reply and the next are steps of the check for a second cluster at this address (address.go).
 	case *messages.ListWorkersReply:
 		m.onExpectedWorker(ctx, msg)
 	case *messages.ClusterStatusReply:
@@ -244,6 +247,8 @@ func (m *Member) recordPeers(ctx *runtime.Context, peers []*messages.Peer) {
 	for _, p := range peers {
 		logged := m.rosterSync.roster.Put(p)
 		m.recordPeer(ctx, p.Node, p.Address, p.Incarnation, p.RaftId)
+		// If this node has heard a later process than the one in the roster, the log is still behind, and the node
+		// stays moved.
 		if known := m.peers[p.Node]; logged && known != nil && known.incarnation <= p.Incarnation {
 			delete(m.moved, p.Node)
 		}

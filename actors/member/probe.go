@@ -41,6 +41,8 @@ func (m *Member) probe(ctx *runtime.Context) {
 	if m.master.GetNode() == self {
 		skip = nil
 	}
+	// Reached lists the silent workers that still answer this node. From it the master tells a worker that is only cut
+	// off from the master from a dead one. Waiting makes it suspect a slow link.
 	report := &messages.NetworkReport{
 		Node: self, Reached: p.prober.Reached(silent), Waiting: waiting,
 		Problems: slices.Concat(p.prober.Problems(skip), p.backlogs.Update(sent, ctx.Now())),
@@ -52,6 +54,7 @@ func (m *Member) probe(ctx *runtime.Context) {
 	}
 	p.reported = found
 
+	// A round probes a few peers in turn. Silent peers and those with an overdue message are also probed out of turn.
 	for _, node := range p.prober.Round(self, nodes, slices.Concat(silent, waiting)) {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath),
 			&messages.AreYouThere{Header: &messages.Header{Request: m.probeNumber(ctx)}})

@@ -57,6 +57,7 @@ func (m *Member) applyRoster(ctx *runtime.Context, r *messages.MasterReady) {
 // catchUp requests missed changes of the roster, one request at a time.
 func (m *Member) catchUp(ctx *runtime.Context) {
 	p := &m.rosterSync
+	// Nothing is missing, or a request is in flight. After one interval of the master, that counts as lost.
 	if p.known >= p.newest || (p.requestID != 0 && ctx.Now().Sub(p.requestedAt) < m.cfg.MasterInterval) {
 		return
 	}
@@ -75,6 +76,7 @@ func (m *Member) catchUp(ctx *runtime.Context) {
 // requestRoster requests the changes after the last known one from a node.
 func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 	p := &m.rosterSync
+	// An odd number is neither 0, which stands for no request, nor addressRequest.
 	p.requestID = ctx.Rand() | 1
 	p.requestedAt = ctx.Now()
 	g := m.newGreeting(ctx)
@@ -85,6 +87,7 @@ func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 // pickPeer returns the node to request changes from: any peer, and sometimes the master.
 func (m *Member) pickPeer(ctx *runtime.Context) string {
 	master := m.master.GetNode()
+	// The first attempt never goes to the master, because many nodes may have missed the same change.
 	if p := &m.rosterSync; p.emptyReplies > maxEmptyReplies || (p.emptyReplies > 1 && ctx.Rand()%masterShare == 0) {
 		return master
 	}
@@ -109,6 +112,7 @@ func (m *Member) onRosterReply(ctx *runtime.Context, r *messages.GreetReply) {
 	if p.requestID == 0 || r.Header.GetRequest() != p.requestID {
 		return
 	}
+	// requestID stays set in this case, so catchUp waits for an interval before it sends the next request.
 	if r.Roster <= p.known {
 		return // it has nothing new; another node is asked after the next announcement
 	}

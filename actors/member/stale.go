@@ -16,9 +16,9 @@ import (
 // failed.
 type staleNoted struct{ reason, err error }
 
-// noteStale records in node.yaml that this directory was refused as a copy or an old backup, and ends the process. Each
-// start increases the start count: without the record, a supervisor that keeps restarting the node would soon make the
-// copy look newer than the original.
+// noteStale records in node.yaml that this directory was refused as a copy or an old backup, and ends the process.
+// times is the start count of the original. Each start increases the start count: without the record, a supervisor that
+// keeps restarting the node would soon make the copy look newer than the original.
 func (m *Member) noteStale(ctx *runtime.Context, times uint64, reason error) {
 	update := m.cfg.UpdateNode
 	ctx.Offload(func() any {
@@ -60,7 +60,9 @@ func (m *Member) restartIfRestored(ctx *runtime.Context, refusal error) bool {
 	ctx.Offload(func() any {
 		err := update(func(n *datadir.NodeFile) {
 			n.Incarnation = max(n.Incarnation, above)
-			// The log may have lost entries and votes. The next log actor learns that from this field.
+			// HeldLog means that this node was a member of the log, which may then have lost entries and votes. The
+			// next log actor learns that from RestoredDisk. A node that only stores volumes needs no more than the
+			// higher count.
 			if n.HeldLog {
 				n.RestoredDisk = e.Message
 			}
@@ -79,6 +81,7 @@ func (m *Member) explainReturn(r *messages.GreetReply, refusal error) error {
 	switch {
 	case !id.Returning() || model.CodeOf(refusal) != model.CodeConflict, model.ReasonOf(refusal) == model.ReasonRemoved:
 		return refusal
+	// DisksOf is the cluster that is recorded on that disk.
 	case r.ClusterId != string(id.DisksOf):
 		return model.Errorf(model.CodeConflict, "join", "a disk of this node belongs to another cluster, %s, and "+
 			"--join leads to %s. Correct --join or --disk, or erase the disk", id.DisksOf, r.ClusterId)

@@ -72,6 +72,7 @@ func (m *Member) warnWaiting(ctx *runtime.Context, now time.Time) {
 		return
 	}
 	waited := now.Sub(w.since).Round(time.Second)
+	// The next warning comes after as long again as this node has waited.
 	w.warnAt = now.Add(waited)
 	ctx.Log().Warn("this node waits to be admitted to a cluster", "reason", reason, "waited", waited)
 }
@@ -91,6 +92,8 @@ func (m *Member) waitsFor(own string) string {
 	}
 	reason := fmt.Sprintf("this node waits for a cluster, and no node answers. "+
 		"Check that nodes run at %v, and that they can connect to %s", m.contacts, own)
+	// A node that finds itself in --join may be one of a new cluster. Any other was started to join an existing one,
+	// and the advice could make its operator create a second cluster.
 	if slices.Contains(m.cfg.Join, own) {
 		reason += "; " + runInit
 	}

@@ -89,6 +89,7 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 }
 
 func (n *Node) onCall(ctx *runtime.Context, m *messages.CallNode) {
+	// This node offers no services. The caller gets no reply, and times out.
 	if n.cfg.StartCall == nil {
 		return
 	}
@@ -121,6 +122,8 @@ func spawn(ctx *runtime.Context, children []Child) {
 // node no longer leads.
 func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged) {
 	n.wanted = 0
+	// Until an entry of its own term is applied, a new leader's catalog may lack entries that earlier leaders have
+	// committed, and the master would decide on outdated rows.
 	if m.Leading && m.OwnTermApplied {
 		n.wanted = m.Term
 		n.election = m.Election

@@ -49,6 +49,8 @@ func (l *Log) onReadLog(ctx *runtime.Context, m *messages.ReadLog) {
 // onWantSnapshot makes the catalog take a snapshot. All actors that have asked for one are told together when it is
 // there.
 func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
+	// No snapshot can cover an index that is not committed. Without this check, each repetition of such a request could
+	// start another snapshot.
 	if l.node == nil || m.Index > l.committed { // the index may come from a client
 		return // the sender repeats its request
 	}
@@ -62,6 +64,7 @@ func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
 	}
 	// A snapshot in progress may have started too early for this request. In that case the sender retries.
 	if !l.snapshotting {
+		// wanted makes maybeSnapshot start one although the log has not grown enough.
 		l.storage.wanted = true
 		l.maybeSnapshot(ctx)
 	}

@@ -19,6 +19,8 @@ import (
 //
 // These messages carry only a durable term. They commit no entry and confirm no read.
 func (l *Log) keepContact(ctx *runtime.Context) {
+	// Without an append in flight, Raft sends its own messages. With newTerm, this append is what makes the term
+	// durable, so no message may carry that term yet.
 	if !l.diskBusy || l.ready == nil || l.ready.newTerm {
 		return
 	}
@@ -56,7 +58,9 @@ func (l *Log) syncing(ctx *runtime.Context) bool {
 	return r != nil && r.contactAt.After(r.since) && ctx.Now().Sub(r.contactAt) < l.cfg.Tick
 }
 
-// onPeerSyncing counts the busy disk of a voter or the standby as progress, unless this node waits for its own disk.
+// onPeerSyncing counts the busy disk of a voter or the standby as progress. Other learners do not count, because no
+// request waits for them; the peers of a sole voter are its standbys. While this node waits for its own disk, only
+// keepContact reports progress, so that a working peer cannot hide a hung disk here.
 func (l *Log) onPeerSyncing(ctx *runtime.Context, id uint64) {
 	if l.ready == nil && (logconf.Voter(l.conf, id) || l.isSoleVoter()) {
 		l.reportBusy(ctx)

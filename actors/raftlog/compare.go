@@ -14,7 +14,8 @@ import (
 )
 
 // interceptOverlap checks a leader's message against the entries that are committed here. It returns true if Raft must
-// not get the message.
+// not get the message. Raft confirms everything up to its commit index without comparing it, because it assumes that
+// every leader has all committed entries. That is false if voters with restored disks have elected the leader.
 func (l *Log) interceptOverlap(ctx *runtime.Context, frame *messages.RaftMessages, m *raftpb.Message) bool {
 	if l.overlapsPendingCommit(m) {
 		return true // the leader repeats its message
@@ -41,7 +42,8 @@ func (l *Log) interceptOverlap(ctx *runtime.Context, frame *messages.RaftMessage
 }
 
 // overlapsPendingCommit reports whether a new leader's message begins below Raft's commit index while that is ahead of
-// l.committed. The entries between the two cannot be compared yet, and Raft would confirm them.
+// l.committed, which advances only over durable entries. The entries between the two cannot be compared yet, and Raft
+// would confirm them.
 func (l *Log) overlapsPendingCommit(m *raftpb.Message) bool {
 	first := m.GetIndex() + 1
 	if m.GetType() == raftpb.MessageType_MsgSnap {
@@ -79,6 +81,7 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 // onLeaderStatus gives up the log with the answer to compareSnapshot. The request number is the snapshot's index.
 func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
 	snapshot := m.Header.GetRequest()
+	// This is "" unless a leader's snapshot still contradicts this log, and that leader can spare this node.
 	leader := l.history.ReleasedBy()
 	// A catalog that has not applied the snapshot's entries may not know the term in which the logs part.
 	if leader == "" || m.Applied < snapshot || len(m.Answers) != 1 {
@@ -95,6 +98,7 @@ func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
 
 // answerLeader replies to a leader's entries in place of Raft, once the leader's term is durable here.
 func (l *Log) answerLeader(ctx *runtime.Context, m, reply *raftpb.Message) {
+	// l.state is set when a Ready begins, so its term may not be durable while one is pending.
 	if l.state.GetTerm() != m.GetTerm() || l.ready != nil {
 		return // the leader repeats its message
 	}

@@ -60,6 +60,7 @@ func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
 // catalog from memory. If the catalog lacks earlier ones, deliverFromDisk delivers them all. It is called before and
 // after the append of a Ready, and skips the entries that it has seen.
 func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
+	// The catalog has reported its position (attached), and has been sent everything before these entries.
 	direct := l.attached && l.delivered == l.committed
 	before := l.committed
 	out := make([]*messages.LogEntry, 0, len(entries))
@@ -73,12 +74,15 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 			l.commitTimes.record(ctx.Now(), l.contactWindow(), index)
 		}
 		l.committed = index
+		// This log agrees with a leader again, so it need not be given up because an earlier one has contradicted it.
 		l.history.CommitAdvanced()
 		l.changeVoters(ctx, e)
 		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
+			// This is the first committed entry of this leader's term. It serves reads once the catalog has applied it.
 			l.ownTermIndex = index
 		}
-		// The queue follows the order of the log, so it must advance even if the entry is not delivered from memory.
+		// encodedPuts has commands that this leader has proposed, so that the catalog need not decode them again. That
+		// queue follows the order of the log, so it must advance even if the entry is not delivered from memory.
 		decoded := l.encodedPuts.take(e.Data)
 		if direct && index == l.delivered+uint64(len(out))+1 {
 			out = append(out, &messages.LogEntry{
@@ -99,6 +103,7 @@ type entriesRead struct {
 // deliverFromDisk sends a catalog that is behind, for example after a restart, the entries from the write-ahead log, in
 // bounded pieces.
 func (l *Log) deliverFromDisk(ctx *runtime.Context) {
+	// Nothing is read while the catalog fetches the leader's snapshot, which is about to replace these entries.
 	if !l.attached || l.readingForCatalog || l.node == nil || l.delivered >= l.committed || l.window.full(ctx) ||
 		l.incomingSnapshot != nil {
 		return

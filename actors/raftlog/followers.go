@@ -12,7 +12,8 @@ import (
 	"tiercel/store/wal"
 )
 
-// Limits for followers that are behind the entries in memory.
+// Limits for followers that are behind the entries in memory. A piece is a run of entries that was read from disk for
+// them. For such a follower, the log keeps at most retainDistances times the bytes between two snapshots.
 const (
 	maxPieces       = 8  // in memory; a follower needs one at a time
 	pieceDivisor    = 16 // a piece has this fraction of Config.MemoryBytes
@@ -32,6 +33,7 @@ func (l *Log) prefetch(ctx *runtime.Context) {
 	w := l.wal
 	switch {
 	case l.node == nil || l.prefetching:
+	// The log opens without reading its older segments. Their terms are loaded when they are first needed.
 	case s.missedTerms:
 		l.prefetching = true
 		ctx.Offload(func() any { return &prefetched{err: w.LoadTerms()} })
@@ -95,6 +97,7 @@ func (l *Log) retainForFollowers(ctx *runtime.Context, below uint64) uint64 {
 		return below
 	}
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		// A follower that is fetching a snapshot will need the entries after that snapshot's index.
 		has := max(p.Match, l.peers.fetching[id])
 		// Nothing is kept for a follower whose next entry is gone already, or that is silent. The limit on bytes keeps
 		// a slow follower from filling this node's disk.

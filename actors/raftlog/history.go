@@ -22,6 +22,8 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
 		Node: string(ctx.Runtime().Node()), Lagging: l.catalogLags(), Syncing: l.syncing(ctx),
 	}
+	// The last argument says that another node leads. Such a follower reports its commit index only to members that it
+	// has heard, because a report would hide what they remember of its log from before its start.
 	l.history.Describe(m, l.ownLog(), !l.leading && l.leader != raft.None)
 	if l.leading {
 		m.Leads = true
@@ -38,7 +40,7 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 }
 
 // transferLeadIfRestored transfers leadership to another voter if the disk of this node was restored. This node can
-// only give up its log when another leader allows it.
+// only give up its log when another leader allows it. history.Restored is the evidence of the restore, or "".
 func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 	if l.history.Restored() == "" {
 		return
@@ -49,6 +51,8 @@ func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 		l.noteRestored(ctx)
 	}
 	best := l.successor(ctx)
+	// Resign is false while there is no successor, while the other voters are no quorum without this node, and for a
+	// while after the previous attempt.
 	if !l.history.Resign(best, l.committed, l.conf, l.progress(ctx), ctx.Now()) {
 		return
 	}
@@ -81,7 +85,8 @@ func (l *Log) ownLog() logconf.Own {
 	}
 }
 
-// electable reports whether this node may campaign.
+// electable reports whether this node may campaign. It must not for a while after it has found its disk restored, nor
+// if its log ends before an entry that another member knows to be committed.
 func (l *Log) electable(now time.Time) bool { return l.history.Supports(l.ownLog().End(), now) }
 
 // sendHello asks the other members what they know, as long as there is no leader. So a node learns that it has lost
@@ -109,10 +114,13 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 }
 
 // learnFrom records what another member knows of the log. It returns false if this node must not act on the message's
-// content, because its own log has lost entries.
+// content, because its own log has lost entries. The node then asks the leader to release it, and gives up its log once
+// that is allowed. If that takes too long, it forces an election.
 func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 	own := l.ownLog()
 	now := ctx.Now()
+	// Learn finds a loss that a leader has repaired since this node started. Check, below, finds entries that are still
+	// missing. Either way the disk may have forgotten votes, too.
 	if l.history.Learn(m, own, l.conf) {
 		ctx.Log().Warn(
 			"the log of this node lacked entries that it once had; was its disk restored from an older state?",

@@ -65,6 +65,8 @@ func (l *Log) reportStalls(ctx *runtime.Context) {
 	progress := l.progress(ctx)
 	for _, id := range l.conf.Voters {
 		p := progress[id]
+		// A working voter is in contact, and has every entry that was committed a contactWindow ago. p is nil on a node
+		// that does not lead.
 		if p == nil || durability.WorkingVoter(p) {
 			continue
 		}

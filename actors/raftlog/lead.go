@@ -14,6 +14,7 @@ import (
 
 // updateLeader tracks the current leader. A new leader holds back reads until an entry from its term is applied.
 func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
+	// Raft sets the SoftState of a Ready only if the leader or this node's role has changed.
 	if s == nil {
 		return
 	}
@@ -26,7 +27,9 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 		return
 	}
 	if leading && !l.leading {
-		// A quorum has just voted for this node, so all voters count as heard now.
+		// Elected forgets which members wanted to give up their logs; those that still do will say so again. A quorum
+		// has just voted for this node, so all voters count as heard now. Otherwise it could count as cut off
+		// immediately.
 		l.history.Elected()
 		for _, id := range slices.Concat(l.conf.GetVoters(), l.conf.GetVotersOutgoing()) {
 			l.peers.lastSeen[id] = ctx.Now()
@@ -35,6 +38,8 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	l.leader = s.Lead
 	l.term = term
 	l.leading = leading
+	// The rest belongs to one term of leadership: its first entry, the commands that it has proposed, the entries that
+	// it has read for followers, and the snapshots that they were fetching.
 	l.ownTermIndex = 0
 	l.ownTermApplied = false
 	l.encodedPuts = nil
@@ -82,13 +87,14 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 		return // meant for this actor before its restart; the catalog reports its position again
 	}
 	l.applied = m.Applied
-	// While a rebuild is pending, a confirmation comes from the old index, and does not show that the rebuild has
-	// helped.
+	// rebuilds counts the attempts to rebuild the catalog's index since it last applied an entry. While one is pending,
+	// attached is false. A confirmation then comes from the old index, and does not show that the rebuild has helped.
 	if l.attached {
 		l.rebuilds = 0
 	}
 	if l.leading && !l.ownTermApplied && l.ownTermIndex != 0 && l.applied >= l.ownTermIndex {
 		l.ownTermApplied = true
+		// This records the cause and the duration of the election, which the announcement below reports.
 		l.succession.win(l.term, ctx.Now())
 		held := l.heldReads
 		l.heldReads = nil

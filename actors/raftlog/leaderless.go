@@ -55,8 +55,10 @@ func (l *Log) reportLeaderless(ctx *runtime.Context) {
 func (l *Log) hasNoLeader(now time.Time) bool {
 	switch {
 	case logconf.Voter(l.conf, l.cfg.RaftID):
+		// cutOff means that this node still leads for Raft, but hears no quorum, and so serves nothing.
 		return l.leader == raft.None || l.silence.cutOff
 	case l.isStandby():
+		// A learner never campaigns, so Raft keeps naming a leader that is gone. Only the silence shows it.
 		return now.Sub(l.silence.leaderSeenAt) >= silentIntervals*l.heartbeatInterval()
 	}
 	return false
@@ -75,6 +77,7 @@ func (l *Log) leaderlessWindow() time.Duration {
 // leaderlessReason returns what keeps the voters from electing a leader, for people. It returns "" if nothing does:
 // enough voters are in contact, and they do not wait for a committed entry that none of them has.
 func (l *Log) leaderlessReason(now time.Time) string {
+	// After its start, a sole voter waits for its standby, which may have entries that its own log has lost.
 	if l.loneVoter.Waiting() {
 		return l.loneVoter.Reason(l.conf, l.peers.nodes)
 	}
@@ -86,6 +89,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 		return id == l.cfg.RaftID || now.Sub(l.peers.lastSeen[id]) < l.leaderlessWindow()
 	}
 	if logconf.Quorum(l.conf, heard) {
+		// With a quorum in contact, the only known obstacle is a committed entry that restored disks have lost.
 		return l.history.AwaitReason()
 	}
 	var missing []string

@@ -27,8 +27,8 @@ func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 	if l.loneVoter.Waiting() {
 		return true
 	}
-	// If the log still ends before its log mark, acknowledged entries are lost. A master with that log would discard
-	// their content, which a recovery can save.
+	// The log mark is a file outside the log that says how far the log was durable. If the log still ends before it,
+	// acknowledged entries are lost. A master with that log would discard their content, which a recovery can save.
 	if err := l.loneVoter.CheckEnd(l.ownLog().Last); err != nil {
 		ctx.Runtime().Halt(err)
 		return true
@@ -38,6 +38,7 @@ func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 			"If the disk of this node was restored from an older state, changes that only the standby has will be "+
 			"quarantined there", "silent", silent)
 	}
+	// A restored disk may have forgotten terms in which this node has led. Skip those that may have been used.
 	l.raiseTerm(ctx)
 	if err := l.node.Campaign(); err != nil {
 		ctx.Log().Warn("this node cannot campaign; it tries again", "error", err)
@@ -55,11 +56,13 @@ func (l *Log) continueCatchUp(ctx *runtime.Context) {
 
 // sendMissing adds to a reply the entries that a lone voter lacks, in the form in which a leader would send them.
 func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessages) {
+	// Alone marks the answer to this request. The voter's wait for this learner does not end with an ordinary frame.
 	reply.Alone = true
 	lacks, contradicts := restored.Missing(req, l.ownLog())
 	if !lacks {
 		return
 	}
+	// This log has another term at the voter's last entry, so no entries of it can continue the voter's log.
 	if contradicts {
 		ctx.Log().Error("the logs of the only voter and of its standby contradict each other; "+
 			"'tiercel takeover' keeps one log and quarantines the other",

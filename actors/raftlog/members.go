@@ -26,6 +26,8 @@ func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 	l.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		out[id] = &messages.LogProgress{
 			RaftId: id, Match: p.Match, Learner: kind == raft.ProgressTypeLearner, RecentlyActive: l.inContact(ctx, id),
+			// In a state other than StateReplicate, Raft is still probing where the member's log matches, or is sending
+			// it a snapshot.
 			CaughtUp: (p.Match+caughtUpEntries.Get(ctx) >= l.committed && p.State == tracker.StateReplicate) ||
 				id == l.cfg.RaftID,
 			Behind: p.Match < due && id != l.cfg.RaftID,
@@ -54,9 +56,11 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 		return err
 	}
 	change := logconf.Change(l.conf, m.Voters, m.Learners)
+	// The configuration is already as requested, so a repeated request succeeds.
 	if change == nil {
 		return nil
 	}
+	// Raft would replace a second change by an empty entry, and return no error.
 	if l.changePending() || logconf.Joint(l.conf) {
 		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is in progress")
 	}
@@ -116,7 +120,8 @@ func (l *Log) onTransfer(ctx *runtime.Context, m *messages.TransferLeadership) {
 	l.advanceAll(ctx)
 }
 
-// successor returns the best candidate among the other voters that could lead now, or 0.
+// successor returns the best candidate among the other voters that could lead now, or 0. The master ranks the
+// candidates; a lower rank is better, and a voter without one comes last. The conditions are those of transfer.
 func (l *Log) successor(ctx *runtime.Context) (best uint64) {
 	progress := l.progress(ctx)
 	rank := func(id uint64) uint32 {

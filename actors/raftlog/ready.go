@@ -124,6 +124,8 @@ func (l *Log) persist(ctx *runtime.Context) {
 		if newTerm && mayShorten(w, received, entries) {
 			// The term is durable before any entry is discarded. A log that has lost confirmed entries within one term
 			// looks like a restored disk.
+			// The Ready's own commit index may cover entries that this log does not have yet, or has from another term.
+			// So this record keeps the previous one.
 			term := &wal.HardState{Term: state.Term, Vote: state.Vote, Commit: committed}
 			if err := w.Append(term, nil, true); err != nil {
 				return &persisted{err: err}
@@ -144,9 +146,12 @@ func (l *Log) persist(ctx *runtime.Context) {
 			_ = mark(raftID, w.Last()) // a full disk must not stop the log; the next append tries again
 		}
 		if err == nil && w.Last() > 0 && !identity().HeldLog {
-			// This must be durable before anything is confirmed to other members.
+			// HeldLog keeps a node whose log is lost from voting again under its Raft id. It must be durable before
+			// anything is confirmed to other members.
 			err = noteHeldLog(update)
 		}
+		// The log is truncated in reliance on the snapshots, so each append checks that nobody has deleted the newest
+		// one. The check is here because it reads the disk.
 		return &persisted{err: err, snapshotGone: err == nil && newest > 0 && snapshot.Gone(fs, newest)}
 	})
 }
@@ -175,6 +180,7 @@ func holds(w *wal.Log, snapshot *raftpb.SnapshotMetadata) bool {
 func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 	l.diskBusy = false
 	if m.err != nil {
+		// CodeClusterFull means that this disk has no space. After any other error its content is unknown.
 		if model.CodeOf(m.err) != model.CodeClusterFull {
 			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "write log",
 				"the log could not be made durable, so this node stops: %w", m.err))
@@ -198,6 +204,7 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 		l.bytesSinceSnap += int64(len(l.ready.entries[i].Data)) + entryOverheadBytes
 	}
 	l.advance(ctx)
+	// A sole voter that is fetching lost entries from its standby can now request the next ones.
 	l.continueCatchUp(ctx)
 	l.advanceAll(ctx)
 }
@@ -258,6 +265,7 @@ func (l *Log) changeVoters(ctx *runtime.Context, e *raftpb.Entry) {
 	if l.cfg.Takeover.At == 0 || e.GetIndex() > l.cfg.Takeover.At {
 		l.node.ApplyConfChange(change)
 	}
+	// From now on, followers must get a snapshot that includes this change.
 	l.storage.confIndex = e.GetIndex()
 	ctx.Log().Info("the voters changed", "voters", l.conf.Voters, "outgoing", l.conf.VotersOutgoing,
 		"learners", l.conf.Learners)

@@ -21,6 +21,7 @@ type truncated struct{ err error }
 // maybeSnapshot makes the catalog take a snapshot if the log has grown enough, or if a follower needs a newer one. It
 // hurries a running snapshot if a follower waits, or if the log that a restart must apply grows too long.
 func (l *Log) maybeSnapshot(ctx *runtime.Context) {
+	// bytesSinceSnap counts from the beginning of the running snapshot, if there is one.
 	urgent := l.storage.wanted || l.bytesSinceSnap >= l.snapshotEvery()/hurryDivisor
 	if l.snapshotting && !l.snapshotHurried && urgent {
 		l.snapshotHurried = true
@@ -111,6 +112,7 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	}
 	below := l.retainForFollowers(ctx, l.snapshotIndex)
 	l.snapshotIndex = m.Index
+	// storage.newest is the snapshot that Raft offers to followers. A newer one may have come from the leader.
 	if m.Index > l.storage.newest.GetIndex() {
 		l.storage.newest = &raftpb.SnapshotMetadata{ConfState: conf, Index: &m.Index, Term: &m.Term}
 	}
@@ -166,6 +168,7 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 		l.installFailed(ctx, err)
 		return
 	}
+	// The catalog is now ahead of the log. l.committed follows when Raft has accepted the snapshot and it is stored.
 	l.applied = max(l.applied, m.Index)
 	l.delivered = max(l.delivered, m.Index)
 	l.snapshotIndex = m.Index
@@ -189,6 +192,7 @@ func (l *Log) finishInstall() {
 
 func (l *Log) installFailed(ctx *runtime.Context, err error) {
 	in := l.incomingSnapshot
+	// Nothing is being fetched, or the catalog has the snapshot already and only Raft has yet to get it.
 	if in == nil || l.incomingInstalled {
 		return
 	}
@@ -207,6 +211,8 @@ func (l *Log) onSnapshotRefused(ctx *runtime.Context, m *messages.SnapshotRefuse
 		return
 	}
 	switch err := m.Error.Err("install snapshot"); {
+	// Without an error, the follower only wants the offer repeated (compareSnapshot). An older snapshot is not offered
+	// again anyway.
 	case err == nil || m.Index != l.storage.newest.GetIndex():
 	case model.CodeOf(err) == model.CodeCorrupt:
 		l.replaceSnapshot(ctx, "a follower found the newest snapshot damaged", "error", err)

@@ -33,6 +33,8 @@ func (l *Log) sendStandby(ctx *runtime.Context) {
 // lead knows nothing about other logs, so it confirms nothing. Neither does a new leader until it has applied the
 // entries of earlier terms, which may remove a standby.
 func (l *Log) currentStandby(ctx *runtime.Context) standbyState {
+	// If this node does not lead, isStandby is true with a match of 0, so that no commit passes. False would tell the
+	// coordinator that nothing has to wait.
 	now := standbyState{isStandby: !l.leading || logconf.HasStandby(l.conf)}
 	if l.leading && l.ownTermApplied && now.isStandby {
 		// A standby that is being replaced confirms no more writes. That must not expire while its removal can still be

@@ -39,7 +39,8 @@ func (s *storage) firstInMemory() uint64 {
 	return first
 }
 
-// FirstIndex implements raft.Storage. It leaves out the older segments whose terms are not loaded.
+// FirstIndex implements raft.Storage. It leaves out the older segments whose terms are not loaded. Raft needs the term
+// of the entry before the first, so the result is one above the oldest entry with a known term.
 func (s *storage) FirstIndex() (uint64, error) {
 	from, _ := s.wal.TermsFrom()
 	return min(s.firstInMemory(), max(from, s.unreadable)+1), nil
@@ -133,10 +134,13 @@ func (s *storage) trim(limit int, applied uint64) {
 // Snapshot implements raft.Storage. It returns an error if the log may still have the entries that the follower needs,
 // or if the follower could not continue from the newest snapshot.
 func (s *storage) Snapshot() (*raftpb.Snapshot, error) {
+	// Raft may want a snapshot only because FirstIndex hides the segments whose terms are not loaded.
 	if s.awaitsTerms(0) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	first, _ := s.FirstIndex()
+	// There is no snapshot, or the log no longer continues it, or it predates the newest change of the members. wanted
+	// makes the actor take a new one, and Raft asks again.
 	if s.newest.GetIndex() == 0 || s.newest.GetIndex()+1 < first || s.newest.GetIndex() < s.confIndex {
 		s.wanted = true
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
