@@ -77,6 +77,7 @@ func (c *Context) bulk(to, sender *actor.PID, msg proto.Message) {
 	c.trace(to, msg, sender != nil)
 	switch {
 	case to == nil:
+	// A local actor needs no transport. A sender is given only by RequestBulk.
 	case to.Address == c.Self().Address && sender != nil:
 		c.inner.Request(to, msg)
 	case to.Address == c.Self().Address:
@@ -90,6 +91,7 @@ func (c *Context) bulk(to, sender *actor.PID, msg proto.Message) {
 // name is taken. A stopped child keeps its name until its *actor.Terminated arrives here. An actor that is stopping or
 // restarting starts nothing, because protoactor would wait for that child for ever.
 func (c *Context) Spawn(name string, p Producer, opts ...SpawnOption) *actor.PID {
+	// The caller still gets a PID, but no child is started for it.
 	if c.shell.ending {
 		return c.shell.host.Local(c.Self().Id + "/" + name)
 	}
@@ -109,6 +111,7 @@ func (c *Context) Stop(pid *actor.PID) {
 		return
 	}
 	if child := c.shell.children[pid.Id]; child != nil && pid.Address == child.pid.Address {
+		// Cancel a restart that the child may be waiting for. It would revive the child.
 		child.stop()
 	}
 	c.inner.Stop(pid)
@@ -120,6 +123,8 @@ func (c *Context) Fail(reason any) { panic(&failed{reason: reason}) }
 // Watch asks for *actor.Terminated when pid stops, when it does not exist, or when its node is lost. A watch ends with
 // that message: watch again to get another. A parent gets the message for its children without watching.
 func (c *Context) Watch(pid *actor.PID) {
+	// Watching a child would deliver its Terminated twice. Actors have the same paths on all nodes, so the address is
+	// compared, too.
 	if pid == nil || (c.shell.children[pid.Id] != nil && pid.Address == c.Self().Address) {
 		return
 	}

@@ -46,6 +46,7 @@ func NewDirectory(self model.NodeID, system *actor.ActorSystem) *Directory {
 	strategy := byNode{} // one for all kinds, because every node can run each of them
 	config.MemberStrategyBuilder = func(*cluster.Cluster, string) cluster.MemberStrategy { return strategy }
 	c := cluster.New(system, config)
+	// This remote never listens. The member list needs one for its block list, also on a node without a network.
 	c.Remote = remote.NewRemote(system, config.RemoteConfig)
 	c.IdentityLookup = &d.lookup
 	d.cluster = c
@@ -133,6 +134,7 @@ func (p *provider) set(node model.NodeID, place Place) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.members[node]
+	// The place has no address, is known already, or is from an earlier process of the node.
 	if !place.Replaces(m.Place) {
 		return
 	}
@@ -161,6 +163,7 @@ func (p *provider) publish() {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Another goroutine may have published while this one waited for the lock.
 	if p.changed.Load() {
 		members := make(cluster.Members, 0, len(p.members))
 		for _, node := range slices.Sorted(maps.Keys(p.members)) {

@@ -56,6 +56,7 @@ func (p *WorkPanic) Error() string { return fmt.Sprintf("offloaded work panicked
 func RunWork(work func() any) (result any, failure *WorkPanic) {
 	defer func() {
 		if r := recover(); r != nil {
+			// The simulated node has halted or crashed. That is no failure of the work, and must reach the simulator.
 			if unwinding, ok := r.(Unwind); ok {
 				panic(unwinding)
 			}

@@ -74,6 +74,7 @@ func NewWaits(reg prometheus.Registerer) pace.Waits {
 	waits := promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "tiercel_flow_wait_seconds_total", Help: "Time spent waiting for a resource, summed over all waiters.",
 	}, []string{"resource"})
+	// Create every series now, so that it is exported as 0 before the first wait.
 	for _, r := range pace.Resources {
 		waits.WithLabelValues(string(r))
 	}

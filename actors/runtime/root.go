@@ -30,6 +30,7 @@ func (r *Root) Spawn(name string, p Producer) (*actor.PID, error) {
 		return nil, model.Errorf(model.CodeInternal, "spawn root actor",
 			"the actor %q cannot be started on %s: %w; use another name or wait for its end", name, r.host.Node(), err)
 	}
+	// A name that is used again keeps its place in the order, but its new actor starts without failures.
 	if r.byName[name] == nil {
 		r.started = append(r.started, name)
 	}

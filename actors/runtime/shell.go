@@ -53,6 +53,7 @@ func (s *Shell) Receive(inner actor.Context) {
 		s.onRestartChild(m)
 	case *messages.Envelope:
 		if opened := Open(s.host, m); opened != nil {
+			// The opened message refers to this memory. The actor can take it with Context.Payload, and release it.
 			s.ctx.payload = m.Payload
 			defer func() { s.ctx.payload = nil }()
 			s.deliver(opened)
@@ -108,6 +109,7 @@ func (s *Shell) onTimer(t *timer) {
 }
 
 func (s *Shell) onOffloaded(o *offloaded) {
+	// The panic is logged even if the actor has restarted since, but it fails only the incarnation that began the work.
 	if o.failure != nil {
 		s.ctx.Log().Error("offloaded work panicked",
 			slog.Any("reason", o.failure.Value), slog.String("stack", string(o.failure.Stack)))
@@ -136,6 +138,7 @@ func (s *Shell) onRestarting(m *actor.Restarting) {
 
 func (s *Shell) onTerminated(m *actor.Terminated) {
 	if who := m.GetWho(); who != nil && who.Address == s.ctx.Self().Address {
+		// The child was stopped under StopWhenExhausted. Its parent gets the reason, ChildFailed, before Terminated.
 		if child := s.children[who.Id]; child != nil && child.failed != nil {
 			s.deliver(child.failed)
 		}

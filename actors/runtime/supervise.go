@@ -93,6 +93,7 @@ func (s *Shell) HandleFailure(
 	reason, message any,
 ) {
 	child := s.children[who.Id]
+	// A child that fails while it is being stopped, or that this incarnation does not know, must not be restarted.
 	if child == nil || child.stopped {
 		supervisor.StopChildren(who)
 		return

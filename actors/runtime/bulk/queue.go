@@ -94,6 +94,7 @@ func (c *class) pop(frameBytes int) (f *messages.BulkFrame, m *message, bytes in
 	s := c.streams[i]
 	c.streams = slices.Delete(c.streams, i, i+1)
 	m = s.messages[0]
+	// The message begins with this frame. If it also ends with it, the count is undone below.
 	if m.first != nil {
 		c.partial++
 	}
@@ -112,6 +113,7 @@ func (c *class) pop(frameBytes int) (f *messages.BulkFrame, m *message, bytes in
 // cut moves the next bytes of the payload into a frame, without copying them.
 func (m *message) cut(bytes int) *messages.BulkFrame {
 	f := m.first
+	// Only the first frame has the addresses and the type. The receiver matches the later ones by the message's number.
 	if m.first = nil; f == nil {
 		f = &messages.BulkFrame{Envelope: &messages.Envelope{}}
 	}

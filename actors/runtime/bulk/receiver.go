@@ -33,10 +33,12 @@ func (r *Receiver) ReceiveFrom(
 	// Only pings are acknowledged. The count confirms all earlier frames as well.
 	if f.Ping != nil {
 		ack = &messages.BulkAck{Frames: r.frames}
+		// The sender has cancelled these messages after their first frames, and will not complete them.
 		for _, number := range f.Ping.Aborted {
 			delete(r.partial, number)
 		}
 	}
+	// The frame is only a ping.
 	if f.Envelope == nil && size == 0 {
 		return nil, ack, nil
 	}
@@ -75,6 +77,7 @@ func (r *Receiver) ReceiveFrom(
 
 // Message addresses a result of runtime.SealBulk, for Sender.Push. sender may be nil.
 func Message(to, sender *actor.PID, e *messages.Envelope) *messages.BulkFrame {
+	// The mark identifies the intended node, so that another node that now has its address drops the message.
 	e.To = runtime.MarkOf(to)
 	return &messages.BulkFrame{
 		Target: to.Id, SenderAddress: sender.GetAddress(), SenderPath: sender.GetId(), Envelope: e,

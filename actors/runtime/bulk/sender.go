@@ -90,7 +90,8 @@ func (s *Sender) PushOwned(f *messages.BulkFrame, owned runtime.Payload, now tim
 	}
 	e.Parts = nil
 	on := Content
-	// An ordered message stays on the Content lane however small it is, because the lanes overtake each other.
+	// An ordered message stays on the Content lane however small it is, because the lanes overtake each other. So does
+	// background work, which would delay the small messages of clients on Express.
 	if m.left <= expressFrames*s.frameBytes && !e.Ordered && e.Priority != messages.Priority_PRIORITY_BACKGROUND {
 		on = Express
 	}
@@ -168,6 +169,7 @@ func (s *Sender) Tick(now time.Time) (stalled []Lane) {
 	note := func(m *message) bool {
 		age := now.Sub(m.since)
 		s.stats.Oldest = max(s.stats.Oldest, age)
+		// A message that is sent and only awaits its acknowledgement is no backlog.
 		backlog = backlog || (m.left > 0 && age >= TickEvery)
 		switch {
 		case m.id == 0 || age < TickEvery:
@@ -208,6 +210,7 @@ func addRequest(list []*messages.Requests, r request) []*messages.Requests {
 	if i < 0 {
 		return append(list, &messages.Requests{Actor: r.actor, Ids: []uint64{r.id}})
 	}
+	// A request may have several messages. Only repeats in a row are left out; another one does no harm.
 	if ids := list[i].Ids; ids[len(ids)-1] != r.id {
 		list[i].Ids = append(ids, r.id)
 	}
@@ -217,6 +220,7 @@ func addRequest(list []*messages.Requests, r request) []*messages.Requests {
 // Cancel drops the unsent part of a request of a local actor, and asks the peer to drop its reply.
 func (s *Sender) Cancel(actor string, id uint64) {
 	s.drop(map[request]bool{{actor: actor, id: id}: true})
+	// Beyond the limit the peer is not told, and only sends a reply that is no longer needed.
 	if ping := s.lanes[Express].nextPing(); len(ping.Cancelled) < maxCancels {
 		ping.Cancelled = append(ping.Cancelled, &messages.Requests{Actor: actor, Ids: []uint64{id}})
 	}

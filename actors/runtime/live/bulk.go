@@ -92,6 +92,8 @@ func (n *Node) bulkPeer(address string) *bulkPeer {
 	b := &n.bulks
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	// remote is nil on a node without a network, and silent is set once the node has halted or closes its network. The
+	// address is empty for an unknown node.
 	if b.ended || n.remote == nil || address == "" || n.silent.Load() {
 		return nil
 	}
@@ -195,6 +197,8 @@ func (n *Node) acceptLane(raw, conn net.Conn, bound model.NodeID) {
 	}
 	b.accepted.Store(raw, nil)
 	b.wg.Go(func() {
+		// carry always ends with an error. Only a malformed frame or an incompatible version counts as a refusal; the
+		// rest are mostly connections that have ended.
 		if err := n.carry(raw, newWire(conn), bound); model.CodeOf(err) == model.CodeCorrupt ||
 			model.ReasonOf(err) == model.ReasonFormat {
 			n.countDrop(&n.counters.RefusedFrames, raw.RemoteAddr().String(), err.Error())
@@ -232,11 +236,13 @@ func (n *Node) receiveFrame(from string, bound model.NodeID, w *wire, receiver *
 	ping := f.Ping
 	complete, ack, err := receiver.ReceiveFrom(f, w.r, bytes)
 	if complete != nil {
+		// With a certificate that names a node, the peer may send only in that node's name.
 		if err := n.checkOrigin(bound, complete.Envelope); err != nil {
 			return err
 		}
 		n.deliverBulk(complete)
 	}
+	// Only a ping is acknowledged. A halted node sends nothing, so that its peer does not take it for alive.
 	if ack == nil || n.silent.Load() {
 		return err
 	}

@@ -140,6 +140,7 @@ func (c *Config) check() error {
 		return model.Errorf(model.CodeInvalidArgument, op, "the RPC address %q is not host:port: %w", c.RPC, err)
 	}
 	ip := net.ParseIP(host)
+	// Without Advertise, the bound address is what other nodes are told, and they cannot connect to a wildcard.
 	if c.Advertise == "" && (host == "" || (ip != nil && ip.IsUnspecified())) {
 		return model.Errorf(model.CodeInvalidArgument, op,
 			"the RPC address %q is every interface; set an advertised host:port at which other nodes reach it", c.RPC)

@@ -38,6 +38,7 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	peeked := peek(limited)
 	// A node always sends at least four bytes first, with or without TLS.
 	if begin, err := peeked.r.Peek(4); err == nil && strayMethods[string(begin)] {
+		// The answer bypasses the wrappers: it needs CloseWrite, and drains more bytes than their limit allows.
 		s.answer(raw)
 		s.node.unverified.release(limited)
 		return nil, nil, errStray
@@ -47,6 +48,7 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 	if err != nil {
 		return nil, nil, err
 	}
+	// Bulk lanes and gRPC share the port and the TLS settings. Only the first bytes inside TLS tell them apart.
 	peeked = peek(secured)
 	if begin, err := peeked.r.Peek(len(laneMagic)); err == nil && string(begin) == laneMagic {
 		s.node.acceptLane(conn, peeked, s.node.boundTo(info))

@@ -52,6 +52,8 @@ func (n *Node) dial(
 	ctx, cancel := context.WithCancel(ctx)
 	l.connecting(cancel)
 	s := &outStream{node: n, link: l, ctx: ctx, cancel: cancel, watchdog: time.AfterFunc(connectTimeout, cancel)}
+	// The node has halted or is stopping, so the attempt fails immediately. Stop may have severed the links before this
+	// one had its cancel function.
 	if n.silent.Load() {
 		cancel()
 	}
@@ -135,11 +137,13 @@ func (s *outStream) SendMsg(m any) error {
 		for _, e := range message.GetMessageBatch().GetEnvelopes() {
 			size += len(e.GetMessageData())
 		}
+		// The bytes leave the link's queue whether they are sent or lost.
 		defer s.link.written(size)
 	}
 	switch {
 	case s.broken != nil:
 		return nil // lost, as a network loses it
+	// This is protoactor's ConnectRequest. An error returned here would cause the sleep that dial avoids.
 	case !s.greeted:
 		if err := s.stream.SendMsg(m); !errors.Is(err, io.EOF) { // after io.EOF, only receiving returns the cause
 			s.broken = err // RecvMsg reports it

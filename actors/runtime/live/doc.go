@@ -4,6 +4,10 @@
 // It also hardens protoactor remote: outgoing messages (outbound.go, links.go), filtering of incoming ones
 // (inbound.go), connections (dial.go), DNS names (names.go) and remote watches (watch.go).
 //
+// A link is the connection to one peer for control messages, and a lane is one for bulk messages. A node is silent once
+// it has halted or has begun to close its network: it then sends nothing. A certificate is bound to a node if only that
+// node may use it (Config.NodeOf).
+//
 // Invariants:
 //   - One type of message is on the wire: an Envelope. Besides it only Watch and
 //     Terminated pass; a peer can neither stop an actor nor reach protoactor's own.

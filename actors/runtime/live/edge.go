@@ -205,6 +205,7 @@ func (e *Edge) SendUserMessage(_ *actor.PID, message any) {
 	memory := local.GetBody()
 	if envelope, ok := msg.(*messages.Envelope); ok {
 		memory = envelope.Payload
+		// Open has counted and dropped the message: it is malformed, outdated, or for another node.
 		if msg = runtime.Open(e.node, envelope); msg == nil {
 			return
 		}
@@ -250,6 +251,7 @@ func (e *Edge) Stop(*actor.PID) {}
 // onDeadLetter fails an Ask immediately if the local actor does not exist.
 func (e *Edge) onDeadLetter(dead *actor.DeadLetterEvent) {
 	msg, ok := dead.Message.(messages.Headed)
+	// Dead letters of all senders arrive here, even before the edge is registered and has a PID.
 	if !ok || e.pid == nil || !dead.Sender.Equal(e.pid) {
 		return
 	}

@@ -103,6 +103,7 @@ func (s *inStream) RecvMsg(m any) error {
 	if err := s.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
+	// This is checked for each batch, because the peer may be removed from the cluster while the stream lasts.
 	if err := s.node.checkMember(s.bound); err != nil {
 		return err
 	}
@@ -131,6 +132,7 @@ func (n *Node) screen(b *remote.MessageBatch) {
 		target.Address = n.system.Address()
 	}
 	for _, sender := range b.Senders {
+		// This detects a peer that reaches this node while this node cannot connect to it (oneway.go).
 		n.noteInbound(sender.GetAddress())
 	}
 	kept := b.Envelopes[:0]
@@ -158,6 +160,7 @@ func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (del
 	if e.Sender > 0 && b.Senders[e.Sender-1].GetAddress() == n.system.Address() {
 		return false, fmt.Errorf("message in the name of this node")
 	}
+	// Actors use none of protoactor's headers, so those of a peer are discarded.
 	e.MessageHeader = nil
 	target := b.Targets[e.Target].Id
 	if infrastructure(target) {

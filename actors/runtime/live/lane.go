@@ -84,6 +84,7 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	defer reader.Wait() // an acknowledgement must not reach the next connection
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	// From here on, the sender's tick can end a stalled attempt or connection.
 	l.update(func() { l.sever = cancel })
 	w, err := l.dial(ctx)
 	if err != nil {
@@ -111,6 +112,7 @@ func (l *bulkLane) dial(ctx context.Context) (*wire, error) {
 	context.AfterFunc(ctx, func() { _ = raw.Close() }) // it is not used any more
 	below := raw
 	if l.node.config.TLS != nil {
+		// crypto/tls would make a system call for each record of 16 KiB. This joins the records of one write.
 		below = &batchedConn{Conn: raw}
 	}
 	conn, _, err := l.node.credentials().ClientHandshake(ctx, l.address, below)
@@ -140,6 +142,7 @@ func (l *bulkLane) readAcks(w *wire) error {
 
 // next ends the previous write, and waits for the frames of the next one. It returns false when ctx ends.
 func (l *bulkLane) next(ctx context.Context) bool {
+	// These buffers belong to messages whose last frames were in the previous write, so nothing reads them any more.
 	for _, memory := range l.spent {
 		memory.Release()
 	}
@@ -154,6 +157,7 @@ func (l *bulkLane) next(ctx context.Context) bool {
 	return true
 }
 
+// take collects the frames of one write, and reports whether there are any. A frame without an Envelope is a ping.
 func (l *bulkLane) take() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

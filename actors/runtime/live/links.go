@@ -125,6 +125,7 @@ func (n *Node) linkLost(l *link, cause error) time.Duration {
 	l.failures++
 	first := l.failures == 1
 	now := time.Now()
+	// This compares with the previous lostAt, so it must come before that is replaced.
 	n.countOneWay(l, now)
 	l.mu.Unlock()
 	l.lostAt.Store(now.UnixNano())
@@ -133,10 +134,13 @@ func (n *Node) linkLost(l *link, cause error) time.Duration {
 	// The messages that protoactor had queued are lost with the connection.
 	l.queued.Store(0)
 	l.lost.Add(1)
+	// Only the first failure in a row is logged. A silent node is stopping or has halted, and breaks its connections
+	// itself.
 	if first && !n.silent.Load() {
 		n.log.Warn("peer link lost", slog.String("address", l.address), slog.Any("error", cause))
 	}
 	n.logMismatch(l, cause)
+	// A node that was removed from the cluster gets no messages, and learns of it from this error.
 	n.haltIfRemoved(cause)
 	n.endWatches(l.address)
 	return backoff

@@ -36,6 +36,7 @@ func (n *Node) Resolve(address string) []string {
 		go n.refresh(name, address)
 	}
 	if addresses := name.addresses.Load(); addresses != nil {
+		// The list is empty if the name stands only for this node.
 		return *addresses
 	}
 	return []string{address}

@@ -82,10 +82,12 @@ func New(config Config) (*Node, error) {
 		return slog.New(runtime.Demoted(n.log.Handler()))
 	}))
 	n.system.ID = string(config.Node)
+	// This stays the address of a node without a network. Otherwise startMember replaces it.
 	n.system.ProcessRegistry.Address = string(config.Node)
 	// Generated names must differ from those of earlier incarnations.
 	n.system.ProcessRegistry.SequenceID = config.Incarnation << 32
 	n.edge = newEdge(n)
+	// This replaces protoactor's handling of dead letters. It has nothing to do with the takeover of a cluster.
 	runtime.TakeOver(n.system, &n.counters, n.edge.onDeadLetter)
 	n.root = runtime.NewRoot(n)
 	n.Directory = runtime.NewDirectory(config.Node, n.system)
@@ -193,6 +195,7 @@ func (*Node) NewMailbox() actor.Mailbox { return newMailbox() }
 
 // StartTimer implements runtime.Host.
 func (n *Node) StartTimer(d time.Duration, fire func()) (cancel func()) {
+	// coalesce delays some timers by a few milliseconds, so that they fire together and wake an idle process once.
 	t := time.AfterFunc(coalesce(time.Since(processStart), d), fire)
 	return func() { t.Stop() }
 }

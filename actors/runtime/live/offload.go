@@ -24,6 +24,7 @@ func (n *Node) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
 	o.begin()
 	n.dispatch.Schedule(func() {
 		defer o.end() // also when work ends its goroutine by a Halt
+		// The wait for a slot is on the new goroutine, because the calling actor must not block.
 		o.slots <- struct{}{}
 		defer func() { <-o.slots }()
 		done(runtime.RunWork(work))

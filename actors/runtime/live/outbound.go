@@ -32,6 +32,7 @@ func (o *outbound) SendUserMessage(pid *actor.PID, message any) {
 		runtime.Refuse(n, pid, err)
 		return
 	}
+	// The mark identifies the intended node, so that another node that now has its address drops the message.
 	envelope.To = runtime.MarkOf(pid)
 	size := proto.Size(envelope)
 	if !l.reserve(size, n.queueLimit) {
@@ -73,10 +74,12 @@ func (n *Node) reach(pid *actor.PID) *link {
 		n.countDrop(&n.counters.UnreachablePeers, pid.Address, "no network or no address")
 		return nil
 	}
+	// The node has halted or is closing its network. Its messages are dropped without being counted.
 	if n.silent.Load() {
 		return nil
 	}
 	l := n.link(pid.Address)
+	// The link is in its back-off after a failure. A send would start a new connection immediately.
 	if !l.usable() {
 		n.countDrop(&n.counters.UnreachablePeers, pid.Address, "no connection")
 		return nil

@@ -63,6 +63,7 @@ func (n *Node) haltIfRemoved(cause error) {
 	}
 	own := n.generation()
 	peer, ok := rejection.Details()[0].(*messages.Superseded)
+	// A node that has not joined yet has no cluster or generation to compare, and accepts the rejection.
 	member := own.ClusterId != ""
 	if !ok || (member && (peer.ClusterId != own.ClusterId || peer.Generation < own.Generation)) {
 		return
@@ -114,6 +115,8 @@ func (n *Node) checkBatch(bound model.NodeID, b *remote.MessageBatch) error {
 
 // checkOrigin rejects a message of a removed node, and one that names another sender than the peer's certificate.
 func (n *Node) checkOrigin(bound model.NodeID, e *messages.Envelope) error {
+	// Some messages name a node in their content, too. Without the second check, a peer could join or send heartbeats
+	// as another node under its own origin.
 	if bound != "" && (e.GetOrigin() != string(bound) || claimedBy(e) != string(bound)) {
 		why := fmt.Sprintf("the certificate of %s was used for another node", bound)
 		n.countDrop(&n.counters.RefusedFrames, "", why)

@@ -28,6 +28,7 @@ func (c currentTLS) ClientHandshake(
 	if err != nil {
 		return nil, nil, err
 	}
+	// A removed node still has a valid certificate. Unlike ServerHandshake, this side has nothing to tell it.
 	if bound := c.node.boundTo(info); c.node.checkMember(bound) != nil {
 		_ = raw.Close() // nothing was sent
 		return nil, nil, fmt.Errorf("the certificate is that of %s, which was removed", bound)

@@ -37,6 +37,7 @@ func (n *Node) stop() error {
 		failed = model.Errorf(model.CodeDeadlineExceeded, "stop node",
 			"offloaded work has not ended within %v: %w", n.config.StopTimeout, err)
 	}
+	// The network closes last, so that the actors can still send while they stop.
 	n.stopBulk()
 	n.stopRemote()
 	n.system.Shutdown()
@@ -80,6 +81,7 @@ func (n *Node) stopRemote() {
 	})
 	done := make(chan struct{})
 	go func() {
+		// False means not gracefully: the streams of the peers are ended, not awaited.
 		n.remote.Shutdown(false)
 		close(done)
 	}()

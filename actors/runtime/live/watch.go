@@ -68,6 +68,8 @@ func (n *Node) endWatch(address string, key watchKey) {
 // watchAnswered passes a remote node's Terminated on to the watcher.
 func (n *Node) watchAnswered(watcher string, m *actor.Terminated) {
 	key := watchKey{watcher, m.Who.Id}
+	// Without an entry, the watch has ended already or never existed. So a peer cannot send Terminated to any actor
+	// that it likes.
 	if n.removeWatch(m.Who.Address, key) {
 		n.notifyWatcher(key, m)
 	}

@@ -105,6 +105,7 @@ func (w *wire) writeFrames(frames []*messages.BulkFrame) error {
 	for _, f := range frames {
 		payload := f.Envelope.GetParts()
 		if payload != nil {
+			// The payload follows the protobuf message, and must not be encoded in it as well.
 			f.Envelope.Parts = nil
 		}
 		if err := w.add(f, payload); err != nil {
@@ -125,6 +126,7 @@ func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
 	}
 	head := binary.LittleEndian.Uint32(prefix)
 	payload := binary.LittleEndian.Uint32(prefix[4:])
+	// The peer chooses these lengths, so they are checked before memory is allocated.
 	if head > runtime.MaxBulkBytes || payload > bulk.FrameBytes {
 		return 0, errFrame
 	}

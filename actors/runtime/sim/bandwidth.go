@@ -124,6 +124,7 @@ func (c *connection) flush() {
 		}
 		if f := c.sender.Next(on); f != nil {
 			c.sending[on] = true
+			// A frame takes at least a nanosecond, even if neither of the two directions that it passes is limited.
 			c.after(c.to, 1+c.from.world.occupy(c.from.node, c.to.node, proto.Size(f)), func() { c.receive(on, f) })
 		}
 	}
@@ -155,6 +156,7 @@ func (c *connection) receive(on bulk.Lane, f *messages.BulkFrame) {
 		if m.SenderPath != "" {
 			arrived.sender = actor.NewPID(m.SenderAddress, m.SenderPath)
 		}
+		// The frames have already waited in the queues, so only the latency is left.
 		c.from.schedule(c.link, c.to.node.id, arrived, 0)
 	}
 	if ack != nil {
@@ -171,6 +173,7 @@ func (c *connection) receive(on bulk.Lane, f *messages.BulkFrame) {
 			}
 		})
 	}
+	// The next frame is an event of the sender, so a paused sender sends none.
 	c.after(c.from, 0, func() {
 		c.sending[on] = false
 		c.flush()

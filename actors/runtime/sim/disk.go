@@ -98,6 +98,7 @@ func (d *Disk) CrashAfter(operations int, powerLoss bool) {
 			return
 		}
 		n.down(powerLoss)
+		// If a test itself has used the disk, outside any event of the process, there is nothing to abort.
 		if n.world.running == p {
 			panic(runtime.Unwind{Node: n.id}) // abort the code that was writing
 		}
@@ -118,6 +119,7 @@ func (d *Disk) wait() time.Duration {
 
 // enqueue returns when an operation ends that transfers so many bytes, from now.
 func (u *diskUse) enqueue(bytes int64) time.Duration {
+	// Work that transfers nothing does not wait for the transfers before it.
 	if bytes == 0 {
 		return 0
 	}
@@ -148,6 +150,7 @@ func (p *process) progressOf(u *diskUse) vfs.Progress {
 	idle := max(0, p.world.now-u.busyUntil)
 	// idle is in world time, and the result must be on the node's clock.
 	at := p.Now().Add(-time.Duration(float64(idle) * p.node.rate))
+	// u.bytes counts a transfer when it is queued, so the part that the disk has yet to do is subtracted.
 	queued := max(0, u.busyUntil-p.world.now).Seconds() * float64(u.disk.bandwidth)
 	return vfs.Progress{Read: at, Wrote: at, Bytes: u.bytes - int64(queued)}
 }

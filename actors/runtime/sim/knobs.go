@@ -17,6 +17,7 @@ func (w *World) Knob(name string, usual, least int64) int64 {
 		return usual
 	}
 	k, drawn := w.knobs[name]
+	// The map only caches values. If a caller passes another usual value under the same name, it is drawn again.
 	if !drawn || k.usual != usual {
 		k = knob{usual, usual}
 		if w.options.Knobs.MatchString(name) {

@@ -115,10 +115,13 @@ func (m *mailbox) invoke(l letter, system bool) {
 
 func (m *mailbox) turn(l letter, msg any, system bool) {
 	switch {
+	// A test sends failNow to make an actor fail at a chosen moment.
 	case isType[failNow](msg):
 		panic("the story fails this actor here")
 	case !system:
 		m.invoker.InvokeUserMessage(l.msg)
+	// Protoactor suspends the mailbox of a failed actor until its restart. These two messages are for the mailbox
+	// itself.
 	case isType[*actor.SuspendMailbox](l.msg):
 		m.suspended = true
 	case isType[*actor.ResumeMailbox](l.msg):
@@ -148,6 +151,7 @@ func isType[T any](v any) bool {
 func (m *mailbox) seal(message any) letter {
 	header, inner, sender := actor.UnwrapEnvelope(message)
 	msg, ok := inner.(proto.Message)
+	// Timers, results of offloaded work and protoactor's own messages are delivered as they are.
 	if !ok || strings.HasPrefix(string(msg.ProtoReflect().Descriptor().FullName()), "actor.") {
 		return letter{msg: message}
 	}

@@ -19,6 +19,7 @@ type mountPoint struct {
 func (n *Node) Directory(path string) *Disk {
 	if n.mounts[path] == nil {
 		content := vfs.NewMemFS(uint64(len(n.disks)))
+		// The bare directory reports the root file system, so a node can notice that its disk is not mounted.
 		content.SetMount(vfs.Mount{Point: "/", Device: "root"})
 		n.mounts[path] = &mountPoint{bare: n.NewDisk(content)}
 	}
@@ -28,6 +29,7 @@ func (n *Node) Directory(path string) *Disk {
 // Mount mounts a disk of this node at path, in place of any other. To swap two disks, unmount both first.
 func (n *Node) Mount(path string, d *Disk) {
 	n.Directory(path)
+	// A process may still have the hidden directory or disk open. It behaves as after a lazy unmount from now on.
 	n.DiskAt(path).FS().SetDetached(true)
 	n.mounts[path].mounted = d
 	d.FS().SetDetached(false)

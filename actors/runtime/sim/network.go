@@ -78,6 +78,7 @@ func (p *process) ship(pid, sender *actor.PID, envelope *messages.Envelope, err 
 	}
 	envelope.To = runtime.MarkOf(pid)
 	f := &frame{target: pid.Id, sender: sender, payload: wire(envelope), name: envelope.GetType(), to: pid}
+	// Only SealBulk returns an Envelope with Parts.
 	if len(envelope.Parts) > 0 {
 		f.bulk = envelope
 	}
@@ -142,6 +143,7 @@ func (p *process) transmit(address string, f *frame) {
 }
 
 func (p *process) send(l *link, there *Node, f *frame) {
+	// The bulk protocol is simulated only on a link with a limited bandwidth. Otherwise the message arrives whole.
 	if f.bulk != nil && p.connect(there) != nil {
 		l.bulk.push(f)
 		return
@@ -195,6 +197,7 @@ func (p *process) accept(f *frame) {
 	process, _ := p.system.ProcessRegistry.GetLocal(f.target) // dead letters, if there is no such actor
 	if f.system != nil {
 		if m, ok := f.system.(*actor.Terminated); ok {
+			// The watch is answered, so a later loss of that node must not send a second Terminated.
 			p.forget(m.Who.Address, f.target, m.Who.Id)
 		}
 		process.SendSystemMessage(pid, f.system)

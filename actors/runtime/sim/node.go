@@ -70,6 +70,7 @@ func (n *Node) start() {
 	// A node may be started from within an event, and execute clears running.
 	outer := n.world.running
 	boot := &event{proc: p, fn: func() {
+		// If the process has crashed during its boot, the error is only a consequence of that.
 		if err := n.boot(p); err != nil && !p.dead {
 			n.halted = model.Errorf(model.CodeOf(err), "boot", "the node %s did not boot: %w", n.id, err)
 			n.down(false)
@@ -142,6 +143,7 @@ func (n *Node) Pause(d time.Duration) {
 }
 
 func (n *Node) resume() {
+	// A later Pause has extended this one, and has its own call of resume.
 	if n.world.now < n.pausedUntil {
 		return
 	}
@@ -215,6 +217,7 @@ func (n *Node) down(powerLoss bool) {
 	n.proc = nil
 	n.pausedUntil = 0
 	n.parked = nil
+	// Other disks keep hanging, so the next process starts with them in that state.
 	n.DataDisk().hangsUntil = 0
 	for _, d := range n.disks {
 		// The next process gets a new file system with what has survived, so the dead one cannot change it.

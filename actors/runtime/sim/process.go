@@ -87,6 +87,7 @@ func (p *process) Peer(node model.NodeID, path string) *actor.PID {
 	if n := p.world.byID[node]; p.node.client && n != nil {
 		pid.Address = n.address
 	}
+	// A simulated node's address is its id unless a test gives it another, so most tests need not call SetPeer.
 	pid.Address = cmp.Or(pid.Address, string(node))
 	return pid
 }

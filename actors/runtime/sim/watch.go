@@ -20,6 +20,7 @@ func (p *process) watchRemote(to string, watcher, watchee string) {
 	}
 	w := p.world
 	other := w.at(to)
+	// A cut in either direction counts, because the Terminated would have to come back.
 	if other == nil || other.proc == nil || w.link(p.node.id, other.id).cut || w.link(other.id, p.node.id).cut {
 		p.detectLoss(to)
 		return
@@ -67,6 +68,7 @@ func (w *World) nodeLost(gone *Node) {
 			continue
 		}
 		w.link(n.id, gone.id).snap(0)
+		// The argument is the time until which messages in flight still arrive.
 		w.link(gone.id, n.id).snap(w.now + w.draw(w.options.Network))
 		if n.proc != nil {
 			n.proc.detectLoss(gone.address)

@@ -107,6 +107,7 @@ func appended(volume, number uint64) func(proto.Message) (string, bool) {
 func replicated(volume, end uint64) func(proto.Message) (string, bool) {
 	return func(msg proto.Message) (string, bool) {
 		reply, ok := msg.(*messages.ReplicateRecordsReply)
+		// An error ends the spans of all batches of the volume, wherever they end.
 		return reply.GetError().GetCode(), ok && reply.Volume == volume && (reply.End >= end || reply.Error != nil)
 	}
 }
@@ -118,6 +119,7 @@ func committed(proposal uint64) func(proto.Message) (string, bool) {
 		var outcomes []*messages.CommitOutcome
 		switch reply := msg.(type) {
 		case *messages.ProposeReply:
+			// The log sends a ProposeReply only for the commands that it has dropped.
 			return dropped, slices.Contains(reply.Proposals, proposal)
 		case *messages.CommandsApplied:
 			outcomes = reply.Outcomes

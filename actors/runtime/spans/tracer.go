@@ -78,6 +78,7 @@ func markOf(parent trace.Span) *messages.TraceMark {
 // Receiving starts a span for each mark of a request.
 func (t *Tracer) Receiving(self, from *actor.PID, msg any) {
 	m, ok := msg.(messages.Headed)
+	// A message without a sender gets no reply that could end its span.
 	if !ok || from == nil || m.GetHeader().GetTraces() == nil {
 		return
 	}
@@ -184,6 +185,8 @@ func (t *Tracer) Sending(self, to *actor.PID, msg proto.Message) {
 		code = m.GetError().GetCode()
 	}
 	t.end(r, func(s *span) (string, bool) {
+		// An item of a batch is matched by the content of msg. Its answer may come from another actor, as the outcome
+		// of a Propose comes from the catalog.
 		if s.answer != nil {
 			return s.answer(msg)
 		}
