@@ -11,8 +11,9 @@ import (
 	"tiercel/store/vfs"
 )
 
-// checkContent finds the value that a row stands for and reads its bytes back
-// from the volumes, as a reader would at this moment.
+// checkContent returns the value (the name of a put) whose checksum and size a row has. It also reads the row's bytes
+// from the volumes, as a reader would at this moment. A version is the log index of its write, so any catalog that has
+// applied that index knows the row's volumes.
 func (s *story) checkContent(in input, m *messages.StatReply) string {
 	value, known := s.values.find(m.Row.Crc32C, m.Row.SizeBytes)
 	if !known {
@@ -40,6 +41,8 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 	for _, e := range m.Row.Extents {
 		for i, member := range m.Volumes[0].Members {
 			d := s.diskOf(member.Disk)
+			// Member 0 is the primary, the only one for which tier 2 waits. A tampered disk has lost durable bytes
+			// through a fault, which is no error of the write.
 			if !d.serves() || d.tampered || (i > 0 && !syncsAllMembers(m.Volumes[0])) {
 				continue
 			}
@@ -51,6 +54,7 @@ func (s *story) checkAcknowledged(m *messages.PutReply, sent time.Duration) {
 					durable = d.durableEnd(e.Volume)
 				}
 			}
+			// A copy that is missing or known to be damaged claims nothing, and is left to repair.
 			if here && state.Damage == "" && durable < e.Offset+e.RecordBytes {
 				s.violate("tier %d was acknowledged and %s is durable up to %d, before %v", tier, member.Disk,
 					durable, e)
@@ -94,6 +98,7 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 	current := c.Version(clientTenant, path, row.VersionID())
 	overwritten := current.GetVersion() != row.Version
 	switch {
+	// A file with a manifest has its extents in separate rows of the catalog, instead of in its own row.
 	case row.Manifest != 0 && overwritten:
 		return // its manifest may be gone
 	case row.Manifest != 0:
@@ -116,6 +121,7 @@ func (s *story) checkBytes(c *rules.Catalog, path string, row *messages.FileRow)
 			content = append(content, body...)
 			continue
 		}
+		// ErrCrashed is an injected crash of the node whose disk the checker has read. It says nothing about the bytes.
 		if errors.Is(err, vfs.ErrCrashed) || s.mayBeUnreadable(volume) {
 			return
 		}
@@ -163,7 +169,9 @@ func (d *disk) readBody(e *messages.Extent) ([]byte, error) {
 	return d.volumes().ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, 0, e.BodyBytes, nil)
 }
 
-// checkFailedRead checks that a member has a reason for an error.
+// checkFailedRead reports a violation if a member cannot read an extent that it claims to hold, unless an injected
+// fault explains the error. A flipped byte is an excuse only until the final scrub, and a tampered disk only while
+// clients are still working.
 func (s *story) checkFailedRead(d *disk, e *messages.Extent, err error) {
 	switch {
 	case errors.Is(err, vfs.ErrCrashed): // this read triggered a pending CrashAfter
@@ -180,7 +188,8 @@ func syncsAllMembers(v *messages.VolumeRow) bool {
 	return model.Tier(v.Tier) == model.TierCritical || v.Scheme().Coded()
 }
 
-// covers reports whether a copy claims to hold the extent durably.
+// covers reports whether a copy claims to hold the extent durably. A volume continues in a new generation when it is
+// reopened, and a copy of another generation is not held to this extent.
 func (s *story) covers(d *disk, e *messages.Extent) bool {
 	if !d.serves() {
 		return false
@@ -206,7 +215,8 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		d := s.diskOf(m.Disk)
 		switch {
 		case h == nil:
-		// This case and the next are losses that invariant 1 allows. The last two are temporary.
+		// This case and the next are losses that invariant 1 allows: the volume had one copy, or tier 2 had waited only
+		// for its primary (member 0). In the last two cases, the member's node or disk is down for a while.
 		case h.gone && len(v.Members) == 1:
 			s.count("content of the first node's only copy lost with its disk")
 			return true

@@ -37,9 +37,11 @@ type grantSeen struct {
 func (s *story) checkCopiesRows(c *rules.Catalog) {
 	w := &s.watch.copies
 	place := placeOf(c)
+	// The catalogs of all hosts pass through here. One that lags would show old rows as if they were a change.
 	if !w.newest.before(place) {
 		return
 	}
+	// Both a takeover and a recovery begin a new generation, but only a recovery sets AdoptBelow.
 	if place.generation > w.newest.generation && c.Cluster().GetAdoptBelow() > 0 {
 		clear(w.verified) // a recovered catalog is older, and verifies the copies again
 		clear(w.coded)
@@ -136,8 +138,9 @@ func (s *story) whole() (bool, string) {
 		hosts := make(map[string]bool)
 		for _, m := range row.Members {
 			w, _ := c.Worker(messages.NodeOf(m.Disk))
-			// With fewer hosts than copies, a replica on a decommissioned worker stays a member. kept counts such
-			// members, so that they do not fail the check for surplus members below.
+			// byTier is the number of copies that the volume should have. With fewer able hosts, repair has nowhere to
+			// move the replica of a destroyed, decommissioned worker, so it stays in the row. kept counts such members,
+			// so that they do not fail the check for surplus members below.
 			irreplaceable := len(able) < byTier && !able[hostOf[m.Disk]] && !row.Scheme().Coded()
 			if d := s.diskOf(m.Disk); !d.gone() && !d.faulty && m.Verified {
 				good++
@@ -147,12 +150,17 @@ func (s *story) whole() (bool, string) {
 			}
 		}
 		wanted := min(len(able), byTier)
-		// These volumes may have several members on one host, so the number of disks limits their copies.
+		// These volumes may have several members on one host, so the number of disks limits their copies: those created
+		// while the cluster had no other host, those of the catalog archive, and all in a cluster whose failure domain
+		// is the disk.
 		onDisks := row.SharesHosts || row.Archive || c.Cluster().SingleHost
 		if onDisks {
 			wanted = min(ableDisks, byTier)
 		} else if row.Scheme().Coded() {
-			// With fewer hosts, compaction must empty it, unless replicas would survive less than its fragments.
+			// A coded volume needs all fragments. If there are too few hosts for that, compaction must move its records
+			// away, so this check fails until it is empty. The exception is a volume that survives more losses with one
+			// fragment on each remaining host (hosts - k) than replicas would (copies - 1). It stays, with its missing
+			// members.
 			wanted = row.Scheme().Fragments()
 			copies := tier.Wanted(c.Cluster().Tiers, model.Tier(row.Tier), int(c.Cluster().ReplicationFactor))
 			if len(able) < wanted && len(able)-row.Scheme().Data() >= copies {
@@ -163,6 +171,7 @@ func (s *story) whole() (bool, string) {
 		switch {
 		case row.Scheme().Coded() && row.Distinct((*messages.VolumeMember).GetVerified) < wanted:
 			return false, fmt.Sprintf("volume %d lacks a fragment: %v", row.Id, row)
+		// Repair has no source for such a volume, so nothing more is expected of it.
 		case good == 0 && !row.Scheme().Coded() && s.mayBeGone(row):
 		case len(hosts) < good && !onDisks:
 			return false, fmt.Sprintf("volume %d has two copies on one machine: %v", row.Id, row)
@@ -184,7 +193,8 @@ func (s *story) badOpenMember(row *messages.VolumeRow) string {
 	}
 	for _, m := range row.Members {
 		d := s.diskOf(m.Disk)
-		// Lost bytes count only if the volume has another member.
+		// A disk that has lost committed bytes counts only if the volume has another member. The only copy has no
+		// source from which to get them back.
 		if d != nil && (d.faulty || (d.tampered && len(row.Members) > 1 && d.durableEnd(row.Id) < row.CommittedEnd)) {
 			return m.Disk
 		}
@@ -198,7 +208,9 @@ func (s *story) mayBeGone(row *messages.VolumeRow) bool {
 	return !slices.ContainsFunc(row.Members, remains) || len(row.Lost) > 0 || s.unprotected[row.Id]
 }
 
-// noExtraFiles compares the copies on the disks with the rows.
+// noExtraFiles reports whether each copy on a disk belongs to a member in the catalog, and gives the reason if not. It
+// also fails while a node is down, or while a disk that does not serve is still a member of a volume that repair could
+// restore elsewhere.
 func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 	for _, d := range s.currentDisks() {
 		if !d.host.node.Up() || d.host.data == nil {
@@ -220,6 +232,7 @@ func (s *story) noExtraFiles(c *rules.Catalog) (bool, string) {
 			case m == nil:
 				return false, fmt.Sprintf("%s has a copy of volume %d and is no member", d.id(), state.ID)
 			case s.unprotected[row.Id] && state.Damage != "": // the remains of the last copy may have no .meta file
+			// Each membership has its own replica generation, so this file is left from an earlier one.
 			case m.ReplicaGen != state.ReplicaGen:
 				return false, fmt.Sprintf("%s has replica generation %d of volume %d, the row has %d", d.id(),
 					state.ReplicaGen, state.ID, m.ReplicaGen)
@@ -248,6 +261,7 @@ func (s *story) checkSeparateNodes(row *messages.VolumeRow) {
 	for _, m := range row.Members {
 		node := messages.NodeOf(m.Disk)
 		members[node]++
+		// PerHost is 1, unless a coded scheme allows several fragments on the disks of one host.
 		if members[node] > row.Scheme().PerHost() {
 			s.violate("the open volume %d has %d members on %s: %v", row.Id, members[node], node, row)
 		}

@@ -47,6 +47,7 @@ func (s *story) readCoded(row *messages.VolumeRow, e *messages.Extent) ([]byte, 
 			continue
 		}
 		failures = errors.Join(failures, fmt.Errorf("%s: %w", m.Disk, err))
+		// The file of an earlier membership may claim to cover the extent, and yet rightly refuse this fragment.
 		if d := s.diskOf(m.Disk); !d.gone() && !d.hasOlderCopy(row.Id, m) {
 			s.checkFailedRead(d, e, err)
 		}
@@ -84,19 +85,24 @@ func (d *disk) hasOlderCopy(id uint64, m *messages.VolumeMember) bool {
 // checkFragmentsKept checks that a verified member is removed only if another one has its fragment, or if an operator
 // has removed its disk. before is the row at the last check, or nil.
 func (s *story) checkFragmentsKept(c *rules.Catalog, before, row *messages.VolumeRow) {
+	// An empty volume needs no fragments. A different end means that this is the first check since the seal, or that
+	// the volume was resized, after which the earlier verifications no longer hold.
 	if row.LiveBytes == 0 || before.GetSealedEnd() != row.SealedEnd {
 		return
 	}
 	for _, old := range before.GetMembers() {
 		d := s.diskOf(old.Disk)
+		// A member whose fragment a fault has destroyed or damaged may be removed.
 		if !old.Verified || d.gone() || d.tampered || s.corruptedOn[row.Id] == old.Disk {
 			continue
 		}
+		// LEFT is the state of a worker or disk that an operator has removed.
 		if w, _ := c.Worker(messages.NodeOf(old.Disk)); w.ReadState(old.Disk) == messages.WorkerState_LEFT {
 			continue
 		}
 		if !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-			// An equal replica generation means that the old member itself is still there.
+			// An equal replica generation means that the old member itself is still there, even if it is no longer
+			// verified. A member that is marked as damaged has not been removed either.
 			return m.Fragment == old.Fragment && (m.Verified || m.Damaged || m.ReplicaGen == old.ReplicaGen)
 		}) {
 			s.violate("the last member with fragment %d of volume %d was given up: %v", old.Fragment, row.Id, row)
@@ -116,6 +122,7 @@ func (s *story) compareFragments(row *messages.VolumeRow) {
 	first := s.diskOf(row.Members[0].Disk).volumes()
 	for offset := uint64(volume.DataStart); offset < row.SealedEnd; {
 		raw, _, readErr := first.RawHeader(model.VolumeID(row.Id), offset, offset)
+		// Only the record's sizes and checksum are needed. They are equal on all members, so fragment 0 will do.
 		_, at, err := volume.HeaderFor(model.Fragment{Scheme: row.Scheme()}, raw, offset)
 		if err == nil {
 			_, err = s.readCoded(row, &messages.Extent{
@@ -167,10 +174,12 @@ func (s *story) unconverted(c *rules.Catalog) string {
 		page := c.Query(messages.NewQuery(named.Tenant, &messages.EncodingQuery{}))
 		scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
 		row, _ := c.Volume(at.volume)
-		// Tier 1 needs two parity fragments, and tier 2 one. No scheme has as many as tier 3 is given here, so it is
-		// always replicated.
+		// The least number of parity fragments, indexed by tier. Tier 3 is never coded, so its entry is more than any
+		// scheme has.
 		leastParity := [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier]
-		// A small record must be coded if it is a piece of a large file, and may stay coded otherwise.
+		// erasureMinBytes is the least size for coding. A smaller record must be coded nevertheless if it is a piece of
+		// a file above that size. Any other small record may keep its rule's scheme if it already has it, and must be
+		// replicated otherwise.
 		size := c.Version(named.Tenant, named.Path, named.Version).GetSizeBytes()
 		piece := named.Extent.BodyBytes > 0 && size >= erasureMinBytes && size > named.Extent.ContentBytes()
 		if other, shared := wanted[at]; (shared && other != scheme) || scheme.Parity() < leastParity ||
@@ -178,11 +187,15 @@ func (s *story) unconverted(c *rules.Catalog) string {
 			scheme = model.Replicated
 		}
 		wanted[at] = scheme
+		// No scheme is demanded of a record that an upload in progress holds, or a path in the cluster's reserved
+		// directory, to which no rule applies.
 		unfinished[at] = unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)
 	}
 	for _, named := range extents {
 		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
 		row, _ := c.Volume(at.volume)
+		// Compaction converts nothing until a rule with a scheme has reached the catalog. The simulated clients ask for
+		// a scheme even if the request that sets its rule was lost (see useScheme).
 		if !c.Cluster().GetErasureUsed() && !wanted[at].Coded() {
 			continue // every request for a rule was lost, so no real edge would have asked for a scheme
 		}

@@ -28,6 +28,7 @@ func checkLinear(history []operation) []string {
 	var bad []string
 	for g := range groups {
 		ops := slices.DeleteFunc(slices.Clone(history), func(o operation) bool {
+			// A read without a result constrains nothing. A write without one stays, because it may have taken effect.
 			return o.in.group != g || refusedForGood(o.out) || (o.in.kind == opGet && o.out.unknown)
 		})
 		slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.call, b.call) })
@@ -138,6 +139,7 @@ func conditionMet(r register, in input) []bool {
 func stepWrite(s pair, in input, out output, met bool) (pair, bool) {
 	r := s[in.path]
 	if !met {
+		// An unconditional delete can fail only because the path is absent.
 		want := model.CodePreconditionFailed
 		if in.kind == opDelete && !in.ifMatch {
 			want = model.CodeNotFound
@@ -147,6 +149,7 @@ func stepWrite(s pair, in input, out output, met bool) (pair, bool) {
 	if out.code != "" {
 		return s, false
 	}
+	// Versions are log indexes, so each write gets a higher one than the write that it replaces.
 	if !out.unknown && out.version <= r.version {
 		return s, false
 	}
@@ -154,6 +157,7 @@ func stepWrite(s pair, in input, out output, met bool) (pair, bool) {
 		s[in.path] = register{}
 		return s, true
 	}
+	// A put must report that it has created the file exactly if the path was absent.
 	if !out.unknown && out.created == r.present {
 		return s, false
 	}
@@ -161,6 +165,8 @@ func stepWrite(s pair, in input, out output, met bool) (pair, bool) {
 	return s, true
 }
 
+// stepMove returns the states that can follow a move. Clients always allow it to overwrite, so only a missing source
+// can refuse it. A move is a write, and gets a version above those of both paths.
 func stepMove(s pair, in input, out output) []pair {
 	from := s[in.path]
 	if !from.present {

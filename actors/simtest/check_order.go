@@ -53,6 +53,7 @@ func newOrderSearch(history []operation) *orderSearch {
 }
 
 // sentBefore reports whether a and b are of one burst, and a was sent first. Two bursts may use different gateways.
+// Operations outside a burst all have place 0, so it is false for them.
 func sentBefore(a, b operation) bool {
 	x := a.in.burst
 	y := b.in.burst
@@ -64,7 +65,9 @@ func olderVersion(a, b operation) bool {
 	return a.in.kind != opGet && b.in.kind != opGet && a.out.version != 0 && a.out.version < b.out.version
 }
 
-// run reports whether there is an order. Each round lets one more unanswered write take effect.
+// run reports whether there is an order. Each round first applies answered operations as far as they go, and then lets
+// one more unanswered write take effect. Orders with fewer such writes are thus found first, which lets next discard
+// the others.
 func (s *orderSearch) run() bool {
 	round := []point{{done: opsWhere(s.ops, func(int, operation) bool { return false })}}
 	for len(round) > 0 {
@@ -91,6 +94,8 @@ func (s *orderSearch) next(from point, answered bool) (points []point) {
 		}
 		for _, state := range step1(from.state, s.ops[i].in, s.ops[i].out) {
 			done := from.done.union(s.uses[i])
+			// Skip this point if the same state and answered operations were reached with a subset of its unanswered
+			// writes. The earlier way still has all of this one's choices.
 			key := point{state, done.intersection(s.answers)}
 			if !slices.ContainsFunc(s.reached[key], func(way opSet) bool { return way.within(done) }) {
 				s.reached[key] = append(s.reached[key], done)

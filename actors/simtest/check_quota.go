@@ -26,7 +26,10 @@ func (s *story) checkQuotaRows(h *host) {
 			s.violate("tenant %s uses %d bytes of %d at index %d (%d when that was set)", name, row.UsedBytes,
 				row.LimitBytes, place.index, row.UsedWhenLimitedBytes)
 		}
+		// As with bytes, an operator may set a limit below the current usage.
 		most := max(row.FileLimit.GetFiles(), row.FileLimit.GetFilesWhenSet())
+		// Only a tenant that has or had versioning has a VersionClock. The delete marker of an existing file is
+		// accepted even above the limit.
 		if row.VersionClock != nil {
 			most *= 2 // each file can add a delete marker
 		}
@@ -61,7 +64,7 @@ func (s *story) scheduleQuotas(horizon time.Duration) {
 			case draw == 1:
 				s.sendRequest(&messages.VerifyQuotas{Header: s.header()})
 			case draw == 2:
-				// A request with Files changes only the limit on files, so the -1 is no limit on bytes.
+				// A request with Files changes only the limit on files, and its LimitBytes is not applied.
 				files := &messages.SetFileLimit{Tenant: clientTenant, Files: limit / 1000, Remove: limit%4 == 0}
 				s.sendRequest(&messages.ChangeQuota{
 					Header: s.header(), Tenant: clientTenant, LimitBytes: -1, Files: files,

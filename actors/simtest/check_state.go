@@ -71,7 +71,8 @@ func (s *story) checkHost(h *host) {
 			h.epoch = e
 		}
 	}
-	// A log with the stale Raft id is known to differ from the cluster's, so its catalog is not compared.
+	// Some tests give a host a log that differs from the cluster's, and note its Raft id in staleRaftID. Its catalog is
+	// not compared until the node has given up that log and has a new id.
 	if h.catalog == nil || h.catalog.Applied() == 0 || h.data.Dir.Identity().RaftID == h.staleRaftID {
 		return
 	}
@@ -107,7 +108,8 @@ func (s *story) checkHealthRows(c *rules.Catalog) {
 			}
 			s.watch.missed[nodes[i]] = t.Index
 			s.count("worker becomes " + t.To.String())
-			// The states are numbered from best to worst, so From < To excludes a worker that is recovering.
+			// The states are numbered from best to worst, so From < To excludes a worker that is recovering. States
+			// that missedAt lacks, such as LEFT, are not caused by missed heartbeats.
 			if want, ok := missedAt[t.To]; ok && t.Missed != want && t.From < t.To {
 				s.violate("%s became %v at %d missed intervals, not %d", nodes[i], t.To, t.Missed, want)
 			}

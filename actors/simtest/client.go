@@ -119,12 +119,15 @@ func (c *client) next(ctx *runtime.Context) {
 		c.preparePut(s, draw)
 	}
 	if in.ifMatch {
+		// Other clients write the same paths, so this version is often outdated, and both outcomes occur.
 		in.version = c.seen[pathOf(in.group, in.path)]
 	}
 	s.op.call = int64(c.story.world.Elapsed())
 	c.send(ctx)
 }
 
+// preparePut makes a step of one put. draw, from 48 to 99, selects its kind: create-only, conditional on a version,
+// with an idempotency key, an upload in parts, or plain.
 func (c *client) preparePut(s *step, draw int) {
 	in := &s.op.in
 	in.kind = opPut
@@ -199,6 +202,7 @@ func (c *client) send(ctx *runtime.Context) {
 	entry := c.entry()
 	if reply := c.statDirectly(entry); reply != nil {
 		c.story.count("direct lookup")
+		// The result takes the same path as a gateway's reply.
 		ctx.Send(ctx.Self(), reply)
 	} else {
 		ctx.Request(ctx.Runtime().Peer(entry.name, gatewayPath), s.req)
@@ -206,8 +210,8 @@ func (c *client) send(ctx *runtime.Context) {
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
-// statDirectly tries every second lookup without the gateway, as internal/data/edge does. It returns nil if the gateway
-// must answer.
+// statDirectly tries every second lookup without the gateway, as internal/data/edge does: a sole voter may read its own
+// catalog. It returns nil if the gateway must answer.
 func (c *client) statDirectly(entry *host) *messages.StatReply {
 	stat, ok := c.now.req.(*messages.Stat)
 	if !ok || c.request%2 == 0 || !entry.node.Up() || !entry.ready || entry.data == nil {
@@ -216,7 +220,8 @@ func (c *client) statDirectly(entry *host) *messages.StatReply {
 	return entry.data.Lookups.Stat(stat)
 }
 
-// entry returns this client's host, or another host if that one is gone.
+// entry returns this client's host, or another host if that one is gone. It also notes in c.life which process of that
+// host gets the request.
 func (c *client) entry() *host {
 	entry := c.story.hosts[c.at]
 	if entry.gone {
@@ -291,7 +296,8 @@ func (c *client) onStat(ctx *runtime.Context, m *messages.StatReply) {
 		return
 	}
 	// A node without a master marks its reply as unchecked. Such a reply may be stale, so it is recorded as unknown,
-	// which keeps it out of the linearizability check. Its content must still be intact.
+	// which keeps it out of the linearizability check. Its content must still be intact. Otherwise not_found is no
+	// refusal, but a successful read of an absent path: the zero output.
 	c.checkShown(m)
 	switch {
 	case m.Error.GetCode() == string(model.CodeNotFound) && m.Unchecked:
@@ -309,7 +315,8 @@ func (c *client) onStat(ctx *runtime.Context, m *messages.StatReply) {
 	}
 }
 
-// checkShown checks that the applied index in a gateway's replies never decreases.
+// checkShown checks that the applied index in the replies of one gateway process never decreases, even in unchecked
+// replies. A restart may lower it.
 func (c *client) checkShown(m *messages.StatReply) {
 	if m.Applied == 0 {
 		return
@@ -331,7 +338,9 @@ func refusal(e *messages.Error) output {
 	return output{code: e.Code}
 }
 
-// finish records the operation and pauses before the next.
+// finish records the operation and pauses before the next. A put with an idempotency key is instead sent again while
+// its outcome is unknown or its error is temporary. All attempts are one operation of the history, so the checker
+// notices if the put takes effect twice.
 func (c *client) finish(ctx *runtime.Context, out output) {
 	s := c.now
 	if s.keyed != "" && s.tries < keyedAttempts && (out.unknown || retriable(out.code)) {

@@ -64,7 +64,8 @@ func (c *client) onBatch(ctx *runtime.Context, m *messages.PutBatchReply) {
 	c.finish(ctx, output{})
 }
 
-// finishBatch records the items in the history. An item without its own outcome gets out.
+// finishBatch records the items in the history. If the whole batch was refused or has timed out, the items have no
+// outcomes yet, and all get out.
 func (c *client) finishBatch(s *step, out output) {
 	for _, o := range s.items {
 		if o.out == (output{}) {

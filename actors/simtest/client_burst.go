@@ -79,7 +79,8 @@ func (b *pipelined) recordOutcome(request uint64, out output, now time.Duration)
 
 // finishBurst records the operations; those without an answer are unknown.
 func (c *client) finishBurst(s *step) {
-	// If the network reorders messages, the gateway may see the writes in another order.
+	// If the network has reordered messages at any time since the burst was sent, the gateway may have seen the writes
+	// in another order. They then lose their position in the burst, and are checked as concurrent writes.
 	ordered := !c.story.chaotic && c.story.chaosEnded < time.Duration(s.op.call)
 	for _, o := range s.burst.sent {
 		o.call = s.op.call

@@ -115,7 +115,9 @@ func (d *disk) identity() *datadir.DiskFile {
 	return d.label
 }
 
-// id returns "" until the node has formatted or adopted the disk. A power loss may take an id that is not durable.
+// id returns the disk's id, or "" until this node has formatted or adopted it: the id of another node does not count. A
+// power loss can undo a disk.yaml that is not durable yet, and the disk then gets another id, so only a durable one is
+// cached.
 func (d *disk) id() string {
 	if d.knownID != "" || d.identity() == nil || messages.NodeOf(d.label.DiskID) != string(d.host.name) {
 		return d.knownID
@@ -153,6 +155,7 @@ func (d *disk) copyOf(id uint64) (state volume.State, here bool) {
 
 // durableEnd returns how many bytes of a volume the disk would keep in a power loss.
 func (d *disk) durableEnd(id uint64) (end uint64) {
+	// The file is in the directory of its tier, which the caller does not know.
 	for _, tier := range model.Tiers {
 		end = max(end, uint64(d.FS().DurableBytes(fmt.Sprintf("volumes/t%d/%d.vol", tier, id))))
 	}
@@ -211,6 +214,7 @@ func (d *disk) noteOnlyCopies() {
 			continue
 		}
 		for _, row := range h.catalog.Volumes() {
+			// The writes to a coded volume wait for all members, so one disk never has the only promised copy.
 			if row.MemberOn(d.id()) == nil || row.Scheme().Coded() {
 				continue
 			}
@@ -218,8 +222,8 @@ func (d *disk) noteOnlyCopies() {
 			for i, m := range row.Members {
 				if other := s.diskOf(m.Disk); !other.gone() && other.host != d.host {
 					// Another host has the content if its copy of the sealed volume is verified, or if the writes had
-					// to wait for it. They did for the primary, and in tier 1 for all members, but not for one that a
-					// job has added.
+					// to wait for it. They did for the primary (member 0), and in tier 1 for all members, but not for
+					// one that a job has added later. Absent marks a member that has reported no copy after a recovery.
 					safe = safe || (m.Verified && row.State != messages.VolumeState_OPEN) ||
 						(m.Job == 0 && !m.Absent && (i == 0 || syncsAllMembers(row)))
 				}

@@ -13,6 +13,10 @@
 //   - A host or disk is gone if it was destroyed and never returns. A disk is faulty while its calls fail, and tampered
 //     if a fault has taken durable bytes from it.
 //   - A value names the content of one put. A group is a pair of paths that is checked for linearizability together.
+//   - A disk serves if it works and a running process has it open. A member is one of the disks in a volume's row;
+//     the first is the primary. A copy covers an extent if it claims to hold it durably.
+//   - The tiers 1, 2 and 3 are TierCritical, TierImportant and TierRebuildable. A write waits for a sync on all
+//     members, on the primary, or on none. Group 0, 1 and 2 each have their paths in one of these tiers.
 //   - A knob is a limit that the seed may lower.
 //   - A volume is whole if it has all the copies that it should. A copy is whole if it is complete and verified.
 //

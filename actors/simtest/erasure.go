@@ -18,6 +18,7 @@ const erasureMinBytes = 300
 // drawScheme returns a scheme that a tier allows on that many hosts, or Replicated if there is none.
 func drawScheme(random *rand.Rand, t model.Tier, hosts int) model.Scheme {
 	parity := 2
+	// Tier 1 needs two parity fragments. Tier 2 may have one, and three hosts have no room for more.
 	if t == model.TierImportant && (hosts == 3 || random.IntN(3) > 0) {
 		parity = 1
 	}
@@ -58,6 +59,8 @@ func (s *story) scheduleSchemes(horizon time.Duration) {
 		return
 	}
 	random := rand.New(rand.NewPCG(s.params.Seed, 0x65726173))
+	// replace destroys the first machine, and schedules destroyAnother. Five machines have five voters, whose majority
+	// survives both. A corrupted copy would be a third loss, so it cancels the plan.
 	losesTwo := s.machines() >= 5 && s.params.FaultCount > 0 && s.params.KeptFiles == 0 && random.IntN(2) == 0
 	if losesTwo {
 		s.world.At(s.duration(horizon/4, horizon*3/4), func() {
@@ -66,6 +69,8 @@ func (s *story) scheduleSchemes(horizon time.Duration) {
 			}
 		})
 	}
+	// Half of the seeds store a large file in group 0 or 1, which are the directories of tiers 1 and 2. Runs with a
+	// quota do not.
 	if g := random.IntN(4); g < 2 && !s.quotas { // it would use up the limit
 		s.world.At(s.duration(time.Millisecond, horizon/4), func() { s.putStriped(g) })
 	}
@@ -76,6 +81,7 @@ func (s *story) scheduleSchemes(horizon time.Duration) {
 		for change := range 1 + random.IntN(3) {
 			var at time.Duration
 			scheme := drawScheme(random, t, s.machines())
+			// The first rule is set immediately. A later change comes at a random time, and every third removes it.
 			if change > 0 {
 				at = time.Duration(random.Int64N(int64(horizon)))
 				scheme = [...]model.Scheme{scheme, scheme, model.Replicated}[random.IntN(3)]
@@ -112,7 +118,8 @@ func (s *story) destroyAnother() {
 	}
 }
 
-// releaseBrake is the operator for whom the storm brake waits if several hosts are destroyed.
+// releaseBrake plays the operator who releases the storm brake, which pauses repair when many workers vanish together.
+// It checks every ten seconds, and acts only after the faults have ended.
 func (s *story) releaseBrake() {
 	if c := s.masterCatalog(); s.faultsEnded && c != nil && c.Cluster().GetBrake().GetEngaged() {
 		s.sendRequest(&messages.ReleaseBrake{Header: s.header()})
@@ -130,6 +137,7 @@ func (s *story) survivesWithout(victim *host) bool {
 			return stays(h) && h.data != nil && h.data.Dir.Identity().RaftID == id
 		})
 	}
+	// Hosts may have applied different configurations of the log, and each of them must keep a majority.
 	lacksQuorum := func(h *host) bool { return h.node.Up() && h.catalog != nil && !logconf.Quorum(h.conf(), votes) }
 	if c == nil || slices.ContainsFunc(s.currentHosts(), lacksQuorum) {
 		return false
@@ -138,7 +146,8 @@ func (s *story) survivesWithout(victim *host) bool {
 		needed := model.Tier(row.Tier) != model.TierRebuildable &&
 			(row.LiveBytes > 0 || row.State == messages.VolumeState_OPEN)
 		return needed && row.Tolerates(func(m *messages.VolumeMember) bool {
-			// A member that a job has added counts only once it is verified.
+			// A member that a job has added, or that has reported no copy after a recovery (Absent), counts only once
+			// it is verified. Tolerates is negative if the members that count are too few to read the volume.
 			return stays(s.hostOf(m.Disk)) && s.corruptedOn[row.Id] != m.Disk && !m.Damaged &&
 				(m.Verified || (m.Job == 0 && !m.Absent))
 		}) < 0

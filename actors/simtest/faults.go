@@ -109,6 +109,7 @@ func (s *story) crash(h *host, powerLoss bool) {
 	h.node.Crash(powerLoss)
 }
 
+// crashWithin makes a node crash in the middle of one of the next 15 mutating operations on one of its disks.
 func (s *story) crashWithin(powerLoss bool) {
 	s.powerCut = s.powerCut || powerLoss
 	s.anyHost().anyDisk().CrashAfter(1+s.world.Rand().IntN(15), powerLoss)
@@ -164,6 +165,8 @@ func (s *story) failActor() {
 	}
 }
 
+// cutClient drops the replies of one host to one client for a while, so that writes take effect without the client
+// knowing. Half of the time, it drops the requests too.
 func (s *story) cutClient() {
 	c := s.clients[s.world.Rand().IntN(len(s.clients))]
 	h := s.anyHost()
@@ -180,6 +183,8 @@ func (s *story) chaos() {
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() { s.setChaos(sim.Chaos{}) })
 }
 
+// setChaos starts or ends the loss and reordering of messages. It records when that was last in effect, because
+// finishBurst expects no order of writes that were sent before then.
 func (s *story) setChaos(c sim.Chaos) {
 	if s.chaotic {
 		s.chaosEnded = s.world.Elapsed()
@@ -200,7 +205,8 @@ func (s *story) cutFor(pairs [][2]*host, d time.Duration) {
 	})
 }
 
-// partitionSpan draws the duration of a cut. The longest ones trigger an evacuation.
+// partitionSpan draws the duration of a cut. The longest ones outlast the ten missed heartbeats after which the master
+// decommissions a worker and moves its copies away.
 func (s *story) partitionSpan() time.Duration { return s.duration(100*time.Millisecond, 8*time.Second) }
 
 // cutOff partitions a node from all others; its clients still reach it.
@@ -285,6 +291,7 @@ func (s *story) jumpClock() {
 // replace destroys a machine and adds an empty one with a new identity. It does so at most once in a run, and only if a
 // quorum and a second copy remain. Otherwise it crashes a node. With erasure coding, a second machine may follow.
 func (s *story) replace() {
+	// fragile means that a flipped byte has used up the last spare fragment of a coded volume.
 	if s.lostDisks > 0 || s.fragile || len(s.currentHosts()) < 4 {
 		s.crash(s.anyHost(), false)
 		return
@@ -296,6 +303,7 @@ func (s *story) replace() {
 	}
 }
 
+// destroy takes a host and all its disks out of the run, and soon adds an empty host in its place.
 func (s *story) destroy(h *host) {
 	s.lostDisks++
 	h.gone = true
@@ -317,6 +325,7 @@ func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 		after := time.Duration(random.Int64N(int64(horizon)))
 		s.faultTimes = append(s.faultTimes, s.world.Elapsed()+after)
 		s.world.At(after, func() {
+			// After a voter's log was rolled back, faults pause until it has recovered (see putLogBack).
 			if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil {
 				return
 			}
@@ -325,6 +334,7 @@ func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 		})
 	}
 	slices.Sort(s.faultTimes)
+	// Half of the runs with knobs also delay one type of message from one host, for the whole run.
 	if s.params.Knobs != nil && s.params.FaultCount > 0 && random.IntN(2) == 0 {
 		s.delayOneKind([]*host{s.masterOrAny(), s.anyHost()}[random.IntN(2)], 4*time.Second, horizon)
 	}

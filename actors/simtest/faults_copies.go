@@ -91,6 +91,7 @@ func (s *story) flip() {
 		if end <= volume.DataStart || (row.State == messages.VolumeState_OPEN && !syncsAllMembers(row)) {
 			continue
 		}
+		// spare is how many of the verified, running members the volume can lose.
 		spare := row.Tolerates(func(m *messages.VolumeMember) bool {
 			return m.Verified && s.diskOf(m.Disk).serves()
 		})
@@ -105,6 +106,7 @@ func (s *story) flip() {
 			choices = append(choices, func() {
 				if err := d.FS().Damage(name, at); err == nil {
 					s.corruptedOn[row.Id] = m.Disk // corrupt at most one copy of each volume
+					// This has taken the volume's last spare fragment, so replace must not destroy a host.
 					s.fragile = s.fragile || (row.Scheme().Coded() && spare == 1)
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {
@@ -126,7 +128,9 @@ func (s *story) undrain() {
 	}
 }
 
-// scrubAll runs a scrub after the faults have ended, if any copy was corrupted.
+// scrubAll cancels the drains, and runs a scrub if any copy was corrupted. Only a read finds a flipped byte, so without
+// a scrub the copies might never become equal. It repeats the request, whose reply it does not see, until a scrub that
+// began after the faults is done.
 func (s *story) scrubAll() {
 	s.undrain()
 	if len(s.corruptedOn) == 0 {

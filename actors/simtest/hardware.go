@@ -50,6 +50,7 @@ func (h *host) drawDisks(leastBytes int64) (models []diskModel) {
 		return models
 	}
 	random := rand.New(rand.NewPCG(p.Seed, 0x6469736b<<8+uint64(h.number)))
+	// A host that draws no disk keeps its volumes in its data directory.
 	for range max(p.Disks, random.IntN(5)) {
 		models = append(models, drawModel(random, leastBytes))
 	}
@@ -95,6 +96,7 @@ func (h *host) wrapMount(device *sim.Disk, fs vfs.FS) vfs.FS {
 			continue
 		}
 		fs = sharedDisk{fs, d.foreignBytes}
+		// checkAcknowledged needs this, because a reopened disk may report an older watermark.
 		d.openedAt = h.story.world.Elapsed()
 		if h.observeDisk != nil {
 			fs = h.observeDisk(d, fs)
@@ -109,7 +111,7 @@ type sharedDisk struct {
 	foreignBytes int64
 }
 
-// Usage implements vfs.FS.
+// Usage implements vfs.FS. The foreign bytes add to the total but not to the free space, so they appear as used.
 func (d sharedDisk) Usage() (total, free int64, err error) {
 	total, free, err = d.FS.Usage()
 	return total + d.foreignBytes, free, err

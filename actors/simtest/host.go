@@ -87,6 +87,7 @@ func (s *story) addHost() *host {
 // addHostWith boots a new machine with the disk of another.
 func (s *story) addHostWith(disk *vfs.MemFS) *host {
 	h := &host{story: s, number: len(s.hosts) + 1, name: s.nextName()}
+	// Only the initial hosts begin with the older program. Those that are added later have the newest.
 	h.older = s.params.Upgrade && h.number <= s.params.Nodes
 	h.start(disk, h.drawDisks(smallestDisk))
 	s.varyBandwidth(h)
@@ -117,12 +118,15 @@ func (h *host) boot(rt runtime.Runtime) error {
 			former = append(former, *file)
 		}
 	}
+	// Only the first host bootstraps a cluster, and it must not do so again after losing its data directory.
 	joins := h.number > 1 || h.rejoins
 	data, err := actors.OpenDataWithDisks(disk, h.openOffline, randomReader{h.story.random}, joins, former...)
 	if err != nil {
 		return err
 	}
 	h.data = data
+	// If a node has taken a new id and kept its volumes, as after a takeover, node.yaml has the former id as its
+	// predecessor. The simulated cluster knows nodes by their host names, so that id must be translated.
 	h.fileID = data.Dir.Identity().NodeID
 	if err := h.namePredecessor(); err != nil {
 		return err
@@ -141,6 +145,7 @@ func (h *host) boot(rt runtime.Runtime) error {
 	return err
 }
 
+// rareCheckpointAfter is the number of journal segments between two checkpoints of the archive, with LargeCatalog.
 const rareCheckpointAfter = 48
 
 func (h *host) options(rt runtime.Runtime) actors.Options {
@@ -228,7 +233,8 @@ func (s *story) initialSettings() *messages.Settings {
 		initial.CompactDeadShare = 0
 		initial.MergeBelowBytes = 0
 	}
-	// The disks of a run are never that full by themselves.
+	// Turn off the thresholds at which a disk counts as full or read-only. The disks of a run are never that full by
+	// themselves.
 	initial.FullUsedShare = 1
 	initial.ReadOnlyUsedShare = 1
 	if s.limited {
@@ -407,6 +413,7 @@ func (s *story) formed(n int) bool {
 	conf := m.conf()
 	// Outgoing voters exist only during a change of the Raft configuration. A standby is a learner.
 	settled := len(conf.VotersOutgoing) == 0 && len(conf.Voters)+len(conf.Learners) >= wanted
+	// While the master has yet to move a vote to another rack or to an SSD, the set of voters is not final.
 	return len(nodes) >= n && held >= wanted && settled && s.disksListed(m.catalog) && !m.voteMoveDue()
 }
 
@@ -418,7 +425,8 @@ func (s *story) disksListed(c *rules.Catalog) bool {
 	})
 }
 
-// wantedVoters is how many of n nodes hold the log. Each machine has one; of two, one votes and one stands by.
+// wantedVoters returns how many of n nodes should hold the log: at most one on each machine, and five, three or all of
+// them. Of two, only one votes, and the other is its standby.
 func (s *story) wantedVoters(n int) int {
 	if s.params.Nodes >= 7 { // two nodes on each machine
 		n = (n + 1) / 2

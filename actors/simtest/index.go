@@ -21,7 +21,8 @@ type storedIndex struct {
 	boots int
 }
 
-// boot ends the previous process, which alternately loses and keeps what it has not flushed.
+// boot closes the index of the previous process, and returns the function with which the new one attaches to it. Every
+// second boot simulates a power loss, which drops what was not synced. The others keep it.
 func (s *storedIndex) boot() (attach func() kv.Store) {
 	switch s.boots++; {
 	case s.fs == nil:

@@ -24,6 +24,7 @@ func (s *story) varyOptions(opt *actors.Options) {
 	if s.params.Clients > 0 { // the clients of other suites send larger bodies, and expect no overload
 		vary(s, "options.QueueBytes", &opt.QueueBytes, 4*maxBlobBytes)
 	}
+	// booted is set by tests that also run the blocking code of a node, such as internal/data/edge.
 	if s.booted == nil {
 		vary(s, "options.UploadIdle", &opt.UploadIdle, time.Second)
 	} else { // an edge renews its uploads once in each step timeout
@@ -48,6 +49,7 @@ func (s *story) delayOneKind(h *host, longest, span time.Duration) {
 	delay := longest >> random.IntN(6)
 	h.node.DelayMessages(func(message string) time.Duration {
 		rank := xxhash.Sum64String(message) * salt
+		// The choice changes whenever the host first sends a kind with a lower rank.
 		if lowest = min(lowest, rank); rank != lowest {
 			return 0
 		}
@@ -75,6 +77,7 @@ func (c *client) thinkTime() time.Duration {
 // blobBytes draws the size of a record's content. Some seeds use few sizes of records, as an embedding service does.
 // Offsets in different volumes then coincide, which exposes code that confuses two volumes.
 func (c *client) blobBytes(in input) int {
+	// The knob is used as a switch: it is 2, unless the seed lowers it to 1.
 	if c.story.world.Knob("client.recordSizes", 2, 1) == 1 {
 		// A record also holds the path, so this gives records of equal size for all paths.
 		return maxBlobBytes/2 - len(pathOf(in.group, in.path))

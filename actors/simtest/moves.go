@@ -97,6 +97,7 @@ func (s *story) stranded() []*host {
 	var out []*host
 	for _, h := range hosts {
 		namesOnlyDestroyed := slices.ContainsFunc(s.hosts, h.joins) && !slices.ContainsFunc(hosts, h.joins)
+		// A node has no cluster id until it is admitted. In both cases, no other node has its current address.
 		unknownAddress := h.moved || (h.data != nil && h.data.Dir.Identity().ClusterID == "")
 		if h.node.Up() && unknownAddress && namesOnlyDestroyed && !slices.Contains(largest, h) {
 			out = append(out, h)

@@ -37,6 +37,8 @@ func (s *story) restoreLog() {
 	}
 	old := h.copyDisk()
 	s.world.At(s.duration(100*time.Millisecond, 3*time.Second), func() {
+		// Losing synced entries is more than Raft tolerates, so this fault is injected only into a cluster that is
+		// otherwise healthy. It is also skipped if the host has restarted since the copy was taken.
 		if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil || h.gone || !h.votes() || !s.serving() ||
 			s.hanging() || s.lostDisks > 1 || // the remaining voters may be a bare majority
 			h.node.Incarnation() != old.incarnation {
@@ -78,6 +80,8 @@ func (s *story) restoreMastersLog() {
 			s.master() != h || s.hanging() || h.node.Incarnation() != old.incarnation {
 			return
 		}
+		// LogMark is the index up to which the master's log is durable, which may be ahead of its catalog. The standby
+		// must have those entries too, or the rollback would destroy their only copy.
 		if standby := s.standby(); standby != nil && standby.catalog != nil &&
 			standby.catalog.Applied() >= max(h.catalog.Applied(), h.data.Dir.LogMark().Index) {
 			s.putLogBack(h, old)
@@ -129,7 +133,8 @@ func copyFile(from, to *vfs.MemFS, name string) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// votes reports whether a host votes in a log with the full number of voters.
+// votes reports whether a host votes in a log with the full number of voters. It is false during a change of the
+// configuration, when there are outgoing voters.
 func (h *host) votes() bool {
 	m := h.story.master()
 	return m != nil && m.conf != nil && h.data != nil && len(m.conf().VotersOutgoing) == 0 &&

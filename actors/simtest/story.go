@@ -158,6 +158,7 @@ func newStory(p Params) *story {
 	s.world = sim.NewWorld(p.Seed, sim.Options{
 		Log: slog.New(panics{log, s}), Knobs: p.Knobs, ShareLocal: p.Knobs != nil && sharesMessages(p.Seed),
 	})
+	// Buffers are overwritten when they are released, so that a use after the release shows as wrong content.
 	runtime.OverwriteReleased()
 	// These features follow from the seed's remainders, so that any six consecutive seeds have all combinations.
 	s.limited = p.Seed%2 == 0
@@ -170,8 +171,10 @@ func newStory(p Params) *story {
 	return s
 }
 
-// sharesMessages reports whether the actors of a node share their messages, as in production. One seed of each pair
-// does. The other copies them, which finds messages that cannot be encoded, and puts their bytes into the trace.
+// sharesMessages reports whether the actors of a node share their messages, as in production. Otherwise they get
+// copies, which finds messages that cannot be encoded, and puts their bytes into the trace. Of the seeds 2n-1 and 2n,
+// exactly one shares. A hash picks which, so that sharing is not tied to story.limited, which follows the seed's
+// parity.
 func sharesMessages(seed uint64) bool {
 	return rand.NewPCG((seed+1)/2, 0x73686172).Uint64()%2 == seed%2
 }
@@ -248,6 +251,7 @@ func (s *story) converge() {
 	if check := s.params.afterFaults; check != nil {
 		check(s)
 	}
+	// The order matters: the scrub finds flipped bytes, and conversion moves records. Only then can the copies settle.
 	s.scrubAll()
 	s.checkConverted()
 	s.checkCopies()
@@ -290,6 +294,7 @@ func (s *story) heal() {
 		h.node.SetClockRate(1)
 		h.node.SetWallClock(0)
 		for _, d := range h.allDisks() {
+			// A count of 0 cancels a crash or a failing sync that has not struck yet.
 			d.FS().CrashAfter(0, nil)
 			d.FS().FailNextSync("", 0)
 			d.FS().SetCapacity(d.roomBytes)

@@ -54,6 +54,8 @@ func (s *story) checkVersion() {
 		}
 		nodes, rows := m.catalog.Workers()
 		progress = upgrade.Of(m.catalog.Cluster(), nodes, rows)
+		// Older lists the workers that the catalog knows only with the older program, such as one that was destroyed
+		// before its upgrade. They prevent the finalization, so there is nothing to wait for.
 		return progress.Version == progress.Newest || len(progress.Older) > 0
 	}
 	for attempt := 0; !finalized(); attempt++ {
@@ -66,8 +68,8 @@ func (s *story) checkVersion() {
 		s.world.RunUntil(finalized, 5*time.Second)
 	}
 	recent := s.master().catalog.Events(&messages.EventQuery{Limit: events.MaxPage}).Events
-	// Go from the newest event to the oldest. Those from VERSION_RAISED on predate the upgrade, and must lack the
-	// election, which nextAdds declares as new.
+	// Go from the newest event to the oldest. Those from VERSION_RAISED on predate the upgrade, as do all if it was
+	// never finalized. They must lack the field election, which nextAdds declares as new.
 	early := progress.Version == priorVersion
 	for _, e := range slices.Backward(recent) {
 		early = early || e.Kind == messages.EventRow_VERSION_RAISED
@@ -78,7 +80,8 @@ func (s *story) checkVersion() {
 	s.checkOldEntriesAreUnneeded()
 }
 
-// checkOldEntriesAreUnneeded checks that each member of the log gets a snapshot from after the finalization.
+// checkOldEntriesAreUnneeded checks that each member of the log gets a snapshot from after the finalization. A restart
+// then replays no entry of the older version. FinalizedAt is a log index, and 0 if there was no upgrade.
 func (s *story) checkOldEntriesAreUnneeded() {
 	finalizedAt := s.master().catalog.Cluster().FinalizedAt
 	behind := func(h *host) bool {

@@ -80,6 +80,7 @@ func (r *Runner) Stop() {
 	runs := maps.Clone(r.runs)
 	r.mu.Unlock()
 	for _, path := range slices.Sorted(maps.Keys(runs)) {
+		// r.ctx is cancelled by now, and would end the wait immediately.
 		_ = r.env.Wait(context.WithoutCancel(r.ctx), runs[path].ended) // that context never ends
 	}
 }
@@ -118,6 +119,7 @@ func (r *Runner) start(owner *runtime.Context, t Task) bool {
 		if t.After != nil && e.Wait(ctx, t.After) != nil {
 			return
 		}
+		// An error after the cancellation is no failure: the actor is restarting or stopping, or a panic was reported.
 		if err := t.Run(ctx, e); err != nil && ctx.Err() == nil {
 			log.Error("task failed", "error", err)
 			notify(runFailed{err.Error()}, nil)
@@ -126,6 +128,8 @@ func (r *Runner) start(owner *runtime.Context, t Task) bool {
 	return true
 }
 
+// cancel cancels the run of an actor without waiting for it. Only the first call sets cancelledAt, so that further
+// restarts and stops do not postpone the warning about a run that hangs.
 func (r *Runner) cancel(path string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -20,14 +20,16 @@ type Task struct {
 	Run func(ctx context.Context, e env.Env) error
 	// After, if not nil, delays Run until it is closed.
 	After <-chan struct{}
-	// Vital halts the node if the task keeps failing. It is for tasks without which the node would trust former peers.
+	// Vital halts the node if the task keeps failing. It is for the tasks that learn of revoked credentials and removed
+	// nodes. Without them, the node would keep trusting those.
 	Vital bool
 }
 
 // busyRetry is how often an actor checks whether the previous run has ended.
 const busyRetry = 100 * time.Millisecond
 
-// Spawn starts the actor of a task, as a child of the calling actor. Stopping the child cancels the task.
+// Spawn starts the actor of a task, as a child of the calling actor. Stopping the child cancels the task. The child may
+// restart without limit, so its failures never escalate to the caller.
 func (r *Runner) Spawn(ctx *runtime.Context, t Task) *actor.PID {
 	return ctx.Spawn(t.Name, func() runtime.Actor { return &supervisor{runner: r, task: t} },
 		runtime.WithRestarts(math.MaxInt, 0)) // the runner counts the failures
@@ -82,6 +84,7 @@ func (s *supervisor) Receive(ctx *runtime.Context, msg any) {
 		s.runner.cancel(path)
 	case *actor.Stopping:
 		s.runner.cancel(path)
+		// Unlike a restart, a stop is deliberate. The task's warning ends, and a later actor starts without a backoff.
 		s.runner.clearFailures(path)
 	}
 }

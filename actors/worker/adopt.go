@@ -15,8 +15,11 @@ type adoption struct {
 	answer *messages.CheckAdoptionReply // the newest one; nil: none yet
 }
 
-// checkAdoption asks the master about a disk whose membership may have ended, and applies the previous answer. It asks
-// at each examination, because the disk's node may be removed at any time. It returns false if the attempt has ended.
+// checkAdoption asks the master whether this node may adopt a disk: give it a new id, and keep its volumes. That
+// concerns a disk of another node of the cluster, or a removed one that an operator has just added again. The reply
+// arrives later, so each call applies the answer to an earlier one, and sets known.Adoptable if that was yes. It asks
+// at each examination, because the disk's node may be removed at any time. It returns false if it has ended the
+// attempt. Otherwise the caller continues with disks.Decide, which refuses such a disk unless it is adoptable.
 func (w *Worker) checkAdoption(ctx *runtime.Context, m *mount, label disks.Label, known *disks.Known) bool {
 	requested := m.adding != nil
 	if !disks.MayNeedAdoption(label, *known, requested) {

@@ -129,7 +129,11 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	if d.at == nil {
 		return
 	}
+	// disk.yaml can get a higher incarnation while the disk is open. node.yaml must follow, so that a clone with a
+	// lower one is recognized as outdated.
 	d.Incarnation = d.at.handle.disk.Identity().Incarnation
+	// The disk's actor reports three grades of trouble: Failing (a reason; reads may still work), Unreadable (reads
+	// fail or hang, too), and Missing (the disk has left its path). The report is nil until the actor's first.
 	if !d.report.GetUnreadable() {
 		d.readableAt = ctx.Now()
 	}
@@ -147,7 +151,8 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	// saved.
 	case ctx.Now().Sub(d.readableAt) > unreadableFor, failing != "" && d.unused:
 		w.fail(ctx, d, failing)
-	// A draining disk also stays open until it has deleted its own copies.
+	// Here unused means drained: the log has no volume on the disk. It stays open until its own report shows that it
+	// has deleted the files, too.
 	case d.unused && d.report != nil && d.report.Volumes == 0:
 		w.release(ctx, d, "it is drained")
 	case d.child == nil:
@@ -155,7 +160,8 @@ func (w *Worker) superviseDisk(ctx *runtime.Context, d *disk) {
 	}
 }
 
-// startChild waits until node.yaml has the mount. Otherwise the next start could format a bare mount point.
+// startChild starts the actor of an open disk, and answers a waiting AddDisk. It does nothing until node.yaml has the
+// mount; a later reconcile calls it again. Otherwise the next start could format a bare mount point.
 func (w *Worker) startChild(ctx *runtime.Context, d *disk) {
 	m := d.at
 	h := d.at.handle
@@ -189,6 +195,7 @@ func (w *Worker) release(ctx *runtime.Context, d *disk, cause string) {
 	if d.child != nil {
 		ctx.Stop(d.child.pid)
 	}
+	// An open disk uses the handle of the attempt that opened it. This closes it, and has the path examined again.
 	w.endAttempt(ctx, d.at, nil)
 	// The worker keeps sending this report in place of the stopped actor. It changes a copy, because a message that was
 	// sent must not change.
@@ -213,6 +220,8 @@ func (w *Worker) fail(ctx *runtime.Context, d *disk, cause string) {
 	d.report.Unreadable = true
 }
 
+// onChildFailed fails a disk whose actor has used up its restarts. The runtime stops that actor, so release need not. A
+// disk that was released before is left to onTerminated.
 func (w *Worker) onChildFailed(ctx *runtime.Context, m *runtime.ChildFailed) {
 	for _, d := range w.disks {
 		if d.at != nil && d.child != nil && d.child.pid.Equal(m.Who) {

@@ -75,7 +75,8 @@ func (h *handle) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
 	})
 }
 
-// examine opens the directory and reads it. It blocks.
+// examine opens the directory and reads it. It blocks. The mount and the hardware are looked up by path, so it ends by
+// checking that the path still leads to the directory that it has opened. Otherwise they might describe another disk.
 func (h *handle) examine(path string, inspect func(string) Hardware) (found disks.Found, err error) {
 	if h.fs, err = h.Open(); err != nil {
 		return found, err
@@ -120,7 +121,8 @@ func (h *handle) open(dir *datadir.Dir, action disks.Action, found string, mustW
 	if h.disk.ID() != h.id {
 		return vfs.ErrDetached
 	}
-	// A disk that is merely full is opened even with mustWrite.
+	// Prepare is the first write to a disk that is attached. Its failure counts only with mustWrite, and not even then
+	// if the disk is merely full, which has the code CodeClusterFull.
 	if err := h.disk.Prepare(); err != nil && mustWrite && model.CodeOf(err) != model.CodeClusterFull {
 		return err
 	}
@@ -167,6 +169,7 @@ func (s *State) Closers() (closers []func() (bool, error)) {
 		handles = append(handles, m.handle)
 	}
 	for _, h := range handles {
+		// closed is set once a job has begun to close the handle.
 		if h == nil || h.closed != nil {
 			continue
 		}

@@ -82,12 +82,16 @@ func (w *Worker) advanceMount(ctx *runtime.Context, m *mount) {
 
 // watch reports an attempt that hangs, and abandons it if another one may succeed.
 func (w *Worker) watch(ctx *runtime.Context, m *mount) {
+	// Time in which the device has completed other work does not count. Nor does Slack, the time for which this process
+	// was recently paused or short of CPU.
 	stall := m.handle.Progress().ReadStall(m.began, ctx.Now()) - ctx.Slack()
 	if stall < hangsAfter {
 		return
 	}
 	w.setProblem(ctx, m, model.Errorf(model.CodeUnavailable, op, "%s does not respond", m.Path))
-	// Abandoning an attempt does not end its call. The handle stays in w.closing until the call returns.
+	// Abandon the attempt if the path is no longer wanted, if it has hung for twice as long as the previous one, or if
+	// another file system was mounted there. That does not end its call. The handle stays in w.closing until the call
+	// returns.
 	if !m.listed() || stall > 2*hangsAfter<<m.abandoned || w.mountID(m.Path) != m.handle.mountID {
 		m.abandoned = min(m.abandoned+1, 20)
 		w.endAttempt(ctx, m, m.problem)
@@ -104,6 +108,8 @@ func (w *Worker) endAttempt(ctx *runtime.Context, m *mount, problem error) {
 	w.setProblem(ctx, m, problem)
 }
 
+// setProblem records why a path has no open disk, logs that if it is new, and fails a waiting AddDisk. Even with a nil
+// problem, the path counts as examined and tried, so neither the node's start nor a possible clone waits for it.
 func (w *Worker) setProblem(ctx *runtime.Context, m *mount, problem error) {
 	if problem != nil && text(problem) != text(m.problem) {
 		ctx.Log().Error("a directory cannot be used as a disk", "path", m.Path, "disk", w.lastDiskAt(m.Path).ID,
@@ -127,6 +133,8 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		w.endAttempt(ctx, m, Explain(m.Path, err))
 		return
 	}
+	// d is the node's record of the disk that was found here, which may have had another path. last is the disk that
+	// was last opened here, which may be another one. home, below, is the mount at which d was last opened.
 	node := w.cfg.Dir.Identity()
 	h := m.handle
 	d := w.disk(found.Label.Disk)
@@ -154,6 +162,8 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 			d.savedAt = time.Time{}
 		}
 	}
+	// A disk that is still being opened at another path is not in w.disks with that path yet. Without this check, a
+	// disk and its clone could be opened at the same time.
 	if other := w.holder(found.Label.Disk, m); other != nil {
 		known.Path = other.Path
 		known.StillThere = true
@@ -166,6 +176,7 @@ func (w *Worker) onExamined(ctx *runtime.Context, m *mount, found disks.Found, e
 		err = model.Errorf(model.CodeConflict, op, "%s is not used, because the node knows %d disks; remove the "+
 			"missing ones", m.Path, maxKnown)
 	}
+	// If the disk only has to wait, err is nil, and no problem is reported.
 	if err != nil || (d != nil && w.mustWait(ctx, d, h)) {
 		w.endAttempt(ctx, m, err)
 		return

@@ -39,6 +39,7 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 	// The worker is stopping or restarting.
 	case from == nil:
 		return
+	// The disk id of the data directory is the id of the node.
 	case m.Capacity.GetDisk() == string(ctx.Runtime().Node()):
 		w.dataDirReport = m.Capacity
 		w.reportDue = true
@@ -47,12 +48,14 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 		w.reportDue = w.reportDue || m.Urgent || d.report == nil
 		from = d.child
 		d.report = m.Capacity
+		// save copies this to node.yaml, so that disks that are opened later reject earlier masters, too.
 		if w.diskEpoch.Less(epoch) {
 			w.diskEpoch = epoch
 		}
 	default:
 		return
 	}
+	// The child has started or restarted since its last report, and so lacks the cluster's settings.
 	if from.needsSettings.Swap(false) && w.settings != nil {
 		ctx.Send(from.pid, w.settings)
 	}
@@ -65,11 +68,13 @@ func (w *Worker) onDiskReport(ctx *runtime.Context, m *messages.DiskReport) {
 // report sends the state of all disks, if that is due.
 func (w *Worker) report(ctx *runtime.Context) {
 	untried := slices.ContainsFunc(w.mounts, func(m *mount) bool { return !m.tried && m.listed() })
+	// Opening tells the master that a disk that is absent from the report may still appear, and is not missing.
 	opening := untried || slices.ContainsFunc(w.disks, func(d *disk) bool { return d.at != nil && d.report == nil })
 	// Report immediately when all paths have been tried for the first time.
 	if !opening && !w.started.Swap(true) {
 		w.reportDue = true
 	}
+	// The data directory's report has the fields that concern the whole node, so nothing is sent before its first.
 	if !w.reportDue || w.dataDirReport == nil {
 		return
 	}
@@ -78,6 +83,7 @@ func (w *Worker) report(ctx *runtime.Context) {
 	for _, d := range w.disks {
 		switch {
 		case d.Removed:
+		// This includes a closed disk that is still at its path, with the report that release has left.
 		case d.report != nil && !d.absent:
 			r.Disks = append(r.Disks, d.report)
 		case d.at == nil && w.Started(): // before, it may still be found at any path
@@ -88,6 +94,7 @@ func (w *Worker) report(ctx *runtime.Context) {
 		}
 	}
 	if warnings := w.warnings(); len(warnings) > 0 {
+		// The stored report is reused and may have been sent, so the warnings go into a copy.
 		r.DataDir = proto.CloneOf(r.DataDir)
 		warning.AddTo(r.DataDir, warnings)
 	}
@@ -113,6 +120,7 @@ func (w *Worker) warnings() (out []*messages.Warning) {
 			out = append(out, warning.DiskRefused.Newf("%s", text(m.problem)))
 		}
 	}
+	// DirDevice is empty unless the data directory holds volumes, so only then does it count as a disk here.
 	pathOn := map[string]string{w.cfg.DirDevice: w.cfg.DirPath}
 	for _, d := range w.disks {
 		if d.at == nil || d.at.handle.hardware.Device == "" {
