@@ -85,7 +85,9 @@ func (b *backupBench) large(title string, result backupResult) error {
 		func() error { return b.restore("restore", 0, files, result) })
 }
 
-// second writes each file twice before the first backup. So every volume has dead records, and a purge moves them all.
+// second measures what a second backup uploads after one of 100 files was replaced, and compaction has moved all
+// records. Unchanged content should not be sent again. Each file is written twice before the first backup, so that
+// every volume has dead records, and a purge rewrites them all.
 func (b *backupBench) second() error {
 	const files = 100
 	b.begin("with 1 % changed", files, int64(b.size)/files)
@@ -138,7 +140,8 @@ func (b *backupBench) configure(settings ...string) error {
 	return runClient(b.ctx, append([]string{b.binary, "config", "set", "--server", b.source.http}, settings...))
 }
 
-// compact waits until a purge has ended.
+// compact turns on the purge, which rewrites every volume that has dead records, and waits until none is left. The time
+// allowed grows by procs.Timeout with each GiB.
 func (b *backupBench) compact() error {
 	if err := b.configure("compaction.dead_share=0.3", "compaction.purge=true"); err != nil {
 		return err
@@ -157,6 +160,7 @@ func (b *backupBench) compact() error {
 		if err == nil {
 			err = json.Unmarshal(a.body, &status)
 		}
+		// A status without this field does not show that the purge has ended.
 		left := status.Space.UnpurgedVolumes
 		return b.ctx.Err() != nil || (err == nil && left != nil && *left == 0)
 	}) {
@@ -225,6 +229,7 @@ type backupResult func(backupCost) string
 
 // measure runs a command once the source and the disk are idle, and prints its row.
 func (b *backupBench) measure(row, program string, result backupResult, cmd *exec.Cmd) error {
+	// This loop sends nothing. settle only waits until the server has stopped using the processor.
 	_, err := loop{server: &b.source.process}.settle()
 	if err = errors.Join(err, runClient(b.ctx, []string{"sync"})); err != nil {
 		return err

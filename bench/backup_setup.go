@@ -152,7 +152,7 @@ func (f backupFiles) writeLocal(n int, content []byte) error {
 	return os.WriteFile(name, content, 0o600)
 }
 
-// put writes the given versions of each of the first files.
+// put writes each of the first count files once for each version, in that order, so the last version remains.
 func (f backupFiles) put(count int, versions ...byte) error {
 	c := newConn(f.addr, time.Hour)
 	defer c.close()

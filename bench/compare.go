@@ -160,6 +160,7 @@ func (o *compareOptions) run(ctx context.Context, w work, dir string) (c compari
 		}
 	}()
 	for i, p := range o.programs {
+		// SeaweedFS runs as one process, and takes no batches.
 		if p.weed && !w.onWeed() {
 			continue
 		}

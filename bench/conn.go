@@ -119,6 +119,7 @@ func (c *conn) send(q request) error {
 	if size < 0 {
 		return c.sendChunked(out, q.stream)
 	}
+	// A PUT or POST declares its length even if that is 0.
 	if size > 0 || q.method == "PUT" || q.method == "POST" {
 		out = append(strconv.AppendInt(append(out, "Content-Length: "...), size, 10), "\r\n"...)
 	}
@@ -131,6 +132,7 @@ func (c *conn) send(q request) error {
 		_, err := io.CopyN(c.c, q.stream, size)
 		return err
 	}
+	// A small body is copied behind the head, for a single plain write. A large one is not worth copying.
 	if len(q.body) <= readBuffer {
 		c.out = append(out, q.body...)
 		_, err := c.c.Write(c.out)
@@ -148,6 +150,7 @@ func (c *conn) sendChunked(head []byte, body io.Reader) error {
 	if _, err := io.CopyBuffer(httputil.NewChunkedWriter(c.c), body, make([]byte, 1<<20)); err != nil {
 		return err
 	}
+	// The last chunk, and an empty trailer.
 	_, err := io.WriteString(c.c, "0\r\n\r\n")
 	return err
 }

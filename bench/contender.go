@@ -31,6 +31,7 @@ type contender struct {
 
 // startContender starts the nodes of a program below dir.
 func startContender(p program, w work, dir string) (*contender, error) {
+	// The files are spread over 64 directories. A workload without a tier asks for tier 1.
 	c := &contender{program: p, work: w, set: newFileSet("/bench/"+w.key+"/", w.size, max(1, w.tier), 64)}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("make a data directory: %w", err)
@@ -102,6 +103,7 @@ func (c *contender) startWeed(dir string) error {
 	}
 	c.addrs = []string{"127.0.0.1:" + strconv.Itoa(ports[0])}
 	c.processes = []process{{pid: child.PID()}}
+	// The filer serves files at its root, without the prefix of Tiercel's API.
 	c.set.route = ""
 	c.set.sync = "?fsync=true"
 	c.stop = (&server{child: child}).kill
@@ -134,6 +136,7 @@ func (c *contender) prepare(warmUp time.Duration) error {
 		}
 	}
 	c.op = c.work.operation(c.set, stored)
+	// This is the warm-up. Its file numbers begin above those that were just stored.
 	m, err := loop{conns: c.conns, op: c.op, duration: warmUp, first: 1 << 32}.run()
 	if err == nil && m.Operations == 0 {
 		err = fmt.Errorf("no request succeeded: %s", m.failureList())
@@ -241,6 +244,7 @@ func (f *floor) handle(ctx *fasthttp.RequestCtx) {
 	if f.work.reads > 0 {
 		f.files.Store(string(ctx.Path()), bytes.Clone(body))
 	}
+	// The client expects the response to a batch to end like this. For a single PUT, it checks only the status.
 	fmt.Fprintf(ctx, `{"stored":%d,"failed":0}`+"\n", f.work.files)
 }
 
@@ -261,7 +265,8 @@ func appendToAll(copies []*appender, record []byte) error {
 // startCluster starts a cluster that has only the security and the disks that a benchmark's flags give it.
 func startCluster(opt procs.Options) (*procs.Cluster, error) {
 	const reason = "results must be comparable with the recorded ones, and with other stores"
-	// These two options are switched on by stating a reason.
+	// Plain selects plain HTTP without authentication, and OneDisk makes the data directory the only disk, unless a
+	// node has --disk. Both are switched on by stating a reason.
 	opt.Plain = reason
 	opt.OneDisk = reason
 	return procs.Start(opt)

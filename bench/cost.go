@@ -151,8 +151,10 @@ type costTally struct {
 	chargedInTurns  int64
 }
 
-// row lets the stores take turns. Their processor time counts from the first turn until all are quiet. The device
-// cannot tell them apart, so what a store writes outside its turns counts as the kernel has charged it.
+// row lets the stores take turns, until each has moved --bytes or worked for --duration, and for at least costRounds.
+// Their processor time counts from the first turn until all are quiet. Writes are counted in two ways: at the block
+// device, which all stores share, and as the bytes that the kernel has charged to each process. The device's counter
+// can be attributed only during a store's own turn, so outside of it the charged bytes stand in.
 func (b *costBench) row(part costPart, method string, content []byte, stores []*costStore) error {
 	before := make([]costTally, len(stores))
 	tallies := make([]costTally, len(stores))
@@ -190,6 +192,7 @@ func (b *costBench) turn(
 	part costPart, method string, content []byte, s *costStore, all []*costStore, t *costTally,
 ) error {
 	want := crc32.Checksum(content, castagnoli)
+	// t.rates has one entry for each earlier turn, so this moves on to the next servers.
 	first := len(t.rates) * part.clients % part.nodes
 	l := loop{
 		conns: s.conns[first:][:part.clients], first: t.requests, duration: b.duration / costRounds,
@@ -199,6 +202,7 @@ func (b *costBench) turn(
 		q := request{method: method, path: fmt.Sprint(costBucket, "/", n), body: content}
 		sum := crc32.New(castagnoli)
 		if method == "GET" {
+			// Reads start over when they have reached the last file that the PUT row has stored.
 			q.path = fmt.Sprint(costBucket, "/", n%s.files)
 			q.body = nil
 			q.sink = sum
@@ -304,7 +308,7 @@ func (b *costBench) ranges(s *costStore) error {
 		}
 	}
 	var seconds, cpu [2][]float64
-	// Only the fourth node, which has no vote.
+	// A cluster of four has three voters. Only the fourth node is used, which must ask them for each lookup.
 	l := loop{conns: s.conns[3:], duration: b.duration / (2 * costRounds)}
 	want := make([]byte, 4096)
 	for turn := range 2 * costRounds {

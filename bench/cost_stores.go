@@ -101,6 +101,7 @@ func (b *costBench) newConn(addr string) *conn {
 }
 
 func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
+	// An empty secret makes the signer use the fixed key of a node without tokens.
 	b.connect(s, s3Port, "")
 	s.cluster, err = startCluster(procs.Options{
 		Binary: b.binary, Dir: b.dir, Nodes: part.nodes, TLS: b.tls, Network: b.network,

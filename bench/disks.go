@@ -60,6 +60,7 @@ func disksCommand(ctx context.Context, w io.Writer, arguments []string) error {
 
 func (b *disksBench) report(what string, f finding) {
 	verdict := "MISSED"
+	// A figure without an aim is only for information.
 	if f.aim == "" {
 		verdict = ""
 	} else if f.met {

@@ -36,12 +36,16 @@ type disksRun struct {
 // in --duration.
 func (b *disksBench) onLoopDevices(parent string, hosts, disks int, fn func(*disksRun) error) error {
 	return inDirectory(parent, func(dir string) (err error) {
+		// Each byte of a file is written to fullCopies disks.
 		files := int(float64(b.rate)*b.duration.Seconds()) * hosts * disks / fullCopies / diskFileBytes
 		r := &disksRun{disksBench: b, clients: clientsPerDisk * disks, files: make([]procs.Receipt, files)}
 		if r.Throttle, err = procs.NewThrottle(); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, r.Close()) }()
+		// Without a read cache, reads reach the disks. Repair begins after a grace period of one heartbeat, which is
+		// part of the measured time, and so is kept short. Rebalancing and merging, turned off below, would use the
+		// disks too.
 		r.cluster, err = b.start(dir, hosts, disks, r.Mount, "--read-cache", "0", "--heartbeat-interval", "1s")
 		if err != nil {
 			return err

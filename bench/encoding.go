@@ -176,6 +176,7 @@ func (b *encodingBench) prepare(f *form) (err error) {
 			return err == nil || b.ctx.Err() != nil
 		})
 	}
+	// Only S3 needs the bucket to exist. Over REST, it is just the first directory of the path.
 	if f.port != "" {
 		succeeds(0, request{method: "PUT"})
 	}
@@ -295,7 +296,8 @@ func (b *encodingBench) writeAndRead(f *form, round int) error {
 	return cmp.Or(beforeErr, putErr, afterErr, getErr)
 }
 
-// readDegraded reads each file through a host that has not cached it.
+// readDegraded reads each file while two hosts are down, through a host that has not cached it in the first read. send
+// wraps the number of the host around to those that still run.
 func (b *encodingBench) readDegraded(f *form, round int) error {
 	rate, _, err := b.transfer(f, "GET", round, func(number int) int { return readHost(number) + 1 })
 	f.degraded = append(f.degraded, rate)

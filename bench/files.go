@@ -33,6 +33,7 @@ func directoryCommand(ctx context.Context, w io.Writer, arguments []string) erro
 			return err
 		}
 		for run := range 2 * *rounds {
+			// Two runs share a target, so the second finds all files unchanged.
 			target := fmt.Sprint("/models/", run/2)
 			put := exec.CommandContext(ctx, r.binary, "put", source, target, "--server", s.http, "--output", "json")
 			out, err := put.Output()
@@ -97,6 +98,7 @@ func largeFileCommand(w io.Writer, arguments []string) error {
 
 // exchangeLargeFile stores one file, reads it back and compares checksums.
 func exchangeLargeFile(w io.Writer, addr string, server *process, size int64, tier int) error {
+	// The set supplies only the path and the tier. Its size is 0, because the content is streamed.
 	set := newFileSet("/bench/large/", 0, tier, 1)
 	sent := crc32.New(castagnoli)
 	received := crc32.New(castagnoli)

@@ -80,6 +80,7 @@ func growthCommand(w io.Writer, arguments []string) error {
 // grow measures each power of ten that the server has not reached yet, and the last size.
 func (g *growth) grow(most uint64, withReference func(func(*server) error) error) error {
 	name := filepath.Join(g.server.dir, "growth.json")
+	// The file is empty while a step runs, so a run that has failed leaves one that cannot be parsed.
 	if saved, err := os.ReadFile(name); err == nil {
 		if err := json.Unmarshal(saved, &g.stored); err != nil {
 			return fmt.Errorf("%s: an earlier run has failed; delete the directory: %w", name, err)
@@ -195,10 +196,12 @@ func (g *growth) fill(total uint64) loop {
 // growthWork has the requests that both servers get. Each call returns the next ones of its kind.
 var growthWork = []func(g *growth) loop{
 	func(g *growth) loop {
+		// Single files are numbered from 2^40, far above those of the batches, which get and list rely on.
 		const count, singleFiles = 5000, 1 << 40
 		g.Puts += count
 		return loop{connections: 64, first: singleFiles + g.Puts - count, count: count, op: g.put}
 	},
+	// For reads, first only seeds the choice of files. A fixed one would read the same, cached files in each round.
 	func(g *growth) loop { return loop{connections: 64, first: rand.Uint64(), count: 20_000, op: g.get} },
 	func(g *growth) loop { return loop{connections: 4, first: rand.Uint64(), count: 2000, op: g.list} },
 }
@@ -215,6 +218,7 @@ func inTurns(rounds int, work func(*growth) loop, all ...*growth) (cpu []float64
 				before[i], err = loop{server: &g.server.process}.usage(true)
 			}
 			operations[i] += l.count
+			// A server that already has its files gets a count of 0, which a loop would take as no limit.
 			if err == nil && l.count > 0 {
 				_, err = l.runWithoutFailures()
 			}

@@ -176,6 +176,7 @@ func (b *hubBench) measure(ctx context.Context, commands ...[]string) (cost clie
 			began := time.Now()
 			cpu := cpuOf(cluster)
 			err := client.Do(func() error {
+				// A command is either Tiercel's CLI or a Python program, so it gets the settings of both.
 				return runClient(ctx, command, "TIERCEL_SERVER="+url, "HF_ENDPOINT="+url+"/hub",
 					"HF_HOME="+filepath.Join(dir, "hf"), "HF_HUB_DISABLE_PROGRESS_BARS=1",
 					"HF_DATASETS_DISABLE_PROGRESS_BARS=1", "HF_UPDATE_DOWNLOAD_COUNTS=0")

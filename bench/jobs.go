@@ -62,14 +62,17 @@ func (b *besideJobs) measure(dir string) (err error) {
 }
 
 func (b *besideJobs) call(method, path, body string, into any) error {
+	// If-Match lets a change of the configuration apply to any version of it.
 	header := http.Header{"Content-Type": {"application/json"}, "If-Match": {"*"}}
 	return b.cluster.Do(b.cluster.Nodes[0], method, path, header, body, into)
 }
 
 // fill stores enough content and rows that the background work lasts.
 func (b *besideJobs) fill() error {
+	// The rebalance must wait until it is asked for, and must then move data even though the disks differ little.
 	err := b.call("PUT", "/cluster/config", `{"rebalance":{"automatic":false,"spread":0.02}}`, nil)
 	for _, l := range []loop{
+		// 2 GiB in tier 3 for the scrub and the rebalance, and 400,000 tiny files in tier 1 for the snapshot.
 		{count: 256, op: put(newFileSet("/bench/large/", 8<<20, 3, 4))},
 		{count: 400, op: putBatch(newFileSet("/bench/small/", 16, 1, 64), 1000)},
 	} {
@@ -90,6 +93,7 @@ func (b *besideJobs) run(l loop) (measurement, error) {
 func (b *besideJobs) turn() (float64, error) {
 	b.turns++
 	m, err := b.run(loop{
+		// Each turn has its own range of file numbers, so that no PUT overwrites a file.
 		connections: 16, duration: 500 * time.Millisecond, first: b.turns << 32,
 		op: put(newFileSet("/bench/put/", 4<<10, 1, 64)),
 	})

@@ -113,7 +113,8 @@ func pollUntil(reached func() (bool, error)) error {
 	return errors.New("the link has not caught up in ten minutes")
 }
 
-// await waits for a state of the link. It reads the list, which makes no call to the other cluster.
+// await waits until the only link of a cluster has a state. It reads the list of links, which makes no call to the
+// other cluster.
 func (b *linkBench) await(c *procs.Cluster, state string) error {
 	return pollUntil(func() (bool, error) {
 		time.Sleep(15 * time.Millisecond) // the answers cost processor time that is being measured
@@ -244,7 +245,8 @@ func (b *linkBench) largeFile() error {
 }
 
 // backlog fills the queue of the paused link, and measures how fast it is sent. The first change in the queue deletes a
-// marker. The target applies that before any content is sent, which starts the clock.
+// marker. The target applies that before any content is sent, which starts the clock. The time that the link needs to
+// resume is thus left out.
 func (b *linkBench) backlog(label string, fill loop, amount float64, unit string) error {
 	marker := "/" + b.name + "/marker"
 	target := newConn(b.target.Nodes[0].HTTP, time.Minute)

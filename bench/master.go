@@ -91,6 +91,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 			break
 		}
 		o.Workers = n
+		// The storm brake engages when more than 30 % of the workers vanish together. A tenth stays well below that.
 		if o.Killed*10 > n {
 			failed = fmt.Errorf("%w: with --killed %d of %d workers the storm brake would be what is measured",
 				errUsage, o.Killed, n)
@@ -110,6 +111,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 
 // masterWithVolumes prints one row for each size of cluster: about repair if copies is not 0, else about volumes.
 func masterWithVolumes(w io.Writer, o *master.Options, workers sizes, volumes, copies int) error {
+	// Each volume has three copies, and repair needs a fourth worker.
 	if slices.Min(workers) < 4 {
 		return fmt.Errorf("%w: volumes need at least 4 workers", errUsage)
 	}

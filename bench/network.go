@@ -32,7 +32,9 @@ type finding struct {
 	detail      string
 }
 
-// Rows that read have a node without a copy. Rows that measure time have few nodes, because all share the processors.
+// Files have three copies, so the rows that read have at least four nodes: one must fetch each file from another. Rows
+// that measure time have few nodes, because all share the processors. The arguments of writers are the number of
+// clients, and the aim in percent of what the links allow.
 var networkRows = []networkRow{
 	{key: "write1", nodes: 3, run: writers(1, 85)},
 	{key: "write8", nodes: 3, run: writers(8, 85)},
@@ -196,7 +198,8 @@ func allowedReads(clients, nodes int) float64 {
 	return min(float64(min(clients, nodes)), float64(nodes)/(2-fullCopies/float64(nodes)))
 }
 
-// fileSize returns the size of files that together take --duration at a rate, in whole MiB.
+// fileSize returns the size of files that together take --duration at a rate, rounded down to whole MiB, but not below
+// atLeast. --size overrides it.
 func (r *networkRun) fileSize(rate float64, files int, atLeast int64) int64 {
 	return cmp.Or(int64(r.size), max(atLeast, int64(rate*r.duration.Seconds())/int64(files)>>20<<20))
 }

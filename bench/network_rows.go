@@ -49,7 +49,9 @@ func readers(clients int) func(*networkRun) (finding, error) {
 		if err != nil {
 			return finding{}, err
 		}
-		// Consecutive files were written through different nodes, and are read through the same one.
+		// The clients are spread over the nodes in blocks, whereas fill has used the nodes in turn. A file's reader is
+		// thus not tied to the node through which it was written, which usually has a copy. A single client uses the
+		// node that holds the least.
 		t, err := r.measure(clients, func(i int) { r.download(emptiest+i*nodes/clients, files[i]) })
 		return t.shareOf(allowed, "links allow", 85, clients, size), err
 	}
@@ -106,7 +108,8 @@ func sustained(factor float64) func(*networkRun) (finding, error) {
 	}
 }
 
-// bytesPerByte writes through each node in turn, so that the switch has no reason to drop packets.
+// bytesPerByte writes through each node in turn, so that the switch has no reason to drop packets. The ideal is 3: each
+// byte goes from the client to the primary, and from there to two followers.
 func (r *networkRun) bytesPerByte() (finding, error) {
 	nodes := len(r.cluster.Nodes)
 	size := r.fileSize(r.writeRate(1), nodes, 12<<20)
@@ -119,6 +122,8 @@ func (r *networkRun) bytesPerByte() (finding, error) {
 		fmt.Sprintf("network bytes for each byte of %d x %s", nodes, sizeName(size))), err
 }
 
+// hotModel runs 20 concurrent loads of one model, through the node that holds the least of it. That node should fetch
+// each byte from a holder only once, so the ideal traffic between nodes is one model.
 func (r *networkRun) hotModel() (finding, error) {
 	const loads, shards = 20, 4
 	size := r.fileSize(r.tcp.rate, loads*shards, 8<<20)
@@ -144,6 +149,8 @@ func (r *networkRun) trafficRatio(counted, aim float64, what string) finding {
 	}
 }
 
+// lossy uploads one file on a path that loses packets. Its aim of 0 % is always met, so only an error, a missing copy
+// or an election fails the row.
 func (r *networkRun) lossy() (finding, error) {
 	size := cmp.Or(int64(r.size), 24<<20)
 	t, err := r.measure(1, func(int) { r.upload(0, size) })
@@ -152,7 +159,9 @@ func (r *networkRun) lossy() (finding, error) {
 	return f, err
 }
 
-// smallGets alternates GETs of 4 KiB with pings, while writers fill the links. The first node's link is always full.
+// smallGets alternates GETs of 4 KiB with pings, while writers fill the links. Writer 0 uses the first node, so that
+// node's link is always full. The GETs go through the node that holds the fewest of the files, and so has to fetch
+// them.
 func (r *networkRun) smallGets(writing int) (finding, error) {
 	const smallFiles, aim = 500, 20 * time.Millisecond
 	files, entry, err := r.fill(smallFiles, 4<<10, 1)

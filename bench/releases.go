@@ -94,6 +94,7 @@ func stageShards(c *conn, round, files int, fileBytes int64) error {
 	for i := range files {
 		a, err := c.do(request{
 			method: "PUT", path: filesRoute + stagingDir + shardName(i), size: fileBytes,
+			// Each round has new content, so that no file equals that of the previous release.
 			stream: loadgen.Content(uint64(round*files+i), fileBytes),
 		})
 		if code := failure(a, err, 201); code != "" {

@@ -70,6 +70,8 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 	if a, err := s3[0].do(request{method: "PUT", path: "/bench"}); err != nil || a.status != 200 {
 		return errors.Join(fmt.Errorf("create a bucket: %s", a.body), err)
 	}
+	// These sets supply only paths, because large files are streamed. Over S3, a path has no prefix of the API, and its
+	// first directory is the bucket.
 	files := newFileSet("/bench/rest-large/", 4<<10, 0, 64)
 	objects := newFileSet("/bench/s3-large/", 4<<10, 0, 64)
 	objects.route = ""
@@ -111,6 +113,8 @@ func (r *s3Run) smallRows(ctx context.Context, w io.Writer, variant string, rest
 		}
 		return loop{conns: conns, duration: r.duration, op: op}
 	}
+	// The conditions always hold, so that only their cost is measured: "*" lets a PUT create a new file, and an ETag
+	// that matches nothing lets a GET return the content. One read in 16 is verified.
 	puts, err := r.row(ctx, w, "put 4 KiB"+variant, small(rest, "*", put(files)), small(s3, "*", put(objects)))
 	if err != nil {
 		return err
@@ -130,6 +134,7 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 			title := name + []string{" REST", " S3"}[side]
 			profile := ""
 			l.server = &r.server.process
+			// Each round has its own range of file numbers, so that no PUT overwrites a file.
 			l.first = uint64(round) << 32
 			if r.profiles != "" && round == r.rounds-1 {
 				profile = filepath.Join(r.profiles, strings.ReplaceAll(title, " ", "-")+".pprof")
@@ -164,8 +169,9 @@ func quotient(a, b []float64) string {
 	return fmt.Sprintf("%.2f (%.2f–%.2f)", r.Median, r.Low, r.High)
 }
 
-// s3Signer signs the requests of one connection with the key of a node without tokens (AWS Signature Version 4).
-// Paths must need no escaping, and queries must be sorted. A presigned request must have no query.
+// s3Signer signs the requests of one connection (AWS Signature Version 4). The access key is "tiercel". So is the
+// secret, unless one is set: that pair is what a node without tokens accepts. Paths must need no escaping, and queries
+// must be sorted. A presigned request must have no query.
 type s3Signer struct {
 	payload bool   // sign the SHA-256 of each body, too
 	presign bool   // put the signature into the query

@@ -266,6 +266,7 @@ func (w work) onWeed() bool { return w.nodes == 1 && w.files == 1 }
 func (w work) operation(set *fileSet, stored []uint64) operation {
 	switch {
 	case w.keyed:
+		// w is a copy, so this only makes the recursive call return the operation without a key.
 		w.keyed = false
 		return withKey(w.operation(set, stored))
 	case w.reads > 0:

@@ -95,6 +95,7 @@ func (s *suite) small(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		// The reads, listings and deletions below use the files of this run.
 		if c.tier == 1 && c.connections == 64 {
 			kept = m
 			keptSet = set

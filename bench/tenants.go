@@ -106,6 +106,7 @@ func (r *fairnessRun) turn() (rates []float64, err error) {
 		}
 		return m
 	}
+	// Tier 0 leaves the tier to the path, and 64 is the number of directories. One read in 16 is verified.
 	small := newFileSet("/bench/small/", 4<<10, 0, 64)
 	stored := measure(64, put(small)).stored
 	measure(64, get(small, stored, 16))
@@ -114,7 +115,8 @@ func (r *fairnessRun) turn() (rates []float64, err error) {
 }
 
 // abuse opens the idle connections and the slow uploads, each of which sends 200 kB of 500 kB and then pauses. stop
-// closes them, and returns an error if the server has ended an upload, which would make the load lighter.
+// closes them, and returns an error if the server has ended an upload, which would make the load lighter. The uploads
+// thus stay in flight, and hold whatever the server reserves for them.
 func (r *fairnessRun) abuse() (stop func() error, err error) {
 	var uploads, idle []net.Conn
 	var sending sync.WaitGroup
@@ -147,7 +149,8 @@ func (r *fairnessRun) abuse() (stop func() error, err error) {
 		return stop, err
 	}
 	for i := range r.idle {
-		// Several addresses, so that the limit for one address does not close half of them.
+		// The server limits the connections from one address. These come from four, so that it does not close half of
+		// them.
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(2+i%4))}}
 		c, err := from.Dial("tcp", r.server.http)
 		if err != nil {
@@ -279,6 +282,7 @@ func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
 			if err != nil {
 				return err
 			}
+			// Each line is a separate copy, so that one token costs the client as many cache misses as many tokens do.
 			lines := make([]string, max(len(readers), clientLines))
 			for i := range lines { // the client shares the cores, so it must do equal work for both servers
 				lines[i] = strings.Clone(readers[i%len(readers)])
@@ -288,6 +292,7 @@ func (r *rig) withReaders(principals, files uint64, fn func(loop) error) error {
 			if _, err := l.runWithoutFailures(); err != nil {
 				return err
 			}
+			// The count was that of the warm-up. The caller limits its turns by time instead.
 			l.count = 0
 			return fn(l)
 		}, "--auth-tokens", tokens, "--s3", "off")

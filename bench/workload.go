@@ -30,7 +30,8 @@ type fileSet struct {
 	sync   string // query that makes a PUT durable, if needed: "?fsync=true"
 }
 
-// newFileSet makes the content that all files of the set share but for a stamp.
+// newFileSet returns a set of files of size bytes, in spread directories below prefix. A tier of 0 leaves the tier to
+// the path. The files share one random block, and differ only in the number at their start.
 func newFileSet(prefix string, size, tier, spread int) *fileSet {
 	return &fileSet{
 		prefix: prefix, size: size, tier: tier, spread: max(spread, 1), block: loadgen.Random(size), route: filesRoute,
@@ -298,6 +299,7 @@ type measurement struct {
 func (l loop) run() (measurement, error) {
 	workers := make([]*worker, max(l.connections, len(l.conns)))
 	for i := range workers {
+		// first is part of the seed, so that turns with different ranges also read different files.
 		workers[i] = &worker{random: rand.New(rand.NewPCG(uint64(i), l.first))}
 		if l.conns != nil {
 			workers[i].conn = l.conns[i]

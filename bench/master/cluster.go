@@ -71,7 +71,8 @@ func (c *cluster) addReal(number int, random *rand.Rand, interval time.Duration)
 			r.catalog = cat
 			r.conf = conf
 		}
-		// Stubs cannot follow a real primary, so they must add no failure domain to a volume of the voters.
+		// Stubs cannot take part in a real write, so placement must keep the voters' own volumes on the voters. Each
+		// voter therefore has its own host and rack, in the stubs' datacenter: a stub would add no failure domain.
 		opt.Worker = &messages.WorkerRow{
 			DiskType: "nvme", Host: fmt.Sprintf("host-m-%d", number), Rack: fmt.Sprintf("rack-m-%d", number),
 			Dc: "dc-1", Address: string(rt.Node()), Version: "bench", Incarnation: rt.Incarnation(),

@@ -25,6 +25,7 @@ func (d *disk) capacity() *messages.CapacityReport {
 	return &messages.CapacityReport{
 		Disk: d.id, TotalBytes: diskBytes, FreeBytes: free, UsedBytes: d.swarm.usedBytes,
 		DiskType: "hdd", AcceptsWrites: true, WritableBytes: free, IoLoad: 0.1, IoLoadKnown: true,
+		// As on a real node, the data directory takes no volumes if there are other disks.
 		Path: "/mnt/" + d.id, MetadataOnly: d == d.disks[0] && len(d.disks) > 1,
 	}
 }
@@ -92,6 +93,7 @@ func (d *disk) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply
 			r.Volumes = append(r.Volumes, c)
 		}
 	}
+	// Preloaded copies appear only in the pages of a full report, and not in the reply about named volumes.
 	for i := 0; i < len(d.loaded) && len(req.Volumes) == 0; i++ {
 		if c := d.loaded[i]; c.volume > req.After {
 			r.Volumes = append(r.Volumes, &messages.VolumeReport{
@@ -106,7 +108,9 @@ func (d *disk) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply
 	return r
 }
 
-// settle completes a copy. Only the copy of a job takes time.
+// settle answers SettleVolume, which orders a disk to make its copy of a sealed volume complete. That takes time only
+// if a job, such as repair, has added this disk as a member and it has no copy yet. The stub has no content, so it
+// confirms the digest that the master expects.
 func (d *disk) settle(sender *actor.PID, m *messages.SettleVolume) {
 	done := func() {
 		d.keep(&messages.VolumeReport{

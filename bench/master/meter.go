@@ -106,7 +106,8 @@ func (m *meter) actor(path string) (sum time.Duration) {
 	return sum
 }
 
-// longestRound adds up the longest turns of the three stages of a round of the coordinator.
+// longestRound returns an upper bound for the processor time of one planning round: the coordinator gets the catalog's
+// rows, placement scores the disks, and the coordinator uses the scores. It adds the longest turn of each stage.
 func (m *meter) longestRound() time.Duration {
 	return m.of(messages.CoordinatorPath, nameOf(&messages.LookupReply{})).Longest +
 		m.of(messages.PlacementPath, nameOf(&messages.ScoreDisks{})).Longest +

@@ -102,6 +102,7 @@ func verdict(small, large Result) string {
 		{"the master's node", func(r Result) time.Duration { return r.Node }},
 		{"joining (membership)", func(r Result) time.Duration { return r.JoinMembership }},
 		{"joining (node)", func(r Result) time.Duration { return r.JoinNode }},
+		// These are bytes. Only their ratio is used, so the type does not matter.
 		{"heap", func(r Result) time.Duration { return time.Duration(r.NodeBytes) }},
 	} {
 		x := ratio(p.of)

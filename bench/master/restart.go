@@ -27,6 +27,7 @@ func RunRestart(o Options, volumes int) (took time.Duration, heap uint64, err er
 	defer dir.Close()
 	err = dir.Attach().Create(func(ix kv.Stored) error {
 		c := catalog.New(ix)
+		// The index stores the catalog's summary with its rows, and Open passes it back for Reopen.
 		ix.Persist(c.Summary)
 		bootstrap := &messages.Bootstrap{ClusterId: "c-1", ReplicationFactor: 2, ClusterVersion: upgrade.Newest}
 		first := &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: bootstrap}}
@@ -41,6 +42,7 @@ func RunRestart(o Options, volumes int) (took time.Duration, heap uint64, err er
 			}
 			c.Preload(rows)
 		}
+		// Flush starts the flush, and returns a function that waits for it.
 		return ix.Flush()()
 	})
 	// Close the index, so that the measured Open has to read it from disk.

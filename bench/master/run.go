@@ -169,6 +169,8 @@ func (c *cluster) join(r *Result, o Options) error {
 func (c *cluster) serve(r *Result, o Options) error {
 	c.meter.begin(processor)
 	c.world.Run(o.Interval + 2*time.Second) // everybody has begun to beat, and the volumes are open
+	// The longest planning round is taken from this first interval, in which the master opens volumes. The other
+	// figures come from the steady state after it.
 	r.Round = c.meter.longestRound()
 	peers := make(map[model.NodeID]bool)
 	asked := 0
@@ -187,6 +189,7 @@ func (c *cluster) serve(r *Result, o Options) error {
 	r.Connections = len(peers)
 	r.Asked = int(float64(asked) / (intervalsMeasured * o.Interval).Seconds())
 	r.Heartbeat = *c.meter.of(messages.MembershipPath, heartbeatName)
+	// The costs are divided by all workers, so missing heartbeats would make the master look cheap.
 	if r.Heartbeat.Count < o.Workers*intervalsMeasured*9/10 {
 		return fmt.Errorf("only %d heartbeats of %d workers arrived in %d intervals", r.Heartbeat.Count, o.Workers,
 			intervalsMeasured)
@@ -219,6 +222,7 @@ func (c *cluster) kill(r *Result, o Options) error {
 	for i, node := range nodes {
 		last, dead := died[node]
 		if !dead {
+			// Any change of state of a worker that has kept sending heartbeats is a false alarm.
 			r.False += len(rows[i].Transitions)
 			continue
 		}

@@ -54,6 +54,7 @@ func withWorkers(o Options, measure func(*cluster) error) error {
 		return err
 	}
 	c.world.Run(5 * time.Second)
+	// Preload bypasses the log, and keeps the catalogs equal only if all have applied the same index.
 	level := func() bool {
 		applied := c.catalog().Applied()
 		return !slices.ContainsFunc(c.real, func(r *realNode) bool { return r.catalog.Applied() != applied })
@@ -93,13 +94,15 @@ func (c *cluster) preload(volumes int, deadShare float64) error {
 		if !r.node.Up() {
 			continue
 		}
+		// Preload keeps and changes the rows, so each catalog needs its own. It assigns the same ids in all of them.
 		rows = make([]*messages.VolumeRow, volumes)
 		for i, h := range holders {
 			rows[i] = sealedVolume(deadShare, string(h[0].node.ID()), string(h[1].node.ID()), string(h[2].node.ID()))
 		}
 		r.catalog.Preload(rows)
 	}
-	// Until the next entry the master's actors do not know the rows, and a sweep would delete the copies.
+	// The master's actors learn of preloaded rows only with the next log entry. If the stubs reported their copies
+	// before that, repair's sweep would delete them as copies of unknown volumes.
 	last := c.real[len(c.real)-1].catalog
 	before := last.Applied()
 	if !c.world.RunUntil(func() bool { return last.Applied() > before }, time.Hour) {
@@ -188,9 +191,12 @@ func (c *cluster) status(r *VolumesResult) error {
 	c.meter.node = ""
 	c.meter.begin(processor)
 	for range statusCalls {
+		// An empty selection asks for totals, without any volume rows.
 		query := &messages.ClusterStatus{Header: &messages.Header{}, Select: &messages.VolumeSelection{}}
 		s, _ := ask(query).(*messages.ClusterStatusReply)
 		debt, _ := ask(&messages.DescribeReplication{Header: &messages.Header{}}).(*messages.DescribeReplicationReply)
+		// Tiers[0] is tier 1. A volume that compaction has begun to empty is retiring instead of sealed. DebtBytes are
+		// missing copies, and less than volumeBytes means that no preloaded volume lacks one.
 		if s.GetVolumeTotals().GetRawBytes() < int64(r.Volumes)*3*volumeBytes || len(debt.GetTiers()) == 0 ||
 			debt.Tiers[0].Sealed+debt.Tiers[0].Retiring < uint64(r.Volumes) ||
 			debt.Tiers[0].DebtBytes >= volumeBytes {

@@ -131,6 +131,7 @@ func (w *worker) join() {
 	}
 	w.send(messages.MemberPath, w.peer(messages.MembershipPath), &messages.Greet{
 		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Address: string(w.node.ID()),
+		// Boot is a random number that identifies a process. A stub never restarts, so its Raft id will do.
 		RaftId: w.raftID, Boot: w.raftID, Worker: w.row(),
 	})
 	w.host().StartTimer(greetAgain, w.join)

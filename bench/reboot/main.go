@@ -44,6 +44,7 @@ func run() error {
 		return err
 	}
 	defer c.Kill()
+	// With a host for each of the six fragments, tier 1 is coded instead of replicated.
 	if *hosts >= 6 {
 		if err := tiercel(c.Nodes[0], "encoding", "set", "/models", "--erasure", "4+2"); err != nil {
 			return err
@@ -87,6 +88,7 @@ func reboot(c *procs.Cluster, n *procs.Node, silent bool) error {
 	}{
 		{"before", c.Nodes, func() error { return nil }},
 		{"start and stop", others, func() error {
+			// Both cases begin with the maintenance. They differ only in how the host then stops.
 			if err := tiercel(others[0], "maintenance", "start", host, "--for", "10m"); err != nil || silent {
 				// SIGSTOP leaves the connections open. The step "boot" kills the process.
 				n.Pause()
