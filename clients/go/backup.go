@@ -50,6 +50,7 @@ func (c *Client) Backup(ctx context.Context, sink Sink, progress func(int64)) (B
 		}
 		began = true
 		made = Backup{}
+		// A failed attempt is never progress, because the next one starts over.
 		return false, c.backupOnce(ctx, &made, sink, progress)
 	})
 	return made, err
@@ -74,6 +75,7 @@ func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progre
 		return err
 	}
 	defer resp.Body.Close()
+	// A missing header leaves its field 0. Only the index is required, and is checked below.
 	made.Index, _ = strconv.ParseUint(resp.Header.Get("X-Backup-Index"), 10, 64)
 	made.Generation, _ = strconv.ParseUint(resp.Header.Get("X-Backup-Generation"), 10, 64)
 	made.ClusterID = resp.Header.Get("X-Cluster-ID")
@@ -116,6 +118,7 @@ func (c *Client) BackupCall(
 	for _, chunk := range chunks {
 		k.length += int64(len(chunk))
 	}
+	// moves is the size of the content that the call transfers in either direction, and may exceed that of its body.
 	c.spreadBody(ctx, &k, moves)
 	err = c.repeat(ctx, op, true, func(time.Duration) (bool, error) {
 		ctx, w := newWatch(ctx, c.timeout, errStalled)

@@ -49,6 +49,7 @@ func (s Source) hash(ctx context.Context) ([]byte, error) {
 	}
 	defer r.Close()
 	sum := sha256.New()
+	// The content is hashed in steps only so that a cancellation is noticed.
 	for left := s.Size; left > 0 && err == nil; left -= partBytes {
 		if _, err = io.CopyN(sum, r, min(left, partBytes)); errors.Is(err, io.EOF) {
 			return nil, errShrunk
@@ -95,6 +96,7 @@ func (d *download) expectHash(info *Info) error {
 	if d.c.release == "" {
 		return nil
 	}
+	// A retry continues the running hash. A download that resumes an earlier run has none; see verifyHash.
 	if d.at.Bytes == 0 {
 		d.hash = sha256.New()
 	}
@@ -116,6 +118,7 @@ func (d *download) verifyHash(ctx context.Context) (err error) {
 		return nil
 	}
 	var sum []byte
+	// inherited means that an earlier run wrote the first bytes, which the running hash has therefore not seen.
 	if !d.inherited {
 		sum = d.hash.Sum(nil)
 	} else if held, readable := d.sink.(io.ReaderAt); readable {

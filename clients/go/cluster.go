@@ -299,6 +299,7 @@ func (c *Client) WithdrawAuthorities(ctx context.Context, force bool) (api.Autho
 
 func (c *Client) changeAuthorities(ctx context.Context, o order, force bool) (api.AuthorityChange, error) {
 	o.path = "/cluster/authorities"
+	// Before it responds to a withdrawal, the server waits for the nodes to renew their certificates.
 	o.longer = time.Minute
 	if force {
 		o.query = url.Values{"force": {"true"}}
@@ -313,6 +314,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	defer cancel()
 	s := c.servers.now()
 	for _, path := range []string{"/readyz?writes=true", "/startedz"} {
+		// Only a discovered server has an HTTP client in s.http, which checks the identity of the node.
 		if err := probe(ctx, cmp.Or(s.http, c.http), s.url.String()+path); err != nil {
 			return c.errorf(model.CodeUnavailable, "", "%s: %w", s.url, rootCause(err))
 		}

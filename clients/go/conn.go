@@ -99,6 +99,7 @@ func (w *watch) probeWith(ready func() bool) {
 			return
 		}
 		if ok {
+			// A ready node gets another limit, but never more than patience since the last byte moved.
 			w.timer.Reset(min(w.limit, w.patience-time.Since(w.movedAt)))
 		}
 		w.probe.Reset(w.limit / 4)

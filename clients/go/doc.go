@@ -60,6 +60,12 @@
 // a range of a file. A download is split into pieces, and an upload into parts. A call is repeatable if carrying it out
 // twice is harmless.
 //
+// A call (k) is a request that may be sent several times, and an order is a call with a small JSON response. A watch
+// cancels an attempt in which no byte moves. Client.repeat makes the attempts: its boolean argument says whether the
+// call is repeatable, and the boolean result of an attempt says whether it made progress, which restarts the timeout. A
+// failure is retryable if a later attempt may succeed, has failover if another server may, and is ambiguous if the
+// request may have taken effect.
+//
 // Read first: client.go (one attempt), errors.go (what its failure allows), retry.go (the decision to retry), then
 // servers.go, put.go, get.go, order.go, peers.go, route.go.
 package tiercel

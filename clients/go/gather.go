@@ -90,6 +90,7 @@ func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
 		if err != nil {
 			return g.c.transportError(ctx, k, err)
 		}
+		// The node had no master when it read this file, so the file may be out of date.
 		if h.PAXRecords[paxUnchecked] != "" {
 			if err := g.c.checkStale(k, g.c.allowStale); err != nil {
 				return err

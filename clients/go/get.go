@@ -69,6 +69,7 @@ func (c *Client) GetVersion(
 	if progress == nil {
 		progress = func(int64) {}
 	}
+	// The size is not known yet, so the first request is routed as one for small content.
 	d := &download{
 		c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress,
 		route: &route{small: true},
@@ -184,6 +185,7 @@ func (d *download) once(parent context.Context, timeout time.Duration) error {
 
 // open sends the request for the missing bytes. If the server responds with their locations, it asks a holder.
 func (d *download) open(ctx context.Context, k *call) (*http.Response, error) {
+	// With locate, the server may respond to a large file with 300 and its holders, in place of the content.
 	if d.ranges == nil && d.c.peers.wantLocations() {
 		k.query.Set("locate", "true")
 	}
@@ -253,6 +255,7 @@ func (d *download) begin(resp *http.Response) error {
 			return model.Errorf(model.CodeInternal, d.op, "asked from byte %d on, the server answered Content-Range %q",
 				d.at.Bytes, resp.Header.Get("Content-Range"))
 		}
+		// The headers describe only the range. The size and the checksum must be those of the whole file.
 		info.SizeBytes = total
 		info.ChecksumCRC32C = d.info.ChecksumCRC32C
 	} else if resp.StatusCode != http.StatusOK {
@@ -271,6 +274,7 @@ func (d *download) begin(resp *http.Response) error {
 func (d *download) copy(parent, ctx context.Context, k *call, body io.Reader) error {
 	for split := false; d.at.Bytes < d.info.SizeBytes; {
 		rest := d.info.SizeBytes - d.at.Bytes
+		// Switch to pieces once the holders are known and several peers are usable (width).
 		if !split && rest > 2*pieceBytes && d.ranges != nil && d.c.peers.width() > 0 {
 			// From now on this response only keeps the version readable. Its peer must not count as busy or slow for
 			// that.
@@ -284,14 +288,17 @@ func (d *download) copy(parent, ctx context.Context, k *call, body io.Reader) er
 			split = true
 			continue
 		}
-		if d.ranges != nil { // late probes may succeed at any time
+		// Peers may pass their probes at any time. Copy one buffer at a time, so that the loop can still switch.
+		if d.ranges != nil {
 			rest = min(rest, copyBufferBytes)
 		}
 		n, err := d.c.receive(ctx, k, d, body, rest)
 		if err != nil {
 			return err
 		}
-		if n < discoverBytes { // large content without locations cannot be spread
+		// Small transfers add up until discovery is due. A large n means that the server gave no locations, so this
+		// content cannot be spread, and discover would make it wait for the probes in vain.
+		if n < discoverBytes {
 			d.c.discover(ctx, n)
 		}
 	}

@@ -84,7 +84,8 @@ func (d *download) copyPieces(ctx context.Context, w *watch, whole io.Reader) er
 		}
 	}
 	var f *failure
-	if errors.As(err, &f) { // the piece has used up the retries
+	// The piece has used up its retries. The new failure is not retryable, so the download does not repeat them.
+	if errors.As(err, &f) {
 		return &failure{err: f.err, unreachable: f.unreachable}
 	}
 	return err
@@ -100,6 +101,7 @@ func (d *download) readPieces(ctx context.Context, written func()) (err error) {
 	size := d.info.SizeBytes
 	// After an error the queue is still drained, because deliver frees the buffers.
 	for len(queue) > 0 || (next < size && err == nil) {
+		// Read ahead by up to two pieces for each usable peer.
 		for next < size && err == nil && len(queue) <= 2*d.c.peers.width() {
 			p := pieceAt(d.ranges, next, size)
 			// A piece at the head of an empty queue is next for the sink, so it needs no buffer, and deliver fetches
@@ -164,6 +166,7 @@ func (d *download) fetch(ctx context.Context, p *piece, dst io.Writer) error {
 			return false, err
 		}
 		defer resp.Body.Close()
+		// Anything but exactly this range of this version is treated as a replaced file.
 		if resp.StatusCode != http.StatusPartialContent || resp.Header.Get("ETag") != d.info.ETag ||
 			resp.Header.Get("Content-Range") != fmt.Sprintf("bytes %s/%d", span, d.info.SizeBytes) {
 			return false, errChanged

@@ -48,7 +48,8 @@ func (c *Client) Scrub(ctx context.Context, limit int64) (Started, error) {
 }
 
 // Rewrite starts the job that applies new keys and encoding rules to existing content. A running one starts over. limit
-// is in bytes a second; 0: only the cluster's applies.
+// is in bytes a second; 0: only the cluster's applies. The server activates the new keys before it responds, so the
+// call has a longer timeout.
 func (c *Client) Rewrite(ctx context.Context, limit int64) (api.Job, error) {
 	return doJSON[api.Job](ctx, c, order{
 		op: "rewrite", method: http.MethodPost, path: "/cluster/rewrite", body: api.JobRequest{Limit: limit},
@@ -56,7 +57,8 @@ func (c *Client) Rewrite(ctx context.Context, limit int64) (api.Job, error) {
 	})
 }
 
-// RotateSealingKey replaces the key that encrypts the cluster's secrets. All STS sessions end.
+// RotateSealingKey replaces the key that encrypts the cluster's secrets. All STS sessions end. The server encrypts
+// every stored secret again before it responds, so the call has a longer timeout.
 func (c *Client) RotateSealingKey(ctx context.Context) (api.SealingRotation, error) {
 	return doJSON[api.SealingRotation](ctx, c, order{
 		op: "rotate the sealing key", method: http.MethodPost, path: "/cluster/sealing-key", longer: 5 * time.Minute,

@@ -48,6 +48,7 @@ func (c *Client) Manifest(ctx context.Context, prefix string) (m Manifest, err e
 		if len(paths) == model.MaxReleaseFiles {
 			return nil, model.Errorf(model.CodeCorrupt, op, "the server lists more files than a release can have")
 		}
+		// The listing has no delimiter, so each entry is a file. It lacks the hashes, which StatMany adds below.
 		paths = append(paths, e.File.Path)
 	}
 	for chunk := range slices.Chunk(paths, model.MaxListLimit) {
@@ -73,6 +74,7 @@ func (c *Client) Verified(ctx context.Context, r api.Release) (*Client, Manifest
 		return nil, nil, err
 	}
 	digest := m.Digest(r.Directory)
+	// The id of a release is a hash over its files, parent and message, so it vouches for the whole list.
 	if digest == "" || model.CommitID(r.Directory, digest, r.Parent, r.Message) != r.ID {
 		return nil, nil, model.Errorf(model.CodeCorrupt, "verify "+r.Directory,
 			"the files that the server lists do not have the id %s; the server or a proxy has changed them", r.ID)

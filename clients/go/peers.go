@@ -128,6 +128,7 @@ func (ps *peers) list() []*peer {
 func (ps *peers) update(source *url.URL, list api.NodeList) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
+	// Only the first list decides the entry node and the datacenter. A later failover does not move the transfers.
 	if ps.entry == "" {
 		ps.entry = list.NodeID
 		ps.dc = list.DC

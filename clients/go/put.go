@@ -80,7 +80,8 @@ func (c *Client) Put(ctx context.Context, path string, src Source, o PutOptions)
 	if o.Progress == nil {
 		o.Progress = func(int64) {}
 	}
-	// Conditions stay with one request, which the server can refuse before its body.
+	// Large content is uploaded in parts if several peers are usable (width). A conditional write stays one request,
+	// which the server can refuse before its body is sent.
 	if src.At != nil && src.Size > 2*partBytes && o.IfMatch+o.IfNoneMatch == "" {
 		c.discover(ctx, src.Size)
 		if c.peers.width() > 0 {
@@ -103,6 +104,8 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, o PutOpti
 		k.header.Set("X-Checksum-Crc32c", encodeChecksum(UpdateChecksum(0, content)))
 		src = BytesSource(content)
 	}
+	// The hash is a header, so it needs a pass over the content before the upload. Spent is nil if that can be read
+	// again.
 	if o.Hash && src.Spent == nil && src.Size >= 0 {
 		hash, err := src.hash(ctx)
 		if err != nil {
@@ -117,6 +120,7 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, o PutOpti
 	err := c.repeat(ctx, k.op, true, func(timeout time.Duration) (bool, error) {
 		var err error
 		receipt, err = c.putOnce(ctx, timeout, *k, src, o.Progress)
+		// The bytes of a failed attempt are no progress, because the next one sends all of them again.
 		return false, finalIfSpent(err, src)
 	})
 	return receipt, err

@@ -61,6 +61,7 @@ func (c *Client) PublishReporting(
 		api.Release
 		api.HashProgress
 	}
+	// This lets the server respond before it has hashed all files, so that a long hashing does not look like a stall.
 	r.Progress = true
 	o := order{op: "publish " + r.Directory, method: http.MethodPost, path: "/releases", body: r, repeatable: true}
 	if r.ExpectFiles != nil { // the steps after the hashing report no progress

@@ -61,6 +61,7 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		if c.peers.avoid(f) {
 			continue // its route limits how often
 		}
+		// A failure with only failover is tried once on each other server, but never after a pause.
 		if !f.retryable && !f.failover {
 			return err
 		}
@@ -71,6 +72,8 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 			last = f
 		}
 		now := time.Now()
+		// stale means that a node without a master has responded. StaleTimeout runs only while that is the failure to
+		// report and nothing advances.
 		if !last.stale || progress || staleSince.IsZero() {
 			staleSince = now
 		}
@@ -93,6 +96,7 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		// Try each other server once without a pause, unless that would add to the load of a busy or slow cluster.
 		// leave comes before the other tests, so that the attempt after a pause goes to the next server, too.
 		immediate := !f.busy && stalls < maxStalls && (!f.largeBody || resends <= maxHastyResends)
+		// f.server is nil if no server is at fault, as when the token could not be obtained.
 		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && immediate {
 			elsewhere++
 			c.onRetry(err, 0)
@@ -145,6 +149,8 @@ func (c *Client) notRepeated(op string, f *failure) error {
 // outOfTime returns the error for a call whose context has ended. It prefers the last failure to a bare timeout.
 func (c *Client) outOfTime(ctx context.Context, op string, last *failure, number int) error {
 	cause := context.Cause(ctx)
+	// The last failure is reported only if the deadline has passed, and that attempt certainly had no effect. Otherwise
+	// the error is an ambiguous one.
 	if last == nil || !errors.Is(cause, context.DeadlineExceeded) || last.ambiguous {
 		return c.contextFailure(op, cause)
 	}

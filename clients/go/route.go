@@ -110,6 +110,7 @@ func (ps *peers) pick(r *route) (best *peer) {
 		if p == r.last || time.Now().Before(p.slowUntil) {
 			cost = (cost + 2) * slowFactor
 		}
+		// tooSlow has ended the previous attempt in favour of this peer, so it wins whatever its load is.
 		if p == r.faster {
 			cost = -1
 		}
@@ -144,6 +145,7 @@ func (ps *peers) avoid(f *failure) bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	p := ps.at(f.server)
+	// A slow peer still works. It stays usable, and pick only ranks it lower.
 	if p != nil && !errors.Is(f, errSlow) {
 		p.up = false
 	}
@@ -181,6 +183,7 @@ func (b *peerBody) Read(p []byte) (int, error) {
 	b.waited += time.Since(began)
 	// A fast peer finishes before slowAfter. Its rate is recorded at the end, so that others can be compared with it.
 	measurable := b.waited >= slowAfter || (b.read == b.size && b.size >= discoverBytes)
+	// tooSlow comes before the test of err, because it also records the rate after the last read.
 	if len(b.route.holders) > 0 && measurable && b.tooSlow() && err == nil {
 		err = errSlow
 	}
@@ -192,6 +195,7 @@ func (b *peerBody) tooSlow() bool {
 	b.peers.mu.Lock()
 	defer b.peers.mu.Unlock()
 	rate := float64(b.read) / max(b.waited, time.Microsecond).Seconds()
+	// This response is one of busy requests, which are assumed to share the peer's bandwidth equally.
 	b.peer.rate = rate * float64(b.peer.busy)
 	// A move is not worthwhile if the rest arrives within slowAfter anyway.
 	if b.route.moves == maxMoves || float64(b.size-b.read) <= rate*slowAfter.Seconds() {

@@ -109,6 +109,7 @@ func (c *Client) stallTimeout(number int) time.Duration {
 	if n == 1 {
 		return c.timeout
 	}
+	// The shift is capped so that the duration cannot overflow.
 	return min(c.timeout, c.firstStall<<min(20, (number-1)/n))
 }
 

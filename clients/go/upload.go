@@ -123,6 +123,8 @@ func (u *Upload) CompleteWithHash(ctx context.Context, last int, sha256 string) 
 		Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc), SHA256: sha256,
 	}
 	if sha256 != "" {
+		// The server sends nothing while it reads and hashes the file. Allow for the lowest rate that is expected of
+		// it.
 		o.longer = time.Duration(whole.size/copyBytesPerSecond) * time.Second
 	}
 	u.o.setConditions(o.header)

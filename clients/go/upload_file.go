@@ -59,6 +59,7 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 	meta := map[string]string{MetaModified: FormatModified(before.ModTime())}
 	maps.Copy(meta, o.Meta)
 	o.Meta = meta
+	// Each part is stored with its SHA-256, by which a later call recognizes the parts that it need not send.
 	o.Hash = true
 	u, err := c.resumeFile(ctx, path, f.Name(), o)
 	if err != nil {
@@ -156,6 +157,7 @@ func (u *Upload) store(ctx context.Context, parts []Source, check func() error) 
 		}
 		receipt, err = u.Complete(ctx, len(parts))
 		lost, _ := strconv.Atoi(detail(err, "missing_part")) // 0 without this detail
+		// Success and any other error end here, and so does a part that is lost a second time.
 		if lost < 1 || lost > len(parts) || resent[lost] {
 			return receipt, err
 		}
@@ -179,6 +181,7 @@ func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 		if !more || (running >= partsAtOnce && (running >= u.c.peers.width() || !u.c.extraParts.take())) {
 			<-done
 			running--
+			// The first partsAtOnce parts in flight hold no slot, so only the end of a further one returns one.
 			if running >= partsAtOnce {
 				u.c.extraParts.give()
 			}

@@ -145,6 +145,7 @@ func (w *Writer) reserve(path string, size int64) error {
 			w.inFlight += size
 			return nil
 		}
+		// The room or the path may be held by the batch that is still being collected. Send it before waiting.
 		w.send()
 		w.changed.Wait()
 	}
@@ -216,6 +217,7 @@ func (w *Writer) putAlone(path string, content []byte) {
 	if err != nil {
 		failed = []FileError{{Path: path, Err: err}}
 	}
+	// Unlike a batch that has used up its retries, the failure of this file does not make the writer give up.
 	w.done([]batchFile{{path: path, size: int64(len(content))}}, failed, nil)
 }
 

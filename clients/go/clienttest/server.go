@@ -151,6 +151,7 @@ func (s *Server) store(tenant, path string, content []byte, h http.Header) File 
 // storeOnce is store, unless a write with the same idempotency key was stored before.
 func (s *Server) storeOnce(tenant, path, key string, content []byte, h http.Header) File {
 	f, repeated := s.keys[tenant+" "+path+" "+key]
+	// Writes without a key share one entry of the map, but are never repeats of each other.
 	if !repeated || key == "" {
 		f = s.store(tenant, path, content, h)
 		s.keys[tenant+" "+path+" "+key] = f
@@ -176,7 +177,8 @@ func fail(w http.ResponseWriter, status int, code, message string, details ...ma
 	}})
 }
 
-// reset breaks the connection without an answer.
+// reset breaks the connection without an answer. It never returns: net/http recovers this panic and closes the
+// connection.
 func reset(w http.ResponseWriter) {
 	_ = w
 	panic(http.ErrAbortHandler)
