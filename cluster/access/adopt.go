@@ -82,6 +82,8 @@ func (d *Delegator) CheckRepeat(a Adoption, row *messages.AccessRow, secret []by
 	if row.Tenant != a.Tenant || row.Name != a.Name || holder == nil {
 		return differs("already")
 	}
+	// The errors below describe the key, even whether its secret matches. They are only for a caller who has all of its
+	// rights.
 	if err := d.Covers(holder); err != nil {
 		return err
 	}
@@ -90,6 +92,7 @@ func (d *Delegator) CheckRepeat(a Adoption, row *messages.AccessRow, secret []by
 	switch {
 	case holder.Name != a.Principal:
 		return differs("with another principal")
+	// Includes returns nil for "yes". Rights are equal if each side includes the other.
 	case Includes(holder, wanted) != nil || Includes(wanted, holder) != nil:
 		return differs("with other rights")
 	case subtle.ConstantTimeCompare(secret, []byte(a.Secret)) != 1:

@@ -40,6 +40,8 @@ func (t *Table) WatchedBy(tenant string, operator bool, path string, tree bool) 
 	destination := model.Destination(path) // of a staged file
 	for _, rule := range t.AuditRule(tenant, operator).GetAuditRule().GetWatched() {
 		g := model.Grant{Prefix: rule.Prefix}
+		// A staged file is watched under its own path and under the one that it gets when it is published. A tree is
+		// also watched if a rule applies to only a part of it.
 		if g.Covers(path) || g.Covers(destination) || (tree && strings.HasPrefix(g.Prefix, destination)) {
 			actions |= model.Actions(rule.Actions)
 		}
@@ -50,6 +52,7 @@ func (t *Table) WatchedBy(tenant string, operator bool, path string, tree bool) 
 // EachWatched calls visit with the prefix of each audit rule, and the tenant whose files it is about.
 func (t *Table) EachWatched(visit func(tenant, prefix string)) {
 	for _, row := range t.Rows(messages.AccessKind_ACCESS_AUDIT_RULE) {
+		// The operator's row belongs to no tenant, and has the tenant in its name; see auditRuleKey.
 		tenant := cmp.Or(row.Tenant, strings.TrimPrefix(row.Name, operatorRules))
 		for _, rule := range row.GetAuditRule().GetWatched() {
 			visit(tenant, rule.Prefix)

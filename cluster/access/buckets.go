@@ -16,6 +16,7 @@ const EmptySegment = ".~"
 // KeyOf returns the S3 key of a file of a bucket, or the common prefix for a prefix of paths.
 func KeyOf(bucket, path string) string {
 	path = path[len(bucket)+1:]
+	// An S3 key that ends with a slash is stored as a marker file in that directory.
 	if dir, marked := strings.CutSuffix(path, "/"+model.DirectoryMarker); marked {
 		path = dir + "/"
 	}
@@ -56,6 +57,7 @@ func (r *Request) aclAllows() bool {
 		return false
 	}
 	switch acls := r.S3.ACLs; r.S3.Action {
+	// The ACL of a bucket allows listing it, and that of an object allows reading it.
 	case List.Like.Bucket, ListVersions.Like.Bucket:
 		return acls.Bucket
 	case s3Get:
@@ -70,6 +72,7 @@ func (r *Request) sessionAllows() bool {
 	if r.Who == nil || r.Who.SessionPolicy == "" {
 		return true
 	}
+	// Nor may such a session change a bucket policy, whatever its own policy says.
 	if r.S3 == nil || r.S3.Purpose == ChangesPolicy {
 		return false
 	}
@@ -125,10 +128,12 @@ func (r *Request) principalReads(action, versionAction string) bool {
 func (r *Request) allowedIndirectly(p *policy.Policy) bool {
 	switch r.S3.Purpose {
 	case SetsExpiry:
+		// The arguments mean every object of the bucket, with any value for the conditions that are not known now.
 		return !slices.ContainsFunc(Destroy.Like.Objects, func(action string) bool {
 			return !p.MustAllow(r.attempt(action, r.S3.Resource+"/"), true, Destroy.Like.unknown)
 		})
 	case MakesPublic:
+		// Every condition key counts as unknown, because the ACL will apply to the requests of other callers.
 		return p.MustAllow(r.attempt(r.S3.Action, r.S3.Resource), false, func(string) bool { return true })
 	default:
 		return true
@@ -177,6 +182,7 @@ func (r *Request) s3BucketEffect() (effect policy.Effect, action string) {
 		return policy.Deny, action
 	}
 	decide := r.Policy.Decide
+	// The bucket blocks public access: an Allow for everybody is ignored, but a Deny for everybody still applies.
 	if r.Who == nil && r.RestrictPublic {
 		decide = r.Policy.DecideNamed
 	}
@@ -197,7 +203,9 @@ func (r *Request) bucketEffect() (effect policy.Effect, bucket, action string) {
 	switch {
 	case r.S3 != nil && r.Policy != nil:
 		effect, action = r.s3BucketEffect()
-	case r.Like != nil && len(r.Policies) > 0 && r.Scope != Somewhere && r.missing() == 0: // others learn of no policy
+	// missing() == 0 means that the grants allow the request. The scope Somewhere names no particular path, so no Deny
+	// is matched against it.
+	case r.Like != nil && len(r.Policies) > 0 && r.Scope != Somewhere && r.missing() == 0:
 		if bucket, action = r.deniedAnywhere(); action != "" {
 			effect = policy.Deny
 		}
@@ -251,6 +259,7 @@ func (r *Request) deniedIn(bucket, key string, tree bool) string {
 	}
 	if like.Bucket != "" {
 		a := r.attempt(like.Bucket, policy.ARNPrefix+bucket)
+		// An action on the bucket, such as a listing, has no key in its resource. The key becomes the fact s3:prefix.
 		a.Fact = func(name string) (string, bool) {
 			if name == policy.KeyPrefix || fact == nil {
 				return key, name == policy.KeyPrefix

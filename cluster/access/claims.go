@@ -52,6 +52,7 @@ func (c Claims) SignIn() model.SignIn {
 func (c Claims) Matching(mappings []*messages.ClaimMapping) (matching []*messages.ClaimMapping) {
 	differs := func(m *messages.ClaimMatch) bool { return !claimMatches(c.value(m.Claim), policy.Matcher(m.Pattern)) }
 	for _, m := range mappings {
+		// A mapping without claims would otherwise match every token.
 		if len(m.Claims) > 0 && !slices.ContainsFunc(m.Claims, differs) {
 			matching = append(matching, m)
 		}
@@ -117,6 +118,7 @@ func (v *VerifiedJWT) Principals(t *Table, now time.Time) (all []model.Principal
 		return nil, JWTExpired(v.Expires)
 	}
 	for _, m := range v.Mappings {
+		// A mapping is bound to the id of its principal. It gives nothing to a later principal of the same name.
 		if Usable(t.ByID(m.PrincipalId), now) != nil {
 			continue
 		}

@@ -115,6 +115,7 @@ func (d *Delegator) EndSessions(tenant, person string, now time.Time) (*messages
 	row.Kind = &messages.AccessRow_Revocations{Revocations: &messages.RevocationsRow{Entries: append(entries, added)}}
 	change := d.Change()
 	change.Put = append(change.Put, row)
+	// The row belongs to no principal, so control demands all rights of an admin of the tenant.
 	return change, d.control(change, row)
 }
 
@@ -125,6 +126,7 @@ func (d *Delegator) Revoke(tenant string, aliases ...string) (changes []*message
 	named := func(people ...string) bool {
 		return slices.ContainsFunc(aliases, func(person string) bool { return ContainsPerson(people, person) })
 	}
+	// This is no real principal. The call demands all rights of an admin of the tenant.
 	if err := d.Covers(&model.Principal{Name: aliases[0], Tenant: tenant, Role: model.RoleAdmin}); err != nil {
 		return nil, err
 	}
@@ -161,6 +163,7 @@ func (d *Delegator) Revoke(tenant string, aliases ...string) (changes []*message
 		issuer.Mappings = slices.DeleteFunc(issuer.Mappings, func(m *messages.ClaimMapping) bool {
 			return named(row.CreatedBy...) || named(m.CreatedBy...)
 		})
+		// An issuer that has lost no mapping needs no change, and one that has lost all is deleted.
 		switch len(issuer.Mappings) {
 		case len(row.GetIssuer().Mappings):
 			continue

@@ -103,7 +103,8 @@ const (
 // allows it, and it is granted. Over S3, the bucket policy or an ACL can take the place of a grant. A change
 // in a staging area also needs the consent of its owner.
 func Decide(r *Request) Decision {
-	if !r.reachesTenant() || r.Tenant == messages.RestoreTenant { // it has content of all tenants
+	// RestoreTenant holds the content of a running restore, which comes from all tenants. No client may use it.
+	if !r.reachesTenant() || r.Tenant == messages.RestoreTenant {
 		return Decision{Explicit: true, cause: byTenant}
 	}
 	if model.StagingOf(r.Path) != "" && !r.stagingAllows() {
@@ -115,6 +116,8 @@ func Decide(r *Request) Decision {
 		return Decision{Explicit: true, cause: byBucketPolicy, bucket: bucket, action: action}
 	case !r.sessionAllows():
 		return Decision{Explicit: true, cause: bySessionPolicy}
+	// missing returns the actions that the grants lack. The owner of a staging area needs only write to list, describe
+	// and delete its files.
 	case r.missing() == 0 || r.resumesStaging():
 		return Decision{Allowed: true}
 	// A policy can stand in for grants on files. It stands in for the action admin only if an admin has written it, or
@@ -143,6 +146,7 @@ func (d Decision) Reason(r *Request) string {
 	switch {
 	case d.cause == byBucketPolicy && d.Allowed:
 		return "the policy of the bucket allows it"
+	// The pointer identifies the operation. Stage on the path of an existing area discards it.
 	case d.cause == byStaging && r.Like == &Stage.Like:
 		return "only its owner or an admin can discard this staging area"
 	case d.cause == byStaging && !model.InPrivateStaging(r.Path):
@@ -216,6 +220,7 @@ func Denied(missing model.Actions, format string, args ...any) error {
 		err.Message += "; this is about the whole cluster, and needs a token that is bound to the cluster"
 		err = err.With("needed_scope", "cluster")
 	}
+	// Actions(true) is what a role gives when it is bound to the cluster. needed_scope says whether it must be.
 	for _, role := range []model.Role{model.RoleReadOnly, model.RoleReadWrite, model.RoleLink, model.RoleAdmin} {
 		if missing&^role.Actions(true) == 0 {
 			return err.With("needed_role", string(role))

@@ -51,6 +51,7 @@ func currentCaller(t *Table, who *model.Principal, now time.Time) (*Delegator, e
 		}
 	}
 	for _, id := range []uint64{who.ID, who.CredentialID} {
+		// The local token and those of a token file have no rows, so nothing can be checked or required for them.
 		if id == 0 {
 			continue
 		}
@@ -71,6 +72,7 @@ func currentCaller(t *Table, who *model.Principal, now time.Time) (*Delegator, e
 // Reaches returns permission_denied unless the caller manages the rows of a tenant, or with "" those of the cluster.
 func (d *Delegator) Reaches(tenant string) error {
 	own := cmp.Or(d.who.Tenant, model.DefaultTenant)
+	// Only a principal that is bound to the cluster can hold the action manage.
 	if tenant == own || Holds(d.who, model.ActionManage) {
 		return nil
 	}
@@ -131,6 +133,7 @@ func (d *Delegator) Create(
 ) (*messages.ChangeAccess, error) {
 	tenant := credential.Tenant
 	name := OwnerName(credential)
+	// The error of Expiry is returned only after the next two checks, whose errors take precedence.
 	expires, err := d.Expiry(expires)
 	if err := d.Reaches(tenant); err != nil {
 		return nil, err
@@ -160,6 +163,7 @@ func (d *Delegator) Create(
 			"the name %q is taken in %s; choose another, or revoke the credential first",
 			credential.Name, Binding(tenant))
 	case existing == nil:
+		// The principal is implicit: it is deleted with its last credential.
 		change.Put = append(change.Put, d.newPrincipal(wanted, true))
 	// Includes returns nil for "yes". Rights are equal if each side includes the other.
 	case Includes(existing, wanted) != nil || Includes(wanted, existing) != nil:
@@ -215,6 +219,7 @@ func (d *Delegator) SetPrincipal(p *model.Principal) (*messages.ChangeAccess, er
 		}
 		stored := proto.CloneOf(d.table.ByID(old.ID))
 		stored.Kind = row.Kind
+		// Only a caller who adds rights is recorded as a creator. WidenedBy finds the principal by that.
 		if Includes(old, p) != nil {
 			stored.CreatedBy = Union(stored.CreatedBy, row.CreatedBy)
 		}
@@ -249,6 +254,7 @@ func (d *Delegator) control(change *messages.ChangeAccess, row *messages.AccessR
 		name = row.Name
 	}
 	p := d.table.Principal(row.Tenant, name)
+	// An issuer or a join token, for example, has no principal. Demand the rights of an admin of the row's tenant.
 	if p == nil {
 		return d.Covers(&model.Principal{Name: row.Name, Tenant: row.Tenant, Role: model.RoleAdmin})
 	}

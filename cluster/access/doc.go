@@ -17,5 +17,8 @@
 //   - A sign-in is the use of an issuer's JWT. A mapping gives a principal to the JWTs whose claims match it.
 //   - A fact is the value that a request has for a condition key of a policy.
 //
+// Includes, Covers, Reaches and Usable answer a question with an error: nil means yes. In a row, the tenant "" stands
+// for the cluster. An implicit principal is created with its first credential, and deleted with its last.
+//
 // Read first: decide.go, which decides the requests of all interfaces; then operations.go and table.go.
 package access

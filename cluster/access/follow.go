@@ -39,6 +39,7 @@ func (f *Follower) Apply(page *messages.AccessPage) *Table {
 		f.table = f.table.clone()
 		f.shared = false
 	}
+	// A table that is still shared here has this value already, and must not be written.
 	if !f.shared {
 		f.table.selfService = selfService
 	}
@@ -49,6 +50,7 @@ func (f *Follower) Apply(page *messages.AccessPage) *Table {
 		// The digest is that of the stored row, without the suspension, because the catalog sums those.
 		f.table.put(Effective(row, f.suspendedBelow), RowDigest(row))
 	}
+	// The version of the totals is the catalog's newest, so a lower one means that further pages follow.
 	if f.after = page.Through; f.after < page.Totals.GetVersion() {
 		return nil
 	}
@@ -108,6 +110,7 @@ func (t *Table) remove(it *item, found bool) {
 	row := it.peek()
 	t.rows.Delete(RowKey(row))
 	t.ids.Delete(row.Id)
+	// For a row of another kind these keys are empty, and nothing is deleted.
 	t.tokens.Delete(string(row.GetToken().GetSha256()))
 	t.keys.Delete(row.GetKey().GetAccessKey())
 	t.digest -= it.digest

@@ -26,6 +26,7 @@ func problemOfGrant(g model.Grant) string {
 	switch dir := model.AsDirectory(g.Prefix); {
 	case g.Actions == 0 || g.Actions&^model.AllActions != 0:
 		return "needs some of the actions " + model.AllActions.String()
+	// The root is valid, and is the only prefix on which actions other than those on files can be granted.
 	case g.Prefix == "/":
 	case model.CheckPath(strings.TrimSuffix(dir, "/")) != nil:
 		return `needs a prefix such as "/models/llm/", or "/" for all files`
@@ -43,6 +44,7 @@ func problemOfGrant(g model.Grant) string {
 func Rights(who *model.Principal) []model.Grant {
 	all := append([]model.Grant{{Prefix: "/", Actions: who.Role.Actions(who.Cluster())}}, who.Grants...)
 	for i := range all {
+		// This removes the actions on the cluster from a principal that is bound to a tenant.
 		all[i].Actions &= who.Granted(all[i].Prefix)
 	}
 	return slices.DeleteFunc(all, func(g model.Grant) bool { return g.Actions == 0 })
@@ -96,6 +98,7 @@ func Readable(who *model.Principal, prefix string) (parts []string) {
 	slices.Sort(all)
 	last := ""
 	for _, part := range slices.Compact(all) {
+		// Sorted, the paths in a directory follow it. They are left out, because the directory includes them.
 		if !strings.HasSuffix(last, "/") || !strings.HasPrefix(part, last) {
 			parts = append(parts, part)
 			last = part
@@ -126,7 +129,8 @@ func (r *Request) missing() model.Actions {
 			if g.Actions&lacks == 0 || !strings.HasPrefix(g.Prefix, prefix) {
 				continue
 			}
-			// Most requests need only this grant, and no second pass over the others.
+			// The second half decides. The first is a shortcut that saves Granted's pass over all grants if this one is
+			// enough. It omits what Granted may not count: actions other than those on files, and an empty prefix.
 			if (lacks&^(g.Actions&model.FileActions) == 0 && g.Prefix != "") || lacks&^r.Who.Granted(g.Prefix) == 0 {
 				return 0
 			}

@@ -57,6 +57,7 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 	change := d.Change()
 	issuer = proto.CloneOf(issuer)
 	row := &messages.AccessRow{Name: name, Kind: &messages.AccessRow_Issuer{Issuer: issuer}}
+	// An issuer has neither a principal nor a tenant, so this demands all rights of an admin of the cluster.
 	if err := d.control(change, row); err != nil {
 		return nil, err
 	}
@@ -84,6 +85,8 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		}
 		return change, nil
 	}
+	// The stored issuer lasts longer than the caller's access. It keeps its expiry, so the caller must add no trust
+	// that they could use after their own access has ended.
 	if d.outlivedBy(old.ExpiresUnixMs) {
 		if !d.trustsAllOf(old.GetIssuer(), issuer) {
 			return nil, model.Errorf(model.CodePermissionDenied, opDelegate,
@@ -97,6 +100,7 @@ func (d *Delegator) SetIssuer(name string, issuer *messages.IssuerRow) (*message
 		row.Id = old.Id
 		row.Version = old.Version
 	} else {
+		// The new row has no id yet, and so gets a new one. That ends the sessions of the old row.
 		change.Require = append(change.Require, old)
 		change.Delete = append(change.Delete, old)
 	}
@@ -149,6 +153,7 @@ func (d *Delegator) bindMappings(change *messages.ChangeAccess, mappings []*mess
 			return model.Errorf(model.CodeNotFound, opDelegate,
 				"%s has no principal %q; create it with 'tiercel access principal set'", Binding(m.Tenant), m.Principal)
 		}
+		// Several mappings may name one principal, whose row is put only once.
 		if row.GetPrincipal().Implicit && !bound[row.Id] {
 			row = proto.CloneOf(row)
 			row.GetPrincipal().Implicit = false

@@ -117,6 +117,7 @@ func (d *Delegator) CreateJoinToken(
 	t JoinToken, name string, now time.Time, lifetime time.Duration,
 ) (*messages.ChangeAccess, error) {
 	expires, err := d.Expiry(now.Add(cmp.Or(lifetime, JoinTokenLifetime)))
+	// The default would outlast the caller's credential. The zero time asks for the latest expiry that is allowed.
 	if err != nil && lifetime == 0 {
 		expires, err = d.Expiry(time.Time{})
 	}
@@ -140,6 +141,7 @@ func FormerHolders(authorities []*messages.AccessRow, status *messages.ClusterSt
 		if w.State != messages.WorkerState_LEFT || len(w.Transitions) == 0 {
 			continue
 		}
+		// The last transition of a removed worker is its removal.
 		left := w.Transitions[len(w.Transitions)-1].AtUnixMs
 		if slices.ContainsFunc(authorities, func(a *messages.AccessRow) bool { return a.CreatedUnixMs <= left }) {
 			nodes = append(nodes, status.WorkerNodes[i])

@@ -35,6 +35,7 @@ func NewKey(random io.Reader) (access, secret string, err error) {
 	if _, err := io.ReadFull(random, raw[:]); err != nil {
 		return "", "", model.Errorf(model.CodeInternal, "make a key", "no random bytes: %w", err)
 	}
+	// accessKeyBytes is the length of the whole text, including its two-letter prefix.
 	access = "TC" + base32.StdEncoding.EncodeToString(raw[:accessKeyBytes])[:accessKeyBytes-2]
 	return access, base64.RawURLEncoding.EncodeToString(raw[accessKeyBytes:]), nil
 }

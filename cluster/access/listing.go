@@ -31,6 +31,7 @@ func ListWithin(list Lister, req *messages.List, parts []string) (*messages.List
 			continue
 		}
 		sub.Limit -= uint32(len(out.Files) + len(out.Prefixes))
+		// The page is full. Whether the remaining parts have files is not known, so the next page may be empty.
 		if sub.Limit == 0 {
 			out.Next = last
 			break
@@ -53,6 +54,7 @@ func ListWithin(list Lister, req *messages.List, parts []string) (*messages.List
 			out.Files = append(out.Files, page.Files...)
 			last = page.Files[n-1].Path
 		}
+		// The part has more files than fit. A group needs no continuation, because it is listed only once.
 		if group == "" && page.Next != "" {
 			out.Next = page.Next
 			out.NextVersion = page.NextVersion

@@ -83,6 +83,7 @@ func (t *Table) Key(access string, now time.Time) (secret string, who *model.Pri
 	if err != nil {
 		return "", nil, err
 	}
+	// A row has its secret encrypted. It is decrypted at the first use, and a failure is not cached.
 	if it.secret.Load() == nil {
 		var plain []byte
 		if t.unseal != nil {

@@ -52,6 +52,7 @@ func (t *Table) originOf(who *model.Principal) (*messages.AccessOrigin, error) {
 func (t *Table) checkMayCreate(who *model.Principal) error {
 	issuer := t.ByID(who.CredentialID).GetIssuer()
 	switch {
+	// The next two cases concern only sign-ins. An issuer has a client id if people sign in through it interactively.
 	case who.Source != model.SourceIssuer:
 	case issuer.GetClientId() == "":
 		// The token of a pod or of a CI job must not turn into a credential that outlasts it by months.

@@ -52,7 +52,8 @@ func PersonalName(row *messages.AccessRow) string {
 	return row.Name[strings.LastIndexByte(row.Name, ':')+1:]
 }
 
-// personalRows returns the personal credentials of a kind that a person has in a tenant, by name.
+// personalRows returns the personal credentials of a kind that a person has in a tenant, by name. The prefix has only a
+// short hash of the person, so the creator of each row is compared, too.
 func (t *Table) personalRows(kind messages.AccessKind, tenant, person string) []*messages.AccessRow {
 	return slices.DeleteFunc(t.rowsBelow(rowKey(kind, tenant, personalPrefix(person))),
 		func(row *messages.AccessRow) bool { return creatorOf(row) != person })
@@ -63,6 +64,7 @@ func (t *Table) CreatedWith(token *messages.AccessRow) []*messages.AccessRow {
 	person := Person(&model.Principal{Tenant: token.Tenant, Name: OwnerName(token), Credential: token.Name})
 	rows := slices.Concat(t.personalRows(messages.AccessKind_ACCESS_TOKEN, token.Tenant, person),
 		t.personalRows(messages.AccessKind_ACCESS_KEY, token.Tenant, person))
+	// An earlier or later token of the same name is the same person, but has another id.
 	ofAnother := func(row *messages.AccessRow) bool { return row.Personal.Origin.TokenId != token.Id }
 	return slices.DeleteFunc(rows, ofAnother)
 }
@@ -100,6 +102,7 @@ func Narrowed(who *model.Principal, personal *messages.Personal) model.Principal
 	slices.SortFunc(all, func(a, b model.Grant) int { return cmp.Compare(a.Prefix, b.Prefix) })
 	for _, g := range all {
 		both := who.Granted(g.Prefix) & limit.Granted(g.Prefix) & personalActions
+		// Add only the actions that the grants of shorter prefixes do not give already.
 		if more := both &^ narrow.Granted(g.Prefix); more != 0 {
 			narrow.Grants = append(narrow.Grants, model.Grant{Prefix: g.Prefix, Actions: more})
 		}
@@ -245,6 +248,7 @@ func tooManyPersonal(row *messages.AccessRow) error {
 
 // Confirm returns conflict if concurrent creations, among them that of row, have exceeded the caller's limit.
 func (s *SelfService) Confirm(row *messages.AccessRow) error {
+	// Unlike in checkRoom, the table has the new row already.
 	if len(s.Rows(KindOf(row))) > MaxPersonal {
 		return tooManyPersonal(row)
 	}

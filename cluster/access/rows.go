@@ -134,6 +134,7 @@ func BadField(row *messages.AccessRow) string {
 		return "role"
 	case badGrants(row.GetPrincipal().GetGrants()), badGrants(row.GetAuditRule().GetWatched()):
 		return "list of grants"
+	// Only a token or a key (owned) can be personal, and it must expire.
 	case row.Personal != nil && (!owned || row.ExpiresUnixMs == 0 || badGrants(row.Personal.Limit)):
 		return "limit"
 	case owned && CheckName(OwnerName(row)) != nil:
@@ -169,6 +170,8 @@ func Suspendable(kind messages.AccessKind) bool {
 // Effective returns a stored row as readers see it. A suspension of all rows also changes their version, so that a
 // change that was prepared before it cannot resume a row by accident.
 func Effective(row *messages.AccessRow, suspendedBelow uint64) *messages.AccessRow {
+	// A recovery suspends all credentials by recording one version, and rewrites no row. A row that was stored since,
+	// as by Resume, is not affected.
 	if row.GetVersion() < suspendedBelow && Suspendable(KindOf(row)) {
 		row = proto.CloneOf(row)
 		row.Suspended = true
@@ -213,6 +216,7 @@ func rowExpired(row *messages.AccessRow, at time.Time) error {
 func Retains(current, was *model.Principal) error {
 	// Rights change only at the prefix of a grant, so it is enough to compare them there, and at "/" for the role.
 	lost := func(g model.Grant) bool { return was.Granted(g.Prefix)&^current.Granted(g.Prefix) != 0 }
+	// Principals are cached and never modified, so the same pointer means that nothing has changed.
 	if current != was && (current.ID != was.ID || current.Name != was.Name || current.Tenant != was.Tenant ||
 		lost(model.Grant{Prefix: "/"}) || slices.ContainsFunc(was.Grants, lost)) {
 		return unauthenticated("the rights of %q have changed", was.Name)

@@ -104,6 +104,7 @@ func (s STSSession) Narrow(name, policy string, until time.Time) (STSSession, er
 	if s.Subject == "" && name != "" {
 		s.Subject = chosenSubject + name
 	}
+	// s is itself a session, not a key or a sign-in. Listing its access key lets a revocation of it end the new one.
 	if s.Access != "" {
 		s.CreatedBy = append(slices.Clip(s.CreatedBy), s.Access)
 	}
@@ -135,6 +136,7 @@ func (s STSSession) Principal(t *Table, keys KeyLookup, now time.Time) (*model.P
 
 // origin returns a copy of the principal of the key or the issuer.
 func (s STSSession) origin(t *Table, keys KeyLookup, now time.Time) (*model.Principal, error) {
+	// The ids are 0 for a key of the token file, so only the digest shows that such a key was replaced.
 	if s.ParentKey != "" {
 		secret, who, err := keys(s.ParentKey, now)
 		if err != nil {

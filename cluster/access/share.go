@@ -71,9 +71,12 @@ type TokenLookup = func(hash Hash, now time.Time) (*model.Principal, error)
 // Principal returns the creator of the link with their current rights. It returns unauthenticated if the link has
 // expired, or its creator is no longer admitted. The caller must let that principal do nothing but read l.Path.
 func (l *ShareLink) Principal(t *Table, tokens TokenLookup, now time.Time) (*model.Principal, error) {
+	// selfService is the longest lifetime that the cluster allows now. Lowering it also shortens existing links, and 0
+	// ends them all.
 	if now.UnixMilli() >= min(l.Expires, l.Created+t.selfService.Milliseconds()) || t.selfService == 0 {
 		return nil, unauthenticated("the link has expired")
 	}
+	// A link that was created after a sign-in has an origin in place of a token.
 	if len(l.Token) != len(Hash{}) {
 		return l.signedInCreator(t, now)
 	}
@@ -87,6 +90,7 @@ func (l *ShareLink) Principal(t *Table, tokens TokenLookup, now time.Time) (*mod
 func (l *ShareLink) signedInCreator(t *Table, now time.Time) (*model.Principal, error) {
 	row := t.ByID(l.PrincipalID)
 	if row.GetPrincipal() == nil {
+		// Usable of nil is the error for a revoked credential.
 		return nil, Usable(nil, now)
 	}
 	who := *t.Principal(row.Tenant, row.Name)

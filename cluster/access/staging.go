@@ -51,6 +51,7 @@ func (r *Request) stagingAllows() bool {
 	// Only the server uses such an area, for an unfinished push or fetch.
 	case model.InPrivateStaging(r.Path):
 		return false
+	// The area does not restrict reading; the grants on the destination decide that.
 	case r.Actions&^model.ActionRead == 0 || OwnsStaging(r.Who, r.Path):
 		return true
 	}

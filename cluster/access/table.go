@@ -119,6 +119,7 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 		for _, p := range e.Check() {
 			problems = append(problems, fmt.Errorf("%s: %w", where, p))
 		}
+		// Check has reported a missing name or hash. Two missing ones are not also reported as duplicates.
 		if names[e.Name] && e.Name != "" {
 			problems = append(problems, fmt.Errorf("%s: the name is given twice", where))
 		}
@@ -148,6 +149,7 @@ func NewTable(entries []Entry, keys ...Key) (*Table, []error) {
 		it := fileItem(k.Principal())
 		it.secret.Store(&k.Secret)
 		t.keys.Set(k.Access, it)
+		// The digest is shown to other nodes, so it must not depend on a secret that could be guessed.
 		t.digest += k.digest(k.unguessable())
 	}
 	if len(problems) > 0 {

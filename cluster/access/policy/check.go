@@ -37,6 +37,7 @@ func passesOf(patterns []pattern) (sum int) {
 }
 
 func (s *statement) check(v Vocabulary, bucket string) error {
+	// Next to "*", a named principal would have no effect.
 	if len(s.principals) > 1 && slices.Contains(s.principals, everybody) {
 		return errPrincipal
 	}

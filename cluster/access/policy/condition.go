@@ -100,6 +100,7 @@ func parseCondition(operator, key string, values []string) (condition, error) {
 	if !known && operator != "Null" {
 		return condition{}, malformed("Invalid Condition type : %s", operator)
 	}
+	// Keys are not case-sensitive, but the name of a tag after the slash is.
 	family, tag, isTag := strings.Cut(key, "/")
 	if family = strings.ToLower(family); isTag {
 		family += "/"
@@ -124,6 +125,7 @@ func parseCondition(operator, key string, values []string) (condition, error) {
 		ifPresent := truthOf(slices.Contains(values, "false"))
 		c.compare = func(*decision, string) truth { return ifPresent }
 	}
+	// compare is nil if the operator has rejected a value.
 	if c.compare == nil || len(values) == 0 {
 		return c, malformed("The condition %s on %s cannot have the values %q", operator, key, values)
 	}

@@ -39,6 +39,7 @@ func Parse(text []byte, bucket string) (*Policy, error) {
 		ID        string
 		Statement list[statementJSON]
 	}
+	// The text is read twice: into the document, and token by token to find names that are given twice.
 	names, err := decode.Small.JSONDecoder(text)
 	if err == nil {
 		err = decodeStrictly(text, &document)
@@ -101,6 +102,7 @@ func (j *statementJSON) parse(bucket string) (statement, error) {
 	switch {
 	case s.effect != Allow && s.effect != Deny:
 		return s, malformed("Invalid effect: %s", s.effect)
+	// parsePrincipal has returned "" for an invalid one. That must not pass, because "" stands for an unsigned request.
 	case len(s.principals) == 0 || slices.Contains(s.principals, ""):
 		return s, errPrincipal
 	case len(s.resources) == 0 || slices.ContainsFunc(j.Resource, elsewhere):

@@ -75,6 +75,7 @@ func (p *Policy) decide(a *Attempt, allowPublic bool) (result Effect) {
 	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
 	for i := range p.statements {
 		s := &p.statements[i]
+		// DecideNamed ignores only the Allows for everybody. A Deny for everybody still applies.
 		public := slices.Contains(s.principals, everybody) && (allowPublic || s.effect == Deny)
 		if !public && !slices.Contains(s.principals, a.Principal) {
 			continue

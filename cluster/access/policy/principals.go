@@ -75,12 +75,14 @@ func (b *binder) walk(value any, inPrincipal bool) any {
 // rejects the ARN of another tenant, and a bare name that does not exist.
 func (b *binder) bind(text string) (string, error) {
 	switch tenant, name := parsePrincipal(text); {
+	// Only an ARN has a tenant. Text that passes both cases is a bare name or an access key.
 	case text == everybody || tenant == b.tenant:
 		return text, nil
 	case tenant != "" || name == "":
 		return "", errPrincipal
 	}
 	switch name, err := b.resolve(text); {
+	// The name of a principal resolves to itself, and an access key to the name of its owner.
 	case err != nil || name == text:
 		return text, err
 	case name == "":
