@@ -38,7 +38,8 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	found, next := c.ExtentsInVolumes(named, after, rows)
 	for _, n := range found {
 		state := pieceState(volumes[n.Extent.Volume], n.Extent)
-		// An unspecified state means that the extent is readable: it is outside the lost ranges of its volume.
+		// An unspecified state means that the extent is readable: it is outside the lost ranges of its volume. An
+		// extent with an Upload belongs to an unfinished upload, which is no file yet.
 		if state == messages.ContentState_CONTENT_STATE_UNSPECIFIED || n.Upload != 0 ||
 			n.Tenant == model.SystemTenant || (tenant != "" && n.Tenant != tenant) {
 			continue
@@ -58,6 +59,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 			break
 		}
 	}
+	// The scan would continue with other tenants, and then with uploads. The listing ends before those.
 	if at, within, ok := catalog.TenantAt(next); ok && (tenant == "" || at == tenant) {
 		p.Next = next
 		p.Within = within
@@ -74,6 +76,7 @@ func Merge(files []*messages.AffectedFile, f *messages.AffectedFile) []*messages
 		return append(files, f)
 	}
 	last := files[len(files)-1]
+	// Each old version has its own entry. The current file has only one, even if it was replaced between two pages.
 	if f.Old && f.Version != last.Version {
 		return append(files, f)
 	}

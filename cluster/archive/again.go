@@ -56,6 +56,7 @@ const Margin = 8
 // lostEarly reports whether a version within the Margin may be missing from the cluster's log. If a client
 // may have deleted it instead, Store returns Aside.
 func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
+	// The cluster has an older version at the path, or none: the LogIndex of a nil row is 0.
 	return kept.LogIndex()+Margin >= g.From && now.LogIndex() < kept.LogIndex()
 }
 

@@ -47,6 +47,8 @@ func LostPart(meta map[string]string) uint64 {
 
 // Identical reports whether two files of one path, which may be nil, are known to have the same content.
 func Identical(a, b *messages.FileRow) bool {
+	// Either both rows come from the same write, or their hashes or records prove the content equal. Differ compares
+	// only size and CRC, which can prove a difference, but not equality.
 	return (!messages.Differ(a, b) && a.WriteID() == b.WriteID()) || messages.EqualContent(a, b)
 }
 
@@ -59,6 +61,7 @@ func Extends(row *messages.VolumeRow, generation, end uint64) bool {
 // LostEncryption returns how a file that consists of a found record is encrypted. The name of its key and the verifier
 // of a customer's key were only in the lost row.
 func LostEncryption(e *messages.Extent) *messages.Encryption {
+	// The key id 0 means that the record is not encrypted. Any of the cluster's keys is reported as the default one.
 	switch e.GetEncoding().Model().Key {
 	case 0:
 		return nil

@@ -87,6 +87,7 @@ func complete(items []Item) (points []Item) {
 func keptCheckpoints(in Input) []Item {
 	var readable, unreadable []Item
 	for n, p := range complete(in.Items) {
+		// The newest one (n == 0) stays first even if it is unreadable. Plan then asks for a new checkpoint.
 		if n > 0 && slices.ContainsFunc(in.Unreadable, func(part Item) bool { return part.whole() == p }) {
 			unreadable = append(unreadable, p)
 		} else {
@@ -164,6 +165,7 @@ func Plan(in Input) Output {
 		return i.whole() == points[0] || slices.Contains(segments, i)
 	})
 	long := len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes)
+	// Only one checkpoint is written at a time; Under is 0 if none is in progress.
 	out.Checkpoint = in.Under == 0 && (broken || out.SingleCopy || long)
 	// A journal that has outgrown its checkpoint is not merged. A new checkpoint is due as soon as the journal reaches
 	// MinCheckpointBytes.

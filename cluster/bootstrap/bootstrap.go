@@ -53,6 +53,7 @@ func Decide(own string, addresses []string, replies []*messages.AskFoundingReply
 	if err := checkLicense(replies); err != nil {
 		return Decision{}, err
 	}
+	// The addresses are sorted, so concurrent inits at different nodes all choose this one.
 	return Decision{Node: replies[0].GetNode()}, nil
 }
 

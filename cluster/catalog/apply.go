@@ -49,10 +49,12 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	}
 	c.state.Principal = cmd.Principal
 	c.state.Tick(cmd)
+	// The master sets NoRoom while the disks have no room for metadata. For this command, no usage may then grow.
 	c.state.NoRoom = cmd.NoRoom
 	// Admit answers a repeated command from its session. A new one goes to DispatchLinked, which adds the rules of
 	// links and calls dispatch.
 	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd, Author: cmd.Author}, c.state.DispatchLinked)
+	// Whatever the command was: audit the changes of releases that it has made, and derive ClusterRow.SingleHost.
 	c.state.RecordObserved()
 	c.state.NoteSingleHost()
 	c.state.NoRoom = false
@@ -97,6 +99,7 @@ func (c *Catalog) checkIndex(index uint64) error {
 		c.state.Halt(model.CodeInternal, "entry %d was given to the catalog, which is at %d already", index,
 			c.state.AppliedIndex)
 	}
+	// A program can load the catalog of an older cluster version, but may no longer have the rules to apply its log.
 	if row := c.state.ClusterRow; c.state.Halted == nil && row != nil {
 		c.state.Halted = model.CheckRules(row.ClusterVersion, index)
 	}
@@ -154,6 +157,7 @@ func (c *Catalog) flush() {
 	}
 	c.state.PublishVolumes()
 	c.state.WriteBack()
+	// Shared charges are cached only for one batch, and WriteBack has just stored them.
 	c.state.Charges = nil
 	if c.state.ClockChanged {
 		c.state.ClockChanged = false
@@ -167,6 +171,7 @@ func (c *Catalog) flush() {
 
 // derive updates all that follows from a row after it has changed. A value is "" if there is no row.
 func (c *Catalog) derive(key, before, after string) {
+	// A survey recounts the usage of tenants over several calls, and must learn of changes to rows that it has passed.
 	if c.state.OpenSurvey != nil {
 		c.state.Surveyed(key, before, after)
 	}
@@ -178,15 +183,18 @@ func (c *Catalog) derive(key, before, after string) {
 	if strings.HasPrefix(key, table.PrefixFile) {
 		c.state.IndexOrigin(key, before, after)
 		c.state.ScheduleFile(key, after)
+		// A new version can push an old one out of the newest versions that a rule keeps.
 		if before == "" && after != "" {
 			c.state.ScheduleOutnumbered(key, after)
 		}
+		// A delete marker may have waited for this row's removal. A write to a staging area restarts its idle time.
 		if after == "" {
 			c.state.ScheduleWaiting(key)
 		} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); model.StagingOf(path) != "" {
 			c.state.RenewStaging(tenant, path, c.state.DecodeFile(key, after).GetAgesFromMs())
 		}
 	}
+	// The other rows with deadlines: staging areas, uploads, releases, and rows that state their own expiry.
 	if strings.HasPrefix(key, table.Stagings.Prefix) || strings.HasPrefix(key, table.PrefixMultipart) ||
 		expiry.OfReleases(key) || expiry.HasTerm(key) {
 		c.state.Schedule(key)
@@ -196,6 +204,7 @@ func (c *Catalog) derive(key, before, after string) {
 // noteClock records the master's time for all tenants with versioning, so that spans also cover idle periods,
 // and for all links.
 func (c *Catalog) noteClock(e core.Entry) {
+	// Expire is logged periodically even in an idle cluster, and MasterStarted is the first reading of another clock.
 	if (e.Cmd.GetExpire() == nil && e.Cmd.GetMasterStarted() == nil) || e.Cmd.ProposedUnixMs == 0 {
 		return
 	}

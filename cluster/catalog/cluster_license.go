@@ -39,6 +39,7 @@ func (c *Catalog) setLicense(e core.Entry, set *messages.SetLicense) *messages.C
 	if field := wrongLicense(set); field != "" {
 		return refusal.BadField(field)
 	}
+	// Neither flag is set if the command has IfNewer, and the licence is not newer. That succeeds without a change.
 	next, changed, expired := license.Install(c.state.ClusterRow.GetLicense(), set, e.Index)
 	switch {
 	case expired:
@@ -92,6 +93,8 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 			return c.state.Unlicensed(d)
 		}
 	}
+	// Having no preference needs no licence. DiskAsked, like CopiesAsked, says that the command sets the field
+	// explicitly.
 	if t.DiskPreference != "" && t.DiskPreference != "any" &&
 		(set.DiskAsked || t.DiskPreference != old.DiskPreference) {
 		return c.state.Unlicensed(c.state.Grant().Deny(license.DiskPlacement))
@@ -104,6 +107,7 @@ func (c *Catalog) checkLicensedTier(set *messages.SetTier) *messages.CommandResu
 func (c *Catalog) withinKeptCopies(next *messages.TierRow) bool {
 	cluster := c.state.ClusterRow
 	t := model.Tier(next.Tier)
+	// Kept is the grant at the level of the installed licence, even if that has expired.
 	return c.state.Grant().Kept().DenyCopies(t) == nil &&
 		int(max(next.Copies, next.MinCopies)) <= tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor))
 }

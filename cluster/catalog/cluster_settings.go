@@ -43,6 +43,7 @@ func (c *Catalog) setSettings(e core.Entry, set *messages.SetSettings) *messages
 		c.state.ReviewAll()
 	}
 	if row.Settings.UploadExpirySeconds != c.state.ClusterRow.Settings.GetUploadExpirySeconds() {
+		// Reschedule starts a scan that computes the deadlines of all rows with a prefix again.
 		c.state.Reschedule(table.PrefixMultipart)
 		c.state.Reschedule(table.PrefixFile)
 		c.state.Reschedule(table.Stagings.Prefix)

@@ -164,12 +164,15 @@ func (c *Catalog) dispatch(e core.Entry) *result {
 	if _, first := e.Cmd.Kind.(*messages.Command_Bootstrap); !first && c.state.ClusterRow == nil {
 		return refusal.New("not_bootstrapped")
 	}
-	if e.Cmd.NoRoom && e.Cmd.GetPutFile() != nil { // the master has left out its attributes
+	// The disks have no room for metadata. The master has emptied this PutFile to keep its attributes out of the log,
+	// so it cannot be applied. Other commands with NoRoom are refused only if they would raise the usage.
+	if e.Cmd.NoRoom && e.Cmd.GetPutFile() != nil {
 		return refusal.New("no_room")
 	}
 	c.noteClock(e)
 	res := c.state.ApplyAudited(e, r.apply)
 	if res != nil {
+		// Results carry log indexes, but after a restore the version of a file is its log index plus this offset.
 		res.VersionOffset = c.state.ClusterRow.GetVersionOffset()
 	}
 	return res

@@ -136,6 +136,7 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		}
 	case table.PrefixIdempotency:
 		c.state.LoadKeyRow(prefix+rest, value)
+	// Scans and garbage rows are only counted, so that an entry knows without a lookup whether there are any.
 	case table.PrefixScan:
 		c.state.Scans++
 	case table.PrefixLifecycle:
@@ -227,5 +228,6 @@ func (c *Catalog) Preload(rows []*messages.VolumeRow) {
 		c.state.Touch(v)
 	}
 	c.state.SetCluster(cluster)
+	// These rows are not in the feed of changes. A reader whose cursor is below the floor reloads all volumes.
 	c.state.Feed.Floor = c.state.AppliedIndex + 1
 }

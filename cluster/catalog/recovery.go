@@ -40,10 +40,12 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	row.Generation = rec.Generation
 	row.Fork = rec.Fork
 	setAside(row, c.GapBefore(rec.Generation))
+	// Keep the content of the restored backup pinned, in case it turns out to be the wrong one.
 	c.state.KeepRestored(e, row)
 	row.Brake = nil // it was engaged because of workers of the old generation
 	c.state.SetCluster(row)
 	c.state.RecordEvent(e, messages.EventRow_RECOVERED, &core.Event{Number: rec.Generation, Cause: rec.Cause})
+	// The lost entries may have revoked credentials, so all are suspended until an operator resumes them.
 	c.state.Access().SuspendAll()
 	c.awaitScan(e)
 	clear(c.state.RaftIDs)
@@ -98,6 +100,7 @@ func (c *Catalog) awaitScan(e core.Entry) {
 		row := c.state.VolumeByID[id].Row
 		open := row.State == messages.VolumeState_OPEN
 		recent := row.State == messages.VolumeState_SEALED && row.SealedUnixMs >= newest-storage.LateCommitMs
+		// Recovered means that an earlier recovery has marked the volume already. Its unscanned ranges must be kept.
 		if row.Recovered || (!open && !recent) {
 			continue
 		}
@@ -110,10 +113,12 @@ func (c *Catalog) awaitScan(e core.Entry) {
 			row.SealedEnd = row.CommittedEnd
 			row.SealedUnixMs = e.Cmd.ProposedUnixMs
 		}
+		// The true end of an open volume is not known until its members have reported the lengths of their copies.
 		if open || len(row.Unscanned) > 0 {
 			storage.AwaitReports(row)
 		}
 	}
+	// A lost entry may have completed an unfinished upload, so its records may be the content of a file.
 	for _, id := range slices.Sorted(maps.Keys(c.state.Uploads)) {
 		for _, x := range c.state.Manifest(id, 0, int(c.state.Uploads[id].Row.Extents)) {
 			row := c.state.VolumeByID[x.Volume].Row
@@ -139,6 +144,8 @@ func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messa
 	}
 	c.state.CancelStaleActivations()
 	c.state.Access().SuspendAll()
+	// Unlike a recovery, a takeover is in the log. Until the upgrade is finalized, all nodes must apply it as Tiercel
+	// 0.1 does, without these steps.
 	if c.state.Since(model.Version02) {
 		row := c.state.NextCluster()
 		setAside(row, gap)

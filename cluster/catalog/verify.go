@@ -122,7 +122,8 @@ func (a *audit) countLive(r storage.Record) {
 	a.records[r.Volume]++
 }
 
-// countContent counts the content of a record if the reference is its first.
+// countContent counts the content of a record if the reference is its first. A record that several rows share thus
+// counts once. Its size and key are only in the extent, not in the reference row.
 func (a *audit) countContent(reference string, e *messages.Extent) {
 	if first, _ := a.c.state.Seek(storage.RecordAt(e).Key("")); first != reference {
 		return
@@ -145,6 +146,7 @@ func wrongExtent(v *storage.Volume, e *messages.Extent) string {
 		return fmt.Sprintf("generation %d of volume %d, which is at %d", e.Generation, e.Volume, row.Generation)
 	case end > row.CommittedEnd:
 		return fmt.Sprintf("bytes up to %d of volume %d, committed up to %d", end, e.Volume, row.CommittedEnd)
+	// A volume may be sealed below a committed extent only if that range is recorded as lost.
 	case row.State != messages.VolumeState_OPEN && end > row.SealedEnd &&
 		storage.ExtentState(row, e) != storage.ExtentLost:
 		return fmt.Sprintf("bytes beyond the sealed end %d of volume %d", row.SealedEnd, e.Volume)
@@ -201,6 +203,7 @@ func (a *audit) tenants() {
 		if t.Row.BatchKeys != want.BatchKeys {
 			a.problem("tenant %q counts %d batch keys; the rows hold %d", name, t.Row.BatchKeys, want.BatchKeys)
 		}
+		// The sums that remain after this loop belong to no tenant row.
 		delete(a.usage, name)
 	}
 	for name := range a.usage {
@@ -218,6 +221,7 @@ func (a *audit) uploads() {
 
 func (a *audit) sessions() {
 	for id, s := range a.c.state.Sessions {
+		// A session keeps the results above its low-water mark, in the order of their sequence numbers.
 		last := s.Low
 		for _, k := range s.Kept {
 			if k.Sequence <= last {

@@ -34,6 +34,8 @@ func (a *audit) releaseRow(key, name, value string) {
 	a.chargedRow(key, value, row)
 	tenant, address, _ := strings.Cut(name, "\x00")
 	place, _ := release.Parse(address)
+	// A release has a row under its name, and a key row under the key of its files. In the address of the first,
+	// place.Key is the name.
 	if id := c.KeyRow(tenant, place.Directory, row.Release.GetKey()); row.Release.GetName() != place.Key ||
 		id.GetName() != place.Key || id.GetDeleted() != nil || c.DirRow(tenant, place.Directory) == nil {
 		a.problem("release %q has another name, no key row, or no directory row", key)
@@ -43,6 +45,7 @@ func (a *audit) releaseRow(key, name, value string) {
 			a.problem("release %q lacks an order row", key)
 		}
 	}
+	// A binding records that a name or tag has been used in a directory, and outlives the release.
 	for _, ref := range append([]string{place.Key}, row.Release.GetTags()...) {
 		if c.Binding(tenant, place.Directory, ref) == nil {
 			a.problem("release %q has no binding of %q", key, ref)
@@ -80,6 +83,7 @@ func (a *audit) bindingRow(key, value string) {
 	row := &messages.BindingRow{}
 	a.decode(key, value, row)
 	tenant, ref, dir := releases.SplitKey(key)
+	// Only the binding of an id has keys. Several releases can have one id, and all must then have the same content.
 	for _, stored := range row.Keys {
 		if r := a.c.state.ReleaseWithKey(tenant, dir, stored); r.GetId() != ref || r.GetDigest() != row.Digest {
 			a.problem("row %q leads to a release with another id or other content", key)
@@ -107,6 +111,7 @@ func (a *audit) releaseKeyRow(key, value string) {
 		release.AddFile(found, &messages.ListedFile{Path: name[len(stored):], Row: row})
 		return true
 	})
+	// id is the release's key here, not its Id. A deleted release keeps its key row only while a lease holds it.
 	if r := c.ReleaseWithKey(tenant, dir, id); r == nil || r.Key != id || (r.Deleted && len(row.Leases) == 0) {
 		a.problem("release %q has neither a name nor a lease", key)
 	} else if !release.Intact(r, found) || c.Dropping(tenant, dir, id) {

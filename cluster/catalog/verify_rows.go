@@ -77,6 +77,7 @@ func (a *audit) tableRow(key, value string) {
 		a.garbageRow(key, rest, value)
 	case table.PrefixUpload:
 		row := &messages.UploadRow{}
+		// An upload that has extents owns the manifest with its own id.
 		if id, ok := table.ParseHex(rest, 16); ok && a.decode(key, value, row) && row.Extents > 0 {
 			a.owners(id, row.Extents, row.SizeBytes, 1)
 		}
@@ -88,6 +89,7 @@ func (a *audit) tableRow(key, value string) {
 		a.chargeRow(key, rest, value)
 	case table.PrefixReference:
 		a.referenceRow(key)
+	// A count of -1 supplies a fact that another row calls for with +1; see tally.
 	case table.PrefixOwner:
 		a.tally.add(pairOwner, key, -1)
 	case table.PrefixOrigin:
@@ -257,6 +259,7 @@ func (a *audit) versionRow(key, tenant, path string, row *messages.FileRow) {
 	switch c := a.c; {
 	case key != namespace.RowKey(tenant, path, row):
 		a.problem("row %q belongs at %q", key, namespace.RowKey(tenant, path, row))
+	// The remaining checks concern only old versions. The null version is the one written without versioning.
 	case !row.Old():
 	case c.state.RuleFor(tenant, path) == nil:
 		a.problem("old version %q has no versioning rule", key)
@@ -283,6 +286,7 @@ func (a *audit) manifestRow(key, rest, value string) {
 		a.problem("row %q is not that of a manifest", key)
 		return
 	}
+	// The rows of a manifest are adjacent, so the whole manifest is checked once, at its first row.
 	if number != a.manifest {
 		a.manifest = number
 		a.chunks(id)
@@ -301,6 +305,7 @@ func (a *audit) idempotencyRow(key, rest, value string) {
 	}
 	t := namespace.Sum(a.usage, row.Tenant)
 	t.IdempotencyKeys += uint64(len(row.Writes))
+	// A tenant has two queues of keys: one for batches (true), and one for single writes.
 	if strings.HasPrefix(rest, namespace.KeyQueue(row.Tenant, true)) {
 		t.BatchKeys += uint64(len(row.Writes))
 	} else if !strings.HasPrefix(rest, namespace.KeyQueue(row.Tenant, false)) {
@@ -340,6 +345,7 @@ func (a *audit) convertRow(key, value string) {
 	if !okKey || !okValue || !a.c.state.Has(r.Key("")) {
 		a.problem("convert row %q holds %q, or its record is not live", key, value)
 	}
+	// The convert rows of a volume must add up to its ConvertBytes, which volumeRow has counted with the other sign.
 	a.marked(r.Volume, uint32(scheme), -int64(r.Bytes))
 }
 

@@ -92,7 +92,9 @@ func (a *audit) xetTotalsRow(key, tenant, value string) {
 	}
 }
 
-// holdings checks that each holder has its row, and that the holdings are the sums of the rows.
+// holdings checks that each holder has its row, and that the holdings are the sums of the rows. A holder row names the
+// principal that has created another row. A holding is an amount that counts against a limit, such as the number of a
+// principal's buckets.
 func (a *audit) holdings(key, value string) {
 	s := &a.c.state
 	if held, isHolder := strings.CutPrefix(key, table.PrefixHolder); isHolder && !a.heldExists(held) {
@@ -106,6 +108,7 @@ func (a *audit) holdings(key, value string) {
 
 // heldExists reports whether the row or the encoding rule of a holder exists.
 func (a *audit) heldExists(key string) bool {
+	// All encoding rules of a tenant share one row, so the key in the holder of a rule is not that of a row.
 	if rule, isRule := strings.CutPrefix(key, table.Encodings.Prefix); isRule {
 		tenant, prefix, _ := strings.Cut(rule, "\x00")
 		return encoding.At(a.c.state.Encodings[tenant].GetRules(), prefix) != nil

@@ -102,6 +102,7 @@ func ViewCanAnswer(q *messages.Query) bool {
 // Page is Catalog.Page for a List that ViewCanList accepts.
 func (r *ViewReader) Page(m *messages.List) *messages.ListReply {
 	c := r.emptyCaches()
+	// A listing of the current files reads only file rows. The others also need cached rows, and load only those.
 	if m.Of != messages.List_FILES {
 		c.loadTenant(m.Tenant)
 	}

@@ -18,6 +18,7 @@ import (
 func (c *Catalog) ExtentsInVolumes(
 	volumes map[uint64]bool, after string, rows int,
 ) (found []*messages.NamedExtent, next string) {
+	// A page must hold a file row and one row of its manifest, or the walk would never pass a large file.
 	w := &namedWalk{c: c, volumes: volumes, room: max(rows, 2)}
 	key, chunk := parseNamed(after)
 	for w.room > 0 {
@@ -86,6 +87,7 @@ func (w *namedWalk) step(key string, chunk uint32) (again string, at uint32, mor
 	for ; w.room > 0; chunk++ {
 		extents := w.c.state.Chunk(manifest, chunk)
 		w.room--
+		// The manifest has ended. last is the key after its owner.
 		if extents == nil {
 			return last, 0, true
 		}
@@ -103,6 +105,7 @@ type namedOwner struct {
 // rows reads rows from a key on until one has a manifest, which the caller reads, or until the page is full. next is
 // where to continue, or "" at the end.
 func (w *namedWalk) rows(from string) (owner namedOwner, manifest uint64, next string) {
+	// At the end of one table, the walk continues with the next: files, uploads, parts.
 	if strings.HasPrefix(from, table.PrefixUpload) {
 		owner, manifest, next = w.under(table.PrefixUpload, from)
 		return owner, manifest, cmp.Or(next, table.PrefixPart)
@@ -150,6 +153,7 @@ func (w *namedWalk) row(prefix, rest, value string) (owner namedOwner, manifest 
 			return owner, 0
 		}
 		owner.named = &messages.NamedExtent{Tenant: row.Tenant, Upload: id}
+		// The manifest of an upload has the upload's id.
 		return owner, id
 	}
 	row := &messages.FileRow{}

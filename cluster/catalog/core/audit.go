@@ -68,6 +68,7 @@ func (c *State) CheckAuthor(e Entry) *messages.CommandResult {
 	switch box := c.outbox(); {
 	case box.Last-box.Acked >= MaxAuditRows:
 		return refusal.New("audit_backlog")
+	// The name of an account begins with those of its creators' groups, so a prefix throttles a whole group.
 	case slices.ContainsFunc(box.Throttled, func(p string) bool { return strings.HasPrefix(e.Author.Account, p) }):
 		return refusal.New("audit_allowance")
 	}

@@ -83,6 +83,7 @@ func (c *State) ApplyAudited(e Entry, apply func(Entry) *messages.CommandResult)
 		return apply(e)
 	}
 	refused := c.CheckAuthor(e)
+	// refused is computed even for a command that is exempt, because it also decides below what is recorded.
 	if checked && refused != nil && !c.setsAdminBlock(e.Cmd.GetChangeBucket()) {
 		return refused
 	}
@@ -102,9 +103,11 @@ func (c *State) ApplyAudited(e Entry, apply func(Entry) *messages.CommandResult)
 			continue
 		}
 		kind, tenant, name := c.identify(key, changes[key])
+		// The author has no allowance left, or the outbox is full. The revocation is applied, but not recorded.
 		if kind == "revocations" && refused != nil {
 			continue // nothing else limits how often sessions are ended
 		}
+		// An audit row belongs to one tenant. RecordEffects ignores the first row if it is still empty.
 		if tenant != row.Tenant {
 			c.RecordEffects(row)
 			row = e.AuditRow(tenant, "")
@@ -142,6 +145,7 @@ func (c *State) storeCachedConfig() {
 // configOf returns the configuration in an encoded row, or nil if it has none.
 func (c *State) configOf(key, value string) object {
 	row := table.NewRow(key)
+	// The cluster row is in no table, so NewRow does not know its type.
 	if key == table.KeyCluster {
 		row = &messages.ClusterRow{}
 	}

@@ -75,6 +75,7 @@ func removeCommon(a, b object) {
 			delete(a, name)
 			delete(b, name)
 		}
+		// A field that was just deleted is nil here, and matches no case.
 		switch x := a[name].(type) {
 		case object:
 			y, _ := b[name].(object)

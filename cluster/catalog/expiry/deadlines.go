@@ -64,8 +64,10 @@ func (c *State) plan(tenant, path string, row *messages.FileRow, amongNewest boo
 	// A marker waits for the versions that it hides, or one of them would become the newest of its path.
 	case row.DeleteMarker && p.RemoveAt != 0 && c.VersionBefore(tenant, path, row.VersionID()) != nil:
 		p.RemoveAt = 0
+	// A link carries only current files, so an old version never waits for it.
 	case l == nil || row.Old():
-	case row.LinkStamp.GetLink() != l.Row.Scope.Id || c.Exists(l.PendingKey(path)): // it was not sent yet
+	// The other cluster may lack the file: no walk has stamped it for this link yet, or it is still queued.
+	case row.LinkStamp.GetLink() != l.Row.Scope.Id || c.Exists(l.PendingKey(path)):
 		p.RemoveAt = 0
 		p.EvictRank = 0
 	}
@@ -138,6 +140,7 @@ func (c *State) ScheduleWaiting(key string) {
 	if !c.scheduled(tenant, path) {
 		return
 	}
+	// Old versions sort newest first. If the removed row was the oldest, the one before it now hides nothing.
 	if prefix := namespace.OldPrefix(tenant, path); strings.HasPrefix(key, prefix) {
 		if oldest := c.lastBefore(prefix, key); oldest != "" {
 			c.Schedule(oldest)
@@ -180,6 +183,7 @@ func (c *State) scanRows(budget int) {
 			if !strings.HasPrefix(key, table.PrefixPart) { // it ends with its upload
 				c.Schedule(key)
 			}
+			// The same scans also queue records for a review of their erasure scheme.
 			c.QueueRow(key, value)
 			budget--
 			if c.Exhausted() {

@@ -35,6 +35,7 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 		next = key + "\x00"
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		row := c.FileAt(owner)
+		// A release shares the content of this file, so evicting it would free nothing.
 		if c.keptByRelease(tenant, path, row) {
 			continue
 		}
@@ -63,6 +64,8 @@ func (c *State) relieves(e core.Entry, row *messages.FileRow, needs map[string]u
 			freed = append(freed, x)
 		}
 		for _, m := range c.VolumeByID[x.Volume].Row.Members {
+			// Each member of the volume is credited with the record. A disk whose need is met leaves the map, and Evict
+			// stops when that is empty. A shared record frees nothing, but still makes its file a candidate.
 			need, short := needs[m.Disk]
 			if some = some || short; need > bytes {
 				needs[m.Disk] -= bytes
@@ -72,6 +75,7 @@ func (c *State) relieves(e core.Entry, row *messages.FileRow, needs map[string]u
 		}
 	}
 	for _, x := range freed {
+		// Without some, the file is not evicted, and its volumes must stay as they are.
 		if v := c.VolumeByID[x.Volume]; some {
 			// Earlier backups no longer hold this volume (compaction.Holds), so that its space can be freed.
 			v.Row.EvictedAt = e.Index
@@ -86,6 +90,7 @@ func (c *State) shared(row *messages.FileRow, x *messages.Extent) bool {
 	if row.Manifest != 0 && c.Sharers(row.Manifest) > 0 {
 		return true
 	}
+	// A record has one reference row for each row that uses it, and these are adjacent. A second one means sharing.
 	prefix := storage.RecordAt(x).Key("")
 	first, _ := c.Seek(prefix)
 	second, _ := c.Seek(first + "\x00")
@@ -95,6 +100,7 @@ func (c *State) shared(row *messages.FileRow, x *messages.Extent) bool {
 // keptByRelease reports whether a large file shares its content with another row, in a directory that has releases.
 // keptByCopies finds the releases of a small file.
 func (c *State) keptByRelease(tenant, path string, row *messages.FileRow) bool {
+	// A file and its copy in a release share one quota charge, and if they are large, one manifest.
 	if row.GetSharedCharge() == 0 || row.Manifest == 0 || c.Sharers(row.Manifest) == 0 {
 		return false
 	}

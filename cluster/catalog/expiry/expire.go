@@ -36,6 +36,7 @@ func (c *State) ExpireAfter() time.Duration {
 		wait = min(wait, max(core.MinStepMs, min(left/10, core.MaxStepMs)))
 	}
 	for _, kind := range []string{dueRemove, dueMove} {
+		// Only future deadlines count. expiryBusy has covered the due removals, and Expire does not perform moves.
 		key, _ := c.Seek(kind + table.Hex(x.RunningMs+1, 16))
 		if at, _, ok := parseDeadline(key, kind); ok {
 			by(at)
@@ -47,6 +48,7 @@ func (c *State) ExpireAfter() time.Duration {
 	if a := c.NextActivation(); a != nil {
 		by(a.DueMs)
 	}
+	// Some removals are not in an event yet; see reportRemovals.
 	if !proto.Equal(x.Totals, x.Reported) {
 		by(x.ReportedMs + core.ReportEveryMs)
 	}
@@ -58,6 +60,8 @@ func (c *State) expiryBusy() bool {
 	key, _ := c.Seek(dueRemove)
 	at, _, _ := parseDeadline(key, dueRemove)
 	x := c.Clock
+	// Cursor is set during a round over the rows of links. Unlinked asks for another round, because a link was removed.
+	// Garbage counts the manifests of deleted files, of which each entry frees a part.
 	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy() ||
 		c.Has(table.PrefixEndedParts) || c.ReviewsQueued() || c.Access().NextDue() != ""
 }
@@ -118,6 +122,7 @@ func (c *State) expireRows(e core.Entry) {
 			c.Remove(key)
 			c.Schedule(owner)
 		case row.Old():
+			// Purge removes the version, unless its lock protects it.
 			if c.Purge(e, tenant, path, row) != nil {
 				// The retention has ended on the expiry clock, but its date has not come. Storing the lock with a later
 				// end moves the deadline, so the loop does not meet this row again.
@@ -125,6 +130,7 @@ func (c *State) expireRows(e core.Entry) {
 				c.Amend(owner, row)
 				continue
 			}
+			// A gap records that the time in which this version was current can no longer be listed completely.
 			gaps[tenant] = append(gaps[tenant], versions.GapOf(path, row))
 			c.summarize(e, &deleted, messages.AuditEffect_EXPIRE_VERSIONS, tenant, path, row)
 			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
@@ -161,6 +167,7 @@ func (c *State) expireLinkRows(e core.Entry) {
 			x.Cursor = ""
 			return
 		}
+		// This advances x.Cursor.
 		c.ExpireLinked(e, key)
 	}
 }

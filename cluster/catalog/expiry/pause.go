@@ -17,6 +17,7 @@ const maxPauses = 32
 func (c *State) Paused(tenant, path string) bool {
 	return slices.ContainsFunc(c.ClusterRow.GetPaused(), func(p *messages.PausedRules) bool {
 		return (p.Tenant == "" || p.Tenant == tenant) &&
+			// The slashes make "/a" cover "/a" and "/a/b", but not "/ab".
 			strings.HasPrefix(path+"/", strings.TrimSuffix(p.Prefix, "/")+"/")
 	})
 }

@@ -20,6 +20,7 @@ func OfReleases(key string) bool {
 // ReleasePlan returns when Expire acts on such a row: on a directory as soon as it has a surplus release, and on a
 // deleted release when its last lease ends.
 func (c *State) ReleasePlan(key string) (p lifecycle.Plan) {
+	// The row of a directory has no release key.
 	if tenant, dir, releaseKey := releases.SplitKey(key); releaseKey == "" && c.surplusRelease(tenant, dir) != nil {
 		// 1 is the earliest time, and so due immediately; 0 would mean never.
 		p.RemoveAt = 1
@@ -35,9 +36,11 @@ func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 	if l := c.LinkOver(tenant, dir); limit == 0 || (l != nil && !link.Writable(l.Row)) { // the source decides
 		return nil
 	}
+	// Nothing is deleted while a publish or an activation is unfinished in the directory, or the rules are paused.
 	if c.Activation(tenant, dir) != nil || c.Paused(tenant, dir) {
 		return nil
 	}
+	// Two candidates are enough, because only the first can be passed over.
 	for i, r := range c.Surplus(tenant, dir, limit, 2) {
 		// The oldest release waits for its link, so that one arrives however fast newer ones are published.
 		if i > 0 || !c.Unsent(tenant, dir, r.Name) {
@@ -49,11 +52,13 @@ func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 
 // expireRelease acts on the deadline of a ReleasePlan. It returns about how many rows it has read or removed.
 func (c *State) expireRelease(e core.Entry, key string) int {
+	// The deadline is out of date.
 	if !c.Due(c.ReleasePlan(key).RemoveAt) {
 		c.Schedule(key)
 		return 0
 	}
 	tenant, dir, releaseKey := releases.SplitKey(key)
+	// The release was deleted earlier, and its last lease has ended. Only its files and its key row are left.
 	if releaseKey != "" {
 		r := c.ReleaseWithKey(tenant, dir, releaseKey)
 		c.NoteRemoval(e, tenant)

@@ -25,6 +25,7 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 	}
 	old := c.Lifecycle[set.Tenant]
 	rules, removed := old.After(set)
+	// CheckHolding limits the rules that the command's principal, and all principals together, have created.
 	if refused := c.CheckHolding(set.Tenant, table.LifecycleRules.Prefix, len(rules)-len(old)); refused != nil {
 		return refused
 	}
@@ -33,6 +34,7 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 		return refusal.New("lifecycle_full", "rules", strconv.Itoa(model.MaxLifecycleRules))
 	}
 	if c.StoreRules(e, set.Tenant, set.Prefix, rules) {
+		// A recovery cannot replay a change of rules. The note lets it tell the operator that one was lost.
 		c.NoteEdit(e, set.Tenant)
 		c.RecordEvent(e, messages.EventRow_LIFECYCLE_CHANGED, &core.Event{Subject: set.Tenant})
 	}
@@ -135,6 +137,7 @@ func (c *State) CheckDueMove(file *messages.FileAttributes, old *messages.FileRo
 	if !file.Conditions.GetByRule() {
 		return nil
 	}
+	// The mover chose this file some time ago. The rule or the file may have changed while its content was copied.
 	if p := c.Plan(file.Tenant, file.Path, old); !c.Due(p.MoveAt) || p.Tier != file.Tier ||
 		!namespace.SameContent(file, old) {
 		return refusal.New("not_due")

@@ -37,8 +37,10 @@ func (c *State) AdmitActivation(a *activation) *messages.CommandResult {
 	if c.linkOf(a) != nil {
 		a.Kind = messages.ActivationRow_LINKED
 	} else if m.Action == messages.ChangeRelease_PUBLISH && m.From == "" {
+		// A publish without From takes the plain files as they are, and so changes no linked path.
 		return nil
 	}
+	// Even a directory that is not linked may contain one that is. No link carries staging areas or excluded paths.
 	for _, l := range c.Links {
 		for _, dir := range []string{m.Directory, m.From} {
 			if !link.Writable(l.Row) && dir != "" && model.StagingOf(dir) == "" && link.Excluded(dir) == "" &&
@@ -62,20 +64,24 @@ func (c *State) LinkPass(e core.Entry, a *activation) releases.Pass {
 		}}
 	}
 	switch {
+	// The new stamp must also exceed the floors of the directories below this one.
 	case a.Pass == messages.ActivationRow_SURVEY && a.Kind == messages.ActivationRow_LINKED:
 		return over(dir, l.floorKey(dir), func(f *messages.ListedFile) {
 			a.Replaced = link.Greatest(a.Replaced, c.floorAt(l, dir+f.Path))
 		})
+	// Loser is the key of a local release that has lost a conflict. Reserve quota for the copies that RESCUE makes.
 	case a.Pass == messages.ActivationRow_SURVEY && a.Loser != "":
 		return over(release.FilesDir(dir, a.Loser), "", func(f *messages.ListedFile) {
 			releases.AddNeeded(a, quota.Charged(f.Row))
 		})
+	// Only a linked publish in place leaves this pass to the link.
 	case a.Pass == messages.ActivationRow_COUNT:
 		return c.rejectEvicted(l, dir)
 	case a.Pass == messages.ActivationRow_RESCUE && a.Loser != "":
 		return over(release.FilesDir(dir, a.Loser), "", func(f *messages.ListedFile) {
 			c.keepLoser(e, a, dir+"@"+a.Release.Name+"/"+f.Path, f.Row)
 		})
+	// Files that were offered with a lower stamp are superseded by the activation, and no longer count as missing.
 	case a.Pass == messages.ActivationRow_FORGET && a.Stamp != nil:
 		return over(dir, l.missingKey(dir), func(f *messages.ListedFile) { c.arrived(l, dir+f.Path, a.Stamp) })
 	}
@@ -106,6 +112,7 @@ func (c *State) PlanPath(a *activation, f *releases.PlannedFile) bool {
 	if loses(l, a, *f, local) {
 		releases.AddNeeded(a, quota.Charged(local.Row))
 	}
+	// A plain file that equals the release's, but whose content is lost, is written again. That repairs it.
 	f.Unchanged = f.Unchanged && !local.Lost
 	return true
 }
@@ -115,7 +122,8 @@ func replaces(a *activation, local *messages.LinkEntry) bool {
 	return a.Stamp != nil && link.Replaces(link.Plain(a.Stamp), local)
 }
 
-// loses reports whether a received activation must keep a plain file that it replaces.
+// loses reports whether a received activation must keep a plain file that it replaces. It must if the sender may not
+// have known the file. A file with a published stamp came from a release, not from a client's write, and is not kept.
 func loses(l *End, a *activation, f releases.PlannedFile, local *messages.LinkEntry) bool {
 	return local.Row != nil && !f.Unchanged && !local.Stamp.GetPublished() &&
 		link.MayHaveMissed(l.Row, a.Stamp, local.Stamp)
@@ -133,6 +141,7 @@ func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandR
 	}
 	if a.Kind == messages.ActivationRow_LINKED {
 		path := recordOf(a)
+		// An inactive release leaves the plain files and the floor as they are. Only its record gets a stamp.
 		if a.Request.Inactive {
 			c.noteDisplaced(e, l, a.Release)
 			a.Offered = link.Next(l.Row, c.linkEntry(l, path).Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
@@ -145,6 +154,7 @@ func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandR
 		}
 		c.enqueueAfter(l, path, c.newPending(e, l, a.Release.SizeBytes), []*messages.LinkPending{c.dequeue(l, path)})
 	}
+	// This is the commit. From here on, every change in the directory is ordered against the activation.
 	if a.Stamp != nil {
 		c.SetRow(l.floorKey(dir), a.Stamp)
 	}
@@ -168,6 +178,7 @@ func (c *State) unfinishedRecord(l *End, path string) bool {
 		return false
 	}
 	a := c.Activation(l.Row.Scope.Tenant, place.Directory)
+	// CommitActivation sets one of the two stamps when it queues the record, but only the last step stores the record.
 	return a.GetKind() == messages.ActivationRow_LINKED && (a.Stamp != nil || a.Offered != nil) && recordOf(a) == path
 }
 
@@ -188,6 +199,7 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 	dir := a.Request.Directory
 	received := a.Kind == messages.ActivationRow_RECEIVED
 	local := c.linkEntry(l, dir+f.Path)
+	// The files of a received release have their content names from the sender.
 	if f.Row != nil && !received {
 		c.nameContent(l, release.FilesDir(dir, a.Release.Key)+f.Path, f.Row)
 	}
@@ -203,6 +215,8 @@ func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile)
 	// A client's activation replaces only files from before it began. A later write stays, and is sent on its own.
 	case !releases.InPlace(a) && f.Plain.VersionID() <= a.Began:
 		c.WritePlain(e, tenant, a.Release, f)
+	// The plain file is not rewritten: it is newer than the activation, or the release was made of the files in place.
+	// If it differs from the release, a client has changed it since. Otherwise it only needs the stamp.
 	case !f.Unchanged:
 		c.keepLaterChange(e, l, a, local)
 		return
@@ -232,6 +246,7 @@ func (c *State) inheritAge(l *End, path string, unsent *messages.LinkPending) {
 // The path gets the next stamp after that one.
 func (c *State) keepLaterChange(e core.Entry, l *End, a *activation, local *messages.LinkEntry) {
 	if local.Row == nil {
+		// An eviction is local. It must not be sent as a deletion, or the other cluster would lose the file, too.
 		if local = c.deletedEntry(l, local.Path); local.Evicted || local.Lost {
 			c.noteEvicted(e, l, local.Path, a.Stamp)
 			return
@@ -259,12 +274,14 @@ func (c *State) ChangePath(e core.Entry, tenant, path string, change func()) {
 // the record of a local release.
 func (c *State) FinishActivation(e core.Entry, a *activation) {
 	switch l, path := c.linkOf(a), recordOf(a); {
+	// A received deletion is an activation only if it had to keep the release's files as conflicts first.
 	case a.Request.Action == messages.ChangeRelease_DELETE:
 		c.applyDeletedRelease(e, l, &messages.LinkEntry{Path: path, Stamp: a.Offered})
 	case a.Kind == messages.ActivationRow_RECEIVED:
 		c.applyRecord(e, l, a)
 	case a.Request.Inactive:
 		c.stampRecord(l, path, a.Offered)
+	// A walk's activation has no stamp if it only names the content of a release's files. Then nothing is left to do.
 	case a.Stamp != nil:
 		stamp := link.Plain(a.Stamp)
 		found := a.Kind == messages.ActivationRow_FOUND

@@ -36,6 +36,7 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	}
 	move := e.Cmd.GetMoveDirectory()
 	if move != nil {
+		// Linked makes the rename include the link's rows in the forecast of its work.
 		e.Linked = c.overlapsLink(move.Tenant, move.From) || c.overlapsLink(move.Tenant, move.To)
 		if !e.Linked {
 			return c.ApplyLocal(e)
@@ -48,6 +49,7 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	for _, path := range paths {
 		switch l := c.LinkOver(tenant, path); {
 		case l == nil:
+		// A rename must fit into one log entry, and the reads of this loop count. Refuse it as soon as it cannot fit.
 		case move != nil && !c.Affords(listing):
 			return releases.TooLargeToRename(move)
 		case !link.Writable(l.Row):
@@ -59,6 +61,7 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 		}
 	}
 	res := c.ApplyLocal(e)
+	// A refused rename has changed nothing, so its many paths are not read again.
 	if move != nil && res.GetCode() != "" {
 		return res
 	}
@@ -97,6 +100,8 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 		if m := k.ChangeRelease; release.CheckChange(m) == nil && (m.Action == messages.ChangeRelease_DELETE ||
 			m.Action == messages.ChangeRelease_SET_KEEP || m.Action == messages.ChangeRelease_STAGE ||
 			m.Action == messages.ChangeRelease_TAG || m.Action == messages.ChangeRelease_UNTAG) {
+			// The directory is no file. It is returned so that the caller finds its link, and refuses the command in a
+			// target.
 			return m.Tenant, []string{m.Directory}
 		}
 		return "", nil
@@ -106,6 +111,7 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 		if k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK {
 			var deleted []string // come last, so that they wait for the restored files
 			for _, step := range k.ChangeVersion.Steps {
+				// A step without a version deletes its path.
 				if step.GetVersionId() == 0 {
 					deleted = append(deleted, step.GetPath())
 				} else {
@@ -119,6 +125,7 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 			return "", nil // a link releases no lock, so the target's clients must be able to
 		}
 		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
+		// Unless it is restored, a change of a version that is not the newest leaves the current file as it is.
 		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE &&
 			row.VersionID() != c.Newest(tenant, path).VersionID() {
 			return "", nil // each cluster keeps a separate history
@@ -135,6 +142,7 @@ func keepsContent(cmd *messages.Command, file *messages.FileAttributes, old *mes
 
 // noteChange stamps and queues a local change of a path. row is its new file, or nil.
 func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *messages.FileRow, sameBytes bool) {
+	// stampPath takes the content name from this stamp. With the same name, the bytes need not be sent again.
 	if row != nil && sameBytes {
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
@@ -159,16 +167,19 @@ func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *m
 	c.stampPath(e, l, old.Path, row, stamp)
 	p := c.newPending(e, l, row.GetSizeBytes())
 	unsent := []*messages.LinkPending{c.dequeue(l, old.Path)}
+	// Overtaken means that the deleted file was never sent, and was no short-lived temporary one.
 	if from := movedFrom(e.Cmd, old.Path); row == nil {
 		p.Queue = messages.LinkQueue_LINK_DELETED
 		if from == "" && link.Overtaken(unsent[0], e.Cmd.ProposedUnixMs) {
 			l.Row.DeletionsAfter = p.Change // deletions that waited for this file now wait for its successors
 		}
 	} else if from != "" {
+		// After several unsent moves, the other cluster still has the content at the first path.
 		source := c.pendingAt(l, from)
 		p.MovedFrom = cmp.Or(source.GetMovedFrom(), from)
 		unsent = append(unsent, source)
 	} else if link.KeepsQueue(unsent[0]) {
+		// A large file that is overwritten again and again stays in its queue, or its sender would never get to it.
 		p.Queue = unsent[0].Queue
 	}
 	c.enqueueAfter(l, old.Path, p, unsent)
@@ -188,6 +199,7 @@ func movedFrom(cmd *messages.Command, path string) string {
 // newPending returns the pending row of a change that is made now.
 func (c *State) newPending(e core.Entry, l *End, bytes uint64) *messages.LinkPending {
 	l.Row.Changes++
+	// A time of 0 would mean that a walk has found the path.
 	return &messages.LinkPending{
 		SinceUnixMs: max(e.Cmd.ProposedUnixMs, 1), Bytes: bytes, Change: l.Row.Changes, FirstChange: l.Row.Changes,
 	}
@@ -241,10 +253,13 @@ func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 	} else if row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, path)); row != nil {
 		state.Row = row
 		state.Stamp = row.LinkStamp
+		// The first test saves reading the file's extents while all volumes are intact.
 		state.Lost = c.AnyVolumeFaulty() && c.Unreadable(row)
 	}
 	if !state.Present() {
 		state = c.deletedEntry(l, path)
+		// An activation deletes paths without leaving tombstones. Its floor stands for them, unless the path's is
+		// newer.
 		if floor, _ := c.floorOver(l, path); link.Compare(floor, state.Stamp) > 0 {
 			return &messages.LinkEntry{Path: path, Stamp: floor}
 		}

@@ -120,6 +120,7 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 	case proto.Size(change.GetDial())+proto.Size(change.GetReport()) > maxLinkFieldBytes,
 		!link.ValidTerms(change.GetMerge(), c.ClusterRow.ClusterId, l.Row.Peer):
 		return refusal.BadField("link")
+	// A removal is waiting, and offers and walks could begin further activations; see awaitActivation.
 	case c.Clock.RunningMs < l.Row.RemovingUntilMs && (change.GetOffer() != nil || change.GetEnqueue() != nil):
 		return refusal.New("link_removing")
 	}
@@ -203,6 +204,7 @@ func noteReport(kept, report *messages.LinkReport, now int64) {
 func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.CommandResult {
 	scope := asked.Scope
 	own := c.ClusterRow.ClusterId
+	// scope.Founder is the cluster in which the link was added. It must be one of the ends, and is the first source.
 	if link.CheckScope(scope) != nil || scope.Id == 0 || !core.ValidName(asked.Peer) || asked.Peer == own ||
 		(scope.Founder != own && scope.Founder != asked.Peer) || proto.Size(asked.Dial) > maxLinkFieldBytes {
 		return refusal.BadField("link")
@@ -214,6 +216,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	other := c.findLink(func(s *messages.LinkScope) bool {
 		return s.Name != scope.Name && (s.Id == scope.Id || link.Overlap(s, scope))
 	})
+	// Expire removes the rows of a removed link gradually. A new link with the same id would inherit the rest.
 	left, _ := c.Seek(table.IDKey(table.PrefixLinked, scope.Id))
 	busy := c.CheckIdle(scope.Tenant, scope.Prefixes...)
 	if busy == nil && old != nil {
@@ -221,6 +224,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	}
 	tooMany := c.checkLinkShare(scope)
 	switch {
+	// A repeat of the command that has created the link.
 	case old != nil && proto.Equal(old.Row.Scope, scope):
 		return &messages.CommandResult{Version: e.Index}
 	case strings.HasPrefix(left, table.IDKey(table.PrefixLinked, scope.Id)): // its id was used before
@@ -237,6 +241,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 		return busy
 	case tooMany != nil:
 		return tooMany
+	// A replacement adds no link, so it skips the two limits below.
 	case old != nil:
 		c.removeLink(old)
 	case len(c.Links) >= link.MaxLinks:
@@ -258,6 +263,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	c.Links = append(c.Links, l)
 	slices.SortFunc(c.Links, func(a, b *End) int { return strings.Compare(a.Key(), b.Key()) })
 	c.Touch(l)
+	// Record permanently that another cluster can publish releases for this tenant.
 	c.NoteLinked(scope.Tenant)
 	c.RecordEvent(e, messages.EventRow_LINK_ADDED, &core.Event{Subject: scope.Name})
 	return &messages.CommandResult{Version: e.Index, Created: true}
@@ -270,6 +276,7 @@ func (c *State) removeLink(l *End) {
 	c.Remove(l.Key())
 	c.SetHolder(l.Key(), "")
 	c.Links = slices.DeleteFunc(c.Links, func(other *End) bool { return other == l })
+	// This makes Expire begin another round over the rows of links, even if the current one has passed these.
 	c.Clock.Unlinked = true
 	c.ClockChanged = true
 	c.scanLinked(l)
@@ -306,7 +313,9 @@ func (c *State) ExpireLinked(e core.Entry, key string) {
 			l.Row.SweptMs = x.RunningMs
 			c.Touch(l)
 		}
-		// Without a tombstone from the future, the next write would lose against the other cluster's copy of it.
+		// An old tombstone still stays if its deletion is unsent, if it keeps walks from fetching an evicted file, or
+		// if sending the current release again would create the path. So does one whose stamp is in the future: without
+		// it, the next write would lose against the other cluster's copy of it.
 		if row := c.FileAt(key); !c.Older(row, link.TombstoneSeconds) || c.pendingAt(l, path) != nil ||
 			link.InFuture(row.LinkStamp, e.Cmd.ProposedUnixMs) || l.preventsRefetch(row) ||
 			c.inCurrentRelease(l, path) {
@@ -336,6 +345,8 @@ func (c *State) VerifyQueues(problem func(format string, args ...any)) {
 			if l.misdated(p) {
 				want.MisdatedFiles++
 			}
+			// Two kinds of pending paths have no stamp: the record of an unfinished activation, and a skipped
+			// directory.
 			if named, _ := c.Value(l.queueKey(p)); named != path ||
 				(c.linkEntry(l, path).Stamp == nil && !c.unfinishedRecord(l, path) && !link.IsSkipped(path)) {
 				problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.Row.Scope.Name)

@@ -49,6 +49,8 @@ func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
 	if (old == nil && l.Row.Missing >= most) || outdated {
 		return
 	}
+	// The incomplete row admits the files of this release. If another release was awaited under the same name, what has
+	// arrived of that one is dropped.
 	if stored := filesDirOf(in.Path, in.Release); stored != "" {
 		if old != nil && filesDirOf(in.Path, old.Release) != stored {
 			c.endIncomplete(l, filesDirOf(in.Path, old.Release))
@@ -102,6 +104,7 @@ func (c *State) endIncomplete(l *End, stored string) {
 func (c *State) dropIncomplete(l *End, stored string) {
 	c.endArriving(l, stored)
 	place, _ := release.Parse(stored)
+	// A release gets its key row only when it is complete.
 	if tenant := l.Row.Scope.Tenant; !c.Exists(releases.KeyRowAt(tenant, place.Directory, place.Key)) {
 		c.DropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Key: place.Key})
 	}
@@ -164,6 +167,7 @@ func (c *State) forgetWithdrawn(l *End, peer *messages.LinkSite) {
 			// The peer's queues are empty. So a change that it had counted by the time of this report will never come.
 			withdrawn := in.Pending.Change <= peer.Changes
 			if !withdrawn {
+				// Lower the number, so that the next report with empty queues ends the wait.
 				in.Pending.Change = peer.Changes
 				c.SetRow(l.missingKey(path), in)
 			}

@@ -89,6 +89,8 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 		if place, _ := release.Parse(f.Path); place.Kind == release.KindFile {
 			continue // it travels with its record
 		}
+		// A release above the path is stamped first, because the path may then travel with it. That can take several
+		// entries.
 		if res := c.stampReleasesOver(e, l, f.Path); res != nil {
 			return stillBusy(e, res.Unfinished, len(found)-i)
 		}
@@ -101,6 +103,7 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 		if !state.Present() && (state.Stamp == nil || state.Evicted || state.Lost) {
 			continue
 		}
+		// The file or release is older than the link. The epoch of its stamp stays 0.
 		if state.Stamp == nil {
 			stamp := &messages.LinkStamp{Link: l.Row.Scope.Id, Origin: c.linkOrigin()}
 			if state.Release != nil {
@@ -140,6 +143,7 @@ func (c *State) enqueueCopy(l *End, path string, bytes uint64, since int64) {
 	l.Row.Changes++
 	p.SinceUnixMs = min(p.SinceUnixMs, since)
 	p.Change = l.Row.Changes
+	// The path is sent again, so an unfinished ack of its earlier state must start over.
 	p.Cursor = ""
 	c.enqueue(l, path, p)
 }
@@ -148,6 +152,7 @@ func (c *State) enqueueCopy(l *End, path string, bytes uint64, since int64) {
 // the others to the queue that their ack names.
 func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messages.CommandResult {
 	for i, ack := range acks.GetAcks() {
+		// The queue's number is used as an index, so an unknown one must not be stored.
 		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" ||
 			!core.ValidText(ack.GetReason(), link.MaxReasonBytes) {
 			return refusal.BadField("acks")
@@ -162,12 +167,15 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 			if link.IsSkipped(ack.Path) {
 				c.resumeSkipped(l, ack.Path, p)
 			} else if id := c.queueAfterRelease(e, l, ack.Path, p); id != "" {
+				// A sent release has follow-up work that needs more log entries. Its record stays queued with its
+				// cursor, and the driver repeats this ack and those after it.
 				c.enqueue(l, ack.Path, p)
 				return stillBusy(e, id, len(acks.Acks)-i)
 			}
 			continue
 		// The path has changed again while it was sent, and stays queued. What is unsent now is no older than the read.
 		case ack.Sent:
+			// A misdated path has a time from before the clock stepped back, so only the time of the read counts.
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
 				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
 			}
@@ -191,6 +199,7 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 // the link does not count as complete without its files.
 func (c *State) resumeSkipped(l *End, dir string, p *messages.LinkPending) {
 	walk := l.Row.Report.GetWalk()
+	// The cursor is empty at the first ack. The caller has dequeued the directory, so returning early releases it.
 	if awaited, err := strconv.ParseUint(p.Cursor, 10, 64); err != nil {
 		c.requestWalk(l)
 		l.Row.Changes++

@@ -43,6 +43,8 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 	site.Queues = page.Link.Queues
 	site.Changes = l.Row.Changes
 	site.DamagedAt = max(c.LostAt, c.DamagedAt)
+	// No walk has ended under the present master, so this cluster may have lost changes that it received after that
+	// time.
 	if site.Unverified = l.Row.VerifiedOrigin != site.Origin; site.Unverified {
 		site.ReceivedUntilUnixMs = l.Row.ReceivedUntilUnixMs
 	}
@@ -54,6 +56,7 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 			return false
 		})
 	}
+	// The master's clock has stepped back while paths were pending. Their times prove nothing, so none is claimed.
 	if l.datesInDoubt(now) {
 		site.SentUntilUnixMs = 0
 	}
@@ -69,6 +72,7 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 	case messages.LinkQuery_PATHS, messages.LinkQuery_CONTENT:
 		return page, c.readLinkedPaths(l, q, page)
 	default:
+		// A query of STATE. Only this kind counts the conflicts.
 		c.Ascend(namespace.FileKey(l.Row.Scope.Tenant, link.ConflictsDir(l.Row.Scope.Name)), func(string, string) bool {
 			site.Conflicts++
 			return site.Conflicts < maxCountedConflicts && !c.Exhausted()
@@ -90,6 +94,7 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 		if !strings.HasPrefix(key, prefix) {
 			return
 		}
+		// The work budget ends a page only after its first entry, so that the driver always advances.
 		if len(page.Entries) == limit || size >= link.MaxPageBytes || (q.MostBytes != 0 && content >= q.MostBytes) ||
 			(size > 0 && c.Exhausted()) {
 			page.Next = after
@@ -108,9 +113,11 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 		if !state.Present() && state.Stamp.GetPublished() { // a floor travels only with its release
 			state.Stamp = cmp.Or(c.deletedEntry(l, path).Stamp, state.Stamp)
 		}
+		// With the stamp of the deletion at the old path, the receiver can apply both halves of the move together.
 		if from := state.Pending.MovedFrom; from != "" {
 			state.MovedStamp = c.FileAt(l.tombstoneKey(from)).GetLinkStamp()
 		}
+		// If the address of a release, such as /llm@prod/, hides this file here, the receiver must reserve it, too.
 		c.noteAddress(l, state)
 		page.Entries = append(page.Entries, state)
 		size += proto.Size(state)
@@ -140,6 +147,7 @@ func (c *State) readLinkedPaths(l *End, q *messages.LinkQuery, page *messages.Li
 		}
 		state := c.linkEntry(l, path)
 		if q.Of == messages.LinkQuery_PATHS {
+			// A file that travels with its release is pending if that release's record is.
 			brief(state).Pending = c.pendingAt(l, cmp.Or(c.carrierOf(l, state), path))
 		}
 		page.Entries = append(page.Entries, state)
@@ -179,6 +187,7 @@ func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.Li
 		after = path
 		size += proto.Size(state)
 	}
+	// q.Digest is that of the other cluster's page. If they are equal, no entry needs to be compared.
 	if page.Digest = digest.Bytes(); bytes.Equal(page.Digest, q.Digest) {
 		page.Entries = nil
 	}
@@ -192,6 +201,7 @@ func (c *State) nextLinkedPath(scope *messages.LinkScope, suspended link.Suspend
 			path = min(cmp.Or(path, record), record)
 		}
 		prefix := suspended.PrefixOf(path)
+		// prefix is "" if the path is not suspended. Otherwise continue after its directory.
 		if !strings.HasSuffix(prefix, "/") {
 			return path
 		}

@@ -64,6 +64,7 @@ func (c *State) checkRoom(
 	if link.HasContent(local.Row, incoming) && c.changesInPlace(local.Row, incoming) {
 		return c.CheckQuota(l.Row.Scope.Tenant, charge.Minus(c.Charged(local.Row)))
 	}
+	// The replaced file is copied to /lost+found, where it counts again.
 	if link.Conflicts(incoming, local) {
 		charge = charge.Plus(c.Charged(local.Row))
 	}
@@ -81,6 +82,7 @@ func (c *State) checkTombstones(l *End, path string) *messages.CommandResult {
 		return nil
 	}
 	limit := max(leastTombstones, quota.MaxFiles(c.TenantByName[tenant].Row))
+	// The holding is the number of the link's tombstones. A path that has a tombstone or a file already is not new.
 	if c.Holding(namespace.HoldingKey("", l.tombstoneKey(""), "")) < limit || c.Exists(l.tombstoneKey(path)) ||
 		c.linkEntry(l, path).Present() {
 		return nil
@@ -98,6 +100,7 @@ func (c *State) received(e core.Entry, l *End, incoming, local *messages.LinkEnt
 	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
 	// An unsent local change of the path has lost.
 	c.dequeue(l, local.Path)
+	// Parts that have arrived for this path are no longer needed.
 	c.EndMultipart(l.Row.Scope.Tenant, arriving(local.Path))
 }
 
@@ -105,6 +108,7 @@ func (c *State) received(e core.Entry, l *End, incoming, local *messages.LinkEnt
 func (c *State) keepConflict(e core.Entry, l *End, path string, row *messages.FileRow) {
 	tenant := l.Row.Scope.Tenant
 	kept := link.ConflictPath(l.Row.Scope.Name, path, e.Index)
+	// The copy is a new version without a lock or an ACL. It shares the records of the loser.
 	c.Renew(row, e.Index)
 	c.Share(row)
 	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Conflict, tenant, kept, row))
@@ -118,6 +122,7 @@ func (c *State) checkEntries(l *End, entries []*messages.LinkEntry) *messages.Co
 	for i, in := range entries {
 		path := in.GetPath()
 		valid := c.CheckName(scope.Tenant, path) == nil && in.Release == nil
+		// The paths of releases are reserved, so CheckName does not decide for them. Each is a record or a file of one.
 		if place, ok := release.Parse(path); ok {
 			valid = (place.Kind == release.KindName && validRecord(in, place)) ||
 				(place.Kind == release.KindFile && in.Row != nil && in.Release == nil)
@@ -167,8 +172,11 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		switch {
 		case place.Kind == release.KindFile:
 			verdict = c.applyOfferedReleaseFile(e, l, in)
+		// The link has too many tombstones, or the tenant has no room to reserve the release address that hides the
+		// file.
 		case c.checkTombstones(l, in.Path) != nil, !c.reserveAddress(l, in):
 			verdict = messages.LinkVerdict_LINK_NO_QUOTA
+		// KindName is the path of a record. Without a release, the entry is its deletion.
 		case place.Kind == release.KindName && in.Release == nil:
 			stored := c.Exists(releases.RecordKey(l.Row.Scope.Tenant, in.Path))
 			if stored && deleted {
@@ -183,6 +191,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 			verdict = c.applyOffered(e, l, in, moved[i])
 		}
 		res.Verdicts[i] = byte(verdict)
+		// A file of a release is not recorded as missing by itself. Its record stands for it.
 		if verdict != messages.LinkVerdict_LINK_DONE && in.Present() && place.Kind != release.KindFile {
 			c.noteMissing(l, in, len(entries) == 1)
 		}
@@ -211,6 +220,8 @@ func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry
 		source = moved
 	}
 	verdict := messages.LinkVerdict_LINK_SEND
+	// A deletion needs no content. Nor does a file whose bytes are here in the right tier and encryption. With another
+	// tier or encryption, LINK_REUSE makes this cluster store its own file again, which works only at the same path.
 	switch has := !source.Lost && link.HasContent(source.Row, in); {
 	case in.Row == nil, has && source.Row.Tier == in.Row.Tier && source.Row.Encryption.Satisfies(in.Row.Encryption):
 		verdict = messages.LinkVerdict_LINK_DONE
@@ -277,6 +288,7 @@ func (c *State) admitOffered(e core.Entry, tenant string, in, local, source *mes
 		row.Manifest = source.Row.Manifest
 		row.ManifestExtents = source.Row.ManifestExtents
 		if moves {
+			// As in a local move, the origin lets a download in progress find the renamed file.
 			row.Origin = source.Row.OriginAt(source.Path)
 		}
 		c.Share(row)

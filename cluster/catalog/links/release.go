@@ -35,6 +35,7 @@ func (c *State) floorAt(l *End, dir string) *messages.LinkStamp {
 // floorOver returns the newest activation that has replaced a path, and its directory. The stamp is nil if there is
 // none.
 func (c *State) floorOver(l *End, path string) (floor *messages.LinkStamp, dir string) {
+	// An activation replaces only plain files, not the records of releases or S3 directory markers.
 	if model.InRecordsDir(path) || release.IsMarker(path) {
 		return nil, ""
 	}
@@ -77,6 +78,7 @@ func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Releas
 	if l == nil {
 		return
 	}
+	// A record without a stamp is older than the link. A walk will stamp and queue it, with this edit.
 	if old := c.linkEntry(l, release.NamePath(r.Directory, r.Name)); old.Stamp != nil {
 		stamp := link.Next(l.Row, old.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 		stamp.Epoch = old.Stamp.Epoch
@@ -91,6 +93,8 @@ func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Releas
 func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
 	name := row.LinkStamp.GetContent()
 	if name == 0 {
+		// place identifies where the bytes are stored: by the manifest of a large file, or by the records of a small
+		// one.
 		place := row.Manifest
 		for _, x := range row.Extents {
 			place = table.Scramble(place ^ xxhash.Sum64String(storage.RecordAt(x).Key("")))
@@ -109,6 +113,7 @@ func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
 func (c *State) noteDeletedRelease(e core.Entry, l *End, path string, replaced *messages.LinkStamp, current bool) {
 	place, _ := release.Parse(path)
 	stamp := link.Next(l.Row, replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs)
+	// By these two fields the receiver tells whether a successor of its current release is still to come.
 	stamp.Activation = c.floorAt(l, place.Directory)
 	stamp.WasCurrent = current
 	c.queueRecord(e, l, path, stamp)

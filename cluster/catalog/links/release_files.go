@@ -20,6 +20,8 @@ import (
 // repaired.
 func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 	place, _ := release.Parse(in.Path)
+	// A release has no directory markers and no staged files. The incomplete row exists only while its record is
+	// missing. Dropping means that earlier files under the same key are still being removed.
 	if place.Kind != release.KindFile || in.Row == nil || release.IsMarker(in.Path) ||
 		model.StagingOf(place.Directory+place.Relative) != "" ||
 		!c.Exists(l.incompleteKey(release.FilesDir(place.Directory, place.Key))) ||
@@ -80,6 +82,7 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 		if !hasHashedContent(same, in) {
 			continue
 		}
+		// The two rows share one charge for the content, so the new one costs only a file and its metadata.
 		if c.CheckQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(same.Meta), Files: 1}) != nil {
 			return messages.LinkVerdict_LINK_NO_QUOTA
 		}
@@ -111,6 +114,7 @@ func (c *State) receiveReleaseFile(e core.Entry, file *messages.FileAttributes) 
 	if c.wantsReleaseFile(l, in, c.linkEntry(l, file.Path)) {
 		res = c.ApplyLocal(e)
 	}
+	// A file that is not wanted is acknowledged without being stored. Its parts are dropped in either case.
 	if res.GetCode() == "" {
 		c.EndMultipart(l.Row.Scope.Tenant, arriving(file.Path))
 	}
@@ -127,6 +131,8 @@ func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts
 	var wanted []int
 	for i, in := range entries {
 		place, _ := release.Parse(in.Path)
+		// This selects the files whose content has yet to be sent. Parts that have arrived count against the quota
+		// already.
 		if verdict := messages.LinkVerdict(verdicts[i]); place.Kind == release.KindFile &&
 			verdict != messages.LinkVerdict_LINK_DONE && verdict != messages.LinkVerdict_LINK_REUSE {
 			stored = release.FilesDir(place.Directory, place.Key)

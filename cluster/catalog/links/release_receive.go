@@ -32,10 +32,13 @@ func (c *State) receiveRecord(
 	}
 	r := release.Record(in.Release)
 	r.Directory = dir
+	// To give a name, tag or branch another meaning needs the right to delete releases. The record states what its
+	// authors and its last editor may delete in the sender, and that is checked against what the refs have meant here.
 	if c.Rebinds(tenant, r) ||
 		(c.overtaken(tenant, r, in, local) && c.NeedsDelete(tenant, r, release.EditorUndeletable(r))) {
 		return messages.LinkVerdict_LINK_NAME_USED, ""
 	}
+	// in.Undeletable comes from this cluster: the directory in which its bucket policies deny deletions to the link.
 	if c.NeedsDelete(tenant, r, in.Undeletable) {
 		return messages.LinkVerdict_LINK_DENIED, ""
 	}
@@ -49,6 +52,7 @@ func (c *State) receiveRecord(
 	if a := c.receiving(l, dir, in); a != nil {
 		return verdictOf(c.ContinueActivation(e, a))
 	}
+	// A new activation is audited, so it needs room in the audit outbox.
 	if refused := c.CheckAuthor(e); refused != nil {
 		return verdictOf(refused)
 	}
@@ -75,6 +79,7 @@ func (c *State) receiveRecord(
 // record would undo the change, so the rights of its last editor count, not only those of the authors of its refs.
 func (c *State) overtaken(tenant string, r *messages.Release, in, local *messages.LinkEntry) bool {
 	if local.Stamp == nil { // the change is older than the link, or its tombstone has expired
+		// A binding outlives its release, and shows that this cluster has had one with this id.
 		return c.Binding(tenant, r.Directory, r.Id) != nil
 	}
 	return !link.Knew(in.Stamp, local.Stamp)
@@ -93,15 +98,18 @@ func (c *State) receiving(l *End, dir string, in *messages.LinkEntry) *activatio
 // verdictOf translates the result of a received activation.
 func verdictOf(res *messages.CommandResult) (_ messages.LinkVerdict, unfinished string) {
 	switch reason := res.Details[model.DetailReason]; {
+	// held_briefly is the limit on unfinished publishes, which passes when one of them ends.
 	case res.Unfinished != "" || reason == "directory_busy" || reason == "held_briefly":
 		return messages.LinkVerdict_LINK_BUSY, res.Unfinished
 	case reason == model.ReasonIDBound:
 		return messages.LinkVerdict_LINK_BOUND, ""
 	case res.Code == "":
 		return messages.LinkVerdict_LINK_DONE, ""
+	// The files here are not yet those of the record, so the sender must offer them again.
 	case reason == "directory_changed" || reason == "file_unreadable" || reason == model.ReasonUnhashed:
 		return messages.LinkVerdict_LINK_INCOMPLETE, ""
 	}
+	// Every other refusal is reported as a lack of quota.
 	return messages.LinkVerdict_LINK_NO_QUOTA, ""
 }
 
@@ -110,10 +118,12 @@ func (c *State) applyRecord(e core.Entry, l *End, a *activation) {
 	tenant := l.Row.Scope.Tenant
 	r := a.Release
 	old := c.NamedRelease(tenant, r.Directory, r.Name)
+	// A release that was never activated takes the name, and may displace the current one.
 	if a.Offered.Activation == nil && old.GetKey() != r.Key {
 		c.noteDisplaced(e, l, r)
 	}
 	if old != nil && old.Key != r.Key {
+		// The current release ends without a successor. Its files become plain files, which only a walk sends.
 		if old.Current && a.Stamp == nil {
 			c.requestWalk(l)
 		}
@@ -125,6 +135,7 @@ func (c *State) applyRecord(e core.Entry, l *End, a *activation) {
 	if a.Stamp != nil {
 		c.SetCurrent(e, tenant, r.Directory, r.Name)
 	}
+	// Files may have been deleted, which a later replay of lost changes must not undo.
 	c.NoteRemoval(e, tenant)
 }
 
@@ -142,6 +153,7 @@ func (c *State) receiveDeletedRelease(
 	switch r := c.NamedRelease(tenant, dir, place.Key); {
 	case c.CheckIdle(tenant, dir) != nil:
 		return messages.LinkVerdict_LINK_BUSY, ""
+	// There is no release to delete, or the local one is newer. The deletion may still end the current release below.
 	case r == nil || !link.Replaces(in.Stamp, local):
 	// The sender has activated a successor that has not arrived yet.
 	case r.Current && !in.Stamp.WasCurrent && link.Compare(in.Stamp.Activation, c.floorAt(l, dir)) > 0:

@@ -22,9 +22,11 @@ func (c *State) carrierOf(l *End, state *messages.LinkEntry) string {
 	}
 	floor, dir := c.floorOver(l, state.Path)
 	name := c.CurrentName(l.Row.Scope.Tenant, dir)
+	// A committed activation is the floor already, although its release becomes current only at the last step.
 	if a := c.Activation(l.Row.Scope.Tenant, dir); releases.Committed(a) && a.Stamp != nil {
 		name = a.Release.Name
 	}
+	// The stamp is that of an earlier activation, or the release has been deleted. No record carries the path then.
 	if link.Compare(floor, state.Stamp) != 0 || name == "" {
 		return ""
 	}
@@ -38,6 +40,7 @@ func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages
 	place, isRecord := release.Parse(path)
 	tenant := l.Row.Scope.Tenant
 	dir := place.Directory
+	// Locks need versioning. Without it, and without a tombstone in the directory, the pass would find nothing.
 	if !isRecord || c.CurrentName(tenant, dir) != place.Key ||
 		(len(c.Versioning[tenant]) == 0 && !c.Has(l.tombstoneKey(dir))) {
 		return ""
@@ -48,6 +51,7 @@ func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages
 		for _, f := range files {
 			switch state := c.linkEntry(l, dir+f.Path); {
 			case state.Row.GetLock() != nil && c.carrierOf(l, state) == path:
+				// A new stamp makes the file travel by itself, with its lock. true says that its bytes are the same.
 				c.noteChange(e, l, state, state.Row, true)
 			// Only a path with its own tombstone reaches the next case.
 			case state.Row != nil || state.Stamp == nil || state.Stamp.Published || state.Evicted || state.Lost:
@@ -81,6 +85,7 @@ func (c *State) foundState(e core.Entry, l *End, path string) *messages.LinkEntr
 	switch carrier := c.carrierOf(l, state); {
 	case carrier != "":
 		return c.linkEntry(l, carrier)
+	// Without the mark, the same stamp lets the path be sent by itself.
 	case state.Stamp.GetPublished(): // its release is gone
 		state.Stamp = link.Plain(state.Stamp)
 		c.stampPath(e, l, path, state.Row, state.Stamp)
@@ -107,6 +112,7 @@ func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.C
 		}
 		return res.Code != "" || res.Unfinished != ""
 	}
+	// An activation that a walk has begun is continued. For any other, CheckIdle returns the refusal that it is busy.
 	if a := c.ActivationOver(tenant, path); a.GetKind() == messages.ActivationRow_FOUND {
 		if res := c.ContinueActivation(e, a); waits(a, res) {
 			return res
@@ -133,6 +139,8 @@ func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.C
 			return res
 		}
 	}
+	// This activation has no stamp, so it leaves the plain files alone. It only names the content of the release's
+	// files.
 	if ref != "" && c.NamedRelease(tenant, path, ref) != nil {
 		a := foundRelease(l, c.NamedRelease(tenant, path, ref))
 		if res := c.StartActivation(e, a); waits(a, res) {
