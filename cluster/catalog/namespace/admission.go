@@ -70,6 +70,8 @@ func (c *State) AdmitFile(e core.Entry, in Arrival) (Admission, *messages.Comman
 			return Admission{}, refusal.New("public_acl_blocked", "bucket", bucket)
 		}
 	}
+	// The retention guards never reject. This one raises a requested retention to the default of an admin's rule. The
+	// next one gives the directory's default to a version without a running retention.
 	if in.Lock != nil && enforces(guard.AdminRetention) {
 		if rule := c.AdminRule(in.Tenant, in.Path); rule != nil {
 			out.lock = lock.AtLeast(c.LockRuleFor(in.Tenant, rule.Prefix), out.lock, c.Now(e))
@@ -98,6 +100,7 @@ func (c *State) ArrivalOf(
 		Route: route, Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked, Public: file.Public,
 		Lock: file.Lock,
 	}
+	// Each flag that is added to the route exempts the write from some guards. Package guard lists them with reasons.
 	if file.ReplayOf != 0 {
 		in.Route |= guard.Replay
 	}
@@ -107,6 +110,7 @@ func (c *State) ArrivalOf(
 			in.Route |= guard.InRelease
 		}
 	}
+	// The write only changes the tier or the tags of the current version, which therefore keeps its lock.
 	if SameContent(file, old) {
 		in.Route = in.Route | guard.SameVersion
 		in.Lock = c.keptLock(e, file, old)
@@ -159,6 +163,7 @@ func (c *State) checkEncrypted(
 
 func anyPlain(extents []*messages.Extent) bool {
 	for _, e := range extents {
+		// The key 0 means unencrypted. An empty extent has nothing to encrypt.
 		if e.Encoding.GetKey() == 0 && e.ContentBytes() > 0 {
 			return true
 		}
@@ -195,6 +200,7 @@ func (c *State) putVersion(tenant, path string, row *messages.FileRow) {
 	if row.Old() {
 		// An old version ages from now on, but never from before an older one, so that older ones expire first.
 		row.AgesFromMs = max(c.Clock.RunningMs, c.VersionBefore(tenant, path, row.VersionID()).GetAgesFromMs())
+		// An old null version is stored under its id like any other. This row lets OldNull find that id.
 		if !row.Versioned {
 			c.Set(nullKey(tenant, path), table.Hex(row.VersionID(), 16))
 		}

@@ -17,6 +17,7 @@ func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResul
 	// A change that lowers the number of rows passes, even if it adds bytes.
 	case c.NoRoom && (more.Files > 0 || (more.Files == 0 && more.Bytes > 0)):
 		return refusal.New("no_room")
+	// A tenant without a row has no limit.
 	case t == nil:
 	case !quota.Fits(t.Row, more.Bytes):
 		return refusal.New("quota", "tenant", name, "limit_bytes", refusal.Signed(t.Row.LimitBytes),
@@ -32,6 +33,7 @@ func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResul
 func (c *State) withReserved(tenant string, more quota.Usage) quota.Usage {
 	table.Activations.Scan(c, tenant+"\x00", "", func(_ string, a *messages.ActivationRow) bool {
 		// The passes before COPY only add up what is needed. The quota is granted after them.
+		// Repeats is set for the retry of a finished publish, which stores no files and is granted nothing.
 		granted := a.Pass >= messages.ActivationRow_COPY && a.Repeats == ""
 		if granted && more.Bytes > 0 {
 			more.Bytes += max(a.NeededBytes, 0)
@@ -52,6 +54,7 @@ func (c *State) ChargeFor(file *messages.FileAttributes) quota.Usage {
 
 // ChargeForCopy returns what the result of CopyOf will be charged, at most.
 func (c *State) ChargeForCopy(row *messages.FileRow) quota.Usage {
+	// CopyOf charges all of the metadata, even if the source pays for less because it shares a charge.
 	charge := c.Charged(row)
 	charge.Bytes += quota.ChargeMeta(row.Meta) - int64(row.ChargedMetaBytes)
 	return charge
@@ -81,6 +84,7 @@ func (c *State) chargeMeta(row *messages.FileRow) {
 // old metadata. Only the difference is charged, because a row that shares a charge pays for less (ChargeSharedMeta).
 func (c *State) RechargeMeta(tenant string, row *messages.FileRow, before int64) *messages.CommandResult {
 	charged := int64(row.ChargedMetaBytes)
+	// Smaller metadata frees at most what the row was charged.
 	more := max(quota.ChargeMeta(row.Meta)-before, -charged)
 	if refused := c.CheckQuota(tenant, quota.Usage{Bytes: more}); refused != nil {
 		return refused

@@ -9,4 +9,10 @@
 // A charge is what a row counts against its tenant's quota. The null version of a path is the one that was written
 // while versioning was not enabled. A check returns a refusal, or nil. Applying cannot be undone, so a command makes
 // all checks before its first change.
+//
+// A version id names a version for as long as it is kept, while FileRow.Version changes whenever its content is stored
+// again. A guard is a rule that a path imposes on arriving files, such as encryption, and a route is the way in which a
+// file arrives (package guard). A link copies files between clusters. A replay repeats writes that the cluster had
+// acknowledged and then lost. Expire is the command with which the master continues background work. State.Exhausted
+// reports that a command has used up its budget of rows (table.Work), and State.Since tests the cluster version.
 package namespace

@@ -33,7 +33,8 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 	}
 	old := c.Encodings[set.Tenant].GetRules()
 	result := &messages.CommandResult{Version: e.Index}
-	// The interface has checked this, but perhaps before the guard was set.
+	// Below an admin's rule that encrypts, only an admin may remove or override the encryption. The HTTP handler has
+	// checked this, but perhaps before the admin set that rule.
 	guard := encoding.Guard(old, set.Rule.Prefix)
 	if guard != nil && !set.ByAdmin && encoding.CheckWriter(old, set) != nil {
 		return refusal.New("admin_guard", "guard", "encryption", "path", guard.Prefix)
@@ -55,6 +56,7 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 		table.Encodings.Put(c, set.Tenant, next)
 	}
 	c.NoteEdit(e, set.Tenant)
+	// Stored records are converted to a new erasure scheme in the background (review.go).
 	if p := set.Rule.Prefix; encoding.For(old, p).GetErasure() != encoding.For(next.Rules, p).GetErasure() {
 		c.reviewPrefix(set.Tenant, p)
 	}
@@ -83,6 +85,8 @@ func (c *State) holdEncoding(set *messages.SetEncoding, next []*messages.Encodin
 		refused = c.CheckShare("bytes of prefixes and key names in encoding rules", encoding.Bytes(held),
 			encoding.MaxRuleBytes)
 	}
+	// A rule that only sets encryption inherits its scheme from a shorter rule, so that scheme is not counted against
+	// its holder.
 	if refused == nil && changed.Erasure != 0 && !set.OnlyEncryption {
 		chosen := slices.DeleteFunc(held, (*messages.EncodingRule).GetInherits)
 		refused = c.CheckShare("erasure schemes", len(encoding.Schemes(chosen)), encoding.MaxSchemes)
@@ -149,6 +153,7 @@ func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.Co
 	for node, w := range c.WorkerByNode { // a set: the order does not matter
 		if w.State != messages.WorkerState_LEFT && !w.Draining {
 			content := w.ContentDisks(node)
+			// A worker without a content disk counts as one disk.
 			if len(content) == 0 { // it is about to report some
 				disks.Add(durability.LocationOf(node, w))
 			}
@@ -165,6 +170,7 @@ func (c *State) checkRuleScheme(prefix string, scheme model.Scheme) *messages.Co
 		return refusal.New(model.ReasonTooFewHosts, "erasure", scheme.Label(), "hosts", strconv.Itoa(disks.Hosts()),
 			"hosts_needed", strconv.Itoa(scheme.Hosts()))
 	}
+	// Each fragment also needs its own disk, and a host may take only a limited number of them.
 	if places := disks.Places(shape); places < scheme.Fragments() {
 		return refusal.New("too_few_disks", "erasure", scheme.Label(), "places", strconv.Itoa(places))
 	}

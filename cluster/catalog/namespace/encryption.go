@@ -29,6 +29,7 @@ func (c *State) CheckKeys(file *messages.FileAttributes, extents []*messages.Ext
 
 // CheckPartEncryption rejects a new part that would make the completion of its upload fail for lack of encryption.
 func (c *State) CheckPartEncryption(file *messages.FileAttributes, extents []*messages.Extent) *messages.CommandResult {
+	// No rule encrypts before the cluster has a key. A replay may bring the only copy, and so is accepted as it is.
 	if len(c.ClusterRow.Keys) == 0 || file.ReplayOf != 0 {
 		return nil
 	}
@@ -76,6 +77,7 @@ func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
 		}
 		f := c.describeRow(key, row)
 		current := fmt.Sprint(row.Version, c.RulesVersion(f.Tenant))
+		// The position within a row is valid only for the same version of that row and of the rules.
 		if key == from && stamp == current {
 			f.First = first
 		}
@@ -107,6 +109,7 @@ func (c *State) RecordsPage(m *messages.RecordsQuery) *messages.RecordsPage {
 			first = end
 			next = fmt.Sprintf("%d\n%s\n%s", end, current, key)
 		}
+		// The page ends within a listed row, so it never has two entries for one row.
 		if (listed && f.More) || bytes >= recordsPageBytes || extents >= recordsPageExtents ||
 			names >= recordsPageNames || c.Exhausted() {
 			break
@@ -141,6 +144,7 @@ func (c *State) describeRow(key string, row *messages.FileRow) *messages.FileRec
 		f.Tenant, f.Path = SplitFileKey(key[len(table.PrefixFile):])
 		f.Rule = c.EncodingFor(f.Tenant, f.Path)
 	}
+	// The rule encrypts, but the row does not say yet that its content is encrypted. MarkEncrypted sets that.
 	f.Unmarked = row.Encryption == nil && !row.DeleteMarker && f.Rule.GetEncrypt() &&
 		keys.Active(c.ClusterRow.GetKeys(), f.Rule.KeyName) != nil
 	return f
@@ -167,6 +171,7 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 	// This ignores the licence, because a downgrade must take no copy from existing content.
 	wanted := tier.Wanted(c.ClusterRow.Tiers, model.Tier(target.Tier), int(c.ClusterRow.ReplicationFactor))
 	switch {
+	// The live record at this place is not the one that the sender has copied.
 	case !table.SameRow(old, m.From):
 		return refusal.New("record_moved")
 	// The copy must be another record with the same content. It must stay encrypted, and neither may have a customer's
@@ -181,6 +186,8 @@ func (c *State) ReplaceRecord(m *messages.ReplaceRecord) *messages.CommandResult
 		return refusal.New("fewer_copies")
 	}
 	result := c.moveReferences(from, m.To, v.Row.Tier, true)
+	// moveReferences also returns the id 1, for "repeat the command", if its last allowed row was the last reference.
+	// Unlike MoveRecord, this command rejects a record without references.
 	if !c.Has(from.Key("")) {
 		result.Id = 0 // a repeat would be rejected
 	}

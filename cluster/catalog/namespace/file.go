@@ -19,6 +19,7 @@ func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandRe
 	if known := c.Repeated(e, file); known != nil {
 		return known
 	}
+	// FoundFor is set only by the scan after a recovery, for a record that is newer than the recovered catalog.
 	if put.FoundFor != nil {
 		return c.putFound(e, put)
 	}
@@ -82,6 +83,7 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
 	sharesCharge := SpaceOf(file.Path) == stagedBegin && put.Shares.Path != file.Path &&
 		(source.GetSharedCharge() != 0 || model.InPrivateStaging(put.Shares.Path))
+	// The content of a shared charge is paid for already, so the quota check leaves it out.
 	var saved quota.Usage
 	if sharesCharge {
 		saved.Bytes = quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes)
@@ -108,6 +110,8 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	row.ManifestExtents = source.ManifestExtents
 	row.Encryption = source.Encryption
 	if sharesCharge {
+		// The first such copy moves the source's charge into a shared row. That changes the source, which must be
+		// stored.
 		if c.ShareCharge(e, file.Tenant, source) {
 			c.Amend(FileKey(file.Tenant, put.Shares.Path), source)
 		}
@@ -127,6 +131,8 @@ func (c *State) DeleteFile(e core.Entry, del *messages.DeleteFile) *messages.Com
 	if refused := CheckConditions(del.Conditions, old); refused != nil {
 		return refused
 	}
+	// RuleFor finds the versioning rule. With one, a delete only adds a marker. MarkMissing asks for a marker even if
+	// there is no file, as S3 does. Object lock requires versioning, so the removal below never meets a locked file.
 	if c.RuleFor(del.Tenant, del.Path) != nil && (old != nil || del.Conditions.GetMarkMissing()) {
 		if old == nil { // a file can always be deleted, but other markers could be added without end
 			if refused := c.CheckQuota(del.Tenant, quota.Usage{Files: 1}); refused != nil {
@@ -145,7 +151,8 @@ func (c *State) DeleteFile(e core.Entry, del *messages.DeleteFile) *messages.Com
 	return &messages.CommandResult{Version: c.VersionAt(e.Index), Tier: old.Tier}
 }
 
-// NoteRemoval records that a file was deleted or renamed.
+// NoteRemoval records that a file was deleted or renamed. A node that replays lost writes restores a file at a free
+// path only if there was no removal since, because it could otherwise undo a client's deletion.
 func (c *State) NoteRemoval(e core.Entry, tenant string) {
 	if tenant != model.SystemTenant {
 		c.LastRemoval = e.Index
@@ -193,6 +200,7 @@ func (c *State) Relocate(
 	if c.RuleFor(move.Tenant, move.From) != nil || c.RuleFor(move.Tenant, move.To) != nil {
 		return c.moveVersioned(e, a, move, row, old)
 	}
+	// The origin identifies the version across renames, so that a running download can find it again. Renew clears it.
 	origin := row.OriginAt(move.From)
 	c.Renew(row, e.Index)
 	row.Origin = origin
@@ -230,6 +238,8 @@ func (c *State) CheckReplace(
 			return refused
 		}
 	}
+	// New content in a staging area also counts against the limit of the area's holder. A write of the same content
+	// leaves no old version, so it frees the charge of old even under versioning.
 	more := c.ChargeFor(file).Minus(freed)
 	switch {
 	case !SameContent(file, old):
@@ -248,6 +258,7 @@ func (c *State) NewRow(e core.Entry, file *messages.FileAttributes) *messages.Fi
 	c.SetVersion(row, e.Index)
 	row.AgesFromMs = c.Clock.RunningMs
 	row.SetAttributes(file)
+	// The two differ if quotas count copies. Otherwise ChargedBytes stays 0, which stands for the size.
 	if charge := quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)
 	}
@@ -263,6 +274,7 @@ func (c *State) NewRow(e core.Entry, file *messages.FileAttributes) *messages.Fi
 func (c *State) ReplaceFile(
 	e core.Entry, a Admission, file *messages.FileAttributes, old, row *messages.FileRow,
 ) *messages.CommandResult {
+	// A local change of tier keeps the link stamp and the metadata. A write from a link brings its own.
 	if SameContent(file, old) && file.LinkStamp == nil {
 		row.LinkStamp = old.LinkStamp
 		// its tags may have changed while the content was copied

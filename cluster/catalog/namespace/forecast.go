@@ -39,6 +39,7 @@ func (c *State) ForecastFor(tenant, dir string, linked bool) Forecast {
 	case slices.ContainsFunc(rules, applies) || c.Has(table.PrefixSchedule+FileKey(tenant, dir)):
 		// The schedule row is read and written, and there is a row for each kind of deadline.
 		f.derivedRows = 2 + deadlineKinds
+	// No deadline applies, but a change still touches one row, such as the schedule row or that of the staging area.
 	case rules != nil || c.Scans > 0 || SpaceOf(dir) != "":
 		f.derivedRows = 1
 	}
@@ -56,6 +57,7 @@ func (f Forecast) Move(path string, current, row *messages.FileRow) table.Work {
 	if len(row.GetOrigin()) == 0 && row.OriginAt(path) != nil { // its first rename adds the field and the origin row
 		w = w.Plus(f.keys(path, 1)).Plus(table.Work{Bytes: 2 * messages.OriginBytes})
 	}
+	// gone is the row that leaves this path. Versioning keeps current there as an old version, and Displaced decides.
 	gone := current
 	if f.c.RuleFor(f.tenant, path) != nil {
 		before := f.c.Work()
@@ -71,6 +73,7 @@ func (f Forecast) Move(path string, current, row *messages.FileRow) table.Work {
 				Plus(f.keys(path, 2).Plus(f.row(path, current)).Times(1 + min(f.derivedRows, 1)))
 		}
 		if gone != nil && gone != current {
+			// The move displaces an old null version. With deadlines, the path's oldest version is then searched.
 			w = w.Plus(f.write(path, gone)).Plus(f.row(path, gone).Times(1 + bisectionRows*min(f.derivedRows, 1)))
 		}
 	}

@@ -20,6 +20,9 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	x := put.Extents[0]
 	key := FileKey(file.Tenant, file.Path)
 	switch v := c.VolumeByID[x.GetVolume()]; {
+	// CheckExtents would reject a record of an earlier generation of the volume, which the scan also finds. So the
+	// extent is checked here: it must have room for a header, and lie within a sealed volume that a recovery has
+	// marked.
 	case v == nil || !v.Row.Recovered || v.Row.State != messages.VolumeState_SEALED || v.Row.Tier != file.Tier:
 		return refusal.New("volume_unknown", "volume", refusal.Decimal(x.GetVolume()))
 	case x.Generation == 0 || x.Generation > v.Row.Generation || !storage.ValidExtent(x, v.Row.Scheme()) ||
@@ -27,7 +30,8 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
 	}
-	// This comes first, because the file of FoundFor may have got the copy while other files still need it.
+	// FoundFor is the path in the record's header. FoundCopyOf is set if compaction wrote the record, and names its
+	// original. This comes first, because the file of FoundFor may have got the copy while other files still need it.
 	if put.FoundCopyOf != nil && c.Since(model.Version02) {
 		if res := c.putFoundCopy(put.FoundCopyOf, x); res != nil {
 			return res
@@ -65,6 +69,7 @@ func (c *State) putFoundCopy(original, found *messages.Extent) *messages.Command
 		// The record was live when it was copied, so its files were deleted since, or have moved again. That does not
 		// follow for an indirect copy: the catalog may know its source, which may be gone.
 		return &messages.CommandResult{}
+	// No file refers to the original. Another record at its offset has another RecordID, which covers the header.
 	case live == nil, live.RecordID() != original.RecordID():
 		return nil
 	// The files keep the original if it is known to be intact, or if the copy is not, or is in another tier.

@@ -13,7 +13,8 @@ func (c *State) Sharers(manifest uint64) uint64 {
 	return n
 }
 
-// addOwner counts one more file row for a manifest, whose last owner may have discarded it in this entry.
+// addOwner counts one more file row for a manifest, whose last owner may have discarded it in this entry. In that case
+// the new row becomes its only owner, and the manifest stops being garbage before Sweep has released any of it.
 func (c *State) addOwner(manifest uint64) {
 	if c.Remove(table.IDKey(table.PrefixGarbage, manifest)) {
 		c.Garbage--
@@ -38,6 +39,7 @@ func (c *State) DiscardManifest(manifest uint64) {
 	if c.DropSharer(manifest) {
 		return
 	}
+	// The value is the number of the next manifest row to release.
 	c.Set(table.IDKey(table.PrefixGarbage, manifest), table.Hex(0, 8))
 	c.Garbage++
 }

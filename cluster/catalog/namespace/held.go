@@ -27,6 +27,7 @@ func (c *State) HeldFilesPage(m *messages.HeldFilesQuery) *messages.HeldFilesPag
 	volumes := m.Volumes
 	from := ""
 	if r, _, ok := storage.ParseReference(m.After); ok {
+		// Continue at the cursor's volume. Earlier pages have covered those before it.
 		volumes = volumes[max(0, slices.Index(volumes, r.Volume)):]
 		from = m.After
 	}
@@ -34,6 +35,7 @@ func (c *State) HeldFilesPage(m *messages.HeldFilesQuery) *messages.HeldFilesPag
 	names := 0
 	for _, id := range volumes {
 		for from = max(from, storage.Record{Volume: id}.Key("")); c.Halted == nil; rows++ {
+			// The work budget ends a page only after its first row, so that every page advances the cursor.
 			if rows >= heldPageRows || names >= heldPageNames || (rows > 0 && c.Exhausted()) {
 				page.Next = from
 				return page
@@ -76,6 +78,7 @@ func (c *State) nextHeld(volume uint64, from string) (owner, next string) {
 	id, _, _ := strings.Cut(name, "/")
 	found, _ := c.Seek(table.PrefixOwner + id + fromOwner)
 	if owner, ok = strings.CutPrefix(found, table.PrefixOwner+id); !ok {
+		// No further row has this manifest. That of an unfinished upload, or one that is garbage, has no owner at all.
 		return "", key + "\x00"
 	}
 	return owner, key + "\n" + owner + "\x00"

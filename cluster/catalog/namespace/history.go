@@ -31,6 +31,7 @@ func (c *State) Version(tenant, path string, id uint64) *messages.FileRow {
 			return old
 		}
 		return nil
+	// The null version is requested, and the current file is that version.
 	case row != nil && !row.Versioned:
 		return row
 	}
@@ -102,6 +103,7 @@ func (c *State) FreedBy(tenant, path string, current *messages.FileRow) quota.Us
 // version, or a link names it. Size and CRC only detect a damaged copy. A link may lie, so its bytes never replace
 // those of a locked version.
 func SameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
+	// current may be nil. SameVersion is false then, so its fields are not read.
 	linked := link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs) && current.Lock == nil &&
 		// Only the peer says that the content is the same, and copies rely on the hash of a version.
 		(len(current.Digests.GetSha256()) == 0 || bytes.Equal(current.Digests.Sha256, file.Digests.GetSha256()))
@@ -118,12 +120,14 @@ func (c *State) AddVersion(e core.Entry, a Admission, current, row *messages.Fil
 		row.StoredStamp = c.NextStamp(e, tenant)
 		row.Versioned = Enabled(rule)
 	}
+	// The new row is charged before the displaced one is dropped, so a charge that both share does not end in between.
 	c.Charge(tenant, row, nil)
 	gone := c.Displaced(tenant, path, current)
 	if gone != nil {
 		c.DropRow(tenant, path, gone)
 	}
 	if current != nil && current != gone {
+		// The row moves to the key of an old version. Its ReplacedStamp is what makes it old (FileRow.Old).
 		c.RemoveVersion(tenant, path, current)
 		current.ReplacedStamp = row.StoredStamp
 		c.putVersion(tenant, path, current)
@@ -236,6 +240,7 @@ func (c *State) WeakensLocked(row *messages.FileRow, to uint32, now lock.Now) bo
 
 // checkTierChange refuses a write that would take copies from a locked version.
 func (c *State) checkTierChange(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
+	// Only a change of tier replaces a version in place. Any other write keeps a locked one as an old version.
 	if !file.Conditions.GetSameContent() {
 		return nil
 	}

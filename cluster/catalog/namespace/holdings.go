@@ -92,6 +92,7 @@ func (c *State) HoldingsOf(key, value string, add func(holding string, amount in
 	switch r := resourceOf[key[0]]; {
 	case value == "":
 	case r != nil:
+		// A row that was created without a principal, as by a restore, counts against no limit.
 		if holder = c.Holder(key); holder == "" {
 			return
 		}
@@ -111,6 +112,7 @@ func (c *State) HoldingsOf(key, value string, add func(holding string, amount in
 	case strings.HasPrefix(key, table.PrefixLinked) && len(key) > tombstonesAt && key[tombstonesAt-1] == 'd':
 		add(HoldingKey("", key[:tombstonesAt], ""), 1)
 	}
+	// pending is set only for a multipart upload or a staged file that has a holder.
 	if pending.Files > 0 {
 		add(HoldingKey(tenant, pendingBytes, holder), pending.Bytes)
 		add(HoldingKey(tenant, pendingFiles, holder), pending.Files)
@@ -157,6 +159,7 @@ func (c *State) CheckHolding(tenant, prefix string, more int) *messages.CommandR
 		return c.Holding(HoldingKey(tenant, prefix, principal))+int64(more) > limit
 	}
 	switch r := resourceOf[prefix[0]]; {
+	// A command without a principal is not limited, and neither is one that adds no row.
 	case c.Principal == "" || more <= 0:
 	case exceeds(c.Principal, r.PerPrincipal):
 		return refusal.New(r.reason, "scope", "principal", "limit", refusal.Signed(r.PerPrincipal), "what", r.Name)

@@ -51,6 +51,7 @@ type keyShare struct {
 
 // ownerOfRow returns the owner of the row with a name and an idempotency key.
 func ownerOfRow(name, key string) keyOwner {
+	// A row's name is its queue, followed by the log index that created it.
 	const indexDigits = 16
 	return keyOwner{name[:max(0, len(name)-indexDigits)], key[:max(0, strings.LastIndexByte(key, ' '))]}
 }
@@ -152,6 +153,7 @@ func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messa
 		Fingerprint: file.Fingerprint, Result: bytes.Clone(c.EncodeBuf(res)),
 	})
 	c.countKeys(t, batch, 1)
+	// Another item of the same batch has stored the row already. It is written back with the cached rows.
 	if k.name != "" {
 		c.addToShare(k.name, shared, 1)
 		c.Touch(k)
@@ -166,6 +168,7 @@ func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messa
 		c.forgetKeyRow(t, batch, share.rows[0], value)
 	}
 	c.trimKeys(t, batch, sharesPerQueue*most)
+	// The longest queue loses keys, which need not be that of this write.
 	if c.KeysHeld > sharesPerCluster*most {
 		t, batch = c.longestQueue()
 		c.trimKeys(t, batch, t.keys(batch)/2)

@@ -63,6 +63,7 @@ func SplitFileKey(rest string) (tenant, path string) {
 	if name, old := strings.CutPrefix(path, OldBegin); old {
 		path, _, _ = strings.Cut(name, OldEnd)
 	}
+	// A path begins with "/", so this removes only what SpaceOf has added.
 	return tenant, strings.TrimLeft(path, stagedBegin+releasedBegin)
 }
 

@@ -22,6 +22,7 @@ func lifecycleKey(tenant, prefix string) string {
 func (c *State) StoreRules(e core.Entry, tenant, prefix string, rules lifecycle.Rules) bool {
 	old := c.Lifecycle[tenant]
 	for i, rule := range rules {
+		// This compares pointers. A rule that was taken over from old is unchanged, and needs no copy.
 		if before := old.At(rule.Prefix); before != rule {
 			rules[i] = proto.CloneOf(rule)
 			// Compare with the old author in place, so that a rule that is only repeated keeps it.
@@ -47,6 +48,8 @@ func (c *State) StoreRules(e core.Entry, tenant, prefix string, rules lifecycle.
 	if c.Lifecycle[tenant] = rules; len(rules) == 0 {
 		delete(c.Lifecycle, tenant)
 	}
+	// The rules set the deadlines of files, old versions, releases, staging areas and multipart uploads. The keys of
+	// uploads do not begin with their paths, so all of the tenant's are scanned.
 	c.Reschedule(FileKey(tenant, prefix))
 	c.Reschedule(FileKey(tenant, OldBegin+prefix))
 	c.Reschedule(table.ReleaseDirs.Prefix + tenant + "\x00" + prefix)
@@ -59,12 +62,15 @@ func (c *State) StoreRules(e core.Entry, tenant, prefix string, rules lifecycle.
 func (c *State) SetKeep(e core.Entry, tenant, prefix string, seconds *uint64) {
 	set := &messages.SetLifecycle{Prefix: prefix}
 	rule := proto.CloneOf(cmp.Or(c.Lifecycle[tenant].At(prefix), &messages.LifecycleRule{Prefix: prefix}))
+	// Source has the S3 lifecycle configuration from which a client has made the rule.
 	if seconds == nil && len(rule.Source) > 0 {
 		return // the rule was not made by a change of versioning
 	}
 	if rule.KeepVersionsSeconds = seconds; rule.GetKeepVersionsSeconds() == 0 {
-		rule.KeepNewestVersions = 0 // it is an exception to the time
+		// KeepNewestVersions exempts versions from the time limit, and is not valid without one.
+		rule.KeepNewestVersions = 0
 	}
+	// A rule without any action is left out, which removes it.
 	if lifecycle.Acts(rule) {
 		set.Rules = append(set.Rules, rule)
 	}

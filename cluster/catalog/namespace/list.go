@@ -32,6 +32,7 @@ func (c *State) List(
 	}
 	from := prefix
 	more := true
+	// A cursor before the prefix skips nothing.
 	if after >= prefix && after != "" {
 		from, more = l.afterEntry(after)
 	}
@@ -88,6 +89,7 @@ func (l *Lister) walk(from string) (again string, more bool) {
 			return false
 		}
 		if l.room == 0 {
+			// The cursor is set only now that a further entry is known to exist, so a full last page has none.
 			l.next = l.last
 			return false
 		}
@@ -104,6 +106,8 @@ func (l *Lister) walk(from string) (again string, more bool) {
 		if !l.c.Decode(key, value, row) {
 			return false
 		}
+		// Only the system tenant's listing checks the content. Its files are the archive of the catalog, which must
+		// learn which of them to write again.
 		l.files = append(l.files, &messages.ListedFile{Path: path, Row: row, Unreadable: l.own && l.c.Unreadable(row)})
 		return true
 	})

@@ -104,6 +104,7 @@ func (c *State) Chunk(id uint64, n uint32) []*messages.Extent {
 // LostSince returns a volume in which content was lost since a log index, out of inline extents and those of a
 // manifest; 0 if there is none. Losses are rare, so the extents are read only if one was logged since.
 func (c *State) LostSince(index uint64, extents []*messages.Extent, manifest uint64) (volume uint64) {
+	// LostAt is the log index of the newest loss in any volume.
 	if c.LostAt <= index {
 		return 0
 	}
@@ -134,6 +135,7 @@ func (c *State) Manifest(id, first uint64, most int) []*messages.Extent {
 	var out []*messages.Extent
 	for len(out) < most {
 		extents := c.Chunk(id, n)
+		// The row is missing, or ends before the position. Either is the end of the manifest.
 		if len(extents) <= skip {
 			break
 		}

@@ -96,6 +96,7 @@ func (c *State) RemoveQuota(e core.Entry, remove *messages.RemoveQuota) *message
 
 // forgetEmpty removes the row of a tenant without files, limit and idempotency keys.
 func (c *State) forgetEmpty(t *Tenant) {
+	// The first test only saves the comparison. Gone keeps the cached row from being written back.
 	if t.Row.Files == 0 && proto.Equal(t.Row, &messages.TenantRow{}) {
 		t.Gone = true
 		delete(c.TenantByName, t.Name)
@@ -111,6 +112,7 @@ func (c *State) Limited() []string { return slices.Sorted(maps.Keys(c.LimitedTen
 func (c *State) Raises(tenant, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64) {
 	row, _ = c.Tenant(tenant)
 	current := c.FileAt(FileKey(tenant, path))
+	// While versioning is suspended, FreedBy may be the charge of an old null version instead of the current file.
 	freed := max(c.Charged(current).Bytes, c.FreedBy(tenant, path, current).Bytes)
 	return row, quota.Charge(c.ClusterRow, fileTier, size) - freed
 }

@@ -97,6 +97,7 @@ func (c *State) Account(key, before, after string) {
 		if hasRecord(is, r) || !c.Remove(r.Key(key)) || c.staysLive(r.Record) {
 			continue
 		}
+		// The record is dead once its last reference is gone. Otherwise it stays, and its erasure scheme is reviewed.
 		if !c.Has(r.Key("")) {
 			c.AddLive(r, -1)
 		} else if c.codable(key, r.Record, len(was)) { // the other references may agree now
@@ -158,6 +159,7 @@ func (c *State) recordsOf(
 			if len(found) >= max(rows, 1) {
 				return found, r.KeyIn(prefix)
 			}
+			// The row of a mark names no owner, so the record's first reference supplies one.
 			if prefix != table.PrefixReference {
 				key, _ = c.First(r.Key(""))
 			}
@@ -239,6 +241,7 @@ func (c *State) moveReferences(
 		key, _ := c.Seek(from.Key(""))
 		r, owner, ok := storage.ParseReference(key)
 		if !ok || r != from {
+			// No reference is left. Each Amend below removes one, so the same seek finds the next.
 			return &messages.CommandResult{Tier: tier}
 		}
 		row, extents := c.ownerAt(owner)

@@ -15,6 +15,9 @@ import (
 
 // This file finds the records whose scheme differs from their rule (docs/design.md "Conversion"). A change of a row or
 // a rule only queues records and manifests for a review. Expire reviews them, and marks the records.
+//
+// A record can belong to several files. The encoding rule of each one's path casts a vote for a scheme. A row's final
+// path is that of the file, or for a part the path that its upload will get, if that is known yet.
 
 const (
 	// reviewsPerEntry limits the records and manifest rows that one Expire reviews.
@@ -35,6 +38,7 @@ func OwnerKey(manifest uint64, owner string) string {
 
 // manifestIn returns the manifest of an encoded file or part row that has these records inline, or 0.
 func (c *State) manifestIn(value string, inline []storage.LiveRecord) (manifest uint64) {
+	// A row has inline extents or a manifest, never both.
 	if len(inline) == 0 {
 		c.Scratch = append(c.Scratch[:0], value...)
 		table.EachField(c.Scratch, func(number protowire.Number, varint uint64, _ []byte) {
@@ -73,6 +77,7 @@ func (c *State) queueAdded(key string, was, is []storage.LiveRecord) {
 // codable reports whether a record is coded, or may be large enough for that. Its row has this key, and so many
 // records.
 func (c *State) codable(key string, r storage.Record, records int) bool {
+	// A piece of a larger file may be coded however small it is (encoding.LargeEnough).
 	piece := records > 1 || strings.HasPrefix(key, table.PrefixManifest)
 	return c.ClusterRow.GetErasureUsed() && c.Halted == nil &&
 		(piece || c.schemeOf(r).Coded() || r.Bytes >= c.ClusterRow.GetSettings().GetErasureMinBytes())
@@ -124,11 +129,13 @@ func (c *State) QueueRow(key, value string) {
 
 // reviewPrefix starts scans over all rows whose final path may have a prefix, after the scheme for it has changed.
 func (c *State) reviewPrefix(tenant, prefix string) {
+	// ErasureUsed stays set from now on. Until it is set, no write does any work for reviews.
 	if !c.ClusterRow.ErasureUsed {
 		row := c.NextCluster()
 		row.ErasureUsed = true
 		c.SetCluster(row)
 	}
+	// The keys of staged files, releases and parts do not begin with their final paths, so all of them are scanned.
 	for _, begin := range []string{prefix, OldBegin + prefix, stagedBegin, releasedBegin} {
 		c.Reschedule(FileKey(tenant, "") + begin)
 	}
@@ -173,6 +180,7 @@ func (c *State) reviewChunk(key, next string) {
 	var v vote
 	c.poll(&v, OwnerKey(id, ""))
 	extents := c.Chunk(id, uint32(n))
+	// The review ends after the last row, or if no owner has a final path. A new owner queues the manifest again.
 	if !v.cast || extents == nil {
 		c.Remove(key)
 		return
@@ -228,6 +236,8 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 			if v.cast && asked != v.scheme {
 				asked = model.Replicated
 			}
+			// The size tells whether a small record is a piece of a large file. A file above MaxExtentBytes is larger
+			// than any record, so no further rows are decoded after one.
 			if asked.Coded() && v.fileBytes <= model.MaxExtentBytes && v.sized < maxSized {
 				v.sized++
 				v.fileBytes = max(v.fileBytes, c.FileAt(key).GetSizeBytes())
@@ -257,7 +267,8 @@ func (c *State) allowed(r storage.Record, asked model.Scheme) model.Scheme {
 	return model.Replicated
 }
 
-// schemeFor returns the scheme of a record whose rules ask for one. A small record keeps it, but does not get it.
+// schemeFor returns the scheme that a record should have after a vote. A record that is too small for erasure coding
+// stays coded if it has the requested scheme already, and otherwise gets replicas.
 func (c *State) schemeFor(e *messages.Extent, v vote) model.Scheme {
 	r := storage.RecordAt(e)
 	asked := v.scheme

@@ -25,10 +25,12 @@ func (s *SharedCharge) Encoded(c *table.State) string { return c.Encode(&s.row) 
 
 // chargeOf returns the shared charge with an id, or nil.
 func (c *State) chargeOf(id uint64) *SharedCharge {
+	// A cached charge is newer than its row. It is returned even if it has ended in this batch (Gone).
 	if s := c.Charges[id]; s != nil {
 		return s
 	}
 	prefix := table.IDKey(table.PrefixCharge, id)
+	// The key ends with the tenant, which is not known here.
 	key, value := c.Seek(prefix)
 	s := &SharedCharge{name: key}
 	if !strings.HasPrefix(key, prefix) || !c.Decode(key, value, &s.row) {
@@ -80,7 +82,9 @@ func (c *State) countShares(row, old *messages.FileRow) (freed int64) {
 	if id := row.GetSharedCharge(); id != 0 {
 		s := c.chargeOf(id)
 		c.changeCharge(id, s).Rows++
-		if s != nil && s.Gone { // a link keeps the file that it has just replaced
+		// The charge has just ended, and a link now stores the replaced file again to keep it as a conflict. The charge
+		// returns, and its bytes count again.
+		if s != nil && s.Gone {
 			s.Gone = false
 			freed = -s.row.Bytes
 		}
@@ -120,6 +124,7 @@ func (c *State) JoinCharge(tenant string, row *messages.FileRow, id uint64, free
 	row.SharedCharge = id
 	row.ChargedBytes = 0
 	row.ChargedMetaBytes = 0
+	// The first row pays for content and metadata through the shared charge. Further ones pay only for large metadata.
 	if !first {
 		row.ChargedMetaBytes = uint64(quota.ChargeSharedMeta(row.Meta))
 		own = quota.Charged(row)

@@ -31,6 +31,7 @@ func (c *State) CheckStagingOpen(tenant, path string) *messages.CommandResult {
 	case messages.StagingRow_SEALED:
 		return refusal.New(model.ReasonStagingSealed, "directory", area)
 	}
+	// An area that never existed gets this refusal, too: the row of an ended one is removed with its last file.
 	return refusal.New(model.ReasonStagingEnded, "directory", area)
 }
 
@@ -40,6 +41,7 @@ func (c *State) RenewStaging(tenant, path string, atMs uint64) {
 	if area == "" {
 		return
 	}
+	// The time only moves forward. A caller may pass that of an older write, which must not hasten the expiry.
 	if row := c.Staging(tenant, area); row != nil && row.ActiveMs < atMs {
 		row.ActiveMs = atMs
 		table.Stagings.Put(c, StagingName(tenant, area), row)

@@ -58,6 +58,7 @@ func (c *State) ReadClock(e core.Entry, tenant string, clock *messages.VersionCl
 	now := e.Cmd.ProposedUnixMs * 1000
 	stamp := StampOf(era, now)
 	last := max(clock.NewestStamp, clock.Span.GetLast())
+	// This is the tenant's first reading.
 	if clock.Span == nil {
 		last = max(last, stamp)
 		clock.Span = &Span{First: last}
@@ -66,7 +67,9 @@ func (c *State) ReadClock(e core.Entry, tenant string, clock *messages.VersionCl
 		stamp = StampOf(era+1, now)
 		clock.EraStarts = append(clock.EraStarts, stamp)
 	}
+	// After a small step back, or once all eras are used, the stamps stand still until the time has caught up.
 	stamp = max(stamp, last)
+	// A span is a period in which one master's clock ran without a step. A step forward looks like a long silence.
 	if EraOf(stamp) > era || stamp > last+MaxSilence || e.Cmd.GetMasterStarted() != nil {
 		c.addSpan(tenant, &Span{First: clock.Span.First, Last: last})
 		clock.Span.First = stamp

@@ -45,6 +45,7 @@ func (c *State) Survey(rows int) (done, ok bool) {
 	}
 	s.moved = c.AppliedIndex
 	for _, prefix := range chargedTables {
+		// If s.at is in a later table, this one is complete. Otherwise the survey enters or continues it.
 		s.at = max(s.at, prefix)
 		if strings.HasPrefix(s.at, prefix) && !s.read(c, prefix, &rows) {
 			return false, c.Halted == nil
@@ -142,6 +143,8 @@ func (c *State) Surveyed(key, before, after string) {
 
 // count adds a row of chargedTables to the sums, or subtracts it.
 func (s *Survey) count(c *State, key, value string, sign int64) {
+	// Only a shared charge has its tenant at the end of its key, after the id. All table prefixes have the same length,
+	// so PrefixFile below stands for any of them.
 	if charge := (&messages.SharedChargeRow{}); strings.HasPrefix(key, table.PrefixCharge) &&
 		c.Decode(key, value, charge) {
 		Sum(s.sums, key[len(table.IDKey(table.PrefixCharge, 0)):]).UsedBytes += sign * charge.Bytes

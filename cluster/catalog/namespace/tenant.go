@@ -62,6 +62,7 @@ func (c *State) TenantOf(name string) *Tenant {
 func (c *State) Charge(name string, row, old *messages.FileRow) {
 	cached := c.TenantOf(name)
 	t := cached.Row
+	// quota.Charged omits a charge that rows share. countShares returns its bytes when the last of them is removed.
 	t.UsedBytes += quota.Charged(row).Bytes - quota.Charged(old).Bytes - c.countShares(row, old)
 	if row != nil {
 		t.Files++

@@ -35,8 +35,10 @@ func (c *State) CheckAttributes(e core.Entry, file *messages.FileAttributes) *me
 	path := file.GetPath()
 	if file.GetLinkStamp() != nil && model.CheckStoredPath(path) == nil {
 		// A link may write into a release, which CheckName rejects. So check the plain path that the file stands for.
-		path = release.UserPath(path) // receiveReleaseFile decides
+		// The link's own rule (receiveReleaseFile) decides whether the release may get this file.
+		path = release.UserPath(path)
 	}
+	// CheckName rejects every path within a release. The one local write that is allowed there is a refill.
 	if refused := c.CheckName(file.GetTenant(), path); refused != nil && !c.refills(e, file) {
 		return refused
 	}
@@ -115,7 +117,8 @@ func (c *State) CheckRequestedTier(tenant string, asked uint32) *messages.Comman
 }
 
 // refills reports whether a write only gives a file of a release another copy of its content, in its tier. A node that
-// replays lost changes does that if compaction had moved the content. No request of a client has this condition there.
+// replays lost changes does that if compaction had moved the content. It sets the condition SameContent, which no
+// request of a client has for a path within a release.
 func (c *State) refills(e core.Entry, file *messages.FileAttributes) bool {
 	if place, _ := release.Parse(file.GetPath()); place.Kind != release.KindFile || e.Cmd.GetComposeFile() != nil {
 		return false

@@ -73,6 +73,8 @@ func (t Table) Change(e core.Entry, m *messages.ChangeAccess) *result {
 			if refused := step.do(row); refused != nil {
 				return refused
 			}
+			// The deletion of a principal also drops its credentials, so a short command can be a large change. The
+			// limit has room for one principal with all of them.
 			if t.c.Exhausted() || len(p.dropped) > MaxCredentials+access.MaxChangeRows {
 				return refusal.New("access_change_large")
 			}
@@ -88,6 +90,7 @@ func (t Table) Change(e core.Entry, m *messages.ChangeAccess) *result {
 			p.totals.RestrictedAt = e.Index
 		}
 	}
+	// A row of revocations takes access away when it is added, not when it is dropped.
 	if slices.ContainsFunc(m.Put, func(row *messages.AccessRow) bool { return row.GetRevocations() != nil }) {
 		p.totals.RestrictedAt = e.Index
 	}
@@ -107,6 +110,8 @@ func (p *plan) kept(key string) *messages.AccessRow {
 	return table.Access.Get(p.c, key)
 }
 
+// unchanged reports whether a stored row is still the one that the proposer has read. SuspendAll counts as a change, so
+// a command that was prepared before it cannot resume a credential by accident.
 func (p *plan) unchanged(stored, read *messages.AccessRow) bool {
 	return stored != nil && stored.Id == read.Id &&
 		access.Effective(stored, p.totals.SuspendedBelow).Version == read.Version
@@ -129,6 +134,7 @@ func (p *plan) drop(key string, stored *messages.AccessRow) {
 func (p *plan) delete(row *messages.AccessRow) *result {
 	key := access.RowKey(row)
 	stored := table.Access.Get(p.c, key)
+	// Another id means that the row was deleted and its name used again. Unlike put, this ignores the version.
 	if stored == nil || stored.Id != row.Id {
 		return refuse("access_missing", row)
 	}
@@ -148,13 +154,16 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 	if field := access.BadField(given); field != "" {
 		return refusal.BadField(field)
 	}
+	// A sealing key is stored encrypted by a version of a keyring key, which must not be retired. Other rows name none.
 	if v := keys.Find(p.c.ClusterRow.Keys, model.KeyID(given.GetSealingKey().GetKeyringKey())); v.GetRetiredAt() != 0 {
 		return refusal.New("key_retired", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
 	}
 	key := access.RowKey(given)
 	row := proto.CloneOf(given)
 	old := p.kept(key)
-	row.Version = 1 // commit sets the version
+	// commit sets the real version. This placeholder makes the field count toward the row's charged size, as it will
+	// when the stored row is dropped.
+	row.Version = 1
 	row.CreatedUnixMs = e.Cmd.ProposedUnixMs
 	row.RemoveAtMs = 0
 	if e.Cmd.GetRestore() != nil {
@@ -174,6 +183,7 @@ func (p *plan) put(e core.Entry, given *messages.AccessRow) *result {
 	// Only tokens, keys and join tokens are removed after their expiry. That time is on the expiry clock, so a wall
 	// clock that jumps ahead later removes nothing.
 	case row.ExpiresUnixMs == 0 || (access.OwnerKey(row) == "" && row.GetJoinToken() == nil):
+	// The expiry is unchanged, so it is not converted again with a wall clock that may be wrong now.
 	case row.ExpiresUnixMs == old.GetExpiresUnixMs():
 		row.RemoveAtMs = old.RemoveAtMs
 	default:
@@ -209,6 +219,7 @@ func (p *plan) check() *result {
 	for _, key := range slices.Sorted(maps.Keys(p.added)) {
 		row := p.added[key]
 		for _, unique := range uniqueKeys(row) {
+			// An id, a token hash or an access key is free if the plan drops or replaces the row that has it.
 			if holder, found := p.c.Value(unique); taken[unique] || (found && p.dropped[holder] == nil) {
 				return refuse("access_not_unique", row)
 			}
@@ -223,7 +234,8 @@ func (p *plan) check() *result {
 	if p.c.Exhausted() { // the plan or its checks may be incomplete
 		return refusal.New("access_change_large")
 	}
-	if p.c.NoRoom && p.charges[ofTenants].rows > 0 { // an operator may need a credential to add capacity
+	// Full disks reject only more rows of tenants. An operator may need a credential of the cluster to add capacity.
+	if p.c.NoRoom && p.charges[ofTenants].rows > 0 {
 		return refusal.New("no_room")
 	}
 	for _, account := range slices.Sorted(maps.Keys(p.charges)) {

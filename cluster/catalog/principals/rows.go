@@ -123,6 +123,7 @@ func (t Table) nextVersion(totals *messages.AccessTotals) uint64 {
 // SuspendAll suspends all credentials and issuers, in constant time. It changes no row: readers treat those with a
 // version below SuspendedBelow as suspended (access.Effective).
 func (t Table) SuspendAll() {
+	// A table that has never had a row has nothing to suspend.
 	if totals := t.Totals(); totals.Version > 0 {
 		totals.SuspendedBelow = t.nextVersion(totals)
 		table.AccessTotals.Put(t.c, totalsName, totals)
@@ -155,6 +156,8 @@ func (t Table) Page(after uint64) *messages.AccessPage {
 	})
 	size := 0
 	for i, value := range values {
+		// The scan has read one change more than fits, to learn that the page is not the last. Through then names the
+		// last version on the page instead of the newest one.
 		if i == pageChanges || size >= pageBytes {
 			page.Through, _ = table.ParseHex(keys[i-1][len(byVersion):], 16)
 			break
@@ -173,6 +176,7 @@ func (t Table) Page(after uint64) *messages.AccessPage {
 // NextDue returns the key of a credential that expired long ago, or "".
 func (t Table) NextDue() string {
 	key, name := t.c.First(byRemoval)
+	// The key has the time of removal as 16 hex digits, so the first one is the earliest. It is empty if there is none.
 	if len(key) < len(byRemoval)+16 {
 		return ""
 	}
