@@ -97,6 +97,7 @@ func storeOf(a *activation) string { return release.FilesDir(a.Release.Directory
 
 // activate begins or continues a PUBLISH or an ACTIVATE.
 func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
+	// Continued keeps only the fields that all steps of one request share, so a further step equals the stored request.
 	request := release.Continued(m, "")
 	publishes := m.Action == messages.ChangeRelease_PUBLISH
 	if a := c.Activation(m.Tenant, m.Directory); proto.Equal(a.GetRequest(), request) {
@@ -117,6 +118,7 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 		return refusal.New(model.ReasonActivationEnded, "release", m.Name)
 	}
 	a := &activation{Request: request, Release: known}
+	// AdmitActivation also sets the kind. Its refusal, in the read-only target of a link, precedes an unknown ref.
 	if refused := cmp.Or(c.Linker.AdmitActivation(a), unknown); refused != nil {
 		return refused
 	}
@@ -164,6 +166,8 @@ func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
 	if c.NoRoom && a.Pass == messages.ActivationRow_COPY { // later passes are visible, and must finish
 		return c.save(e, a, refusal.New("no_room"))
 	}
+	// Every step reads the deletions of a commit again. They do not count toward its share, or a long list would end
+	// each step before it has visited a file.
 	before := c.Work().Bytes
 	deleted := c.deletionsOf(a)
 	read := c.Work().Bytes - before

@@ -65,6 +65,7 @@ func (c *State) checkAddress(tenant string, a release.Address) *messages.Command
 // checkFirstRelease rejects the first release of a directory if one of the addresses that this reserves has files. A
 // mirrored directory reserves all of them.
 func (c *State) checkFirstRelease(tenant, dir string, mirrored bool) *messages.CommandResult {
+	// The origin is set by the first release and stays after the last is gone, so these addresses are reserved already.
 	if !c.Since(model.Version02) || c.Origin(tenant, dir) != messages.Origin_ORIGIN_NONE {
 		return nil
 	}
@@ -127,11 +128,13 @@ func refOfBinding(saved string) (string, bool) {
 			return ref, true
 		}
 	}
+	// Ids, names and tags are stored as they are. The other internal refs begin with "/", such as originRef.
 	return saved, !strings.HasPrefix(saved, "/")
 }
 
 // CheckSavedBinding rejects a binding from a backup that would hide files.
 func (c *State) CheckSavedBinding(tenant, dir string, b *messages.BackupBinding) *messages.CommandResult {
+	// Such a path has no addresses. Bindings also exist for "/", and for the files of a mirrored commit.
 	if model.CheckReleaseDirectory(dir) != nil {
 		return nil
 	}
@@ -156,6 +159,8 @@ func MoveBinding(b *messages.BackupBinding, from, to string) bool {
 	switch {
 	case !reserves:
 		return b.Ref == originRef
+	// The binding of a full id or an upstream commit is kept as it is, unless one directory contains the other:
+	// CheckBindings rejects an id that an inner or outer directory has had.
 	case model.IsReleaseID(ref) && ref == b.Ref:
 		return !release.Overlap(from, to) // it would keep its release out of the old directory
 	}

@@ -54,6 +54,8 @@ func (c *State) bind(tenant string, r *messages.Release) {
 	c.bindOrigin(tenant, r)
 	for _, ref := range append([]string{r.Id, r.Name}, r.Tags...) {
 		old := c.Binding(tenant, r.Directory, ref)
+		// Name tells a name or a tag from the id of a local release; both can be 40 hex digits. The first binding
+		// decides.
 		row := &messages.BindingRow{Name: (ref != r.Id && old == nil) || old.GetName(), Keys: old.GetKeys()}
 		if model.IsReleaseID(ref) {
 			row.Digest = boundDigest(r, ref)
@@ -71,6 +73,7 @@ func (c *State) bind(tenant string, r *messages.Release) {
 
 // boundDigest returns the digest that the id or the upstream commit of a release means, or "" if that is not known.
 func boundDigest(r *messages.Release, ref string) string {
+	// A mirrored release that still lacks files has another digest than its upstream commit will have.
 	if ref != r.Id && r.Partial() {
 		return ""
 	}
@@ -125,6 +128,8 @@ func (c *State) CheckBindings(tenant string, r *messages.Release) *messages.Comm
 		}
 		// An empty digest is that of a mirrored commit that is not complete, and contradicts nothing.
 		switch row, digest := c.Binding(tenant, r.Directory, ref), boundDigest(r, ref); {
+		// The ref has meant another number of upstream files (0 for a local release) or other content. Or an inner or
+		// outer directory has had it, through which the same paths can be read.
 		case row != nil && row.UpstreamFiles != r.UpstreamFiles,
 			row.GetDigest() != "" && digest != "" && row.Digest != digest,
 			c.boundAbove(tenant, r.Directory, ref), c.boundBelow(tenant, r.Directory, ref):
@@ -158,6 +163,8 @@ func (c *State) checkReuse(m *messages.ChangeRelease, ref string, isBranch bool)
 		return c.Binding(m.Tenant, dir, ref) != nil || c.boundAbove(m.Tenant, dir, ref) ||
 			(dir == m.Directory && c.boundBelow(m.Tenant, dir, ref))
 	}
+	// Besides its own binding, a ref is used if it has been a branch, or if it is a prefix of an id that a directory
+	// with the same paths has had.
 	used := bound(ref)
 	switch {
 	case used:
@@ -191,10 +198,12 @@ func (c *State) checkImport(m *messages.ChangeRelease) *messages.CommandResult {
 	switch {
 	case !model.IsReleaseID(m.Name) || m.ByMirror:
 		return nil
+	// The sender may not delete the releases of this directory, which an import requires.
 	case m.Undeletable == m.Directory:
 		return refusal.New("not_an_import", "release", m.Name)
 	case m.ByAdmin || c.boundNear(m.Tenant, m.Directory, m.Name): // CheckBindings decides
 		return nil
+	// A takeover or a recovery raises the generation, and a restore sets the version offset.
 	case c.ClusterRow.Generation > 1 || c.ClusterRow.VersionOffset > 0 || c.Binding(m.Tenant, "/", linkedRef) != nil:
 		return refusal.New("import_needs_admin", "release", m.Name)
 	}
@@ -212,6 +221,7 @@ func (c *State) completions(tenant, short string, accept func(dir string) bool) 
 		} else if accept(dir) && c.Decode(prefix+rest, value, row) && row.UpstreamFiles == 0 {
 			ids = append(ids, id)
 		}
+		// Two suffice to show that the prefix is ambiguous.
 		return len(ids) < 2
 	})
 	return ids
@@ -219,6 +229,7 @@ func (c *State) completions(tenant, short string, accept func(dir string) bool) 
 
 // boundNear reports whether dir, or an inner or outer directory, has had a ref.
 func (c *State) boundNear(tenant, dir, ref string) bool {
+	// The first seek rules out a ref that no directory has had. The second is for a prefix, and so covers inner ones.
 	return c.Has(table.Bindings.Prefix+bindingName(tenant, "", ref)) &&
 		(c.Has(table.Bindings.Prefix+bindingName(tenant, dir, ref)) || c.boundAbove(tenant, dir, ref))
 }

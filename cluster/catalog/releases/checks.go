@@ -28,6 +28,7 @@ func (c *State) checkFile(
 	publishes := m.Action == messages.ChangeRelease_PUBLISH
 	inherited := c.inherited(a, f)
 	switch {
+	// The files of an existing release have passed these checks when it was published.
 	case !publishes:
 	case f.Row.Version > a.Began:
 		return sourceChanged(a)
@@ -37,11 +38,13 @@ func (c *State) checkFile(
 		path = "a file that the commit keeps"
 	case len(storeOf(a))+len(f.Path) > model.MaxStoredPathBytes:
 		return refusal.New("long_path", "path", path)
+	// The file's plain path would be the address of a staging area.
 	case model.StagingOf(m.Directory+f.Path) != "":
 		return refusal.New("bad_path")
 	case f.Row.NeedsCustomerKey():
 		return refusal.New("customer_key", "path", path)
 	// A higher tier number is less durable. An empty file has no content to lose.
+	// A restored release keeps the tiers that its files had in the backup.
 	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0 && m.Restored == nil:
 		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
 			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))
@@ -52,6 +55,7 @@ func (c *State) checkFile(
 			return refused
 		}
 	}
+	// Without a faulty volume all content is readable, so no manifest is read. A scan that had paused ends, too.
 	if !c.AnyVolumeFaulty() {
 		a.Chunk = 0
 	} else if c.anyExtent(a, f, c.ExtentUnreadable, pause) {
@@ -68,6 +72,7 @@ func (c *State) checkFile(
 	if refused := c.checkFileBinding(a, f); refused != nil {
 		return refused
 	}
+	// Reserve quota for the plain file. PlanPath is false if a link keeps a newer change of that path instead.
 	if p := c.planFile(a, f); !m.Inactive && c.Linker.PlanPath(a, &p) {
 		AddNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, p))
 	}
@@ -79,6 +84,7 @@ func (c *State) checkFile(
 		a.Uncopied += versionHash(f)
 		AddNeeded(a, quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1})
 	}
+	// CLEAR will remove the staged file. That frees a row, or adds a delete marker if its directory has versioning.
 	if m.From != "" && !inherited {
 		a.NeededFiles += c.RowsToRemove(m.Tenant, path, f.Row)
 	}
@@ -105,6 +111,7 @@ func AddNeeded(a *activation, more quota.Usage) {
 func (c *State) anyExtent(
 	a *activation, f *messages.ListedFile, bad func(*messages.Extent) bool, pause func() bool,
 ) bool {
+	// A position in a manifest is valid only for the file at which the pass has paused.
 	if f.Path != a.Cursor || f.Row.Manifest == 0 {
 		a.Chunk = 0
 	}
@@ -127,6 +134,8 @@ func (c *State) anyExtent(
 func (c *State) unavailable(x *messages.Extent) bool {
 	v := c.VolumeByID[x.Volume].Row
 	copies := replication.AvailabilityOf(v, c.ReadState)
+	// copies.Lost is also true if only another range of the volume is lost. With such ranges, ExtentUnreadable decides
+	// for this extent. Without them, it means that too few intact members are left.
 	return copies.Stranded || (copies.Lost && len(v.Lost) == 0) || c.ExtentUnreadable(x)
 }
 
@@ -151,6 +160,7 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 	if a.Release.Files == 0 {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", sourceOf(a))
 	}
+	// The id covers the digest of all files, so it is known only now.
 	a.Release.Id = release.ID(a.Release)
 	unexpected := checkExpected(m, a.Release)
 	notCurrent := c.checkCurrent(m)
@@ -160,6 +170,7 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 		return refused
 	}
 	a.NeededFiles += 2 // the record and the key row
+	// The first release also adds the row of its directory.
 	if !c.Exists(DirKey(m.Tenant, m.Directory)) {
 		a.NeededFiles++
 	}
@@ -187,6 +198,7 @@ func firstImport(a *activation) bool {
 
 // countFile accounts for a plain file that will be deleted.
 func (c *State) countFile(e core.Entry, a *activation, f *messages.ListedFile) {
+	// A growing mirrored release inherits this file, so it stays.
 	if grows(a) && c.fileIn(a, baseOf(a), f) != nil {
 		return
 	}
@@ -225,6 +237,7 @@ func (c *State) mayPause(e core.Entry, a *activation) bool {
 
 // peakRows returns how many rows an activation may add before it removes those that the release lacks.
 func (c *State) peakRows(a *activation) int64 {
+	// The record, the key row and the row of the directory.
 	const records = 3
 	if m := a.Request; m.From != "" && c.RuleFor(m.Tenant, m.From) != nil { // the source keeps versions and markers
 		return 3*int64(a.Release.Files) + records
@@ -237,10 +250,13 @@ func (c *State) compareFile(a *activation, f *messages.ListedFile, pause func() 
 	m := a.Request
 	stored := &messages.ListedFile{Path: f.Path, Row: c.fileIn(a, release.FilesDir(m.Directory, a.Repeats), f)}
 	switch {
+	// Size and CRC are equal, which proves nothing, so the sender must add the hash. No node can compute that of a file
+	// with a customer's key, so the next case rejects it.
 	case !messages.Differ(stored.Row, f.Row) && len(f.Row.SHA256()) == 0 && !f.Row.NeedsCustomerKey():
 		return refusal.New(model.ReasonUnhashed, "directory", sourceOf(a))
 	case messages.Differ(stored.Row, f.Row) || !bytes.Equal(stored.Row.SHA256(), f.Row.SHA256()):
 		return refusal.New(model.ReasonReleaseExists, "release", m.Name)
+	// The repeat discards no content: it has no staged files, or this one shares the release's records.
 	case m.From == "" || sameRecords(stored.Row, f.Row):
 		a.Chunk = 0
 	case c.anyExtent(a, stored, c.unavailable, pause): // the staged file may be the only good copy

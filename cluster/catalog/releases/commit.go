@@ -32,10 +32,12 @@ func (c *State) beginCommit(a *activation, deleted release.Deletions) *messages.
 		return refusal.New(model.ReasonNestedReleases, "directory", m.Directory)
 	}
 	a.Base = c.head(m).GetKey()
+	// The first commit of a directory needs no base, but a commit cannot create a branch.
 	if a.Base == "" && m.Branch != "" {
 		return noRelease(m.Directory, "on the branch "+m.Branch)
 	}
 	for _, path := range deleted {
+		// A deletion names one file, or with a final slash all files of a folder. Has searches for a prefix.
 		exists := c.Exists
 		if strings.HasSuffix(path, "/") {
 			exists = c.Has
@@ -101,6 +103,8 @@ func (c *State) checkFolders(a *activation, f *messages.ListedFile, deleted rele
 	for end := strings.LastIndexByte(f.Path, '/'); end > 0; end = strings.LastIndexByte(f.Path[:end], '/') {
 		folder := f.Path[:end]
 		inBase := c.Exists(namespace.FileKey(a.Request.Tenant, baseOf(a)+folder)) && !deleted.Cover(folder)
+		// A staged file at the folder's path always conflicts. A file of the base conflicts only with a staged file
+		// below.
 		if c.inSource(a, folder) || (inBase && !c.inherited(a, f)) {
 			return refusal.New(model.ReasonPathConflict, "path", folder)
 		}
@@ -111,6 +115,7 @@ func (c *State) checkFolders(a *activation, f *messages.ListedFile, deleted rele
 // checkPublished rejects a plain file that a commit would delete or revert although it does not name it. The refusal
 // has the path only as a detail, because the client may lack the right to list the directory.
 func (c *State) checkPublished(a *activation, f *messages.ListedFile) *messages.CommandResult {
+	// The commit names a file that it has staged. It leaves alone one that was written after it began.
 	if c.inSource(a, f.Path) || f.Row.VersionID() > a.Began {
 		return nil
 	}

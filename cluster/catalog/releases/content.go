@@ -80,6 +80,7 @@ func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
 	if f.Unchanged {
 		return quota.Usage{}
 	}
+	// The content is charged to the release already, so the plain file costs only a row and its large metadata.
 	freed := c.FreedBy(tenant, dir+f.Path, f.Plain)
 	return quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1 - freed.Files}
 }
@@ -109,6 +110,7 @@ func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f P
 		c.RemoveFile(e, tenant, r.Directory+f.Path, f.Plain)
 		return
 	}
+	// If the release's row still has its own charge, that becomes a shared one, which the plain file can join.
 	if c.ShareCharge(e, tenant, f.Row) {
 		c.Amend(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Key)+f.Path), f.Row)
 	}
@@ -143,5 +145,6 @@ func (c *State) RowsToRemove(tenant, path string, row *messages.FileRow) int64 {
 	if c.RuleFor(tenant, path) == nil {
 		return -1
 	}
+	// Versioning keeps the file and adds a delete marker. While it is suspended, the marker displaces the null version.
 	return 1 - c.FreedBy(tenant, path, row).Files
 }

@@ -37,13 +37,16 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	to := c.ForecastFor(m.Tenant, m.To, e.Linked)
 	more := quota.Usage{}
 	work := table.Work{}
+	// If the target is empty, the lookup of each target path is saved.
 	merges := c.Has(namespace.FileKey(m.Tenant, m.To))
 	for i, f := range files {
 		moves[i] = &messages.MoveFile{Tenant: m.Tenant, From: m.From + f.Path, To: m.To + f.Path}
 		if len(moves[i].To) > model.MaxStoredPathBytes {
 			return refusal.New("long_path", "path", moves[i].From)
 		}
-		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) { // it could even be within the source
+		// The relative path would lead the file into a staging area other than that of the target. That area could even
+		// lie within the source.
+		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) {
 			if closed := c.CheckStagingOpen(m.Tenant, moves[i].To); closed != nil {
 				return closed
 			}
@@ -68,11 +71,13 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	for i, f := range files {
 		c.Relocate(e, admitted[i], moves[i], f.Row, targets[i])
 	}
+	// This does nothing unless the source is a staging area. The result's id is the number of files without markers.
 	c.EndStaging(e, m.Tenant, m.From)
 	return &messages.CommandResult{Version: e.Index, Id: uint64(len(source.Files))}
 }
 
 func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.ListedFile) *messages.CommandResult {
+	// The directory, or one below it, has files of a release. A release's id covers its directory, so it cannot move.
 	if c.Has(namespace.FileKey(m.Tenant, release.Below(m.From))) {
 		return refusal.New(model.ReasonHasReleases, "directory", m.From)
 	}

@@ -16,6 +16,12 @@
 // client stops, the master's Expire command continues it. ActivationRow.Began is the version of its first entry, so a
 // file with a greater version was written after it began. Its needed bytes and files are reserved in the quota.
 //
+// The request's From is the staging directory whose files a publish takes. Without one, it publishes the plain files in
+// place. An inactive publish changes neither the plain files nor the current release. A commit inherits the files that
+// From lacks from a base release. An activation's kind is UNLINKED for a client's request, LINKED for one in a linked
+// directory, RECEIVED for a release that the other cluster has offered, and FOUND for an existing release to which a
+// link's walk must give stamps. A stamp orders the changes of a path in both clusters.
+//
 // Undeletable is the deepest directory, at or above that of a command, whose releases the sender may not delete. A
 // shorter one therefore means more rights, and "" means all.
 //

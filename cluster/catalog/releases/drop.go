@@ -14,12 +14,15 @@ import (
 // Files that an activation needs stay, unless it is a received one that can still be cancelled.
 func (c *State) DropReleaseFiles(tenant string, r *messages.Release) {
 	a := c.Activation(tenant, r.Directory)
+	// An activation with the action DELETE carries out a deletion from a link, and is not in the way. Committed means
+	// that an activation has begun its visible changes, and must finish.
 	if a != nil && a.Release.Key == r.Key && a.Request.Action != messages.ChangeRelease_DELETE {
 		if a.Kind != messages.ActivationRow_RECEIVED || Committed(a) {
 			return
 		}
 		c.removeActivation(a)
 	}
+	// dropFiles always removes a page, so without budget the release is only queued for Expire.
 	if stored := release.FilesDir(r.Directory, r.Key); !c.Exhausted() {
 		c.dropFiles(tenant, stored, "", c.Exhausted)
 	} else if c.Has(namespace.FileKey(tenant, stored)) {

@@ -30,6 +30,7 @@ type observedName struct {
 // observe must precede a change of what a name means.
 func (c *State) observe(e core.Entry, tenant, dir string, kind messages.AuditEffect_Kind, name string) {
 	o := &c.observed
+	// An audit row has one directory and one author. If either changes within an entry, the row so far is completed.
 	if row := o.row; row == nil || row.Tenant != tenant || row.Directory != dir || row.ByRule != e.ByRule ||
 		!proto.Equal(row.Author, e.Author) {
 		c.RecordObserved()
@@ -46,6 +47,8 @@ func (c *State) observe(e core.Entry, tenant, dir string, kind messages.AuditEff
 // observeRecord must precede the replacement of a record. Either record may be nil.
 func (c *State) observeRecord(e core.Entry, tenant, dir string, old, r *messages.Release) {
 	name := cmp.Or(r, old).Name
+	// The keys differ if the name gets its first release, loses it, or passes to another. That may also change main,
+	// which means the current release by its name.
 	replaced := old.GetKey() != r.GetKey()
 	if replaced {
 		c.observe(e, tenant, dir, messages.AuditEffect_PUBLISH, name)
@@ -99,6 +102,7 @@ func (c *State) RecordObserved() {
 	for _, n := range o.names {
 		before := o.before[n]
 		after := c.meaning(o.row.Tenant, o.row.Directory, n)
+		// The name means the same release as before, or still none.
 		if before.GetKey() == after.GetKey() {
 			continue
 		}

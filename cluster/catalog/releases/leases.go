@@ -21,6 +21,8 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 	}
 	row := c.KeyRow(m.Tenant, r.Directory, r.Key)
 	res := &messages.CommandResult{}
+	// Without an id the command takes a new lease. A renewal removes the old one and adds it again. Expired leases are
+	// removed on the way.
 	id := cmp.Or(m.Lease, e.UniqueID())
 	row.Leases = slices.DeleteFunc(row.Leases, func(l *messages.ReleaseLease) bool {
 		return l.Id == id || c.Due(l.EndsMs)
@@ -28,6 +30,7 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 	if !ending {
 		ends := c.Clock.RunningMs + 1000*uint64(m.LeaseSeconds)
 		if r.Deleted {
+			// Renewals cannot keep the files of a deleted release forever.
 			ends = min(ends, row.DeletedMs+1000*model.MaxDeletedSeconds)
 		}
 		res.Id = id

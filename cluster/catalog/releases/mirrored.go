@@ -36,6 +36,7 @@ func (c *State) bindOrigin(tenant string, r *messages.Release) {
 // checkOrigin keeps the mirror out of local directories, and the names, tags and branches of clients out of mirrored
 // ones. Clients can still activate and delete there.
 func (c *State) checkOrigin(m *messages.ChangeRelease) *messages.CommandResult {
+	// names is true if the command creates a ref. A STAGE with a name announces a publish, and is checked like one.
 	names := m.Action == messages.ChangeRelease_PUBLISH || m.Action == messages.ChangeRelease_TAG ||
 		(m.Action == messages.ChangeRelease_STAGE && m.Name != "") || len(m.Tags) > 0
 	if !names {
@@ -44,12 +45,14 @@ func (c *State) checkOrigin(m *messages.ChangeRelease) *messages.CommandResult {
 	switch origin := c.Origin(m.Tenant, m.Directory); {
 	case m.ByMirror && origin == messages.Origin_ORIGIN_LOCAL:
 		return refusal.New("not_mirrored", "directory", m.Directory)
-	// Upstream tags would hide the names of outer releases.
+	// The mirror must not begin below a local directory: upstream tags would hide the names of the outer releases. That
+	// is checked only in the first step of a publish.
 	case m.ByMirror && origin != messages.Origin_ORIGIN_MIRROR && m.Continues == "":
 		return c.checkOutside(m, messages.Origin_ORIGIN_LOCAL, "not_mirrored")
 	case m.ByMirror || origin == messages.Origin_ORIGIN_LOCAL:
 		return nil
-	// Taking an unused name hides the upstream's repository, so it needs the right to delete.
+	// AllowListed means that the sender's node may mirror this directory. A client cannot publish there once it is
+	// mirrored. Before that, a local release hides the upstream's repository, so the client needs the right to delete.
 	case m.AllowListed && (origin == messages.Origin_ORIGIN_MIRROR || m.Undeletable == m.Directory):
 		return refusal.New("mirrored", "directory", m.Directory)
 	}
@@ -62,6 +65,7 @@ func (c *State) checkOutside(
 ) *messages.CommandResult {
 	for end := range len(m.Directory) {
 		dir := m.Directory[:end+1]
+		// The origin outlives the releases. The directory's row exists only while it has one.
 		if dir[end] == '/' && c.Origin(m.Tenant, dir) == origin && c.Exists(DirKey(m.Tenant, dir)) {
 			return refusal.New(reason, "directory", dir)
 		}

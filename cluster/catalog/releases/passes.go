@@ -85,6 +85,7 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 			return nil
 		}}
 	}
+	// This precedes skipsPass, because the files of a mirrored release get their bindings even if it is inactive.
 	if a.Pass == messages.ActivationRow_WRITE && a.Release.Mirrored() {
 		return over(storeOf(a), c.writeMirrored)
 	}
@@ -107,6 +108,8 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 	case messages.ActivationRow_COUNT:
 		if !InPlace(a) {
 			return Pass{Dir: a.Request.Directory, Visit: func(f *messages.ListedFile) *messages.CommandResult {
+				// The import would replace or delete a plain file that may be in no release. Later writes stay in any
+				// case.
 				if firstImport(a) && f.Row.VersionID() <= a.Began {
 					return refusal.New("import_over_files", "directory", a.Request.Directory)
 				}
@@ -128,6 +131,7 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 	case messages.ActivationRow_PRUNE:
 		return over(a.Request.Directory, c.pruneFile)
 	}
+	// SURVEY, RESCUE, FORGET, and the COUNT of a publish in place remain. Only a link has work in them.
 	return c.Linker.LinkPass(e, a)
 }
 
@@ -136,6 +140,7 @@ func (c *State) passOf(e core.Entry, a *activation, deleted release.Deletions, p
 func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *messages.CommandResult {
 	m := a.Request
 	known := a.Release
+	// An ACTIVATE of the current release skips if_current, so that its retry succeeds.
 	if m.Action == messages.ChangeRelease_ACTIVATE {
 		release.SetEditor(known, m.Undeletable)
 		switch {
@@ -153,6 +158,7 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		UpstreamFiles: m.UpstreamFiles,
 		Parent:        cmp.Or(c.head(m), c.FindRelease(m.Tenant, m.Directory, model.LatestRelease)).GetId(),
 	}
+	// A restored release keeps its saved parent, which is a part of its id.
 	if r := m.Restored; r != nil {
 		a.Release.Parent = r.Parent
 		a.Release.PushedTo = r.PushedTo
@@ -170,6 +176,7 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 	if known != nil && known.Id != m.Replaces {
 		a.Pass = messages.ActivationRow_COMPARE
 		a.Repeats = known.Key
+		// ended is a refusal if the source is a staging area that is not open. Its files are then not compared.
 		if ended != nil || m.Commit { // only the staging area identifies a commit
 			return c.endCompare(e, a)
 		}
@@ -181,6 +188,7 @@ func (c *State) begin(e core.Entry, a *activation, deleted release.Deletions) *m
 		return refused
 	}
 	if grows(a) {
+		// A growing mirrored release inherits the files and the parent of the one that it replaces.
 		a.Base = known.Key
 		a.Release.Parent = known.Parent
 	} else if current := c.head(m); m.ByMirror && current.Mirrored() {
@@ -232,6 +240,7 @@ func (c *State) endChecks(e core.Entry, a *activation) *messages.CommandResult {
 	switch {
 	case a.Request.From != "":
 		a.Pass = messages.ActivationRow_CLEAR
+	// The plain files are the release already, and no link needs stamps on them.
 	case a.Kind == messages.ActivationRow_UNLINKED && InPlace(a):
 		return c.finish(e, a)
 	default:
@@ -264,6 +273,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 		dir = m.Directory
 		row = plain
 	}
+	// Store the row if its charge has become a shared one, or if its age may have restarted above.
 	if c.ShareCharge(e, m.Tenant, row) || m.From == "" {
 		c.Amend(namespace.FileKey(m.Tenant, dir+f.Path), row)
 	}
@@ -295,6 +305,7 @@ func (c *State) clearFile(e core.Entry, a *activation, f *messages.ListedFile) {
 func (c *State) writeFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	tenant := a.Request.Tenant
 	p := c.planFile(a, f)
+	// The write uses up what CHECK has reserved for it.
 	AddNeeded(a, quota.Usage{}.Minus(c.ChargeToWrite(tenant, a.Request.Directory, p)))
 	c.replace(e, a, p)
 }
@@ -338,6 +349,7 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 		r.Branches = known.GetBranches()
 		r.Keep = r.Keep || known.GetKeep()
 		if grows(a) {
+			// It is the same upstream commit with more files, and must not become the newest release.
 			r.CreatedUnixMs = known.CreatedUnixMs
 			r.Order = known.Order
 		}
@@ -353,13 +365,15 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	} else if a.Kind == messages.ActivationRow_UNLINKED {
 		r = known // its keep may have changed between the steps
 	}
+	// An ACTIVATE changes the record only to add tags, or to note the rights of its sender, which a link's peer checks.
 	if created || len(a.Request.Tags) > 0 || r.EditorUndeletable != known.EditorUndeletable {
 		for _, tag := range a.Request.Tags {
 			release.SetAuthor(r, tag, a.Request.Undeletable)
 		}
 		c.takeRefs(e, a)
 		r.Tags = withTags(r.Tags, a.Request.Tags)
-		c.StoreRecord(e, tenant, r) // keeps the stamp of a replaced record, from which a link derives the next one
+		// This keeps the link stamp of a replaced record, from which a link derives the next one.
+		c.StoreRecord(e, tenant, r)
 	}
 	// StoreRecord has overwritten the record of the replaced release.
 	if created && known != nil {

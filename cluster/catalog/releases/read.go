@@ -51,6 +51,7 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 		return nil, refused.Err("find release")
 	}
 	c.hideLostRefs(tenant, r.Directory, r)
+	// ForwardSince is the log index at which a current release was last withdrawn, for example by a rollback.
 	if m.Ref == model.LatestRelease {
 		r.ForwardSince = c.DirRow(tenant, r.Directory).GetForwardSince()
 	}
@@ -79,6 +80,7 @@ func (c *State) ReleasesPage(tenant string, m *messages.ReleasesQuery) *messages
 		c.hideLostRefs(tenant, m.Directory, r)
 	}
 	a := c.Activation(tenant, m.Directory)
+	// A publish has begun its visible changes and will finish, but its record is not in this list yet.
 	reply.Publishing = Committed(a) && a.Request.Action == messages.ChangeRelease_PUBLISH
 	return reply
 }
@@ -134,6 +136,7 @@ func (c *State) ReleaseFilePage(m *messages.List) *messages.ListReply {
 	}
 	prefix := m.Prefix
 	after := ""
+	// A prefix above the directory lists the whole release. A cursor before the directory is ignored.
 	if strings.HasPrefix(r.Directory, prefix) {
 		prefix = r.Directory
 	}

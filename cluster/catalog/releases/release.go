@@ -17,7 +17,9 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	if release.CheckChange(m) != nil {
 		return refusal.BadField("release")
 	}
-	if m.ByMirror && c.Principal == "" { // resumed work counts against the first reader of the commit
+	// The mirror has resumed a fetch without a client. Its rows count against the principal that first read the commit,
+	// which holds the commit's binding.
+	if m.ByMirror && c.Principal == "" {
 		c.Principal = c.Holder(table.Bindings.Prefix + bindingName(m.Tenant, m.Directory, m.Name))
 	}
 	if refused := c.checkOrigin(m); refused != nil {
@@ -35,6 +37,7 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		}
 		return c.beginStaging(e, m)
 	case messages.ChangeRelease_DISCARD:
+		// For a DISCARD, any ExpectFiles means "only if the area is empty".
 		return c.discardStaging(e, m.Tenant, m.From, m.ExpectFiles != nil)
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
 		return c.changeLease(e, m)
@@ -97,6 +100,7 @@ func (c *State) head(m *messages.ChangeRelease) *messages.Release {
 func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult {
 	head := c.head(m)
 	expected := m.GetIfCurrent()
+	// Nil is no condition. An empty one requires that there is no such release.
 	if m.IfCurrent == nil || (expected == "" && head == nil) {
 		return nil
 	}
@@ -135,6 +139,7 @@ func (c *State) indexRecord(e core.Entry, tenant, dir string, old, r *messages.R
 	c.indexOrder(tenant, dir, old, r)
 	row := cmp.Or(c.DirRow(tenant, dir),
 		&messages.ReleaseDirectoryRow{Version: e.Index, SinceUnixMs: e.Cmd.ProposedUnixMs})
+	// A record that replaces another of its name leaves the count as it is.
 	if old == nil {
 		row.Releases++
 	} else if r == nil {
@@ -179,6 +184,7 @@ func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) 
 	if current == r.Name {
 		current = ""
 	}
+	// This is called even if the current release stays, because it also removes the row of an emptied directory.
 	c.SetCurrent(e, tenant, r.Directory, current)
 	c.retire(e, tenant, r)
 }
@@ -190,6 +196,7 @@ func (c *State) retire(e core.Entry, tenant string, r *messages.Release) {
 	r.Tags = nil
 	r.Branches = nil
 	row := c.KeyRow(tenant, r.Directory, r.Key)
+	// The record moves into the key row, so that the release stays readable by its id while it has a lease.
 	row.Deleted = release.Record(r)
 	row.DeletedMs = c.Clock.RunningMs
 	c.SetRow(KeyRowAt(tenant, r.Directory, r.Key), row)

@@ -51,6 +51,7 @@ func (n tenantNames) HadCurrent(dir string) bool {
 
 func (n tenantNames) HasPath(r *messages.Release, path string) bool {
 	key := namespace.FileKey(n.tenant, release.FilePath(r, path))
+	// A path with a final slash matches a file of that name, and any file below it.
 	return n.c.Exists(strings.TrimSuffix(key, "/")) || (strings.HasSuffix(path, "/") && n.c.Has(key))
 }
 
@@ -79,7 +80,8 @@ func releaseOf(m release.Meaning, path, ref string) (*messages.Release, *message
 	if m.Status == release.Upstream && model.IsShortID(ref) {
 		refused.Message += "; a mirrored directory has no short ids, so use the full commit"
 	}
-	// The ref has had a meaning, or is reserved. The detail tells the caller not to fall back to plain files.
+	// The ref has had a meaning, is reserved, or is for the upstream of a mirrored directory to decide. The detail
+	// tells the caller not to fall back to plain files.
 	if m.Status != release.Unknown {
 		refused.Details[model.DetailGone] = "true"
 	}
@@ -99,6 +101,7 @@ func (c *State) directoryAbove(tenant, dir, ref string) string {
 	if !c.Since(model.Version02) {
 		return c.directoryAbove30(tenant, dir, ref)
 	}
+	// Without its final slash, dir is a path in its parent directory, so its own releases are not considered.
 	if m := c.resolvePath(tenant, strings.TrimSuffix(dir, "/"), ref); m.Live() {
 		return m.Directory
 	}
@@ -115,6 +118,7 @@ func (c *State) checkUnused(tenant, dir, ref string, yields func(*messages.Relea
 		return c.checkUnused30(tenant, dir, ref, yields)
 	}
 	m := c.resolve(tenant, dir, ref)
+	// Live also covers an ambiguous ref. That has no single release which could yield.
 	if m.Live() && (m.Release == nil || !yields(m.Release)) {
 		return refusal.New(model.ReasonTagExists, "release", ref)
 	}

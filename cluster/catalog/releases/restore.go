@@ -18,6 +18,8 @@ func RestoreArea(restore, dir, name string) string {
 
 // PublishRestored begins or continues the publish of a valid record. It changes no plain file and sets no ref.
 func (c *State) PublishRestored(e core.Entry, tenant, dir, area string, r *messages.Release) *messages.CommandResult {
+	// The expected number and digest reject a release whose files were not all restored. Only an admin can restore, and
+	// ByAdmin allows the name of an upstream commit that has no binding here (checkImport).
 	return c.activate(e, &messages.ChangeRelease{
 		Tenant: tenant, Directory: dir, Action: messages.ChangeRelease_PUBLISH, Name: r.Name, From: area,
 		Inactive: true, Keep: r.Keep, Message: r.Message, Author: r.Author, UpstreamFiles: r.UpstreamFiles,
@@ -28,6 +30,7 @@ func (c *State) PublishRestored(e core.Entry, tenant, dir, area string, r *messa
 // hadName reports whether a directory can get a name back that it has had. The checks of a new name depend on the order
 // in which nested directories have published, which a restore does not repeat.
 func (c *State) hadName(m *messages.ChangeRelease) bool {
+	// The restore brings the bindings back, too. The name must not be a tag or a branch now.
 	return c.Binding(m.Tenant, m.Directory, m.Name).GetName() && len(c.Tagged(m.Tenant, m.Directory, m.Name)) == 0 &&
 		c.CountReleases(m.Tenant, m.Directory) < model.MaxReleases
 }
@@ -68,6 +71,7 @@ func (c *State) RestoreRefs(e core.Entry, tenant string, r, saved *messages.Rele
 // RestoreKeep gives a stored release the keep mark of its saved record.
 func (c *State) RestoreKeep(e core.Entry, tenant string, r *messages.Release) {
 	r.Keep = true
+	// The empty directory records an editor who may delete all releases.
 	release.SetEditor(r, "")
 	c.StoreRecord(e, tenant, r)
 	c.Linker.NoteEditedRecord(e, tenant, r)

@@ -29,6 +29,7 @@ func OrderRows(tenant, dir string, r *messages.Release) []OrderRow {
 	if r.Keep || len(release.Refs(r)) > 0 {
 		return rows
 	}
+	// The terminator becomes the highest character, so the order is also reversed if one name is a prefix of another.
 	age := []byte(rank + "\x00")
 	for i := range age {
 		age[i] = ^age[i] & 0x7f // reverses the order of ASCII
@@ -56,6 +57,7 @@ func (c *State) Surplus(tenant, dir string, limit uint32, most int) (found []*me
 	if limit == 0 || owner.GetReleases() <= limit {
 		return nil
 	}
+	// Find the rank of the oldest among the newest `limit` releases.
 	c.Ascend(table.ReleaseOrder.Prefix+memberName(tenant, dir, byRank), func(rank, _ string) bool {
 		lastKept = rank
 		limit--

@@ -22,6 +22,7 @@ func (c *State) NeedsDelete(tenant string, r *messages.Release, dir string) bool
 	old := c.NamedRelease(tenant, r.Directory, r.Name)
 	removed := func(tag string) bool { return !slices.Contains(r.Tags, tag) }
 	ended := func(branch string) bool { return c.endsBranch(tenant, r, branch) }
+	// These edits concern only the record's own directory. A dir above it leaves the right to delete there.
 	if dir == r.Directory && ((old.GetKeep() && !r.Keep) || slices.ContainsFunc(old.GetTags(), removed) ||
 		slices.ContainsFunc(old.GetBranches(), ended)) {
 		return true
@@ -36,6 +37,8 @@ func (c *State) endsBranch(tenant string, r *messages.Release, branch string) bo
 		return false
 	}
 	others := setMember(c.Tagged(tenant, r.Directory, branch), r.Name, false)
+	// The branch ends unless the release that tagOwner would choose next, the one with the greatest name, has it as a
+	// branch. It also ends if the record turns it into a tag.
 	return len(others) == 0 || slices.Contains(r.Tags, branch) ||
 		!slices.Contains(c.NamedRelease(tenant, r.Directory, others[len(others)-1]).GetBranches(), branch)
 }
@@ -43,6 +46,7 @@ func (c *State) endsBranch(tenant string, r *messages.Release, branch string) bo
 // rebinds reports whether a record gives one of its refs a new meaning that checkReuse rejects. undeletable returns the
 // rights by which a ref is judged. A ref that already has this meaning here needs no rights.
 func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref string) string) bool {
+	// known is this cluster's record of the same release, or nil. meant is the release that a ref means here now.
 	known := c.ReleaseWithKey(tenant, r.Directory, r.Key)
 	return slices.ContainsFunc(release.Names(r), func(ref string) bool {
 		m := &messages.ChangeRelease{Tenant: tenant, Directory: r.Directory, Undeletable: undeletable(ref)}
@@ -53,6 +57,7 @@ func (c *State) rebinds(tenant string, r *messages.Release, undeletable func(ref
 		if meant == nil {
 			meant = c.NamedRelease(tenant, r.Directory, c.tagOwner(tenant, r.Directory, ref))
 		}
+		// A name or a new tag, unlike a branch, cannot be moved without the right to delete.
 		fixed := ref == r.Name || (slices.Contains(r.Tags, ref) && !slices.Contains(known.GetTags(), ref))
 		if fixed && m.Undeletable == r.Directory && slices.Contains(meant.GetBranches(), ref) && meant.Name != r.Name {
 			return true // it would hide a branch, which may have no binding

@@ -23,9 +23,11 @@ func (c *State) beginStaging(e core.Entry, m *messages.ChangeRelease) *messages.
 		c.RenewStaging(tenant, area, c.Clock.RunningMs)
 		return &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
 	}
+	// From is set only for a private area, whose address the sender chooses. Any other gets a new address.
 	area := cmp.Or(m.From, model.OrdinaryStaging(m.Directory, e.UniqueID(), model.StagingWriters(m.Writers)))
 	res := &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
 	if table.Stagings.Get(c, namespace.StagingName(tenant, area)) != nil {
+		// An open area is returned as it is. An ended one can begin again only after its row is removed.
 		return cmp.Or(c.CheckStagingOpen(tenant, area), res)
 	}
 	if refused := c.CheckHolding(tenant, table.Stagings.Prefix, 1); refused != nil {
@@ -35,6 +37,7 @@ func (c *State) beginStaging(e core.Entry, m *messages.ChangeRelease) *messages.
 	if areas >= model.MaxStagings {
 		return refusal.New("stagings_full", "limit", strconv.Itoa(model.MaxStagings))
 	}
+	// The area itself is not charged. This rejects it if not even one file would fit.
 	if refused := c.CheckQuota(tenant, quota.Usage{Files: 1}); refused != nil {
 		return refused
 	}
@@ -110,6 +113,7 @@ func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
 			break
 		}
 	}
+	// While anything is left, the row stays as ENDED, which rejects writes and makes Expire continue.
 	if !c.EndStagedUploads(tenant, area) || c.Has(files) {
 		c.setStaging(tenant, area, messages.StagingRow_ENDED)
 	} else {

@@ -28,6 +28,7 @@ func (c *State) Tagged(tenant, dir, tag string) []string {
 // tagOwner returns the name of the release that a tag means, or "". A release with the tag as its name hides it.
 func (c *State) tagOwner(tenant, dir, tag string) string {
 	names := c.Tagged(tenant, dir, tag)
+	// A release may have its own name as a tag, which exempts it from keep_releases.
 	if slices.Contains(names, tag) {
 		return tag
 	}
@@ -116,6 +117,8 @@ func (c *State) checkRefChange(m *messages.ChangeRelease) (*messages.Release, *m
 	for _, a := range c.activationsOf(m.Tenant) { // their checks of names and refs must stay true
 		dir := a.Request.Directory
 		requested := requestedRefs(a)
+		// An activation of the same directory blocks all refs if it belongs to a link or sets refs itself. One of an
+		// inner or outer directory blocks only the refs that it will create.
 		if (dir == m.Directory && (a.Kind != messages.ActivationRow_UNLINKED || len(requested) > 0)) ||
 			(release.Overlap(dir, m.Directory) && slices.Contains(append(requested, a.Release.Name), ref)) {
 			return nil, busy(a)
@@ -123,6 +126,8 @@ func (c *State) checkRefChange(m *messages.ChangeRelease) (*messages.Release, *m
 	}
 	if m.Action == messages.ChangeRelease_UNTAG {
 		switch {
+		// An UNTAG of a tag does not remove a branch of that name, nor the reverse. head is nil if a release of that
+		// name hides the ref, which can still be removed then.
 		case len(c.Tagged(m.Tenant, m.Directory, ref)) > 0 && (head == nil || hasRef(head, m)):
 			return nil, c.checkCurrent(m)
 		case m.Branch != "":
@@ -195,6 +200,7 @@ func (c *State) takeRefs(e core.Entry, a *activation) {
 	}
 }
 
+// setRef gives a release a ref, as a branch if the command names one and else as a tag, or removes it in both forms.
 func (c *State) setRef(e core.Entry, m *messages.ChangeRelease, r *messages.Release, tag string, has bool) {
 	release.SetEditor(r, m.Undeletable)
 	r.Tags = setMember(r.Tags, tag, has && m.Branch == "")
@@ -224,6 +230,7 @@ func (c *State) checkTags(m *messages.ChangeRelease, r *messages.Release, tags .
 			return owner.Name != tag && slices.Contains(owner.Tags, tag) && (m.Move || owner.Key == r.GetKey())
 		}
 		refused := c.checkUnused(m.Tenant, m.Directory, tag, yields)
+		// An existing tag always has a binding, and its move is decided by yields. Only a new one can be a reuse.
 		if len(c.Tagged(m.Tenant, m.Directory, tag)) == 0 {
 			usedBefore := c.checkReuse(m, tag, false)
 			refused = cmp.Or(refused, usedBefore)

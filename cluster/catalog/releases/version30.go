@@ -33,6 +33,8 @@ func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
 		return found
 	}
 	ids := c.completions30(tenant, dir, ref)
+	// A short id is ambiguous if it has had several meanings: each id that it completes to, and its use as a name or
+	// tag.
 	meanings := len(ids)
 	if found != nil || (ids != nil && c.boundNear(tenant, dir, ref)) {
 		meanings++
@@ -41,6 +43,7 @@ func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
 		add(c.FindRelease(tenant, dir, id))
 	}
 	if len(found) == 1 && meanings > 1 { // the other release is gone, or in an inner or outer directory
+		// The duplicate only makes the callers see an ambiguous ref.
 		found = append(found, found[0])
 	}
 	return found
@@ -49,6 +52,7 @@ func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
 // completions30 is completions for dir and its inner and outer directories, including mirrored commits.
 func (c *State) completions30(tenant, dir, short string) (ids []string) {
 	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
+		// A search that takes too long adds ids that no release has, so the prefix counts as ambiguous.
 		if id, other, _ := strings.Cut(short+rest, "\x00"); c.Work().Rows > 2*table.BudgetRows {
 			ids = append(ids, "")
 		} else if release.Overlap(dir, other) {
@@ -84,6 +88,7 @@ func (c *State) directoryAbove30(tenant, inner, ref string) string {
 		if found := c.matches30(tenant, dir, ref); found != nil {
 			return found[0].Directory
 		}
+		// The search for a short id ends with the budget. Only a full id is looked up beyond a mirrored directory.
 		if (model.IsShortID(ref) && c.Exhausted()) ||
 			(!model.IsReleaseID(ref) && c.Origin(tenant, dir) == messages.Origin_ORIGIN_MIRROR) {
 			break
@@ -105,6 +110,8 @@ func (c *State) checkUnused30(tenant, dir, ref string, yields func(*messages.Rel
 	if occupied && c.tagOwner(tenant, dir, ref) == "" {
 		return refusal.New("address_taken", "address", a.Prefix())
 	}
+	// The first release of a directory also turns DIR@latest/ and DIR@ID/ into addresses, so those must have no files.
+	// Unlike checkFirstRelease, this version does not check DIR@main/, and reads only the first siblings.
 	if c.Exists(DirKey(tenant, dir)) {
 		return nil
 	}

@@ -43,6 +43,8 @@ func (s step) checkFile(in *messages.BackupEntry) *result {
 	case row == nil, row.Version == 0, row.FirstVersion > row.Version, row.Version >= s.VersionAt(s.e.Index),
 		!lock.Valid(row.Lock), row.DeleteMarker && (row.SizeBytes > 0 || row.Lock != nil):
 		return refusal.BadField("attributes")
+	// An entry has a user's path, never one in a staging area or in the stored files of a release. The file of a
+	// release is a current one within that release's directory.
 	case namespace.SpaceOf(in.Path) != "",
 		r != nil && (row.Old() || model.CheckReleaseDirectory(r.Directory) != nil),
 		!strings.HasPrefix(in.Path, r.GetDirectory()), model.CheckStoredPath(s.pathOf(in)) != nil:
@@ -105,6 +107,7 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 	switch _, lost := s.lostRow(in); {
 	// The cluster has this version but cannot read it, so the content is needed even though the row exists.
 	case lost != nil:
+	// The release exists, or this restore is publishing it now, so its files must not be staged again.
 	case r != nil && s.NamedRelease(tenant, r.Directory, r.Name) != nil,
 		r != nil && s.Activation(tenant, r.Directory).GetRequest().GetFrom() == model.StagingOf(path):
 		return unchanged, nil // the entry of the release has the verdict
@@ -119,6 +122,7 @@ func (s step) compare(in *messages.BackupEntry) (verdict, *result) {
 		return unchanged, nil
 	case !saved.Old() && current != nil && !s.m.Overwrite:
 		return exists, nil
+	// The path is in the target of a one-way link, which takes writes only from its source.
 	case s.readOnly(tenant, in.Path):
 		return 0, refusal.New("restore_linked")
 	}
@@ -143,6 +147,7 @@ func (s step) lostRow(in *messages.BackupEntry) (string, *messages.FileRow) {
 	}
 	path := in.Path
 	saved := in.GetFile().Attributes
+	// The id 0 selects the current file.
 	id := uint64(0)
 	if r := in.GetFile().Release; r != nil {
 		path = release.FilesDir(r.Directory, s.NamedRelease(in.Tenant, r.Directory, r.Name).GetKey()) +
@@ -210,7 +215,8 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 		if newest == nil && !saved.DeleteMarker && s.Since(model.Version02) {
 			freed.Files = -1 // store adds a delete marker
 		}
-	case newest.LogIndex() == s.e.Index, // an entry gives a path only one new version
+	// A version's id comes from the log index, so one log entry can give a path only one new version.
+	case newest.LogIndex() == s.e.Index,
 		in.GetFile().Release == nil && s.CheckIdle(tenant, path) != nil: // an activation would take it for an old file
 		return later, nil
 	case !s.m.Overwrite && s.Displaced(tenant, path, current).GetSizeBytes() > 0: // the old null version
@@ -231,7 +237,9 @@ func (s step) file(in *messages.BackupEntry) (verdict, *result) {
 	}
 	admitted := s.admit(tenant, path, row, newest)
 	if saved.Lock != nil && row.Lock == nil {
-		v = adapted // for a file it means nothing else, also to release 0.1
+		// The file has lost its lock, as in a directory without object lock. For a file, adapted must mean only this,
+		// because Tiercel 0.1 reads it so. The changes by guards are recorded in the details of the result instead.
+		v = adapted
 	}
 	if saved.Public && !admitted.Public() {
 		guard.Private.Record(s.res, len(s.res.Verdicts))
@@ -262,6 +270,8 @@ func (s step) contentOf(in *messages.BackupEntry) (*messages.FileRow, verdict, *
 	case len(stated) > 0 && !bytes.Equal(stated, part.SHA256()):
 		return nil, 0, refusal.New("restored_content")
 	}
+	// The guards that can reject a file run here, before any change, so that admit cannot fail. The first chunk of a
+	// manifest stands for all extents.
 	arrival := namespace.Arrival{
 		Route: guard.Restore, Tenant: in.Tenant, Path: in.Path, TierAsked: saved.TierAsked, Extents: part.Extents,
 	}
@@ -301,6 +311,7 @@ func (s step) rowOf(in *messages.BackupEntry, part *messages.FileRow) *messages.
 	row.Manifest = part.Manifest
 	row.ManifestExtents = part.ManifestExtents
 	if s.LockRuleFor(tenant, path) != nil {
+		// The lock is built anew, because the end of its retention must be converted to this cluster's expiry clock.
 		row.Lock = lock.Hold(lock.Retain(nil, saved, s.Now(s.e)), saved)
 	}
 	if s.RuleFor(tenant, path) == nil {
@@ -308,6 +319,8 @@ func (s step) rowOf(in *messages.BackupEntry, part *messages.FileRow) *messages.
 		row.StoredStamp = 0
 		return row
 	}
+	// Stamps order the changes of a tenant's files. A saved one must not lie after those of this cluster's next
+	// changes.
 	now := s.NextStamp(s.e, tenant)
 	row.StoredStamp = min(row.StoredStamp, now)
 	row.ReplacedStamp = min(row.ReplacedStamp, now)

@@ -96,9 +96,11 @@ func hasPatternsOf(row, other *messages.TierRow) bool {
 // weakensEncoding reports whether a saved rule has less parity than the one that applies now, which may be nil, or
 // lacks its encryption.
 func weakensEncoding(saved, now *messages.EncodingRule) bool {
+	// A named key must stay. The default key, whose name is empty, may be replaced by any other.
 	if now.GetEncrypt() && (!saved.Encrypt || (now.KeyName != "" && saved.KeyName != now.KeyName)) {
 		return true
 	}
+	// A rule that inherits sets only the encryption, and leaves the erasure scheme as it is.
 	return !saved.Inherits && model.Scheme(saved.Erasure).Parity() < model.Scheme(now.GetErasure()).Parity()
 }
 
@@ -109,6 +111,8 @@ func (s step) weakensVersioning(in *messages.BackupEntry) bool {
 	if namespace.Enabled(s.RuleFor(in.Tenant, in.Path)) && !namespace.Enabled(saved) {
 		return true
 	}
+	// This ignores a default that the restore itself has set. A rule without a lock keeps inheriting, and the mode 0 is
+	// no default retention.
 	now, _ := s.earlierDefault(in.Tenant, in.Path)
 	return saved.Lock != nil && now.GetMode() != 0 && (saved.Lock.Mode != now.Mode || saved.Lock.Seconds < now.Seconds)
 }

@@ -86,6 +86,8 @@ func (s step) release(in *messages.BackupEntry) (verdict, *result) {
 		all = all && r.Parent == saved.Parent && r.Message == saved.Message
 	}
 	switch {
+	// The saved current release becomes current, but displaces another only with overwrite. SetCurrent changes no plain
+	// file: those have their own entries in the backup.
 	case !saved.Current || r.Current:
 	case s.CurrentName(tenant, dir) != "" && !s.m.Overwrite:
 		all = false
@@ -95,6 +97,7 @@ func (s step) release(in *messages.BackupEntry) (verdict, *result) {
 		s.SetCurrent(s.e, tenant, dir, r.Name)
 		v = done
 	}
+	// The release is stored, but something of its saved state is not: a ref, its keep mark, its id, or being current.
 	if !all {
 		return exists, nil
 	}

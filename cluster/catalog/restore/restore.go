@@ -113,6 +113,8 @@ func (s step) begin(open bool) *result {
 	}
 	// A version is the log index plus this offset. Recoveries skip whole multiples of RecoveryGap, so half of one leads
 	// to versions that neither the saved cluster nor a recovery of it has reached.
+	// Even if this cluster's versions are above the saved ones, a whole restore skips those that the lost cluster may
+	// have assigned later. It does not if an offset is set already, for example by its own earlier run.
 	if m.NewestVersion >= s.VersionAt(s.e.Index) || (m.Whole && row.VersionOffset == 0) {
 		row.VersionOffset = m.NewestVersion + storage.RecoveryGap/2 // a recovery skips to other versions
 	}
@@ -126,6 +128,7 @@ func (s step) begin(open bool) *result {
 func (s step) find() *result {
 	res := &result{Verdicts: make([]byte, len(s.m.Parts))}
 	for i, name := range s.m.Parts {
+		// The verdict on a part that exists is unchanged, which is the zero value.
 		if !s.Exists(table.Parts.Prefix + s.parts + name) {
 			res.Verdicts[i] = byte(needed)
 		}
@@ -161,6 +164,7 @@ func (s step) each(decide func(*messages.BackupEntry) (verdict, *result)) *resul
 		if v != later {
 			res.Verdicts = append(res.Verdicts, byte(v))
 		}
+		// The result has room for one refusal. After unhashed, the entry is sent again once its part has a hash.
 		if v == later || v == unhashed || res.Refusal != nil || s.Exhausted() {
 			break
 		}
@@ -172,6 +176,7 @@ func (s step) each(decide func(*messages.BackupEntry) (verdict, *result)) *resul
 // check rejects an entry without a valid tenant, or outside of the command's prefix.
 func (s step) check(in *messages.BackupEntry) *result {
 	switch {
+	// These belong to the cluster, and have neither a tenant nor a path to check.
 	case in.GetSettings() != nil, in.GetAccess() != nil:
 	case model.CheckTenant(in.GetTenant()) != nil:
 		return refusal.New("bad_tenant")
@@ -191,6 +196,7 @@ func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 	if s.isAbove(in) { // it must not change what applies to other files
 		// s is a copy, so this drops Overwrite and Whole for this entry only.
 		s.m = &messages.Restore{Prefix: s.m.Prefix}
+		// If that outer directory has files, even a missing setting is not added.
 		s.frozen = s.Has(namespace.FileKey(in.Tenant, in.Path))
 	}
 	switch k := in.Kind.(type) {
@@ -218,7 +224,8 @@ func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 		return 0, refusal.BadField("entry")
 	}
 	// Lifecycle rules could expire what was just restored. They stay paused until RESUME_RULES.
-	if v == done || v == adapted || (v != unchanged && in.GetRelease() != nil) { // a release may lack only a ref
+	// A release can be installed and still get the verdict exists, for example if it lacks only a ref.
+	if v == done || v == adapted || (v != unchanged && in.GetRelease() != nil) {
 		s.PauseRules(in.Tenant, s.m.Prefix)
 	}
 	return v, refused

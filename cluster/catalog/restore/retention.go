@@ -35,6 +35,7 @@ func (s step) earlierDefault(tenant, path string) (_ *messages.LockRule, replace
 	for rule != nil && rule.Lock == nil {
 		rule = s.RuleFor(tenant, strings.TrimSuffix(rule.Prefix, "/"))
 	}
+	// The mode 0 is object lock without a default retention, or no object lock. It never has a note.
 	if rule.GetLock().GetMode() == 0 {
 		return rule.GetLock(), false
 	}

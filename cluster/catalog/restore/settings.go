@@ -34,8 +34,10 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 	name := strings.Trim(in.Path, "/")
 	saved := proto.CloneOf(in.GetBucket())
 	have := table.Buckets.Get(s, in.Tenant+"\x00"+name)
+	// The version is a log index of each cluster, and must not count as a difference.
 	saved.Version = have.GetVersion()
 	bare := &messages.BucketRow{Version: have.GetVersion(), CreatedUnixMs: have.GetCreatedUnixMs()}
+	// A whole restore treats a bucket without any setting as missing. The node creates such buckets at its start.
 	if s.m.Whole && proto.Equal(have, bare) && !proto.Equal(have, saved) {
 		have = nil // --buckets may have created it, and its files must not return without their policy
 	}
@@ -69,6 +71,8 @@ func (s step) versioning(in *messages.BackupEntry) (verdict, *result) {
 	if res.Code == "" {
 		s.noteDefault(in.Tenant, in.Path, saved.Lock, earlier)
 	}
+	// SetVersioning counts the history as complete only from now on. If a whole restore adds the rule to an empty
+	// directory, all versions there will come from the backup, so the saved stamp applies.
 	if rule := proto.CloneOf(s.Versioning[in.Tenant][in.Path]); rule != nil && have == nil && empty && s.m.Whole {
 		rule.CompleteStamp = min(complete, s.NextStamp(s.e, in.Tenant)) // its history is the saved one
 		s.CacheRule(in.Tenant, rule)
@@ -94,6 +98,7 @@ func (s step) encoding(in *messages.BackupEntry) (verdict, *result) {
 func (s step) lifecycle(in *messages.BackupEntry) (verdict, *result) {
 	have := s.Lifecycle[in.Tenant].At(in.Path)
 	saved := proto.CloneOf(in.GetLifecycle())
+	// The author is no difference. The catalog sets it when it stores the rule, so it is cleared below.
 	saved.Author = have.GetAuthor()
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
@@ -116,6 +121,7 @@ func (s step) history(tenant string, saved *messages.BackupHistory) (verdict, *r
 		unknownEra(clock.Span) || slices.ContainsFunc(saved.Expired.GetSpans(), unknownEra) {
 		return 0, refusal.BadField("history")
 	}
+	// The saved value is an index of another log.
 	clock.EditedAt = s.e.Index
 	s.TenantOf(tenant).Row.VersionClock = clock
 	if proto.Size(saved.Expired) > 0 {
@@ -129,9 +135,12 @@ func (s step) history(tenant string, saved *messages.BackupHistory) (verdict, *r
 func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	row := proto.CloneOf(saved)
 	switch access.KindOf(row) {
+	// A restore takes neither a certificate authority nor a join token from a backup.
 	case messages.AccessKind_ACCESS_NONE, messages.AccessKind_ACCESS_AUTHORITY, messages.AccessKind_ACCESS_JOIN_TOKEN:
 		return 0, refusal.BadField("access")
-	case messages.AccessKind_ACCESS_SEALING_KEY: // without a number it only opens secrets, until they are resealed
+	// A sealing key encrypts stored secrets. The restored one is renamed so that its name has no number. It then only
+	// decrypts the restored secrets, until they are encrypted again with the cluster's own key.
+	case messages.AccessKind_ACCESS_SEALING_KEY:
 		// The cluster may have wrapped the key anew, and retired the version that wraps the saved row.
 		if s.Since(model.Version02) && s.Access().HasID(row.Id) {
 			return unchanged, nil
@@ -146,6 +155,7 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	case have != nil:
 		return unchanged, nil
 	}
+	// The version 0 creates a row.
 	row.Version = 0
 	row.RemoveAtMs = 0
 	row.Suspended = access.Suspendable(access.KindOf(row))
@@ -193,7 +203,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 			next.ProtoReflect().Set(field, saved.Settings.ProtoReflect().Get(field))
 		}
 	}
-	// They belong to an operation.
+	// These two are never restored. Version is an index of this cluster's log, and Purge requests an operation on it.
 	next.Version = now.Version
 	next.Purge = now.Purge
 	weaker := s.keepProtection(next, now)
@@ -218,6 +228,7 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 		left = slices.DeleteFunc(left, s.weakensTier)
 		weaker = true
 	}
+	// s.tier restores a row, and DeleteFunc keeps those that were refused for another round.
 	for range model.Tiers { // a pattern is free only after its former tier was restored
 		left = slices.DeleteFunc(left, s.tier)
 	}
