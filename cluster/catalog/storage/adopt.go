@@ -18,8 +18,11 @@ const RecoveryGap = 1 << 40
 func (c *State) Unverify(v *Volume) {
 	for _, m := range v.Row.Members {
 		m.Verified = false
+		// With a job, an unverified member would be mistaken for an unfinished copy.
 		m.Job = 0
 		if v.Row.Scheme().Coded() {
+			// The end of a coded volume is computed from these lengths, so they must come from new reports
+			// (noteLength).
 			m.Fenced = false
 			m.FencedEnd = 0
 		}
@@ -51,6 +54,8 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		return refuseState(row)
 	case !hasFragment(row, adopt.Fragment):
 		return refusal.BadField("fragment")
+	// Cluster version 30 never takes back a removed member. A number far above the counter cannot come from lost
+	// entries, and adopting it would use up the counter.
 	case adopt.ReplicaGen == 0,
 		wasMember && !c.Since(model.Version02),
 		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap && !missed:
@@ -86,6 +91,7 @@ func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		row.Generation = adopt.CopyGeneration
 	}
 	c.VolumeChanged(v)
+	// The log must never give the adopted number to another copy. missed.go explains the larger skip.
 	if missed {
 		c.skipPast(row.Id, adopt.ReplicaGen)
 	} else if adopt.ReplicaGen >= c.ClusterRow.NextReplicaGen {
@@ -104,6 +110,7 @@ func (c *State) adoptAgain(v *Volume, adopt *messages.AdoptCopy) *messages.Comma
 	// A superseded master may have reopened a volume that only it held. Committed bytes stay in place when it does.
 	reopened := adopt.CopyGeneration > row.Generation
 	switch {
+	// The row can take the newer volume generation only if no other member has the older one.
 	case row.MemberOn(adopt.Disk) != nil, reopened && len(others) > 0:
 		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id))
 	case len(others) >= 2*core.MaxReplicas:

@@ -35,6 +35,7 @@ func ShorterEnd(
 	if short.Verified || short.Damaged || short.Job != 0 || row.Tolerates(source) >= 0 {
 		return 0, false
 	}
+	// Cut to the length of the short member, which is then complete, but never below the last commit.
 	end = short.FencedEnd
 	if row.Recovered { // it may have acknowledged records beyond its committed end
 		if end = FencedEnd(row); end == 0 {
@@ -83,6 +84,7 @@ func noteLength(row *messages.VolumeRow, m *messages.VolumeMember, length uint64
 		m.Fenced = false
 		m.FencedEnd = 0
 	}
+	// FencedEnd keeps the greatest reported length, so the two differ only after such a second report.
 	m.Unreported = m.Fenced && length == m.FencedEnd
 	if end := FencedEnd(row); end > row.SealedEnd {
 		AddUnscanned(row, row.SealedEnd, end)
@@ -110,6 +112,7 @@ func (c *State) keepFragments(e core.Entry, v *Volume, stay []*messages.VolumeMe
 		row.SealedUnixMs = e.Cmd.ProposedUnixMs
 		moveEnd(row, row.CommittedEnd)
 	}
+	// A volume that has lost its content already gets no second record when a further member leaves.
 	if lost && row.LiveBytes > 0 && len(row.Lost) == 0 {
 		c.lose(e, row, 0, "")
 	}

@@ -104,6 +104,7 @@ func (c *State) ChangeDisks(e core.Entry, change *messages.ChangeDisks) *message
 		d.Path = to.Path
 		d.DiskType = to.DiskType
 		c.setDiskState(e, d, to.State, to.Cause)
+		// A failed disk may still serve reads. Unreadable says that it does not, and applies to no other state.
 		d.Unreadable = to.Unreadable && to.State == messages.DiskState_DISK_FAILED
 	}
 	next.Disks = slices.DeleteFunc(next.Disks,
@@ -141,6 +142,7 @@ func (c *State) checkDiskChange(change *messages.ChangeDisks) *messages.CommandR
 }
 
 func validDisk(d *messages.DiskRow, node string) bool {
+	// REMOVED is excluded: only removeDisk sets it, after the check for lost content.
 	return core.ValidName(d.GetId()) && messages.NodeOf(d.Id) == node &&
 		d.State >= messages.DiskState_DISK_HEALTHY && d.State < messages.DiskState_DISK_REMOVED &&
 		core.ValidText(d.Path, core.MaxDecisionBytes) && core.ValidText(d.Cause, core.MaxDecisionBytes) &&
@@ -167,6 +169,8 @@ func (c *State) keepDisks(e core.Entry, node string, old, next *messages.WorkerR
 	next.Disks = proto.CloneOf(old).GetDisks()
 	own := old.Disk(node)
 	switch {
+	// Nothing changes if the data directory was no content disk, is missing, replaced or removed already, or still
+	// takes volumes.
 	case own == nil || own.State >= messages.DiskState_DISK_MISSING || !next.MetadataOnly:
 	case c.inUse(node):
 		c.setDiskState(e, editDisk(next, node), messages.DiskState_DISK_MISSING, health.EmptyDataDir)

@@ -13,5 +13,9 @@
 // VolumeRow.Tolerates is negative if the accepted members are too few to read the volume. CommittedEnd is the end of
 // the last record to which a commit has referred, and SealedEnd is the length of a sealed volume.
 //
+// A member with a Job that is not verified is a copy that this job is still making. A recovery rebuilds the catalog
+// from an older state, after which the scan reads the records that it lacks. A takeover lets one node continue the log
+// alone, and supersedes the other nodes that had the log. Both start a new generation of the cluster.
+//
 // Read first: volume.go, worker.go.
 package storage

@@ -83,6 +83,7 @@ func checkExtent(row *messages.VolumeRow, e *messages.Extent, tier uint32) *mess
 		fits = e.Offset >= row.GenerationStart && e.Offset+e.RecordBytes <= row.SealedEnd
 	}
 	switch {
+	// The volume was reopened after the record was written, and its offset may have been used again.
 	case row.Generation != e.Generation:
 		return refusal.New("volume_generation", "volume", refusal.Decimal(row.Id), "generation",
 			refusal.Decimal(row.Generation))

@@ -74,6 +74,7 @@ func (c *State) VolumeChanges(at *messages.VolumeCursor, limit int) ([]*messages
 			return rows, page
 		}
 		since = x.index
+		// The feed has only ids, so a reader gets the present row, once, at the position of its newest change.
 		if v := c.VolumeByID[x.volume]; v == nil {
 			page.Dropped = append(page.Dropped, x.volume)
 		} else if !c.superseded(x) {

@@ -29,7 +29,7 @@ func newVolumeIndex() volumeIndex {
 
 func (x *volumeIndex) state(disk string) inventory.Disk { return x.states[disk] }
 
-// add enters a new volume.
+// add enters a new volume. update subtracts the volume's previous share of the totals, so that is added first.
 func (x *volumeIndex) add(v *Volume) {
 	x.totals.Add(v.share, 1)
 	x.update(v)
@@ -84,6 +84,7 @@ func (c *State) OpenVolumes() []*messages.VolumeRow {
 func (c *State) VolumesOn(nodes ...string) []*messages.VolumeRow {
 	var ids []uint64
 	for _, node := range nodes {
+		// The data directory is a disk with the id of its node, and need not have a disk row.
 		ids = append(ids, c.volumeIndex.byDisk[node]...)
 		for _, d := range c.WorkerByNode[node].GetDisks() {
 			ids = append(ids, c.volumeIndex.byDisk[d.Id]...)

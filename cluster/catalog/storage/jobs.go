@@ -110,6 +110,7 @@ func (c *State) UpdateJob(e core.Entry, update *messages.UpdateJob) *messages.Co
 		return refusal.New("no_job", "job", refusal.Decimal(update.GetId()))
 	case !old.Active():
 		return refusal.New("job_ended", "job", refusal.Decimal(old.Id))
+	// The owner is the master that has last reported. Its epoch is the cluster's generation and Raft's term.
 	case update.OwnerGeneration < old.OwnerGeneration ||
 		(update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm):
 		return refusal.New("stale_term", "term", refusal.Decimal(old.OwnerTerm), "master", "a newer master")
@@ -163,6 +164,7 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 	case change.To == messages.JobState_DONE && old.Walk.GetRestarts() != old.Restarts:
 		return refusal.New("job_restarted", "job", refusal.Decimal(old.Id))
 	}
+	// Only a cancellation puts the worker or disk back in use. After a finished or failed drain it still takes no data.
 	if old.Kind == messages.JobKind_DRAIN && change.To == messages.JobState_CANCELLED {
 		c.drain(old.Subject, old.OneDisk, false)
 	}
@@ -170,7 +172,8 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 	return &messages.CommandResult{Id: old.Id}
 }
 
-// endJob changes the state of a job, and removes the jobs that ended first if there are too many.
+// endJob changes the state of a job, also to pause or resume it. It removes the jobs that ended first if there are too
+// many.
 func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState) {
 	row := proto.CloneOf(old)
 	row.State = to
@@ -178,6 +181,7 @@ func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState)
 	if !row.Active() {
 		row.EndedUnixMs = e.Cmd.ProposedUnixMs
 	}
+	// The cause is empty if another command ends the job, such as SetDraining.
 	cause := e.Cmd.GetChangeJobState().GetCause()
 	if to == messages.JobState_FAILED {
 		row.Blockers = []string{cause}
@@ -219,6 +223,7 @@ func (c *State) checkSubject(subject string, oneDisk bool) *messages.CommandResu
 	return c.CheckWorker(subject)
 }
 
+// drain sets or clears the mark Draining of a worker or a disk. It moves no data; the job does that.
 func (c *State) drain(subject string, oneDisk, draining bool) {
 	d, w := c.disk(subject)
 	next := proto.CloneOf(w)

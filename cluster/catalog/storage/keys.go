@@ -59,9 +59,12 @@ func (c *State) activateKey(v *messages.KeyVersion) *messages.CommandResult {
 		return refusal.BadField("activate")
 	case inUse && known.Name == v.Name && known.Version == v.Version:
 		return &messages.CommandResult{}
+	// The id is a fingerprint of the secret. That is in use under another name or number, or the number is not above
+	// the key's active one.
 	case inUse || v.Version <= keys.Active(cluster.Keys, v.Name).GetVersion():
 		return refusal.New("key_differs", "key", v.Name, "version", refusal.Decimal(uint64(v.Version)))
 	}
+	// known is nil or retired here. A retired secret that is activated again replaces its old entry.
 	cluster.Keys = slices.DeleteFunc(cluster.Keys, func(k *messages.KeyVersion) bool { return k == known })
 	if len(cluster.Keys) >= keys.MaxVersions {
 		// A retired version can be forgotten only if no backup from before its retirement is pinned. The oldest pin is

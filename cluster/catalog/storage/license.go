@@ -22,6 +22,7 @@ func (c *State) LiftCopies() {
 }
 
 func (c *State) presentWorkers() (present int) {
+	// Labels has the number of workers in each datacenter, without those that have left.
 	for _, n := range c.Labels { // a sum: the order does not matter
 		present += n
 	}
@@ -43,6 +44,7 @@ func (c *State) checkNewWorker(row *messages.WorkerRow, others int) *messages.Co
 	if d := c.Grant().DenyWorker(others); d != nil {
 		return c.Unlicensed(d)
 	}
+	// Kept is the level of the installed licence, even after its expiry.
 	if c.Grant().Kept().Has(license.CrossDC) {
 		return nil
 	}

@@ -50,6 +50,7 @@ func (c *State) ExtendVolume(e core.Entry, extend *messages.ExtendVolume) *messa
 		other.Fenced = true
 		other.FencedEnd = row.SealedEnd
 	}
+	// No file refers to bytes beyond the last commit, so the volume does not take them.
 	row.SealedEnd = max(row.SealedEnd, min(extend.End, row.CommittedEnd))
 	row.Digest = nil
 	c.withdrawLoss(e, row)

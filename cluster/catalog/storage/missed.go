@@ -16,7 +16,8 @@ import (
 // exhausting them.
 const maxAhead = 256 * RecoveryGap
 
-// mayHaveMissedGeneration reports whether the rules of this file apply.
+// mayHaveMissedGeneration reports whether the rules of this file apply. AdoptBelow is positive only after a recovery or
+// a takeover; the replica generations below it date from before that.
 func mayHaveMissedGeneration(cluster *messages.ClusterRow) bool {
 	return cluster.GetAdoptBelow() > 0 && cluster.GetClusterVersion() >= model.Version02
 }

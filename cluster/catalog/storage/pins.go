@@ -20,6 +20,9 @@ const (
 )
 
 // SetPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if the backup gets no pin.
+//
+// A pin keeps compaction from dropping the volumes to which a backup refers. A command with the id 0 makes one. It is
+// unfinished, and holds all volumes, until a command gives it the log index of its snapshot.
 func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResult {
 	cluster := c.NextCluster()
 	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)
@@ -48,6 +51,7 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 	case afterMs > 0:
 		pin.ExpiresAtMs = c.Clock.RunningMs + afterMs
 		pin.UntilUnixMs = e.Cmd.ProposedUnixMs + int64(afterMs)
+	// Compaction compares volumes with ExpiredSnapshot, to find those that overlapping backups would hold forever.
 	case set.GetRelease():
 		cluster.ExpiredSnapshot = max(cluster.ExpiredSnapshot, pin.Snapshot)
 		cluster.Pins = slices.Delete(cluster.Pins, i, i+1)
@@ -56,6 +60,7 @@ func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResu
 		return refusal.BadField("snapshot")
 	case set.GetSnapshot() == 0 && pin.Snapshot != 0: // a late renewal
 	default:
+		// ExpiresAtMs is on the expiry clock, and decides. UntilUnixMs is only for display.
 		if pin.Snapshot = max(pin.Snapshot, set.GetSnapshot()); pin.Snapshot == 0 {
 			keep = unfinishedPinSeconds
 		}

@@ -12,8 +12,9 @@ import (
 	"tiercel/messages"
 )
 
-// This file is the account of stored bytes (docs/design.md "Space"). No rule counts bytes itself: set and remove call
-// account whenever a file row or a manifest row changes.
+// This file is the account of stored bytes (docs/design.md "Space"). No rule counts bytes itself:
+// namespace.State.Account calls AddLive when a record gets its first reference or loses its last. A reference row
+// exists for each record and each file, part or manifest row that points to it.
 
 // Record identifies one record of a volume.
 type Record struct{ Volume, Offset, Bytes uint64 }

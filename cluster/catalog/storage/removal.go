@@ -63,6 +63,7 @@ func onNode(node string) func(*messages.VolumeMember) bool {
 func (c *State) checkNoLoss(
 	kind, name string, leaves func(*messages.VolumeMember) bool, down []string,
 ) *messages.CommandResult {
+	// down has the nodes and disks whose faults the master knows, but that are not in the log yet.
 	reports := durability.Listed(nil, durability.Down{Nodes: down, Disks: down})
 	remains := func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 		_, up := reports(m.Disk)
@@ -215,6 +216,7 @@ func (c *State) RaiseGeneration(e core.Entry, raise *messages.RaiseGeneration) *
 	var superseded []string
 	nodes, rows := c.Workers()
 	for i, w := range rows {
+		// Superseded has the Raft ids of the old log's members. The id 0 is that of a worker whose own is unknown.
 		if nodes[i] != raise.Node && w.RaftId != 0 && w.State != messages.WorkerState_LEFT &&
 			slices.Contains(raise.Superseded, w.RaftId) {
 			superseded = append(superseded, nodes[i])
@@ -249,6 +251,7 @@ func (c *State) supersede(e core.Entry, nodes []string, cause string) {
 func (c *State) supersedePredecessor(e core.Entry, node, successor string) {
 	switch old := c.WorkerByNode[node]; {
 	case old == nil:
+		// This log has never known the old id. A row in the state LEFT makes it reject that id from now on.
 		c.SetWorker(node, &messages.WorkerRow{
 			State: messages.WorkerState_LEFT, RegisteredAt: e.Index, ChangedAt: e.Index,
 		})

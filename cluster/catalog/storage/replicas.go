@@ -28,6 +28,8 @@ func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandR
 		return refusal.New("last_copies", "volume", refusal.Decimal(row.Id), "verified",
 			strconv.Itoa(len(c.presentVerified(stay))))
 	}
+	// A job may move several fragments of a coded volume at a time, so the fragment tells which move has ended. In a
+	// replicated volume it is always 0.
 	if len(removed) > 0 && change.Job != 0 {
 		for _, m := range stay {
 			if m.Verified && m.Job == change.Job && m.Fragment == removed[0].Fragment {
@@ -54,6 +56,7 @@ func (c *State) ChangeMembers(change *messages.ChangeMembers) *messages.CommandR
 	c.VolumeChanged(v)
 	res := volumeResult(row)
 	if len(change.Add) > 0 {
+		// The id is now the replica generation of the first added member, not the volume. The others follow in order.
 		res.Id = first
 	}
 	return res
@@ -188,6 +191,7 @@ func (c *State) MarkDamaged(e core.Entry, mark *messages.MarkDamaged) *messages.
 		m.DamagedAt = e.Index
 		c.RecordEvent(e, messages.EventRow_COPY_DAMAGED,
 			&core.Event{Worker: messages.NodeOf(mark.Disk), Number: row.Id, Cause: mark.Cause})
+		// Too few good members are left to read the volume.
 		if compaction.Damaged(v.Row) {
 			c.DamagedAt = e.Index
 		}

@@ -44,6 +44,7 @@ func (c *State) CountMerges(from *messages.VolumeRow, to *Volume) {
 	switch {
 	case from.Merging:
 		depth++
+	// In a coded volume SealedEnd is the length of one member, which has 1/k of the content.
 	case from.SealedEnd*uint64(from.Scheme().Data()) >= c.ClusterRow.GetSettings().GetMergeBelowBytes():
 		depth = 0
 	}

@@ -22,6 +22,7 @@ const (
 )
 
 // noteCommitted records that a commit refers to a record. Records that it has overtaken become a gap.
+// Commits arrive out of order, so a gap may hold records whose commits a recovery loses. Its scan then reads the gaps.
 func (c *State) noteCommitted(row *messages.VolumeRow, r Record) {
 	switch {
 	// It gets no gaps: what the catalog does not know of a recovered volume is tracked in Unscanned.
@@ -98,6 +99,8 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 	}
 	if v == nil {
 		if v = c.volumeOfCopy(e, adopt); v == nil {
+			// Without Created, the result tells repair that the volume stays without a row, and that the copy can be
+			// dropped.
 			return &messages.CommandResult{Id: adopt.Volume}
 		}
 	}
@@ -119,6 +122,7 @@ func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages
 		return refusal.BadField("copies")
 	case m == nil:
 		row.Members = append(c.withoutPredecessor(row.Members, ref.ReplicaGen), adopted)
+	// The member reports on itself. In the default case the disk has another copy, which replaces the member.
 	case ref.ReplicaGen == 0 || ref.ReplicaGen == m.ReplicaGen:
 		m.Unreported = false
 		m.Absent = ref.ReplicaGen == 0
@@ -149,6 +153,7 @@ func (c *State) badAdoption(adopt *messages.AdoptVolume) string {
 		return "volume"
 	case len(adopt.Copies) != 1 || !PredatesRecovery(c.ClusterRow, adopt.Copies[0].GetReplicaGen()):
 		return "copies"
+	// Both numbers are 0 if the disk has no copy, and neither is otherwise.
 	case adopt.Copies[0].GetReplicaGen() == 0 != (adopt.Generation == 0):
 		return "generation"
 	case adopt.Generation != 0 && !core.ValidTier(adopt.Tier):
@@ -170,6 +175,8 @@ func (c *State) volumeOfCopy(e core.Entry, adopt *messages.AdoptVolume) *Volume 
 	key := table.IDKey(table.PrefixRecovered, adopt.Volume)
 	dropped := c.Get(key, row)
 	_, _, unscanned := row.NextUnscanned()
+	// The disk has no copy, or the recovered catalog has dropped this volume knowing all its records, or an earlier
+	// scan has read as far as this copy reaches.
 	if adopt.Generation == 0 || (!dropped && !MayBeData(c.ClusterRow, adopt.Volume)) ||
 		(adopt.End <= row.SealedEnd && !unscanned) {
 		return nil

@@ -117,6 +117,8 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 	if single && len(create.Members) > 1 && !archive {
 		return c.Unlicensed(c.Grant().DenyCopies(model.Tier(create.Tier)))
 	}
+	// An open volume that is Large takes no small writes. A Widest one takes only moved records for which no other
+	// volume is safe enough.
 	cluster := c.NextCluster()
 	row := &messages.VolumeRow{
 		Id:         cluster.NextVolume,
@@ -142,6 +144,7 @@ func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messa
 		cluster.NextReplicaGen++
 	}
 	c.SetCluster(cluster)
+	// The command only allows members to share a host. noteSharing clears the mark unless they really do.
 	row.SharesHosts = create.SharesHosts && c.Since(model.Version02)
 	c.noteSharing(row)
 	v := &Volume{Row: row}
@@ -186,6 +189,7 @@ func (c *State) SealVolume(e core.Entry, seal *messages.SealVolume) *messages.Co
 			}
 		}
 		c.VolumeChanged(v)
+		// An open volume keeps the members that have left. The fences now show whether content is lost without them.
 		c.dropLeft(e, v)
 	case messages.VolumeState_SEALED:
 	default:
@@ -243,6 +247,8 @@ func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *mess
 		return refuseState(row)
 	case row.Scheme().Coded():
 		return c.cutTail(v, cut)
+	// Several members have content, so one short copy proves no loss. This one has missed the seal, and its length is
+	// recorded as if it had been fenced.
 	case holder == nil && c.Since(model.Version02) && isUnmeasured(row.MemberOn(cut.Disk), cut.ReplicaGen):
 		m := row.MemberOn(cut.Disk)
 		m.Fenced = true

@@ -20,7 +20,7 @@ type CachedRow interface {
 
 // Marks says how a cached row differs from the index.
 type Marks struct {
-	dirty bool // in Catalog.dirty
+	dirty bool // in State.Dirty
 	Gone  bool // deleted; must not be written again
 }
 
@@ -65,6 +65,7 @@ func (c *State) set(key, value string) (previous string, replaced bool) {
 	previous, replaced = c.Index.Set(key, value)
 	c.count(key, value)
 	if replaced {
+		// Nothing has changed, so the hash and the derived rows stay. The write still counts as work.
 		if previous == value {
 			return previous, true
 		}

@@ -63,6 +63,8 @@ var (
 )
 
 // class says where the rows of a table are kept.
+// Only the class large counts toward the work budget. A table whose rows are cached and written back after a batch must
+// not count, because batches differ between nodes.
 type class uint8
 
 const (

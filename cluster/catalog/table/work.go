@@ -18,7 +18,7 @@ const (
 	BudgetBytes = 4 << 20
 )
 
-// The limit of a change that cannot be divided. It leaves a quarter of the fourth budget for the rest of the entry.
+// The limit of a change that cannot be divided: 3.75 budgets. With the rest of its entry, it stays within four.
 const (
 	atomicRows  = BudgetRows * 15 / 4
 	atomicBytes = BudgetBytes * 15 / 4

@@ -33,6 +33,7 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 	}
 	name := owned(m.Tenant, m.Name)
 	old := table.Buckets.Get(c, name)
+	// The version 0 requires that the bucket does not exist. A command without a row deletes the bucket.
 	if m.IfVersion != nil && *m.IfVersion != old.GetVersion() {
 		return refusal.New("precondition", "current_version", refusal.Decimal(old.GetVersion()))
 	}
@@ -48,6 +49,7 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 	case m.Row != nil:
 		row := proto.CloneOf(m.Row)
 		row.Version = e.Index
+		// A sender that changes or restores a bucket passes its time of creation.
 		row.CreatedUnixMs = cmp.Or(row.CreatedUnixMs, e.Cmd.ProposedUnixMs)
 		table.Buckets.Put(c, name, row)
 	case old == nil:

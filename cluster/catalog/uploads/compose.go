@@ -54,9 +54,11 @@ func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.Com
 	}
 	in := c.ArrivalOf(e, guard.Compose, file, old)
 	in.Extents = s.added
+	// The encryption guard checks this step's extents, and through Shares the first ones of the earlier steps.
 	if earlier := s.Extents - uint64(len(s.added)); earlier > 0 && c.Since(model.Version02) {
 		in.Shares = &messages.FileRow{Manifest: s.Manifest, ManifestExtents: earlier} // the last step may add nothing
 	}
+	// Parts from a link are exempt from the encryption guard, or the link would send the same ones again without end.
 	if file.LinkStamp != nil {
 		in.Route |= guard.LinkParts
 	}
@@ -130,6 +132,7 @@ func (c *State) nextStep(
 		return s, refusal.TooLarge("parts", model.MaxComposeParts)
 	}
 	tier := file.GetTier()
+	// The digest identifies the tier and the chosen versions of the parts. Their names must be strictly ascending.
 	digest := sha256.New()
 	for i, p := range parts {
 		if i > 0 && p.GetName() <= parts[i-1].GetName() {
@@ -168,6 +171,7 @@ func (c *State) nextStep(
 			return s, refusal.New("upload_lost", "volume", "of part "+p.Name, "part", p.Name)
 		case s.Extents > core.MaxUploadExtents:
 			return s, refusal.TooLarge("extents", core.MaxUploadExtents)
+		// The part is complete. ManifestExtents is 0 for inline extents, which take one round.
 		case uint64(s.NextChunk)*core.ManifestChunkExtents >= row.ManifestExtents:
 			s.NextPart++
 			s.NextChunk = 0
@@ -190,6 +194,7 @@ func (c *State) lastStep(e core.Entry, u *multipart, m *messages.ComposeFile) (s
 }
 
 func (c *State) applyStep(u *multipart, s step) {
+	// nextStep has begun a new assembly, so the manifest of the old one is garbage.
 	if u.Assembly.GetManifest() != s.Manifest {
 		c.dropAssembly(u)
 	}

@@ -8,4 +8,7 @@
 // An extent refers to one record in a volume. A row has few extents inline; more are in a manifest, which is stored in
 // chunks and has the log index of its first command as its id. An assembly copies the extents of the chosen parts into
 // the manifest of the future file, in several commands if the work budget of one is too small.
+//
+// A session numbers the commands of one gateway by their sequence. Its low water is the sequence up to which the
+// gateway has all results. Xet is the protocol with which Hugging Face clients push files in chunks.
 package uploads

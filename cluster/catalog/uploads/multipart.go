@@ -25,8 +25,9 @@ func (u *multipart) partName(part string) string {
 	return namespace.PartsOf(u.name, u.File.Version) + part
 }
 
-// checkEncryption rejects a part or a file that lacks the encryption with which its upload began. An upload without one
-// follows its rule, which never has a customer's key. That of a restore has the records of many files.
+// checkEncryption rejects a part or a file that lacks the encryption with which its upload began. An upload that began
+// without encryption accepts what the rule of its path has chosen, but no customer's key. The upload of a restore is
+// exempt, because its parts belong to many different files.
 func (u *multipart) checkEncryption(file *messages.FileAttributes) *messages.CommandResult {
 	if u.tenant == messages.RestoreTenant {
 		return nil
@@ -49,6 +50,7 @@ func (c *State) findMultipart(tenant string, ref *messages.MultipartRef) (*multi
 // saveMultipart stores the row and updates the tenant's usage. u must not be used again.
 func (c *State) saveMultipart(u *multipart) {
 	table.Multiparts.Put(c, u.name, u.MultipartRow)
+	// AgesFromMs is the time of the newest part. A new part keeps the staging area of the upload from expiring.
 	c.RenewStaging(u.tenant, u.Path, u.File.AgesFromMs)
 	c.AddUsage(u.tenant, quota.ChargeMultipart(u.MultipartRow).Minus(u.charged))
 }
@@ -83,6 +85,7 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 		}
 		c.applyStep(u, s)
 		c.saveMultipart(u)
+		// The version is the id of the assembly. It changes if the assembly has started again.
 		res.Version = s.Manifest
 		if int(s.NextPart) < len(m.Parts) {
 			// More steps are needed.
@@ -151,6 +154,7 @@ func (c *State) endMultipart(u *multipart) {
 		c.Remove(key)
 	}
 	c.AddUsage(u.tenant, quota.Usage{}.Minus(u.charged))
+	// The names of the parts include the upload's id, so a new upload of the same name does not get the remaining ones.
 	if parts := u.partName(""); !c.dropParts(parts) {
 		c.Set(table.PrefixEndedParts+parts, "")
 	}

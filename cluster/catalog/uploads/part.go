@@ -47,6 +47,7 @@ func (c *State) sharePart(e core.Entry, u *multipart, m *messages.SharedPart) *m
 		return refusal.BadField("shared")
 	}
 	source := c.Version(u.tenant, m.Source.Path, m.Source.VersionId)
+	// A delete marker passes this test, but has no extents and so fails the next one.
 	if source == nil || source.Tier != u.File.Tier || source.NeedsCustomerKey() {
 		return refusal.New("source_changed", "current_version", refusal.Decimal(source.GetVersion()))
 	}
@@ -181,6 +182,7 @@ func (c *State) AppendParts(
 	var extents []*messages.Extent
 	for _, name := range sources {
 		source := table.Parts.Get(c, u.partName(name))
+		// All records of a part have one tier and one encryption. The tier is 0 until the first source has set both.
 		if len(source.GetExtents()) != 1 ||
 			(file.Tier != 0 && (source.Tier != file.Tier || !table.SameRow(source.Encryption, file.Encryption))) {
 			return refusal.New("restored_content")

@@ -39,6 +39,7 @@ const resultsField = 4
 // outside of sessions, because it needs the state exactly as the previous entry left it.
 func (c *State) Admit(e core.Entry, apply func(core.Entry) *messages.CommandResult) *messages.CommandResult {
 	_, isCheck := e.Cmd.Kind.(*messages.Command_CheckStateHash)
+	// A command without a session has no protection against repeats. No session exists before the cluster's row does.
 	if e.Cmd.Session == 0 || c.ClusterRow == nil || isCheck {
 		return apply(e)
 	}
@@ -143,6 +144,7 @@ func (c *State) OpenSession(e core.Entry, open *messages.OpenSession) *messages.
 		if s.incarnation < incarnation {
 			c.endSession(s)
 		} else if same >= core.MaxSessionsPerIncarnation {
+			// This start of the node is at its limit of sessions, so its oldest ones make room for the new one.
 			c.endSession(s)
 			same--
 		}

@@ -62,6 +62,7 @@ func (c *State) StageExtents(e core.Entry, stage *messages.StageExtents) *messag
 	if u.Row.SizeBytes+held > model.MaxContentBytes {
 		return refusal.TooLarge("size_bytes", model.MaxContentBytes)
 	}
+	// A new upload is registered only now, so that a refused command leaves nothing behind.
 	if stage.Upload == 0 {
 		c.Uploads[u.Id] = u
 		c.Sessions[u.Row.Session].Uploads++
@@ -79,7 +80,7 @@ func (c *State) StageExtents(e core.Entry, stage *messages.StageExtents) *messag
 // uploadToStage returns the upload of a command, or a new one that is not stored yet.
 func (c *State) uploadToStage(e core.Entry, stage *messages.StageExtents) (*Upload, *messages.CommandResult) {
 	s := c.Sessions[e.Cmd.Session]
-	if s == nil { // admit has refused unknown sessions, so the command has none
+	if s == nil { // Admit has refused unknown sessions, so the command has none
 		return nil, refusal.New("session_needed")
 	}
 	if stage.Upload != 0 {
@@ -108,6 +109,8 @@ func (c *State) CommitUpload(e core.Entry, commit *messages.CommitUpload) *messa
 	if refused := c.CheckAttributes(e, file); refused != nil {
 		return refused
 	}
+	// A missing upload is reported only after the idempotency key was checked, because the first commit has ended it. A
+	// client's retry may also have staged the content again, in an upload that is not needed now.
 	u, missing := c.uploadOf(e, commit.Upload, file.Tenant)
 	if known := c.Repeated(e, file); known != nil {
 		if known.Code == "" && u != nil {
@@ -174,6 +177,7 @@ func (c *State) takeManifest(id, extents uint64, row *messages.FileRow) {
 		row.ManifestExtents = extents
 		return
 	}
+	// Removing the manifest row releases its records. They count as live again when the caller stores the row.
 	row.Extents = c.Chunk(id, 0)
 	c.Remove(namespace.ManifestKey(id, 0))
 }

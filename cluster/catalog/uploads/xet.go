@@ -18,6 +18,8 @@ const xetEntriesPerPage = 256
 
 // SetXetEntry stores or deletes an entry of the Xet index. Entries are not charged to the quota, because no client can
 // see or delete them. Their number is limited instead.
+//
+// An entry's chunk list is a file with the entry's name, in the private staging area ListArea.
 func (c *State) SetXetEntry(e core.Entry, m *messages.SetXetEntry) *messages.CommandResult {
 	switch {
 	case model.CheckTenant(m.GetTenant()) != nil:
@@ -44,6 +46,7 @@ func (c *State) SetXetEntry(e core.Entry, m *messages.SetXetEntry) *messages.Com
 		table.XetTotals.Put(c, m.Tenant, &messages.XetTotalsRow{Entries: entries + 1})
 	}
 	row := proto.CloneOf(m.Row)
+	// Storing an entry again renews it. The checks above apply only to a new one, so a full index still allows that.
 	row.ExpiresMs = c.Clock.RunningMs + uint64(model.XetEntryLifetime.Milliseconds())
 	table.XetEntries.Put(c, owned(m.Tenant, m.Name), row)
 	return &messages.CommandResult{Version: e.Index}
