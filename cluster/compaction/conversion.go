@@ -26,6 +26,8 @@ func wantedSchemes(row *messages.VolumeRow) (schemes []model.Scheme) {
 func (s *Space) Converts(row *messages.VolumeRow, t Target) bool {
 	to := formOf(row).with(t.Scheme)
 	switch {
+	// Compaction is already moving the records of a retiring volume. A volume that AwaitsScan may have records that a
+	// recovered catalog does not know yet.
 	case row.State == messages.VolumeState_RETIRING || row.AwaitsScan() || Damaged(row) || len(s.sources(row)) == 0 ||
 		s.conversionObstacle(to) != "":
 		return false
@@ -39,6 +41,8 @@ func (s *Space) Converts(row *messages.VolumeRow, t Target) bool {
 		LiveBytes: row.LiveBytes - marked, LiveRecords: row.LiveRecords, Lost: row.Lost, Erasure: row.Erasure,
 	}
 	written := t.Scheme.MemberBytes(uint64(marked) * uint64(row.Scheme().Data()))
+	// Each disk of the volume must also have room for the converted records and for the compaction of the rest, because
+	// nothing is freed until both have moved. onShortDisk only tests whether any disk meets the condition.
 	return s.shrinks(row, uint64(marked), uint64(marked), to) && s.freeable(after, s.Pressure(row)) &&
 		!onShortDisk(row, func(id string) bool {
 			disk := s.Disks[id].GetReport()
@@ -105,6 +109,7 @@ func (b *backlog) count(row *messages.VolumeRow, sign int64) {
 // ConversionReport returns what is left to convert, and what that waits for.
 func (s *Space) ConversionReport() *messages.ConversionReport {
 	left := backlog{bytes: make(map[form]int64)}
+	// Rows lacks the postponed volumes, whose marked records Stable has summed up.
 	if s.Stable != nil {
 		left = backlog{s.Stable.backlog.volumes, maps.Clone(s.Stable.backlog.bytes)}
 	}

@@ -50,6 +50,8 @@ func (s *Space) SetDisks(cluster *messages.ClusterRow, disks []string, rows []*m
 		s.Offline[disk] = !present || report.GetUnreadable()
 		s.Failed[disk] = present && s.broken[disk]
 		s.anyOffline = s.anyOffline || s.Offline[disk]
+		// The states of a worker ascend: healthy, degraded, unreachable, decommissioned, left. Those of a disk are
+		// healthy, failed, missing, replaced, removed.
 		gone := row.State >= messages.WorkerState_DECOMMISSIONED
 		s.Awaited[disk] = !gone && state == messages.DiskState_DISK_HEALTHY
 		if cluster.InMaintenance(disk, row) {
@@ -138,7 +140,8 @@ func (h *hosts) hardObstacle(f form) string {
 }
 
 // fitsSharing reports whether the records of a coded volume whose members share hosts can move to another such volume.
-// That is a widest volume, so slow disks count.
+// It concerns volumes that were written while the cluster had a single host. Unlike obstacle, it needs only separate
+// disks, and accepts slow ones.
 func (h *hosts) fitsSharing(row *messages.VolumeRow) bool {
 	f := formOf(row)
 	return !h.cluster.GetSingleHost() && durability.DomainOf(h.cluster, row) == durability.Disk &&
@@ -153,6 +156,7 @@ func (h *hosts) unfit(row *messages.VolumeRow) string {
 	if !scheme.Coded() || row.State == messages.VolumeState_OPEN || row.LiveBytes <= 0 {
 		return ""
 	}
+	// With several fragments per host, a decommissioned worker still counts, until an operator drains or removes it.
 	remain := &h.staying
 	if scheme.PerHost() > 1 { // such a cluster is small, and replicas would fill the disks of its other hosts
 		remain = &h.owned

@@ -68,6 +68,7 @@ func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass
 		live += uint64(row.LiveBytes)
 	}
 	most := MaxPasses - len(running)
+	// TargetRoom is unlimited unless a disk with an open volume is short of space.
 	tight := live > s.TargetRoom()/2
 	if tight {
 		most = 1 - len(running)

@@ -16,6 +16,8 @@ func Holds(pin *messages.BackupPin, row *messages.VolumeRow) bool {
 	// existed at its snapshot, which is 0 until that is complete, and still had live data when the pin was made.
 	// VolumesBelow is set only in a cluster that was restored from this backup, and holds all older volumes.
 	referred := (pin.Snapshot == 0 || row.CreatedAt <= pin.Snapshot) && (row.LiveBytes > 0 || row.EmptiedAt > pin.Id)
+	// A restored catalog does not know to which volumes the later backups of the old cluster refer. It holds them all,
+	// so that one of those backups can still be restored.
 	return (referred || (row.Id < pin.VolumesBelow && !gone(pin, row))) && row.EvictedAt < pin.Id
 }
 
@@ -45,8 +47,9 @@ func (s *Space) NewerThanBackups(row *messages.VolumeRow) bool {
 }
 
 // KeepsOriginal reports whether a copy of a volume's record should name the original of that record, and not the record
-// itself. It should name what the oldest catalog knows that may be used again. That is a backup, unless a node is down:
-// an operator may then take over on its log, and nothing pins the volumes that it knows.
+// itself. A moved record names the place that it came from, so that an older catalog can recognize it as a copy. It
+// should name what the oldest catalog knows that may be used again. That is a backup, unless a node is down: an
+// operator may then take over on its log, and nothing pins the volumes that it knows.
 func (s *Space) KeepsOriginal(row *messages.VolumeRow) bool {
 	return s.NewerThanBackups(row) && !s.anyOffline
 }
@@ -81,6 +84,8 @@ func Honored(pins []*messages.ReaderPin, req *messages.ListPins) (honored []*mes
 		named := &messages.ReaderPin{Kind: pin.Kind, Tenant: pin.Tenant, Path: pin.Path}
 		bytes := uint64(0)
 		for _, id := range pin.Volumes {
+			// A volume is charged only to the oldest pin that holds it. Volumes that the request does not name are
+			// ignored.
 			if size, ok := unheld[id]; ok {
 				named.Volumes = append(named.Volumes, id)
 				bytes += size

@@ -43,6 +43,8 @@ type Choice struct {
 func Plan(
 	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure,
 ) []Choice {
+	// After a recovery, a volume may have records that the catalog does not know. They would count as dead, and be lost
+	// before the scan has put them under /lost+found.
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
@@ -115,6 +117,7 @@ func (p *planner) count(row *messages.VolumeRow) {
 	case row.State != messages.VolumeState_RETIRING:
 	case row.LiveBytes <= 0:
 		p.dead++
+	// A volume that cannot be read may stay retiring for ever, so it must not use up the limits of the others.
 	case readable(row): // else it may stay for ever
 		p.occupy(row, 1)
 	}
@@ -144,14 +147,16 @@ func hasDamage(row *messages.VolumeRow) bool {
 	return slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged)
 }
 
-// damagedWithout is Damaged if the members on the disks in down cannot be used either.
+// damagedWithout is Damaged if the members on the disks in down cannot be used either. It is false for a volume that
+// has no damaged member, however many are down.
 func damagedWithout(row *messages.VolumeRow, down map[string]bool) bool {
-	// Good, or possibly good once its disk is back.
+	// Good, or possibly good once it is verified. An unverified member with a job is a copy that is still being made.
 	good := func(m *messages.VolumeMember) bool { return !m.Damaged && (m.Verified || m.Job == 0) && !down[m.Disk] }
 	return row.GetLiveBytes() > 0 && hasDamage(row) && row.Tolerates(good) < 0
 }
 
-// worthIt lists the volumes that have enough dead bytes or await a purge, the deadest first.
+// worthIt lists the volumes that have enough dead bytes or await a purge, the deadest first. A purge is an operator's
+// request to remove all deleted content from the disks, however little a volume has.
 func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	var due []*messages.VolumeRow
 	for _, row := range rows {

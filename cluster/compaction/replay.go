@@ -56,6 +56,8 @@ func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 	}
 	pin := &messages.ReaderPin{Kind: messages.PinKind_PIN_REPLAY}
 	for _, row := range s.Rows {
+		// The last of masters is the present one, and its Index is where its term began in the log. onShortDisk only
+		// tests whether any disk meets the condition.
 		if Emptied(row) && row.Scheme().Coded() && row.CreatedAt < masters[len(masters)-1].Index &&
 			!onShortDisk(row, s.crowded) {
 			pin.Volumes = append(pin.Volumes, row.Id)

@@ -71,6 +71,7 @@ func AwaitsSpace(j *messages.JobRow) bool {
 func (s *Space) Movable() []*messages.VolumeRow {
 	read := s.read()
 	return slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
+		// A pinned, emptied volume has no work left, but Plan would count it against MaxDead.
 		if Emptied(row) {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
@@ -115,8 +116,10 @@ func RestoresCopies(j *messages.JobRow) bool {
 }
 
 // overdue reports whether a volume should be compacted although a backup holds it. An earlier backup has held it, too,
-// so backups overlap and it may never be free of them. Its disks must have room for both copies.
+// so backups overlap and it may never be free of them. Its disks must have room for both copies. The room is tested for
+// MaxRetiring such volumes, which is how many may be compacted concurrently.
 func (s *Space) overdue(row *messages.VolumeRow) bool {
+	// ExpiredSnapshot is the log index of the newest backup that has ended.
 	return row.LiveBytes > 0 && row.CreatedAt <= s.ExpiredSnapshot &&
 		!onShortDisk(row, func(disk string) bool { return s.shortfall(disk, -MaxRetiring*row.LiveBytes) > 0 })
 }
@@ -177,6 +180,7 @@ func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
 		maps.Copy(freeing, s.Stable.freeing)
 	}
 	for _, row := range s.Rows {
+		// Ordinary compaction is what LowPressure frees. Only that is subtracted from the need of a disk.
 		if !s.freeable(row, LowPressure) || Pinned(s.Backups, row) || s.lacksTarget(row) {
 			continue
 		}
@@ -215,6 +219,7 @@ func deadInCopies(row *messages.VolumeRow) uint64 { return deadBytes(row) * uint
 // freeableBytes returns what compaction and eviction could soon free in all copies of a volume.
 func freeableBytes(row *messages.VolumeRow, evictable bool, lasting []*messages.BackupPin) uint64 {
 	switch {
+	// Live files of tier 3 can be evicted, and an eviction ends the hold of backups on the volume (see Holds).
 	case evictable && row.Tier == uint32(model.TierRebuildable):
 		return deadInCopies(row) + uint64(row.LiveBytes)*uint64(len(row.Members))
 	case Pinned(lasting, row):
@@ -227,6 +232,7 @@ func freeableBytes(row *messages.VolumeRow, evictable bool, lasting []*messages.
 func (s *Space) Report() *messages.SpaceReport {
 	r := &messages.SpaceReport{}
 	read := s.read()
+	// Squeezed is the report's name for HighPressure. ByKind has one entry for each kind of pin, at the index kind-1.
 	r.Squeezed = slices.Sorted(maps.Keys(s.HighPressure))
 	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_REPLAY; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
@@ -236,6 +242,7 @@ func (s *Space) Report() *messages.SpaceReport {
 	if stable == nil {
 		stable = NewStabilityRule(s)
 	}
+	// The sums start with the stable and postponed volumes, which Rows lacks. Only backups pin those.
 	r.DeadBytes = uint64(stable.dead)
 	r.FreeableBytes = uint64(stable.freeable)
 	r.PinnedBytes = uint64(stable.pinned)

@@ -49,7 +49,8 @@ func (r *StabilityRule) Fits(s *Space) bool {
 		!slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool { return r.hosts.copies(t) != s.hosts.copies(t) })
 }
 
-// samePlaces reports whether the same schemes fit on two sets of disks.
+// samePlaces reports whether the same schemes fit on two sets of disks. It compares how many members of the widest
+// volume they can hold, which also answers that for all narrower ones.
 func samePlaces(a, b *durability.Topology) bool {
 	for perHost := 1; perHost <= model.MaxParityFragments; perHost++ {
 		if s := (durability.Shape{Members: model.MaxFragments, PerHost: perHost}); a.Places(s) != b.Places(s) {
@@ -111,6 +112,7 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	})
 	kept := make(map[group]int)
 	stays := make(map[uint64]bool)
+	// A level is a form and a depth of merging. Volumes that Plan would skip take no place among the Candidates.
 	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
 		g := group{levelOf(row), s.Pressure(row), mergeable(row, below), Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
@@ -124,7 +126,8 @@ func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
 	})
 }
 
-// Count adds a stable volume to the sums, or subtracts it.
+// Count adds a stable volume to the sums, or subtracts it. Postponed volumes are counted, too. Only those can await a
+// purge or a conversion.
 func (r *StabilityRule) Count(row *messages.VolumeRow, sign int64) {
 	dead := sign * int64(deadInCopies(row))
 	r.dead += dead

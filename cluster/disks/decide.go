@@ -93,8 +93,9 @@ func Decide(f Found, k Known) (Action, error) {
 	case k.Removed:
 		return refuse("has disk %s, which was removed from the cluster. To use it again with its copies, add it with "+
 			"'tiercel disks add'; or erase it", l.Disk)
-	// The bare mount point has a label, too. It is refused if that names an unknown disk while the node expects another
-	// one here, or if the node has opened a newer state of that disk.
+	// The disk is not mounted, but the directory below the mount has a label from earlier use. It is refused if that
+	// names an unknown disk (k.Path is empty) while the node expects another one here, or if the node has opened a
+	// newer state of that disk.
 	case f.Place.lostMount(k.Place) && ((k.Taken && k.Path == "") || l.Incarnation < k.Incarnation):
 		return refuse("is not mounted, and the directory below the mount has old content of disk %s. Mount its disk. "+
 			"To use that content, move it to another directory and add that as a disk", l.Disk)
@@ -112,6 +113,7 @@ func Decide(f Found, k Known) (Action, error) {
 // CheckReturn returns conflict unless a new data directory may take the identity of a node. The node had some disks, of
 // which own are here, next to empty directories. A new host with a reused disk must not lock out that disk's node.
 func CheckReturn(l Label, own []string, had, empty int) error {
+	// The node has returned if it has most of its disks, or no empty directory that suggests a new host.
 	if empty == 0 || 2*len(own) > had {
 		return nil
 	}

@@ -28,7 +28,8 @@ func Advise(f Findings) []Step {
 }
 
 // NeedsRecovery reports whether Advise may suggest `tiercel recover`, and so needs Findings.Recovery. That is so
-// without a usable log, and also if the disks of other nodes may have an archive that is newer than the logs.
+// without a usable log, and also if the disks of other nodes may have an archive that is newer than the logs. It is
+// false while anything runs or is unreadable, and if a newer generation exists, which a recovery would split off from.
 func (f Findings) NeedsRecovery() bool {
 	logs := f.logs()
 	withoutLog := len(f.stopped()) > len(logs) || f.hasOrphans()
@@ -72,7 +73,7 @@ func (f Findings) usableDisks() []Disk {
 	return slices.DeleteFunc(slices.Clone(f.Disks), func(d Disk) bool { return d.Problem != "" || d.InUse })
 }
 
-// isOrphan reports whether a disk's data directory is not among the stopped ones.
+// isOrphan reports whether a disk's data directory is not among the stopped ones. Only a stopped directory has a Node.
 func (f Findings) isOrphan(disk Disk) bool {
 	return !slices.ContainsFunc(f.Directories, func(d Directory) bool { return d.Node == disk.Node })
 }
@@ -108,6 +109,7 @@ func (f Findings) isRemoved(d Directory) bool {
 // a recovery.
 func (f Findings) logs() []Directory {
 	return f.directories(func(d Directory) bool {
+		// End.Self is the node's own Raft id. A node that its own log does not list is neither a voter nor a learner.
 		return d.Log == Intact && logconf.Contains(d.End.Conf, d.End.Self) && !d.Stale && !f.isSuperseded(d) &&
 			!f.isRemoved(d)
 	})
@@ -147,8 +149,9 @@ func (f Findings) rejoinSteps(dirs []Directory, master string) (steps []Step) {
 		removed := f.Cluster != nil && slices.Contains(f.Cluster.Removed, d.Node)
 		convert := Step{Command: "tiercel recover --worker --discard-log --data-dir " + quoted(d.Path) + " --yes"}
 		switch {
-		// It quarantines its log and takes a new id by itself. One that has got its vote after the end of the new
-		// master's log is still a member, and must keep its id.
+		// A takeover has ended the node's membership. Started with --join, it quarantines its log and takes a new id by
+		// itself, so no recover step is needed. But if the cluster still lists it, because it became a voter only after
+		// the end of the log that was taken over, it must keep its id, and gets one of the steps below.
 		case d.ByTakeover && (f.Cluster == nil || f.Cluster.Members[d.Node] == nil):
 		case removed:
 			convert.Text = fmt.Sprintf("The node of %s was removed. If you want it back, give it a new id. The "+
@@ -181,6 +184,7 @@ func (f Findings) diskSteps() (steps []Step) {
 	nodes := []string{}
 	var removed []Step // they come last, because their node may have to start first
 	for _, d := range f.usableDisks() {
+		// The disk's node is still a member, but no longer has this disk.
 		if own, member := f.Cluster.Members[d.Node]; member && !slices.Contains(own, d.ID) {
 			// A new data directory would take the identity of that node, and lock it out.
 			removed = append(removed, Step{

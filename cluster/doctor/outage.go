@@ -48,6 +48,7 @@ func (f Findings) stepsWithoutMaster() (steps []Step) {
 			"not count, and it cannot take over. Keep the directory until the cluster has a master.", d.Path)})
 	}
 	logs := f.logs()
+	// Some directories or disks cannot simply be started. They get their advice once there is a master to join.
 	others := len(f.stopped()) > len(startable) || f.hasOrphans()
 	// Starting these nodes is enough to elect a master, and loses nothing.
 	if len(logs) > 0 && summarize(logs).Majority {
@@ -93,6 +94,8 @@ func takeoverStep(logs []Directory, s logconf.Summary) Step {
 	best := logs[s.Furthest]
 	t := best.Takeover
 	loses := fmt.Sprintf("the changes after entry %d%s, if another log has any", t.LogEnd, madeAt(t.LastWrite))
+	// Adoptable says that the content on the other hosts stays known, and is readable again when they join. Before
+	// cluster version 31, a takeover records it as lost; that is why the text below mentions the upgrade.
 	if t.Adoptable {
 		loses += "; their content appears under /lost+found when the other hosts join with their disks"
 	} else {
@@ -150,6 +153,8 @@ func (f Findings) recoverySteps() []Step {
 			"other node has a log, rebuild the catalog from the archive; it has %d files. Preview this, and repeat it "+
 			"with --yes.", r.Files)
 	}
+	// An intact log that gets here is older than the archive, or cannot continue the cluster. The recovery sets it
+	// aside only with this flag.
 	if slices.ContainsFunc(f.stopped(), func(d Directory) bool { return d.Log == Intact }) {
 		step.Command += " --discard-log"
 	}

@@ -31,6 +31,7 @@ func IsSingleHost(settings *messages.Settings, workers map[string]*messages.Work
 			return false
 		}
 		for _, d := range w.ContentDisks(node) {
+			// The disk is healthy, failed or missing.
 			if d.State < messages.DiskState_DISK_REPLACED {
 				disks++
 			}
@@ -62,6 +63,7 @@ func SameDomains(a, b *messages.ClusterRow) bool {
 }
 
 // Counted returns the level at which receipts and totals count the copies of a volume. It needs no cluster row.
+// SharesHosts marks a volume that was written with the disk as its failure domain.
 func Counted(row *messages.VolumeRow) Level {
 	if row.SharesHosts {
 		return Disk

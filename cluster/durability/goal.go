@@ -175,11 +175,14 @@ func (t *Topology) goalsOf(s Shape) []Goal {
 	spare := s.Members - s.Need
 	perDC := []int{0}
 	perRack := []int{1}
+	// A limit for datacenters matters only if there are several.
 	if s.Need > 1 && slices.ContainsFunc(t.disks, func(at Location) bool { return at.DC != t.disks[0].DC }) {
 		for n := spare; n > 0; n-- {
 			perDC = append(perDC, n)
 		}
 	}
+	// The limit for racks counts before the members on a host (see Crowding). If members may share a host, spreading
+	// them over racks can therefore crowd a host, so looser limits are tried, too.
 	if s.PerHost > 1 && s.Need > 1 {
 		for n := 2; n <= spare; n++ {
 			perRack = append(perRack, n)

@@ -71,6 +71,7 @@ func Holds(row *messages.VolumeRow, m *messages.VolumeMember) bool {
 	// A job is still making this copy.
 	case m.Job != 0:
 		return false
+	// The seal has recorded the length of this member. A follower that lagged is shorter than the committed records.
 	case m.Fenced:
 		return m.FencedEnd >= row.CommittedEnd
 	}
@@ -158,6 +159,7 @@ func OfLog(sets [][]uint64, nodes []string, rows []*messages.WorkerRow, down []s
 		if separate >= need {
 			s[Disk] = model.MaxFragments
 		}
+		// During a change of voters, a commit needs a majority of each set, so the weaker one decides.
 		if n > 0 {
 			s = s.Min(all)
 		}

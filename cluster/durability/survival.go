@@ -61,6 +61,7 @@ func Of(need int, members []Location) (s Survival) {
 		sizes := domainSizes(l, members, buffer[:0])
 		spare := len(members) - need
 		slices.Sort(sizes)
+		// The sizes sum to more than spare, because need is at least 1. So the loop ends before i is negative.
 		for i := len(sizes) - 1; sizes[i] <= spare; i-- {
 			spare -= sizes[i]
 			s[l]++

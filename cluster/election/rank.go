@@ -26,7 +26,7 @@ type Candidate struct {
 	Leaving     bool // it is being drained, or its disk is failing
 }
 
-// diskWorth orders disk types: SSD is a strong preference, not a wall.
+// diskWorth orders disk types. A node with an HDD can still be master. An unknown type is worth 0.
 var diskWorth = map[string]int{"nvme": 3, "ssd": 2, "hdd": 1}
 
 // FreeClass is the free capacity in classes: 0 under 5 % free, then 1, and 2 from
@@ -55,8 +55,8 @@ func (c Candidate) Refusal() string {
 	return ""
 }
 
-// Compare orders by class: negative when a is the better master. Zero means that
-// they differ by nothing but the node id.
+// Compare is negative if a is the better master. It compares only coarse properties, which together are a candidate's
+// class. Zero means the same class, within which the master never hands over.
 func Compare(a, b Candidate) int {
 	return cmp.Or(
 		cmp.Compare(one(a.Refusal() != ""), one(b.Refusal() != "")),

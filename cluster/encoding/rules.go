@@ -117,14 +117,18 @@ func Check(set *messages.SetEncoding) error {
 func CheckWriter(rules []*messages.EncodingRule, set *messages.SetEncoding) error {
 	old := At(rules, set.Rule.Prefix)
 	encrypts := set.Rule.Encrypt && !set.Remove
+	// The command comes from S3, and so did the rule at its prefix. It is judged as if that rule did not exist.
 	if set.OnlyEncryption && old.GetInherits() && !old.ByAdmin {
 		rules = slices.DeleteFunc(slices.Clone(rules), func(r *messages.EncodingRule) bool { return r == old })
 		old = nil
 	}
-	// The command leaves a rule that hides the one above it, so it is compared with whatever applies there now.
+	// The command leaves a rule that hides the one above it, so it is compared with whatever applies there now. The
+	// other commands remove a rule, or return it to the encryption of the rule above. Only the rule at the prefix
+	// itself can object to those.
 	if encrypts || (!set.Remove && !set.OnlyEncryption) {
 		old = longest(rules, set.Rule.Prefix)
 	}
+	// Anybody may replace the default key (an empty name) by a named one, but not a named key by another.
 	if !old.GetEncrypt() || (encrypts && (old.KeyName == "" || old.KeyName == set.Rule.KeyName)) {
 		return nil
 	}
@@ -143,6 +147,8 @@ func After(old []*messages.EncodingRule, set *messages.SetEncoding) *messages.En
 	if r := replacement(set, At(old, set.Rule.Prefix), longest(rules, set.Rule.Prefix)); r != nil {
 		rules = slices.Insert(rules, at, r)
 	}
+	// The changed rule and those below it are adjusted to their guards, and to the rules from which they inherit. A
+	// prefix sorts before its extensions, so each rule sees the final state of those above it.
 	for i := at; i < len(rules) && strings.HasPrefix(rules[i].Prefix, set.Rule.Prefix); i++ {
 		if guard := Guard(rules, rules[i].Prefix); !meets(rules[i], guard) { // it may be older than the guard
 			rules[i] = proto.CloneOf(rules[i])
@@ -164,11 +170,13 @@ func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *
 	layout := set.Rule
 	encryption := set.Rule
 	inherits := set.OnlyEncryption && (old == nil || old.Inherits)
+	// A rule that inherits all else and does not encrypt would set nothing, and is removed.
 	if set.Remove || (inherits && !set.Rule.Encrypt) {
 		return nil
 	}
 	if set.OnlyEncryption {
 		layout = old
+		// S3 has deleted the encryption of a full rule. The prefix then gets that of the rule above, which may be none.
 		if !set.Rule.Encrypt && old.Encrypt {
 			encryption = above
 		}
@@ -176,6 +184,7 @@ func replacement(set *messages.SetEncoding, old, above *messages.EncodingRule) *
 	return &messages.EncodingRule{
 		Prefix: set.Rule.Prefix, Erasure: layout.GetErasure(), Compress: layout.GetCompress(),
 		Encrypt: encryption.GetEncrypt(), KeyName: encryption.GetKeyName(), Inherits: inherits,
+		// An admin's rule stays one if another principal changes it without switching encryption on or off.
 		ByAdmin: set.ByAdmin || (old.GetByAdmin() && old.Encrypt == encryption.GetEncrypt()),
 	}
 }
@@ -220,7 +229,8 @@ func Outdated(current uint64) error {
 
 const detailVersion = "rules_version"
 
-// IsCurrent reports whether err is Outdated(version).
+// IsCurrent reports whether err is Outdated(version): the error names this version as the current one. A writer that
+// has cached these rules since its write failed can retry without reading them again.
 func IsCurrent(version uint64, err error) bool {
 	e, ok := errors.AsType[*model.Error](err)
 	return ok && e.Details[detailVersion] == fmt.Sprint(version)
@@ -230,7 +240,8 @@ func IsCurrent(version uint64, err error) bool {
 const UnknownSize = math.MaxUint64
 
 // LargeEnough reports whether a record gets the scheme of its rule. All sizes are in bytes. A small record gets it only
-// as a piece of a large file, which would otherwise be no more durable than the replicas of its tail.
+// as a piece of a large file, which would otherwise be no more durable than the replicas of its tail. body is the size
+// of the record as stored, content its size before encoding, and file that of the whole file, or UnknownSize.
 func LargeEnough(s *messages.Settings, body, content, file uint64) bool {
 	return body > 0 && (body >= s.GetErasureMinBytes() || (file > content && file >= s.GetErasureMinBytes()))
 }

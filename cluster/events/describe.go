@@ -103,6 +103,7 @@ func Describe(e *messages.EventRow) Description {
 		d.Severity = state.severity
 		d.Text = d.Text + " " + state.text
 	case messages.EventRow_DISK_CHANGED:
+		// For this kind, Number has the new state of the disk.
 		state := diskStates[messages.DiskState(e.Number)]
 		d.Severity = state.severity
 		d.Text = d.Text + " " + state.text
@@ -111,6 +112,7 @@ func Describe(e *messages.EventRow) Description {
 		if e.Worker != "" {
 			what += " of " + e.Worker
 		}
+		// A JOB_STARTED event has no state.
 		d.Text += " (" + what + ") " + cmp.Or(jobStates[e.JobState], "started")
 	case messages.EventRow_MAINTENANCE_STARTED:
 		d.Text += " for " + (time.Duration(e.Number) * time.Millisecond).String()

@@ -45,6 +45,7 @@ const (
 // known address. A newer start at another address is either a moved node or a copied directory. An older start at the
 // same address is a restored disk if the claimant answers there.
 func CheckClaim(known, claim Claim) Verdict {
+	// The same boot id proves the same process. If the known one has none, an equal start count has to be accepted.
 	sameBoot := known.Boot != 0 && known.Boot == claim.Boot
 	switch {
 	// Every start raises the count, so another process with the same count has started from an older state, too.
@@ -64,6 +65,7 @@ func CheckClaim(known, claim Claim) Verdict {
 // displace a standby, because a new master may give that role to a worker that it has not heard yet. row is nil if the
 // predecessor is unknown. heard says whether this master has ever had a heartbeat from it.
 func MayBeSuperseded(row *messages.WorkerRow, heard, votes bool) bool {
+	// The state alone is no proof of life: a new master takes it from the log.
 	running := heard && row.GetState() <= messages.WorkerState_HEALTHY
 	return !running && !votes
 }

@@ -69,6 +69,8 @@ func (w *DiskWatch) Changes(in DiskInput) *messages.ChangeDisks {
 		unwanted := old.State == messages.DiskState_DISK_REPLACED ||
 			(old.State == messages.DiskState_DISK_MISSING && ReportOf(in.Report, old.Id) == nil)
 		switch {
+		// A worker whose only disk is its data directory has no disk rows, and ContentDisks makes one up, without a
+		// path. A different path or type is no reason to log a row for it.
 		case next.State != old.State || next.Unreadable != old.Unreadable,
 			len(in.Row.Disks) > 0 && (next.Path != old.Path || next.DiskType != old.DiskType):
 			change.Disks = append(change.Disks, next)
@@ -118,6 +120,7 @@ func (in *DiskInput) observed(old *messages.DiskRow) *messages.DiskRow {
 	switch {
 	case old.State == messages.DiskState_DISK_REMOVED:
 		return nil
+	// The data directory had a row as a content disk, but the worker now runs without content there.
 	case old.Id == in.Node && in.Row.MetadataOnly:
 		next.State = messages.DiskState_DISK_REPLACED
 		next.Cause = EmptyDataDir
@@ -154,7 +157,8 @@ func (in *DiskInput) vacatedPath(gone *messages.DiskRow) string {
 	return path
 }
 
-// attached reports whether r is about a disk that the worker has, other than its data directory.
+// attached reports whether r is about a disk that the worker has, other than its data directory. The id of a disk
+// begins with that of its node.
 func (in *DiskInput) attached(r *messages.CapacityReport) bool {
 	return messages.NodeOf(r.GetDisk()) == in.Node && r.Disk != in.Node && !r.Missing
 }

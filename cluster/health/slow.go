@@ -69,6 +69,7 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 	judged := make(map[string]*diskState, len(disks))
 	for _, d := range disks {
 		state := s.disks[d.Node]
+		// An unconfirmed disk becomes slow only after measuredFor, in place of slowAfter.
 		confirmed := state == nil || latestTimes.confirm(d)
 		if state == nil {
 			// Judge a new disk immediately, so that a new master does not trust the slow disk that made the old master
@@ -78,6 +79,8 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 		judged[d.Node] = state
 		peers, known := times.ofPeers(d)
 		perPage, _ := pageTimes.ofPeers(d)
+		// Without a measurement or peers, the verdict stays. The last term is a disk that is only busy: its syncs may
+		// be long, but its time for each page is not. That prevents a new verdict, and does not end an existing one.
 		if d.Sync == 0 || !known || (!state.slow && d.PerPage < slowFactor*perPage) {
 			state.changing = time.Time{}
 			continue
@@ -121,6 +124,7 @@ func (t syncTimes) confirm(d DiskSpeed) bool {
 func (d *diskState) update(sync, peers time.Duration, confirmed bool, now time.Time) {
 	limit := slowLimit(peers)
 	if d.slow {
+		// Hysteresis: a disk near the limit would otherwise change its verdict again and again.
 		limit /= 2
 	}
 	// The measurement agrees with the present verdict.
@@ -148,6 +152,7 @@ func (d *diskState) update(sync, peers time.Duration, confirmed bool, now time.T
 	switch {
 	case !d.slow:
 		d.trusted = now
+	// A relapse: the disk is slow again soon after it was trusted.
 	case !d.trusted.IsZero() && now.Sub(d.trusted) < trustedAfterMost:
 		d.wait = min(2*d.wait, trustedAfterMost)
 	default:

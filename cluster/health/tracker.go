@@ -107,7 +107,7 @@ func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	if w == nil {
 		return
 	}
-	// A heartbeat that is late by less than an interval continues the row.
+	// A heartbeat that is late by less than an interval still counts as consecutive.
 	if !w.last.IsZero() && now.Sub(w.last) < 2*t.interval {
 		w.row++
 	} else {
@@ -127,7 +127,8 @@ func (t *Tracker) Missed(node string, now time.Time) int {
 }
 
 // Shown returns the number of missed heartbeats to display. A heartbeat less than half an interval late does not count.
-// If this master has had no heartbeat from the worker, the count continues from last, its newest logged transition.
+// If this master has had no heartbeat from the worker, the count continues from last, its newest logged transition. now
+// is the tracker's time, and clock the wall time, in which the log dates transitions.
 func (t *Tracker) Shown(node string, last *messages.WorkerTransition, now, clock time.Time) int {
 	w := t.workers[node]
 	if w == nil {
@@ -178,6 +179,7 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 			out = append(out, Transition{Node: node, From: w.state, To: messages.WorkerState_HEALTHY, Cause: cause})
 			continue
 		}
+		// In maintenance, a worker still becomes degraded and unreachable. Only its decommissioning is held back.
 		if excused && w.state == messages.WorkerState_UNREACHABLE {
 			continue
 		}
@@ -222,7 +224,7 @@ type Brake struct {
 // MinBrakeWorkers is the size from which a cluster has a brake.
 const MinBrakeWorkers = 5
 
-// Threshold is how many of n missing workers engage the brake.
+// Threshold returns how many of n workers must be missing to engage the brake: more than Share, and at least two.
 func (b *Brake) Threshold(n int) int { return max(2, int(b.Share*float64(n))+1) }
 
 // Update engages the brake, or releases it when the workers are back. missing has the workers that are degraded or
@@ -275,6 +277,7 @@ func (b *Brake) Seed(node string, since, now time.Time) {
 func (b *Brake) Release(now time.Time) {
 	b.Held = false
 	for node := range b.since {
+		// Any time before the window will do: Update then no longer counts the worker as fresh.
 		b.since[node] = now.Add(-2 * b.Window)
 	}
 }

@@ -32,8 +32,9 @@ func (r Range) Recent(s Series) Series {
 	return s[before(s, newest(s).GetAtUnixMs()-r.Length.Milliseconds()+1):]
 }
 
-// join returns the points of older that come before all of newer, and then newer. So points from the future go when a
-// wrong clock is set right. Old points go by count, so a clock that leaps ahead removes none.
+// join returns the points of older that come before all of newer, and then newer. So points with future dates are
+// dropped once a wrong clock is corrected. Old points are dropped by count and not by age, so a clock that leaps ahead
+// removes none.
 func (r Range) join(older, newer Series) Series {
 	if len(newer) > 0 {
 		older = older[:before(older, newer[0].AtUnixMs)]
@@ -67,7 +68,7 @@ func (h *History) Points() *messages.HistoryPoints {
 }
 
 // Add adds a step of Hour that the master has measured. The step of Day keeps the newest sizes, the worst debt and
-// health, and the sum of the traffic.
+// health, and the sum of the traffic. Debt is the bytes of missing copies that repair has yet to restore, by tier.
 func (h *History) Add(p *messages.HistoryPoint) {
 	sum := proto.CloneOf(p)
 	sum.AtUnixMs = Day.Start(time.UnixMilli(p.AtUnixMs))

@@ -69,6 +69,7 @@ func store[K, V comparable](sums map[K]V, key K, sum V) {
 
 // fill sets the totals by scheme and by key. The latter always begin with the unencrypted content.
 func (t *contentTotals) fill(m *messages.VolumeTotals) {
+	// No total counts unencrypted content. It is all content, less that of each key.
 	plain := &messages.ContentByKey{}
 	for _, f := range slices.SortedFunc(maps.Keys(t.byForm), func(a, b form) int {
 		return cmp.Or(cmp.Compare(a.erasure, b.erasure), cmp.Compare(b.tolerates, a.tolerates))

@@ -17,6 +17,7 @@ type risk struct {
 
 // riskOf counts the volumes with live content, and the open ones, which are about to get some.
 func riskOf(row *messages.VolumeRow, s durability.Survival) risk {
+	// An empty open volume that is unavailable puts no content at risk, and must not make its tier look unavailable.
 	if row.LiveBytes <= 0 && (row.State != messages.VolumeState_OPEN || s == durability.Unavailable) {
 		return risk{}
 	}
@@ -41,7 +42,8 @@ func (t *Totals) weakest() (out []*messages.Survival) {
 // AddFaults sets what a status says the log and the tiers survive. voters is as in durability.OfLog.
 //
 // The totals know only the faults in the log. Each other one counts as a loss that has happened to every volume. That
-// needs no scan, and gives a lower bound. It calls nothing unreadable.
+// needs no scan, and gives a lower bound. Such a fault may not concern a volume at all, so it never lowers a result to
+// -1, which means unreadable.
 func AddFaults(s *messages.ClusterStatusReply, f *messages.Faults, voters [][]uint64) {
 	if s.VolumeTotals == nil {
 		return
@@ -59,6 +61,7 @@ func AddFaults(s *messages.ClusterStatusReply, f *messages.Faults, voters [][]ui
 		for l := range tier {
 			tier[l] = after(tier[l], durability.Level(l))
 		}
+		// Files cannot be found without the catalog, so a tier survives no more than the log does.
 		s.Survives = append(s.Survives, tier.Min(log).Message())
 	}
 	var sums []*messages.ContentByScheme
@@ -76,7 +79,9 @@ func AddFaults(s *messages.ClusterStatusReply, f *messages.Faults, voters [][]ui
 }
 
 // unlogged counts the domains of each level in which a disk with volumes has a fault that the log does not have yet.
+// The result has the type Survival only for its one number per level.
 func unlogged(s *messages.ClusterStatusReply, f *messages.Faults) durability.Survival {
+	// There are too many faults to list, so no further loss can be promised.
 	if f.Incomplete {
 		return durability.Survival{math.MaxInt32, math.MaxInt32, math.MaxInt32, math.MaxInt32}
 	}
@@ -93,6 +98,7 @@ func unlogged(s *messages.ClusterStatusReply, f *messages.Faults) durability.Sur
 		taken := 0
 		silent := slices.Contains(f.Nodes, node)
 		for _, d := range s.Workers[i].ContentDisks(node) {
+			// Works is false if the log has the fault already. The totals then include it, and it would count twice.
 			if (silent || slices.Contains(f.Disks, d.Id)) && taken < perHost && s.VolumeTotals.ByDisk[d.Id] > 0 &&
 				durability.Works(d.Id, s.Workers[i]) {
 				down = append(down, durability.LocationOf(d.Id, s.Workers[i]))
@@ -114,6 +120,7 @@ type Receipt struct {
 // Hosts returns how many more hosts may be lost before a part of the file, or the log, is unavailable. It is -1 if a
 // part is unavailable now.
 func (r Receipt) Hosts() int {
+	// If the faults are not known (nil), or are too many to list, the receipt promises no further loss.
 	hosts := max(0, int(r.Faults.GetLog().GetHosts()))
 	if r.Faults.GetIncomplete() {
 		hosts = 0

@@ -24,7 +24,8 @@ type Share struct {
 	risk       risk
 }
 
-// Unreadable reports whether the volume is damaged, stranded, or lost in whole or in part.
+// Unreadable reports whether the volume is damaged, stranded, or lost in whole or in part. Stranded means that it
+// cannot be read until a worker that is down returns.
 func (s Share) Unreadable() bool { return s.unreadable }
 
 // class groups the volumes whose sums are reported together.
@@ -72,6 +73,7 @@ func ShareOf(row *messages.VolumeRow, disks func(id string) Disk) Share {
 	if !row.Scheme().Coded() { // replicas in one failure domain count once
 		anywhere := func(id string) (durability.Location, bool) { return disks(id).Location, true }
 		holds := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return verified(m) }
+		// Replicas in n domains survive the loss of n-1, so adding 1 gives the number of domains.
 		s.class.verified = uint32(1 + durability.OfMembers(row, anywhere, holds)[durability.Counted(row)])
 	}
 	stands := replication.AvailabilityOf(row, state)

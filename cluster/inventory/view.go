@@ -110,6 +110,7 @@ func (v *View) Resume(n int) {
 			v.turns = slices.Sorted(maps.Keys(v.postponed))
 		}
 		id := v.turns[0]
+		// turns is not kept up to date. A volume in it may have changed or been dropped since.
 		if v.turns = v.turns[1:]; v.postponed[id] {
 			v.withdraw(v.rows[id])
 			v.classify(v.rows[id])

@@ -73,6 +73,7 @@ func AccountOf(status *messages.ClusterStatusReply) Account {
 	for _, k := range status.GetVolumeTotals().GetByKey() {
 		id := model.KeyID(k.Key)
 		bytes[id] = k.ContentBytes
+		// The two lowest ids are no versions: 0 is unencrypted content, and CustomerKeyID all keys that clients send.
 		if id > model.CustomerKeyID && Find(cluster.GetKeys(), id) == nil {
 			uses = append(uses, Use{&messages.KeyVersion{Id: k.Key}, StateUnknown, k.ContentBytes, nil})
 		}
@@ -115,6 +116,7 @@ type Target struct {
 // record. An encrypted record keeps the name of its key. A rewrite never decrypts or decompresses.
 func TargetOf(versions []*messages.KeyVersion, rule *messages.EncodingRule, e *messages.Extent) (t Target, due bool) {
 	id := e.Encoding.Model().Key
+	// No flag records compression. A compressed record whose encryption has used up the gain looks uncompressed.
 	compressed := e.BodyBytes < e.ContentBytes()
 	switch {
 	// The cluster does not have a customer's key, and so cannot decode the record.

@@ -8,8 +8,9 @@ import (
 	"tiercel/messages"
 )
 
-// SeenAfter returns the licence time after a licence is installed. A licence issued later than all earlier ones resets
-// that time, so that the issuer can correct a wrong clock. No other licence moves it back.
+// SeenAfter returns the licence time after a licence is installed. That is the highest time that the log has seen
+// (SeenUnixMs), by which expiry is judged. A licence issued later than all earlier ones resets it, so that the issuer
+// can correct a wrong clock. No other licence moves it back.
 func SeenAfter(old *messages.LicenseRow, issuedMs, nowMs int64) int64 {
 	if issuedMs > old.GetNewestIssuedUnixMs() {
 		return max(nowMs, issuedMs)
@@ -39,6 +40,7 @@ func Install(
 	next.InstalledAt = index
 	next.InstalledUnixMs = set.AtUnixMs
 	next.Expired = false
+	// PeakWorkers, which limits the size of the cluster after an expiry, counts from the installation.
 	next.PeakWorkers = 0
 	next.SeenUnixMs = seen
 	next.NewestIssuedUnixMs = max(old.GetNewestIssuedUnixMs(), facts.IssuedUnixMs)
@@ -83,6 +85,7 @@ func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 		if next.LeaptToUnixMs = nowMs; old.LeaptFromUnixMs == 0 {
 			next.LeaptFromUnixMs = old.SeenUnixMs
 		}
+	// The clocks have run for a day since the leap. It is forgotten, and so can no longer be undone.
 	case nowMs-old.LeaptToUnixMs >= jumpTrustMs:
 		next.LeaptFromUnixMs = 0
 		next.LeaptToUnixMs = 0

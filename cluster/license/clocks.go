@@ -55,6 +55,7 @@ func WrongClocks(clocks []Clock) (warnings []string) {
 					"the NTP status)", k.Node, span(off), side))
 		}
 	}
+	// Only if the deviating clocks are a minority can they be called the wrong ones.
 	if 2*len(warnings) < len(clocks) {
 		return warnings[:min(len(warnings), maxNamed)]
 	}

@@ -39,6 +39,7 @@ func Describe(row *messages.LicenseRow, workers int, now time.Time) *messages.Li
 	}
 	for _, r := range table {
 		f := &messages.LicenseFeature{Name: string(r.feature), Title: r.title, Granted: g.Has(r.feature)}
+		// Level is the lowest one that has the feature, not that of this licence.
 		f.Level = string(lowestWith(r.feature, func(cell) bool { return true }))
 		for _, t := range model.Tiers {
 			if r.feature == Tiered && strings.Contains(at(g.level, Tiered).tiers, fmt.Sprint(t)) {
@@ -57,6 +58,7 @@ func DescribeIn(
 ) *messages.LicenseInfo {
 	row := cluster.GetLicense()
 	info := Describe(row, CountWorkers(workers), now)
+	// A single worker has one copy whatever the licence allows.
 	if info.Workers > 1 {
 		info.Warnings = append(info.Warnings, copyWarnings(cluster)...)
 	}
@@ -90,6 +92,7 @@ func (g Grant) warnings(row *messages.LicenseRow, workers int, now time.Time) (o
 			out = append(out, warning.LicenseExpired.Newf(
 				"the licence %s (%s) expired on %s: %s; install a new one with `tiercel license install`",
 				row.Id, row.Level, ends.Format(time.RFC3339), AfterExpiry))
+		// Only the log expires a licence, by the time of most clocks, and it has not done so.
 		case left <= 0:
 			out = append(out, warning.ClockWrong.Newf(
 				"by the clock of this node the licence %s ended on %s, but most clocks of the cluster disagree: "+

@@ -38,6 +38,7 @@ func (g Grant) Relabel(rows []*messages.WorkerRow) (places []int) {
 		if w.DcAsked != "" {
 			places = append(places, i)
 		}
+		// DcAsked is set only while a worker's --dc differs from the label in effect, Dc.
 		asked := cmp.Or(w.DcAsked, w.Dc)
 		if label = cmp.Or(label, asked); asked != "" && asked != label && !g.Has(CrossDC) {
 			return nil

@@ -63,7 +63,8 @@ func lowerLimit(a, b uint64) uint64 {
 	return min(a, b)
 }
 
-// replicates reports whether the level has replication for a tier.
+// replicates reports whether the level has replication for a tier. The table lists the tiers of a level as a string of
+// digits.
 func (g Grant) replicates(t model.Tier) bool {
 	return strings.Contains(at(g.level, Tiered).tiers, strconv.Itoa(int(t))) &&
 		(t != model.TierCritical || g.Has(Synchronous))
@@ -94,6 +95,7 @@ func (g Grant) denial(f Feature, needs Level) *Denial {
 	if g.row != nil {
 		d.facts[factLicense] = g.row.Id
 	}
+	// PeakWorkers is the most that the cluster has had under this licence. A 0 would mean no limit.
 	if g.row.GetExpired() {
 		d.facts[factExpired] = "true"
 	}
@@ -164,6 +166,7 @@ func (d *Denial) Facts() map[string]string { return d.facts }
 
 // Allows reports whether this grant would lift an earlier denial, given by its facts.
 func (g Grant) Allows(facts map[string]string) bool {
+	// Only the denial of a further worker has a limit.
 	if facts[factLimit] != "" {
 		present, err := strconv.Atoi(facts[factPresent])
 		return err == nil && g.DenyWorker(present) == nil

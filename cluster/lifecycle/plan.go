@@ -42,7 +42,8 @@ func (r Rules) For(path string) (a Actions) {
 			a.KeepSeconds = *rule.KeepVersionsSeconds
 			a.KeepNewest = rule.KeepNewestVersions
 		}
-		// These files came from other paths, and may be the only copies.
+		// Files in /lost+found came from other paths, and may be the only copies. A wider rule, such as one for "/",
+		// must not expire, evict or move them. Only a rule for that directory or below does.
 		if strings.HasPrefix(path, model.LostFoundDir) && !strings.HasPrefix(rule.Prefix, model.LostFoundDir) {
 			continue
 		}
@@ -91,10 +92,12 @@ func (r Rules) Plan(f File) (p Plan) {
 		p.MoveAt = at(a.MoveSeconds)
 		p.Tier = a.Tier
 	}
+	// A greater number is a less durable tier. Such a move waits for the file's lock, like a removal.
 	if p.Tier > f.Row.Tier { // it would lose copies
 		p.MoveAt = lock.RemoveAt(f.Row.Lock, p.MoveAt)
 	}
 	if a.Evict && f.Row.Tier == uint32(model.TierRebuildable) && !f.Versioned && f.Row.SizeBytes > 0 {
+		// This is no deadline. The constant offset keeps the order by age, even where BornMs is negative.
 		p.EvictRank = at(model.MaxKeepSeconds) // positive also for the oldest file
 	}
 	return p

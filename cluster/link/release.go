@@ -30,7 +30,8 @@ func Activation(
 	return stamp
 }
 
-// Greatest adds a stamp, which may be nil, to those that Activation needs: the greatest of each of the newest origins.
+// Greatest adds a stamp, which may be nil, to the list that is passed to Activation as replaced. It keeps the greatest
+// stamp of each origin, and only as many origins as one stamp can name: the greatest maxSeen+1.
 func Greatest(stamps []*messages.LinkStamp, s *messages.LinkStamp) []*messages.LinkStamp {
 	switch i := slices.IndexFunc(stamps, func(x *messages.LinkStamp) bool { return x.Origin == s.GetOrigin() }); {
 	case s == nil:
@@ -73,11 +74,14 @@ func Plain(s *messages.LinkStamp) *messages.LinkStamp {
 // An activation has one stamp for many paths, and paths arrive in any order. So Knew is proof only while all changes
 // come from one cluster.
 func MayHaveMissed(row *messages.LinkRow, activation, local *messages.LinkStamp) bool {
+	// Both clusters can have made changes in a two-way link, and across a promotion, by which a target becomes the
+	// source without the consent of the old one.
 	concurrent := row.Scope.TwoWay || (row.Terms.Role.Promoted && local.GetEpoch() != activation.Epoch)
 	return !Knew(activation, local) || (concurrent && activation.Origin != local.Origin)
 }
 
-// ReleaseFileStamp returns the stamp of a file of a release. The file never changes, so only its content counts.
+// ReleaseFileStamp returns the stamp of a file of a release. The file never changes, so only its content counts. Its
+// time is the lowest that ValidStamp accepts.
 func ReleaseFileStamp(link, content uint64) *messages.LinkStamp {
 	return &messages.LinkStamp{Link: link, TimeUs: 1, Content: content}
 }

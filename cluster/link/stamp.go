@@ -106,11 +106,13 @@ func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 // Conflicts reports whether a change replaces a local file that it did not know of, and that has other content. The
 // file must be kept. Equal files from before the link are no conflict: somebody has copied them.
 func Conflicts(incoming, local *messages.LinkEntry) bool {
+	// Epoch 0 stands for a file from before the link.
 	copied := incoming.Stamp.Epoch == 0 && local.Stamp.GetEpoch() == 0 && messages.EqualContent(incoming.Row, local.Row)
 	return local.Row != nil && !Knew(incoming.Stamp, local.Stamp) && !copied && !HasContent(local.Row, incoming)
 }
 
-// HasContent reports whether a local file, which may be nil, has the bytes of an incoming one.
+// HasContent reports whether a local file, which may be nil, has the bytes of an incoming one. A stamp's Content is an
+// id of the bytes that survives renames and changes of tier; 0 means unknown.
 func HasContent(local *messages.FileRow, incoming *messages.LinkEntry) bool {
 	content := local.GetLinkStamp().GetContent()
 	return content != 0 && content == incoming.Stamp.GetContent() && !messages.Differ(local, incoming.Row)
@@ -124,6 +126,9 @@ func SameVersion(local *messages.FileRow, stamp *messages.LinkStamp, modifiedUni
 
 // Overtaken reports whether a file is being deleted that the link was too slow to send. p is its pending row, or nil. A
 // small file that is deleted within two seconds is taken for a temporary one.
+//
+// Deletions are sent only after the files that were written before them. If such a file is deleted unsent, as when a
+// newer checkpoint supersedes it, the catalog makes those deletions wait for the files written since.
 func Overtaken(p *messages.LinkPending, unixMs int64) bool {
 	// The queues up to LINK_HUGE have new writes, as opposed to held files, deletions and the finds of a walk.
 	return p != nil && p.Queue <= messages.LinkQueue_LINK_HUGE &&
@@ -138,6 +143,7 @@ func ForLargeFiles(queue messages.LinkQueue) bool {
 // KeepsQueue reports whether a write leaves a path in its queue. p is its pending row, or nil. A large file returns to
 // the fresh queue only at its first overwrite, or a busy file would always be gone before its sender reads the queue.
 func KeepsQueue(p *messages.LinkPending) bool {
+	// The two counters differ if the path has changed more than once since it was last sent.
 	return ForLargeFiles(p.GetQueue()) && p.FirstChange != p.Change
 }
 
@@ -146,6 +152,8 @@ func Equal(a, b *messages.LinkEntry) bool {
 	if !a.Present() || !b.Present() {
 		return a.Present() == b.Present()
 	}
+	// Files without stamps are from before the link, and nothing shows that they are the same. If only one side has
+	// lost its content, that is a difference, so that the other side resends the file.
 	return a.Stamp != nil && Compare(a.Stamp, b.Stamp) == 0 && a.Lost == b.Lost
 }
 
@@ -153,8 +161,12 @@ func Equal(a, b *messages.LinkEntry) bool {
 // so absence never deletes. A file that the target of a one-way link had before the link stays where it is.
 func Sends(row *messages.LinkRow, cluster string, own, other *messages.LinkEntry) bool {
 	if own.Stamp != nil {
+		// Lost or evicted content cannot be sent, and must not look like a deletion. With Plain, Replaces recognizes a
+		// file whose release never arrived there.
 		return !own.Lost && !own.Evicted && Replaces(Plain(own.Stamp), other)
 	}
+	// The file is from before the link. The Founder is the cluster in which the link was added, and sends its old files
+	// even if it has become the target since.
 	return own.Present() && other.Stamp == nil &&
 		(row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)
 }

@@ -75,11 +75,13 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 		Held:      Queued(own, messages.LinkQueue_LINK_HELD).Files + Queued(peer, messages.LinkQueue_LINK_HELD).Files,
 		Comparing: walk.GetEndedUnixMs() == 0 || NextWalk(walk, row.Terms, own, peer) != nil,
 	}
+	// The age is negative after the clock has stepped back. A report that far in the future proves no contact either.
 	age := own.NowUnixMs - row.Report.AtUnixMs
 	if s.Error == "" && max(age, -age) > silentAfter.Milliseconds() {
 		s.Error = "there has been no contact with the other cluster for " +
 			(time.Duration(max(age, -age)/1000) * time.Second).String()
 	}
+	// SentUntil is the time before which a site has no unsent change.
 	outgoing := own.NowUnixMs - own.SentUntilUnixMs
 	incoming := peer.GetNowUnixMs() - peer.GetSentUntilUnixMs()
 	if s.Error != "" { // it may have taken writes since
@@ -89,6 +91,7 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 	s.CompleteUntilUnixMs = min(own.SentUntilUnixMs, ReceivedUntil(row.Report))
 	// The direction from a target counts only while that may have changes from the time when it was the source.
 	role := row.Terms.Role
+	// After a promotion, only a finished walk in the new epoch shows that all such changes were queued.
 	settled := !role.Promoted || (walk.GetEpoch() == role.Epoch && walk.GetEndedUnixMs() != 0)
 	switch {
 	case row.Scope.TwoWay:
@@ -129,7 +132,7 @@ func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64
 	peer := s.Link.Report.Peer
 	walk := s.Link.Report.Walk
 	now := own.NowUnixMs // of the driver, which has dated the walk
-	// The peer is the driver, so the time is converted to its clock.
+	// Only the driver's row has a Dial. Here the peer is the driver, so the time is converted to its clock.
 	if s.Link.Dial == nil {
 		now += peer.GetNowUnixMs() - s.Link.Report.AtUnixMs
 	}
@@ -146,7 +149,8 @@ func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64
 	return elapsed
 }
 
-// redacted reports whether a site hides the size of its backlog, because it has a suspended directory.
+// redacted reports whether a site hides the size of its backlog, because it has a suspended directory: one that its
+// policy forbids to list. It then reports no changes, which is otherwise impossible with a backlog.
 func redacted(site *messages.LinkSite) bool { return site.GetChanges() == 0 && Backlog(site).Files > 0 }
 
 func stateOf(s *messages.LinkStatus) string {

@@ -47,6 +47,7 @@ func mergeSettings(x, y *messages.LinkSettings) *messages.LinkSettings {
 // its value: the other cluster may have changed it.
 func Edited(old *messages.LinkSettings, edit func(*messages.LinkSettings)) *messages.LinkSettings {
 	next := proto.CloneOf(old)
+	// To see what edit assigns, it is also applied to settings that differ from the old ones in every value.
 	other := &messages.LinkSettings{Paused: !old.Paused, BytesPerSecond: ^old.BytesPerSecond}
 	edit(next)
 	edit(other) // only the assigned settings are equal afterwards
@@ -80,6 +81,7 @@ func ValidTerms(t *messages.LinkTerms, one, other string) bool {
 // Writable reports whether the clients of the cluster that has this row may change the link's files.
 func Writable(row *messages.LinkRow) bool {
 	role := row.Terms.Role
+	// The row has only the id of the peer. If that is not the source, this cluster is.
 	return row.Scope.TwoWay || (role.Source != row.Peer && !role.Switching)
 }
 
@@ -87,6 +89,8 @@ func Writable(row *messages.LinkRow) bool {
 // the source: it must have stopped taking writes, and have sent them all.
 func HandOver(source *messages.LinkPage, target *messages.LinkSite, walk *messages.LinkWalk) *messages.LinkRole {
 	role := source.Link.Terms.Role
+	// Empty queues are not enough: a cluster with a new master may have forgotten changes. So a walk must have begun
+	// and ended under the present masters of both.
 	if !role.Switching || role.Source != source.Site.Cluster || Backlog(source.Site).Files > 0 ||
 		walk.GetEndedUnixMs() == 0 || !sameMasters(walk, source.Site, target) {
 		return nil
@@ -98,6 +102,8 @@ func HandOver(source *messages.LinkPage, target *messages.LinkSite, walk *messag
 // master, so that is followed by a walk, as is a loss of content. A running walk finishes first, unless a cluster was
 // recovered.
 func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *messages.LinkSite) *messages.LinkWalk {
+	// A recovery gives a cluster a new generation. The next walk then counts as a first copy, as it does without any
+	// earlier walk.
 	first := !sameGenerations(last, own, peer)
 	// The role that ends a switch has another epoch, and gets the walk. Compares counts an operator's requests for one.
 	newRole := last.GetEpoch() != terms.Role.Epoch && !terms.Role.Switching
@@ -117,7 +123,8 @@ func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *mes
 	return walk
 }
 
-// WalkedSince reports whether a walk has ended that began after a time on the clock of either cluster.
+// WalkedSince reports whether a walk has ended that began after a time on the clock of either cluster. The margin
+// maxSkewMs allows for the difference of those clocks.
 func WalkedSince(walk *messages.LinkWalk, unixMs int64) bool {
 	return walk.GetEndedUnixMs() != 0 && walk.StartedUnixMs > unixMs+maxSkewMs
 }

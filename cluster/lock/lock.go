@@ -47,7 +47,8 @@ func Protects(l *messages.ObjectLock, now Now, bypass bool) string {
 	return Forbids(l, nil, now, bypass)
 }
 
-// Forbids returns the reason why a retention must not be replaced by that of next, or "". It can always be extended.
+// Forbids returns the reason why a retention must not be replaced by that of next, or "". It can always be extended in
+// the same mode. A change of mode needs bypass, even from governance to compliance.
 func Forbids(l, next *messages.ObjectLock, now Now, bypass bool) string {
 	switch {
 	case !Retained(l, now), next.GetMode() == l.Mode && next.UntilUnixMs >= l.UntilUnixMs:
@@ -67,6 +68,8 @@ func Retain(l, next *messages.ObjectLock, now Now) *messages.ObjectLock {
 	if next.GetMode() != 0 {
 		out.Mode = next.Mode
 		out.UntilUnixMs = next.UntilUnixMs
+		// The receiving node and the master each measure the time left on their own date. The longer result counts, so
+		// that one date that is ahead cannot shorten the retention.
 		out.EndsMs = now.RunningMs + max(next.PeriodMs, now.left(next.UntilUnixMs))
 		if next.UntilUnixMs >= l.GetUntilUnixMs() {
 			out.EndsMs = max(out.EndsMs, l.GetEndsMs())
@@ -165,7 +168,8 @@ func RemoveAt(l *messages.ObjectLock, at uint64) uint64 {
 }
 
 // Recheck returns a lock whose date has not come although its period has passed, with a later end on the expiry clock.
-// The step is small, because the master's clock may be far behind.
+// The step is small, because the master's clock may be far behind. Lifecycle rules schedule removals on the expiry
+// clock, so the new end is when they try again.
 func Recheck(l *messages.ObjectLock, now Now) *messages.ObjectLock {
 	out := Hold(l, nil)
 	out.EndsMs = now.RunningMs + min(max(1, now.left(l.UntilUnixMs)), recheckMs)

@@ -30,6 +30,7 @@ func Start(conf *raftpb.ConfState, snapshot uint64, t Takeover) *raftpb.ConfStat
 func Fold(
 	conf *raftpb.ConfState, index uint64, kind raftpb.EntryType, data []byte, t Takeover,
 ) (*raftpb.ConfState, error) {
+	// Changes from before a takeover are skipped. Start has already replaced their result with the sole voter.
 	if kind == raftpb.EntryType_EntryNormal || (t.At != 0 && index <= t.At) {
 		return conf, nil
 	}

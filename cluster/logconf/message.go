@@ -32,6 +32,7 @@ func Refusal(m *raftpb.Message, self, last uint64) string {
 		return "its sender is not another voter or learner"
 	case m.Type == nil || !peerMessageTypes[m.GetType()]:
 		return fmt.Sprintf("voters and learners do not send each other %s", m.GetType())
+	// Raft takes a message without a term for a local one, and skips its checks of the term.
 	case m.GetTerm() == 0 && m.GetType() != raftpb.MessageType_MsgReadIndex &&
 		m.GetType() != raftpb.MessageType_MsgReadIndexResp:
 		return "it has no term"
@@ -86,6 +87,7 @@ func refuseSnapshot(meta *raftpb.SnapshotMetadata) string {
 	if err == nil {
 		changer.Tracker.Config = cfg
 		changer.Tracker.Progress = progress
+		// Raft makes the same comparison when it restores a snapshot, and panics if it fails.
 		err = conf.Equivalent(changer.Tracker.ConfState())
 	}
 	if err != nil {

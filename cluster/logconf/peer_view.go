@@ -43,6 +43,7 @@ func Forgotten(own Own, w PeerView) string {
 	case own.Last < w.Confirmed:
 		return fmt.Sprintf("it had confirmed entry %d of term %d, and its log ends at entry %d", w.Confirmed,
 			w.Term, own.Last)
+	// The log is long enough, but confirming entries to this leader would have stored its term.
 	case own.Term < w.Term:
 		return fmt.Sprintf("it had confirmed entries in term %d, and only knows term %d", w.Term, own.Term)
 	}

@@ -51,6 +51,7 @@ type Replacement struct {
 // last index that a member is known to have. The error is a conflict until a standby that stays has every acknowledged
 // write; the caller then repeats the change. conf must not be joint.
 func (r *Replacement) Prepare(now time.Time, conf *raftpb.ConfState, wanted []uint64, match func(uint64) uint64) error {
+	// Any write up to the end of the voter's log may have been acknowledged, so a standby that stays must reach that.
 	next := Replacement{index: match(conf.Voters[0]), until: now.Add(ReplacementTimeout)}
 	reached := uint64(0)
 	for _, id := range conf.Learners {

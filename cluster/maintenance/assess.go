@@ -65,7 +65,8 @@ func (a *assessment) volumes() (rows []*messages.VolumeRow) {
 	return rows
 }
 
-// checkCuts warns of the cuts between other hosts. Those that the status has no room to name may be anywhere.
+// checkCuts warns of the cuts between other hosts. The status counts all cut pairs, but names only a few. The unnamed
+// ones may be anywhere, so they are a blocker.
 func (a *assessment) checkCuts() {
 	unnamed := a.Network.GetCut()
 	for _, p := range a.Network.GetPairs() {
@@ -136,6 +137,7 @@ func (a *assessment) checkLog() {
 	switch standby := voters == 1 && learns; {
 	case votes && voters == 1:
 		addf(&a.out.Blockers, "it has the only voter, so the cluster would have no master")
+	// The other voters are too few even once they have caught up. If waiting helps, that is only pending (last case).
 	case votes && a.WhyNeverQuorum() != "":
 		a.out.Blockers = append(a.out.Blockers, a.WhyNeverQuorum())
 	// Writes of tier 1 wait for the standby. With only the voter's host left, no other node can take that role.
@@ -145,6 +147,7 @@ func (a *assessment) checkLog() {
 		addf(&a.out.Pending, "the standby must move to another host")
 	case slices.Contains(a.host.Nodes, a.Cluster.Master):
 		addf(&a.out.Pending, "the master must move to another host")
+	// The progress of the log is not known, the voters are being changed, or some of the others lag.
 	case voters == 0 || a.Joint != nil || (votes && a.WhyNoQuorum() != ""):
 		addf(&a.out.Pending, "the other voters must catch up")
 	}
@@ -180,8 +183,10 @@ func (a *assessment) checkWrites() {
 // checkVolumes checks that the host's content stays readable, and that it has no open volume.
 func (a *assessment) checkVolumes() {
 	var open int
+	// These sum live bytes without the host: behind is readable once other copies have caught up, bare is coded content
+	// without a spare fragment, and short is coded content with too few.
 	var behind, bare, short int64
-	// Both maps count live bytes.
+	// Both maps sum the live bytes of replicated volumes: with no other copy (only), and with exactly one (last).
 	only := make(map[model.Tier]int64)
 	last := make(map[model.Tier]int64)
 	for _, row := range a.volumes() {
@@ -235,6 +240,8 @@ func (a *assessment) checkVolumes() {
 // toleratesWithout returns how many more hosts a volume could lose: now, and once its members have caught up.
 func (a *assessment) toleratesWithout(row *messages.VolumeRow) (now, later int) {
 	undamaged := func(_ *messages.VolumeRow, m *messages.VolumeMember) bool { return !m.Damaged }
+	// Holds alone would also accept members that are only presumed complete, because they were fenced or every write
+	// has waited for them. A planned stop can wait until they are verified.
 	settled := func(row *messages.VolumeRow, m *messages.VolumeMember) bool { return m.Verified && a.Holds(row, m) }
 	return durability.OfMembers(row, a.Locate, settled)[durability.Host],
 		durability.OfMembers(row, a.Locate, undamaged)[durability.Host]

@@ -19,13 +19,16 @@ const (
 )
 
 // IsLocal reports whether a repository has ever had a release that the mirror did not create, or has other content that
-// a mirrored release would replace. Such a name is not resolved upstream. dirs describes its directory.
+// a mirrored release would replace. Such a name is not resolved upstream. dirs describes its directory. Such content is
+// plain files where nothing was ever published, or releases of a directory below.
 func IsLocal(repo Repo, dirs *messages.ReleaseDirectories, hasFiles bool) bool {
 	return dirs.Origin == messages.Origin_ORIGIN_LOCAL || (dirs.Origin == messages.Origin_ORIGIN_NONE && hasFiles) ||
 		slices.ContainsFunc(dirs.Directories, func(dir string) bool { return dir != repo.Directory() })
 }
 
-// Follows reports whether main may move to a commit. It stays on a release that an operator has activated.
+// Follows reports whether main may move to a commit. It stays on a release that an operator has activated. The mirror's
+// own activations carry MainTag. An operator's release that is the upstream's commit anyway is followed, too, and so
+// gets the tag.
 func Follows(current *messages.Release, commit string) bool {
 	return current.Name == commit || slices.Contains(current.Tags, MainTag)
 }

@@ -93,6 +93,7 @@ func (p *Principal) TenantFor(named string) (string, error) {
 	switch {
 	case named == "" || named == own:
 		return own, nil
+	// Granted returns ActionManage only for a principal of the cluster, so the admin of a tenant does not pass.
 	case p.Granted("/")&ActionManage != 0:
 		return named, nil
 	}

@@ -146,7 +146,7 @@ type Key struct {
 	Secret *[32]byte
 }
 
-// Keys is the keyring of a node. Its errors are never corrupt.
+// Keys is the keyring of a node. Its errors never have CodeCorrupt: a missing key says nothing about the content.
 type Keys interface {
 	// Active returns the version of a key that encrypts a tenant's new content. An empty name is the default key.
 	Active(ctx context.Context, tenant, name string) (Key, error)

@@ -103,6 +103,7 @@ func (f Format) overlap(op, what string, other Format) error {
 		advice = "Upgrade this program"
 	case other.Newest < FirstVersion:
 		advice = "It belongs to a development build, which cannot be upgraded"
+	// The version belongs to a release, but to one that this program no longer reads.
 	case other.Newest < f.Oldest:
 		advice = "Upgrade it to an intermediate release first"
 	default:

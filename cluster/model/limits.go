@@ -175,6 +175,7 @@ func IsBucketName(name string) bool {
 }
 
 // IsNewBucketName is like IsBucketName, but also requires valid DNS labels, as the creation of a bucket does.
+// IsBucketName alone also accepts a hyphen next to a dot.
 func IsNewBucketName(name string) bool {
 	return IsBucketName(name) && !strings.Contains(name, ".-") && !strings.Contains(name, "-.")
 }

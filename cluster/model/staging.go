@@ -127,7 +127,8 @@ func Destination(path string) string {
 }
 
 // privateStagingBits are set in the id of a private staging area. The rest is random, or derived from an owner so that
-// every node finds the area. Its owner can discard it, but no client can read or write its files.
+// every node finds the area. Its owner can discard it, but no client can read or write its files. The bits make the
+// id's text begin with "ffff".
 const privateStagingBits = 0xffff << 48
 
 // PrivateStaging returns the address of a private staging area.

@@ -33,6 +33,7 @@ func HostsOf(nodes []string, rows []*messages.WorkerRow) (hosts Hosts) {
 		id := row.HostID(nodes[i])
 		if _, known := index[id]; !known {
 			own := []string{id}
+			// Otherwise the id is the only name: it equals the hostname, or the worker has reported no usable one.
 			if Valid(row.Hostname) && row.Hostname != id {
 				own = []string{row.Hostname, row.Hostname + "@" + id[:min(4, len(id))], id}
 			}

@@ -120,6 +120,7 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 	s.running = nil
 	maps.DeleteFunc(s.reports, func(_ string, r report) bool { return now.Sub(r.at) >= freshFor })
 	maps.DeleteFunc(s.links, func(_ link, l *linkState) bool {
+		// A link that was never slow is kept only for its due time, which spaces out its comparisons.
 		return now.Sub(l.slowAt) >= forgetAfter && now.Sub(l.due) >= maxBackoff
 	})
 	for _, l := range s.candidates(workers, now) {
@@ -127,6 +128,7 @@ func (s *SlowLinks) Next(workers []Endpoint, now time.Time) []*messages.TestLink
 		seen := map[string]bool{l.host: true}
 		var others []string
 		for _, w := range workers {
+			// A host that is far away or slow itself would distort the comparison.
 			if w.DC == target.DC && !seen[w.Host] && s.Verdict(w.Host) == nil {
 				seen[w.Host] = true
 				others = append(others, w.Node)
@@ -198,6 +200,8 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 	slices.SortStableFunc(due, func(a, b link) int {
 		x := s.state(a)
 		y := s.state(b)
+		// A link with an unconfirmed slow result comes first, then the one that is due longest. Ties go to the link
+		// with more waiting transfers, and then with less traffic.
 		return cmp.Or(cmp.Compare(y.slow, x.slow), x.due.Compare(y.due), cmp.Compare(waiting[b], waiting[a]),
 			cmp.Compare(traffic[a], traffic[b]))
 	})
@@ -262,6 +266,7 @@ func (l *linkState) evaluate(m *messages.SlowLink, now time.Time) {
 		l.slow = 0
 	case l.verdict == nil:
 		l.slow = 0
+	// A result that is neither slow nor clearly faster matches no case, and leaves the counts as they are.
 	case rate >= max(usableRate, 2*l.verdict.BytesPerSecond):
 		l.fast++
 		l.due = now.Add(recoveryPause)

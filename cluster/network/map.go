@@ -97,10 +97,12 @@ func (m *Map) Evaluate(
 // trip is normal between datacenters: a Prober does not know locations, and applies slowNearby to all peers.
 func (m *Map) counts(f finding, master string, now time.Time) bool {
 	switch {
+	// Saturation is found from queued content and not from lost probes, so it need not wait for steadyAfter.
 	case f.Kind == messages.PeerProblem_SATURATED:
 		return m.isAlive(f.Peer, now)
 	case f.Kind == messages.PeerProblem_SLOW && f.from.Dc != f.to.Dc && f.RoundTripMicros < slowFar.Microseconds():
 		return false
+	// To the master, a worker that is cut from it looks dead. It is a cut only if another node reaches that worker.
 	case f.node == master && !m.isAlive(f.Peer, now): // only another node can tell whether it is alive
 		return slices.ContainsFunc(slices.Sorted(maps.Keys(m.reports)), func(witness string) bool {
 			return slices.Contains(m.reports[witness].Reached, f.Peer)

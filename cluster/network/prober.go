@@ -38,6 +38,7 @@ type probed struct {
 	roundTrip            time.Duration // of the newest reply
 }
 
+// cut needs more than confirmAfter, unlike slow, because lost includes the probe in flight.
 func (s *probed) cut() bool  { return s.lost > confirmAfter }
 func (s *probed) slow() bool { return s.late >= confirmAfter }
 

@@ -48,6 +48,7 @@ func Classify(cmd *messages.Command) (tenant string, bulk bool) {
 		return k.ChangeMultipart.GetTenant(), k.ChangeMultipart.GetAction() == messages.ChangeMultipart_ASSEMBLE
 	case *messages.Command_ChangeVersion:
 		return k.ChangeVersion.GetTenant(), k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK
+	// All restores share one account, that of the tenant which holds their content while they run.
 	case *messages.Command_Restore:
 		return messages.RestoreTenant, true
 	case *messages.Command_ChangeRelease:
@@ -87,6 +88,7 @@ func (b *Bulk) Applied(now time.Time, tenant string, bulk bool, rows uint64) tim
 		b.other = b.last
 	}
 	b.last = activity{tenant, now.Add(activeFor)}
+	// The last term means that no other tenant has written lately, so a pause would help nobody.
 	if !bulk || rows <= freeRows || !now.Before(b.other.until) {
 		return 0
 	}

@@ -61,6 +61,7 @@ func (d Downloads) Next(e Egress) Downloads {
 	case d.Limit == 0:
 		d.usable = drain * total
 	case full:
+		// The estimate moves a third of the way, toward a value that is at most a quarter higher.
 		d.usable += (min(drain*total, 1.25*d.usable) - d.usable) / 3
 		d.calm = 0
 	default:
@@ -75,6 +76,7 @@ func (d Downloads) Next(e Egress) Downloads {
 	d.peers += (e.PeerRate - d.peers) / 2
 	headroom := min(3*d.peers, d.usable/8) // lets the peers' rate grow
 	budget := max(d.usable/2, d.usable-d.peers-headroom)
+	// The square root takes shares toward 1 much faster than the gain below would.
 	if full && d.wasFull && e.DownloadRate > 1.08*budget { // a full link hides how far the limit is too high
 		d.shares = math.Sqrt(d.shares)
 	}

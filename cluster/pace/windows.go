@@ -47,6 +47,7 @@ func (w Windows) Next(rates []float64, client float64) Windows {
 		squares += rate * rate
 	}
 	switch w.samples++; {
+	// The peak only rises, and the windows limit what can be measured. So both are dropped, and measured anew.
 	case w.samples > remeasureSamples:
 		return Windows{}
 	case w.samples == 1: // it may include the burst of a traffic shaper
@@ -96,5 +97,6 @@ func (w Windows) Limit(roundTrip, ownQueue time.Duration, segmentBytes int) int 
 	}
 	// This is the connection's share of the bandwidth-delay product, with room for the permitted queue.
 	share := int(w.peak / w.connections * (roundTrip + max(targetQueue, ownQueue/2)).Seconds())
+	// That share is the narrowest window. Each halving that has not happened yet doubles it.
 	return max(share, minSegments*segmentBytes) << (lifted - w.narrowed)
 }

@@ -55,6 +55,7 @@ func Shortfall(r *messages.CapacityReport, fullShare float64, freeing int64) uin
 // JobRoom returns how many more bytes a disk takes before it is short of space. Jobs that neither free space nor
 // restore a lost copy stop there, so that they cause no eviction and no rejected write.
 func JobRoom(r *messages.CapacityReport, fullShare float64) int64 {
+	// Tier 1 has no margin, so its Room is all that clients may write.
 	space := usable(r, Room(r, fullShare, model.TierCritical))
 	least := max(2*int64(RoomForVolume(r.TotalBytes)), space/100) // more than Disk.Crowded needs
 	return Room(r, fullShare, model.TierRebuildable) - least

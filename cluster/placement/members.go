@@ -35,6 +35,7 @@ func lookUp(byID map[string]*Disk, lists ...[]string) (disks []*Disk) {
 
 // GoalFor returns how to spread a new volume of a scheme over the disks that can take it.
 func GoalFor(scheme model.Scheme, domain durability.Level, disks []Disk) durability.Goal {
+	// Every goal survives at least Unavailable, so this selects the best one.
 	return GoalKeeping(durability.Unavailable, scheme, domain, disks)
 }
 
@@ -48,6 +49,7 @@ func GoalKeeping(
 	}
 	var t durability.Topology
 	for i := range disks {
+		// refuse applies the filters of Pick, and only returns a reason.
 		if refusal, _ := refuse(&disks[i], 0); refusal == "" {
 			t.Add(disks[i].Location())
 		}
@@ -107,6 +109,7 @@ func amongEquals(equals []*Evaluation, others []*Disk, byID map[string]*Disk) st
 	nearest := byID[best.ID].Distance(others)
 	for _, j := range equals[1:] {
 		switch distance := byID[j.ID].Distance(others); {
+		// Terms.Disk is how well the type of disk suits the tier. A nearer group does not justify a much worse type.
 		case distance < nearest && j.Terms.Disk >= equals[0].Terms.Disk-similarType:
 			best = j
 			next = j

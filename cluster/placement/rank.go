@@ -45,7 +45,7 @@ func WeightsOf(s *messages.Settings) Weights {
 }
 
 const (
-	// unknown stands for a term that was never measured.
+	// unknown stands for a term that was never measured. Terms range from 0 to 1, and more is better.
 	unknown = 0.5
 	// farAway is the latency from which on the term is 0.
 	farAway = 20 * time.Millisecond
@@ -96,6 +96,7 @@ func score(t model.Tier, preference string, d *Disk, by Weights) *messages.DiskS
 	sum := func() float64 { return by.Free*s.Free + by.Disk*s.DiskType + by.Load*s.Load + by.Latency*s.Latency }
 	// Load and latency are still unknown here, and so are equal for all disks.
 	s.StableScore = sum()
+	// A negative load means that it is not known.
 	if d.IOLoad >= 0 {
 		s.Load = 1 - min(1, d.IOLoad)
 	}

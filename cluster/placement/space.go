@@ -23,8 +23,8 @@ const presentFor = 10 * time.Second
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
 func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) < presentFor }
 
-// DiskOf describes a disk to placement by its row and its view, which may be nil. It clears the disk type if the
-// licence does not cover placement by it.
+// DiskOf describes a disk to placement by the row of its worker, and by the master's view of it, which may be nil. It
+// clears the disk type if the licence does not cover placement by it.
 func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster *messages.ClusterRow) Disk {
 	// Kept ignores the expiry of the licence, which must not change where volumes are placed.
 	grant := license.Of(cluster.GetLicense()).Kept()
@@ -35,6 +35,8 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 		Maintenance: cluster.InMaintenance(disk, row), Busy: v.GetBusy(),
 		Joined: row.RegisteredAt, Path: row.Disk(disk).GetPath(), KeepsCoding: v.GetSlowKeepsCoding(),
 	}
+	// A slow link makes all disks of its host slow. KeepsCoding was judged by the speed of the disk alone, and so does
+	// not apply.
 	if l := v.GetSlowLink(); l != nil {
 		d.Slow = l.Reason()
 		d.SlowLink = true
@@ -52,6 +54,7 @@ func DiskOf(disk string, row *messages.WorkerRow, v *messages.DiskView, cluster 
 	d.Total = r.TotalBytes
 	d.Failing = r.Failing
 	if r.AcceptsWrites {
+		// The report does not include the writes that the master has granted since.
 		d.Writable = r.WritableBytes - min(r.WritableBytes, v.GrantedBytes)
 	}
 	d.ReadOnlyShare = cluster.GetSettings().GetReadOnlyUsedShare()

@@ -133,6 +133,7 @@ func (t *Traffic) diskExcess(disk string, own, all int64) float64 {
 func (t *Traffic) Excess(entry string, members []string, bytes int64) float64 {
 	all := bytes * int64(len(members))
 	local := t.Local(entry, members[0], bytes)
+	// members[0] is the primary. Its outbound link carries the copy of each follower, and counts once for each.
 	sum := t.outbound.excess(t.hosts[members[0]], all-bytes, all-bytes) * float64(len(members)-1)
 	for i, disk := range members {
 		sum += t.diskExcess(disk, bytes, all)
@@ -161,6 +162,7 @@ func (t *Traffic) WhyBusy(disk string) string {
 // GatherLimit returns how many bytes of small writes may gather on one volume. Where hosts have several disks, that is
 // a quarter of the share of one disk, or the others would be idle.
 func (t *Traffic) GatherLimit() int64 {
+	// inbound counts the hosts, so each host has one disk.
 	if t.disks.count == t.inbound.count {
 		return GatherBytes
 	}

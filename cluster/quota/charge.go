@@ -61,6 +61,7 @@ func Charged(row *messages.FileRow) Usage {
 	if row == nil {
 		return Usage{}
 	}
+	// Rows that share their content, such as a published file and its release, pay for it once.
 	if row.SharedCharge != 0 { // a SharedChargeRow has the rest
 		return Usage{Bytes: int64(row.ChargedMetaBytes), Files: 1}
 	}

@@ -96,6 +96,7 @@ func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refu
 		return false, nil
 	}
 	reserved := l.reserved[req.Tenant]
+	// A write that adds no usage passes even if the tenant is already above its limit.
 	if h.bytes > 0 && a.UsedBytes+reserved > a.LimitBytes-h.bytes {
 		return false, refuse(a, req, reserved)
 	}

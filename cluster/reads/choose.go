@@ -79,7 +79,8 @@ func (h Holder) hasRoom(cost int64) bool {
 	return h.InFlight+cost <= h.Window() && (h.InFlight == 0 || h.InFlight+h.Siblings+cost <= MaxWindow)
 }
 
-// onTrial reports whether the holder's first sample is in flight. It gets no second request until then.
+// onTrial reports whether the holder's first sample is in flight. It gets no second request until then. Its estimate is
+// still zero, so it would look faster than all others.
 func (h Holder) onTrial() bool { return !h.Measured() && h.InFlight > 0 }
 
 // DueForProbe reports whether a holder has been idle for so long that it should be measured again. The slower it was,
@@ -109,9 +110,11 @@ func Choose(holders []Holder, cost int64) int {
 		}
 	}
 	equal := func(h Holder) bool { return h.Standing == standing && h.Distance == distance }
+	// While a holder of data is fast, no parity is read, even if the request has to wait for it.
 	fast := slices.ContainsFunc(holders,
 		func(h Holder) bool { return equal(h) && !h.Spare && h.pace(cost) < sparePace })
 	eligible := func(h Holder) bool { return equal(h) && !h.onTrial() && (!h.Spare || !fast) }
+	// The lowest latency includes holders without room. That is what makes a request wait for a fast holder.
 	lowest := time.Duration(math.MaxInt64)
 	for _, h := range holders {
 		if eligible(h) {
@@ -188,6 +191,7 @@ func Hedge(r Request, others []Holder, budget Budget) int {
 		if h.Distance > r.Distance {
 			delay += h.Distance.detour()
 		}
+		// With a cost of 0, a holder whose window is just full still takes the hedge.
 		if h.Standing == Good && delay < lowest && h.hasRoom(0) {
 			best = i
 			lowest = delay

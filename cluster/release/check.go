@@ -18,6 +18,7 @@ func CheckChange(m *messages.ChangeRelease) error {
 	if err := model.CheckTenant(m.GetTenant()); err != nil {
 		return err
 	}
+	// Restored is valid only in the publish that a Restore command contains, not in a separate command.
 	if m.Restored != nil {
 		return invalid("only a restore publishes a saved record")
 	}
@@ -132,6 +133,8 @@ func checkBranch(m *messages.ChangeRelease) error {
 	switch {
 	case m.Branch == "":
 		return nil
+	// A publish on a branch moves only the branch: Inactive leaves the current release and the plain files as they are.
+	// Names, tags and branches share one namespace.
 	case !m.Inactive || m.Replaces != "" || m.Branch == m.Name || slices.Contains(m.Tags, m.Branch):
 		return invalid("a release on a branch is inactive, replaces none, and needs another name and other tags")
 	}
@@ -157,6 +160,8 @@ func checkHashes(hashes []*messages.FileHash) error {
 }
 
 func checkReplaces(m *messages.ChangeRelease) error {
+	// Commit is a publish that inherits the files of the current release. Replaces deletes the release that has the
+	// name.
 	if m.Replaces != "" && (m.Commit || !model.IsReleaseID(m.Replaces)) {
 		return invalid("replaces must be the full id of a release, and a commit cannot replace one")
 	}
@@ -166,6 +171,8 @@ func checkReplaces(m *messages.ChangeRelease) error {
 // checkMirrored requires that a publish has either all the marks of the mirror or none, so that no client can pass a
 // release off as mirrored.
 func checkMirrored(m *messages.ChangeRelease) error {
+	// The stored record has no ByMirror. Readers recognize a mirrored release by UpstreamFiles and by its author, and
+	// its name is the upstream's commit.
 	if m.ByMirror != (m.UpstreamFiles > 0) || m.ByMirror != (m.Author == model.MirrorAuthor) ||
 		(m.ByMirror && (!model.IsReleaseID(m.Name) || m.From == "")) {
 		return invalid("only the mirror publishes as %s, and only staged files of a commit", model.MirrorAuthor)

@@ -37,7 +37,8 @@ func ID(r *messages.Release) string {
 	return model.CommitID(r.Directory, r.Digest, r.Parent, r.Message)
 }
 
-// Intact reports whether the files that were added to found have the totals and the digest of a release.
+// Intact reports whether the files that were added to found have the totals and the digest of a release. No release is
+// empty, so a record without files is never intact.
 func Intact(r, found *messages.Release) bool {
 	return r.Files > 0 && found.Files == r.Files && found.SizeBytes == r.SizeBytes && found.Digest == r.Digest
 }
@@ -69,6 +70,7 @@ func History(head *messages.Release, all []*messages.Release) []*messages.Releas
 		order, stored := oldest[head.Parent]
 		// A release with the parent's id that is not older than head was published later, and is not the parent.
 		deleted := head.Parent != "" && (!stored || order >= head.Order)
+		// PushedTo is the branch on which a release was published, or empty for the main line.
 		inLine := r.PushedTo == "" || r.PushedTo == head.PushedTo
 		if r.Order < head.Order && (r.Id == head.Parent || (deleted && inLine)) {
 			history = append(history, r)

@@ -75,6 +75,7 @@ func Resolve(n Catalog, dir, ref string) Meaning {
 	origin := n.Origin(dir)
 	switch {
 	case r != nil:
+	// The upstream may have a tag or branch that was never fetched.
 	case origin == messages.Origin_ORIGIN_MIRROR && !model.IsReleaseID(ref):
 		m.Status = Upstream
 	case n.Had(dir, ref), ref == model.LatestRelease && origin != messages.Origin_ORIGIN_NONE:
@@ -126,10 +127,12 @@ func ResolvePath(n Catalog, path, ref string) Meaning {
 		}
 		m := Resolve(n, dir, ref)
 		switch {
+		// A full id needs no search for rivals. The catalog records each id permanently (a binding).
 		case m.Status == Found && model.IsReleaseID(ref): // bindings keep it out of inner and outer directories
 			return m
 		case ref == model.LatestRelease && m.Status == Found:
 			return contestLatest(n, path, m)
+		// The directory has releases, but none is current. The result is Gone, not the release of an outer directory.
 		case ref == model.LatestRelease && n.Newest(dir) != nil: // its current release was deleted
 			return m
 		case m.Live() && !found.Live():
@@ -155,8 +158,10 @@ func ResolvePath(n Catalog, path, ref string) Meaning {
 // contests reports whether the meaning of a ref in another directory above a path rules out the release that was found.
 func contests(other, found Meaning, path, ref string) bool {
 	switch {
+	// The search stops at a mirrored directory, so this is an outer one. A ref that it has not fetched is no claim.
 	case other.Status == Upstream:
 		return false
+	// A short id that has ever had another meaning always fails, even if the client has chosen the directory.
 	case other.short || found.short:
 		return true
 	case path == found.Directory: // the client has chosen the directory

@@ -58,7 +58,7 @@ func Restrict(r *messages.Release, dir string, refs ...string) {
 }
 
 // SetAuthor records the rights of the principal that gives a ref to a release. Call it before the ref is added: if the
-// release has the ref already, the author with more rights counts.
+// release has the ref already, the author with more rights counts. undeletable is as in Undeletable.
 func SetAuthor(r *messages.Release, ref, undeletable string) {
 	if !slices.Contains(Names(r), ref) || len(undeletable) < len(Undeletable(r, ref)) {
 		delete(r.Undeletable, ref)

@@ -17,6 +17,7 @@ import (
 func (c *State) ChangeVersion(e core.Entry, change *messages.ChangeVersion) *messages.CommandResult {
 	tenant := change.GetTenant()
 	path := change.GetPath()
+	// A rollback has its paths in its steps, so the command's own path and version are not checked.
 	if change.GetAction() == messages.ChangeVersion_ROLL_BACK {
 		return c.rollBack(e, tenant, change.Steps)
 	}
@@ -28,6 +29,7 @@ func (c *State) ChangeVersion(e core.Entry, change *messages.ChangeVersion) *mes
 		return refusal.New("no_version")
 	case change.Action == messages.ChangeVersion_DELETE:
 		return c.deleteVersion(e, tenant, path, row)
+	// A delete marker can only be deleted. It has no content to restore, and no attributes.
 	case row.DeleteMarker:
 		return refusal.New("delete_marker", model.DetailDeleteMarker, namespace.MarkerName(row))
 	case change.Action == messages.ChangeVersion_RESTORE:
@@ -70,6 +72,9 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 		c.AddGaps(tenant, []*Gap{missing})
 	}
 	c.NoteEdit(e, tenant)
+	// The deleted row was the current file or the newest delete marker, and has uncovered an old version. That moves
+	// from the keys of old versions to the key of the current file. FirstVersion preserves its id, and its age for
+	// lifecycle rules starts again.
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
 		c.RemoveVersion(tenant, path, next)
 		next.FirstVersion = next.VersionID()
@@ -79,6 +84,7 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 		in := namespace.CopyArrival(guard.Undelete, tenant, path, next)
 		in.Public = next.Public
 		in.Lock = next.Lock
+		// The deletion has already happened, so this must not fail. No guard may reject an Undelete or a Rollback.
 		c.StoreVersion(c.MustAdmitFile(e, in), next)
 	}
 	return &messages.CommandResult{
@@ -94,6 +100,8 @@ func (c *State) rollBack(e core.Entry, tenant string, steps []*messages.ChangeVe
 	}
 	res := &messages.CommandResult{Version: c.VersionAt(e.Index)}
 	for _, step := range steps {
+		// A step with version id 0 deletes the current file. After checkRollBack, a nil row means that such a file is
+		// missing, and a row that is not Old is the current version.
 		switch row, current := c.Version(tenant, step.Path, step.VersionId), c.Version(tenant, step.Path, 0); {
 		case row == nil:
 		case step.VersionId == 0:
@@ -133,7 +141,8 @@ func (c *State) checkRollBack(tenant string, steps []*messages.ChangeVersion_Ste
 		case step.VersionId != 0 && (row == nil || row.DeleteMarker):
 			return refusal.New("no_version")
 		case step.VersionId != 0 && !row.Old():
-		// Without enabled versioning, the step would remove the current file permanently.
+		// Displaced returns the version that a write removes permanently. That can be the current file unless
+		// versioning is enabled, and a rollback must not destroy it.
 		case current != nil && c.Displaced(tenant, path, current) == current:
 			return refusal.New("restore_suspended")
 		case step.VersionId != 0:
@@ -152,6 +161,7 @@ func (c *State) setMeta(change *messages.ChangeVersion, row *messages.FileRow) *
 	if row.Meta[change.MetaName] = change.MetaValue; change.MetaValue == "" {
 		delete(row.Meta, change.MetaName)
 	}
+	// row is a decoded copy, so a refusal after the change above leaves the catalog as it was.
 	if !strings.HasPrefix(change.MetaName, model.MetaHidden) || !namespace.ValidMeta(row.Meta) {
 		return refusal.BadField("meta")
 	}

@@ -8,4 +8,7 @@
 // A stamp orders the changes of a tenant. It consists of the master's time and an era, which grows when that clock
 // steps back. A moment is the state of the files at one stamp. A span is a period in which one master's clock ran
 // without a step. A gap records the stamps at which a removed version was current: no moment in it can be listed.
+//
+// An activation makes a release the current content of its directory. A guard is a check that every new file must pass,
+// or a versioning rule of an admin that others cannot weaken.
 package versions

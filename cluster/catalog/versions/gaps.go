@@ -22,6 +22,8 @@ type Gap = messages.ExpiredRow_Gap
 // expiredBefore returns the end of the newest gap that began at or before a stamp, among the paths with a prefix.
 func expiredBefore(row *messages.ExpiredRow, prefix string, at uint64) (stamp uint64) {
 	for _, g := range row.Gaps {
+		// A gap counts if its paths begin with the prefix, or if its own prefix, which may have been shortened, covers
+		// that.
 		if g.FromStamp <= at &&
 			(strings.HasPrefix(prefix, string(g.Prefix)) || strings.HasPrefix(string(g.Prefix), prefix)) {
 			stamp = max(stamp, g.BeforeStamp)
@@ -30,7 +32,8 @@ func expiredBefore(row *messages.ExpiredRow, prefix string, at uint64) (stamp ui
 	return stamp
 }
 
-// GapOf returns the gap that a removed version leaves. OldEnd keeps it from covering longer paths.
+// GapOf returns the gap that a removed version leaves. It appends OldEnd, a byte that no path contains, so that the gap
+// of /a does not cover /ab.
 func GapOf(path string, row *messages.FileRow) *Gap {
 	path += namespace.OldEnd
 	return &Gap{

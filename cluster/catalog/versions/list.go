@@ -20,6 +20,8 @@ func (c *State) VersioningRules(tenant string, m *messages.VersioningQuery) *mes
 	expired := c.ExpiredOf(tenant)
 	for _, rule := range c.Rules(tenant, cmp.Or(m.Prefix, "/")) {
 		rule = proto.CloneOf(rule)
+		// The stored row lacks what follows: the lifecycle rules have the time to keep versions, a removed version
+		// moves the start of the complete history, and lock and admin's guard can be inherited from a rule above.
 		rule.KeepSeconds = c.Lifecycle[tenant].For(rule.Prefix).KeepSeconds
 		rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
 		rule.Lock = c.LockRuleFor(tenant, rule.Prefix)
@@ -35,6 +37,8 @@ func (c *State) FilePage(m *messages.List) *messages.ListReply {
 	reply := &messages.ListReply{}
 	h := history{c: c, m: m, reply: reply, groups: namespace.Lister{Prefix: m.Prefix, Delimiter: m.Delimiter}}
 	switch {
+	// A DirectoryFile is listed under the name of its directory, which changes the order. Only history.walk can do
+	// that.
 	case m.Of == messages.List_FILES && m.DirectoryFile == "":
 		reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, m.Prefix, m.Delimiter, m.After, int(m.Limit))
 	case m.Of == messages.List_MOMENT:
@@ -57,6 +61,7 @@ func (c *State) moment(m *messages.List) (uint64, error) {
 	prefix := cmp.Or(m.Prefix, "/")
 	paths := prefix
 	if m.OnePath {
+		// No path contains this byte, so the gaps and rules of longer paths with the same beginning do not match.
 		paths += namespace.OldEnd
 	}
 	if c.RuleFor(tenant, prefix) == nil {
@@ -97,7 +102,8 @@ type history struct {
 	stamp  uint64 // of a moment
 }
 
-// noMoreVersions, as the id below which a walk continues, ends the versions of a name.
+// noMoreVersions, as the id below which a walk continues, ends the versions of a name: no id is lower. 0 does that too,
+// but also skips the rest of the name's group (the common prefix up to the delimiter).
 const noMoreVersions = 1
 
 // walk fills the page, which may be empty although more follow. Its position is a name and an id, with the meaning of
@@ -108,6 +114,7 @@ func (h *history) walk() {
 	room := min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit)
 	after := m.After
 	below := m.AfterVersion
+	// Rows that are not listed also use up the query's work budget. One row is always read, so the cursor advances.
 	for first := true; first || !h.c.Exhausted(); first = false {
 		name, row := h.next(after, below)
 		if row == nil {
@@ -148,6 +155,7 @@ func (h *history) selectRow(row *messages.FileRow) (listed bool, below uint64) {
 	switch {
 	case h.m.Of == messages.List_VERSIONS:
 		return true, row.VersionID()
+	// This is a listing of current files with a DirectoryFile.
 	case h.m.Of != messages.List_MOMENT:
 		return !row.Old(), noMoreVersions
 	// The version is newer than the moment, so the walk continues with older ones. The first other version decides.
@@ -159,6 +167,8 @@ func (h *history) selectRow(row *messages.FileRow) (listed bool, below uint64) {
 
 // next returns the row after a position, or nil at the end.
 func (h *history) next(after string, below uint64) (name string, row *messages.FileRow) {
+	// The position comes from the client. Its versions are continued only if its name belongs to this listing: it has
+	// the prefix, and is in the same key space (plain files, staged files, or files of releases).
 	if below > noMoreVersions && strings.HasPrefix(after, cmp.Or(h.m.Prefix, "/")) &&
 		namespace.SpaceOf(after) == namespace.SpaceOf(h.m.Prefix) {
 		if row := h.c.VersionBefore(h.m.Tenant, h.pathOf(after), below); row != nil {
@@ -197,6 +207,7 @@ func (h *history) firstName(from string) string {
 				return dir
 			}
 		}
+		// A marker that gets here is skipped: its name is that of its directory, which is below from.
 		if !strings.HasSuffix(path, "/"+marker) {
 			return path
 		}
@@ -217,6 +228,7 @@ func (h *history) firstPath(from string) string {
 	if h.m.Of == messages.List_FILES {
 		return current
 	}
+	// Old versions and delete markers have their own range of keys. A deleted path appears only there.
 	if old := under(namespace.OldBegin); current == "" || (old != "" && old < current) {
 		return old
 	}

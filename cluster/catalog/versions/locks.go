@@ -40,7 +40,8 @@ func (c *State) setLock(e core.Entry, change *messages.ChangeVersion, row *messa
 	if refused := c.CheckLock(change.Tenant, change.Path, change.Lock); refused != nil {
 		return refused
 	}
-	// Only an admin may release a legal hold that an admin has set.
+	// Only an admin may release a legal hold that an admin has set. In the command, HoldByAdmin says that the sender is
+	// an admin. lock.Hold changes nothing, and returns the lock as it would be afterwards.
 	if row.Lock.GetHoldByAdmin() && !change.Lock.GetHoldByAdmin() && !lock.Hold(row.Lock, change.Lock).GetLegalHold() {
 		return refusal.New("admin_guard", "guard", "legal hold", "path", change.Path)
 	}
@@ -67,7 +68,7 @@ func (c *State) checkLockRule(set *messages.SetVersioning) *messages.CommandResu
 	case c.LockRuleFor(tenant, prefix) == nil, set.State == messages.VersioningState_VERSIONING_ENABLED:
 		return nil
 	// Suspending is never allowed. Removing the rule is, if the parent has object lock, too, or if the directory has
-	// neither files nor old versions.
+	// neither files nor old versions. Without its final slash, the prefix is a path in the parent directory.
 	case set.State == messages.VersioningState_VERSIONING_SUSPENDED,
 		c.LockRuleFor(tenant, strings.TrimSuffix(prefix, "/")) == nil &&
 			(c.Has(namespace.FileKey(tenant, prefix)) || c.Has(namespace.FileKey(tenant, namespace.OldBegin+prefix))):
@@ -83,6 +84,7 @@ func (c *State) checkNewLockRule(set *messages.SetVersioning) *messages.CommandR
 	case set.State != messages.VersioningState_VERSIONING_ENABLED:
 		return refusal.New(model.ReasonNeedsVersions, "prefix", set.Prefix)
 	}
+	// Subdirectories inherit the lock, so none of them may have a rule that suspends versioning.
 	for _, rule := range c.Rules(set.Tenant, set.Prefix) {
 		if len(rule.Prefix) > len(set.Prefix) && !namespace.Enabled(rule) {
 			return refusal.New(model.ReasonNeedsVersions, "prefix", rule.Prefix)

@@ -48,6 +48,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case set.KeepSeconds > model.MaxKeepSeconds:
 		return refusal.TooLarge("keep_seconds", model.MaxKeepSeconds)
 	}
+	// A guard is an enabled rule that an admin has set. Only an admin may weaken it, at its prefix or below.
 	badLock := c.checkLockRule(set)
 	guarded := c.checkGuard(set)
 	switch refused := cmp.Or(badLock, guarded); {
@@ -60,6 +61,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	}
 	before := c.RuleFor(tenant, prefix)
 	old := c.Versioning[tenant][prefix]
+	// A new rule also counts against the limit on the rules that one principal may hold.
 	if old == nil {
 		if refused := c.CheckHolding(tenant, table.VersioningRules.Prefix, 1); refused != nil {
 			return refused
@@ -70,6 +72,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 			return refused
 		}
 	}
+	// A command without a lock keeps the old one. An admin's rule stays one if another principal repeats its state.
 	rule := &messages.VersioningRow{
 		Prefix: prefix, State: set.State,
 		CompleteStamp: c.completeStamp(e, tenant, before),
@@ -85,7 +88,9 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 }
 
 // reserveVersions raises the reservations of the unfinished activations that a changed rule affects, or refuses the
-// change if the quota has no room. Each of their files may now leave a version in the source, and one in the target.
+// change if the quota has no room. Each of their files may now leave a version in the source, and one in the target. An
+// activation makes a release current, and can take several log entries. It reserves its quota before it changes any
+// file, by the rules of that time.
 func (c *State) reserveVersions(tenant, prefix string) *messages.CommandResult {
 	var raised []*messages.ActivationRow
 	var more quota.Usage
@@ -121,6 +126,7 @@ func (c *State) removeRule(e core.Entry, tenant, prefix string) *messages.Comman
 	if rule == nil {
 		return &messages.CommandResult{Version: e.Index}
 	}
+	// old begins the keys of the directory's old versions. Without its final slash, prefix is a path in the parent.
 	old := namespace.FileKey(tenant, namespace.OldBegin+prefix)
 	if above := c.RuleFor(tenant, strings.TrimSuffix(prefix, "/")); above != nil {
 		if refused := c.reserveVersions(tenant, prefix); refused != nil {

@@ -26,6 +26,7 @@ func stampAt(clock *messages.VersionClock, earlier []*namespace.Span, at int64) 
 		return min(uint64(at&math.MaxInt64), clock.NewestStamp), nil
 	}
 	era := len(clock.EraStarts)
+	// before is true if no span covers or precedes the time.
 	before := true
 	if clock.Span != nil {
 		line := timeline(append(slices.Clip(earlier), clock.Span))
@@ -89,6 +90,8 @@ func (l timeline) find(at int64) (int, *period) {
 		if i+1 < len(l) {
 			next = l.first(i + 1)
 		}
+		// The clock is read at least every MaxSilence. The margin is added to the newest span, and wherever it could
+		// reveal that the clock has shown the time twice.
 		if i+1 == len(l) || len(shown) > 0 { // the span may have gone on after its last reading
 			end = max(end, min(end+namespace.MaxSilence, next))
 		}
@@ -107,6 +110,7 @@ func (l timeline) find(at int64) (int, *period) {
 		return shown[0], nil
 	// The time lies between two spans. If downtime explains that, nothing has changed since the earlier one.
 	case len(shown) == 0 && len(passed) == 1:
+		// Before the first span and after the newest one, there is no step to judge.
 		if i := passed[0]; i < 0 || i+1 == len(l) || l.step(i+1) <= maxDowntime {
 			return i, nil
 		}

@@ -77,6 +77,7 @@ func (k Keys) Verify(text string) (*Licence, error) {
 		return nil, refuse(ReasonForged,
 			"the signature does not match the text: the licence was changed after it was signed")
 	}
+	// The signature is valid, but anybody has the development key, and could sign a text that says "production".
 	if l.Development != k.Development() {
 		return nil, refuse(ReasonForged,
 			"the kind of the licence (development or release) does not match its signing key")
@@ -87,6 +88,7 @@ func (k Keys) Verify(text string) (*Licence, error) {
 // CheckValid refuses a verified licence that is not valid at a time, or not for a cluster.
 func (l *Licence) CheckValid(now time.Time, cluster string) error {
 	switch {
+	// An empty l.Cluster fits every cluster. An empty cluster means that the caller has no id to compare.
 	case l.Cluster != "" && cluster != "" && l.Cluster != cluster:
 		return refuse(ReasonOtherCluster,
 			"the licence %s is for the cluster %s, and this is %s", l.ID, l.Cluster, cluster)
