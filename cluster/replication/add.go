@@ -36,10 +36,12 @@ func (p *planner) reasons(v *volume, missing int) (out []reason) {
 		out = append(out, p.drainReason(m.Disk))
 	}
 	for _, m := range v.excused {
+		// A copy in maintenance is a reason only if the volume is down to its last reachable copy.
 		if len(v.sources("")) < leastReachable {
 			out = append(out, lastCopyReason(m.Disk))
 		}
 	}
+	// No member explains the remaining shortfall, so the volume has fewer members than its tier wants.
 	for len(out) < missing {
 		out = append(out, adaptReason(v, "fewer"))
 	}
@@ -95,7 +97,8 @@ func (p *planner) add(v *volume) {
 		return
 	}
 	reasons := p.reasons(v, missing)
-	// Nothing can be copied, so this is no work for a repair. Only a drain waits for such a volume.
+	// No intact copy can be read, not even from a failed disk (needsRescue), so this is no work for a repair. Only a
+	// drain waits for such a volume.
 	if !v.hasSource() && !v.needsRescue() {
 		for _, m := range v.leaving {
 			p.addBlocker(p.drainReason(m.Disk).key,
@@ -121,6 +124,7 @@ func (p *planner) add(v *volume) {
 		}
 		disk, decision, blocked := p.choose(v, r.key.Kind, disksOf(v.good, v.pending), nil)
 		p.addBlocker(r.key, blocked)
+		// Only a search that has found a disk counts, so volumes without any target do not use up maxChoices.
 		p.choices[v.tier] += one(blocked == "")
 		if blocked != "" && p.yieldsSpace(v, r.key.Kind) {
 			continue // the volume may also lack a copy that can use more space
@@ -154,8 +158,11 @@ func (p *planner) choose(
 		return "", "", blocked
 	}
 	yields := p.yieldsSpace(v, job)
+	// lacks is true for a missing copy. It is false if the caller limits the disks, as for a move, or if the volume has
+	// as many copies as it wants.
 	lacks := among == nil && len(holders) < v.wanted
 	goal, _ := p.goal(v)
+	// A fragment must also be spread away from the other fragments of its volume.
 	holders = v.withOthers(holders)
 	if among == nil {
 		if among = p.shortlist(v, holders, yields); len(among) == 0 {
@@ -166,8 +173,9 @@ func (p *planner) choose(
 	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders, Goal: goal}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
 	if len(best) == 0 && lacks {
-		// A missing copy may use a host in maintenance. A lost one comes before the writes of clients, so it may also
-		// use the space that they must leave free.
+		// No preferred disk is left, so two limits are relaxed for a missing copy. Least lets Pick use a host in
+		// maintenance. Clearing Watermark admits disks beyond the setting disk.full_used_share, because a lost copy
+		// comes before the writes of clients. A job that yields space is still stopped by KeptForClients.
 		req.Least = 1
 		for i := range all {
 			all[i].Watermark = ""
@@ -185,8 +193,10 @@ func (p *planner) choose(
 	free := slices.DeleteFunc(slices.Clone(all), func(d placement.Disk) bool {
 		return !p.hasFreeSlot(d.ID) && !slices.Contains(holders, d.ID)
 	})
+	// Being idle is no reason to use a host in maintenance.
 	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
+	// Terms.Disk is the part of the score that rates the type of disk. The best disk is first in each list.
 	if len(next) == 0 || (p.disks[next[0]].Slow != "" && p.disks[best[0]].Slow == "") ||
 		others[0].Terms.Disk < judged[0].Terms.Disk ||
 		!p.spreadsAsWell(goal, best[0], next[0], p.known(holders), false) {
@@ -198,7 +208,9 @@ func (p *planner) choose(
 // yieldsSpace reports whether a job's copy of a volume must leave the space that clients need, because it replaces no
 // lost copy.
 func (p *planner) yieldsSpace(v *volume, job messages.JobKind) bool {
-	// A volume with a single good copy is one failure from loss, so it does not yield, except in tier 3.
+	// Drains and rebalances always yield; repairs and evacuations never do. An adaptation yields only if the tier was
+	// changed after the volume was sealed. Otherwise the volume lacks a copy that was due when it was written. A volume
+	// with a single good copy is one failure from loss, so it does not yield either, except in tier 3.
 	if job == messages.JobKind_ADAPT { // the tier wants more copies than when the volume was written
 		return !v.coded() && tier.Row(p.in.Tiers, v.tier).GetChangedUnixMs() > v.row.SealedUnixMs &&
 			(len(v.good) > 1 || v.tier == model.TierRebuildable)
@@ -233,8 +245,10 @@ func (p *planner) candidates(v *volume, yields bool, among, holders []string) []
 // mayOverwrite returns why a new member on a disk could destroy a copy that the volume needs, or "". A disk has one
 // file for each volume, so a new member replaces whatever the disk has brought back from an earlier membership.
 func (v *volume) mayOverwrite(d *Disk) string {
-	// A drain can move single fragments of an unreadable volume. After a recovery, even a readable one may have a
-	// longer fragment on a returning disk.
+	// An unlisted copy is a file on a disk that the volume's row does not list. It may be needed if the volume cannot
+	// be read: a drain can still move single fragments of such a volume. It may also be needed if the row of a coded
+	// volume comes from a recovered catalog, because the unlisted fragment may be longer than the row says. Until the
+	// master has swept the disk, it does not know of such copies.
 	needsUnlisted := !v.readable() || (v.coded() && v.row.Recovered)
 	switch {
 	case !needsUnlisted:

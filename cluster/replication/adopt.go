@@ -19,6 +19,8 @@ func Adoptable(
 	cluster *messages.ClusterRow, row *messages.VolumeRow, member *messages.VolumeMember,
 	r *messages.VolumeReport, lost bool,
 ) bool {
+	// A report without a replica generation comes from a copy whose files are broken. A copy that this log has issued
+	// since the recovery cannot have been forgotten: if the row lacks it, it was removed on purpose.
 	if row == nil || row.State == messages.VolumeState_OPEN || r.ReplicaGen == 0 ||
 		(r.ReplicaGen >= cluster.GetAdoptBelow() && !lost) || r.Erasure != row.Erasure ||
 		(r.Damage != "" && !row.Scheme().Coded()) {
@@ -31,11 +33,13 @@ func Adoptable(
 	}
 	switch {
 	case member == nil:
+		// The row does not list this disk. An empty copy would add nothing.
 		return r.End > 0
 	case member.ReplicaGen >= cluster.GetAdoptBelow():
 		// The member was added after the recovery, so this disk is making a new copy already. The exception is a member
 		// that counts as damaged while its disk has another copy, from a lost log entry.
 		return lost && member.Damaged && member.ReplicaGen != r.ReplicaGen
+	// The row predates the recovery and lists another copy than the disk has. The reported one takes its place.
 	case member.ReplicaGen != r.ReplicaGen:
 		return true
 	}
@@ -55,7 +59,8 @@ func MayExtend(cluster *messages.ClusterRow, row *messages.VolumeRow, disk strin
 	if LostOn(row, disk) {
 		return true
 	}
-	// From version 0.2 on, a disk that is no member may also supply the end.
+	// From cluster version 0.2 on, a disk that is no member may also supply the end. The disks of a node that a
+	// takeover has superseded, for example, return under new ids.
 	return cluster.GetClusterVersion() >= model.Version02 && lacksEnd(row) && row.MemberOn(disk) == nil
 }
 
@@ -77,7 +82,8 @@ func Outdated(row *messages.VolumeRow, r *messages.VolumeReport) bool {
 		r.ReplicaGen == holder.ReplicaGen && r.End < min(row.CommittedEnd, row.SealedEnd)
 }
 
-// Unmeasured reports whether a member took appends, and the log does not know how long its copy is.
+// Unmeasured reports whether the log does not know how long a member's copy is. The member took the volume's appends,
+// since no job added it, but its length was not recorded at the seal (Fenced), and it has not been checked since.
 func Unmeasured(m *messages.VolumeMember) bool {
 	return m.Job == 0 && !m.Verified && !m.Damaged && !m.Fenced
 }
@@ -103,11 +109,13 @@ type Reach struct {
 func JudgeUnlisted(
 	cluster *messages.ClusterRow, row *messages.VolumeRow, r *messages.VolumeReport, reach Reach,
 ) Verdict {
+	// A volume without live content is still in use while a backup may refer to it.
 	inUse := row.LiveBytes > 0 || compaction.Pinned(cluster.GetPins(), row)
 	whole := func(m *messages.VolumeMember) bool { return m.Whole() && reach.Works(m.Disk) }
 	replaced := slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
 		return m.Fragment == r.Fragment && whole(m) && reach.Reports(m.Disk)
 	})
+	// Even a whole member has only the bytes up to SealedEnd, so it does not replace a longer copy of a cut volume.
 	hasLostEnd := lacksEnd(row) && r.End > row.SealedEnd
 	switch {
 	case !inUse, replaced && !hasLostEnd:

@@ -26,6 +26,8 @@ func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []st
 	switch kind {
 	case messages.JobKind_DRAIN:
 		in = whileDraining(in, jobs)
+		// Coded content that too few hosts remain for is moved by compaction, so the plan below has no steps for it.
+		// The second result is left to DrainWarnings.
 		moves, _ = newPlanner(in).toReplicas(jobs)
 	case messages.JobKind_REBALANCE:
 	default:
@@ -109,6 +111,7 @@ func movesElsewhere(in *Input, row *messages.VolumeRow) bool {
 		}
 	}
 	goal := durability.Goal{Shape: durability.ShapeOf(row.Scheme(), 0).By(durability.DomainOf(in.cluster(), row))}
+	// others has only the members that stay, because canHold is false for the disks that whileDraining has marked.
 	return len(others) < tier.WantedOf(row, in.Tiers, in.ReplicationFactor) &&
 		slices.ContainsFunc(in.Disks, func(d Disk) bool {
 			return canHold(&d) && goal.Crowding(d.Location(), others) != durability.Forbidden

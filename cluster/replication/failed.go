@@ -25,6 +25,8 @@ func (v *volume) needsRescue() bool {
 // stalled reports whether an attempt to make a copy has failed, and no working disk is known to have the content. The
 // copy may never be completed, so no job waits for it, and it reserves no space.
 func (p *planner) stalled(v *volume, m *messages.VolumeMember) bool {
+	// Either the only source is a failed disk, or there is no source at all for a copy that a job has yet to fill. A
+	// member that has received the content may verify its own copy, and so needs no source.
 	return p.in.Tried[Copy{v.row.Id, m.Disk}] && (v.needsRescue() || (!Filled(m) && !v.hasSource()))
 }
 
@@ -53,6 +55,8 @@ func (p *planner) drained(v *volume) []*messages.VolumeMember {
 // the copy stays, because the disk may recover. With fewer failure domains than copies, one on each is enough. Those
 // domains include the ones of failed and unreachable disks. Draining disks are left to removeLeaving.
 func (p *planner) removeFailed(v *volume) bool {
+	// This is stricter than v.wanted, which falls when a disk fails. Otherwise the failure of a host's only disk would
+	// itself make its copy look unnecessary.
 	needed := min(v.target, p.staying.Count(v.domain))
 	for _, m := range v.failed {
 		if p.disks[m.Disk].Draining || p.domainsOf(v, v.good) < needed || !p.canRemove(v, m) {
@@ -68,9 +72,10 @@ func (p *planner) removeFailed(v *volume) bool {
 	return false
 }
 
-// reliesOnFailing reports whether a copy that would remain without m is on a failing or silent disk that still counts
-// as good. A silent disk matters only if m is a good copy. Those states end within health.DiskGrace, or five
-// heartbeats.
+// reliesOnFailing reports whether a copy that would remain without m is on a disk that still counts as good, but
+// reports errors (Failing) or has not answered the master (Reached). The removal of m then waits. A silent disk matters
+// only if m is a good copy. The wait ends within health.DiskGrace, or five heartbeats: the disk then works again, or
+// the catalog has it as failed or unreachable.
 func (p *planner) reliesOnFailing(v *volume, m *messages.VolumeMember) bool {
 	return slices.ContainsFunc(v.sources(m.Disk), func(disk string) bool {
 		return p.disks[disk].Failing != "" || (!p.disks[disk].Reached && slices.Contains(v.good, m))

@@ -83,6 +83,8 @@ func (v *volume) otherSources() (disks []string) {
 
 // noHostFor returns the blocker of a fragment for which all failure domains are taken, or "".
 func (p *planner) noHostFor(v *volume) string {
+	// Fits is true if the usable disks can hold all fragments. If they cannot, they may still have a place for this one
+	// next to the others (Takes), because several fragments may be missing.
 	if !v.coded() || p.holders.Fits(v.shape()) || p.holders.Takes(v.shape(), p.locations(v.withOthers(nil))) {
 		return ""
 	}

@@ -76,8 +76,10 @@ func newJobs(rows []*messages.JobRow) jobs {
 	return js
 }
 
-// suppressed reports whether an operator cancelled such a job and nothing has changed since. Drains are never
-// suppressed: cancelling one clears the worker's mark, so a marked worker was marked again since.
+// suppressed reports whether an operator has cancelled such a job, so that the plan must not start it again. A repair
+// or an evacuation is suppressed until its disk or worker changes state. An adaptation or a rebalance is suppressed
+// while Input.Jobs has the cancelled job and no active one. A drain never is: cancelling it clears the flag Draining,
+// so a disk that has the flag was drained again since.
 func (p *planner) suppressed(key JobKey) bool {
 	id := p.jobs.cancelled[key]
 	if id == 0 || p.jobs.active[key] != nil || key.Kind == messages.JobKind_DRAIN {
@@ -139,7 +141,9 @@ func (p *planner) isRunning(key JobKey) bool {
 func (p *planner) heldByBrake(key JobKey) bool {
 	mass := key.Kind == messages.JobKind_REPAIR || key.Kind == messages.JobKind_EVACUATION
 	d := p.disks[key.Subject]
-	// Either the worker itself reports the failed disk, or the disk was replaced, which counts as decommissioned.
+	// The fault is certain if a reachable worker reports the failed disk itself, or if the disk was replaced. A
+	// replaced disk is Missing and has the state DECOMMISSIONED; a disk that is only missing has UNREACHABLE, and is
+	// held.
 	certain := d != nil &&
 		((d.DiskFailed && present(d.State)) || (d.Missing && d.State >= messages.WorkerState_DECOMMISSIONED))
 	return mass && !certain && p.brakeHolds(key)
@@ -182,6 +186,7 @@ func (p *planner) views() (views []JobView, done []uint64) {
 	}
 	slices.SortFunc(views, func(a, b JobView) int { return compareKeys(a.Key, b.Key) })
 	for _, j := range p.in.Jobs {
+		// No rule has called noteWork for such a job, so it is finished.
 		if isPlanned(j.Kind) && j.Active() && p.jobs.found[KeyOf(j)] == nil {
 			done = append(done, j.Id)
 		}

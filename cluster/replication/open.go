@@ -25,10 +25,12 @@ func (p *planner) openOnDraining() {
 		}
 		// least is the number of failure domains that a replacement volume needs. With fewer, this one is never sealed.
 		least := tier.MinCopies(p.in.Tiers, model.Tier(row.Tier), tier.Domains(p.in.SingleHost, len(workers)))
+		// The volume was created while the licence limited its tier to this many copies.
 		if row.LicensedCopies > 0 {
 			least = min(least, int(row.LicensedCopies))
 		}
 		for _, m := range row.Members {
+			// The states are ordered, so this leaves out decommissioned and removed disks; see strandedOnDraining.
 			if d := p.disks[m.Disk]; d != nil && d.Draining && d.State < messages.WorkerState_DECOMMISSIONED {
 				r := p.drainReason(m.Disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)
@@ -78,6 +80,7 @@ func (p *planner) strandedOnDraining() {
 		}
 		if evacuation := p.jobs.found[p.goneReason(disk).key]; evacuation != nil && evacuation.RemainingBytes > 0 {
 			r := p.drainReason(disk)
+			// The evacuation makes the copies. The drain only shows its bytes, as one item under the volume id 0.
 			p.noteWork(r.key, r.cause, 0, evacuation.RemainingBytes)
 			p.addBlocker(r.key, "it ends with the evacuation of its copies; 'tiercel jobs' shows that job")
 		}
@@ -101,6 +104,7 @@ func (p *planner) awaitDiskDrains() {
 	for _, disk := range p.ids {
 		key := workerJob(messages.JobKind_DRAIN, disk)
 		if p.disks[disk].DrainedAlone && p.jobs.active[key] != nil && p.jobs.found[p.drainReason(disk).key] != nil {
+			// An item without a volume or bytes is enough to keep the job active.
 			p.noteWork(key, "", 0, 0)
 			p.addBlocker(key, fmt.Sprintf("it ends with the drain of disk %s; 'tiercel jobs' shows that job", disk))
 		}
@@ -121,6 +125,7 @@ func (p *planner) openToAdapt() {
 		switch have := p.domainsOf(v, row.Members); {
 		case have > v.target:
 			r = adaptReason(v, "more")
+		// No new volume could have more copies now, so the job would wait for a seal that does not come.
 		case have >= min(v.wanted, domains):
 			continue
 		}

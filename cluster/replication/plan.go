@@ -146,6 +146,7 @@ func (p *planner) takeSlot(disk string) {
 func (p *planner) countUnfinished(v *volume) {
 	for _, m := range v.pending {
 		waits := p.stalled(v, m) || (!v.hasSource() && !v.needsRescue())
+		// A member that no job has added took the volume's writes, so the disk's report includes its space already.
 		if m.Job == 0 || (waits && !p.in.Settling[Copy{v.row.Id, m.Disk}]) {
 			continue
 		}

@@ -71,6 +71,7 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 				len(p.spare), p.domain(), row.Scheme().Label(), weakerReplicas)}
 			continue
 		}
+		// The sizes in the row of a coded volume are those of one member. Its content is spread over k of them.
 		bytes := row.LiveBytes * int64(row.Scheme().Data())
 		length := int64(max(row.SealedEnd, row.CommittedEnd))
 		content += bytes
@@ -98,6 +99,7 @@ func (p *planner) toReplicas(drains []JobKey) (moves []Move, warnings []string) 
 		"%d %[2]ss are too few for erasure-coded content, which moves to replicas and "+
 			"then takes %s of disk instead of %s; add a %[2]s first to avoid that",
 		len(p.spare), p.domain(), size(after), size(before)))
+	// room includes the space that the fragments free as they go. starts says that the first replicas fit before that.
 	if room < after || !starts {
 		warnings = append(warnings, noRoomForReplicas+", so the drain cannot finish; add a host or delete files")
 	}

@@ -23,18 +23,23 @@ func (p *planner) settleAll(v *volume) {
 }
 
 func (p *planner) settle(v *volume, m *messages.VolumeMember) {
-	// After a recovery, an unreported copy may be longer than its row says, and must not be cut to it.
+	// The first condition skips the member that this plan removes. The second concerns a recovered catalog: an
+	// unreported copy may be longer than its row says, and settling would cut it to that length. A fragment for which
+	// holdsTail is true is settled nevertheless, because the order to its disk keeps the tail.
 	if m.Disk == v.removed || (m.Unreported && !v.holdsTail(m)) {
 		return
 	}
 	damaged := m.Damaged
 	sources := v.sources(m.Disk)
+	// The row lists enough verified members to read the volume, even if they are unreachable now.
 	awaited := v.row.Tolerates((*messages.VolumeMember).GetVerified) >= 0 // sources may come back
 	at := Copy{v.row.Id, m.Disk}
 	rescue := v.needsRescue()
 	if !v.hasSource() && !rescue && ((damaged && awaited && !v.mayHeal()) || (!Filled(m) && len(v.row.Digest) > 0)) {
-		// Without a source, only a copy that may be whole already can be settled: that of a disk that was offline, or
-		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
+		// Without a source, only a copy that may be whole already can be settled, by reading it. Two kinds are skipped.
+		// A damaged copy waits for the verified members to return, unless damaged fragments can rebuild it (mayHeal).
+		// If there are none to wait for, it is read again, and may turn out to be sound. A copy that a job has added is
+		// empty, and waits if the row has a digest, which shows that some copy was verified.
 		return
 	}
 	// The step belongs to the job that added the member, or for damage to the repair of its disk. A stalled copy
@@ -70,6 +75,7 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	switch {
 	case p.in.Settling[at]:
 		return
+	// The brake guards against needless copies after a network failure. Damage cannot have that cause.
 	case !p.isRunning(key), !damaged && p.heldByBrake(key):
 		return
 	case !p.disks[m.Disk].Reached:

@@ -49,6 +49,7 @@ func (p *planner) targetsFor(v *volume) *targets {
 	hosts := make(map[string]int)
 	for i := range p.in.Disks {
 		d := &p.in.Disks[i]
+		// Low means that the disk has no room for another volume.
 		if !inService(d) || d.Low || d.Failing != "" {
 			continue
 		}
@@ -58,6 +59,7 @@ func (p *planner) targetsFor(v *volume) *targets {
 		}
 		s := p.in.Ranking[v.tier][d.ID]
 		free := p.free[d.ID]
+		// The ranking knows only the reported free space, so the score is corrected by the bytes that this plan adds.
 		t.disks = append(t.disks, target{
 			Disk: d, host: hosts[d.Machine()], lastResort: d.Watermark != "" || d.Maintenance || d.Slow != "",
 			score:    s.GetScore() - (float64(d.Free)-free)*s.GetCostPerByte(),
@@ -130,6 +132,7 @@ func (p *planner) shortlist(v *volume, holders []string, yields bool) (ids []str
 // whyNoTarget returns the blocker of a copy whose shortlist is empty.
 func (p *planner) whyNoTarget(v *volume, holders []string, yields bool) string {
 	t := p.targetsFor(v)
+	// Judging all disks is slow, so the reasons found for one volume also stand for the next ones of its tier.
 	if t.refusals == "" {
 		req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
 		req.Goal.Shape = req.Goal.By(v.domain)

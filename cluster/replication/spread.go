@@ -34,6 +34,7 @@ func (p *planner) respread(tiers *[3]TierDebt) {
 			tiers[t].NarrowReason = narrowReason(v, goal, "the job that moves them was cancelled")
 		case moves[t] >= maxChoices: // a later plan continues
 			p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
+		// So many volumes could not move that the search stops for this tier. The others are still counted as narrow.
 		case fruitless[t] >= maxFruitless:
 		case p.widen(v, goal, r):
 			moves[t]++
@@ -98,6 +99,7 @@ func (p *planner) widen(whole *volume, goal durability.Goal, r reason) bool {
 				continue
 			}
 			p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
+			// to is empty if the best disk is busy. The move stays work of the job, and a later plan starts it.
 			if !p.brakeHolds(r.key) && p.isRunning(r.key) && to != "" {
 				p.addOn(v, to, r, decision)
 			}

@@ -64,6 +64,8 @@ func (r *StabilityRule) UpdateDisks(disks []string, rows []*messages.WorkerRow) 
 
 // IsStable reports whether a volume needs neither a plan nor a scan.
 func (r *StabilityRule) IsStable(row *messages.VolumeRow) bool {
+	// A volume with lost ranges must stay visible, because the plan counts it for the status. After a recovery,
+	// AwaitsScan is true while a member may have records that the catalog does not know.
 	if row.State != messages.VolumeState_SEALED || row.SealedEnd == 0 || len(row.Lost) > 0 || row.AwaitsScan() ||
 		len(row.Members) != tier.WantedOf(row, r.cluster.Tiers, int(r.cluster.ReplicationFactor)) {
 		return false

@@ -15,7 +15,7 @@ type Disk struct {
 	ChangedAt uint64
 	// DiskFailed is true if the log has it as failed. Its copies are then only a last resort.
 	DiskFailed bool
-	// Missing is true if its worker does not have it, unless that worker is decommissioned.
+	// Missing is true if the disk is missing, replaced or removed, unless its worker is decommissioned or has left.
 	Missing bool
 	// DrainedAlone is true if a drain names this disk, and not only its worker.
 	DrainedAlone bool
@@ -34,12 +34,14 @@ type Disk struct {
 
 // DiskOf describes a disk by a row of messages.DisksOf, the state of its worker, and its view, which may be nil.
 func DiskOf(row *messages.WorkerRow, worker messages.WorkerState, v *messages.DiskView, c *messages.ClusterRow) Disk {
+	// Such a row describes exactly one disk.
 	own := row.Disks[0]
 	fullShare := c.GetSettings().GetFullUsedShare()
 	d := Disk{
 		Disk: placement.DiskOf(own.Id, row, v, c), ChangedAt: own.ChangedAt, DrainedAlone: own.Draining,
 		DiskFailed: own.State == messages.DiskState_DISK_FAILED, Spare: placement.Spare(v.GetReport(), fullShare),
-		// A replaced disk is missing, too.
+		// The states are ordered, so replaced and removed disks are missing, too. If the whole worker is gone, the job
+		// is about the worker and not about this disk; see goneReason.
 		Missing: own.State >= messages.DiskState_DISK_MISSING && worker < messages.WorkerState_DECOMMISSIONED,
 	}
 	if r := v.GetReport(); r != nil {

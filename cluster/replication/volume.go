@@ -45,6 +45,7 @@ func present(s messages.WorkerState) bool {
 // of a worker hides that of its disk, and only a disk that works can be leaving, good or pending.
 func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 	v := &volume{row: row, tier: model.Tier(row.Tier), fragment: fragment, domain: durability.DomainOf(p.cluster, row)}
+	// WantedOf counts the members of all fragments, so this is 1 for a fragment of a coded volume.
 	v.byTier = tier.WantedOf(row, p.in.Tiers, p.in.ReplicationFactor) / row.Scheme().Fragments()
 	v.target = v.byTier
 	if row.State == messages.VolumeState_RETIRING {
@@ -65,6 +66,7 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 			v.gone = append(v.gone, m)
 		case !present(d.State) && isExcused(d, m):
 			v.excused = append(v.excused, m)
+		// A missing disk has the state UNREACHABLE even while its worker runs, so this must precede the next case.
 		case d.Missing:
 			v.failed = append(v.failed, m)
 		case !present(d.State):
@@ -73,6 +75,8 @@ func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 			v.excused = append(v.excused, m)
 		case d.DiskFailed:
 			v.failed = append(v.failed, m)
+			// A failed disk may still answer reads. Absent and Unreported occur after a recovery of the catalog: the
+			// worker has said that it lacks the copy, or has not said yet how long it is.
 			v.rescuable = v.rescuable || (Filled(m) && !m.Damaged && !m.Absent && !m.Unreported)
 		case d.Draining:
 			v.leaving = append(v.leaving, m)

@@ -12,6 +12,8 @@ import (
 // its own commit index without comparing them, because it assumes that every leader has all committed entries. That is
 // false if the leader was elected by voters with restored disks.
 func Overlaps(m *raftpb.Message, own logconf.Own) bool {
+	// If the newest committed entry here is of the leader's own term, that leader has written it, so the logs agree up
+	// to it. A message of an older term is left to Raft, which rejects it.
 	return m.GetType() == raftpb.MessageType_MsgApp && m.GetTerm() >= own.Term && m.GetIndex() < own.Committed.Index &&
 		m.GetTerm() != own.Committed.Term
 }
@@ -45,6 +47,8 @@ func (h *History) CompareEntries(m *raftpb.Message, own logconf.Own, spare bool)
 		return Verdict{Action: Reply, Reply: &raftpb.Message{
 			Index: m.Index, Reject: &reject, RejectHint: &hint, LogTerm: &term,
 		}}
+	// From here on, the logs agree up to prev and differ at a committed entry, so this log cannot be kept. But the
+	// leader may still need this node for its quorum.
 	case !spare:
 		h.replaced = true // the leader learns of it, and says when this node may give up its log
 		return Verdict{Action: Ignore}

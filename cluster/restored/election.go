@@ -15,6 +15,8 @@ const AbstainIntervals = 10
 
 // Supports reports whether this node may help to elect a candidate, or itself, whose log ends at end.
 func (h *History) Supports(end logconf.Position, now time.Time) bool {
+	// loss and restored are the reasons why this node may have forgotten entries or votes. Apart from that, it never
+	// supports a log that lacks the floor, which is the newest entry known to be committed.
 	abstains := (h.loss != "" || h.restored != "") && now.Sub(h.lossSince) < AbstainIntervals*h.interval
 	return !abstains && !end.Before(h.floor)
 }
@@ -53,6 +55,8 @@ func (h *History) SkipBeforeCampaign(term uint64, conf *raftpb.ConfState) (used,
 // its disk was restored, it may have voted in that term before its start, unless a leader or all other voters have
 // shown that it has not. It skips only once, so the next campaign can succeed.
 func (h *History) SkipBeforeVote(request *raftpb.Message, term uint64, conf *raftpb.ConfState) bool {
+	// A vote in that term could only have gone to a voter that has reached it. firstTerms has the term of each voter
+	// when this node first heard it after its start. A second vote for the same candidate would do no harm.
 	mayHaveUsedIt := func(id uint64) bool {
 		return id != h.self && id != request.GetFrom() && (!h.Heard(id) || h.firstTerms[id] >= request.GetTerm())
 	}

@@ -77,7 +77,8 @@ func (h *History) Describe(m *messages.RaftMessages, own logconf.Own, follows bo
 	m.LastTerm = own.End().Term
 	m.Remembered = h.reported[m.To]
 	m.Leaving = h.replaced || h.loss != "" || h.restored != ""
-	// A follower reports nothing to a member before it has heard what that member remembers (see Learn).
+	// A follower reports no commit index to a member before it has heard that member. The report would raise what the
+	// member remembers, and so hide from Learn that this node had a longer log before its start.
 	if own.Committed.Term != 0 && (h.Heard(m.To) || !follows) {
 		m.Committed = own.Committed.Index
 		m.CommittedTerm = own.Committed.Term

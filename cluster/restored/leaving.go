@@ -48,7 +48,8 @@ func (h *History) Follow(m *messages.RaftMessages, own logconf.Own, now time.Tim
 		// The leader must have confirmed all that was committed here at the start. Otherwise this log may have
 		// committed entries that the leader lacks, and those must be kept (see CompareEntries).
 		return Verdict{Action: GiveUp, Reason: h.restored}
-	// Unless the leader counts on entries that this log lacks, Raft can send the missing ones by itself.
+	// m.Confirmed is the index up to which this node has acknowledged entries to this leader. Unless that is beyond the
+	// end of this log, Raft can send the missing entries by itself.
 	case h.loss == "" || m.Confirmed <= own.Last:
 		return Verdict{}
 	case now.Sub(h.lossSince) > askIntervals*h.interval:
@@ -120,6 +121,7 @@ func (h *History) LeadsAlone() { h.restored = "" }
 func (h *History) Resign(
 	successor, committed uint64, conf *raftpb.ConfState, progress map[uint64]*messages.LogProgress, now time.Time,
 ) bool {
+	// A transfer may fail, so it is tried again, but only after a pause.
 	if h.restored == "" || now.Sub(h.passedLeadAt) < AbstainIntervals*h.interval {
 		return false
 	}

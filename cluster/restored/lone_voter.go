@@ -29,7 +29,8 @@ type LoneVoter struct {
 // for longer than that.
 const loneVoterIntervals = 50
 
-// Begin starts the wait. marked is the index in the node's log mark, or 0.
+// Begin starts the wait. marked is an index that the log is known to have reached before this start, or 0. It comes
+// from the node's log mark; see CheckEnd.
 func (a *LoneVoter) Begin(now time.Time, interval time.Duration, marked uint64) {
 	*a = LoneVoter{on: true, timeout: loneVoterIntervals * interval, marked: marked}
 	a.until = now.Add(a.timeout)
@@ -81,6 +82,7 @@ func (a *LoneVoter) CheckEnd(last uint64) error {
 // two logs contradict each other, so that they cannot be sent.
 func Missing(req *messages.RaftMessages, own logconf.Own) (lacks, contradicts bool) {
 	lacks = endOf(req).Before(own.End())
+	// TermAt returns 0 if this log no longer has the entry, and then no contradiction can be shown.
 	term := own.TermAt(req.Last)
 	return lacks, lacks && term != 0 && term != req.LastTerm
 }

@@ -97,6 +97,7 @@ func Defaults() *messages.Settings {
 // WrongShare names the first share in m that is not a number from 0 to 1; empty: none.
 func WrongShare(m *messages.Settings) string {
 	for _, s := range all {
+		// The negated form also rejects NaN.
 		if share, ok := s.Of(m).(float64); ok && !(share >= 0 && share <= 1) {
 			return string(s.field.Name())
 		}

@@ -19,6 +19,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 		return nil
 	}
 	hosts, stay := present(nodes, rows)
+	// Kept ignores an expiry of the licence, which takes neither copies nor votes from the registered nodes.
 	grant := license.Of(cluster.License).Kept()
 	for _, t := range model.Tiers {
 		switch {
@@ -30,6 +31,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 			out = append(out, copies(cluster, t, hosts, stay, decommissioned(rows), workingDisks(nodes, rows))...)
 		}
 	}
+	// Failover is wanted and licensed, but two hosts get only one voter and a standby. A single host gets no warning.
 	if cluster.Failover && grant.Has(license.Failover) && hosts == 2 && voters.Size(hosts, true) == 1 {
 		out = append(out, warning.NoFailover.Newf(
 			"no other node takes over by itself when the master fails: that needs 3 hosts, and there are 2; add one"))
@@ -67,6 +69,7 @@ func BlockedRepair(s *messages.ClusterStatusReply) *messages.Warning {
 			continue
 		}
 		for _, c := range s.VolumeTotals.GetClasses() {
+			// Only an adaptation has a tier. Repairs and evacuations concern all tiers.
 			if (job.Tier == 0 || job.Tier == c.Tier) && lacksMembers(s.Cluster, c) {
 				return warning.RepairBlocked.Newf("content of tier %d has less redundancy than its rule asks for, and "+
 					"the repair cannot continue: %s", c.Tier, why)
@@ -157,10 +160,12 @@ func acrossDisksCommands(cluster *messages.ClusterRow) string {
 // stay counts the workers that remain, hosts their hosts, down the decommissioned workers, and disks the working ones.
 func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay, down, disks int) []*messages.Warning {
 	remedy := fmt.Sprintf("add workers, or lower the copies of tier %d", t)
+	// The only worker of the cluster could keep its copies on separate disks, but that needs the operator's consent.
 	if stay == 1 && down == 0 && disks > 1 && !cluster.GetSettings().GetAcrossDisks() {
 		remedy = "add workers, or keep the copies on its separate disks, which takes that many times the space: " +
 			acrossDisksCommands(cluster)
 	}
+	// The workers outnumber their hosts, so it is hosts that are lacking.
 	if hosts < stay {
 		remedy = "add a worker on another host or, for a local test, restart each node with its own --host"
 	}

@@ -71,6 +71,8 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 	if volume.State != messages.VolumeState_SEALED || volume.LiveBytes <= 0 {
 		return false
 	}
+	// Fenced means that the length of the copy was recorded at the seal. A copy that was long enough then has missed no
+	// write, even if it is not verified yet.
 	complete := func(m *messages.VolumeMember) bool {
 		return m.Verified || (m.Fenced && m.FencedEnd >= volume.SealedEnd)
 	}
@@ -85,6 +87,7 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 	behind := func(m *messages.VolumeMember) bool { // a job adds new copies, which can take hours
 		return messages.NodeOf(m.Disk) == node && works(m.Disk) && !m.Damaged && !complete(m) && m.Job == 0
 	}
+	// Tolerates is not negative if the sources suffice to read the volume: one replica, or k fragments.
 	return slices.ContainsFunc(volume.Members, behind) && volume.Tolerates(source) >= 0
 }
 

@@ -69,8 +69,10 @@ func (p *planner) whyNotCoded(t Class, at place) string {
 	switch {
 	case !t.Scheme.Coded():
 		return ""
+	// Single has the tiers that the licence limits to one copy, which also rules out coding.
 	case p.in.Single[t.Tier] || !tier.AllowsScheme(p.in.Tiers, t.Tier, p.in.ReplicationFactor, t.Scheme):
 		return CauseSchemeNotAllowed
+	// copies leaves out the members beyond the number that the scheme allows on one host.
 	case at.copies < t.Scheme.Fragments():
 		return "too many of its members share a host"
 	case at.maintenance > 0:
@@ -88,6 +90,7 @@ func (p *planner) rotateFollowers(members []string) []string {
 	for _, row := range p.in.Rows {
 		newest = max(newest, row.CreatedAt)
 	}
+	// The primary stays first. A member's position in the list is the index of its fragment.
 	first := 1 + newest%uint64(len(members)-1)
 	return slices.Concat(members[:1], members[first:], members[1:first])
 }

@@ -64,6 +64,7 @@ type Meter struct {
 func (m *Meter) Begin(now time.Time, hold time.Duration) (risen bool) {
 	copy(m.begun[:], m.begun[1:])
 	m.begun[steadyWrites-1] = now
+	// Until steadyWrites writes have begun, the oldest entry is the zero time, and this is false.
 	if now.Sub(m.begun[0]) < steadyWithin {
 		risen = now.Sub(m.seen[Steady]) >= hold
 		m.seen[Steady] = now
@@ -117,6 +118,8 @@ func (m *Meter) endWindow(now time.Time) {
 	if concurrent {
 		m.seen[Concurrent] = now
 		m.peak = max(m.peak, average)
+		// A backlog begins only after several slow windows, but any concurrent window extends it. So it lasts even if
+		// the writes become fast again once they are spread over more disks.
 		if m.slowWindows >= backlogWindows || now.Sub(m.seen[Backlogged]) < backlogHold {
 			m.seen[Backlogged] = now
 		}

@@ -16,6 +16,8 @@ const maxPrimaries = 4
 // routeLarge assigns volumes to the large writes of each entry node, and creates those that are missing. Where none can
 // be created, the entry node uses the ordinary volumes. plan is nil if the class has no place for a new volume.
 func (p *planner) routeLarge(t Class, plan *classPlan) {
+	// p.large has the open volumes for large writes, including those that are still being created or opened. Their
+	// usable is nil until they take writes.
 	byPrimary := make(map[string][]*openVolume)
 	for _, o := range p.large[t] {
 		byPrimary[o.replicas[0]] = append(byPrimary[o.replicas[0]], o)
@@ -86,9 +88,11 @@ func (p *planner) routeTo(
 // whyReplace returns why a volume for large writes should be sealed, or "" if it should stay. plan is nil if its class
 // has no place for a new volume.
 func (p *planner) whyReplace(t Class, o *openVolume, plan *classPlan) (cause string) {
+	// A widest class gets no plan if the ordinary volumes of its tier survive as much, so its volumes serve no purpose.
 	if plan == nil && t.Widest {
 		return causeNotWider
 	}
+	// The archive class has a route only while the archive needs a dedicated volume.
 	if t.Archive && len(p.in.Entries[t]) == 0 {
 		return causeArchiveNotApart
 	}
@@ -132,6 +136,7 @@ func (p *planner) primariesFor(entry string, plan *classPlan, byPrimary map[stri
 	primaries := onePerNode(near)
 	primaries = primaries[:min(len(primaries), maxPrimaries)]
 	near = preferOpen(near, byPrimary)
+	// The nodes are chosen without regard to existing volumes. Within each node, a disk that has one is preferred.
 	for i, first := range primaries {
 		sameNode := func(disk string) bool { return messages.NodeOf(disk) == messages.NodeOf(first) }
 		primaries[i] = near[slices.IndexFunc(near, sameNode)]
@@ -166,6 +171,7 @@ func (p *planner) nearest(node string, plan *classPlan) []string {
 		} else if d.DC == entry.DC {
 			distance = 1
 		}
+		// This only saves work: once a disk on the same host is known, the other lists are not used.
 		if distance == 0 || len(byDistance[0]) == 0 {
 			byDistance[distance] = append(byDistance[distance], disk)
 		}
@@ -182,6 +188,8 @@ func (p *planner) nearest(node string, plan *classPlan) []string {
 
 // createLarge plans a volume for large writes, which replaces the primary's volumes in old, or returns nil.
 func (p *planner) createLarge(t Class, primary string, old []*openVolume, plan *classPlan) *openVolume {
+	// A successor may exceed the limit on volumes, because the volume that it replaces is sealed. mayPick bounds the
+	// attempts at placement in one round; a later round continues.
 	if plan == nil || (len(old) == 0 && p.atLimit(t)) || !p.mayPick(Pool{t, true}) {
 		return nil
 	}
@@ -217,14 +225,17 @@ func outlasting(full *openVolume, others []*openVolume) []*openVolume {
 	return slices.DeleteFunc(others, func(o *openVolume) bool { return o.usable != nil && o.usable.End > nearlyFull })
 }
 
-// createInTurn plans a volume with followers from inTurn, and returns its members. It returns nil if the volume would
-// not stay, or is premature.
+// createInTurn plans a volume with followers from inTurn, and returns its members. It returns nil if there are too few
+// members for a write, or if whyMove would replace the new volume immediately. It also does if the volume would lack a
+// copy only because a disk's report is late (isPremature).
 func (p *planner) createInTurn(l Pool, primary, after string, others []*openVolume, best place) []string {
 	t := l.Class
 	members, judged := p.pickFrom(p.inTurn(t, primary, after, others), t, primary, true)
 	if len(members) < p.minCopies(t) || p.whyMove(t, members, best) != "" || p.isPremature(t, members) {
 		return nil
 	}
+	// judged becomes the explanation that operators see. It gets the real numbers back in place of the rank from inTurn
+	// and the relaxed scores of a spread.
 	for i, disk := range members { // the decision shows neither the turn nor the score of a spread
 		judged[i].Open = p.openCount[disk]
 		judged[i].Score = p.in.Ranking[t.Tier][disk].GetStableScore()

@@ -29,7 +29,8 @@ type place struct {
 	// copies counts the members, except those for which their host has no place.
 	copies   int
 	survives durability.Survival
-	// owes is true if it survives less than a moved record needs; see Input.Owed.
+	// owes is true if it survives fewer losses than a record that is waiting to be moved here must survive. That
+	// concerns only the widest classes; see Input.Owed.
 	owes bool
 	// maintenance is how many of the disks are on hosts in maintenance.
 	maintenance int
@@ -68,6 +69,7 @@ func whyMove(old, best place, wanted int) string {
 		return CauseMoreCopies
 	case old.copies > wanted && best.copies == wanted:
 		return CauseFewerCopies
+	// This includes a volume with more copies than wanted, if its successor would have too few.
 	case best.copies < old.copies:
 		return ""
 	case best.cut != old.cut:
@@ -124,6 +126,7 @@ func (p *planner) placeOf(t Class, members []string) (at place) {
 		if d.Slow != "" && !t.Widest {
 			at.stopsCoding = at.stopsCoding || !d.KeepsCoding
 			at.slow++
+			// The primary counts twice, so that the same disks with a fast primary are a better place.
 			if i == 0 {
 				at.slow++
 			}

@@ -58,6 +58,7 @@ func (p *planner) relax(t Class, s *spread, relaxed func(*Disk, *messages.DiskSc
 	members, judged := p.pickStable(t, "")
 	at := p.placeOf(t, members)
 	if !at.asSafeAs(s.best) { // another first member can lead to a worse place
+		// Without best primaries, the spread creates no volumes. Load never justifies a less safe place.
 		s.best.scores = nil
 		s.bestPrimaries = nil
 		return
@@ -88,6 +89,8 @@ func (p *planner) keepSpread(t Class, plan *classPlan) {
 		}
 		leads[o.replicas[0]] = true
 		plan.forLoad = append(plan.forLoad, o)
+		// The reserve is a volume that can take writes if a disk fails that all well-placed volumes share. A volume
+		// without those disks serves as one, so none has to be created.
 		plan.hasReserve = plan.hasReserve || !overlap(o.replicas, common)
 		return true
 	})
@@ -138,6 +141,7 @@ func (p *planner) localPrimary(r Route, plan *classPlan, s *spread, byPrimary ma
 		if !local(disk) || slices.ContainsFunc(plan.bestPrimaries, local) {
 			break
 		}
+		// The disk takes the place of the lowest-scoring member of the best place, so it must not be clearly worse.
 		if slices.Min(plan.best.scores)-p.stableScore(r.Class, p.byID[disk]) < clearlyHigher {
 			return []string{disk}
 		}
@@ -154,6 +158,8 @@ func (p *planner) spreadLarge(t Class, plan *classPlan, s *spread, byPrimary map
 	}
 	for _, o := range p.large[t] {
 		primary := o.replicas[0]
+		// This recognizes a volume from localPrimary: it already has a route, although its primary is clearly worse
+		// than the best disk. Hiding it from byPrimary lets routeTo create another one on that primary.
 		if o.usable != nil && len(o.usable.Routes) > 0 && s.Pressure >= Concurrent &&
 			plan.best.scores[0]-p.stableScore(t, p.byID[primary]) >= clearlyHigher {
 			byPrimary[primary] = slices.DeleteFunc(byPrimary[primary],
@@ -163,13 +169,15 @@ func (p *planner) spreadLarge(t Class, plan *classPlan, s *spread, byPrimary map
 	defer p.rankBy(s)()
 	for _, entry := range s.Entries {
 		primaries := preferOpen(p.nearest(entry, &s.classPlan), byPrimary)
+		// Each entry node gets an equal share of maxVolumes, so that the first ones cannot use up the limit.
 		most := min(len(primaries), s.Volumes, maxVolumes/len(p.in.Entries[t]))
 		p.routeTo(Route{t, entry}, primaries[:most], byPrimary, &s.classPlan)
 	}
 }
 
-// setDeficit sets the Deficit of a volume that would move to a better place if there were no load. It counts in steps
-// of clearlyHigher, so that volumes with similar scores tie and share the writes.
+// setDeficit sets the Deficit of a volume that would move to a better place if there were no load. A volume with a
+// Deficit takes writes only while the better ones are busy. It counts in steps of clearlyHigher, so that volumes with
+// similar scores tie and share the writes.
 func (p *planner) setDeficit(t Class, o *openVolume, plan *classPlan) {
 	if o.usable == nil || plan == nil || p.whyMove(t, o.replicas, plan.best) != CauseHigherScore {
 		return

@@ -14,7 +14,8 @@ func move(in Input, byID map[uint64]election.Candidate) *Change {
 	if from == 0 {
 		return grow(in, in.Voters, nil, nil, 0)
 	}
-	// The master learns of a silent voter from the log much sooner than the worker's state shows it.
+	// No vote moves while a voter is silent. The log shows that much sooner than the worker's state, which nextMove
+	// checks.
 	silent := func(id uint64) bool { return id != in.Self && !in.Progress[id].GetRecentlyActive() }
 	change := grow(in, except(in.Voters, from), []uint64{from}, []election.Candidate{byID[to]}, 1)
 	if change == nil || slices.ContainsFunc(in.Voters, silent) {
@@ -46,6 +47,7 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 	})
 	shape := durability.Quorum(len(in.Voters))
 	voters := locations(byID, in.Voters)
+	// narrow is true if as many voters on other workers would survive the loss of more hosts, racks or datacenters.
 	goal, narrow := topologyOf(voters, in.Workers).Above(shape, durability.Of(shape.Need, voters))
 	// find sets from and to to the first acceptable pair whose exchange lowers the crowding by at least leastGain.
 	find := func(wanted func(old, next election.Candidate) bool, leastGain int) bool {
@@ -72,6 +74,7 @@ func nextMove(in Input, byID map[uint64]election.Candidate) (from, to uint64, wh
 		return old.DiskType == "hdd" && next.DC == old.DC &&
 			hasGoodSSD(next, slices.Contains(in.Learners, next.RaftID)) && labeled(old, next)
 	}
+	// A move to an SSD need not improve the spread, so a gain of 0 is enough.
 	if slices.ContainsFunc(in.Voters, onHDD) && find(faster, 0) {
 		return from, to, "from a hard disk to the SSD of"
 	}
@@ -85,6 +88,7 @@ func except(ids []uint64, id uint64) []uint64 {
 // hasGoodSSD reports whether a vote may move to c. Speed and free space count only before it is a learner: fetching the
 // catalog lowers both, and the move would start over and over.
 func hasGoodSSD(c election.Candidate, learner bool) bool {
+	// FreeClass is 0 below 5 % of free space.
 	return (c.DiskType == "ssd" || c.DiskType == "nvme") &&
 		(learner || (!c.SlowDisk && election.FreeClass(c.Free, c.Total) > 0))
 }

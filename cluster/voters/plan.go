@@ -58,6 +58,7 @@ func Plan(in Input) *Change {
 			hosts[hostOf(w)] = true
 		}
 	}
+	// left has the lost voters, which are to be replaced: removed, decommissioned or unknown. An unreachable one stays.
 	var stay, left []uint64
 	for _, id := range in.Voters {
 		// An unknown id belonged to a node that lost its log and came back with a new id.
@@ -69,6 +70,7 @@ func Plan(in Input) *Change {
 	}
 	// Lost hosts never lower the size; only smaller does, after a removal.
 	size := max(Size(len(hosts), in.Failover), len(in.Voters))
+	// Three voters do not grow to five if those would survive fewer lost racks or datacenters.
 	if size == 5 && len(in.Voters) <= 3 && fiveAreWeaker(in, byID, stay) {
 		size = 3
 	}
@@ -78,6 +80,8 @@ func Plan(in Input) *Change {
 	if size > 1 && need == 0 && len(shared) == 0 {
 		return move(in, byID)
 	}
+	// candidates are on hosts without a voter, and crowded has the other fit workers. doubled has the surplus voters of
+	// hosts that have several.
 	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
 	candidates, _ = spread(locations(byID, stay), candidates, size)
 	// wiped is true if a lost voter has no row, because its node has come back under a new Raft id. That node may be
@@ -154,7 +158,8 @@ func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	for _, w := range in.Workers {
 		if w.RaftID != 0 && w.State == messages.WorkerState_HEALTHY && !slices.Contains(in.Voters, w.RaftID) &&
 			byID[w.RaftID].Node == w.Node {
-			// Rank it as if it were a voter.
+			// election.Compare ranks the candidates for master, and puts those last that have no vote or no licence to
+			// lead. These fields are set so that it ranks each worker as if it were a voter already.
 			w.Voter = true
 			w.Licensed = true
 			out = append(out, w)
@@ -186,6 +191,8 @@ func standby(in Input, byID map[uint64]election.Candidate, candidates []election
 		var alone *Change
 		for _, id := range in.Learners {
 			switch w, known := byID[id]; {
+			// The standby is dropped if an operator has removed it. A decommissioned one is dropped only if writes with
+			// one copy are accepted anyway.
 			case known && w.State == messages.WorkerState_LEFT, known && gone(w.State) && in.OneCopy:
 				alone = &Change{Voters: in.Voters, Cause: w.Node + " is gone and nobody else can stand by"}
 			case known:
@@ -256,11 +263,13 @@ func smaller(
 			removed++
 		}
 	}
+	// The set keeps its size if no operator has removed a voter, or if all lost voters can be replaced. A master that
+	// is lost itself does not shrink the set, because each smaller set includes the master.
 	if removed == 0 || need <= 0 || len(candidates) >= len(left) || !slices.Contains(stay, in.Self) {
 		return nil
 	}
-	// A voter that is only decommissioned goes, too. Three working voters of three survive a fault; three of five
-	// do not.
+	// Five voters become three. A lost voter that is only decommissioned goes, too, unless there is a candidate: three
+	// working voters of three survive a fault, and three of five do not.
 	if len(stay) >= 3 && (removed == len(left) || len(candidates) == 0) {
 		return &Change{Voters: bestThree(in.Self, byID, stay), AllowFewer: true, Cause: "voters have left permanently"}
 	}

@@ -45,6 +45,7 @@ func spread(
 				among = append(among, locationOf(c))
 			}
 		}
+		// LeastCrowded returns -1 if the goal forbids all of them. The first one is taken then.
 		i := max(0, goal.LeastCrowded(among, stay))
 		stay = append(slices.Clip(stay), among[i])
 		ordered = append(ordered, rest[i])
@@ -67,6 +68,7 @@ func fiveAreWeaker(in Input, byID map[uint64]election.Candidate, stay []uint64) 
 	candidates, _, _ := byHost(in.Self, byID, stay, fit(in, byID))
 	_, five := spread(locations(byID, stay), candidates, 5)
 	_, three := spread(locations(byID, stay), candidates, 3)
+	// With fewer than five, five describes an incomplete set and proves nothing. grow then adds no voters anyway.
 	return len(stay)+len(candidates) >= 5 && !five.Keeps(three)
 }
 

@@ -34,7 +34,8 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 	for row, disks := range s.locateAll(volumes) { // sums, and lists that are sorted below
 		remain = remain[:0]
 		i := row.Tier - 1
-		// The callback also collects the disks of the remaining members in remain.
+		// have counts the remaining replicas, or the distinct remaining fragments of a coded volume. The callback also
+		// collects their disks in remain.
 		have := row.Distinct(func(m *messages.VolumeMember) bool {
 			d := disks[slices.Index(row.Members, m)]
 			if d == nil || !s.Holds(row, m) {
@@ -45,6 +46,7 @@ func (s *Scenario) Answer(volumes map[uint64]*messages.VolumeRow) *messages.What
 		})
 		wanted := tier.WantedOf(row, s.Cluster.Tiers, int(s.Cluster.ReplicationFactor))
 		switch {
+		// Data is the number of members that a read needs: 1 with replicas.
 		case have < row.Scheme().Data():
 			unreadable[i] = append(unreadable[i], row.Id)
 			r.Tiers[i].UnreadableBytes += uint64(max(0, row.ContentBytes))
@@ -183,9 +185,11 @@ func (s *Scenario) forecast(r repair, e *messages.LossEffect) string {
 	var room, receivers uint64
 	for _, bytes := range takes { // sums: the order does not matter
 		room += bytes
+		// This counts the hosts that can take anything. They receive in parallel.
 		receivers += min(bytes, 1)
 	}
 	settings := s.Cluster.GetSettings()
+	// In both settings, 0 means no limit.
 	each := min(assumedBytesPerSecond, cmp.Or(settings.GetNodeBackgroundBytesPerSecond(), math.MaxUint64))
 	rate := min(each*max(receivers, 1), cmp.Or(settings.GetBackgroundBytesPerSecond(), math.MaxUint64))
 	e.RepairBytes = r.bytes

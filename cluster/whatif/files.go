@@ -31,6 +31,8 @@ func (f *Files) Add(page []*messages.HeldFile) {
 		f.seen = make(map[uint64]bool)
 	}
 	for _, file := range page {
+		// A file with content in several unreadable volumes is listed for each. Row identifies one version, so the
+		// versions of a path count separately, but give only one sample.
 		if f.seen[file.Row] || !model.Tier(file.Tier).Valid() {
 			continue
 		}

@@ -36,6 +36,7 @@ func Parse(lose, nodes []string, rows []*messages.WorkerRow) (loss Loss, err err
 			if w.State == messages.WorkerState_LEFT && !w.Superseded {
 				continue
 			}
+			// These are the names that select the whole node. Its data directory is the disk with the node's own id.
 			words := map[string][]string{
 				"dc": {w.Dc}, "rack": {w.Rack, w.Dc + "/" + w.Rack}, "host": {hosts[node], w.HostID(node)},
 				"disk": {node, table.Name(node), table.Name(node) + ":" + w.Disk(node).GetPath()},

@@ -29,6 +29,8 @@ type Input struct {
 
 // Runs reports whether a node is up now.
 func (in *Input) Runs(node string) bool {
+	// The states below UNREACHABLE are healthy and degraded. The state follows a stop only after several missed
+	// heartbeats, so Responds is asked, too.
 	return in.Workers[node].GetState() < messages.WorkerState_UNREACHABLE && in.Responds(node)
 }
 
@@ -76,6 +78,7 @@ func Without(in Input, loss Loss) *Scenario {
 	for _, p := range in.Network.GetPairs() {
 		from, _ := in.Hosts.Find(p.From.GetHost())
 		to, _ := in.Hosts.Find(p.To.GetHost())
+		// A cut does not matter if the loss takes away one of its ends anyway.
 		if p.Kind == messages.PeerProblem_CUT && slices.ContainsFunc(from.Nodes, stays) &&
 			slices.ContainsFunc(to.Nodes, stays) {
 			s.Cuts = append(s.Cuts, from.Name+" and "+to.Name)
@@ -180,6 +183,7 @@ func (s *Scenario) voters() (ids []uint64) {
 // LacksStandby reports whether a sole voter would lose its standby, without which tier 1 takes no writes.
 func (s *Scenario) LacksStandby() bool {
 	standsBy := func(p *messages.LogProgress) bool { return p.Learner && s.Votes(p) }
+	// A log without any learner has no standby to lose, and its writes wait for none.
 	return len(s.voters()) == 1 && len(s.Log) > 1 && !slices.ContainsFunc(s.Log, standsBy)
 }
 
@@ -188,7 +192,7 @@ func (s *Scenario) LacksStandby() bool {
 func (s *Scenario) WritableHosts(t model.Tier) int {
 	var writable durability.Topology
 	for id, d := range s.disks { // a set: the order does not matter
-		// While a worker is down, disk.full_used_share does not apply.
+		// While a worker is down, the setting disk.full_used_share does not apply, so Room gets 0 in its place.
 		if r := s.Disks[id].GetReport(); d.takesData && (r == nil || placement.Room(r, 0, t) > 0) {
 			writable.Add(d.Location)
 		}

@@ -37,6 +37,7 @@ func (v *View) Capacity() []*messages.CapacityReport {
 			out = append(out, sum)
 		}
 		sum.TotalBytes += parts[i].Total
+		// Tier 3 is the first to be rejected as a disk fills, and tier 1 the last.
 		sum.FreeBytes += v.roomOf(parts[i], r, model.TierRebuildable)
 		sum.WritableBytes += v.roomOf(parts[i], r, model.TierCritical)
 		sum.UsedBytes += r.UsedBytes
@@ -103,6 +104,8 @@ func (v *View) nameDisk(sum *messages.CapacityReport, disk string, r *messages.C
 	}
 	switch warn := v.Cluster.GetSettings().GetWarnUsedShare(); {
 	case !r.MetadataOnly && v.DiskRow(disk).GetDraining(): // once it is empty and closed, it reports no room
+	// MetadataOnly marks a data directory that takes no volumes. It can reach the warning share, but is never listed as
+	// a full disk.
 	case !r.MetadataOnly && placement.ShortOfSpace(r):
 		add(&sum.FullDisks, "")
 	case warn > 0 && r.TotalBytes > 0 && 1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn:

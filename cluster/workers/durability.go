@@ -45,6 +45,7 @@ func (v *View) Faults(voters [][]uint64, stalled []uint64, since time.Time) *mes
 	}
 	for i, disk := range v.Disks {
 		row := v.DiskRows[i]
+		// A disk's own report shows a failure before the catalog does. Each of DiskRows has exactly one disk.
 		broken := v.Failing(disk) || row.Disks[0].State != messages.DiskState_DISK_HEALTHY
 		// The disks of a silent node are covered by its entry in nodes.
 		if broken && row.State != messages.WorkerState_LEFT && !silent(messages.NodeOf(disk)) {

@@ -35,7 +35,8 @@ func (v *View) Free() (bytes uint64, known bool) {
 	return bytes, known && len(parts) > 0
 }
 
-// AllFull reports whether every reported disk is out of space.
+// AllFull reports whether every reported disk is out of space. A failing disk takes no writes either, but for another
+// reason, so it makes the result false.
 func (v *View) AllFull() (full bool) {
 	for _, s := range v.reported() {
 		if s.Report.AcceptsWrites || s.Report.Failing != "" {
@@ -76,15 +77,19 @@ func (v *View) AllFailing() (how string) {
 	return how
 }
 
-// OthersHaveRoom reports whether enough workers have so much room that the volumes of a tier will move there.
+// OthersHaveRoom reports whether enough workers have so much room that the volumes of a tier will move there. A write
+// that finds all open volumes full is then told to retry, and not that the cluster is full.
 func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
 	places := make(map[string]bool)
 	for disk, s := range v.reported() {
+		// Granted is the space promised to writes that the report does not show yet. Plenty is the margin that a disk
+		// needs before volumes move to it.
 		if r := s.Report; s.Present(now) && placement.Room(r, v.Cluster.GetSettings().GetFullUsedShare(), t) >=
 			int64(s.Granted+placement.Plenty(r.TotalBytes)) {
 			places[v.placeOf(disk)] = true
 		}
 	}
+	// Without rows, MinCopies returns the default of the tier, whatever min_copies is set to.
 	return len(places) >= tier.MinCopies(nil, t, tier.Domains(v.replicatesOnDisks(t), len(v.Nodes)))
 }
 

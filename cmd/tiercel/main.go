@@ -40,7 +40,8 @@ func hideJoinToken() {
 	fmt.Fprintf(os.Stderr, "tiercel: warning: local users can read --join-token (%v); use TIERCEL_JOIN_TOKEN\n", err)
 }
 
-// cutJoinToken removes --join-token from a command line that starts a server, and returns its last value.
+// cutJoinToken removes --join-token from a command line that starts a server, and returns its last value. 'tiercel
+// server --check' starts none.
 func cutJoinToken(args []string) (rest []string, token string) {
 	if len(args) < 2 || args[1] != "server" || slices.Contains(args, "--check") {
 		return args, ""

@@ -40,6 +40,7 @@ var writeWords = []string{
 
 // connect validates the client's flags, and sets c.Options and c.Conn.
 func (c *Call) connect() (err error) {
+	// A mistyped variable, such as one for the tenant or the server, would otherwise be ignored without a word.
 	if err := config.UnknownVariables(c.Environ); err != nil {
 		return Usage(err)
 	}
@@ -57,6 +58,7 @@ func (c *Call) connect() (err error) {
 	if c.Flags().Lookup("allow-stale").Hidden {
 		words = slices.Concat(writeWords, words)
 	}
+	// Learn lets the client discover the other nodes, so that a long command survives the failure of --server.
 	o := tiercel.Options{
 		Server: c.setting("server"), Tenant: c.setting("tenant"), Token: c.setting("token"), Learn: true,
 		Timeout: timeout, Conns: c.Jobs, UserAgent: "tiercel-cli", Words: strings.NewReplacer(words...),
@@ -75,6 +77,7 @@ func (c *Call) connect() (err error) {
 	if err := c.readCertificates(&o); err != nil {
 		return err
 	}
+	// This may replace o.Server. It must precede findToken, which chooses the saved login or local token by the server.
 	if err := c.useLocalNode(&o); err != nil {
 		return err
 	}

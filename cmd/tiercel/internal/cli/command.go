@@ -81,6 +81,7 @@ func Listing(cmd *Command) *Command {
 	ls := &Command{
 		Use: "ls", Long: cmd.Long, Args: checkArguments, RunE: cmd.RunE, Annotations: map[string]string{listing: ""},
 	}
+	// Both commands share the same flag objects, so ls sets the variables that the body of cmd reads.
 	ls.Flags().AddFlagSet(cmd.Flags())
 	cmd.AddCommand(ls)
 	return cmd
@@ -114,6 +115,8 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 		}
 		defer c.login.Close()
 		defer c.Conn.Close()
+		// resolveURLs turns tiercel:// URLs among the arguments into paths. The explain functions add to an error of
+		// authentication why no saved login or local token was used.
 		c.resolveURLs()
 		return c.explainLocal(c.explainLogin(run(c)))
 	}, subcommands...)

@@ -16,6 +16,7 @@ import (
 func completeValues(root *Command) {
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil && completion != root {
+		// The shells are subcommands, so this body runs only without a known one. That becomes a usage error.
 		completion.Args = cobra.ArbitraryArgs
 		completion.RunE = func(c *Command, args []string) error {
 			if len(args) > 0 {
@@ -87,6 +88,7 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 		if strings.HasPrefix(more, "RELEASE") {
 			return completeReleases(strings.Count(more, "RELEASE"))
 		}
+		// The argument may be repeated.
 		if strings.HasSuffix(names, "…") {
 			return completer(remotePaths)
 		}

@@ -48,6 +48,7 @@ func (c *Call) readFlags() (err error) {
 	}
 	c.JSON = output == "json"
 	c.Quiet, _ = c.Flags().GetBool("quiet")
+	// GetInt fails only if the command has no such flag.
 	if jobs, absent := c.Flags().GetInt("jobs"); absent == nil {
 		c.Jobs = jobs
 		err = between("jobs", jobs, 1, MaxJobs)

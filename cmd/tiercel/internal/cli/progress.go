@@ -35,6 +35,7 @@ func (c *Call) WatchProgress(action string) (p transfer.Progress, stop func()) {
 // WatchLongProgress is WatchProgress for commands that run unattended. Without a terminal, it prints a line now and
 // then.
 func (c *Call) WatchLongProgress(action string) (p transfer.Progress, stop func()) {
+	// WatchProgress draws a bar on a terminal, and is silent otherwise.
 	if c.Quiet || c.JSON || IsTerminal(c.Stderr) {
 		return c.WatchProgress(action)
 	}
@@ -101,6 +102,7 @@ func (b *bar) Done() { b.done.Add(1) }
 // draw updates the bar, and ignores errors of the terminal.
 func (b *bar) draw() {
 	b.shown.Describe(fmt.Sprintf("%s %d/%d files", b.action, b.done.Load(), b.files.Load()))
+	// A retry takes back its bytes with a negative Moved. The total grows while the transfer is still finding files.
 	moved := max(0, b.moved.Load())
 	if total := b.bytes.Load(); total > 0 && moved <= total {
 		b.shown.ChangeMax64(total + 1) // never full before finish: a full bar ends itself

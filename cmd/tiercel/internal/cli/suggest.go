@@ -118,6 +118,7 @@ func ExplainFlag(c *Command, err error) error {
 	}
 	var known []string
 	c.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
+	// A name of one letter is a short flag, whose similarity to a long one means nothing.
 	if near := config.Nearest(unknown.GetSpecifiedName(), known); near != "" && len(unknown.GetSpecifiedName()) > 1 {
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}

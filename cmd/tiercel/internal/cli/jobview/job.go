@@ -118,6 +118,7 @@ func (j *Job) Print(out io.Writer) {
 
 // next returns a hint at the usual next step after a finished job, or "".
 func (j *Job) next() string {
+	// Quarantined volumes could not be moved, so such a drain has not emptied its disk.
 	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
 		return ""
 	}

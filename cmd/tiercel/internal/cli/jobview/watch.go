@@ -77,6 +77,8 @@ func followJobs(c *cli.Call, w *Watch, id string) error {
 			switch {
 			case !j.Ended():
 				open = append(open, j)
+			// The list also has jobs that ended earlier. They must neither end the watch nor decide its exit status. A
+			// job that the user has named is reported even if it has ended already.
 			case first && id == "":
 				old = append(old, j)
 				continue

@@ -110,6 +110,7 @@ optional, and only narrow your rights.
 			}
 			c.Notef("created %s (expires: %s); keep it, it is not shown again", what, formatExpiry(made.ExpiresAt))
 		}
+		// The response has either a token or, for an S3 key, a pair.
 		if made.Token != "" {
 			return c.Printf("%s\n", made.Token)
 		}
@@ -221,6 +222,7 @@ Also disable the person at their issuer, or remove them from the token file.`,
 		Example: "  tiercel access revoke corp:alice@example.com --dry-run\n  tiercel access revoke acme/owner",
 	}, func(c *cli.Call) error {
 		r := api.RevokeRequest{Person: c.Arg(), Tenant: c.Options.Tenant, DryRun: dryRun}
+		// A full name is ISSUER:SUBJECT or TENANT/PRINCIPAL. The only other form is the access key of an STS session.
 		if !strings.ContainsAny(r.Person, ":/") && !sessionKey.MatchString(r.Person) {
 			// The name is incomplete, so this only asks for suggestions, and an error just means that there are none.
 			r.DryRun = true
@@ -232,6 +234,7 @@ Also disable the person at their issuer, or remove them from the token file.`,
 				r.Person)
 		}
 		done, err := c.Conn.RevokePerson(c.Context(), r)
+		// Similar is set only if no stored credential goes back to the name, but some go back to a similar one.
 		if err == nil && len(done.Similar) > 0 { // success would let the operator believe that they are out
 			return model.Errorf(model.CodeNotFound, "revoke", "no stored credential goes back to %q; "+
 				"did you mean %s? They are not revoked", r.Person, strings.Join(done.Similar, " or "))
@@ -274,6 +277,7 @@ Authenticate with the token file or a node's local token, which are never suspen
   tiercel access resume --all --tenant acme
   tiercel access resume --all`,
 	}, func(c *cli.Call, s tiercel.Scope) error {
+		// Exactly one of --all and a NAME is needed. TYPE alone may narrow --all.
 		if all == (len(c.Args) == 2) {
 			return cli.Usagef("give either TYPE and NAME, or --all")
 		}

@@ -57,9 +57,11 @@ func createJoinTokenCommand() *cli.Command {
 		now := time.Now()
 		if expires != "" {
 			at, err := parseExpiry(expires, now)
+			// The zero time means no expiry, which a join token cannot have. The server checks the limit of 30 days.
 			if err != nil || at.IsZero() {
 				return cli.Usagef("--expires: give a duration of at most 30 days, such as 1h or 7d")
 			}
+			// 0 would select the default.
 			r.ExpiresInSeconds = max(1, int64(math.Ceil(at.Sub(now).Seconds())))
 		}
 		made, err := c.Conn.CreateJoinToken(c.Context(), r)

@@ -35,6 +35,7 @@ var (
 // list returns the caller's credentials. An empty name matches all.
 func (k personalKind) list(c *cli.Call, name string) ([]api.Credential, error) {
 	all, err := c.Conn.PersonalCredentials(c.Context())
+	// Refusal says why the caller can create no personal credentials. The listing has succeeded nevertheless.
 	if all.Refusal != "" && !c.Quiet {
 		c.Notef("note: %s", all.Refusal)
 	}
@@ -43,6 +44,8 @@ func (k personalKind) list(c *cli.Call, name string) ([]api.Credential, error) {
 
 // checkNotPersonal keeps an admin who means their personal credential from revoking another one of that name.
 func (k credentialKind) checkNotPersonal(c *cli.Call, s tiercel.Scope) error {
+	// These flags show that the admin means a managed credential. TIERCEL_TENANT does not, as it applies to all
+	// commands.
 	if s.Cluster || c.Changed("tenant") {
 		return nil
 	}
@@ -69,6 +72,7 @@ func credentialCommand(cmd *cli.Command, run func(c *cli.Call, s tiercel.Scope, 
 		if err != nil {
 			return err
 		}
+		// A caller who is bound to the cluster has no tenant, and counts as one of the default tenant.
 		own := cmp.Or(cli.Text(who.Tenant), model.DefaultTenant)
 		forOthers = forOthers || (s.Tenant != "" && s.Tenant != own)
 		if forOthers && *asked {

@@ -108,6 +108,7 @@ func auditCluster(c *cli.Call, filter audit.Filter, limit int64) error {
 		found.Removed = page.Removed
 		cursor = page.NextCursor
 		left -= len(page.Records)
+		// left is negative if the page had more records than were asked for, and some were dropped above.
 		found.More = cursor != "" || left < 0
 	}
 	// The server returns the newest records first.
@@ -186,6 +187,8 @@ func auditRows(out io.Writer, withNode bool) func(*api.AuditRecord) {
 	row("NODE", "TIME", "WHO", "FROM", "OUTCOME", "WHAT")
 	return func(l *api.AuditRecord) {
 		who := cmp.Or(l.Principal, l.Name, "-")
+		// Several people and credentials can share a principal. So the person (Identity), or else the name of the
+		// credential, follows it.
 		if via := cmp.Or(l.Identity, l.Name, who); via != who {
 			who += "(" + via + ")"
 		}
@@ -231,6 +234,7 @@ var publicKeys = regexp.MustCompile(`("(?:ca_pem|jwks)":)"(?:[^"\\]|\\.)+"`)
 // auditWhat describes a line's action, with its body, repeat count and detail.
 func auditWhat(l *api.AuditRecord) string {
 	what := audit.Summary(l)
+	// Tenant is that of the caller, and Affected the one acted on. They differ if the caller is bound to the cluster.
 	if l.Affected != "" && l.Affected != l.Tenant {
 		what = "[" + l.Affected + "] " + what
 	}

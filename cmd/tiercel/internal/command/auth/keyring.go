@@ -91,6 +91,7 @@ func addVersion(path, name string, tenants []string, first bool) (v keyring.Vers
 			text, ring, err = keyring.Append(text, model.DefaultKeyName, 1, nil)
 		}
 	}
+	// Versions begin at 1, so Number is 0 if the keyring has no such key.
 	old := ring.Newest(name)
 	switch {
 	case err != nil:
@@ -133,6 +134,7 @@ type shownVersion struct {
 }
 
 func showVersion(v keyring.Version) shownVersion {
+	// The default key serves all tenants, and lists none in the file.
 	if v.Name == model.DefaultKeyName {
 		v.Tenants = []string{"*"}
 	}

@@ -85,6 +85,7 @@ func keyAccount(c *cli.Call) (*api.KeyAccount, error) {
 func printKeyAccount(c *cli.Call, a *api.KeyAccount) {
 	for row, v := range cli.Table(c, "KEY\tVERSION\tFINGERPRINT\tCONTENT\tSTATE", a.Keys) {
 		switch keys.State(v.State) {
+		// Content still uses such a version. It is unknown if a recovered catalog lacks its name.
 		case keys.StateReplaced, keys.StateUnknown:
 			v.State += ": keep it, and run 'tiercel security keyring rewrite'"
 		case keys.StateInBackups:

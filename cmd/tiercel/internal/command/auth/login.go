@@ -58,6 +58,8 @@ names the program that opens the page.`,
 }
 
 func (f *loginFlags) run(c *cli.Call) error {
+	// c.Conn may have another token or an expired login, so this uses its own client. It sends no token at first, and
+	// then the new one. It names no tenant, which the new token may not cover, and discovers no other nodes.
 	var token string // none until the sign-in: an older one may have expired
 	o := c.Options
 	o.Token = ""
@@ -159,6 +161,7 @@ func (f *loginFlags) signIn(c *cli.Call, with *api.SignInIssuer) (*login.Login, 
 func findBrowser(c *cli.Call) string {
 	standard := ""
 	switch {
+	// Over SSH, the browser would open on a screen that the user does not see.
 	case runtime.GOOS == "darwin" && c.Variable("SSH_CONNECTION") == "":
 		standard = "open"
 	case c.Variable("DISPLAY")+c.Variable("WAYLAND_DISPLAY") != "":

@@ -74,6 +74,7 @@ func saveCatalog(c *cli.Call) error {
 	}
 	pin := "Its content is not pinned, so compaction can make files in it unrestorable at any time.\n" +
 		"A pin needs backup.keep_seconds above 0 and fewer than 256 pinned backups."
+	// The id is that of the pin, which keeps compaction from removing the content that the backup refers to.
 	if made.ID != 0 {
 		result["id"] = made.ID
 		result["restorable_until"] = made.RestorableUntil
@@ -104,6 +105,7 @@ how much space they pin.`,
 			return listTarget(c, &f)
 		}
 		list, err := c.Conn.Backups(c.Context())
+		// Result returns the error, or prints the JSON. So the text appears only for an empty list.
 		if err != nil || c.JSON || len(list.Backups) == 0 {
 			return c.Result(list, err, "No backup is pinned; 'tiercel backup save-catalog FILE' makes one.\n")
 		}

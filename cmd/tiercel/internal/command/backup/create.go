@@ -97,15 +97,18 @@ then stores that content again, if the cluster still has it, which also repairs 
 		if percent {
 			read /= 100
 		}
+		// The negation also rejects NaN, which ParseFloat accepts.
 		if valid := read >= 0 && read <= 1; err != nil || !valid {
 			return cli.Usagef("the share of --read-data must be from 0%% to 100%%, such as 10%% or 0.1")
 		}
 		var rejection string
 		v, err := use(c, &f, "verifying", func(r *repository.Repository) (repository.Verified, error) {
+			// It is "damaged", with an addition if a signing key may be what has rejected a manifest.
 			rejection = r.Rejection()
 			return r.Verify(c.Context(), f.at, read)
 		})
 		damaged := slices.Concat(v.DamagedPacks, v.DamagedManifests)
+		// After an error, Result returns it and prints nothing.
 		if err != nil || (len(damaged) == 0 && v.LostFiles == 0) {
 			return c.Result(v, err, "no damage in %s; read %s: the lists of files, and %.4g%% of the packs\n",
 				cli.Count(v.Backups, "backup"), cli.Bytes(v.ReadBytes), 100*read)

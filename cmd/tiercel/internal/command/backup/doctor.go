@@ -67,6 +67,7 @@ func doctorCommand() *cli.Command {
 		machine.Stop = c.Context().Done()
 		findings := machine.Examine()
 		silence := askCluster(c, &findings)
+		// This comes after askCluster, because no recovery is suggested while other nodes answer.
 		if findings.NeedsRecovery() {
 			findings.Recovery = machine.PreviewRecovery(findings)
 		}
@@ -98,7 +99,7 @@ func askCluster(c *cli.Call, f *doctor.Findings) (silence string) {
 		addresses = append(addresses, d.Peers...)
 	}
 	// Without a status, open ports of the known peers show whether other nodes still run. That rules out the advice to
-	// take over or to recover.
+	// take over or to recover. Conn is nil if the server would be this machine's node, and that is stopped.
 	if c.Conn == nil {
 		f.Listening = listening(c.Context(), addresses)
 		return "the node of this machine is not running; name another with --server"
@@ -120,6 +121,7 @@ func askCluster(c *cli.Call, f *doctor.Findings) (silence string) {
 		return ""
 	}
 	f.Cluster.Master = status.Master.Address
+	// An epoch begins with the cluster generation and a dot.
 	generation, _, _ := strings.Cut(status.Epoch, ".")
 	f.Cluster.Generation, _ = strconv.ParseUint(generation, 10, 64) // 0 if it is unknown
 	for _, w := range status.Warnings {

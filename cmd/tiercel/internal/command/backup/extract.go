@@ -58,6 +58,8 @@ backup locks nothing, and neither does a restore of everything without --overwri
 			o.Into = cmp.Or(o.Into, "/")
 		}
 		done, err := use(c, &f, "restoring", func(r *repository.Repository) (repository.Restored, error) {
+			// A prefix lies within one tenant, so open chooses one if none was given. Without a prefix, all are
+			// restored.
 			b, err := f.open(c, r, &o.Scope, c.Changed("prefix"))
 			if err != nil {
 				return repository.Restored{}, err
@@ -65,6 +67,7 @@ backup locks nothing, and neither does a restore of everything without --overwri
 			return b.Restore(c.Context(), c.Conn, o)
 		})
 		err = c.Show(done, err, func() { printRestored(c, done) })
+		// Old versions and locks that the destination could not take fail a restore to the original place.
 		if o.Into == "" { // a copy elsewhere is not expected to have them
 			done.Failed += done.Unversioned + done.Unlocked
 		}
@@ -112,6 +115,7 @@ func incomplete(t repository.Tally, overwrite bool) error {
 	switch {
 	case t.Failed > 0:
 		return model.Errorf(model.CodeUnavailable, "", "%s failed; see above", cli.Count(t.Failed, "item"))
+	// Some items are kept even with --overwrite, so the advice below would not help.
 	case t.Kept > 0 && overwrite:
 		return model.Errorf(model.CodeConflict, "", "kept %s in place of the saved ones; see above",
 			cli.Count(t.Kept, "existing item"))
@@ -149,6 +153,7 @@ skipped, so the command continues after an interruption.
 			}
 		}
 		done, err := use(c, &f, "extracting", func(r *repository.Repository) (repository.Tally, error) {
+			// A directory takes the files of only one tenant, so open always chooses one.
 			b, err := f.open(c, r, &o.Scope, true)
 			if err != nil {
 				return repository.Tally{}, err

@@ -73,6 +73,7 @@ func printFsck(c *cli.Call, r *fsck.Report) {
 
 func fsckCatalog(r *fsck.Report) string {
 	switch {
+	// A former voter still has snapshots, but no longer follows the log.
 	case !r.HoldsLog && r.Snapshot != 0:
 		return "outdated: this node no longer votes; only the voters have the list of files"
 	case !r.HoldsLog:
@@ -85,7 +86,8 @@ func fsckCatalog(r *fsck.Report) string {
 	return fmt.Sprintf("snapshot at %d, log %d to %d, checked at %d", r.Snapshot, r.LogFirst, r.LogLast, r.Applied)
 }
 
-// withCatalog reports whether the check could load a catalog.
+// withCatalog reports whether the check could load a catalog. Snapshot alone does not tell: it is also 0 for the empty
+// catalog of a node that stopped before its first snapshot. Incomplete is set if no snapshot was intact.
 func withCatalog(r *fsck.Report) bool { return r.HoldsLog && (r.Incomplete == "" || r.Snapshot != 0) }
 
 func fsckFiles(r *fsck.Report) string {

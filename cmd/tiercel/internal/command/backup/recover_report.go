@@ -39,6 +39,7 @@ func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
 	switch {
 	case !well:
 	case r.Done:
+		// Only the first step has the label. Further lines of a step are indented past the label and the number.
 		name := "done, next"
 		for i, step := range recoverSteps(r) {
 			row(name, "%d. %s", i+1, strings.ReplaceAll(step, "\n", "\n"+strings.Repeat(" ", 15)))
@@ -111,7 +112,8 @@ const neverAgain = "a worker of the catalog that never comes back: 'tiercel work
 	"Until it returns, files that only it\n" +
 	"holds answer 503; with --force they are lost. New, empty nodes may join at any time"
 
-// recoverSteps returns the instructions for starting the nodes after a recovery.
+// recoverSteps returns the instructions for starting the nodes after a recovery. The first of r.Dirs has the new log,
+// and the others are workers. r.Absent has the workers of the catalog whose directories were not named.
 func recoverSteps(r *recovery.Report) []string {
 	if r.Generation == 0 {
 		return workerSteps(r)

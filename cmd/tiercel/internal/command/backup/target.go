@@ -143,6 +143,7 @@ func (f *targetFlags) open(
 		scope.Tenant = cmp.Or(scope.Tenant, c.Variable("TIERCEL_TENANT"), model.DefaultTenant)
 	}
 	b, err := r.Open(c.Context(), f.at, *scope)
+	// The default tenant was only a guess. The backup may be that of another tenant, so look again without one.
 	if guesses && model.CodeOf(err) == model.CodeNotFound {
 		b, err = r.Open(c.Context(), f.at, repository.Scope{Prefix: scope.Prefix})
 	}
@@ -175,6 +176,7 @@ type shownBackup struct {
 func show(m *messages.BackupManifest) shownBackup {
 	scope := "all"
 	contents := &messages.BackupContents{}
+	// A backup of the whole cluster has no Scope.
 	if len(m.Scope) > 0 {
 		// The tenant and prefix of an encrypted backup cannot be read here, so the hash of its scope stands for them.
 		scope = fmt.Sprintf("part %.4x", m.Scope)
@@ -182,6 +184,7 @@ func show(m *messages.BackupManifest) shownBackup {
 			scope = repository.Scope{Tenant: contents.Tenant, Prefix: contents.Prefix}.String()
 		}
 	}
+	// A manifest does not tell whether its packs are damaged. listTarget sets that.
 	return shownBackup{
 		m.Id, time.UnixMilli(m.AtUnixMs).UTC().Format(time.RFC3339), m.ClusterId, scope, m.Files, m.ContentBytes,
 		m.UploadedBytes, m.UnreadableFiles, m.Encrypted, false,

@@ -82,6 +82,8 @@ func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
 	switch {
 	case rule.KeyName != "" && !rule.Encrypt:
 		return cli.Usagef("--key-name needs --encrypt")
+	// No flag was given. This must precede the next case: "none" also leaves an empty rule, but one that is meant to
+	// exempt the prefix from a rule above it.
 	case rule == api.EncodingRule{}:
 		return cli.Usagef("give --erasure, --compress or --encrypt; '--erasure none' alone stores plain replicas")
 	case rule.Erasure == "none":
@@ -100,6 +102,7 @@ func setEncoding(c *cli.Call, rule api.EncodingRule, dryRun bool) (err error) {
 	if rule.Prefix, err = rulePrefix(c.Args[0]); err != nil {
 		return err
 	}
+	// All rules are fetched, because the one that applies now may have a shorter prefix.
 	old, err := c.Conn.Encoding(c.Context(), "")
 	if err != nil {
 		return err

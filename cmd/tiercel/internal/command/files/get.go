@@ -100,12 +100,14 @@ func sourceOfGet(c *cli.Call, o *transfer.GetOptions) (string, error) {
 	release, address, err := chosenRelease(c, source)
 	o.Release = release
 	switch pin := pinnedAddress.FindStringSubmatch(source); {
+	// With --release, the source is not read as an address.
 	case err != nil || c.Changed("release"):
 	// The server says that this is a plain path. Accepting that would let it bypass the verification.
 	case pin != nil && !o.TrustServer && address == nil:
 		err = model.Errorf(model.CodeNotFound, "get "+source,
 			"%s has no such release; if this is a plain path, %s", pin[1], transfer.TrustAdvice)
 	case pin != nil && !o.TrustServer:
+		// The groups are the directory, the id and the path below the directory.
 		source = pin[1] + pin[3]
 		o.Release = pin[2]
 	case address != nil: // the id comes from the server, so it proves nothing

@@ -118,6 +118,7 @@ func (f *importFlags) importOne(c *cli.Call, s hubimport.Snapshot) error {
 	f.Progress = progress
 	res, err := hubimport.Import(c.Context(), c.Conn, s, f.Options)
 	stop()
+	// A file does not match its hash. The advice applies only to a local cache.
 	if f.from == "" && model.ReasonOf(err) == upstream.ReasonMismatch {
 		return fmt.Errorf("%s; download the file again, or accept it with --no-verify", cli.Reason(err))
 	}
@@ -127,6 +128,7 @@ func (f *importFlags) importOne(c *cli.Call, s hubimport.Snapshot) error {
 	if res.Existed {
 		text = fmt.Sprintf("%s@%s is already imported", s.Repo, s.Commit)
 	}
+	// CommitFiles is the number of files that the commit has upstream. It is 0 if the cache does not record that.
 	if res.CommitFiles == 0 {
 		text += "\n  may be partial: a cache has only the files that were downloaded"
 	} else if r.Files < int64(res.CommitFiles) {

@@ -91,6 +91,7 @@ or remove it (--mode none), with --bypass-governance. Nobody can do that to a co
 		switch {
 		case retains(change.RetentionMode) && err == nil:
 			change.RetainUntil = new(api.Timestamp(date.UTC().Format("2006-01-02T15:04:05.000Z")))
+		// The only other valid form is --mode none without --until, which removes the retention.
 		case change.RetentionMode != api.RetentionNone || until != "":
 			return cli.Usagef("give --mode governance or compliance with --until, such as 30d or " +
 				"2040-01-01T00:00:00Z; or --mode none")

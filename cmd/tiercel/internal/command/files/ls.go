@@ -109,6 +109,8 @@ func listEntries(c *cli.Call, path, release string, recursive bool) (iter.Seq2[t
 				return
 			}
 		}
+		// A plain name that matches nothing is an error. A PATH that ends in / or * has returned above, and may be
+		// empty.
 		if !something {
 			yield(tiercel.Entry{},
 				model.Errorf(model.CodeNotFound, "ls "+path, "there is no file of this name, and none below it"))

@@ -112,6 +112,7 @@ func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {
 	err = report(c, "sent", true, sum, err)
 	switch {
 	case c.JSON:
+	// report has listed the files that failed. This adds that none of the others has become visible.
 	case errors.Is(err, cli.ErrReported) && sum.Release == nil:
 		c.Notef("the release %s was not published, and its directory is unchanged", name)
 	case err == nil && !c.Quiet:

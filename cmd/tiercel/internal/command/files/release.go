@@ -63,6 +63,7 @@ A name has letters, digits and the characters "._-=+,". Repeating the command ch
 		release, err := c.Conn.PublishReporting(c.Context(), request, func(p api.HashProgress) {
 			noteHashing(c, p)
 		})
+		// publishedText would take this for a repeated publish of a release that has been replaced since.
 		if request.Inactive && !release.Current {
 			return c.Result(release, err, "published %s, which is not current\nid: %s\n", releaseText(release),
 				release.ID)
@@ -316,7 +317,8 @@ as 'tiercel release ls' shows it, or a full id.`,
 	})
 }
 
-// releaseToRemove returns the release with a name or a full id, or else the only one with that label.
+// releaseToRemove returns the release with a name or a full id, or else the only one with that label. The label is what
+// 'tiercel release ls' shows in place of the name, and need not be unique.
 func releaseToRemove(all []api.Release, dir, ref string) (found api.Release, _ error) {
 	var labelled []string
 	for _, r := range all {

@@ -35,6 +35,8 @@ func showFailures(c *cli.Call, s transfer.Summary) {
 	for _, f := range s.Failed[:min(len(s.Failed), maxShown)] {
 		c.Notef("%s: %s", f.Path, f.Error)
 	}
+	// Failed has only the first failures, and FailedFiles counts all. Stopped says why the transfer gave up early, and
+	// is shown in place of the count.
 	if more := s.FailedFiles - int64(min(len(s.Failed), maxShown)); more > 0 && s.Stopped == "" {
 		c.Notef("and %d more failed", more)
 	}

@@ -91,6 +91,7 @@ func patchOf(args []string) (api.ConfigChange, error) {
 		case at >= 0:
 			value, err = settingValue(known[at], text)
 		default:
+			// This program does not know the key's type, so it guesses from the text. The server checks the value.
 			value = anyValue(text)
 		}
 		if err == nil {
@@ -192,6 +193,7 @@ func anyValue(text string) any {
 	if text == "true" || text == "false" {
 		return text == "true"
 	}
+	// ParseFloat alone would accept NaN, Inf and hexadecimal forms, which are no JSON numbers.
 	if _, err := strconv.ParseFloat(text, 64); err == nil && json.Valid([]byte(text)) {
 		return json.Number(text)
 	}

@@ -131,6 +131,7 @@ func (d *drain) ofHost(c *cli.Call, name string) error {
 	if !c.JSON {
 		cli.PrintWarnings(c, started.Warnings)
 	}
+	// The host has one job for each worker. With --watch they are followed in turn, also after one has failed.
 	for i := 0; i < len(started.Jobs) && c.Context().Err() == nil; i++ {
 		err = errors.Join(err, jobview.Started(c, &d.watch, tiercel.Started{Job: &started.Jobs[i]}, nil))
 	}

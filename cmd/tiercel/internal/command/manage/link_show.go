@@ -51,6 +51,7 @@ func describeLink(l api.Link) string {
 	line(true, "state", l.State)
 	line(l.Error != nil, "error", cli.Text(l.Error))
 	line(true, "this cluster", describeRole(l))
+	// The link is disconnected while this cluster is read-only, so it would stay so if the other one never returned.
 	line(l.Error != nil && (l.Switching || l.Role == "target"), "to take writes",
 		"if the other cluster is lost, run 'tiercel link promote "+l.Name+"' here")
 	line(true, "other cluster", l.Peer+", "+cmp.Or(strings.Join(l.Endpoints, ", "), "which connects to this one"))
@@ -59,6 +60,8 @@ func describeLink(l api.Link) string {
 	line(l.Limit != 0, "limit", cli.Bytes(l.Limit)+"/s")
 	line(true, "lag", tenths(l.LagSeconds).String())
 	line(true, "complete until", cmp.Or(cli.Text(l.CompleteUntil), "not yet: a copy is in progress"))
+	// CompleteUntil is nil during a copy of all files. Its progress is shown then, and the backlog only if there is
+	// one.
 	line(l.CompleteUntil == nil && l.Copy.TotalBytes > 0, "copied", copied)
 	line(l.CompleteUntil != nil || l.Backlog.Files > 0, "backlog", describeAmount(l.Backlog))
 	line(l.Held > 0, "held", cli.Count(l.Held, "file")+files)

@@ -120,6 +120,7 @@ func await(c *cli.Call, action string, done func(api.Link) bool) (api.Link, erro
 	if err == nil && !done(l) && !l.Paused && !c.Quiet {
 		c.Notef("waiting for the link, which is %s; Ctrl-C ends only the wait", l.State)
 	}
+	// connected is when the link last had no error. The timeout thus limits an outage, and not the whole action.
 	for connected := time.Now(); err == nil && !done(l); l, err = c.Conn.Link(c.Context(), c.Args[0]) {
 		switch {
 		case l.Paused:

@@ -109,6 +109,8 @@ files yet.`,
 			return err
 		}
 		if c.Changed("files") {
+			// The fields are pointers to pointers, so that they can also say "unchanged" and "no limit"; see
+			// removeQuotaCommand.
 			change.LimitFiles = new(&files)
 		}
 		if len(c.Args) == 2 {

@@ -53,6 +53,7 @@ func showTiers(c *cli.Call) error {
 	}
 	list, err := c.Conn.Tiers(c.KeepRaw())
 	shown := slices.DeleteFunc(list.Tiers, func(t api.TierInfo) bool { return only != 0 && t.ID != only })
+	// The raw response has all tiers, so the JSON of a single one is built from the decoded value.
 	if only != 0 && len(shown) == 1 {
 		return c.Show(shown[0], err, func() { printTiers(c, shown) })
 	}
