@@ -66,6 +66,7 @@ func (c *cluster) apply(ctx context.Context, action, name string) string {
 		stopNodes(syscall.SIGKILL, c.nodes[i])
 	case action == "stop":
 		stopNodes(syscall.SIGTERM, c.nodes[i])
+	// The remaining action is "start".
 	case c.nodes[i].running():
 		return name + " is already running"
 	default:

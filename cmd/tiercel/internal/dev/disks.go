@@ -31,6 +31,7 @@ func diskArgs(dir, node string, atLeast int) (args []string, err error) {
 	}
 	for number := 1; ; number++ {
 		disk := diskDir(dir, node, number)
+		// A failed disk keeps its argument, but gets no new directory, which the node would take for a replacement.
 		if !present(disk) && !present(disk+pulledSuffix) {
 			if number > atLeast {
 				return args, nil

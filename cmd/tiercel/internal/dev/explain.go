@@ -12,6 +12,7 @@ func (c *cluster) explain() {
 	environment := ""
 	curl := ""
 	more := ""
+	// Without --tls the nodes have no credentials. These values are placeholders for the aws command.
 	s3 := "AWS_ACCESS_KEY_ID=tiercel-dev AWS_SECRET_ACCESS_KEY=tiercel-dev"
 	if c.secured != nil {
 		environment = c.secured.environment()
@@ -19,6 +20,7 @@ func (c *cluster) explain() {
 		more = c.secured.more()
 		s3 = "env $(cat " + c.secured.s3Key() + ") AWS_CA_BUNDLE=" + c.secured.ca()
 	}
+	// The examples use the first node that runs.
 	first := c.ports[max(0, slices.IndexFunc(c.nodes, (*node).running))]
 	if first.HTTP != standard.HTTP {
 		more += fmt.Sprintf("\nThis cluster does not have the default port %d, so commands need that export.\n",

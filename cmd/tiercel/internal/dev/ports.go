@@ -41,6 +41,7 @@ func choosePorts(dir string, n int, preferred ports) ([]ports, error) {
 		// Each port is the first free one of: the preferred port (only for the first node), the port of the previous
 		// run, and 0, for which the system picks one.
 		for port, first := range map[*int]int{&p.HTTP: preferred.HTTP, &p.RPC: preferred.RPC, &p.S3: preferred.S3} {
+			// The node has run before, and the other nodes know it by this port. It is kept even if it is taken.
 			if port == &p.RPC && *port != 0 {
 				continue
 			}

@@ -41,6 +41,7 @@ func RunSites(ctx context.Context, opt Options) (err error) {
 		sites[i] = &cluster{opt: opt, secured: shared, outMu: output}
 		sites[i].opt.Dir = filepath.Join(opt.Dir, fmt.Sprintf("site-%d", i+1))
 		defer sites[i].stop()
+		// up returns nil after an interrupt, although the nodes may not be ready.
 		if err := sites[i].up(ctx); err != nil || ctx.Err() != nil {
 			return err
 		}
@@ -85,6 +86,7 @@ func (c *cluster) linkTo(ctx context.Context, target *cluster) error {
 			return err
 		}
 		o.Token = strings.TrimSpace(string(token))
+		// The request only names the token. The nodes read it from the file that admitLink has written.
 		asked.TokenName = linkName
 	}
 	conn, err := tiercel.New(o)

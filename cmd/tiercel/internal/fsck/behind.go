@@ -34,10 +34,14 @@ func catchesUp(row *messages.VolumeRow, disk string, state volume.State) bool {
 	// The original members create their files before the first write. So a missing file is normal only for a member
 	// that was added later, which has a Job or a Cause, or in a volume without content.
 	opened := state.End > 0 || own.Job != 0 || own.Cause != "" || row.CommittedEnd <= volume.DataStart
+	// Damaged and Absent are the catalog's marks for a copy that was found damaged, or missing after a recovery. A copy
+	// that is shorter than what it has confirmed has lost data, and is not merely behind.
 	intact := opened && !own.Damaged && !own.Absent && max(state.End, volume.DataStart) >= confirmedEnd(row, own)
 	// A source is another member from which this copy can get the rest. There must be enough of them to read the
 	// volume.
 	source := func(m *messages.VolumeMember) bool {
+		// Fenced means that the seal has measured the copy, and FencedEnd is the result. That overrides what
+		// confirmedEnd infers from the member's role, unless the copy was completed and verified since.
 		if m.Fenced && !m.Verified && m.FencedEnd < min(row.CommittedEnd, fullEnd(row)) {
 			return false // the seal has found it short
 		}
@@ -69,6 +73,7 @@ func fullEnd(row *messages.VolumeRow) uint64 {
 		end = max(end, row.SealedEnd)
 	}
 	for _, lost := range row.Lost {
+		// Only a lost range at the end shortens the volume. One in the middle leaves the later records in place.
 		if lost.To >= end {
 			end = min(end, lost.From) // logged as gone, and reported with its files
 		}

@@ -36,6 +36,7 @@ func (c *check) openDisks() (*recovery.Disks, error) {
 	}
 	for _, d := range disks.Open {
 		c.disks = append(c.disks, &diskCheck{check: c, disk: d})
+		// The disk with an empty path is the data directory itself.
 		if d.Path != "" {
 			c.report.Disks = append(c.report.Disks, d.Path)
 		}
@@ -54,6 +55,7 @@ func (c *check) eachDisk(step func(*diskCheck)) {
 // moves between its disks. holderOf prefers one that is not catching up, and scanVolumes reads the other one.
 func (c *check) holderOf(row *messages.VolumeRow) (best *diskCheck) {
 	for _, d := range c.disks {
+		// row is nil if an extent refers to a volume that the catalog does not have.
 		if row != nil && d.holdsReplica(row) && (best == nil || best.behind[model.VolumeID(row.Id)]) {
 			best = d
 		}

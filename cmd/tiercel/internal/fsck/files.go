@@ -65,6 +65,7 @@ func (c *check) checkFiles() {
 			c.report.OwnFiles++
 			c.report.OwnBytes += int64(f.row.SizeBytes)
 		} else {
+			// The keys are sorted by tenant, so each change is a further tenant.
 			if f.tenant != previous {
 				previous = f.tenant
 				c.report.Tenants++
@@ -133,6 +134,7 @@ func (r *reader) extents(row *messages.FileRow, fn func(*messages.Extent) error)
 			return err
 		}
 	}
+	// A large file has its extents in separate rows of the catalog, its manifest. ManifestExtents is their number.
 	for at := uint64(0); at < row.ManifestExtents; {
 		var part []*messages.Extent
 		err := r.view.Read(func(v *catalog.ViewReader) { part = v.Manifest(row.Manifest, at, manifestPart) })
@@ -184,6 +186,8 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 		return errLost
 	case state == storage.ExtentDropped:
 		return fmt.Errorf("it names volume %d, which is gone", id)
+	// No disk of this node has the volume. This ends the check of the file; scanVolumes still verifies the local
+	// records of its later extents.
 	case d == nil:
 		return errElsewhere
 	}
@@ -207,6 +211,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	}
 	sum.crc = model.JoinChecksums(sum.crc, crc, e.ContentBytes())
 	atomic.AddInt64(&c.report.CheckedBytes, int64(e.ContentBytes()))
+	// scanVolumes skips a volume once this count reaches the size of its records.
 	atomic.AddInt64(d.covered[id], int64(e.RecordBytes))
 	c.opt.Watch.Moved(int64(e.ContentBytes()))
 	return nil

@@ -147,6 +147,7 @@ func (o *overlay) Rename(oldname, newname string) error {
 		return err
 	}
 	o.hide(oldname)
+	// A replaced file below must not reappear if the new one is renamed or removed later.
 	o.hide(newname)
 	return nil
 }

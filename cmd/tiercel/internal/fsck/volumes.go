@@ -44,6 +44,7 @@ func (c *diskCheck) checkVolumes() {
 		}
 		id := model.VolumeID(row.Id)
 		state, ok := c.states[id]
+		// This comes first: reportMissing and compare excuse the copies that it marks in c.behind.
 		c.noteBehind(row)
 		if !ok {
 			c.reportMissing(row)
@@ -72,6 +73,7 @@ func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 	wrong := func(format string, args ...any) {
 		c.add(Problem{Kind: KindVolume, Volume: id, Message: fmt.Sprintf(format, args...)})
 	}
+	// countVolumes has already reported a damaged copy, and one that is catching up may be short.
 	if want := fullEnd(row); state.Damage == "" && state.End < want && !c.behind[id] {
 		wrong("its intact records end at byte %d, but %d are committed; if the volume has another copy, "+
 			"a running cluster restores it from that", state.End, want)
@@ -80,6 +82,8 @@ func (c *diskCheck) compare(row *messages.VolumeRow, state volume.State) {
 		wrong("it is stored under tier %d but belongs to tier %d", state.Tier, row.Tier)
 	}
 	f := model.Fragment{Scheme: row.Scheme(), Index: int(row.MemberOn(c.disk.DiskID).Fragment)}
+	// Broken means that the copy's metadata or header is damaged, so its fragment is unknown. countVolumes has reported
+	// that.
 	if !state.Broken && state.Fragment != f {
 		wrong("it has another fragment than the catalog says; a running cluster rebuilds it")
 	}

@@ -82,6 +82,7 @@ func (s *Snapshot) read(root string, verify bool) error {
 			s.refs = append(s.refs, ref.Name())
 		}
 	}
+	// A cache often has only some files of a commit. The tree gives their full number, which is only reported.
 	var tree struct{ Files map[string]struct{} }
 	if json.Unmarshal(readOptional(root, "trees/"+s.Commit+".json", maxTreeBytes), &tree) == nil {
 		s.total = len(tree.Files)
@@ -138,6 +139,7 @@ func openInside(root, path string) (_ *os.File, size int64, _ error) {
 	}
 	for _, dir := range []string{root, filepath.Join(filepath.Dir(root), "blobs")} {
 		relative, inside := strings.CutPrefix(target, dir+string(filepath.Separator))
+		// OpenInRoot keeps the file within dir even if a link has changed since EvalSymlinks.
 		if info, err := os.Lstat(target); inside && err == nil && info.Mode().IsRegular() {
 			file, err := os.OpenInRoot(dir, relative)
 			return file, info.Size(), err

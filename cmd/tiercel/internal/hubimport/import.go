@@ -103,6 +103,8 @@ func (m *importer) readReleases(ctx context.Context) error {
 			m.current = r
 		}
 	}
+	// Holds reports whether the directory has any file. Without a current release, no release has a copy of those
+	// files, so an activation would delete them permanently.
 	if m.current.ID == "" && (len(m.releases) == 0 || m.becomesMain()) {
 		if holds, err := m.c.Holds(ctx, strings.TrimSuffix(m.dir, "/")); err != nil {
 			return err
@@ -131,6 +133,7 @@ func (m *importer) inspect(ctx context.Context) error {
 		}
 		has[e.File.Path] = true
 	}
+	// Only the files that the existing release lacks remain.
 	m.files = slices.DeleteFunc(m.files, func(f upstream.File) bool { return has[m.dir+f.Path] })
 	if len(m.files) > 0 {
 		return fmt.Errorf("the commit was imported without %d of these files, such as %s, and cannot change; "+
@@ -163,6 +166,7 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	req := api.PublishRequest{
 		Directory: m.dir, Name: m.Commit, From: m.area, ExpectDigest: digest,
 		Tags: tags, Move: m.moves(tags...),
+		// The commit can be current already if a concurrent import has published it during the transfer.
 		Inactive: m.current.Name != m.Commit && !m.becomesMain(), Message: "Imported from " + m.origin,
 	}
 	// The publish fails if another release has become current since readReleases. An empty id requires that none is.
@@ -198,6 +202,7 @@ func (m *importer) missingTags(r api.Release) (tags []string) {
 func (m *importer) moves(tags ...string) (move bool) {
 	for _, r := range m.releases {
 		if slices.ContainsFunc(tags, func(tag string) bool { return slices.Contains(r.Tags, tag) }) {
+			// An imported release has its commit as its name, so this one is local.
 			if !model.IsReleaseID(r.Name) {
 				return false
 			}

@@ -92,12 +92,14 @@ func (m *importer) stageFile(ctx context.Context, f *upstream.File, candidates [
 	if f.Size <= f.PartBytes() {
 		content = small
 	}
+	// The file has Git's SHA-1, or no hash. It must be read to get the SHA-256 by which the candidates are compared.
 	if f.Algorithm() != upstream.SHA256 {
 		if err := m.verify(ctx, f, content); err != nil {
 			return err
 		}
 	}
 	for _, s := range candidates {
+		// InDoubt means that the stored content may be lost or damaged, so it is not reused.
 		equal := s.SizeBytes == f.Size && !s.InDoubt && s.SHA256 == f.Sum
 		from := m.c.InRelease(s.release)
 		// A staged file is already in place. One in a release is copied within the cluster, and sent if that fails.
@@ -139,6 +141,7 @@ func (m *importer) verify(ctx context.Context, f *upstream.File, w io.Writer) er
 		}
 	}
 	sum, mismatch := verifier.Verify()
+	// A file without a known hash has nothing to match, and only gets its SHA-256.
 	if f.Algorithm() != "" {
 		err = cmp.Or(err, mismatch)
 	}
@@ -164,6 +167,7 @@ func (m *importer) sendLarge(ctx context.Context, f upstream.File, o tiercel.Put
 	if err := sendParts(ctx, u, f, offset, io.TeeReader(content, verifier)); err != nil {
 		return err
 	}
+	// After a resume, the verifier has seen only the later parts. CompleteWithHash checks the whole file.
 	if offset == 0 {
 		_, err = verifier.Verify()
 	}

@@ -93,6 +93,7 @@ func Run(ctx context.Context, workloads []Workload, o Options) Report {
 		b.note("%s: %s", w, b.extent(w))
 		result, err := b.measure(ctx, w)
 		report.Workloads = append(report.Workloads, result)
+		// The result has the error itself, so the report only says why the other workloads are skipped.
 		if err != nil || ctx.Err() != nil {
 			if err != nil {
 				err = fmt.Errorf("%s: every other request would fail the same way", w)

@@ -117,6 +117,7 @@ func (c *connection) request(user, requests context.Context, p *phase, n uint64)
 	switch {
 	case err == nil:
 		return o
+	// The request was cancelled after an interruption. It is no error, and may still take effect.
 	case user.Err() != nil && ctx.Err() != nil:
 		o.Code = codeUnfinished
 		return o
@@ -163,6 +164,7 @@ func (c *connection) store(ctx context.Context, number uint64) error {
 	r := receipt.Tier
 	d := Durability{r.Asked, r.Achieved, r.CopiesWanted, r.CopiesDurable, r.LimitedBy, 0}
 	c.count(func(t *tally) { t.durability[d]++ })
+	// Only the files that prepare stores are read or deleted later. Those of a measured workload are not.
 	if p := c.phase; p.keep {
 		p.mu.Lock()
 		defer p.mu.Unlock()

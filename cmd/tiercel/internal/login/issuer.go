@@ -64,6 +64,7 @@ func (i *Issuer) WithDevice(ctx context.Context, show func(page, code string)) (
 		return nil, fmt.Errorf("cannot start the device flow: %w; try --device=false", explain(err))
 	}
 	page := cmp.Or(device.VerificationURIComplete, device.VerificationURI)
+	// The issuer chooses this page, and the user is asked to open it.
 	if err := checkURL(page); err != nil {
 		return nil, err
 	}
@@ -73,6 +74,7 @@ func (i *Issuer) WithDevice(ctx context.Context, show func(page, code string)) (
 	if err != nil {
 		return nil, explain(err)
 	}
+	// The device flow has no nonce.
 	return &i.login, i.login.accept(ctx, response, "", time.Now())
 }
 
@@ -134,6 +136,7 @@ func callback(state string, redirects chan<- url.Values) http.HandlerFunc {
 		fmt.Fprint(w, page)
 		_ = http.NewResponseController(w).Flush()
 		select {
+		// Only the first redirect counts. A repeated one, as from a reload of the page, must not block.
 		case redirects <- query:
 		default:
 		}

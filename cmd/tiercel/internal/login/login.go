@@ -73,6 +73,8 @@ func (l *Login) refresh(ctx context.Context, now time.Time) error {
 	if err == nil {
 		return l.accept(ctx, response, "", now)
 	}
+	// invalid_grant means that the token is expired or revoked (RFC 6749, 5.2). After any other error it may still
+	// work.
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok && e.ErrorCode == "invalid_grant" {
 		l.RefreshToken = ""
 	}

@@ -89,6 +89,8 @@ func (s *Session) refresh(ctx context.Context) error {
 			failure = errors.New("it was removed or replaced while this command ran")
 			return all
 		}
+		// Another process may have rotated the refresh token, so the saved login replaces the one in memory. It is
+		// changed in place, and edit saves it even if the refresh fails.
 		s.login = all[i]
 		if s.due() { // unless another process has refreshed it
 			failure = s.login.refresh(ctx, s.now())

@@ -85,9 +85,11 @@ func (s Store) edit(change func([]*Login) []*Login) error {
 
 func readList[T any](file string) (all []*T, err error) {
 	text, err := os.ReadFile(file)
+	// ENOTDIR means that a parent is no directory, as with HOME=/dev/null. The file cannot exist then.
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
+	// A null in the list decodes without an error, but callers would dereference it.
 	if err == nil && (json.Unmarshal(text, &all) != nil || slices.Contains(all, nil)) {
 		return nil, fmt.Errorf("%s is damaged; delete it, and run 'tiercel login'", file)
 	}

@@ -51,6 +51,8 @@ func (s Store) Bind(servers, issuer, clientID string, consent Consent) error {
 // extend adds the servers that b lacks, or returns an error if the user has not consented to that.
 func (b *binding) extend(servers string, consent Consent) error {
 	added := slices.DeleteFunc(origins(servers), func(o string) bool { return slices.Contains(b.Servers, o) })
+	// A server that names a known client could be collecting tokens for use at the real cluster. The user must
+	// therefore name a server that is already bound.
 	if len(added) > 0 && !slices.Contains(b.Servers, origin(consent.SameCluster)) {
 		return fmt.Errorf("%s asks for your token for %s, and could act as you there. Only if both belong to one "+
 			"cluster, give the known address with --same-cluster", added[0], strings.Join(b.Servers, ", "))

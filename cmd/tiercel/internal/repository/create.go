@@ -78,6 +78,8 @@ func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o Creat
 	}
 	m := &messages.BackupManifest{AtUnixMs: time.Now().UnixMilli(), Encrypted: salt != nil, Tier3: o.Tier3}
 	if o.Scope != (Scope{}) {
+		// The manifest is readable without a key, so it has only a hash of the scope. That is enough for a prune to
+		// tell the series apart.
 		m.Scope = salted(salt, []byte(o.String()))
 	}
 	// The id sorts after that of the newest backup, if there is one. Open and Prune order backups by their ids.
@@ -204,11 +206,15 @@ func (c *creating) save(ctx context.Context, earlier []*messages.BackupManifest,
 	for name := range c.hinted {
 		c.Packs[name] += 0
 	}
+	// A later prune may remove the manifests of the backups that wrote these packs. This list then shows that those
+	// backups have ended, and are not still running.
 	c.Finished = finishedAmong(c.Packs, earlier)
 	// The backup names only the key versions that its records and sealing keys are encrypted with.
 	c.Keys = slices.DeleteFunc(c.export.cluster.Keys, func(v *messages.KeyVersion) bool { return !c.keys[v.Id] })
+	// The file sealing.keys decrypts the secrets of S3 keys, and the backup of a prefix has no such keys.
 	c.NeedsSealingFile = c.export.needsFile && c.contents.Prefix == ""
 	c.Links = c.export.links
+	// Entries of the cluster itself, such as its settings, have no tenant.
 	delete(c.tenants, "")
 	c.contents.Keys = c.Keys
 	c.contents.Leaves = c.tree.leaves
@@ -241,11 +247,13 @@ func (c *creating) commit(ctx context.Context) error {
 
 // checkConflicts returns a conflict if a concurrent command has made this backup unusable.
 func (c *creating) checkConflicts(ctx context.Context) error {
+	// Only a first backup can lose the target to another cluster. For later ones, the existing backups fix the owner.
 	if c.first {
 		if err := c.checkStillOwner(ctx); err != nil {
 			return err
 		}
 	}
+	// Unlike in save, a pack that is reported as damaged still counts here. Only a prune's deletions are a conflict.
 	packs, err := c.usablePacks(ctx, condemnedDir)
 	if err == nil && !hasPacks(c.BackupManifest, packs) {
 		return model.Errorf(model.CodeConflict, "", "a concurrent prune of %s removes content that this backup "+
@@ -279,6 +287,7 @@ func (c *creating) produce(add func(*piece) error) error {
 		var extents []*messages.Extent
 		if f != nil {
 			extents, end.err = c.export.extentsOf(f.Attributes)
+			// Saved drops the fields that are valid only in this cluster, including the extents, so it comes second.
 			f.Attributes = f.Attributes.Saved()
 		}
 		for _, x := range extents {
@@ -347,6 +356,8 @@ func (c *creating) consume(p *piece) (err error) {
 	f := p.entry.GetFile()
 	c.failure = cmp.Or(c.failure, p.err)
 	switch {
+	// The cases: the piece ends its entry; a hint has found its blob; load has read it. Otherwise it is unreadable, and
+	// endEntry leaves its file out.
 	case p.record == nil:
 		return c.endEntry(e)
 	case p.extent == nil:
@@ -383,6 +394,8 @@ func (c *creating) endEntry(e *messages.BackupEntry) error {
 		c.contents.NewestVersion = max(c.contents.NewestVersion, f.Attributes.Version)
 	}
 	c.tenants[e.Tenant] = true
+	// A saved sealing key may itself be encrypted with a key of the keyring, which a restore then needs. All other
+	// entries give 0, which is no key.
 	c.keys[e.GetAccess().GetSealingKey().GetKeyringKey()] = true
 	return c.tree.add(e)
 }

@@ -72,6 +72,8 @@ func (x *export) addRow(key string, m proto.Message) {
 			Settings: row.Settings, Tiers: row.Tiers,
 		}}
 	case *messages.AccessRow:
+		// A sealing key encrypts the secrets of S3 keys. Without a keyring key, the row has only its fingerprint, and
+		// the key itself is in the file sealing.keys on the nodes.
 		x.needsFile = x.needsFile || (row.GetSealingKey() != nil && row.GetSealingKey().KeyringKey == 0)
 		// The certificate authority and the join tokens are not saved.
 		if row.GetAuthority() == nil && row.GetJoinToken() == nil { // they admit nodes of the old cluster
@@ -106,6 +108,7 @@ func (x *export) addRow(key string, m proto.Message) {
 		r.Current = dir.Current == r.Name
 		e.Path = place.Directory
 		e.Kind = &messages.BackupEntry_Release{Release: r}
+		// The files of a release are stored under its key. addFile finds the name and the order of their release here.
 		x.set(releaseKeys+tenant+release.FilesDir(e.Path, r.Key),
 			&messages.Release{Directory: e.Path, Name: r.Name, Order: r.Order})
 	case *messages.FileRow:
@@ -113,6 +116,8 @@ func (x *export) addRow(key string, m proto.Message) {
 	case *messages.TenantRow:
 		x.addTenant(tenant, row)
 	case *messages.ActivationRow:
+		// A committed activation has begun to replace the plain files, so the snapshot may have a mix of two releases.
+		// An inactive publish leaves the plain files alone.
 		if releases.Committed(row) && !row.Request.Inactive &&
 			x.scope.overlaps(Scope{tenant, strings.TrimSuffix(name, "/")}) {
 			x.publishing = append(x.publishing, tenant+":"+name)
@@ -128,6 +133,8 @@ func (x *export) addRow(key string, m proto.Message) {
 
 // add keeps an entry of the scope, or a rule above it.
 func (x *export) add(e *messages.BackupEntry) {
+	// includes already covers the buckets, versioning rules and encoding rules above a prefix. A backup also saves the
+	// lifecycle rules above it, and the tenant's version history, whose path is "/".
 	above := (e.GetLifecycle() != nil || e.GetHistory() != nil) && x.scope.isBelow(e)
 	if e.Kind == nil || e.Tenant == model.SystemTenant || (!x.scope.includes(e) && !above) {
 		return
@@ -147,6 +154,7 @@ func (x *export) addFile(key string, row *messages.FileRow) {
 		if !x.get(releaseKeys+tenant+release.FilesDir(place.Directory, place.Key), f.Release) {
 			return // the release is unfinished or deleted
 		}
+		// One file outside of tier 3 makes the whole release wanted; see leavesOut.
 		if row.Tier != uint32(model.TierRebuildable) {
 			x.set(wantedKeys+tenant+place.Directory+f.Release.Name, f.Release)
 		}
@@ -167,6 +175,7 @@ func (x *export) leavesOut(e *messages.BackupEntry) bool {
 }
 
 func (x *export) addTenant(tenant string, row *messages.TenantRow) {
+	// The clock and the row of expired versions let the tenant list its files as they were at an earlier time.
 	if row.VersionClock != nil {
 		history := &messages.BackupHistory{Clock: row.VersionClock, Expired: &messages.ExpiredRow{}}
 		x.get(rowKeys+table.PrefixExpired+tenant, history.Expired)

@@ -110,7 +110,9 @@ func (b *Backup) Extract(ctx context.Context, dir string, o ExtractOptions) (Tal
 	syncErr := x.syncDirs(dir)
 	err = cmp.Or(err, installErr, syncErr)
 	x.Failed += lost
+	// true restricts it to the plain files, because an extraction writes no others.
 	b.nameUnsaved(o.Scope, true, &x.Tally)
+	// All counts are zero, so the scope matches no file. Tally.Backup must be set only after this comparison.
 	if err == nil && x.Tally == (Tally{}) {
 		err = b.errNothing(o.Scope)
 	}
@@ -274,6 +276,7 @@ func (x *extracting) begin(name string, row *messages.FileRow) (err error) {
 	if err := x.root.MkdirAll(path.Dir(name), 0o777); err != nil {
 		return err
 	}
+	// The temporary name follows from the file's name, so it replaces what a killed run has left.
 	x.file, x.partial, err = transfer.CreateTemporary(x.root, path.Dir(name), release.Hash(name), mode)
 	x.size = 0
 	x.crc = 0
@@ -331,6 +334,7 @@ func (x *extracting) count(e *messages.BackupEntry, err error) {
 		x.Note("%s is not extracted: %v", describe(e), err)
 		return
 	}
+	// Note the directory and its parents for syncDirs. The loop ends at ".", which is its own parent.
 	for dir := path.Dir(x.nameOf(e)); !x.dirs[dir]; dir = path.Dir(dir) {
 		x.dirs[dir] = true
 	}

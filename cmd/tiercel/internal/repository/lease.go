@@ -47,6 +47,7 @@ func (b *Backup) lease(ctx context.Context) (end func(), _ error) {
 				return
 			case <-time.After(renewLeaseEvery):
 			}
+			// A renewal writes a new object before it deletes the old one, so the backup is never without a lease.
 			if next, err := b.writeLease(ctx); err == nil { // otherwise the old one lasts until the next try
 				_ = b.dropLease(ctx, held) // otherwise it expires
 				held = next
@@ -74,6 +75,7 @@ func (b *Backup) writeLease(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	name := b.Manifest.Id + "_" + newID(time.Now(), "")
+	// Only the name and the modification time of a lease matter. Its content is an empty message.
 	if err := b.put(ctx, readingDir, name, &messages.PackList{}); err != nil {
 		return "", err
 	}

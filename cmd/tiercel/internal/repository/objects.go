@@ -66,6 +66,7 @@ func decodeObject(name string, data []byte, m proto.Message, key []byte) error {
 }
 
 func (r *Repository) get(ctx context.Context, o target.Object, m proto.Message) error {
+	// o is the zero value if the caller has not found the object in its listing. A missing object counts as damage.
 	if o.Bytes <= 0 || o.Bytes > maxObjectBytes {
 		return damage(o.Name)
 	}

@@ -40,6 +40,7 @@ func (r *Repository) ownerOf(ctx context.Context, backups []*messages.BackupMani
 func (c *creating) record() *messages.BackupOwner {
 	own := &messages.BackupOwner{ClusterId: c.ClusterId}
 	if c.Encrypted {
+		// The salt is derived from the public keys, so this hash differs for each set of recipients.
 		own.Recipients = salted(c.contents.Salt, []byte("recipients"))
 	}
 	if c.SigningKey != nil {
@@ -55,6 +56,8 @@ func (c *creating) claim(ctx context.Context, earlier []*messages.BackupManifest
 	if err != nil || owned {
 		return err
 	}
+	// The cluster remembers a backup in this target, which now has none. The mount point of a missing file system looks
+	// like that.
 	if last := c.export.cluster.LastBackup; last.GetTarget() == c.Name && len(earlier) == 0 {
 		c.Note("warning: %s is empty, although the backup %s went there; is it mounted?", c.Name, last.Id)
 	}

@@ -108,6 +108,7 @@ func (r *Repository) otherCopies(ctx context.Context, blob *messages.BlobRef) (c
 		return nil, r.indexErr
 	}
 	err := each(r.scratch, copyKeys+string(blob.Id), func(other *messages.BlobRef) error {
+		// The scan matches a prefix of the id and the pack's name together, so the id is compared again.
 		if other.Pack != blob.Pack && other.Bytes == blob.Bytes && bytes.Equal(other.Id, blob.Id) {
 			copies = append(copies, other)
 		}
@@ -137,6 +138,7 @@ func (b *Backup) readPieces(ctx context.Context, pieces []*piece) error {
 		var moved []*piece
 		for p, copies := range untried {
 			if p.err != nil && len(copies) > 0 {
+				// The record is replaced and not changed. Verify detects the use of a copy by the new pointer.
 				p.record = &messages.BackupFile_Record{Blob: copies[0], Encoding: p.record.Encoding}
 				untried[p] = copies[1:]
 				moved = append(moved, p)
@@ -259,6 +261,7 @@ func (b *Backup) cipherOf(ctx context.Context, name string) (found cipher.AEAD, 
 	if err != nil {
 		return nil, damage(name)
 	}
+	// This bounds the cache. A dropped key is read from its pack again.
 	if b.cachedKeys.Add(1)%maxCachedKeys == 0 {
 		b.packKeys.Clear()
 	}

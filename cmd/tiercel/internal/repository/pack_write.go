@@ -94,6 +94,7 @@ func (w *packWriter) add(stream int, id, blob, hint []byte) (*messages.BlobRef, 
 	}
 	w.used[p.name] += uint64(item.Bytes)
 	p.index.Items = append(p.index.Items, &messages.PackIndex_Item{Blob: item, Hint: hint})
+	// An equal blob later in this backup then refers to this one.
 	w.learn(p.name, p.index.Items[len(p.index.Items)-1])
 	return ref, nil
 }
@@ -104,6 +105,7 @@ func (w *packWriter) packFor(stream, blobBytes int) (*pack, error) {
 	const tagBytes = 16
 	limit := leafPackBytes
 	if stream == contentStream {
+		// A pack is a sixteenth of what is stored so far, so the packs that an interruption loses are a small share.
 		limit = int(min(max(w.uploaded/16, minPackBytes), maxPackBytes))
 	}
 	if p := w.open[stream]; p != nil && len(p.data)+blobBytes+tagBytes <= limit && len(p.index.Items) < maxPackItems {
@@ -149,6 +151,7 @@ func (w *packWriter) upload(stream int) {
 			return err
 		}
 		if stream == contentStream {
+			// This never blocks: there is at most one buffer for each uploader, and one for the open pack.
 			w.spare <- p.data[:0]
 		}
 		return w.put(w.ctx, indexDir, p.name, &p.index)

@@ -81,6 +81,7 @@ func pipeline(
 			err := <-full.loaded
 			for i := 0; i < len(full.pieces) && err == nil; i++ {
 				err = consume(full.pieces[i])
+				// The producer may still refer to the piece, which would keep its content in memory.
 				full.pieces[i].body = nil
 			}
 			if err != nil {
@@ -94,6 +95,7 @@ func pipeline(
 
 // call sends a call to the cluster. moves is the size of the content in the call or its answer.
 func call(ctx context.Context, c *tiercel.Client, m *messages.BackupCall, moves int) (*messages.BackupAnswer, error) {
+	// Backup calls use the same framing as the calls of links between clusters. No link is involved.
 	chunks, _, err := messages.EncodeLink(m)
 	if err != nil {
 		return nil, err

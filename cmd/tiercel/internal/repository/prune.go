@@ -114,6 +114,7 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (Pru
 			return out, err
 		}
 	}
+	// garbage begins as all packs of backups that have ended. spare and spareCopies take out those that must stay.
 	garbage, err := r.finishedPacks(ctx, all, policy.Exclusive)
 	if err != nil {
 		return out, err
@@ -159,6 +160,7 @@ func (r *Repository) withoutLeased(ctx context.Context, ids []string) ([]string,
 func (r *Repository) spareCopies(
 	ctx context.Context, garbage map[string][]target.Object, kept []*messages.BackupManifest,
 ) error {
+	// condemnedDir is left out here: a condemned pack that still exists is readable.
 	intact, err := r.usablePacks(ctx, damagedDir)
 	if err != nil {
 		return err
@@ -270,6 +272,8 @@ func (r *Repository) remove(
 			return err
 		}
 	}
+	// The leases are listed after the manifests are deleted. A reader that starts later finds no manifest, and fails
+	// (see lease.go).
 	if err := r.spareForLateReaders(ctx, garbage, exclusive); err != nil {
 		return err
 	}
@@ -346,6 +350,7 @@ func (r *Repository) removeLists(ctx context.Context) error {
 		for _, o := range lists {
 			list := &messages.PackList{}
 			exists := func(name string) bool { return packs[name].Name != "" }
+			// A list that cannot be read stays, because its packs are unknown.
 			if err == nil && r.get(ctx, o, list) == nil && !slices.ContainsFunc(list.Packs, exists) {
 				err = r.delete(ctx, o.Name)
 			}

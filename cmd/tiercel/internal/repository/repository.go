@@ -198,6 +198,8 @@ func (r *Repository) Open(ctx context.Context, id string, scope Scope) (*Backup,
 			other = nil
 			break
 		}
+		// The backup has only a part of the scope. found is the newest such backup, and other an older one with content
+		// outside of found's scope. The search continues, because a still older one may cover everything.
 		if b.Scope().overlaps(scope) {
 			if found = cmp.Or(found, b); !found.Scope().covers(b.Scope()) {
 				other = b
@@ -234,10 +236,12 @@ func (r *Repository) open(m *messages.BackupManifest) (_ *Backup, err error) {
 		if contents, err = decrypt(contents, r.Identities); err != nil {
 			return nil, invalid("the backup %s cannot be decrypted with the key in --identity: %w", m.Id, err)
 		}
+	// The caller expects encryption. Anyone who can write to the target can make an unencrypted backup.
 	case len(r.Identities) > 0:
 		return nil, invalid("the backup %s is not encrypted. If it should be, it is forged; otherwise omit --identity",
 			m.Id)
 	}
+	// The id ties the contents to their manifest, so those of another backup cannot be substituted.
 	if messages.FromBackup.Decode(contents, b.contents) != nil || b.contents.Id != m.Id {
 		return nil, model.Errorf(model.CodeCorrupt, "", "the manifest of the backup %s is malformed", m.Id)
 	}
@@ -276,6 +280,7 @@ func (b *Backup) nameUnsaved(scope Scope, onlyPlain bool, t *Tally) {
 				describe(e))
 		}
 	}
+	// A manifest names only the first maxUnreadable files. The others may be in the scope, and count as one failure.
 	if more := int64(b.Manifest.UnreadableFiles) - int64(len(b.contents.Unreadable)); more > 0 {
 		t.Failed++
 		b.Note("the backup lacks %d further files that the cluster could not read", more)

@@ -69,6 +69,8 @@ func (r *restoring) install(ctx context.Context, batch []*item) error {
 	if err != nil {
 		return err
 	}
+	// The cluster may have other files. holdBack gives a final verdict to the files that would mix two releases in one
+	// directory, so their content is not sent.
 	if r.mayMix() {
 		if err := r.holdBack(ctx, needed); err != nil {
 			return err
@@ -80,6 +82,7 @@ func (r *restoring) install(ctx context.Context, batch []*item) error {
 		return err
 	}
 	batch = uncounted(batch)
+	// For the same reason, a saved release must not become the current one in a directory with other content.
 	if err := r.keepCurrent(ctx, batch); err != nil {
 		return err
 	}
@@ -103,12 +106,16 @@ func (r *restoring) decide(
 		}
 		// In this result, Id is the number of pauses of lifecycle rules.
 		r.Paused = res.Id > 0
+		// The next command carries about twice as many entries as this one has decided, and at least one.
 		most = 2*len(res.Verdicts) + 1 // entries without a verdict only fill the log
 		if len(res.Verdicts) == 0 {    // a release is being published
 			time.Sleep(busyPause)
 		}
+		// A refused entry is always the last verdict of a command, so one reason is enough.
 		why := refusal.Explain(&messages.CommandResult{Code: res.Refusal.GetCode(), Details: res.Refusal.GetDetails()})
 		for i, v := range res.Verdicts {
+			// The catalog has changed the file: it has got the default retention of its directory, or has lost its
+			// public ACL.
 			if guard.Retained.On(res, i) {
 				r.Retained++
 			}

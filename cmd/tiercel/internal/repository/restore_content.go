@@ -51,6 +51,8 @@ func (r *restoring) prepare(ctx context.Context, it *item) error {
 	rule := encoding.For(r.rules[it.Tenant], it.Path)
 	encrypted := func(x *messages.BackupFile_Record) bool { return x.Encoding.GetKey() != 0 }
 	switch row := f.Attributes; {
+	// The file is encrypted with a key that only its client has (SSE-C). The catalog accepts a stated SHA-256 only
+	// after a node has computed it from the content, so it is dropped.
 	case row.NeedsCustomerKey():
 		row.Digests = row.Digests.WithSHA256(nil) // no node can verify it
 	// In the restore of a prefix, a file gets the named key that an admin's rule requires, like a file from a link. The
@@ -173,6 +175,7 @@ func (r *restoring) join(ctx context.Context, f *messages.BackupFile, names []st
 		}
 		first += uint64(len(parts))
 	}
+	// The catalog installs a file with a SHA-256 only once a node has computed that of its part.
 	if len(f.Attributes.SHA256()) == 0 {
 		return nil
 	}
@@ -183,6 +186,7 @@ func (r *restoring) join(ctx context.Context, f *messages.BackupFile, names []st
 func (r *restoring) hash(ctx context.Context, part string) error {
 	ref := &messages.MultipartRef{Name: r.uploadName, Part: part}
 	m := &messages.BackupCall{Kind: &messages.BackupCall_Hash{Hash: ref}}
+	// A node hashes for only a few seconds in each call.
 	for {
 		if answer, err := call(ctx, r.client, m, 0); err != nil || !answer.Unfinished {
 			return err

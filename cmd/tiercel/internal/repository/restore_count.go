@@ -19,11 +19,13 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 	switch v {
 	case messages.RestoreVerdict_RESTORE_REFUSED:
 		r.Failed++
-		// This matches a file of the reserved directory, whether or not moveOutOfReserved has redirected it.
+		// Users cannot store files in model.RecordsDir, but an old backup can have some. This matches such a file,
+		// whether or not moveOutOfReserved has redirected it to lost+found.
 		if model.InRecordsDir("/" + strings.TrimPrefix(strings.TrimPrefix(it.Path, model.LostFoundDir), "/")) {
 			why += "; to get it, name its directory with --prefix and another place with --into"
 		}
 		r.Note("%s is not restored: %s", describe(it.BackupEntry), why)
+	// An old version is skipped if its directory has no versioning in this cluster.
 	case messages.RestoreVerdict_RESTORE_UNVERSIONED:
 		r.Unversioned++
 	case messages.RestoreVerdict_RESTORE_EXISTS:
@@ -69,11 +71,13 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 			r.Note("%s was the current one; in a linked directory, only 'tiercel release activate' can make it so",
 				describe(it.BackupEntry))
 		}
+	// Tokens, S3 keys and issuers are restored as suspended, because they may have been revoked since the backup.
 	case it.GetAccess() != nil && access.Suspendable(access.KindOf(it.GetAccess())):
 		r.Credentials++
 	case adapted && it.GetBucket() != nil:
 		r.Note("warning: %s had files already, so it is restored with its public access blocked; check its policy "+
 			"and those files before you delete the block", describe(it.BackupEntry))
+	// The remaining entry that can be adapted is the cluster's settings.
 	case adapted:
 		r.Note("warning: this cluster lacks the hosts or the licence for some saved settings; " +
 			"check 'tiercel storage tier' and 'tiercel config'")

@@ -92,6 +92,7 @@ func (r *restoring) otherRelease(ctx context.Context, at place) (*api.Release, e
 		return nil, err
 	}
 	saved := &messages.BackupEntry{}
+	// Digests are compared, because they depend only on the files. An id also covers the directory, which Into changes.
 	if r.scratch.get(currentKeys+at.key(), saved) && saved.GetRelease().GetDigest() == found.current.Digest {
 		return nil, nil
 	}
@@ -124,6 +125,8 @@ func (r *restoring) bindBranches(ctx context.Context) error {
 // meet other plain files. It runs before anything is written.
 func (r *restoring) surveyReleases(ctx context.Context) error {
 	stems := []string{r.releasesStem()}
+	// A prefix can lie within the directory of a release. With Into, the files go to another place, where the saved
+	// releases above the prefix do not apply.
 	if r.opt.Into == "" {
 		for above := range placesAbove(r.opt.Tenant, r.opt.Prefix) {
 			stems = append(stems, string(rune(releaseSection))+above.key()+"\x00")
@@ -153,11 +156,13 @@ func (r *restoring) surveyReleases(ctx context.Context) error {
 // current release. source is the directory in the backup.
 func (r *restoring) noteForeignFile(ctx context.Context, at place, source string) error {
 	found, err := r.releasesAt(ctx, at)
+	// If there is a current release, otherRelease compares that instead of the single files.
 	if err != nil || found.current != nil {
 		return err
 	}
 	loaded := false
 	for files, err := range describeAll(ctx, r.client.InTenant(at.tenant), at.path) {
+		// The saved files are loaded only once the directory is known to have any file.
 		if err == nil && !loaded {
 			loaded = true
 			err = r.loadPlainFiles(ctx, place{at.tenant, source})
@@ -213,6 +218,7 @@ func describeAll(ctx context.Context, client *tiercel.Client, dir string) iter.S
 
 // hasContentOf reports whether a file of the cluster has the size and the checksums of a saved one.
 func hasContentOf(f api.FileDetails, saved *messages.FileRow) bool {
+	// Either side may lack a SHA-256. The size and the checksum then decide alone.
 	if sum := saved.SHA256(); len(sum) > 0 && f.SHA256 != "" && f.SHA256 != fmt.Sprintf("%x", sum) {
 		return false
 	}

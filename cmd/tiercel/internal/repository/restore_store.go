@@ -54,6 +54,7 @@ func (r *restoring) store(ctx context.Context, pieces []*piece) error {
 // storeClass stores records of one class, or gives them the reason why the cluster does not take that class. The client
 // has already retried until its timeout, so the run does not wait for the same class again.
 func (r *restoring) storeClass(ctx context.Context, class storageClass, pieces []*piece) error {
+	// blocked has the classes that the cluster has rejected earlier in this run. Their records are not even read.
 	obstacle, known := r.blocked.Load(class)
 	if !known {
 		if err := r.readPieces(ctx, pieces); err != nil {

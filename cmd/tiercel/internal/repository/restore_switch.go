@@ -19,6 +19,8 @@ func (r *restoring) keepCurrent(ctx context.Context, batch []*item) error {
 		}
 		at := place{it.Tenant, it.Path}
 		foreign := &messages.BackupEntry{}
+		// surveyReleases has found a plain file here that the backup lacks or has with other content. An activation
+		// would delete or replace it.
 		if r.scratch.get(foreignKeys+at.key(), foreign) {
 			it.GetRelease().Current = false
 			r.noteNotCurrent(it.BackupEntry, "the directory has other files, such as "+foreign.Path)
@@ -46,6 +48,7 @@ func (r *restoring) switchReleases(ctx context.Context) error {
 		return err
 	}
 	return each(r.scratch, currentKeys, func(saved *messages.BackupEntry) error {
+		// currentKeys also has the releases above the scope, which are not restored.
 		if !r.opt.includes(saved) {
 			return nil
 		}
@@ -61,6 +64,7 @@ func (r *restoring) switchReleases(ctx context.Context) error {
 // of another. If that is not possible, the plain files stay as they are.
 func (r *restoring) switchRelease(ctx context.Context, saved *messages.BackupEntry, other *api.Release) error {
 	source := place{saved.Tenant, saved.Path}
+	// This makes restoredEarly skip these entries when the walk reaches them.
 	r.scratch.set(earlyKeys+source.key(), saved)
 	add := func(e *messages.BackupEntry) error { return r.add(ctx, e) }
 	if err := r.scan(ctx, string(rune(releaseSection))+source.key()+"\x00", add); err != nil {
@@ -132,6 +136,7 @@ func findUnreleased(ctx context.Context, client *tiercel.Client, of *api.Release
 		}
 		for _, f := range plain {
 			same, found := released[f.Path]
+			// A plain file need not have a SHA-256. The size and the checksum then decide alone.
 			if !found || same.SizeBytes != f.SizeBytes || same.ChecksumCRC32C != f.ChecksumCRC32C ||
 				(f.SHA256 != "" && same.SHA256 != f.SHA256) {
 				return f.Path, nil

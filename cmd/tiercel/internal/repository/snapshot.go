@@ -109,6 +109,7 @@ func (c *creating) exportOnce(ctx context.Context) (*pin, error) {
 		return nil, err
 	}
 	defer os.Remove(f.Name())
+	// This downloads only a snapshot of the catalog, and makes the cluster pin the content that it refers to.
 	made, err := c.client.Backup(ctx, FileSink{f}, func(int64) {})
 	closeErr := f.Close()
 	if err = cmp.Or(err, closeErr); err != nil {

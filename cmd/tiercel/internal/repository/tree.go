@@ -144,6 +144,7 @@ func (s Scope) isBelow(e *messages.BackupEntry) bool {
 
 // touches reports whether a leaf may have entries of the scope. A leaf has entries of one section.
 func (s Scope) touches(leaf *messages.BackupContents_Leaf) bool {
+	// The sealing keys belong to no tenant, but a whole tenant needs them; see includes.
 	if s.Tenant == "" || len(leaf.FirstKey) == 0 || (leaf.FirstKey[0] == sealingSection && s.Prefix == "") {
 		return true
 	}
@@ -181,6 +182,7 @@ var (
 
 func (t *treeWriter) add(e *messages.BackupEntry) (err error) {
 	key := []byte(keyOf(e))
+	// The first byte of a key is its section. A leaf must not span two, because touches relies on that.
 	if t.open != nil && t.open.FirstKey[0] != key[0] {
 		if err := t.flush(); err != nil {
 			return err
@@ -222,6 +224,7 @@ func (t *treeWriter) flush() error {
 // decodeLeaf returns the entries in a blob. Each file has attributes, and each of its records a blob of a legal size.
 func decodeLeaf(blob []byte) ([]*messages.BackupEntry, error) {
 	leaf := &messages.BackupEntries{}
+	// The first byte only distinguishes the two copies; see flush.
 	encoded, err := decompressor().DecodeAll(blob[min(1, len(blob)):], nil)
 	valid := err == nil && messages.FromBackup.Decode(encoded, leaf) == nil
 	for _, e := range leaf.Entries {
@@ -283,6 +286,7 @@ func (b *Backup) scan(ctx context.Context, stem string, fn func(*messages.Backup
 	for _, leaf := range b.contents.Leaves {
 		first := string(leaf.FirstKey)
 		last := string(leaf.LastKey)
+		// The leaf ends before the keys with the stem, or begins after them.
 		if last < stem || (first > stem && !strings.HasPrefix(first, stem)) {
 			continue
 		}

@@ -51,6 +51,8 @@ func (r *Repository) Verify(ctx context.Context, id string, share float64) (Veri
 	if err == nil {
 		err = v.check(ctx, leafPacks, share)
 	}
+	// Only after damage are the backups walked again to name their lost files. malformed means that a leaf is
+	// unreadable.
 	if err == nil && (malformed || len(v.damaged) > 0) {
 		all, err = v.forgetPruned(ctx, all)
 	}

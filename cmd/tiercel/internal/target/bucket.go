@@ -114,6 +114,7 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 			io.Reader
 			io.Seeker
 		}{&paced{content, ctx, b.limit, moved}, content}
+		// The empty argument is the SHA-256, which is not sent. The service verifies the body by its MD5.
 		_, err := b.client.PutObject(ctx, b.name, b.prefix+name, body, int64(len(data)),
 			base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
 		return err
@@ -219,6 +220,8 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 			return err
 		}
 		defer body.Close()
+		// S3 shortens a range that ends beyond the object, so a short body means a truncated object. A negative size is
+		// unknown.
 		if info.Size >= 0 && info.Size < int64(len(buf)) {
 			return unreadable
 		}
@@ -238,6 +241,7 @@ func (b *bucket) ReadAt(ctx context.Context, name string, buf []byte, offset int
 // List implements Target.
 func (b *bucket) List(ctx context.Context, dir string) (objects []Object, _ error) {
 	err := b.transfer(ctx, func(ctx context.Context, moved func()) error {
+		// A retry lists from the beginning.
 		objects = nil
 		all := minio.ListObjectsOptions{Prefix: b.prefix + dir + "/", Recursive: true}
 		for o := range b.client.ListObjectsIter(ctx, b.name, all) {

@@ -125,6 +125,7 @@ func (d *directory) List(ctx context.Context, dir string) (objects []Object, _ e
 				objects = append(objects, Object{name, info.Size(), info.ModTime()})
 			}
 		}
+		// A directory that does not exist yet is empty, and a concurrent command may remove files during the walk.
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}

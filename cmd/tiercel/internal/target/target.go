@@ -61,6 +61,7 @@ func Open(location string, o Options) (Target, error) {
 	if rest, isBucket := strings.CutPrefix(location, "s3://"); isBucket {
 		return openBucket(rest, o, limit)
 	}
+	// A mistyped URL, such as s3:/bucket, must not become a local directory.
 	if location == "" || strings.Contains(location, "://") || strings.HasPrefix(location, "s3:") {
 		return nil, fmt.Errorf("the target %q is neither a directory nor s3://BUCKET/PREFIX", location)
 	}

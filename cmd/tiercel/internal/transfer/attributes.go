@@ -35,6 +35,7 @@ func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
 	for name, value := range meta {
 		total += len(name) + len(value)
 	}
+	// If mode and time would exceed the server's limits, the file is stored with only the user's metadata.
 	if len(meta) <= model.MaxMetaEntries && total <= model.MaxMetaBytes { // the user's entries come first
 		o.Meta = meta
 	}

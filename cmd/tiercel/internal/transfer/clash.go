@@ -141,5 +141,6 @@ func (s *clashes) checkDirectory(ctx context.Context, dir string, parentKnown bo
 	if err != nil {
 		return false, err
 	}
+	// The directory is new. A file that has the name of one of its parents is a clash, too.
 	return true, s.directory(ctx, path.Dir(dir)).err
 }

@@ -87,6 +87,7 @@ func (g *getter) named(ctx context.Context, source, dst string) error {
 		return err
 	}
 	if dst != "-" {
+		// Holds reports whether there are files below the name.
 		both, err := g.c.Holds(ctx, source)
 		if err != nil {
 			return err
@@ -109,6 +110,7 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 		return nil
 	}
 	info, err := os.Stat(dst)
+	// A pipe or a device, such as /dev/null, is written directly. The rename of a part would replace it.
 	if err == nil && !info.IsDir() && !info.Mode().IsRegular() {
 		sink, err := openSink(ctx, dst, info)
 		if err != nil {
@@ -184,6 +186,7 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 		return err
 	}
 	defer root.Close()
+	// The listing above has only shown that the source exists. release gets the files with their checksums.
 	if g.o.Release != "" {
 		return g.release(ctx, root, prefix)
 	}
@@ -198,6 +201,7 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 			g.o.Progress.Found(1, e.File.SizeBytes)
 			d := download{file: e.File}
 			if d.name, d.err = localName(prefix, e.File.Path); d.err == nil {
+				// This fails if the local file system takes the name for an earlier one, such as "A" for "a".
 				d.err = spellings.Claim(root, d.name)
 			}
 			if !yield(d, err) {

@@ -40,6 +40,8 @@ func (g *getter) openRelease(ctx context.Context, source string, r api.Release) 
 	switch {
 	case g.o.TrustServer:
 		return nil
+	// The source must lie within the directory of the release. Otherwise a valid release of another directory would
+	// pass the verification.
 	case !strings.HasPrefix(dir, r.Directory):
 		return model.Errorf(model.CodeCorrupt, op, "the server returned a release of %s", shown(r.Directory))
 	// The user gave a name, or the server has returned the id that was asked for.

@@ -60,6 +60,7 @@ func (p *putter) groups(items iter.Seq2[local, error]) iter.Seq2[[]local, error]
 
 // claim returns an error if a file of another source has the same target.
 func (p *putter) claim(item local) error {
+	// The same local file may be reached through two sources, which is harmless.
 	if first, taken := p.targets[item.target]; taken && first != item.name {
 		return model.Errorf(model.CodeConflict, "put", "not stored, because %s also goes to %s", first, item.target)
 	}
@@ -83,6 +84,7 @@ func (p *putter) group(ctx context.Context, items []local) {
 		case p.unchanged(ctx, item, stored[item.target]):
 			p.tally.unchanged()
 			p.o.Progress.Moved(item.size)
+		// groups yields large files and streams alone, and those must not be read into memory for a batch.
 		case len(items) == 1:
 			p.file(ctx, item)
 		default:
@@ -157,6 +159,7 @@ func (p *putter) readSmall(item local) (file tiercel.BatchFile, ok bool) {
 	}
 	defer f.Close()
 	content := bytes.NewBuffer(make([]byte, 0, item.size+bytes.MinRead))
+	// One byte more than expected is read, to notice a file that has grown.
 	if n, err := content.ReadFrom(io.LimitReader(f, item.size+1)); err != nil || n != item.size {
 		return file, false
 	}

@@ -75,6 +75,7 @@ func checkSources(sources []string, dst string) error {
 		if len(sources) > 1 && name != "" && !strings.HasSuffix(dst, "/") {
 			return usagef("several sources need a DST that ends in /, such as %s/", dst)
 		}
+		// Sources such as "dir/" merge their contents into dst. putter.claim finds their collisions.
 		if other, taken := seen[name]; taken && name != "" {
 			return usagef("%s and %s would both become %s", other, source, dst+name)
 		}

@@ -41,6 +41,7 @@ type part struct {
 // file fetches one file to name below root.
 func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name string) {
 	t, err := newTarget(root, name)
+	// A local file that cannot be written is protected, unless it is read-only because the stored file is.
 	if err != nil && !(errors.Is(err, fs.ErrPermission) && g.storedReadOnly(ctx, file, t.old)) {
 		g.tally.fail(file.Path, err)
 		return
@@ -94,6 +95,7 @@ func newPart(t target, file api.File) (*part, error) {
 		return nil, fmt.Errorf("cannot make the directory %s: %w",
 			shown(filepath.Join(t.below.Name(), dir)), plain(err))
 	}
+	// Without an ETag, the next run could not tell whether the part is of the same version.
 	if file.SizeBytes >= resumeBytes && file.ETag != "" {
 		p, err := reopenPart(t, file, dir)
 		// Otherwise use a random name, which cannot be resumed: another process is writing the part, or it cannot be
@@ -148,6 +150,7 @@ func reopenPart(t target, file api.File, dir string) (*part, error) {
 	if err != nil || !mine {
 		return nil, errors.Join(err, p.file.Close())
 	}
+	// This version starts from the beginning, so an earlier run may have left the part of another one.
 	if p.resume.Bytes == 0 {
 		removeOtherVersions(p.root, dir, partPrefix(id), filepath.Base(p.name))
 	}
@@ -258,6 +261,7 @@ func (p *part) finish(fsync bool) error {
 // replaces reports whether the part can take the place of the target, and gives it the
 // mode and owner for that. If not, the content has to be written into the file that is there.
 func (p *part) replaces() bool {
+	// The roots differ if the part is in the temporary directory, because the target's directory is not writable.
 	return p.old == nil || (p.root == p.below && sameOwner(p.file, p.old) && p.file.Chmod(p.old.Mode().Perm()) == nil)
 }
 

@@ -146,6 +146,7 @@ func (r *pipeReader) Read(b []byte) (int, error) {
 		if free > 0 {
 			n := copy(b, rest[:free])
 			r.at += int64(n)
+			// fill may now drop the bytes before this offset.
 			r.sent = r.at
 			r.notify()
 			r.mu.Unlock()

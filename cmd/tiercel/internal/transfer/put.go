@@ -131,6 +131,7 @@ func (p *putter) file(ctx context.Context, item local) {
 		return
 	}
 	receipt, err := p.content(ctx, item, before)
+	// A file that grows during the upload also causes errLonger. It gets the message about a change instead.
 	if err == nil || errors.Is(err, errLonger) {
 		after, gone := os.Stat(item.name)
 		// A file of /proc has content although its size is 0. Its modification time does not indicate a change.
@@ -168,6 +169,8 @@ func (p *putter) content(ctx context.Context, item local, info fs.FileInfo) (api
 		return p.c.Put(ctx, item.target, newPipe(ctx, io.MultiReader(bytes.NewReader(head), f)).source(), o)
 	}
 	if reported > resumableFile {
+		// NeedsOnePut is true for failures that only an upload in parts has, such as a lack of quota for the parts. The
+		// file is then sent again in one request.
 		if receipt, err := p.inParts(ctx, item.target, f, o); !tiercel.NeedsOnePut(err) {
 			return receipt, err
 		}
@@ -180,6 +183,7 @@ func (p *putter) content(ctx context.Context, item local, info fs.FileInfo) (api
 		return f, nil
 	}}
 	receipt, err := p.c.Put(ctx, item.target, src, o)
+	// A byte beyond the reported size shows that only the beginning of the file was stored.
 	if n, _ := f.ReadAt(make([]byte, 1), reported); err == nil && n > 0 {
 		err = errLonger
 	}

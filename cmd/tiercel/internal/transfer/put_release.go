@@ -30,6 +30,7 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 		r := &publisher{dir: remoteTarget(source, dst) + "/", name: name, key: key, putter: putter{
 			c: c, o: o, clashes: newClashes(c), staged: true,
 		}}
+		// There are at most two attempts. The second has no key, so no other process can find its staging area.
 		if sum, err := r.run(ctx, source); !r.disturbed || key == "" || ctx.Err() != nil {
 			return sum, err
 		}
@@ -68,11 +69,14 @@ func (r *publisher) run(ctx context.Context, source string) (Summary, error) {
 	r.stage(run, items)
 	t.sum.Receipt = nil
 	switch {
+	// An interruption skips files without counting them as failed, so each file must be accounted for.
 	case t.sum.FailedFiles == 0 && t.sum.Files+t.sum.Unchanged+t.sum.Resumed == int64(len(items)):
 		if err := r.publish(run); err != nil {
 			return Summary{}, err
 		}
 		ctx = context.WithoutCancel(ctx) // an interruption comes too late now
+	// The user has interrupted, or the server is unreachable (t.stopped). Only an area with a key can be found again,
+	// so only that is worth keeping.
 	case r.key != "" && (ctx.Err() != nil || t.stopped != nil):
 		t.note("the uploaded files are kept; repeat the command to resume, or free them with: "+
 			"tiercel storage uploads abort %s", shellWord(r.staging))
@@ -94,6 +98,7 @@ func (r *publisher) begin(ctx context.Context) (string, error) {
 		Directory: r.dir, Name: r.name, IfCurrent: r.o.IfCurrent, Branch: r.o.Branch, Key: r.key,
 	})
 	if model.ReasonOf(err) == "name_exists" && (r.repeat || r.unreadable) { // the publish compares the content
+		// Without the name, the server does not check it in advance.
 		return r.c.Stage(ctx, api.StagingRequest{Directory: r.dir, Key: r.key})
 	}
 	return staging, err
@@ -110,6 +115,8 @@ func (r *publisher) publish(ctx context.Context) error {
 	switch reason := model.ReasonOf(err); {
 	case err == nil:
 		r.tally.sum.Release = &release
+	// The area has ended, or its files are not the local ones: a concurrent put that shares it may have changed or
+	// published it. PutRelease then tries a separate area.
 	case slices.Contains([]string{
 		model.ReasonExpectDigest, model.ReasonExpectFiles, model.ReasonNoStaging, model.ReasonEmptyDirectory,
 	}, reason):

@@ -113,6 +113,7 @@ func (r *publisher) reuse(
 		return own, false, err
 	case r.repeat && released.Path != "" && released.SHA256 != own.sha256: // the publish would fail
 		r.tally.fail(item.name, r.nameTaken())
+		// This cancels the other uploads.
 		r.tally.stop(nil)
 		return own, false, nil
 	case r.sameAttributes(item, own, staged) && // a file that was sent in parts has only their hashes so far

@@ -127,6 +127,7 @@ func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o Relocat
 	if !o.Recursive {
 		info, err := c.Head(run, from)
 		if err == nil {
+			// As with mv, a target that is an existing directory receives the file under its own name.
 			target, err = t.into(run, c, target, path.Base(from))
 		}
 		if err == nil {

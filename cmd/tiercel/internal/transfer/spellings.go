@@ -46,6 +46,7 @@ func (s *Spellings) Claim(root *os.Root, name string) error {
 		s.first[folded] = name
 		return nil
 	}
+	// The folded names are equal, which matters only if this file system does not distinguish the two.
 	same, err := sameName(root, first, name)
 	if same {
 		return fmt.Errorf("%s and %s would be one file on this file system; choose one that distinguishes them",

@@ -50,6 +50,7 @@ func CreateTemporary(root *os.Root, dir, id string, mode fs.FileMode) (*os.File,
 // removeAbandoned removes a temporary file, unless another process is writing it. It ignores errors.
 func removeAbandoned(root *os.Root, name string) {
 	f, err := root.OpenFile(name, os.O_RDWR|platform.OpenPlain, 0) // NFS locks only files that are open for writing
+	// CreateTemporary gives a file its final mode, which may be read-only.
 	if errors.Is(err, fs.ErrPermission) {
 		f, err = root.OpenFile(name, os.O_RDONLY|platform.OpenPlain, 0)
 	}

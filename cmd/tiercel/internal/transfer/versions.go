@@ -30,6 +30,7 @@ func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.Fi
 		case v.Version == p.Version && v.DeleteMarker:
 			return nil, model.Errorf(model.CodeNotFound, "look up "+path,
 				"version %d is a delete marker and has no content", p.Version)
+		// With a time, the listing has only the version that was current then.
 		case p.At != "" || v.Version == p.Version:
 			return &v.File, nil
 		}

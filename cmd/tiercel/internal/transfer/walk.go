@@ -55,6 +55,7 @@ func (w *walker) source(source, target string, yield func(local, error) bool) bo
 		return w.directory(filepath.Clean(source), target, []fs.FileInfo{info}, yield)
 	case info.Mode()&fs.ModeSocket != 0:
 		w.tally.fail(source, errors.New("a socket has no content that could be stored"))
+	// A pipe or device is read if it is an argument of the command, but never within a directory; see entry.
 	case !info.Mode().IsRegular():
 		return yield(local{name: source, target: target, stream: true}, nil)
 	default:
@@ -115,6 +116,7 @@ func (w *walker) entry(name, target string, kind fs.FileMode, above []fs.FileInf
 			w.tally.fail(name, errors.New("a symlink to a directory above it: following it would never end"))
 			return true
 		}
+		// The limited capacity makes append copy, so sibling directories do not share the slice.
 		return w.directory(name, target, append(above[:len(above):len(above)], info), yield)
 	case !info.Mode().IsRegular() && w.strict:
 		w.tally.fail(name, errors.New("a release cannot have a pipe, socket or device; move it out of the directory"))

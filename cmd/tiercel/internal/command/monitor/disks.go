@@ -206,6 +206,7 @@ If the worker's settings name the disk, delete it there, too.`,
 
 // drainDisk starts or joins the drain of a disk, and waits for its end. It starts none that would cost copies.
 func drainDisk(c *cli.Call, disk string) error {
+	// The last argument is dryRun. The warnings of the plan name what the cluster could not provide without the disk.
 	trial, err := c.Conn.Drain(c.Context(), disk, true)
 	if err != nil {
 		return err
@@ -246,6 +247,7 @@ const drainPollEvery = 500 * time.Millisecond
 // data that is lost. target is a worker's id or a disk.
 func removeOrForce(c *cli.Call, target string, force bool, remove func(force bool) error) ([]string, error) {
 	err := remove(false)
+	// Only a conflict is a refusal. Success and all other errors are returned without a second try.
 	if model.CodeOf(err) != model.CodeConflict {
 		return []string{}, err
 	}
@@ -262,6 +264,8 @@ func removeOrForce(c *cli.Call, target string, force bool, remove func(force boo
 // previewLoss returns a sentence about the files that cannot be read without a worker or a disk. It returns "" if there
 // are none, or if they cannot be counted: the refusal still has the volumes and their bytes.
 func previewLoss(c *cli.Call, target string) string {
+	// "disk:" also serves for a worker. Its id names its data directory, and what-if counts the loss of that as the
+	// loss of the whole node.
 	answer, err := c.Conn.WhatIf(c.Context(), "disk:"+target)
 	if err != nil || answer.UnreadableFiles == 0 {
 		return ""

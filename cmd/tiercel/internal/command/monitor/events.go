@@ -43,6 +43,7 @@ func (v *eventsRun) run(c *cli.Call) (err error) {
 		return cli.Usagef("--limit must be between 1 and %d", tiercel.MaxEvents)
 	}
 	var list api.EventList
+	// --after 0 means "from the oldest", so the value alone does not show whether the flag was given.
 	if c.Changed("after") {
 		list, err = c.Conn.EventsAfter(c.Context(), v.after, v.limit)
 	} else {

@@ -45,6 +45,7 @@ of the tier takes writes.`,
 		if err != nil {
 			return err
 		}
+		// The flag may be a name such as "critical". The request carries the number.
 		if asked != model.TierUnset {
 			tier = strconv.Itoa(int(asked))
 		}
@@ -84,6 +85,7 @@ func (e *explanation) print(out io.Writer) {
 	if e.Rule != nil {
 		fmt.Fprintf(out, "rule    %s: %s\n", e.Rule.Prefix, cli.EncodingText(*e.Rule))
 	}
+	// Fallback is the reason why a write would be replicated, although its rule asks for erasure coding.
 	if e.Fallback != "" {
 		fmt.Fprintln(out, "scheme  replicas: "+e.Fallback)
 	}
@@ -148,6 +150,7 @@ func (e *explanation) printWorkers(out io.Writer) {
 		if verdict == "" && e.takesWrites(k.DiskID) {
 			verdict = "open"
 		}
+		// Without a refusal, Detail says why an eligible disk was passed over despite a higher score.
 		if verdict == "" && k.Detail != "" {
 			verdict = "no: " + k.Detail
 		}
@@ -169,6 +172,8 @@ func (e *explanation) printOpen(out io.Writer) {
 	}
 	if len(places) > 0 {
 		what := "a new write goes to one of"
+		// No disk has a place in the choice. An empty list shows nothing of the kind: it is the answer to a tenant's
+		// token.
 		if len(e.Workers) > 0 &&
 			!slices.ContainsFunc(e.Workers, func(k api.ScoredWorker) bool { return k.Place != nil }) {
 			what = "no worker meets the tier's requirements; the open volumes are"
@@ -232,6 +237,7 @@ func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
 			fmt.Fprintln(out, "    because: "+v.Decision)
 		}
 		for _, m := range v.Members {
+			// Only a member that was added after the creation of the volume has a cause.
 			if m.Cause != "" {
 				fmt.Fprintf(out, "    %s came later: %s\n", cmp.Or(m.DiskName, m.DiskID), m.Cause)
 			}

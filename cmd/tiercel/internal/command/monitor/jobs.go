@@ -43,6 +43,7 @@ active, it waits for the next one. The exit status is 1 if a job was cancelled o
 		if (w.On || id != "") && kind+state != "" {
 			return cli.Usagef("--kind and --state filter the list; they cannot be used with an ID or --watch")
 		}
+		// The ID is optional here, but checkJobID rejects an empty one.
 		if err := checkJobID(id); err != nil && id != "" {
 			return err
 		}

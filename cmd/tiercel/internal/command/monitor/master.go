@@ -56,6 +56,7 @@ promote the candidate of rank 0.`,
 		}
 		name := cmp.Or(p.WorkerName, p.WorkerID)
 		said := name + " is already the master"
+		// Promote can return before the worker leads, so the command waits for the handover.
 		if !p.Already {
 			m, err := awaitMaster(c.Context(), c.Conn, p.WorkerID, name)
 			if err != nil {

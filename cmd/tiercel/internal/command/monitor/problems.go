@@ -45,6 +45,7 @@ func (s *clusterStatus) printProblems(out io.Writer) {
 	}
 	for i, w := range all {
 		t := problemOf(w.Text)
+		// The first line must say that there is no master and what to do, even if the warning names only the cause.
 		if i == 0 && s.State == "no_master" {
 			if !strings.Contains(t.what, "no master") {
 				t.what = "there is no master: " + t.what

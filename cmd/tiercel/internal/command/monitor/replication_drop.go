@@ -47,6 +47,7 @@ and files of other tiers are kept. So are files of releases: delete those releas
 		total := fmt.Sprintf("%s of tier 3 (%s)", cli.Count(d.files, "file"), cli.Bytes(d.bytes))
 		switch {
 		case c.JSON:
+		// "nothing to drop" would mislead: there are unreadable files, and the line below says how to delete them.
 		case d.files == 0 && d.inReleases:
 		case d.files == 0:
 			fmt.Fprintln(c, "nothing to drop; 'tiercel cluster replication files' lists unreadable files of all tiers")
@@ -116,6 +117,7 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 			if failed.Err() != nil {
 				return failed.Err()
 			}
+			// A release is immutable, so its files cannot be deleted singly.
 			if f.ReleaseDirectory != "" {
 				done[i] = &dropped{f, false, "in a release of " + f.ReleaseDirectory}
 				return nil

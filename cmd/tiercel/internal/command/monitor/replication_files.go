@@ -43,6 +43,7 @@ deletes the unreadable files of tier 3.`,
 			return page.Files, page.NextCursor, err
 		})
 		header := fmt.Sprintf(affectedRow, "STATE", "TIER", "SIZE", "VERSION", "TENANT", "PATH")
+		// The 0 means no limit. The sentence below is only for an empty list in text form.
 		if n, err := cli.Stream(c, files, 0, header, formatAffected); err != nil || n > 0 || c.JSON {
 			return err
 		}

@@ -173,6 +173,7 @@ func (s clusterStatus) workers() string {
 	}
 	count("healthy", w.Healthy)
 	count("degraded", w.Degraded)
+	// "Decommissioned" is no removal by an operator. Such a worker has missed ten heartbeats, and may return.
 	count("down", w.Unreachable, w.Decommissioned)
 	count("draining", &w.Draining)
 	if len(states) == 0 {
@@ -209,6 +210,7 @@ func pinHolder(pin api.Pin) string {
 		return fmt.Sprintf("backup %d until %s; to free it: tiercel backup release %[1]d", pin.BackupID,
 			cmp.Or(cli.Text(pin.Until), "unknown"))
 	}
+	// This pin belongs to a node and not to a read, so it has no path.
 	if pin.Kind == api.PinReplay {
 		return cmp.Or(pin.WorkerName, pin.WorkerID) + ", which may have changes to replay"
 	}

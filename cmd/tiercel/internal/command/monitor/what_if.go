@@ -37,6 +37,7 @@ Otherwise 1, also if a name is unknown or the cluster does not answer.`,
 		if err := c.ShowRaw(nil, func() { printWhatIf(c, answer, harm) }); err != nil || harm == "" {
 			return err
 		}
+		// The report is printed already. This error only sets the exit status, and the code for JSON output.
 		return cli.Reported(model.CodeUnavailable, "%s", harm)
 	})
 	cmd.Flags().StringArrayVar(&lose, "lose", nil, "assume the loss of this `KIND:NAME`; may be repeated")
@@ -49,6 +50,7 @@ func harmOf(a api.WhatIf) string {
 	if !a.Writable {
 		harms = append(harms, "writes would stop")
 	}
+	// Tier 3 holds files that can be rebuilt, so their loss does not count as harm.
 	for _, tier := range []string{"1", "2"} {
 		if e, known := a.ByTier[tier]; !known {
 			harms = append(harms, "the effect on tier "+tier+" is unknown")

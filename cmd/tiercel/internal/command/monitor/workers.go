@@ -153,6 +153,8 @@ func problemOfWorkers(workers []worker, unchecked bool) problem {
 		switch {
 		case w.alive != nil && !*w.alive:
 			down = append(down, w.place())
+		// The worker was not probed, so the master's view counts. A worker that sends heartbeats again, or that an
+		// operator has put in maintenance, need not be started.
 		case w.alive == nil && (w.down() || w.SilentSince != nil) && !w.recovering() && w.MaintenanceUntil == nil:
 			place := w.place()
 			if since := w.SilentSince.Time(); !since.IsZero() {
@@ -265,6 +267,7 @@ audit/ from its data directory before you erase the disk.`,
 		Example: "  tiercel workers rm store-2",
 	}, func(c *cli.Call) error {
 		w, _ := c.Conn.Worker(c.Context(), c.Args[0]) // the removal reports any error
+		// Only a person at a terminal must confirm. Scripts need no --yes.
 		if w.State == "healthy" && !w.Draining && !yes && !force && cli.IsTerminal(c.Stderr) {
 			return model.Errorf(model.CodeConflict, "", "%s counts as healthy and was not drained, and a removal "+
 				"cannot be undone; run 'tiercel cluster drain %[1]s' first, or confirm with --yes", c.Args[0])
@@ -277,6 +280,8 @@ audit/ from its data directory before you erase the disk.`,
 		if riskQuorum {
 			remove = c.Conn.RemoveNeededVoter
 		}
+		// unstored gets the server's warning if some nodes have not yet stored the removal on disk, so that a takeover
+		// or a recovery there could undo it. lost has the refusal that --force has overridden.
 		var unstored []string
 		ctx := tiercel.KeepWarnings(c.Context(), &unstored)
 		lost, err := removeOrForce(c, id, force, func(force bool) error { return remove(ctx, id, force) })

@@ -125,8 +125,8 @@ func devNodeCommand(action, short string) *cli.Command {
 	return cmd
 }
 
-// developmentText is the licence of a local cluster: that of a file, or a development
-// licence of a level.
+// developmentText returns the licence of a local cluster: the verified text of file, or without a file a new
+// development licence of the level.
 func developmentText(level, file string) (string, error) {
 	keys, err := signed.KeysOf(version.LicenseKey)
 	switch {

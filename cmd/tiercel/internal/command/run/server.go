@@ -54,6 +54,7 @@ settings are wrong.`,
   tiercel server --config /etc/tiercel.yaml --check`,
 	}, func(c *cli.Call) error {
 		cfg, err := config.Load(c.Flags(), c.Environ)
+		// The files are checked even if the settings are invalid, so that the user sees all problems together.
 		err = errors.Join(err, serve.CheckFiles(cfg))
 		switch {
 		case err != nil:
@@ -71,6 +72,8 @@ settings are wrong.`,
 	cmd.Flags().BoolVar(&check, "check", false, "only check the settings, and show each with its source")
 	cmd.Flags().StringP("output", "o", "table", "`FORM` of what --check shows: table or json")
 	cmd.Flags().SortFlags = false
+	// A malformed flag ends the command before the function above runs. This reports the problems of the environment
+	// and of the configuration file together with it.
 	cmd.SetFlagErrorFunc(func(c *cli.Command, err error) error {
 		return config.WithFlagError(cli.ExplainFlag(c, err), c.Flags(), cli.AppOf(c).Environ)
 	})

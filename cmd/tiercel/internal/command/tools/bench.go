@@ -133,6 +133,7 @@ func (f *benchFlags) options(c *cli.Call) (load.Options, error) {
 	if f.requests == 0 {
 		o.Duration = f.duration
 	}
+	// By default, as many files as fit into benchFilesBytes, but no more than the requests can read.
 	if f.files == 0 {
 		o.Files = min(benchFiles, max(fewestBenchFiles, benchFilesBytes/max(1, size)))
 		if f.requests > 0 {
@@ -223,6 +224,7 @@ func removeBench(c *cli.Call, report *load.Report) error {
 			}
 			return model.Errorf(model.CodeUnavailable, "",
 				"%s could not be removed: %s; later, 'tiercel rm -r %s' does it", dir, why, dir)
+		// Only a pass that finds nothing shows that the directory is empty.
 		case sum.Files == 0:
 			if n := report.Unfinished(); n > 0 {
 				c.Notef("%s cut off; should one take effect later, 'tiercel rm -r %s' removes what it stored",

@@ -133,6 +133,7 @@ func benchOutcome(report *load.Report) error {
 	if report.OK() {
 		return nil
 	}
+	// No request has failed, but the run has stopped early, or has cut off requests that may still take effect.
 	return cli.Reported(model.CodeOutcomeUnknown, "%s",
 		cmp.Or(report.Stopped, cli.Count(report.Unfinished(), "request")+" cut off"))
 }

@@ -129,6 +129,7 @@ func simulatedJSON(c *cli.Call, seed uint64, out *simtest.Outcome, same bool) er
 	err := c.PrintJSON(map[string]any{
 		"seed": seed, "hash": fmt.Sprintf("%016x", out.Hash), "deterministic": same, "events": out.Events,
 		"virtual_ms": out.Elapsed.Milliseconds(), "operations": len(out.History), "faults": out.Fired,
+		// The copy makes an empty list [] instead of null.
 		"violations": append([]string{}, out.Violations...),
 	})
 	if err == nil && (len(out.Violations) > 0 || !same) {
