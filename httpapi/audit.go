@@ -43,6 +43,7 @@ func auditKind(method, pattern string, needs request.Need) (kind string, classif
 		return "", true
 	case listed != "":
 		return listed, true
+	// Need.Audited marks a management route. Any other route that mutates must be listed in auditKinds.
 	case !reads:
 		return api.AuditChange, needs.Audited
 	case needs.Audited:

@@ -35,6 +35,9 @@ type declaration struct {
 //
 // A path ends with the query parameters that the route takes. The handler finds them in Call.Params; all others are
 // refused. With "?*" the handler reads the query itself.
+//
+// The Need is only a first check: one of its actions, on some path, is enough. The handler then authorizes each path.
+// NeedLookup also admits callers who may only write, because clients look files up before they write them.
 func storageRoutes() []declaration {
 	json := (*request.Call).ExpectJSON
 	return append([]declaration{
@@ -250,6 +253,8 @@ func (s *Server) addHubRoutes(r *router.Router) {
 				Serve: serve, Expect: hub.Expect, AppendError: hub.AppendError, Credentials: class.Credentials,
 			}
 		}
+		// A browser that opens the URL of a repository is redirected to the dashboard. That needs no token, because the
+		// response depends only on the URL.
 		page := &request.Route{
 			Method: method, Pattern: pattern, Needs: request.NeedNothing, Metrics: metrics, Serve: hub.Redirect,
 		}
@@ -273,6 +278,7 @@ func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 	if prefix == request.BasePath && query != "*" {
 		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
 		d.serve = withParams(known, d.serve)
+		// expect is wrapped even if it is nil, so that a bad query is rejected before the client sends its body.
 		d.expect = withParams(known, d.expect)
 	}
 	kind, _ := auditKind(d.method, pattern, d.needs)
@@ -326,6 +332,7 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 
 // isSignedForS3 reports whether a request is from an S3 client, which has been given the wrong port.
 func isSignedForS3(ctx *fasthttp.RequestCtx) bool {
+	// The prefix covers both signature versions: "AWS " and "AWS4-HMAC-SHA256".
 	return bytes.HasPrefix(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization), []byte("AWS"))
 }
 
@@ -365,6 +372,7 @@ func (s *Server) routeOf(method string, path []byte) *request.Route {
 // own Allow names OPTIONS, which is not among them.
 func (s *Server) wrongMethod(c *request.Call) error {
 	c.HTTP.Response.Header.Del("Allow")
+	// The request has the prefix of the file routes, but no path of a file. That is its fault, not the method.
 	if string(c.Path) == request.FilesPrefix {
 		return request.ErrNoPath()
 	}

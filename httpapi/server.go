@@ -167,6 +167,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	for _, server := range servers {
 		err = errors.Join(err, server.ShutdownWithContext(ctx))
 	}
+	// The requests have finished in time. Otherwise they are cancelled below, and their connections are closed.
 	if ctx.Err() == nil {
 		return err
 	}
@@ -224,6 +225,7 @@ func (l serverLog) Printf(format string, args ...any) {
 // malformedRequest answers a request that could not be parsed. The server closes the connection after it.
 func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
 	e := connection.Unreadable(ctx, err)
+	// Unreadable has closed a connection that timed out before its first request. It gets no response.
 	if e == nil {
 		return
 	}

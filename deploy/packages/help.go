@@ -88,6 +88,7 @@ func (r release) describe(w io.Writer, command []string) error {
 		case strings.HasPrefix(title, `Use "`): // points to the help of the commands that follow
 		case strings.HasSuffix(title, "Flags:"):
 			writeList(w, title, body)
+		// An indented "title" is the first line of a further paragraph of the previous section, such as an example.
 		case slices.Contains([]string{"Usage:", "Aliases:", "Examples:"}, title), strings.HasPrefix(title, " "):
 			writeText(w, section)
 		default:
@@ -138,6 +139,7 @@ func writeList(w io.Writer, title, body string) (names []string) {
 var roff = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, `"`, `\(dq`, "…", "...")
 
 // escape makes roff print a line as it is, so that a command copied from the manual works.
+// The leading \& has no width. It keeps roff from taking a line that begins with a dot for a request.
 func escape(line string) string { return `\&` + roff.Replace(line) }
 
 // output runs the program without the builder's environment, which must not get into the manual.

@@ -28,6 +28,7 @@ func (r release) writePackage(format string, p program, help string) error {
 		return err
 	}
 	compression := fmt.Sprintf("gzip:%d", r.gzipLevel) // every dpkg and rpm reads gzip
+	// VersionSchema "none" makes nfpm use the version as it is, instead of parsing it as a semantic version.
 	info := nfpm.WithDefaults(&nfpm.Info{
 		Name: "tiercel", Arch: p.arch, Version: r.packageVersion(), VersionSchema: "none", MTime: r.time,
 		Section: "net", Priority: "optional", Maintainer: r.maintainer, Description: summary + "\n" + description,

@@ -120,6 +120,7 @@ func main() {
 	seed := flag.Uint64("seed", 1, "everything random comes from it")
 	flag.Parse()
 	world := sim.NewWorld(*seed, sim.Options{})
+	// 1 is the node's incarnation. boot runs now, and again at each Restart.
 	node := world.AddNode("server", vfs.NewMemFS(*seed), 1, boot)
 	answered := 0
 	rt := world.Client("client").Runtime()
@@ -136,6 +137,7 @@ func main() {
 
 	sum := stored(node.FS())
 	fmt.Printf("seed %d: %d answered, %d counted, trace %016x\n", *seed, answered, sum, world.TraceHash())
+	// The sum may be larger: the crash can come after a write is durable, and before its answers are sent.
 	if sum < uint64(answered) {
 		log.Fatal("an answered count was lost")
 	}

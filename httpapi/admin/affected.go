@@ -73,6 +73,8 @@ const namedFiles = 3
 // adds the paths of the first files.
 func learnAffected(c *request.Call, a *api.ClusterStatus, withNames bool) {
 	isLoss := func(w api.Warning) bool { return w.Code == warning.ContentLost.Code }
+	// A loss needs the list for every caller, because its warning is lowered if no file is affected. The other warnings
+	// about content need it only for the names.
 	needsFiles := func(w api.Warning) bool { return isLoss(w) || (withNames && strings.HasPrefix(w.Code, "content_")) }
 	if !slices.ContainsFunc(a.Warnings, needsFiles) {
 		return
@@ -108,6 +110,7 @@ func nameAffected(warnings []api.Warning, reply *messages.FindAffectedReply) {
 				if dir != "" {
 					name += " in a release"
 				}
+				// The next line removes the suffix again for the default tenant.
 				name += " of tenant " + f.Tenant
 				names = append(names, strings.TrimSuffix(name, " of tenant "+model.DefaultTenant))
 			}
@@ -116,6 +119,7 @@ func nameAffected(warnings []api.Warning, reply *messages.FindAffectedReply) {
 		switch {
 		case len(names) == 0:
 			continue
+		// Only the first page was read, so the number of the other files is not known.
 		case reply.Next != "":
 			list += " and possibly more"
 		case len(names) > namedFiles:

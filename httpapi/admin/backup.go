@@ -44,6 +44,7 @@ func Backup(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// Only a client that polls gets here. It repeats the request with this number until the snapshot is ready.
 	if made.Pending != 0 {
 		c.HTTP.SetStatusCode(fasthttp.StatusAccepted)
 		c.HTTP.Response.Header.Set(headerPending, strconv.FormatUint(made.Pending, 10))
@@ -67,6 +68,7 @@ func Backup(c *request.Call) error {
 	h.Set("X-Backup-Index", strconv.FormatUint(made.Index, 10))
 	h.Set("X-Backup-Generation", strconv.FormatUint(made.Generation, 10))
 	h.Set("X-Cluster-ID", made.ClusterId)
+	// The snapshot has only metadata. Its pin keeps the content that it refers to on disk until this time.
 	if until := timeOf(made.Pin.GetUntilUnixMs()); until != nil {
 		h.Set("X-Backup-ID", strconv.FormatUint(made.Pin.Id, 10))
 		h.Set("X-Backup-Restorable-Until", string(*until))
@@ -135,6 +137,7 @@ func (st *backupStream) Close() error {
 		return nil
 	}
 	st.done = true
+	// The client has received only a part. It cannot restore that, so no content needs to be kept for it.
 	if len(st.rest) > 0 || st.at < st.total {
 		st.s.Meters.CutResponses.Inc()
 		releaseUnused(st.s, st.pin)

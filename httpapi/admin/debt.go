@@ -19,6 +19,7 @@ const debtTimeout = time.Second
 // learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time. It also
 // adds what the cluster survives, which depends on them.
 func learnDebt(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStatusReply) {
+	// Only the master has the figures. Without one the estimate stays, and asking would only delay the status.
 	if a.Replication == nil || r.Unchecked || a.State == "no_master" {
 		return
 	}

@@ -32,6 +32,7 @@ func DisksOf(w *messages.WorkerInfo) []api.Disk {
 		if a.State == api.DiskFailed || a.State == api.DiskMissing {
 			a.Cause = cmp.Or(report.GetFailing(), d.Row.GetCause())
 		}
+		// Without a report of the disk, as when there is no master, its sizes stay null.
 		if report != nil && !report.Missing {
 			sizes := newWorkerReport(report)
 			a.TotalBytes = sizes.TotalBytes

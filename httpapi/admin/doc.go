@@ -9,4 +9,6 @@
 // within a short timeout; if that fails, the status lacks their part. Debt (redundancy debt) is the bytes of copies
 // that are wanted and do not exist yet. A pin keeps deleted content on disk for a download, a link, a backup or a
 // replay.
+//
+// To drain a worker or a disk is to move all copies off it.
 package admin

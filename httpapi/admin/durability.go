@@ -30,6 +30,7 @@ func AddSurvival(a *api.ClusterStatus, r *messages.ClusterStatusReply, copies *m
 			render.AddWarnings(a, warning.NarrowSpread.Newf("%s", t.NarrowReason))
 		}
 	}
+	// The gateway adds Survives only while there is a master. It has one entry for each tier, from tier 1.
 	if len(r.Survives) == 0 {
 		return
 	}
@@ -54,10 +55,12 @@ func warnOfCrowdedVoters(a *api.ClusterStatus, r *messages.ClusterStatusReply) {
 	if r.LogSurvives.GetHosts() < 2 { // fewer than five voters, or one is down
 		return
 	}
+	// Compare the best placements on the hosts that are neither draining nor given up, even if they are down now.
 	hosts := durability.Staying(r.WorkerNodes, r.Workers)
 	three := hosts.Best(durability.Quorum(3)).Survives
 	five := hosts.Best(durability.Quorum(5)).Survives
 	for _, l := range []durability.Level{durability.Rack, durability.Datacenter} {
+		// LogSurvives is what the present voters survive. There is no warning if they already do as well as three.
 		if three[l] > max(five[l], durability.FromMessage(r.LogSurvives)[l]) {
 			render.AddWarnings(a, warning.NarrowSpread.Newf("the log does not survive the loss of the largest %s, "+
 				"which has most of the five voters; add a host to another %[1]s", l))

@@ -108,6 +108,7 @@ func ExplainPlacement(c *request.Call) error {
 			return err
 		}
 	}
+	// markDown reads the list of workers, so it must come before hideSums, which empties it.
 	markDown(out)
 	if !access.Holds(c.Who, model.ActionMonitor) {
 		hideSums(out)
@@ -116,6 +117,7 @@ func ExplainPlacement(c *request.Call) error {
 }
 
 // markDown marks the copies of the existing file whose workers are down.
+// The row of a volume does not say so. It is taken from the reason for which placement has refused each disk.
 func markDown(a *api.Explanation) {
 	if a.Current == nil {
 		return
@@ -218,6 +220,7 @@ func whereIs(
 		Members: []string{}, Volumes: []api.PlacedVolume{}, Encoding: receipt.Encoding(),
 	}
 	switch byTable, reason := c.Env.Gateway.TierOf(cluster.GetTiers(), req.path); {
+	// A row records only a tier that a client has chosen. Any other reason is inferred from the present table.
 	case row.TierAsked != 0:
 		a.TierReason = "it was asked for, when the file was stored or moved to the tier"
 	case uint32(byTable) == row.Tier:

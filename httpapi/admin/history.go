@@ -58,6 +58,7 @@ func newHistoryPoint(p *messages.HistoryPoint) api.HistoryPoint {
 }
 
 func ratesOf(p *messages.HistoryPoint, kind history.RequestKind) (a api.RequestRates) {
+	// CoveredMs is the time in which the point's requests were counted. Without it there are no rates.
 	if int(kind) >= len(p.Traffic) || p.CoveredMs <= 0 {
 		return a
 	}

@@ -34,6 +34,7 @@ func newJob(j *messages.JobInfo) api.Job {
 		EndedAt:   render.OptionalTimestamp(row.GetEndedUnixMs()),
 	}
 	a.Progress.Percent = percent(row)
+	// The subject is then the id of a disk, and a.Subject has only its worker.
 	if row.GetOneDisk() {
 		a.DiskID = row.Subject
 	}
@@ -123,6 +124,7 @@ func enumOf(name, text string, values map[string]int32, names map[int32]string) 
 	if text == "" {
 		return 0, nil
 	}
+	// The value 0 is protobuf's "unspecified", which a client cannot name.
 	if v := values[strings.ToUpper(text)]; v != 0 && text == strings.ToLower(text) {
 		return v, nil
 	}

@@ -47,6 +47,7 @@ func wholeLicense(info *messages.LicenseInfo) *api.License {
 	a.Features = make(map[string]any, len(info.Features))
 	for _, f := range info.Features {
 		switch f.Name {
+		// Two features are not flags: the most workers allowed (null: no limit), and the tiers that may have replicas.
 		case "data_workers":
 			a.Features[f.Name] = a.MaxWorkers
 		case "tiered_replication":
@@ -91,6 +92,7 @@ func InstallLicense(c *request.Call) error {
 			"the body has %d bytes; a licence is a text of at most 4096", min(len(text), math.MaxInt32)).
 			With(model.DetailReason, "license_too_long")
 	}
+	// ifNewer is false: an operator may also install a licence that was issued before the current one.
 	info, _, err := c.Env.Gateway.InstallLicense(c.Context(), string(text), false)
 	if err != nil {
 		return err

@@ -28,6 +28,7 @@ func Ready(c *request.Call) error {
 	case !ok && node != nil && !c.HTTP.QueryArgs().GetBool("writes"):
 		ok = node.ReadsAlone()
 	}
+	// A node that cannot identify clients would reject them, so a load balancer must send them elsewhere.
 	if check := c.Env.Config.TokensReady; ok && check != nil && check() != nil {
 		ok = false
 		reason = "the node cannot check the credentials of the cluster"
@@ -77,6 +78,7 @@ func Whoami(c *request.Call) (err error) {
 			return err
 		}
 	}
+	// A principal that is bound to the cluster has no tenant, which shows as null.
 	if !c.Who.Cluster() {
 		a.Tenant = &c.Who.Tenant
 	}
@@ -99,6 +101,7 @@ func explainAccess(c *request.Call) (*api.Decision, error) {
 	if err := c.ResolveTenant(); err != nil {
 		return nil, err
 	}
+	// A bucket policy denies operations of S3, not actions. Typical supplies the usual operation for each action.
 	r, d, err := c.Decide(access.Typical(actions), access.ScopeOf(path), path)
 	if err != nil {
 		return nil, err

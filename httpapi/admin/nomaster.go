@@ -33,6 +33,8 @@ func askMaster[R any](c *request.Call, ask func(context.Context) (R, error)) (R,
 		timeout = min(timeout, masterTimeout)
 	}
 	reply, err := ask(c.Within(timeout))
+	// Only a node that knew of no master reports a timeout as no_master. Callers fall back to the local catalog on that
+	// code alone (lastKnown), so a master that is merely slow does not cause a stale answer.
 	if code := model.CodeOf(err); !ready &&
 		(code == model.CodeDeadlineExceeded || code == model.CodeUnavailable ||
 			errors.Is(err, context.DeadlineExceeded)) {
@@ -88,6 +90,7 @@ func workers(c *request.Call, id string) (*messages.ListWorkersReply, error) {
 		if i >= len(status.Workers) || (id != "" && node != id) {
 			continue
 		}
+		// Only the master knows roles and ranks. newWorker shows a negative rank as null.
 		info := &messages.WorkerInfo{Node: node, Row: status.Workers[i], Role: roleUnknown, CandidateRank: -1}
 		info.HostName = hosts[node]
 		info.Maintenance = status.Cluster.MaintenanceOf(info.Row.HostID(node))

@@ -50,6 +50,7 @@ func ListRebalances(c *request.Call) error {
 		}),
 	}
 	for i := range out.Jobs {
+		// A paused rebalance has not ended, so it is the current one, too.
 		if j := &out.Jobs[i]; out.Current == nil && j.EndedAt == nil {
 			out.Current = j
 		}

@@ -75,6 +75,7 @@ func ReleaseBackup(c *request.Call) error {
 
 // addBackups adds the last backup to a status, and warns of the lifecycle rules that a restore has paused.
 func addBackups(a *api.ClusterStatus, cluster *messages.ClusterRow) {
+	// The time is 0 if no backup has been recorded.
 	if b := cluster.LastBackup; timeOf(b.GetAtUnixMs()) != nil {
 		a.LastBackup = &api.LastBackup{
 			ID: b.Id, Target: b.Target, At: *timeOf(b.AtUnixMs), Whole: b.Whole,

@@ -128,6 +128,7 @@ func decodeLimit(p *parse.Problems, unit string, v any) int64 {
 }
 
 // VerifyQuotas answers POST /quotas/verify.
+// It compares each tenant's counters of usage with the files that the catalog has.
 func VerifyQuotas(c *request.Call) error {
 	if err := c.ReadOptionalObject().Err; err != nil {
 		return err

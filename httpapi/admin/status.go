@@ -54,6 +54,8 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	a := &api.ClusterStatus{ClusterID: cluster.GetClusterId(), State: r.State, Warnings: []api.Warning{}}
 	render.AddWarnings(a, r.Warnings...)
 	if cluster != nil {
+		// cluster.Term is from the catalog, which may lag. The gateway sets RaftTerm to the term that the master has
+		// last announced.
 		a.Epoch = model.Epoch{Generation: cluster.Generation, Term: max(cluster.Term, r.RaftTerm)}.String()
 		a.ClusterVersion = int(cluster.ClusterVersion)
 		addBackups(a, cluster)
@@ -71,6 +73,7 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	if len(r.Capacity) > 0 {
 		a.Capacity = CapacityOf(r.Capacity)
 	}
+	// The state of a disk depends on that of its worker, which is not known without a master.
 	if len(r.Workers) > 0 && a.State != "no_master" {
 		a.Disks = CountDisks(r)
 	}
@@ -93,6 +96,7 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 		a.Encryption = KeysOf(r)
 	}
 	setClusterState(a)
+	// Without a master, the catalog still names the last one. It must not be shown as the present one.
 	forgetMaster(a)
 	return a
 }

@@ -39,6 +39,7 @@ func decodeTier(given parse.Object, cluster *messages.ClusterRow, tier model.Tie
 		switch value := given[key]; key {
 		case "copies":
 			row.Copies = uint32(p.Whole(key, value, 1, maxCopies))
+			// Only a request for more than one copy is checked against the licence.
 			set.CopiesAsked = set.CopiesAsked || row.Copies > 1
 		case "min_copies":
 			row.MinCopies = uint32(p.Whole(key, value, 1, maxCopies))
@@ -109,6 +110,7 @@ func checkTierSuffix(suffix string) string {
 		return "a suffix is not empty"
 	case strings.Contains(suffix, "/"):
 		return "a suffix is the end of a file name, without \"/\""
+	// "/x" makes a path of the suffix, so that the rules for paths can check it.
 	case model.CheckPrefix("/x"+suffix) != nil:
 		return "no file name can have this suffix"
 	}

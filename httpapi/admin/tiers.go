@@ -61,6 +61,8 @@ func minCopiesOf(status *messages.ClusterStatusReply, t model.Tier) uint32 {
 	cluster := status.GetCluster()
 	// On a single host, copies go to separate disks, if the licence allows the tier more than one.
 	onDisks := cluster.GetSingleHost() && license.Replicates(cluster, t)
+	// By default tier 1 needs two copies if there are two workers, or if disks stand in for them. Total includes the
+	// workers that are down, so a failure never lowers the minimum.
 	return uint32(tierrules.MinCopies(cluster.GetTiers(), t, tierrules.Domains(onDisks, WorkersOf(status).Total)))
 }
 

@@ -21,6 +21,7 @@ var volumeStates = map[messages.VolumeState]string{
 	messages.VolumeState_OPEN: "open", messages.VolumeState_SEALED: "sealed", messages.VolumeState_RETIRING: "retiring",
 }
 
+// newWorker returns the JSON form of a worker. whole adds its volumes and the history of its states.
 func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 	row := w.GetRow()
 	a := api.Worker{
@@ -53,6 +54,7 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 	if w.LatencyMs > 0 {
 		a.LatencyMs = &w.LatencyMs
 	}
+	// The rank is the worker's place among the candidates for the next master. It is negative if there is none.
 	if w.CandidateRank >= 0 {
 		a.CandidateRank = new(int(w.CandidateRank))
 	}
@@ -89,6 +91,7 @@ func silentSince(w *messages.WorkerInfo) int64 {
 	switch {
 	case row.GetState() == messages.WorkerState_LEFT:
 		return 0
+	// The log still has the worker as healthy. The gateway sets this field only if its reports are overdue.
 	case row.GetState() < messages.WorkerState_DEGRADED:
 		return w.SilentSinceUnixMs
 	case w.LastHeartbeatUnixMs != 0:

@@ -141,6 +141,7 @@ func (g *Gate) victimFor(class Class, own shares) (victim *Session) {
 			break
 		}
 	}
+	// The chosen request does not wait for its client. Only a request that does may lose its slot.
 	if longest == notWaiting {
 		return nil
 	}
@@ -149,6 +150,7 @@ func (g *Gate) victimFor(class Class, own shares) (victim *Session) {
 
 // sizes returns the slots that a and b hold in the widest shares in which they differ. It returns zeros if they are
 // equal.
+// Two requests of different owners are thus compared by owner, and two of one owner by credential.
 func (g *Gate) sizes(a, b shares) (int, int) {
 	for i, share := range a {
 		if share != b[i] {

@@ -77,6 +77,7 @@ func (s *Session) Admit(g *Gate, c Claim, check Check) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// A request may be admitted again. With the same claim it keeps its slot; another claim needs one of that share.
 	if s.gate == nil || s.claim != c {
 		if err := g.enter(s, c); err != nil {
 			return err
@@ -118,6 +119,7 @@ func (s *Session) Context(base context.Context) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx == nil {
+		// The context is created on first use, so Recheck may have revoked the session while there was none to cancel.
 		if s.ctx, s.cancel = context.WithCancel(credit.WithListingTurn(base, &s.Listing)); s.revoked.Load() != nil {
 			s.cancel()
 		}

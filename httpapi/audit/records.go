@@ -40,6 +40,7 @@ func List(c *request.Call) error {
 	return c.AnswerValue(page)
 }
 
+// readQuery reads the filters and the page. Without a cursor, Before has no bound, and the newest records come first.
 func readQuery(c *request.Call) (api.AuditQuery, error) {
 	p := c.Params
 	limit, err := c.Limit(100, api.MaxAuditRecords)

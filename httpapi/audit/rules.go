@@ -14,6 +14,7 @@ import (
 var NeedRules = request.Need{Actions: model.ActionAdmin, Tenant: true, Audited: true}
 
 // ListRules answers GET /audit/rules.
+// The flag of Table.AuditRule selects the operator's rules for the tenant, or the tenant's own.
 func ListRules(c *request.Call) error {
 	tenant, table, err := readTable(c)
 	if err != nil {

@@ -62,11 +62,13 @@ func Post(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// No right is checked for the batch as a whole. batchBody.next authorizes each item.
 	if err := c.DecideEach(); err != nil {
 		return err
 	}
 	ctx := c.Within(files.PutTime(c, req.size))
 	b := c.OpenBody(req.size)
+	// A part of the memory is reserved for small bodies, so that large batches cannot keep them out.
 	part := credit.For(req.size)
 	a := &batchAnswer{id: append([]byte(nil), c.RequestID...), spool: newSpool(c, part), onlyFailures: req.onlyFailures}
 	in := &batchBody{body: b, batch: req, answer: a, memory: c.Share(part)}
@@ -77,6 +79,7 @@ func Post(c *request.Call) error {
 		err = c.Env.Gateway.PutBatch(ctx, &model.BatchRequest{Tenant: req.tenant, Size: req.size, Next: in.next}, a.add)
 	}
 	b.Close()
+	// If the spool has lost outcomes, the batch fails although its files are stored: the client cannot learn which.
 	if lost := a.spool.finish(); err == nil {
 		err = lost
 	}
@@ -199,6 +202,7 @@ func (b *batchBody) next() (*model.BatchItem, error) {
 	if err == nil && it.Err == nil {
 		it.Err = b.authorize(it.Path)
 	}
+	// A bad item is counted and keyed, too. A key depends on the item's position, which is the same in a repeat.
 	if err == nil && b.batch.key != "" {
 		err = b.keyItem(it)
 	}
@@ -281,6 +285,7 @@ func (a *batchAnswer) add(index int, path string, reply *messages.PutReply, err 
 		text = append(text, '}')
 	}
 	a.text = text
+	// Only what the spool has in memory is certain to be sent. If its file fails later, all of the file is lost.
 	if a.spool.add(text) == nil && a.spool.file == nil {
 		a.listed = a.items
 	}
@@ -312,6 +317,7 @@ func answerBatch(c *request.Call, a *batchAnswer, err error) {
 	resp.SetStatusCode(status)
 	resp.Header.SetContentTypeBytes(render.TypeJSON)
 	c.Streaming = true
+	// With Streaming set, the request ends only when heldAnswer is closed, which records it in the metrics.
 	whole, size := a.spool.reader(text)
 	c.Stream(&heldAnswer{
 		Reader: whole, left: size, s: c.Env, spool: a.spool, route: c.Route, status: status, start: c.Start,

@@ -12,6 +12,7 @@ import (
 )
 
 // maxLineBytes fits the largest item, even with a fully escaped path.
+// Base64 takes 4 bytes for 3, and JSON escapes a byte with at most 6. The rest is for the other syntax.
 const maxLineBytes = model.MaxExtentBytes/3*4 + 4 + 6*model.MaxPathBytes + 256
 
 // ndjsonDecoder reads one JSON object a line: {"path","data_base64","tier"?}. An invalid line is a bad item, and

@@ -59,6 +59,7 @@ const itemsPerKey = 32
 // keyItem gives an item its idempotency key. It refuses an item whose path an earlier one has: if that one failed, a
 // repeat of the batch would store it over the later content. It returns overloaded if there is no memory for the path.
 func (b *batchBody) keyItem(it *model.BatchItem) (err error) {
+	// The key names the item's position: the number of its group, and one character for its place in the group.
 	it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items/itemsPerKey) + string(rune('A'+b.items%itemsPerKey))
 	if b.paths == nil {
 		b.paths = make(map[[sha256.Size]byte]bool)

@@ -85,6 +85,7 @@ func cutRange(r api.BatchRange, size int64) (from, to int64, err error) {
 	switch {
 	case r.OffsetBytes > size:
 		return 0, 0, model.Errorf(model.CodeRangeNotSatisfiable, "get", "the file has only %d bytes", size)
+	// A range without a length extends to the end of the file.
 	case r.LengthBytes == 0:
 		return r.OffsetBytes, size, nil
 	}

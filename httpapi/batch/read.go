@@ -40,6 +40,7 @@ const (
 // was sent, the response is cut.
 func Read(c *request.Call) error {
 	_, err := parse.StrictQuery(c.Query)
+	// HTTP/1.0 has no chunks, so a client could not tell a cut response from a complete one.
 	if err == nil && string(c.HTTP.Request.Header.Protocol()) == "HTTP/1.0" {
 		err = parse.BadHeader("the archive length is not known in advance; use HTTP/1.1")
 	}
@@ -50,6 +51,7 @@ func Read(c *request.Call) error {
 	defer c.UnlessStreamed(func() { held.Close() })
 	paths, ranges, err := readPaths(c, &held)
 	if err == nil {
+		// Reserve what the response holds until its end: its buffers, and a decision for each path.
 		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes + decisionBytes*int64(len(paths)))
 	}
 	st := &tarStream{s: c.Env, tenant: c.Tenant(), paths: paths, held: held, route: c.Route, start: c.Start,
@@ -72,6 +74,7 @@ func Read(c *request.Call) error {
 	for _, f := range st.ahead {
 		c.SetConsistencyHeader(f.unchecked())
 	}
+	// The header above covers only the first lookups. Each unchecked entry also has the record PaxUnchecked.
 	st.tar = tar.NewWriter(&st.out)
 	st.buf = request.CrowdedPieces.Get().(*[]byte)
 	h := &c.HTTP.Response.Header
@@ -329,6 +332,7 @@ func (st *tarStream) entry(f foundRow) error {
 	if len(st.ranges) > 0 {
 		wanted = st.ranges[0]
 	}
+	// The last range is never removed, so a single one applies to all files.
 	if len(st.ranges) > 1 {
 		st.ranges = st.ranges[1:]
 	}

@@ -34,6 +34,7 @@ func (d *recordsDecoder) next() (*model.BatchItem, error) {
 		return nil, malformed(err, "the length before a record cannot be read: %s", err)
 	case size > model.MaxContentBytes:
 		return nil, badItem("the length before a record says %d bytes, more than a body may have", size)
+	// Such a record can be skipped, and fails alone. The length in the case above cannot be true, and ends the batch.
 	case size > maxRecordBytes:
 		if _, err := io.CopyN(io.Discard, d.in, int64(size)); err != nil {
 			return nil, malformed(err, "the body ends within a record of %d bytes", size)
@@ -51,6 +52,7 @@ func (d *recordsDecoder) read(size int) error {
 	m := &d.message
 	m.data = m.data[:0]
 	for len(m.data) < size {
+		// The buffer at most doubles with each step, so a false length cannot claim much more memory than was sent.
 		piece := min(size-len(m.data), max(len(m.data), decodeBytes))
 		if err := m.room(piece); err != nil {
 			return err

@@ -35,6 +35,7 @@ type spool struct {
 	lost    error // why the file is of no use; what it held is lost
 }
 
+// newSpool returns an empty spool. Its file is charged to the node's limit for spools, not to the memory for batches.
 func newSpool(c *request.Call, part credit.Part) *spool {
 	sp := &spool{dir: c.Env.Config.SpoolDir, memory: c.Share(part), disk: c.Share(part)}
 	sp.disk.Of = c.Env.Spooled
@@ -93,6 +94,7 @@ func (f countedFile) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
+// fail records the first error; nil is ignored. One with a code, such as that of a full share, is kept as it is.
 func (s *spool) fail(err error) {
 	var coded *model.Error
 	if err == nil || s.lost != nil {

@@ -68,6 +68,7 @@ func Stat(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// Package request waits for the standby before it sends a response that has Confirms set.
 	c.Confirms = confirm
 	return c.AnswerValue(api.FileDetailsList{Files: found})
 }
@@ -82,6 +83,7 @@ func statAll(c *request.Call, paths []string, stored func(string) string) ([]api
 	defer done()
 	found := make([]api.FileDetails, len(paths))
 	err = env.All(c.Context(), c.Env.Config.Env, len(paths), statAhead, func(ctx context.Context, i int) (err error) {
+		// The response has the path that the client has named, not the one under which a release stores the file.
 		if found[i], err = detailsOf(ctx, c.Env.Gateway, tenant, stored(paths[i])); found[i].Path != "" {
 			found[i].Path = paths[i]
 		}

@@ -44,6 +44,7 @@ func newTarDecoder(in *bufio.Reader, batch batchRequest) *tarDecoder {
 func (d *tarDecoder) next() (*model.BatchItem, error) {
 	for {
 		if d.tar == nil {
+			// Skip what is left of the previous file: its padding, and its content if that was not read.
 			if _, err := d.in.Discard(int(d.left + d.padding)); err != nil {
 				return nil, cutArchive(err)
 			}
@@ -59,6 +60,7 @@ func (d *tarDecoder) next() (*model.BatchItem, error) {
 		case errors.Is(err, io.EOF):
 			return nil, d.end()
 		case err != nil && !errors.Is(err, tar.ErrInsecurePath): // JoinPath checks paths
+			// Prefer the error of the body itself, such as a timeout, to what archive/tar has made of it.
 			if d.headers.err != nil && !errors.Is(d.headers.err, io.EOF) {
 				err = d.headers.err
 			}
@@ -139,6 +141,8 @@ func octal(field []byte) (n int64, ok bool) {
 
 // file is the item of a regular file, whose content comes next.
 func (d *tarDecoder) file(path string, tier model.Tier, size int64) *model.BatchItem {
+	// The content is read from d.in directly, so a tar.Reader would lose its position. After any other entry it is
+	// kept, and skips that entry's data itself.
 	d.tar = nil
 	d.left = size
 	// Content is padded to whole blocks.

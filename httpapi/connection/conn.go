@@ -149,6 +149,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		c.received(n)
 		c.owner.Windows.received(c.Conn, &c.inflow, n)
 		// Bytes of this read are not parsed yet, and may be a large piece.
+		// c.in.bytes counts the wire and Taken the content, so their difference is the framing.
 		framing := c.in.bytes-c.Taken > framingBytes+framingPerTaken*c.Taken
 		c.in.add(n, time.Since(start))
 		switch {
@@ -169,9 +170,11 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 func (c *Conn) Write(p []byte) (int, error) {
+	// This is checked at each write, because the Pacer drops a download that is idle.
 	if c.out.bytes+int64(len(p)) >= downloadBytes {
 		c.owner.Pacer.track(c)
 	}
+	// Yield each time that the response passes a multiple of yieldBytes, so that downloads do not delay heartbeats.
 	if c.out.bytes%yieldBytes+int64(len(p)) >= yieldBytes {
 		yieldCPU()
 	}
@@ -194,6 +197,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 		n, err := c.Conn.Write(p[written:])
 		written += n
 		c.out.add(n, time.Since(start))
+		// Without a read by the client, the send queue grows by just what was written.
 		c.out.held += n
 		c.owner.sent(n)
 		c.Meter.Sent(n)
@@ -281,6 +285,7 @@ func (c *Conn) discard(longest time.Duration) {
 	defer discards.Put(buf)
 	began := time.Now()
 	for seenAt := began; c.discarded.Load() < lingerBytes; {
+		// The listener is closed when the server shuts down, which must not wait long for a refused client.
 		if c.owner.closed() {
 			longest = min(longest, lingerCheck)
 		}

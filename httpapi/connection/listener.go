@@ -121,6 +121,7 @@ func (l *Listener) makeRoomFor(s Source) {
 	}
 }
 
+// addUnknown counts c against the limit of its source. A balancer's connection has none before its PROXY header.
 func (l *Listener) addUnknown(c *Conn) {
 	if c.source.Addr.IsValid() {
 		if l.unknown[c.source] == nil {
@@ -136,6 +137,7 @@ const evictionSample = 64
 // evict closes the least useful connection in a random sample of among. It returns false if all are busy.
 func (l *Listener) evict(among connSet, now time.Time) bool {
 	var victim *Conn
+	// A busy connection has an authenticated request in flight. Starting with that standing excludes all of them.
 	worst := admission.Standing{Busy: true}
 	seen := 0
 	for c := range among {
@@ -182,6 +184,7 @@ func (l *Listener) refuseConn(c net.Conn) {
 	}
 	l.limits.Env.Go(func() {
 		defer func() { <-l.refusing }()
+		// This Conn is never registered. It only provides lingerOn, and counts against no limit.
 		stray := &Conn{Conn: c, owner: l}
 		defer stray.Close()
 		to := c
@@ -320,6 +323,8 @@ func (l *Listener) recheck(c *Conn, now time.Time) {
 	c.cancelAbandoned(now)
 	// The connection's own goroutine meets any error of these calls.
 	switch c.Session.Recheck(now) {
+	// A deadline that has passed wakes a blocked read, which then finds the revocation. If the request has still not
+	// ended at the next check, the verdict is Disconnect.
 	case admission.Interrupt:
 		l.met.RefusedRequests.WithLabelValues("revoked").Inc()
 		_ = c.Conn.SetReadDeadline(now)

@@ -29,6 +29,7 @@ func Unreadable(ctx *fasthttp.RequestCtx, err error) *model.Error {
 // closedUnused reports whether a connection ends before the first byte of a request. Clients open
 // connections in advance, and would take an answer for that of their next request.
 func closedUnused(c net.Conn) bool {
+	// With TLS, the handshake has already sent bytes, so sawBytes does not tell.
 	if secret, ok := c.(*tlsConn); ok {
 		return !secret.gotRequest
 	}

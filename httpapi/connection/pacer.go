@@ -112,6 +112,8 @@ func (d *download) sample(egress *pace.Egress) (bytes float64, active bool) {
 	s := sendStateOf(d.conn.Conn)
 	bytes = float64(s.delivered-d.delivered) * float64(s.segmentBytes)
 	d.delivered = s.delivered
+	// downloading is cleared when the next response begins. A download that has delivered nothing stays active if it
+	// has unacknowledged bytes: it is stalled, not idle.
 	if !d.conn.downloading.Load() || (bytes == 0 && !s.pending) {
 		d.release()
 		return bytes, false

@@ -92,6 +92,7 @@ func (c *Conn) identified(client *net.TCPAddr) {
 	l := c.owner
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// The connection may have been evicted meanwhile, or be a refused one that was never registered.
 	if _, open := l.open[c]; open {
 		c.source = SourceOf(c.RemoteAddr())
 		l.makeRoomFor(c.source)

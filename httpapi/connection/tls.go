@@ -83,6 +83,7 @@ func (c *tlsConn) Handshake() error {
 		c.recheck()
 	}
 	var header tls.RecordHeaderError
+	// crypto/tls sets header.Conn only if the very first bytes were not TLS. It is the connection below TLS.
 	if !errors.As(err, &header) || header.Conn == nil || !beginsHTTP(header.RecordHeader) {
 		return err
 	}

@@ -69,6 +69,7 @@ func (c *managedConn) Read(p []byte) (int, error) {
 }
 
 // received counts a read, and tracks the connection unless its peer is on this host. w may be nil.
+// A connection from this host stays marked as tracked, so that it is not examined again.
 func (w *Windows) received(c net.Conn, f *inflow, bytes int) {
 	if w == nil || f.read.Add(int64(bytes)) < inflowBytes || f.tracked.Swap(true) || onSameHost(c) {
 		return
@@ -102,6 +103,7 @@ func (w *Windows) adjust(ctx context.Context, e env.Env) {
 // adjustWindows takes one sample and sets the windows. It returns the connections that are still active.
 func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) []*inflow {
 	rates := make([]float64, len(flows))
+	// client becomes the highest rate of any connection that is not from another node.
 	client := 0.0
 	roundTrips := make(map[string]time.Duration) // by host: a connection that opened on a full link measures too much
 	sharedQueue := time.Hour                     // the shortest of any active connection

@@ -83,6 +83,8 @@ func (v *view) planAdoption(c *request.Call, a access.Adoption) (*messages.Acces
 	}
 	store := c.Env.Config.Access
 	purpose := access.KeyPurpose(a.Access)
+	// The cluster has this access key. That is a success only if the request repeats the adoption that stored it, with
+	// the same secret. CheckRepeat returns conflict otherwise.
 	if row := v.table.KeyRow(a.Access); row != nil {
 		secret, err := store.Open(purpose, row.GetKey().SealedSecret)
 		if err != nil {
@@ -104,5 +106,6 @@ func (v *view) planAdoption(c *request.Call, a access.Adoption) (*messages.Acces
 	if err != nil {
 		return nil, nil, err
 	}
+	// The key is the last row of the change. A new principal comes before it.
 	return change.Put[len(change.Put)-1], change, nil
 }

@@ -37,6 +37,7 @@ func (k Kind) Create(c *request.Call) error {
 	f := k.readCreation(c, "name", "principal", "expires_in_seconds")
 	s := bodyScope(c, f)
 	name := f.Text("name")
+	// Without "principal", the credential belongs to a principal of the same name, which is created if needed.
 	holder := cmp.Or(f.Text("principal"), name)
 	f.Check(checkName(name))
 	f.Check(checkName(holder))
@@ -90,6 +91,7 @@ func (k Kind) Create(c *request.Call) error {
 
 // claimNames returns an error unless a new credential and its principal may have their names.
 func (v *view) claimNames(c *request.Call, k Kind, name, holder string) error {
+	// An item without a row is from the token file. Delegator.Create rejects a name that the table has.
 	if found := v.items(k, name); len(found) > 0 && found[0].row == nil {
 		return model.Errorf(model.CodeConflict, op, "this node's token file has a %s %q; choose another name", k, name)
 	}
@@ -181,6 +183,7 @@ func (k Kind) Delete(c *request.Call) error {
 		c.AuditTenant = deleted.Tenant
 		return v.Delete(deleted)
 	})
+	// The personal credentials that were created with this token have ended with it. Remove their rows, too.
 	if err == nil && k == Tokens {
 		removeCreatedWith(c, deleted)
 	}

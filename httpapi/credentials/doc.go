@@ -6,6 +6,9 @@
 // credentials, which are listed here but cannot be changed. A personal credential is one that a caller has created for
 // itself. To adopt a key is to store a key pair that the caller supplies.
 //
+// A person is a creator of credentials, as "created_by" shows them. A credential goes back to everybody in the chain of
+// its creators. A restore or a recovery suspends credentials, because it may have lost their revocation.
+//
 // A secret appears only in the response that creates it.
 //
 // Read first: view.go, credentials.go.

@@ -34,6 +34,7 @@ func ListIssuers(c *request.Call) error {
 	for _, row := range v.table.Rows(messages.AccessKind_ACCESS_ISSUER) {
 		shown := showIssuer(c, row, c.Start)
 		for i, m := range row.GetIssuer().Mappings {
+			// A mapping refers to its principal by id, so a new principal of the same name does not revive it.
 			shown.Mappings[i].Deleted = v.table.ByID(m.PrincipalId) == nil
 		}
 		list = append(list, shown)
@@ -109,8 +110,10 @@ func readMapping(item any) (*messages.ClaimMapping, error) {
 	f.Require(isObject, `a mapping must be an object whose "claims" are an object of patterns`)
 	allowOnly(f, "claims", "tenant", "cluster", "principal")
 	m := &messages.ClaimMapping{Tenant: f.Text("tenant"), Principal: f.Text("principal")}
+	// Exactly one of the two must be given.
 	f.Require(f.Flag("cluster") != (m.Tenant != ""), `a mapping needs either "tenant" or "cluster"`)
 	f.Check(checkName(m.Principal))
+	// A mapping to the cluster has no tenant. The default one stands in, so that the check passes.
 	f.Check(model.CheckTenant(cmp.Or(m.Tenant, model.DefaultTenant)))
 	for _, claim := range slices.Sorted(maps.Keys(claims)) {
 		pattern, isText := claims[claim].(string)

@@ -31,6 +31,8 @@ func openManaged(c *request.Call) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Covers fails unless the caller has all rights of this principal, an admin of the cluster. The name is only for
+	// the error message.
 	return v, v.Covers(&model.Principal{Name: "a node", Role: model.RoleAdmin})
 }
 
@@ -51,6 +53,7 @@ func CreateJoinToken(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// The token includes the hash of the authority's key, by which the joining node recognizes the cluster.
 	pin, err := c.Env.Config.Authority.Pin(v.table)
 	if err != nil {
 		return err
@@ -75,6 +78,7 @@ func CreateJoinToken(c *request.Call) error {
 }
 
 func showJoinToken(row *messages.AccessRow) api.JoinToken {
+	// A join token has no principal. showRow is used only for the state and the expiry.
 	shown := showRow(row, &model.Principal{})
 	return api.JoinToken{
 		Name: row.Name, Rejoin: row.GetJoinToken().Rejoin, State: shown.State, ExpiresAt: shown.ExpiresAt,

@@ -51,6 +51,7 @@ func ListPersonal(c *request.Call) error {
 		longest, err = self.MaxLifetime()
 		list.MaxLifetimeSeconds = int64(longest / time.Second)
 	}
+	// These codes mean that the caller can have no personal credentials, as on a node without authentication.
 	if code := model.CodeOf(err); code == model.CodePermissionDenied || code == model.CodeConflict {
 		list.Refusal = render.ClientError(err).Message
 		err = nil
@@ -94,6 +95,7 @@ func (k Kind) CreatePersonal(c *request.Call) error {
 	f := readFields(c, "name", "role", "grants", "expires_in_seconds")
 	name := f.Text("name")
 	lasts := request.Lifetime(f)
+	// The role and the grants only narrow the caller's own rights. Without them, the limit is the role read-write.
 	limit := readRights(f, c.Who.Tenant, c.Who.Name)
 	f.Check(checkName(name))
 	if f.Err != nil {
@@ -115,6 +117,8 @@ func (k Kind) CreatePersonal(c *request.Call) error {
 	if err := c.Env.Config.Access.Change(c.Context(), change); err != nil {
 		return err
 	}
+	// The catalog sees no conflict between two creations, or with the revocation of a sign-in. So the secret is handed
+	// out only after a check against a newer table.
 	made, err := confirm(c, change.Put[0])
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 func ListPrincipals(c *request.Call) error {
 	shown, next, err := page(c, Principals, func(v *view, i item) api.Principal {
 		p := showPrincipal(v.principalOf(i))
+		// An implicit principal was created with its first credential, and is deleted with its last one.
 		p.Implicit = i.row.GetPrincipal().GetImplicit()
 		return p
 	})

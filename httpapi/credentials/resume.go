@@ -30,6 +30,7 @@ func Resume(c *request.Call) error {
 		return err
 	}
 	if name != "" {
+		// find rejects a name that is unknown or ambiguous. The loop below would resume none or all of them.
 		row, err := v.find(kinds[0], name)
 		if err != nil {
 			return err

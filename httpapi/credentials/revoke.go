@@ -41,17 +41,22 @@ func Revoke(c *request.Call) error {
 	if err != nil {
 		return err
 	}
+	// An admin of the cluster who names no tenant revokes the person in all of them, which "" means from here on.
 	if v.allTenants {
 		r.scope.tenant = ""
 	}
+	// Somebody who signs in with an email address is also known as ISSUER:SUB.
 	r.people = v.Aliases(r.scope.tenant, person)
 	changes, err := v.Revoke(r.scope.tenant, r.people...)
 	if err != nil {
 		return err
 	}
 	if len(changes) == 0 {
+		// Nothing goes back to this name, so suggest those that the caller may have meant.
 		r.done.Similar = v.Similar(r.scope.tenant, person)
 	}
+	// The response also names what the revocation leaves: people who signed in without a verified address, one of whom
+	// may be this person, and principals whose rights the person has set or widened.
 	r.done.WithoutAddress = v.WithoutAddress(r.scope.tenant, person)
 	for _, row := range v.WidenedBy(r.scope.tenant, person) {
 		r.done.Review = append(r.done.Review, describe(row))
@@ -110,6 +115,7 @@ func (r *revocation) note(changes ...*messages.ChangeAccess) {
 		for _, row := range change.Delete {
 			r.done.Revoked = append(r.done.Revoked, describe(row))
 		}
+		// A revocation puts only issuers, without the mappings that go back to the person.
 		for _, row := range change.Put {
 			r.done.Revoked = append(r.done.Revoked, "mappings of "+describe(row))
 		}

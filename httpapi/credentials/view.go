@@ -151,6 +151,7 @@ func (v *view) entries(k Kind) (found []access.Key) {
 func (v *view) find(k Kind, name string) (*messages.AccessRow, error) {
 	found := v.items(k, name)
 	switch {
+	// An empty name, as from a path that cannot be decoded, would match all items.
 	case name == "" || len(found) == 0:
 		return nil, model.Errorf(model.CodeNotFound, op, "there is no %s %q", k,
 			request.WithoutSecrets([]byte(parse.Clip(name))))
@@ -158,6 +159,7 @@ func (v *view) find(k Kind, name string) (*messages.AccessRow, error) {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"the name %q is ambiguous: %s and %s both have it; specify the tenant or the cluster",
 			name, access.Binding(found[0].tenant), access.Binding(found[len(found)-1].tenant))
+	// A row sorts before an entry of the token file, so only the file has this name.
 	case found[0].row == nil:
 		return nil, model.Errorf(model.CodeConflict, op,
 			"nothing was changed: the %s %q is in this node's token file; revoke it with '%s revoke %[2]s "+

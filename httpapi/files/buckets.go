@@ -60,6 +60,7 @@ func ListBuckets(c *request.Call) error {
 	}
 	for _, b := range found {
 		bucket := api.Bucket{Name: b.Name}
+		// A bucket that began as a plain directory has no time of creation.
 		if ms := b.Row.GetCreatedUnixMs(); ms > 1 { // 1 marks a directory that S3 has given settings
 			bucket.CreatedAt = render.OptionalTimestamp(ms)
 		}

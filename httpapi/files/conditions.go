@@ -63,6 +63,7 @@ func ReadWriteConditions(h *parse.Headers, mayCreate bool) (WriteConditions, err
 // so that the log judges it together with the write. It returns precondition_failed if that
 // version is newer than the date.
 func (w *WriteConditions) ResolveDate(ctx context.Context, gw backend.Gateway, tenant, path string) error {
+	// With If-None-Match: *, the write succeeds only where there is no file, and so no date to compare.
 	if w.unmodified.IsZero() || w.mustNotExist {
 		return nil
 	}
@@ -137,6 +138,7 @@ func parseReadConditions(h *parse.Headers) (c readConditions, err error) {
 	c.modified = parseDate(h.IfModifiedSince)
 	c.unmodified = parseDate(h.IfUnmodifiedSince)
 	if c.ifRangeDate = parseDate(h.IfRange); h.IfRange != nil && c.ifRangeDate.IsZero() {
+		// If-Range is no date, so it must be a tag. If it is neither, the list stays empty and matches nothing.
 		c.ifRange.Given = true
 		if tag, rest, ok := parse.CutTag(h.IfRange); ok && len(rest) == 0 {
 			c.ifRange.Tags = []parse.EntityTag{tag}
@@ -159,6 +161,7 @@ const (
 func (c *readConditions) evaluate(row *messages.FileRow) verdict {
 	modified := LastModified(row)
 	switch {
+	// The flag of Matches allows weak tags. Only If-None-Match accepts them.
 	case c.match.Given && !c.match.Matches(row, false):
 		return failed
 	case !c.match.Given && !c.unmodified.IsZero() && modified.After(c.unmodified):

@@ -97,6 +97,7 @@ func RemoveEncoding(c *request.Call) error {
 	missing := model.Errorf(model.CodeNotFound, "remove encoding rule",
 		"no rule has the prefix %q; 'tiercel storage encoding ls' and GET /encoding list the rules", parse.Clip(prefix))
 	if dryRun {
+		// After an error there are no rules, so this branch returns that error, too.
 		if rules, err := c.Env.Gateway.EncodingRules(c.Context(), set.Tenant); encoding.At(rules, prefix) == nil {
 			return cmp.Or[error](err, missing)
 		}
@@ -109,6 +110,7 @@ func RemoveEncoding(c *request.Call) error {
 }
 
 // changeEncoding applies and audits a change. Only an admin may end encryption.
+// CheckWriter rejects a change that removes or overrides the encryption of a rule, or its named key.
 func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, err error) {
 	// The audit log cuts a body short, so padding could hide the rule.
 	c.AuditDetail = fmt.Sprintf("tenant=%s prefix=%q encrypt=%t", set.Tenant, set.Rule.Prefix, set.Rule.Encrypt)
@@ -127,6 +129,7 @@ func changeEncoding(c *request.Call, set *messages.SetEncoding) (existed bool, e
 }
 
 // checkMove rejects a rename that would get around the encryption of an admin's rule.
+// A move does not rewrite content, so it could bring files under that rule that are not encrypted as it demands.
 func checkMove(c *request.Call, from, to string) error {
 	if access.Holds(c.Who, model.ActionAdmin) {
 		return nil

@@ -68,6 +68,8 @@ func sendFile(c *request.Call, path string) (err error) {
 	if err = sendStored(c, read, path); err == nil {
 		return nil
 	}
+	// A file that the mirror has not fetched yet gets a conflict in place of not_found, which clients would cache. Any
+	// other error stays as it is.
 	return c.Env.Config.Mirror.ExplainMissing(c.Context(), c.Tenant(), path, err)
 }
 
@@ -172,6 +174,7 @@ func sendVersion(c *request.Call, ctx context.Context, src *download.Source, con
 			return err
 		}
 	}
+	// spans is nil without a Range, and also if If-Range names another version. The whole file is sent then.
 	if spans == nil && row.SizeBytes <= request.SmallFileBytes {
 		return sendSmall(c, ctx, src)
 	}
@@ -203,6 +206,7 @@ func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], LastModified(row)))
 	h.SetCanonical(headerTier, strconv.AppendUint(buf[:0], uint64(row.Tier), 10))
 	h.SetCanonical(headerAcceptRanges, valueBytes)
+	// If a file is encrypted with a client's own key (SSE-C), its checksum would confirm a guess of the content.
 	if whole && !row.NeedsCustomerKey() {
 		h.SetCanonical(headerChecksum, parse.AppendChecksum(buf[:0], row.Crc32C))
 	}

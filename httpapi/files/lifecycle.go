@@ -69,6 +69,7 @@ func SetLifecycle(c *request.Call) error {
 }
 
 // RemoveLifecycle answers DELETE /lifecycle?prefix=&dry_run=: 204, or 200 with the effect of the remaining rules.
+// A SetLifecycle without rules removes the rule of its prefix.
 func RemoveLifecycle(c *request.Call) error {
 	prefix, dryRun, err := readRemovedPrefix(c)
 	if err != nil {
@@ -83,6 +84,7 @@ func RemoveLifecycle(c *request.Call) error {
 		"no rule has the prefix %q; GET /lifecycle lists the rules", parse.Clip(set.Prefix))
 	if dryRun {
 		rules, err := c.Env.Gateway.Lifecycle(ctx, set.Tenant, set.Prefix)
+		// The list also has the rules below the prefix. After an error it is empty, and that error is returned.
 		if !slices.ContainsFunc(rules, func(r *messages.LifecycleRule) bool { return r.Prefix == set.Prefix }) {
 			return cmp.Or[error](err, missing)
 		}
@@ -166,6 +168,7 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 }
 
 // answerEffect answers a dry run.
+// It counts the files below the prefix, so it needs the right to list them.
 func answerEffect(c *request.Call, ctx context.Context, set *messages.SetLifecycle) error {
 	if err := c.Authorize(access.List, access.Tree, set.Prefix); err != nil {
 		return err

@@ -39,6 +39,8 @@ func List(c *request.Call) error {
 // listReadable authorizes a listing, and returns one page. If the caller may read only some parts below the prefix, it
 // lists those. A listing of the versions at one moment is never partial: it needs a grant on the whole prefix.
 func listReadable(c *request.Call, op *access.Operation, req *messages.List) (*messages.ListReply, error) {
+	// Such a listing shows only the top level, whose directories are the buckets. Inspect needs the same grant as a
+	// listing, but a policy that denies s3:ListBucket does not deny it.
 	if req.Delimiter != "" && strings.Count(req.Prefix, "/") < 2 {
 		op = access.Inspect // it looks into no bucket
 	}
@@ -50,6 +52,7 @@ func listReadable(c *request.Call, op *access.Operation, req *messages.List) (*m
 	case req.Of != messages.List_MOMENT && !c.May(access.Inspect, scope, req.Prefix): // a moment is never partial
 		parts = access.Readable(c.Who, req.Prefix)
 	}
+	// There are no parts if the caller may read all of the prefix, or none of it. Authorize tells which.
 	if len(parts) == 0 {
 		// For one path, Authorize returns not_found if the caller's grants are only below it.
 		switch err := c.Authorize(op, scope, req.Prefix); {

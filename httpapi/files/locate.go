@@ -48,6 +48,8 @@ func sendLocations(
 	}
 	found := &messages.ReadManifestReply{Extents: src.Row.Extents, Volumes: volumes}
 	var err error
+	// A file with many extents has them in a manifest, not in its row. That is not_found once the version is gone, and
+	// sendStored then looks the file up again.
 	if src.Row.Manifest != 0 {
 		found, err = src.Gateway.ManifestRange(ctx, src.Tenant, src.Path, src.Row, uint64(span.From), uint64(span.To))
 	}
@@ -83,6 +85,7 @@ func locate(found *messages.ReadManifestReply, span parse.Span) (ranges []api.Lo
 		length := min(end, span.To) - from
 		nodes := holders[e.Volume]
 		switch last := len(ranges) - 1; {
+		// The extent is outside of the span.
 		case length <= 0:
 		case last >= 0 && slices.Equal(ranges[last].NodeIDs, nodes):
 			ranges[last].LengthBytes += length

@@ -32,6 +32,7 @@ func ChangeLock(c *request.Call) error {
 		f.Check(c.Authorize(access.SetRetention, access.File, path))
 	}
 	if f.Has("legal_hold") {
+		// Only an admin can release a hold that an admin has set.
 		change.Lock.HoldByAdmin = access.Holds(c.Who, model.ActionAdmin)
 		f.Check(c.Authorize(access.SetLegalHold, access.File, path))
 	}
@@ -61,6 +62,7 @@ func decodeLock(f *parse.Fields, now time.Time) (lock model.Lock) {
 	f.Require(err == nil && until.After(now),
 		`the field "retain_until" must be a time in the future, such as 2040-12-24T18:00:00Z`)
 	lock.Until = until
+	// The retention lasts at least this long, even if the master's clock is ahead of this node's.
 	lock.Period = until.Sub(now)
 	return lock
 }
@@ -80,6 +82,7 @@ func decodeLockRule(f *parse.Fields) *messages.LockRule {
 	seconds := f.Count("default_retention_seconds")
 	f.Require(enabled || !f.Has("object_lock"),
 		`object lock cannot be disabled; "object_lock": true alone removes the default retention`)
+	// A default retention is either absent or complete: a mode and a time, with object lock enabled.
 	f.Require((mode == model.NoRetention && seconds == 0) ||
 		(enabled && mode != model.NoRetention && seconds > 0 && seconds <= model.MaxKeepSeconds),
 		`a default retention needs "object_lock": true, "default_retention_mode", and `+

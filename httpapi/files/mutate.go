@@ -53,8 +53,10 @@ type relocation struct {
 
 // readRelocation reads and authorizes a move or a copy. source is what it does with its source.
 func readRelocation(c *request.Call, f *parse.Fields, source *access.Operation) (r relocation, err error) {
+	// The source may have one of the longer paths that S3 can store. A new path has the usual limit.
 	r.from = f.Path("from", model.CheckStoredPath)
 	r.to = f.Path("to", model.CheckPath)
+	// CheckWritable is not about rights: it rejects the paths that are reserved for the cluster's own records.
 	f.Check(parse.CheckWritable(r.from, r.to))
 	if r.overwrite = f.Flag("overwrite"); f.Err != nil {
 		return r, f.Err

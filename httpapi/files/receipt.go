@@ -95,6 +95,7 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 			}
 			return m.Verified
 		}
+		// A write of tier 3 is acknowledged before its fsync, so it counts as durable only once the volume is sealed.
 		synced := !open || tier.Synced()
 		durableHere := uint32(0)
 		for _, m := range v.Members {
@@ -104,12 +105,15 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 		switch {
 		// Nothing was fsynced, so no copy is durable.
 		case !synced && !coded:
+		// The volume was made on a single host, so separate disks count. In both cases, n survived losses equal n+1
+		// copies.
 		case v.SharesHosts:
 			durableHere = uint32(1 + durability.OfMembers(v, locate, inSync)[durability.Disk])
 		default:
 			durableHere = uint32(1 + r.place().HostsOf(v, locate, inSync))
 		}
 		// A file is as durable as its weakest volume.
+		// The first volume sets the initial value.
 		if durable = min(durable, durableHere); v == volumes[0] {
 			durable = durableHere
 		}
@@ -132,6 +136,7 @@ func addReplica(copies []replica, more replica) []replica {
 // Append appends the receipt in the form of docs/api.md "Files".
 func (r *Receipt) Append(dst []byte) []byte {
 	tier := r.row.Tier
+	// TierAsked is 0 if the client has left the tier to the path.
 	asked := cmp.Or(r.row.TierAsked, r.row.Tier)
 	copies, durable := r.replicas()
 	dst = append(dst, `{"path":`...)
@@ -239,6 +244,7 @@ func PutStatus(reply *messages.PutReply) int {
 }
 
 // versionHeaders sets ETag and X-Storage-Version.
+// The ETag has the version with which the content was first stored (VersionID), which can differ from the row's.
 func versionHeaders(c *request.Call, row *messages.FileRow) {
 	h := &c.HTTP.Response.Header
 	var buf [40]byte

@@ -38,6 +38,8 @@ func (r *Receipt) noteWanted(scheme uint32, settings *messages.Settings) {
 	volumes := r.volumesByID()
 	for _, e := range r.extents {
 		large := encoding.LargeEnough(settings, e.BodyBytes, e.ContentBytes(), r.row.SizeBytes)
+		// A volume counts only its total of bytes to convert, by scheme. So a record is taken to be among them if it is
+		// large enough, is still in replicas, and its volume has bytes for this scheme.
 		if v := volumes[e.Volume]; large && !v.Scheme().Coded() && v.GetConvertBytes()[scheme] > 0 {
 			r.erasureWanted = model.Scheme(scheme)
 		}
@@ -76,7 +78,9 @@ func (r *Receipt) Encoding() *api.FileEncoding {
 	}
 	volumes := r.volumesByID()
 	for _, e := range r.extents {
+		// RecordBytes is what each member stores: a whole copy, or one fragment.
 		a.DiskBytes += int64(e.RecordBytes) * int64(len(volumes[e.Volume].GetMembers()))
+		// BodyBytes is the size as stored, after any compression.
 		a.Compressed = a.Compressed || e.BodyBytes < e.ContentBytes()
 		a.Encrypted = a.Encrypted || e.Encoding.GetKey() != 0
 	}

@@ -24,6 +24,7 @@ func NameRelease(c *request.Call, r *messages.Release) {
 // allowCaching makes a response cacheable if ref is the id of its release, unless it has its own Cache-Control.
 func allowCaching(c *request.Call, r *messages.Release, ref string) {
 	h := &c.HTTP.Response.Header
+	// The response to an authenticated caller is private, so that a shared cache does not serve it to others.
 	value := releases.CacheControl(r, ref, c.Who != &model.Anonymous)
 	if value != "" && h.Peek("Cache-Control") == nil {
 		h.Set("Cache-Control", value)
@@ -56,6 +57,7 @@ func resolveAddress(c *request.Call, name string) error {
 	if err := c.Authorize(access.Inspect, access.Somewhere, a.Directory); err != nil {
 		return err
 	}
+	// HoldAddress leases the release for the download that follows, or returns why the address has none.
 	if err := c.Env.Leases.HoldAddress(c.Context(), service, a); err != nil {
 		return err
 	}
@@ -84,6 +86,7 @@ func sendReleased(c *request.Call, read fileRead, ref string) error {
 		if err == nil {
 			NameRelease(c, r)
 		}
+		// A receipt shows where the copies are now, which changes although the release does not.
 		if err == nil && !read.receipt {
 			allowCaching(c, r, ref)
 		}
@@ -129,6 +132,8 @@ func listReleased(c *request.Call, ref string) error {
 	if model.IsReleaseID(ref) && ref != r.Id && ref != r.Name {
 		return parse.BadQuery("the cursor belongs to a listing of the release %s", releases.Label(r))
 	}
+	// The prefix "/m/llm/a" also lists /m/llm/ab, but only "/m/llm/a/" has been authorized. That is enough only if it
+	// is the release's own directory, outside of which the release has no files.
 	if dir != r.Directory && dir != req.Prefix { // the listing includes names that only begin with the prefix
 		if err := c.Authorize(access.List, access.Tree, req.Prefix); err != nil {
 			return err

@@ -24,6 +24,7 @@ func TagRelease(c *request.Call) error {
 	ref := requiredText(f, "name")
 	tag := requiredText(f, "tag")
 	move := f.Flag("move")
+	// "if_current" is the release that must have the tag now. An empty one means that none may have it.
 	from := ifCurrent(f)
 	f.Require(from == nil || move, `the field "if_current" needs "move"`)
 	if f.Err != nil {
@@ -57,10 +58,12 @@ func SetBranch(c *request.Call) error {
 	dir := requiredText(f, "directory")
 	ref := requiredText(f, "name")
 	branch := requiredText(f, "branch")
+	// Unlike a tag, a branch always has a condition: its present head. Without one, the branch must be new.
 	from := f.Text("if_current")
 	if f.Err != nil {
 		return f.Err
 	}
+	// Moving a branch needs only the right to publish, as does a publish to it. Only its removal needs more.
 	if err := AuthorizeTag(c, dir, false); err != nil {
 		return err
 	}

@@ -122,6 +122,8 @@ func Publish(c *request.Call) error {
 			return err
 		}
 	}
+	// A publish first computes missing SHA-256s, which can take long. Hash works on them for a few seconds, and the
+	// client repeats the request after each 202.
 	if reports {
 		// After an error, the publish names its cause, such as a lost file.
 		if hashing, err := Releases(c).Hash(c.BaseContext(), p.Directory, p.From); err == nil && !hashing.Done() {
@@ -150,6 +152,7 @@ func authorizePublish(c *request.Call, dir, from, digest string) error {
 	if err := c.Authorize(taking, access.Tree, from); err != nil {
 		return err
 	}
+	// A caller who publishes another principal's staging area must name the content that was reviewed.
 	if digest == "" && model.StagingOf(from) != "" && !access.OwnsStaging(c.Who, from) {
 		return model.Errorf(model.CodePermissionDenied, "publish",
 			"the owner of this staging area can still change it; approve its content with expect_digest")
@@ -213,6 +216,7 @@ func ListReleases(c *request.Call) error {
 	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
 		return err
 	}
+	// Releases describe the whole directory, so a caller who may read only a part of it is shown none.
 	if dir != "/" && c.May(access.Inspect, access.Tree, model.AsDirectory(dir)) {
 		all, err := Releases(c).List(c.Context(), dir)
 		if err != nil {
@@ -362,6 +366,7 @@ func Lease(c *request.Call) error {
 }
 
 // describeToReader describes a release to a caller who may read at least a part of it.
+// Unlike answerRelease, it also hides the number and the size of the files from a caller who may not read them all.
 func describeToReader(c *request.Call, release *messages.Release) api.Release {
 	r := describeRelease(release)
 	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read

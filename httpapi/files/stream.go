@@ -66,6 +66,8 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 		st.left += int64(len(seg.head)) + seg.Bytes()
 	}
 	st.status = status
+	// With Stream, the source reads ahead without a deadline, and pins the content so that it outlasts a delete. Ranges
+	// tells it that more reads follow, even if the first range is read in one piece.
 	st.src.Stream = st.base
 	st.src.Ranges = len(spans) > 1
 	st.buf = c.Env.TakePiece()
@@ -162,6 +164,7 @@ func (st *stream) Read(p []byte) (int, error) {
 }
 
 // Close releases the buffers and records the end of the request.
+// giveBack clears buf, so a second call does nothing.
 func (st *stream) Close() error {
 	if st.buf == nil {
 		return nil

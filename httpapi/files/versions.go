@@ -137,6 +137,7 @@ func decodeSteps(text []byte) ([]*messages.ChangeVersion_Step, error) {
 
 // ListVersions answers GET /versions: all versions, or with ?at= those that were current at one moment.
 func ListVersions(c *request.Call) error {
+	// scope enters the checksum of the cursor, so that the cursor of another listing is rejected.
 	scope := "versions" + c.Params["delimiter"] + c.Params["at"]
 	req, err := readVersionList(c, scope)
 	if err != nil {
@@ -255,6 +256,7 @@ func ListVersioning(c *request.Call) error {
 		rule := api.VersioningRule{Prefix: row.Prefix, State: api.VersioningSuspended, KeepSeconds: row.KeepSeconds}
 		if row.State == messages.VersioningState_VERSIONING_ENABLED {
 			rule.State = api.VersioningEnabled
+			// CompleteStamp is the time since which versioning has been enabled without a break.
 			rule.CompleteSince = stampTime(row.CompleteStamp)
 		}
 		rule.DirectoryLock = directoryLockOf(row.Lock)
