@@ -40,6 +40,7 @@ type operation struct {
 // checkUsed rejects the fields that belong to another kind of line.
 func (l line) checkUsed() error {
 	v := l.Value
+	// used gets only the fields that this kind of line may have, so any other field makes it differ from v.
 	used := operation{Path: v.Path}
 	switch l.Key {
 	case "header":
@@ -80,6 +81,7 @@ func (r *lines) next() (l line, err error) {
 		}
 		r.text = append(r.text, piece...)
 	}
+	// The last line may lack its newline. It is returned now, and the next call returns io.EOF.
 	if err != nil && (err != io.EOF || len(bytes.TrimSpace(r.text)) == 0) {
 		return l, err
 	}
@@ -109,6 +111,7 @@ func readCommit(ctx context.Context, from io.Reader, draft *commit.Draft) (strin
 	sum := sha256.New()
 	body := lines{body: bufio.NewReaderSize(io.TeeReader(from, sum), 64<<10), reserve: draft.Reserve}
 	header, err := body.next()
+	// An empty body is rejected below, as one without a header.
 	if err != nil && err != io.EOF {
 		return "", err
 	}
@@ -169,6 +172,7 @@ func (l line) addTo(ctx context.Context, draft *commit.Draft) error {
 		if err := cmp.Or(checkAlgorithm(v.Algo), err); err != nil {
 			return err
 		}
+		// The line has no content. It names a pending object, or a file of one of the repository's releases.
 		return draft.AddReference(ctx, v.Path, id, v.Size)
 	}
 	return invalidCommit("a commit cannot have the operation %q", parse.Clip(l.Key))

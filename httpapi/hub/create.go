@@ -63,18 +63,21 @@ func (c call) duplicateRepo() (err error) {
 	if err := c.readAuditedJSON(&req); err != nil {
 		return err
 	}
+	// c stays the call for the source, which the URL names. to is the same call for the new repository.
 	to := c
 	name := repoName{Type: strings.TrimSuffix(c.kind, "s")}
 	name.Organization, name.Name, _ = strings.Cut(req.Repository, "/")
 	if to.target, err = name.target(); err != nil {
 		return err
 	}
+	// The duplicate reveals the names and the content of all files of the source.
 	for _, op := range []*access.Operation{access.List, access.CopyFrom} {
 		if err := c.Authorize(op, access.Tree, c.directory()); err != nil {
 			return err
 		}
 	}
 	return to.create(req.audience, func(ctx context.Context, draft *commit.Draft) (err error) {
+		// The source may be a repository of an upstream hub that has no release here yet.
 		if c.expanded, err = c.ensureMirrored(); err != nil {
 			return err
 		}
@@ -135,6 +138,9 @@ func (c call) checkAudience(a audience) error {
 // checkNewName rejects a name whose URLs are ambiguous, or whose directory is in another repository.
 func (c call) checkNewName() error {
 	first, name, nested := strings.Cut(c.repo, "/")
+	// As the first segment of a URL, these words select the API or a kind of repository, or stand for no organization.
+	// After a name, ".git" begins the URL of LFS, and the three other words could be taken for a resource of the
+	// repository (see parseTarget).
 	if slices.Contains([]string{"api", "models", "datasets", "spaces", noOrganization}, first) ||
 		strings.HasSuffix(c.repo, ".git") || oneOf("resolve", "refs", "auth-check")(name) {
 		return invalid("the name %s is reserved; choose another one", c.repo)

@@ -26,6 +26,7 @@ func (c call) sendFile(r *messages.Release) error {
 	}
 	h := &c.HTTP.Response.Header
 	etag := `"` + oidOf(row) + `"`
+	// Clients read the hash and the size from these two headers, also in a redirect.
 	h.Set("X-Linked-Etag", etag)
 	h.Set("X-Linked-Size", strconv.FormatUint(row.SizeBytes, 10))
 	if c.probes() && c.revision != r.Id {
@@ -34,6 +35,7 @@ func (c call) sendFile(r *messages.Release) error {
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
 		return nil
 	}
+	// The row of a mirrored release comes from the upstream's listing, and has no content. Look up the stored one.
 	if c.mirrored != nil {
 		if row, err = c.mirrored.storedRow(c.Context(), c.path); err != nil {
 			return err
@@ -60,6 +62,7 @@ func (c call) sendFile(r *messages.Release) error {
 
 // setCacheControl lets caches keep a successful response if the request names the release by its id.
 func (c call) setCacheControl(r *messages.Release) {
+	// Anonymous is the caller on a node without authentication. Only then may shared caches keep the response.
 	value := releases.CacheControl(r, c.revision, c.Who != &model.Anonymous)
 	c.HTTP.Response.Header.Set("Cache-Control", cmp.Or(value, "no-store"))
 }
@@ -86,8 +89,9 @@ func (c call) adaptDownload(empty bool) {
 	}
 }
 
-// translateConditions restates the conditions that name etag, which package files does not know.
-// The file matches etag, so "*" has the same effect, and If-Range holds.
+// translateConditions adapts the conditional headers for files.Send, which compares them with the ETag of the REST API
+// and not with etag, the hash that hub clients know. A header that names etag does match this file, so it becomes "*",
+// and If-Range is dropped so that the range applies.
 func (c call) translateConditions(etag string) {
 	if string(c.Headers.IfMatch) == etag {
 		c.Headers.IfMatch = []byte("*")
@@ -108,6 +112,7 @@ func (c call) findFile(r *messages.Release, relative string) (*messages.FileRow,
 	if relative == "" || len(stored) > model.MaxStoredPathBytes {
 		return nil, nil
 	}
+	// A file that has not been fetched yet has no row in the catalog. Only the listing of the commit has it.
 	if c.mirrored != nil {
 		first, err := c.firstFile(r, path)
 		if first.GetPath() != path {

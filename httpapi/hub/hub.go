@@ -23,6 +23,7 @@ func (c call) read() (err error) {
 	if c.resource == "refs" {
 		return c.sendMirroredRefs()
 	}
+	// If the request continues a load, the step says which release "main" means.
 	if c.step, err = c.nextStep(); err != nil {
 		return err
 	}
@@ -31,6 +32,8 @@ func (c call) read() (err error) {
 		return err
 	}
 	r, err := c.hub.resolve(c)
+	// A mirrored release stores only the files that were fetched so far, but clients must see all of the commit. After
+	// an error, r is nil and not mirrored.
 	if r.Mirrored() {
 		r, err = c.showWhole(r)
 	}
@@ -38,7 +41,8 @@ func (c call) read() (err error) {
 	if err != nil {
 		return err
 	}
-	if err = c.send(r); isGone(err) { // only if the release has no lease
+	// The release was deleted after it was resolved. That can affect the request only if no lease keeps it readable.
+	if err = c.send(r); isGone(err) {
 		return notFound(c.Call, revisionNotFound, "the release %s of %s has been deleted",
 			releases.Label(r), r.Directory)
 	}
@@ -58,6 +62,8 @@ func (c call) checkAccess() error {
 // authorize requires a grant on the whole repository, because every response tells of its releases. It returns the
 // permit for the file that a request names.
 func (c call) authorize() (permit.Permit, error) {
+	// "resolve" is the download of one file. All other resources list or describe the repository. A download needs
+	// Inspect in place of List: the same grant, but a bucket policy that denies listings does not deny it.
 	if c.resource != "resolve" {
 		return c.Permit(access.List, access.Tree, c.directory())
 	}

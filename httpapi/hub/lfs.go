@@ -91,6 +91,8 @@ func (c call) answerBatch(
 	offered []lfsObject, ids []pending.OID, missing map[pending.OID]commit.File, multipart bool,
 ) error {
 	transfer := "basic"
+	// The basic transfer has one URL for each object, which uploadAction makes for 0. With multipart, the missing
+	// objects share maxURLBytes equally.
 	urlBytes := 0
 	if multipart {
 		transfer = "multipart"
@@ -101,6 +103,7 @@ func (c call) answerBatch(
 	turn := rand.IntN(len(origins)) // only balances the load
 	for i, o := range offered {
 		objects[i] = map[string]any{"oid": o.OID, "size": o.Size}
+		// An object without "actions" tells the client that the server has it already.
 		if _, send := missing[ids[i]]; send {
 			delete(missing, ids[i]) // equal files are sent once
 			turn++
@@ -109,13 +112,15 @@ func (c call) answerBatch(
 				return err
 			}
 			objects[i]["actions"] = map[string]lfsAction{"upload": action}
+			// In Git LFS, this says that the URL needs no further credentials. It contains a ticket.
 			objects[i]["authenticated"] = true
 		}
 	}
 	return c.AnswerValue(map[string]any{"transfer": transfer, "objects": objects})
 }
 
-// missingObjects returns, as keys, the objects that are neither pending nor found in the current release.
+// missingObjects returns, as keys, the objects that are neither pending nor found in the current release. size is the
+// total size of the objects. The larger it is, the more files of the release are searched.
 func (c call) missingObjects(repo commit.Repo, size int64, ids ...pending.OID) (map[pending.OID]commit.File, error) {
 	wanted := map[pending.OID]commit.File{}
 	for _, id := range ids {
@@ -140,6 +145,7 @@ func (c call) uploadAction(id pending.OID, size int64, urlBytes int, origins []s
 	each := 300 + len(c.origin()) + len(c.apiURL()) + 2*len(c.Headers.Authorization)
 	parts := int64(min(max(1, urlBytes/each), model.MaxComposeParts))
 	unit := int64(lfsPartBytes)
+	// The upload is spread over several nodes, which smaller parts load more evenly.
 	if len(origins) > 1 {
 		unit = spreadPartBytes
 	}
@@ -153,6 +159,8 @@ func (c call) uploadAction(id pending.OID, size int64, urlBytes int, origins []s
 		origin := origins[(turn+int(part))%len(origins)]
 		return fmt.Sprintf("%s%s/%d%s", origin, strings.TrimPrefix(url, c.origin()), part, query)
 	}
+	// The client sends a single part with one PUT to the action's URL. With several, that URL completes the object, and
+	// the URLs of the parts are in the header.
 	if layout.Parts() == 1 {
 		return lfsAction{URL: partURL(1)}, err
 	}

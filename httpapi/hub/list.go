@@ -37,6 +37,7 @@ func (c call) sendList() error {
 	if err != nil {
 		return err
 	}
+	// The page has ended early, so the next one resumes after the last repository that was examined.
 	if examined < len(found) {
 		next = found[examined-1].position
 	}
@@ -63,6 +64,7 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 	// Scan only the directories that the caller's grants cover.
 	if !c.May(access.Inspect, access.Tree, s.prefix) {
 		parts = slices.DeleteFunc(access.Readable(c.Who, s.prefix), func(part string) bool {
+			// A part without a final slash is a single file, which cannot hold a repository.
 			return !strings.HasSuffix(part, "/") || !c.May(access.Inspect, access.Tree, part)
 		})
 	}
@@ -89,6 +91,7 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 				}
 			}
 			slices.SortFunc(found, func(a, b foundRepo) int { return strings.Compare(a.position, b.position) })
+			// Keep only the first positions. Sorted by time, a later page of the scan can still displace them.
 			if n := model.MaxListLimit; len(found) > n {
 				next = found[n-1].position
 				found = found[:n]
@@ -96,8 +99,10 @@ func (c call) findRepos(s search) (found []foundRepo, next string, _ error) {
 			after = page.Next
 			scanned += len(page.Releases)
 			switch {
+			// In the order of names, the rest of the scan could only add repositories after these.
 			case !s.newestFirst && next != "":
 				return found, next, nil
+			// The scan continues with the next page or the next part.
 			case scanned < maxScanned || after == "":
 			case s.newestFirst:
 				return nil, "", model.Errorf(model.CodeTooLarge, "list repositories",
@@ -126,6 +131,7 @@ func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage
 		m := started[0]()
 		started = slices.Delete(started, 0, 1)
 		if !s.matches(m) {
+			// The repository is left out, although its unread metadata might have matched.
 			if m.Incomplete {
 				c.HTTP.Response.Header.Set("X-HF-Warning", "listing; the metadata of some repositories could not "+
 					"be read in time, so the result may lack them. Try again")

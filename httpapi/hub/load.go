@@ -32,6 +32,8 @@ func (c call) nextStep() (loadStep, error) {
 	if err != nil && !isGone(err) {
 		return s, err
 	}
+	// Take the step again, now with ForwardSince, which changes at each rollback. If that makes the load lose the
+	// release in its cookie, the release has been withdrawn.
 	held := s.release
 	s.release, s.after = s.before.Since(current.GetForwardSince()).Next(s.request)
 	if s.release != held {
@@ -58,8 +60,8 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 	if state == s.before || (err != nil && !missing) {
 		return
 	}
-	// Without this header the client does not cache that the file is missing. Its next load then repeats the request,
-	// and package load needs that to recognize it as one load.
+	// The file is missing, and the request continues a load. Without X-Repo-Commit the client does not cache that the
+	// file is missing. Its next load then repeats the request, and package load needs that to recognize it as one load.
 	if missing && cmp.Or(s.release, s.withdrawn) != "" && s.request.MustRepeat() {
 		c.HTTP.Response.Header.Del("X-Repo-Commit")
 	}
@@ -67,6 +69,8 @@ func (c call) recordStep(s loadStep, r *messages.Release, err error) {
 		c.HTTP.Response.Header.Set("X-HF-Warning", r.GetId()+"; "+headerText(c.repo)+
 			" changed while it was loaded, so its tokenizer may not match its weights; load it again")
 	}
+	// No warning is needed if the current release is the one with which the load began, by its id or by its name, which
+	// is the commit hash of a mirrored release.
 	if r != nil && s.withdrawn != "" && s.withdrawn != r.Id && s.withdrawn != r.Name {
 		c.HTTP.Response.Header.Set("X-HF-Warning", s.withdrawn+"; "+headerText(c.repo)+
 			" was rolled back; if this process has loaded parts of it before that, load them again")

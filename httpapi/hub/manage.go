@@ -21,6 +21,7 @@ var namePart = regexp.MustCompile(`^\w([\w.-]{0,94}\w)?$`)
 // whoami describes the caller. `hf auth login` stores a token under its display name.
 func (c call) whoami() error {
 	role := "read"
+	// uploads is the class of the routes of a push. The role is "write" if the caller may change files on any path.
 	if uploads.Needs.Check(c.Who) == nil {
 		role = "write"
 	}
@@ -96,9 +97,11 @@ func (c call) deleteRepo() (err error) {
 // deleteFiles deletes the plain files of the repository, and the pending objects of all principals.
 func (c call) deleteFiles() error {
 	repo := commit.Repo{Pending: c.pending()}
+	// Plain files are the ordinary files of the directory, as opposed to those that its releases store.
 	remove := func(ctx context.Context, f **messages.ListedFile) error { return repo.DeleteFile(ctx, (*f).Path) }
 	for after, more := "", true; more; more = after != "" {
 		page, err := parse.ListVisible(c.Context(), c.Env.Gateway, &messages.List{
+			// CheckedOnly waits for a master. A catalog that is behind could omit files, which would then remain.
 			Header: &messages.Header{CheckedOnly: true}, Tenant: c.Tenant(), Prefix: c.directory(), After: after,
 		})
 		if err != nil {
@@ -111,6 +114,7 @@ func (c call) deleteFiles() error {
 	}
 	areas, err := c.releases.Stagings(c.Context())
 	for _, area := range areas {
+		// Each principal's pending objects are in a private staging area, whose destination is the repository.
 		if err == nil && model.InPrivateStaging(area) && model.Destination(area) == c.directory() {
 			err = c.releases.Discard(c.Context(), area)
 		}

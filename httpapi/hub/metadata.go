@@ -26,6 +26,8 @@ func (c call) startMetadata(r *messages.Release) func() card.Metadata {
 	key := card.Key{
 		Tenant: c.Tenant(), Directory: r.Directory, ID: r.Id, Dataset: strings.HasPrefix(r.Directory, "/datasets/"),
 	}
+	// r has the id of the upstream's commit, which never changes. The id of the stored release changes as files are
+	// fetched, so with it in the key the metadata is read again.
 	if c.mirrored != nil {
 		key.ID += c.mirrored.stored.Id // fetched weights add to the metadata
 	}
@@ -98,6 +100,8 @@ func (f *releaseFiles) Open(ctx context.Context, name string) (_ *io.SectionRead
 			return f.mirrored.open(ctx, name)
 		}
 	}
+	// This read has no permit, because its result is cached for all callers. startMetadata decides for each of them
+	// which files' metadata it sees.
 	source := &download.Source{Gateway: f.env.Gateway, Tenant: f.service.Tenant, Path: stored, Row: row}
 	return io.NewSectionReader(sourceReader{ctx, f.env, source}, 0, int64(row.SizeBytes)), nil
 }

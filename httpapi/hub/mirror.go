@@ -45,6 +45,7 @@ func (c call) mirrorRequest() mirror.Request {
 	} else if revision == model.LatestRelease {
 		revision = mirroring.Main
 	}
+	// What the mirror does for this request is audited under the caller's name, but as the route "mirror".
 	by := *c.AuditAction()
 	by.Method = ""
 	by.Route = "mirror"
@@ -54,7 +55,9 @@ func (c call) mirrorRequest() mirror.Request {
 	}
 }
 
-// ensureMirrored lets the mirror create the release of the request's revision. It returns what Mirror.Ensure returns.
+// ensureMirrored lets the mirror create the release of the request's revision. It returns the upstream's commit if the
+// revision does not name that release afterwards, as for an abbreviated hash. Otherwise, and for a repository that is
+// not mirrored, it returns "".
 func (c call) ensureMirrored() (commit string, err error) {
 	if m := c.Env.Config.Mirror; m.Allows(c.Tenant(), c.upstreamRepo()) {
 		commit, err = m.Ensure(c.Context(), c.mirrorRequest())
@@ -109,6 +112,8 @@ func (c *call) showWhole(r *messages.Release) (*messages.Release, error) {
 	r.Id = commit.ID
 	r.Files = uint64(len(commit.Files))
 	r.SizeBytes = uint64(commit.SizeBytes())
+	// The copy has all files of the commit, so it must not count as partial. Listings of a partial release are
+	// rejected.
 	r.UpstreamFiles = 0
 	return r, nil
 }
@@ -193,6 +198,7 @@ func (c call) sendFetched(etag string) error {
 	}
 	span := parse.Span{To: file.Size}
 	status := fasthttp.StatusOK
+	// The range applies if If-Range is absent or names this file. A request for several ranges gets the whole file.
 	if c.Headers.Range != nil && file.Size > 0 && cmp.Or(string(c.Headers.IfRange), etag) == etag {
 		spans, err := parse.Range(c.Headers.Range, file.Size)
 		if err != nil {
@@ -215,6 +221,7 @@ func (c call) sendFetched(etag string) error {
 	route := c.Route
 	start := c.Start
 	ended := func() { route.Metrics.Observe(status, time.Since(start)) }
+	// The request ends when its body is closed. c is reused before that, so ended has copies of what it needs.
 	c.Streaming = true
 	c.HTTP.Response.ImmediateHeaderFlush = true
 	c.Stream(fetchedBody{content, c.HTTP.Conn(), ended}, span.Bytes())

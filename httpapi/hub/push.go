@@ -71,6 +71,7 @@ func (c call) preupload() error {
 		return err
 	}
 	planned := []plannedFile{}
+	// buffer is the most memory that compareAll needs for one file: to hash an inline one, or for Index.Note.
 	buffer := uint64(0)
 	for _, offered := range req.Files {
 		f := plannedFile{offeredFile: offered, Mode: "lfs"}
@@ -93,7 +94,8 @@ func (c call) preupload() error {
 	if err := c.compareAll(repo, planned); err != nil {
 		return err
 	}
-	// Without an OID, the client takes one file for changed, and commits.
+	// A client that finds all files unchanged sends no commit, and some clients then fail. Withhold the OID of one
+	// file, so that it counts as changed. A commit that changes nothing makes no release.
 	if i := slices.IndexFunc(planned, func(f plannedFile) bool { return !f.Ignore }); i >= 0 && c.mustCommit() {
 		planned[i].OID = ""
 	}
@@ -101,6 +103,7 @@ func (c call) preupload() error {
 }
 
 // mustCommit reports whether the client fails if it finds no changed file: it then makes a URL that it cannot parse.
+// That happens with a name without an organization, and with versions 0.x of huggingface_hub.
 func (c call) mustCommit() bool {
 	return !strings.Contains(c.spelling(), "/") || strings.Contains(string(c.HTTP.UserAgent()), "hf_hub/0.")
 }
@@ -127,12 +130,14 @@ func (c call) compareAll(repo commit.Repo, planned []plannedFile) error {
 		if f.Size >= minLargeBytes {
 			_ = index.Note(ctx, f.Path, old, f.Sample)
 		}
+		// The response has the fields of the request, but should not repeat the sample.
 		f.Sample = nil
 		return nil
 	}
 	if err := commit.Each(c.BaseContext(), env.Live{}, c.timeout(), planned, compare); err != nil {
 		return err
 	}
+	// compare has corrected Ignore only in the first entry of each path.
 	for i := range planned {
 		planned[i].Ignore = first[planned[i].Path].Ignore
 	}
@@ -152,6 +157,7 @@ func copyContent(ctx context.Context, gw download.Gateway, f commit.File, w io.W
 func (f *plannedFile) compare(ctx context.Context, gw download.Gateway, old commit.File) {
 	f.Ignore = f.Ignore && old.Row == nil && f.Path != ".gitignore" // as in Git, a tracked file is not ignored
 	switch {
+	// The file is new or has another size. It gets no OID, so the client sends it.
 	case old.Row == nil || old.Row.SizeBytes != f.Size:
 	case !f.inline():
 		f.OID = sha256Of(old.Row)
@@ -199,6 +205,7 @@ func (c call) commit() error {
 	r, err := commit.Apply(c.BaseContext(),
 		commit.Request{Repo: repo, Author: c.Who.Name, Read: read, Reserve: c.reserve})
 	switch model.ReasonOf(err) {
+	// The commit deletes a path that the current release lacks.
 	case model.ReasonNoEntry:
 		return notFound(c.Call, entryNotFound, "%s", parse.MessageOf(err))
 	case model.ReasonIfCurrent:
@@ -232,6 +239,7 @@ func (c call) validateCard() error {
 	problems := map[string][]map[string]string{"errors": {}, "warnings": {}}
 	status := http.StatusOK
 	switch err = c.hub.cards.Validate(c.Context(), c.Owner(), []byte(req.Content)); {
+	// The card could not be checked, and may be valid. An error would stop the push.
 	case errors.Is(err, card.ErrTooLarge), errors.Is(err, card.ErrBusy):
 		problems["warnings"] = []map[string]string{{"message": err.Error()}}
 	case err != nil:

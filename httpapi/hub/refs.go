@@ -43,6 +43,7 @@ func (c call) sendRefs(remote upstream.Refs) error {
 	for _, r := range all {
 		names := r.Tags
 		id := releases.CommitID(r)
+		// A name that was generated for a commit, or that is an upstream's hash, is not shown as a tag.
 		if releases.HasOwnName(r) && (r.Keep || len(r.Tags) > 0) && !slices.Contains(r.Tags, r.Name) {
 			names = append([]string{r.Name}, names...)
 		}
@@ -87,6 +88,7 @@ func (c call) sendCommits(head *messages.Release) error {
 	query := c.HTTP.QueryArgs()
 	h := &c.HTTP.Response.Header
 	limit := min(cmp.Or(query.GetUintOrZero("limit"), maxCommits), maxCommits)
+	// The bound keeps page*limit from overflowing.
 	page := min(query.GetUintOrZero("p"), len(history))
 	h.Set("X-Total-Count", strconv.Itoa(len(history)))
 	if history = history[min(page*limit, len(history)):]; len(history) > limit {
@@ -113,6 +115,7 @@ func (c call) sendCommits(head *messages.Release) error {
 func (c call) releaseAt(revision string) (*messages.Release, error) {
 	c.revision = revision
 	r, err := c.getRelease(c.directory(), cmp.Or(c.expanded, c.ref()))
+	// A deleted release is still found by its id while a lease keeps it readable, but nothing new may refer to it.
 	if isGone(err) || (err == nil && (r.Deleted || !c.admits(r))) {
 		return nil, c.explainMissing(revision)
 	}
@@ -182,6 +185,7 @@ func (c call) createBranch() error {
 		return err
 	}
 	switch err := c.moveBranch(branch, head.GetId(), start.Name); {
+	// A concurrent request has created the branch since the check above.
 	case model.ReasonOf(err) == model.ReasonIfCurrent && !req.Overwrite:
 		return exists
 	// The branch was not created, but a client would take a conflict for success.
@@ -201,6 +205,7 @@ func (c call) moveBranch(branch, from, to string) error {
 			return err
 		})
 	}
+	// Moving main also replaces the plain files of the directory, which Publish does not cover.
 	if err := c.authorizeChange(access.Activate); err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ const (
 	maxSiblingPathBytes = 1 << 20
 )
 
+// sibling is the protocol's name for a file in the description of a repository.
 type sibling struct {
 	Path   string      `json:"rfilename"`
 	Size   uint64      `json:"size"`
@@ -25,7 +26,7 @@ type sibling struct {
 	LFS    *siblingLFS `json:"lfs,omitempty"`
 }
 
-// siblingLFS is lfsEntry with other names.
+// siblingLFS is lfsEntry with other JSON names.
 type siblingLFS struct {
 	SHA256      string `json:"sha256"`
 	Size        uint64 `json:"size"`
@@ -49,6 +50,8 @@ type repoInfo struct {
 	Siblings []sibling `json:"siblings"`
 }
 
+// describeRepo returns the description without its files. Every repository is reported as private, because Tiercel has
+// no public ones: grants alone decide who may read (see checkAudience). Downloads and likes are not counted.
 func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
 	info := repoInfo{
 		ID: repo, Key: repo, Commit: releases.CommitID(r), SizeBytes: r.SizeBytes, Private: true, Metadata: m,
@@ -66,6 +69,8 @@ func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
 // sendInfo answers with the description of a repository at one release.
 func (c call) sendInfo(r *messages.Release) error {
 	metadata := c.startMetadata(r)
+	// With "blobs", the client asks for the hashes of the files. This request has needed only the right to list. A hash
+	// confirms a guess of the content, so it also needs the right to read its file.
 	blobs := c.flag("blobs")
 	siblings, err := siblingsOf(c.Context(), c.releases, r, func(path string) bool {
 		return blobs && c.May(access.Read, access.File, path)
@@ -75,7 +80,8 @@ func (c call) sendInfo(r *messages.Release) error {
 	}
 	info := describeRepo(c.repo, r, metadata())
 	info.Siblings = siblings
-	if c.kind == "datasets" { // the library pushes to this id, and needs an organization
+	// The datasets library pushes to this id, and needs an organization in it, so "llm" becomes "_/llm".
+	if c.kind == "datasets" {
 		info.ID = c.fullName()
 	}
 	return c.AnswerValue(info)
@@ -86,6 +92,7 @@ func siblingsOf(
 	ctx context.Context, s releases.Service, r *messages.Release, withHashes func(path string) bool,
 ) (all []sibling, _ error) {
 	bytes := 0
+	// A release with too many files is not listed at all: the loop does not run.
 	for after, more := "", r.Files <= maxSiblings; more; more = after != "" {
 		page, err := s.ListFiles(ctx, r, &messages.List{After: after})
 		if err != nil {

@@ -86,6 +86,7 @@ func (c call) allReleases() ([]*messages.Release, error) {
 		return nil, err
 	}
 	dir := strings.TrimSuffix(c.directory(), "/")
+	// Without releases, the plain files only decide which error and which advice the client gets.
 	if len(page.Files) == 0 {
 		return nil, notFound(c.Call, repoNotFound,
 			"the tenant %q has no directory %s; create it with: tiercel put DIR %s --release NAME",
@@ -95,7 +96,8 @@ func (c call) allReleases() ([]*messages.Release, error) {
 }
 
 // advise returns revisionNotFound, and makes the client log the message once: transformers and datasets replace the
-// message of the exception with their own.
+// message of the exception with their own. X-HF-Warning has the form "topic; message", and the client logs one warning
+// for each topic.
 func (c call) advise(format string, args ...any) error {
 	err := notFound(c.Call, revisionNotFound, format, args...)
 	c.HTTP.Response.Header.Set("X-HF-Warning", c.filesURL()+"; "+headerText(err.Message))

@@ -47,6 +47,7 @@ func parseSearch(kind, raw string) (s search, err error) {
 	s.prefix = "/" + kind + "/"
 	s.limit = model.MaxListLimit
 	s.words = strings.Fields(strings.ToLower(strings.Join(s.query["search"], " ")))
+	// Both sort by the time of the current release.
 	s.newestFirst = oneOf("lastModified", "createdAt")(s.query.Get("sort"))
 	if s.query.Has("author") {
 		s.prefix += s.query.Get("author") + "/"
@@ -59,6 +60,7 @@ func parseSearch(kind, raw string) (s search, err error) {
 	}
 	if cursor := s.query.Get("cursor"); cursor != "" {
 		s.after, err = parse.DecodeCursor(cursor, "", s.prefix, s.query.Get("sort"))
+		// A client can forge a cursor, and the position goes into a protobuf string, which must be UTF-8.
 		s.after = strings.ToValidUTF8(s.after, "")
 	}
 	return s, err

@@ -107,6 +107,7 @@ func checkFields(in *jsontext.Decoder, t reflect.Type) error {
 	}
 	first, err := in.ReadToken()
 	switch kind := first.Kind(); {
+	// A plain value is not checked here: json.Unmarshal rejects one of the wrong type.
 	case kind != '{' && kind != '[':
 		return err
 	case kind == '{' && t.Kind() == reflect.Struct:
@@ -114,7 +115,7 @@ func checkFields(in *jsontext.Decoder, t reflect.Type) error {
 			err = checkField(in, t)
 		}
 	case kind == '[' && t.Kind() == reflect.Slice:
-		// Only the parts of a large object may be more than maxListed.
+		// Only the list of parts that completes an LFS upload may have more than maxListed items.
 		limit := maxListed
 		if t == reflect.TypeFor[[]completedPart]() {
 			limit = model.MaxComposeParts

@@ -31,7 +31,8 @@ func (c call) authorizeChange(ops ...*access.Operation) error {
 	return model.CheckReleaseDirectory(c.directory())
 }
 
-// authorizePush requires what a commit will need, so that no content is sent in vain.
+// authorizePush requires what a commit will need, so that no content is sent in vain. A commit writes files, and
+// publishes a release that may replace the content of the directory (Activate).
 func (c call) authorizePush() error { return c.authorizeChange(access.Write, access.Activate) }
 
 // branchOf returns the branch that a revision names, or "" for main. It rejects pull requests.
@@ -65,6 +66,7 @@ func (c call) beginPush(revision string) (commit.Repo, error) {
 	if err := cmp.Or(c.authorizePush(), err); err != nil {
 		return repo, err
 	}
+	// This is nil if the caller may not read the whole repository. Knowing a hash then gives no access to its files.
 	repo.Readable = c.PermitWithin(c.directory())
 	head := cmp.Or(repo.Branch, model.LatestRelease)
 	switch repo.Current, err = c.getRelease(c.directory(), head); {
@@ -125,6 +127,7 @@ func (c call) readJSON(into any) error {
 			_, err = io.CopyN(&text, body, stepBytes)
 		}
 	}
+	// Only io.EOF means that the whole body has arrived. Without any error, the loop has ended at the limit.
 	if err != io.EOF {
 		if err := body.Failure(); err != nil {
 			return err

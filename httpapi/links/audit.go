@@ -91,6 +91,7 @@ func (t Audit) received(e *messages.LinkEntry) {
 	if from := e.GetPending().GetMovedFrom(); from != "" { // a rename takes the content of this cluster's file
 		t.access(model.ActionRead|model.ActionDelete, from)
 	}
+	// An entry without a file or a release is a deletion.
 	if e.Present() {
 		t.access(model.ActionWrite, a.Subject)
 	} else {

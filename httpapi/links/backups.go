@@ -53,6 +53,7 @@ func ServeBackupCall(c *request.Call) error {
 
 // describeBackupCall returns the text for the audit log, or "" if a call changes nothing that clients see.
 func describeBackupCall(call *messages.BackupCall) string {
+	// Release is the call that ends a backup's pin. It has nothing to do with the releases of directories.
 	switch m, pin := call.GetRestore(), call.GetRelease(); {
 	case pin.GetSaved() != nil:
 		return "reports the backup " + parse.Clip(pin.Saved.Id)

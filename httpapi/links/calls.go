@@ -104,6 +104,7 @@ func (x *linkExchange) serveLink(c *request.Call, asked *messages.LinkCall) (*me
 // a turn if it is large, and otherwise with memory.
 func (x *linkExchange) read(c *request.Call, asked messages.LinkMessage) error {
 	size, err := c.BodySize()
+	// A small call may fall back to a reserve of memory that larger ones cannot use. The size selects that reserve.
 	switch x.memory.Part = credit.For(size); {
 	case err != nil:
 	case size < 0:

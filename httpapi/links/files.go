@@ -11,7 +11,9 @@ import (
 	"tiercel/httpapi/parse"
 )
 
-// fileStates are the states of the files that need attention, in the order in which they are listed.
+// fileStates are the states of the files that need attention, in the order in which they are listed. A held file is one
+// that this cluster cannot send, a missing one was offered by the other cluster and has not arrived, and a conflict is
+// a version that the other cluster has changed without knowing it.
 var fileStates = []string{"held", "missing", "conflict"}
 
 // Files answers with a page of the files in the requested states. The place of a cursor is "state:after".

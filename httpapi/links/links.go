@@ -201,6 +201,7 @@ const (
 
 // await answers 200 with the link if it is done soon, and otherwise 202.
 func (r Request) await(ctx context.Context, l api.Link, done func(api.Link) bool) error {
+	// A paused link only sends heartbeats, so waiting for it is pointless.
 	for began := time.Now(); !done(l) && !l.Paused && time.Since(began) < linkAwaitFor; {
 		time.Sleep(linkAwaitEvery)
 		status, err := r.links.Status(ctx, r.name)

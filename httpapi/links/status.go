@@ -76,6 +76,7 @@ func knownLinks(s *request.Env) []*messages.LinkStatus {
 
 // Warn adds the links that need attention to a status that a master has just answered. It returns all links.
 func Warn(s *request.Env, a *api.ClusterStatus) []*messages.LinkStatus {
+	// Unchecked means that the status was answered without a master. Listing the links would then only time out.
 	if a.Unchecked || a.State == "no_master" {
 		return nil
 	}

@@ -34,6 +34,7 @@ func DecodeCursor(cursor, tenant, prefix, delimiter string) (place string, err e
 	// The base64 decoder skips line breaks, so reject them here: each position has exactly one cursor.
 	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") {
 		raw, err := base64.RawURLEncoding.Strict().DecodeString(cursor)
+		// A position is never empty: the first page has no cursor.
 		if err == nil && len(raw) > 4 {
 			place = string(raw[4:])
 			if binary.BigEndian.Uint32(raw) == cursorSum(tenant, prefix, delimiter, place) {

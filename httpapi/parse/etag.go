@@ -117,6 +117,7 @@ func parseOurTag(s []byte) (version uint64, crc32c uint32, ok bool) {
 	version, _ = strconv.ParseUint(first, 16, 64) // the comparison below notices an error
 	sum, _ := strconv.ParseUint(second, 16, 32)
 	ours := AppendETag(make([]byte, 0, 32), version, uint32(sum))
+	// No file has the version 0. Encoding the numbers again rejects every other spelling of them.
 	if version == 0 || !bytes.Equal(ours[1:len(ours)-1], s) {
 		return 0, 0, false
 	}
@@ -141,6 +142,7 @@ func AppendChecksum(dst []byte, crc32c uint32) []byte {
 
 // Checksum reads what AppendChecksum writes.
 func Checksum(value []byte) (uint32, error) {
+	// Eight characters without padding decode to six bytes, which must fit although they are then rejected.
 	var b [6]byte
 	if len(value) == 8 {
 		n, err := base64.StdEncoding.Strict().Decode(b[:], value)

@@ -156,6 +156,7 @@ func (n Need) Check(who *model.Principal) error {
 
 // ResolveTenant checks the request's tenant against its token, and sets the tenant to use.
 func (c *Call) ResolveTenant() error {
+	// Cluster means that the principal is an operator, which belongs to no tenant.
 	if c.Headers.Tenant == nil && c.Who.Cluster() {
 		return nil // the default tenant
 	}
@@ -179,6 +180,7 @@ func (c *Call) ResolveTenant() error {
 func (c *Call) Refuse(err error, reason string) error {
 	c.Env.Meters.RefusedRequests.WithLabelValues(reason).Inc()
 	c.reportRefusal(err)
+	// The request has a body. Close the connection, because reusing it would mean reading that body first.
 	if c.Headers.TransferEncoding != nil ||
 		(len(c.Headers.ContentLength) > 0 && string(c.Headers.ContentLength) != "0") {
 		c.closeAfter()

@@ -22,6 +22,8 @@ func (c *Call) admit(claim admission.Claim, check admission.Check) error {
 	}
 	c.owner = claim.Owner
 	if c.Env.Config.Tokens != nil {
+		// Signed URLs and forms have separate slots, but count against the other limits of the principal that made
+		// them.
 		c.principal = cmp.Or(strings.TrimSuffix(claim.Credential, presigned), "(anonymous)")
 	}
 	// The connection no longer counts against the limit of its address, which tenants behind one proxy share.
@@ -86,6 +88,7 @@ func (c *Call) admitREST() error {
 	}
 	if c.Shared != nil { // the visitors of a popular link must not take the slots of its creator
 		claim.Credential += presigned
+		// Grant divides those slots among the shared files. It is unrelated to the grants of a principal.
 		claim.Grant = c.Shared.Path
 	}
 	return c.admit(claim, c.recheck)

@@ -69,6 +69,7 @@ func (c *Call) Action() *backend.Action {
 		return nil
 	}
 	kind := c.Route.Audit
+	// A bypass of a governance retention is recorded even on a route that is otherwise not audited.
 	if kind == "" && c.bypassed {
 		kind = api.AuditChange
 	}
@@ -142,6 +143,7 @@ func (c *Call) AuditAction() *backend.Action {
 		Route: PlainPattern(c.Route.Pattern),
 	}, c.Who, c.Start))
 	a.Affected = a.Tenant
+	// Affected is the tenant whose files the request concerns. An operator has no tenant, and may name one in a header.
 	if c.Who != nil && c.Route.Needs.Paths() {
 		a.Affected = cmp.Or(a.Tenant, model.DefaultTenant)
 		if a.Operator && model.CheckTenant(c.Tenant()) == nil {

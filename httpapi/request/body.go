@@ -74,6 +74,7 @@ func (b *Body) Read(p []byte) (int, error) {
 		d.Sum.Write(p[:n]) // never fails (package hash)
 	}
 	if b.conn != nil {
+		// Taken counts only content, without the framing of chunks.
 		b.conn.Taken = b.Consumed
 	}
 	switch {

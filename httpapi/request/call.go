@@ -109,6 +109,7 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 	if err == nil && rt.Expect != nil {
 		err = rt.Expect(c)
 	}
+	// Reject an upload for which the node has no room now, before the client sends it.
 	if err == nil && ctx.IsPut() && s.Config.ExpectPut != nil {
 		err = s.Config.ExpectPut(c.Owner(), int64(ctx.Request.Header.ContentLength()))
 	}
@@ -168,6 +169,7 @@ func (c *Call) end() {
 	c.reserved.Close()
 	c.audit() // of what the request did, even if there is no memory for its response
 	c.chargeResponse()
+	// Another protocol writes its own errors, which fail does not count. Take their code from the response.
 	if c.Route.protocol != nil {
 		c.Route.Metrics.CountXMLError(&c.HTTP.Response)
 	}
@@ -238,9 +240,12 @@ func (c *Call) leaveBody() {
 	if announced == -1 || holds || (c.body != nil && c.body.err != nil) {
 		c.HTTP.SetConnectionClose()
 	}
+	// The handler has stopped reading, and has a long response. A client that reads only after it has sent everything
+	// would wait for the server, and the server for it, so drop the rest of the body meanwhile.
 	if c.body != nil && c.Streaming {
 		c.conn.DiscardInBackground()
 	}
+	// Linger tells the connection's Close that the client may still be sending.
 	c.conn.Linger.Store(true)
 }
 
@@ -260,6 +265,7 @@ func (c *Call) check() error {
 	head := &c.HTTP.Request.Header
 	err := parse.CheckRepeats(head.RequestURI(), head.RawHeaders())
 	if err == nil {
+		// Another protocol (S3) parses its own headers and target. Only the framing of its body is read here.
 		err = c.Headers.Scan(head.RawHeaders(), c.Route.protocol != nil)
 	}
 	// Also after an error, so that the rejection has the client's id if Scan got that far.
@@ -322,6 +328,7 @@ func (c *Call) fail(err error) {
 		err = revoked
 	}
 	if p := c.Route.protocol; p != nil {
+		// errAnswered means that the protocol has written the rejection already.
 		if err != errAnswered {
 			p.Reject(&c.HTTP.Response, string(c.RequestID), c.clientError(err))
 		}

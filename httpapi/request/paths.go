@@ -89,6 +89,7 @@ func (c *Call) issue(op *access.Operation, r *access.Request, d access.Decision)
 func useOf(op *access.Operation, r *access.Request, d access.Decision) permit.Use {
 	return permit.Use{
 		Tenant: r.Tenant, Path: r.Path, Tree: r.Scope == access.Tree, Actions: op.Actions, Allowed: d.Allowed,
+		// Somewhere says only that some path below is allowed, so it permits no content either.
 		Content: op.UsesContent() && r.Scope != access.Somewhere && !model.InReleasesDir(r.Path),
 	}
 }
@@ -113,6 +114,7 @@ func (c *Call) Decide(
 	if r.Policies, err = c.bucketPolicies(); err != nil {
 		return r, d, err
 	}
+	// Only the conditions of policies ask for facts about the request, such as its source address.
 	if len(r.Policies) > 0 {
 		r.Fact = c.fact
 	}

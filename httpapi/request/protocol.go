@@ -60,6 +60,7 @@ func (r *protocolCall) Admit(caller pipeline.Caller) error {
 	if err := (*Call)(r).admit(claim, caller.Check); err != nil {
 		return err
 	}
+	// The slot counts against the tenant, but the memory of a caller without a key has a separate owner.
 	if r.owner = caller.MemoryOwner(); r.reserved.Of != r.Env.anonymous {
 		return nil
 	}
@@ -99,6 +100,7 @@ func (r *protocolCall) Reserve(bytes int64) error {
 func (r *protocolCall) Body() io.Reader {
 	if r.body == nil {
 		size := int64(r.HTTP.Request.Header.ContentLength())
+		// fasthttp uses -1 for a chunked body, and -2 if the request declares no body.
 		if size < -1 { // neither a length nor chunks
 			size = 0
 		}

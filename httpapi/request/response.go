@@ -81,6 +81,7 @@ func (c *Call) reserveResponse(size, capacity int64) error {
 	}
 	const op = "send response"
 	switch {
+	// No pool has room. The error says whether the request may have had an effect, can never fit, or may fit later.
 	case c.mayHaveChanged():
 		return model.Errorf(model.CodeOutcomeUnknown, op,
 			"the request was processed, but this node has no memory for its response of %d bytes", size)

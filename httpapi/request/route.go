@@ -56,6 +56,7 @@ func (rt *Route) Matches(path []byte) bool {
 	if !ok || strings.HasPrefix(rest, "path:*}") {
 		return ok
 	}
+	// Any other parameter stands for exactly one segment, which a fixed text may follow.
 	_, end, _ := strings.Cut(rest, "}")
 	segment, ok := strings.CutSuffix(tail, end)
 	return ok && segment != "" && !strings.Contains(segment, "/")

@@ -84,6 +84,7 @@ func (c *Call) authorizeShared() error {
 		c.Shared = link
 		c.Headers.Tenant = []byte(link.Tenant)
 		var decision access.Decision
+		// The visitor acts as the link's creator, who must still have the right to read the file now.
 		if _, decision, err = c.Decide(access.Read, access.File, link.Path); decision.Allowed {
 			return nil
 		}
@@ -104,6 +105,7 @@ func (c *Call) openShareLink() (*access.ShareLink, error) {
 	cfg := &c.Env.Config
 	link := new(access.ShareLink)
 	text, err := base64.RawURLEncoding.DecodeString(string(c.HTTP.QueryArgs().Peek(SignatureParameter)))
+	// With authentication, a link must be sealed, and a node without the access table cannot open one.
 	if err != nil || len(text) == 0 || (cfg.Tokens != nil && cfg.Access == nil) {
 		return nil, NoRoute(c)
 	}

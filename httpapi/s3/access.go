@@ -27,6 +27,7 @@ func (r *request) authenticate() (err error) {
 	case err != nil || r.signed == nil:
 	case r.form != nil:
 		r.Grant = r.form.Fields["policy"]
+	// A signed request without this header is a presigned URL.
 	case r.field("authorization") == "":
 		r.Grant = r.wire.HostBucket + r.wire.Path
 	}
@@ -122,6 +123,7 @@ func (r *request) authorize() (err error) {
 		return err
 	case r.record == nil && r.op.access != anyBucket:
 		return errNoBucket(r.bucket)
+	// The owner of every bucket is its tenant.
 	case owner != "" && owner != r.Tenant:
 		return s3err.AccessDenied
 	// A condition on tags may have authorized the source already (tagFact).
@@ -154,8 +156,10 @@ func (r *request) authorizeAction() error {
 	case n.action == listBucket || n.action == listVersions || n.action == listUploads:
 		n.prefix = r.prefix
 	}
+	// An ACL counts only for an unsigned request. A signed one is decided by grants and policies.
 	n.byACL = r.Who == nil && r.record.honorsACLs()
 	explicit, err := r.decide(n, r.object, r.record)
+	// An explicit denial, such as that of a policy, is final. Only a missing grant can get another answer.
 	if err == nil || explicit || r.Who == nil {
 		return err
 	}
@@ -169,6 +173,7 @@ func (r *request) withoutGrant(denied error) error {
 	case "ListObjects", "ListObjectVersions", "ListMultipartUploads":
 		// The listing runs, and shows only the parts below its prefix that the caller may read.
 		r.visible = access.Readable(r.Who, prefixOf(r.bucket, r.prefix))
+		// access.ListWithin, which makes that listing, supports only the delimiter "/" or none.
 		if len(r.visible) > 0 && cmp.Or(r.param("delimiter"), "/") == "/" {
 			return nil
 		}
@@ -214,6 +219,7 @@ func (r *request) authorizeImplied() (err error) {
 			err = r.authorizeLock()
 		}
 	default:
+		// A policy that denies reading the object also denies its attributes. The grant has been checked already.
 		if r.op.action == getAttributes {
 			err = r.require(need{action: getObject, versionAction: getVersion}, r.object)
 		}
@@ -300,6 +306,7 @@ func (r *request) mayMakePublic() error {
 			return err
 		}
 		return reading(listVersions)
+	// A public version can be read with its id, and also without it while it is the current one.
 	case r.version != "":
 		if err := reading(getObject); err != nil {
 			return err
@@ -347,6 +354,7 @@ func (r *request) decide(n need, o *object, b *record) (explicit bool, err error
 	}
 	switch {
 	case d.Allowed:
+		// The permit that issuePermit makes later opens the content only if GetObject was allowed.
 		o.mayGet = o.mayGet || n.action == getObject
 		return false, nil
 	case r.Who == nil:
@@ -379,6 +387,7 @@ func (r *request) decideWithPolicies(q *access.Request, n need, o *object, b *re
 		err = cmp.Or(err, unknown)
 		return value, found
 	}
+	// Like q.Fact, this is evaluated during Decide, and reports a failure of the store through err.
 	if n.byACL {
 		q.S3.ACLs = r.aclsOf(o, b, &err)
 	}

@@ -48,6 +48,7 @@ func (r *request) requestedACL(b *record) (public bool, err error) {
 		}
 	}
 	switch canned := r.field(fieldACL); canned {
+	// These are all the same here, because the tenant owns both the object and the bucket.
 	case "", "private", "bucket-owner-full-control", "bucket-owner-read":
 		return false, nil
 	case publicRead:
@@ -91,6 +92,7 @@ func (r *request) addBucketACL(row *bucketRow) error {
 	switch {
 	case ownership != "" && !slices.Contains(ownerships, ownership):
 		return s3err.InvalidArgument(field, ownership, "Invalid %s header: %s", field, ownership)
+	// BucketOwnerEnforced disables ACLs. That is the error to report, also for an ACL that is never supported here.
 	case ownership == ownerEnforced && (public || err == error(errOtherACL)):
 		return errACLWithOwnership
 	case public && err == nil: // the directory may have files already
@@ -98,6 +100,7 @@ func (r *request) addBucketACL(row *bucketRow) error {
 	}
 	row.PublicRead = public
 	row.Ownership = ownership
+	// Disabling ACLs is a guard if an admin does it: only an admin can enable them again.
 	row.OwnershipByAdmin = ownership == ownerEnforced && r.isAdmin()
 	return err
 }
@@ -199,6 +202,8 @@ func (r *request) putObjectACL() error {
 	if err != nil {
 		return err
 	}
+	// The caller was authorized to make this row public, so that change names its version. Making an object private
+	// needs no such care.
 	switch row, err := r.existing(r.object); {
 	case err != nil || public == row.Public:
 		return err

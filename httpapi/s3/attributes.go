@@ -162,7 +162,8 @@ func plainEncoding(value string) string {
 }
 
 // etagOf returns the ETag of a file, in quotes. A file that was not stored through S3 has no MD5; the "-" tells clients
-// not to compare it with one.
+// not to compare it with one. That ETag is made of the version and the CRC, in the form of a multipart ETag: 32 hex
+// digits and a count of parts.
 func etagOf(row *messages.FileRow) string {
 	if etag := row.Digests.ETag(); etag != "" {
 		return `"` + etag + `"`

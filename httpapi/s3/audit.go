@@ -144,6 +144,8 @@ func (r *request) issuePermit(o *object, action model.Actions, allowed bool) (er
 		Content: o.mayGet, Allowed: allowed,
 	}, func() api.AuditRecord {
 		a := r.auditRecord(o, nil)
+		// The record has the parsed version, not the client's text. An id of another store names nothing, and is left
+		// out.
 		if id, _ := parseVersion(o.version); id == model.NullVersion {
 			a.Detail = "version=" + nullVersion
 		} else if id != 0 && id != foreignVersion {
@@ -223,6 +225,7 @@ func (r *request) reportSTS(o sts.Outcome) {
 	case o.Session != "" && r.Audit != nil:
 		a.Kind = api.AuditRoutine
 		r.Audit(o.Who, a)
+	// Sent is the error that the client got. Without one and without a new session, there is nothing to record.
 	case o.Sent == nil:
 	case o.Sent.Status == http.StatusInternalServerError && r.ctx.Err() == nil:
 		r.Log.Error("an STS request failed", "request_id", r.front.ID(), "error", o.Cause)

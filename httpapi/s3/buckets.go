@@ -105,6 +105,7 @@ func (r *request) createBucket() error {
 		return err
 	}
 	row := &bucketRow{Tags: all.encode()}
+	// As in S3, a bucket in the default region has an empty location.
 	if in.LocationConstraint != Region {
 		row.Location = in.LocationConstraint
 	}
@@ -115,6 +116,7 @@ func (r *request) createBucket() error {
 		return err
 	}
 	err = buckets.Create(r.ctx, r.Store, r.Tenant, r.bucket, row)
+	// Also after an error, because the command may have been applied.
 	r.Buckets.drop(bucketID{r.Tenant, r.bucket})
 	if model.ReasonOf(err) == buckets.ReasonExists {
 		return errBucketExists.With("BucketName", r.bucket)
@@ -200,7 +202,7 @@ func (r *request) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	// The checks above were about b, so delete the row only if it still has that version.
+	// The checks above were about b, so delete the row only if it still has that version. A nil row deletes the bucket.
 	switch err = r.writeBucket(nil, new(b.row.GetVersion())); {
 	case isNotFound(err):
 		return errNoBucket(r.bucket)
@@ -232,6 +234,7 @@ func (r *request) checkNoReleases() error {
 // the caller may lack the right to delete them.
 func (r *request) checkNoStaging() error {
 	page, err := messages.Ask(r.ctx, r.Store, r.Tenant, &messages.StagingsQuery{Prefix: "/" + r.bucket + "/"})
+	// An index area is the hub's cache of Xet hashes. It belongs to no push, so it does not keep the bucket alive.
 	areas := slices.DeleteFunc(page.GetAreas(), pending.IsIndexArea)
 	if err != nil || len(areas) == 0 {
 		return err

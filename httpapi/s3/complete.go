@@ -145,13 +145,16 @@ func (c *completion) choose(file *messages.FileAttributes, stored multipart.Part
 	} {
 		meta.Set(key, "")
 	}
+	// As in S3, the ETag is made of the MD5 of the parts' MD5s and their number.
 	file.Digests = &messages.Digests{
 		Md5: c.md5, Parts: uint32(len(c.named)), ChecksumAlgorithm: string(whole.algorithm), Checksum: whole.value,
 	}
 	if file.Meta, err = meta.Encode(); err != nil {
 		return nil, err
 	}
+	// The checksums of the parts are kept only if the client has chosen an algorithm for the upload.
 	addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
+	// req is never sent. It only receives the conditions, which the catalog checks when it commits the object.
 	req := &model.PutRequest{Path: c.target}
 	err = c.addConditions(req)
 	file.Conditions = &messages.Conditions{MustNotExist: req.MustNotExist, Versions: req.Versions}

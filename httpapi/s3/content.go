@@ -78,7 +78,9 @@ func (r *request) newContent() (c *content, err error) {
 		return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").
 			With("Content-MD5", c.sentMD5)
 	}
-	if r.op.action != putObject || r.op.body < 0 { // the checksum of a completion is that of the object
+	// This excludes only CompleteMultipartUpload, which has the action PutObject and a document. Its checksum header
+	// describes the object and not the body.
+	if r.op.action != putObject || r.op.body < 0 {
 		if c.sent, err = r.sentSum(false); err != nil {
 			return nil, err
 		}
@@ -87,6 +89,7 @@ func (r *request) newContent() (c *content, err error) {
 		c.body = r.form.File
 		return c, nil
 	}
+	// STREAMING-* announces the encoding aws-chunked, which only the content of an object or a part may have.
 	if r.op.body != bodyContent && strings.HasPrefix(r.field(fieldBodyHash), "STREAMING-") {
 		return nil, s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
 	}
@@ -146,10 +149,12 @@ func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
 	req.MemoryOwner = c.owner
 	req.Body = c
 	req.Size = c.size
+	// The store calls Late for the digests once it has read the whole body.
 	req.Late = c.late
 	if c.sentMD5 == "" {
 		req.Digest = c.md5 // the store computes it while it writes to disk
 	}
+	// Listings show the ETag and the SHA-256 without the customer's key, so the plain hashes must not be stored.
 	if req.Encryption.CustomerKey != nil {
 		req.Late = func() model.Digests { return sse.Conceal(req.Encryption, c.late()) }
 	}
@@ -176,6 +181,7 @@ func (c *content) Read(p []byte) (n int, err error) {
 	if err == io.EOF {
 		err = cmp.Or(c.verify(), io.EOF)
 	}
+	// Withhold the bytes of a failed read. A reader that has got all the bytes it expects may ignore the error.
 	if c.err = err; err != nil && err != io.EOF {
 		return 0, err
 	}

@@ -72,6 +72,7 @@ func (r *request) remove(d deletion) (gone deleted, err error) {
 	if result.GetDeleteMarker() {
 		marker := versionName(&messages.FileRow{Version: result.Version, Versioned: result.Versioned})
 		gone.DeleteMarker = new(true)
+		// With a version id, the request has removed that marker. Without one, it has added a new marker.
 		gone.DeleteMarkerVersionId = cmp.Or(d.VersionId, marker)
 	}
 	return gone, err
@@ -115,12 +116,14 @@ func (d deletion) matches(row *messages.FileRow) bool {
 
 // mayDelete checks one key of DeleteObjects.
 func (r *request) mayDelete(o *object, d deletion) error {
+	// A key at the address of a release is authorized by its real key.
 	if err := r.locate(o); err != nil {
 		return err
 	}
 	if err := r.may(r.op.action, r.op.versionAction, o); err != nil {
 		return err
 	}
+	// This rejects a key at the address of a release, which is read-only.
 	if err := r.enter(o.address, false); err != nil {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 // fact returns the value of a condition key of policies, such as aws:SourceIp, for a request about an object. found is
 // false if the request does not have that key. After an error, the request cannot be decided.
 func (r *request) fact(key string, o *object) (value string, found bool, err error) {
+	// The keys for prefix, delimiter and max-keys exist in every listing, also if it omits them, and in no other
+	// request.
 	listing := r.op.action == listBucket || r.op.action == listVersions
 	copies := r.op.access == copiesObject
 	switch key {

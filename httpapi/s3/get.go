@@ -104,6 +104,7 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 	}
 	if part > 0 {
 		if s, err = r.partSpan(row, part); err == nil && partCount(row) > 0 {
+			// The value is empty if the checksums of the parts were not kept. The response then has none.
 			stored.value = partSums(row)[part-1]
 		}
 		// Content-Range cannot describe an empty part, so that is not a partial response.
@@ -149,6 +150,7 @@ func (r *request) describe(row *messages.FileRow) {
 	for name, value := range meta.User {
 		head.Set(userPrefix+name, value)
 	}
+	// An object that was never versioned has no version header, unless the request has named a version, such as "null".
 	r.setHeader(headerVersion, cmp.Or(versionHeader(row), r.version))
 	r.describeLock(row)
 	r.describeEncryption(row)

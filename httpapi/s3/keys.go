@@ -59,7 +59,8 @@ func pathOf(bucket, key string) (string, error) {
 	return path, model.CheckStoredPath(path)
 }
 
-// policyKey returns the key or prefix that a policy sees. A staged file has the access rules of its destination.
+// policyKey returns the key or prefix that a policy sees. A staged file, which waits for the publish of a release, has
+// the access rules of its destination: the path that it gets then.
 func policyKey(bucket, key string) string {
 	path := prefixOf(bucket, key)
 	if destination := model.Destination(path); destination != path && model.IsBucketName(bucket) {
@@ -157,9 +158,11 @@ func (r *request) locate(o *object) (err error) {
 // locateTarget is locate for the object or the listing in the URL.
 func (r *request) locateTarget() (err error) {
 	switch r.op.name {
-	case "AbortMultipartUpload", "ListParts": // the upload may be older than the release
+	// These keep their key. An upload may have begun before that key became an address, and must stay removable.
+	case "AbortMultipartUpload", "ListParts":
 	case "ListObjects", "ListObjectVersions":
 		switch r.address, err = r.addressOf(r.bucket, r.prefix+"/"); { // its slash may be missing
+		// An ordinary listing, or an error.
 		case r.address == nil:
 		case r.address.Unusable() && r.address.shown == r.prefix+"/":
 			// The prefix is a name such as llm@main, without a slash, whose address can never serve a release. List the
@@ -225,6 +228,7 @@ func (r *request) statReleased(o *object) (*messages.FileRow, error) {
 func (r *request) listRelease(req *messages.List, l *listing, after string) (page *messages.ListReply, err error) {
 	a := r.address
 	page = &messages.ListReply{}
+	// A release has one version of each key, so a listing of versions also lists its files.
 	req.Of = messages.List_FILES
 	req.After = ""
 	rest, inside := strings.CutPrefix(after, a.shown)

@@ -52,6 +52,7 @@ func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool)
 	for i, p := range parts {
 		sizes = append(sizes, p.SizeBytes)
 		sums = append(sums, storedSum(p).value)
+		// A row has its extents either inline or, if there are many, in a manifest. One of the two terms is 0.
 		extents = append(extents, uint64(len(p.Extents))+p.ManifestExtents)
 		even = even && (p.SizeBytes == sizes[0] || (i == len(parts)-1 && p.SizeBytes < sizes[0]))
 	}

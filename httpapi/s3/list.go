@@ -94,6 +94,7 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 	}
 	p.Name = r.bucket
 	p.MaxKeys = p.most
+	// No key has the reserved directory in it, or a prefix that no path can have. Such a listing is empty, not invalid.
 	if p.most == 0 || hasReservedDirectory(p.prefix) || model.CheckStoredPrefix(req.Prefix) != nil {
 		return p, nil //nolint:nilerr // no key can match
 	}
@@ -131,6 +132,7 @@ func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, erro
 	// gap is the directory to leave out. If the prefix can match it, the page is made of two listings: head has the
 	// entries before the gap, and tail those after it.
 	gap := cmp.Or(r.hidden, dir+emptySegment+"/")
+	// A prefix that ends with "/" rightly includes all that is below it. Any other matters only if it matches the gap.
 	if req.Prefix == dir || !strings.HasPrefix(gap, req.Prefix) {
 		return r.visibleEntries(req)
 	}
@@ -138,6 +140,7 @@ func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, erro
 	rest := proto.CloneOf(req)
 	if req.After < gap {
 		var err error
+		// A page that ends before the gap is complete as it is.
 		if head, err = r.visibleEntries(req); err != nil || (head.Next != "" && head.Next < gap) {
 			return head, err
 		}
@@ -146,7 +149,9 @@ func (r *request) matchingEntries(req *messages.List) (*messages.ListReply, erro
 	}
 	rest.Limit -= uint32(len(head.Files) + len(head.Prefixes))
 	if rest.Limit == 0 {
-		if head.Next != "" { // the catalog has skipped deleted keys
+		// The page is full, and the catalog's marker lies beyond its last entry, because the catalog has skipped
+		// deleted keys. The marker must not show a path in the gap.
+		if head.Next != "" {
 			head.Next = lastEntry(head)
 		}
 		return head, nil

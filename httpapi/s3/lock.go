@@ -141,6 +141,7 @@ func (r *request) addLock(a *attributes) error {
 	if err == nil && rule.GetLock() == nil {
 		return s3err.InvalidRequest("Bucket is missing ObjectLockConfiguration")
 	}
+	// A legal hold that an admin sets is a guard.
 	a.lock.HoldByAdmin = hold == "ON" && r.isAdmin()
 	if err != nil {
 		return err
@@ -163,7 +164,8 @@ func (r *request) checkRetentionOf(a *attributes) error {
 	return err
 }
 
-// deferLock moves the lock of an upload's object into the attributes of its record.
+// deferLock moves the lock of an upload's object into the attributes of its record. The lock must not apply to the
+// upload itself. The completion gives it to the object (deferredLock).
 func (r *request) deferLock(a *attributes) {
 	a.meta.Set(metaLegalHold, r.field(fieldLegalHold))
 	if a.lock.Mode != model.NoRetention {

@@ -64,6 +64,7 @@ func (r *request) readable(o *object) (*messages.FileRow, error) {
 		return nil, err
 	}
 	keyFor := r.sse.Key
+	// The customer's key for the source of a copy comes in separate headers.
 	if o == r.source {
 		keyFor = r.sse.SourceKey
 	}
@@ -135,6 +136,8 @@ func parseVersion(text string) (uint64, error) {
 	case strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }):
 		return 0, errVersionID(text)
 	}
+	// Any other text of letters and digits is taken for a valid id that no version has, so the client gets
+	// NoSuchVersion.
 	return foreignVersion, nil
 }
 

@@ -215,6 +215,7 @@ func grantsFor(action string) model.Actions {
 	if strings.HasPrefix(action, "Get") || strings.HasPrefix(action, "List") {
 		return model.ActionRead
 	}
+	// All other settings of buckets, and the retention and legal hold of objects.
 	return model.ActionConfigure
 }
 

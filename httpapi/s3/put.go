@@ -30,6 +30,7 @@ func (r *request) storeObject() (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	// An empty object whose key ends with "/" is a directory marker. It gets this type whatever the client has sent.
 	if strings.HasSuffix(r.key, "/") && r.content.size == 0 {
 		a.contentType = "application/x-directory"
 	}
@@ -40,6 +41,7 @@ func (r *request) storeObject() (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Every object gets a checksum: that of the client's algorithm, or else the default one.
 	r.content.begin(checksum.Default)
 	row, err := r.putContent(r.content, req)
 	if err != nil {
@@ -125,6 +127,7 @@ func (r *request) postObject() error {
 		return r.reply("PostResponse", struct{ Location, Bucket, Key, ETag string }{
 			r.location(), r.bucket, r.key, etagOf(row),
 		})
+	// As in S3, any other value, or none, means 204.
 	case status != "200":
 		r.http.SetStatusCode(http.StatusNoContent)
 	}

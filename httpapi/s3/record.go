@@ -129,6 +129,7 @@ func (c *BucketCache) keep(id bucketID, b *record, changes uint64) {
 	if changes != c.changes || old.expires.After(b.expires) {
 		return
 	}
+	// All derives the policies from the records again.
 	if old.row.GetPolicy() != b.row.GetPolicy() {
 		t.policies = nil
 	}
@@ -341,6 +342,7 @@ func (r *request) changeSettings(change func(*bucketRow), allowed func(*record) 
 		before := cmp.Or(old.row, &bucketRow{CreatedUnixMs: 1}) // a plain directory stays listed with the date 1970
 		row := proto.CloneOf(before)
 		change(row)
+		// Nothing needs to be written, but the cached record may be older than the one that was just read.
 		if proto.Equal(row, before) {
 			r.Buckets.drop(bucketID{r.Tenant, r.bucket})
 			return nil

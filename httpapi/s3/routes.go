@@ -81,6 +81,8 @@ func (r *request) route() error {
 	}
 	var chosen selector
 	for _, p := range r.query {
+		// A parameter is a subresource only if it selects an operation of this method and scope. checkParams checks the
+		// others.
 		if p.Name == "" || isAmz(p.Name) || r.candidates[selector{p.Name, false}] == nil {
 			continue
 		}
@@ -135,6 +137,7 @@ func (r *request) checkParams(subresource string) error {
 		case reads(r.method):
 			// ?torrent selects GetObjectTorrent, whose client must not get the content instead.
 			known = name != "torrent"
+		// A change that would ignore the version must be rejected, or it would apply to the current one.
 		case name == "versionId":
 			known = r.key != "" && r.op != nil && r.op.versionAction != ""
 		case name == "partNumber" && r.method == http.MethodPut && r.key != "":

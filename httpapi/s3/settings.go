@@ -80,6 +80,9 @@ func (r *request) putPolicy() error {
 	if err != nil {
 		return errMalformedPolicy(err)
 	}
+	// Only an admin's policy can allow the bypass (PolicyByAdmin); otherwise a writer could allow it to itself. A
+	// statement that names the action would have no effect, so it is rejected. A pattern such as s3:* is accepted, and
+	// does not include it.
 	if !r.isAdmin() && p.AllowsByName("s3:"+bypassGovernance) {
 		return s3err.Denied("only an admin key can store a policy that allows s3:%s", bypassGovernance)
 	}
@@ -348,6 +351,7 @@ func (r *request) setEncryption(encrypt bool, keyName string) error {
 		if err != nil {
 			return err
 		}
+		// Others must not weaken the encryption that an admin's rule requires.
 		if err := encoding.CheckWriter(rules, set); err != nil {
 			return err
 		}

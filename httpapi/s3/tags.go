@@ -64,6 +64,7 @@ func parseTags(header string) (tags, error) {
 	query, err := url.ParseQuery(strings.ReplaceAll(header, ";", "%3B"))
 	var list []tag
 	for _, key := range slices.Sorted(maps.Keys(query)) {
+		// err only marks the header as invalid. The client gets the error below.
 		if list = append(list, tag{key, query[key][0]}); key == "" || len(query[key]) > 1 {
 			err = s3err.MalformedXML
 		}

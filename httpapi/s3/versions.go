@@ -176,6 +176,7 @@ func (r *request) lockNewBucket() error {
 		return nil
 	}
 	rule, err := r.bucketRule()
+	// setLockRule also enables versioning, which object lock needs.
 	if err == nil && rule.GetLock() == nil {
 		err = r.setLockRule(&messages.LockRule{})
 	}

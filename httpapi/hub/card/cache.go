@@ -80,6 +80,7 @@ func (c *Cache) turnOf(ctx context.Context, owner string) turn {
 			return nil, ErrBusy
 		}
 		return func() {
+			// Each second of parsing takes parserShare seconds to pay off, which limits the owner to that fraction.
 			c.parserTime.Charge(began, owner, parserShare*time.Since(began))
 			c.parsing.Release(owner, 1)
 		}, nil
@@ -92,6 +93,7 @@ func (c *Cache) Start(ctx context.Context, background env.Env, owner string, key
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[key]; e != nil {
+		// An entry with a failed step is served until retryAt, and then read again.
 		if e.retryAt.IsZero() || time.Now().Before(e.retryAt) {
 			return e
 		}

@@ -74,12 +74,14 @@ func (r *reader) config() error {
 	for key, value := range fields {
 		r.show(key, value)
 	}
+	// Other libraries have a config.json, too. Only one with a model_type counts as that of transformers.
 	if word(fields["model_type"]) == "" {
 		return err
 	}
 	r.Library = "transformers"
 	r.Transformers = &Transformers{AutoModel: "AutoModel"}
 	r.Tags = []string{r.Library, word(fields["model_type"])}
+	// auto_map names Python classes in the repository, which a load would execute.
 	if fields["auto_map"] != nil {
 		r.Tags = append(r.Tags, "custom_code")
 	}

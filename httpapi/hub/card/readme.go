@@ -18,6 +18,7 @@ func (r *reader) modelCard() error {
 	r.tag("", fields["language"])
 	r.tag("dataset:", fields["datasets"])
 	r.tag("base_model:", fields["base_model"])
+	// The relation to the base model is inferred, unless the card states it in base_model_relation.
 	relation := "finetune"
 	if r.Library == "peft" {
 		relation = "adapter"
@@ -76,6 +77,7 @@ func dropFatal(fields map[string]any) {
 	}
 	for _, model := range listOf(fields["model-index"]) {
 		for _, result := range listOf(objectOf(model)["results"]) {
+			// The source of an evaluation result is optional, but the client requires a URL in one that is there.
 			if result := objectOf(result); objectOf(result["source"])["url"] == nil {
 				delete(result, "source")
 			}

@@ -59,6 +59,7 @@ func merge(parts []part, mayRead func(name string) bool) Metadata {
 			m.Card = p.Card
 		}
 	}
+	// The library and the task are tags, too. The entry for "" leaves them out if they are unknown.
 	seen := map[string]bool{"": true}
 	for _, tag := range append([]string{m.Library, m.Task}, tags...) {
 		if !seen[tag] {
@@ -98,6 +99,7 @@ func read(ctx context.Context, files Files, take turn, step func(*reader) error)
 		}
 	}()
 	if err := step(r); err != nil {
+		// These two errors are temporary, so the cache reads the release again later. A malformed file stays so.
 		r.Incomplete = errors.Is(err, errUnreadable) || errors.Is(err, ErrBusy)
 		if n := len(r.Sources); n > 0 {
 			r.Problems = []string{r.Sources[n-1] + ": " + err.Error()}

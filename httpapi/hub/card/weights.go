@@ -143,6 +143,7 @@ func (r *reader) header(name string, limit int) ([]byte, error) {
 
 // add counts a field of a header.
 func (w *Weights) add(name string, value []byte) error {
+	// This is the only field of a safetensors header that is not a tensor.
 	if name == "__metadata__" {
 		return nil
 	}

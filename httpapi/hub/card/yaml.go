@@ -50,6 +50,7 @@ func parse(readme []byte, take turn) (map[string]any, error) {
 	if end == nil || tooComplex(text[:end[0]]) {
 		return nil, ErrTooLarge
 	}
+	// "&" defines an anchor. Aliases can repeat it, and so make even a small block expensive.
 	if end[0] > smallBytes || bytes.IndexByte(text[:end[0]], '&') >= 0 {
 		done, err := take()
 		if err != nil {
@@ -80,6 +81,7 @@ func tooComplex(text []byte) bool {
 	for _, indicator := range []byte(",:-?[{#") {
 		n += bytes.Count(text, []byte{indicator})
 	}
+	// n bounds both the nodes and their depth. The product estimates the walks over comments; see libraryDepth.
 	return n > maxIndicators || min(n, libraryDepth)*bytes.Count(text, []byte("#")) > maxCommentSteps
 }
 

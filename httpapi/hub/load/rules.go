@@ -122,8 +122,11 @@ func (s State) Served(r Request, id string, missing bool) State {
 	// The first response of a load, or the first after a rollback, fixes its release.
 	if s.last.release == "" && s.last.steps != "" {
 		s.last.release = id
+		// A load that begins with tokenizer_config.json shows that the client loads its tokenizer by itself. That is
+		// remembered for as long as the following loads get the same release.
 		s.ownTokenizer = s.last.steps == "t" || (s.ownTokenizer && id == s.previous.release)
 	}
+	// G tells the rules that generation_config.json is missing, after which transformers 5 reads config.json again.
 	if missing && r.step() == "g" {
 		s.last.steps = strings.TrimSuffix(s.last.steps, "g") + "G"
 	}
