@@ -29,6 +29,7 @@ type figures struct {
 // readFigures returns nil unless a quorum confirms the status.
 func readFigures(s *request.Env, ctx context.Context) *figures {
 	reply, err := s.Gateway.Status(ctx)
+	// An unchecked reply comes from this node's catalog alone, and may be out of date.
 	if err != nil || reply.GetError() != nil || reply.Unchecked {
 		return nil
 	}

@@ -58,6 +58,8 @@ func Complete(c *request.Call) error {
 		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 			return m.choose(ctx, u, file, stored)
 		},
+		// Verify is for a repeat: the upload has ended, and the file at the path has its id. That file must match this
+		// request, too.
 		Verify: func(file *messages.ListedFile) error { return m.verify(ctx, nil, multipart.Parts{file}) },
 	})
 	if lost := multipart.LostPart(err); lost != 0 {
@@ -130,6 +132,7 @@ func (m *completion) choose(
 	if err := m.verify(ctx, u, parts[:n]); err != nil {
 		return nil, err
 	}
+	// If-Unmodified-Since becomes a condition on the present version, which the catalog can check at the commit.
 	err := m.cond.ResolveDate(ctx, m.Env.Gateway, m.tenant, m.target)
 	file.Conditions = m.cond.Message()
 	file.Digests = messages.DigestsOf(m.digests(parts[:n]))
@@ -181,6 +184,7 @@ func (m *completion) verify(ctx context.Context, u *multipart.Upload, pieces mul
 
 // hash reads the pieces and returns their SHA-256.
 func (m *completion) hash(ctx context.Context, u *multipart.Upload, pieces multipart.Parts) (digest []byte, err error) {
+	// This reserves memory for the buffer of CopyTo.
 	held := request.Share{Of: m.Env.Batches, Owner: m.Owner(), Part: credit.Shared}
 	defer held.Close()
 	if err := held.Take(download.AlignBytes); err != nil {

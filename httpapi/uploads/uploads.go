@@ -79,6 +79,7 @@ func requestedUpload(c *request.Call) (u *multipart.Upload, id string, err error
 		return nil, "", parse.BadTarget("%q is not an upload id; GET /uploads lists them", parse.Clip(id))
 	}
 	u = uploadNamed(c, match[1])
+	// A later upload with the same name has another id, and must not be found under this one.
 	u.Owns = func(record *messages.MultipartRow) bool { return idOfUpload(u.Name, record) == id }
 	return u, id, nil
 }
@@ -99,6 +100,7 @@ func findUpload(c *request.Call, op *access.Operation) (*multipart.Upload, error
 	switch err := c.Authorize(op, access.File, u.Row.Path); {
 	case model.CodeOf(err) == model.CodeOverloaded:
 		return nil, err
+	// The caller has given only an id, and must not learn the path from the denial.
 	case err != nil: // that error names the path
 		return nil, access.Denied(op.Actions, "%q may not %s the file of this upload", c.Who.Name, op.Actions)
 	}
@@ -114,6 +116,7 @@ func Begin(c *request.Call) error {
 	ctx := c.Context()
 	// The same path and key give the same name, so a client can resume without having kept the id. Without a key, each
 	// request begins a new upload.
+	// OwnKey gives a principal with limited rights separate keys, so it cannot find or occupy the uploads of others.
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(c.OwnKey(req.IdempotencyKey), rand.Text())))
 	u := uploadNamed(c, uploadMark+hex.EncodeToString(name[:16]))
 	// A completion copies no content, so the parts must already be stored in the tier of the file's path.
@@ -171,7 +174,8 @@ func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 	case c.Headers.Conditional() || req.Checksum != nil || len(c.Digests) > 0:
 		return nil, parse.BadHeader("conditions and checksums of the file belong to POST /uploads/{id}/complete")
 	}
-	// The file gets MetaUpload in addition. It must fit then, too.
+	// The completed file stores the id of its upload as the hidden attribute MetaUpload. Check now that the metadata
+	// has room for it, so that the completion does not fail after all content was sent.
 	const longestID = 64
 	meta := model.DecodeMeta(req.Meta)
 	meta.Set(multipart.MetaUpload, strings.Repeat("x", longestID))
@@ -204,6 +208,8 @@ func List(c *request.Call) (err error) {
 	if err != nil {
 		return err
 	}
+	// No single right covers the list. Each upload is shown only if the caller may list its path, so a page can be
+	// empty and still have a cursor.
 	if err := c.DecideEach(); err != nil {
 		return err
 	}

@@ -85,5 +85,6 @@ func (a Algorithm) decode(sum string) (raw []byte, valid bool) {
 		return nil, false
 	}
 	raw, err := base64.StdEncoding.DecodeString(sum)
+	// Text of the right length can still decode to another size, if its padding differs.
 	return raw, err == nil && len(raw) == size
 }

@@ -64,6 +64,7 @@ func (r *rule) check() error {
 		}
 	}
 	for _, name := range slices.Concat(r.Headers, r.Exposed) {
+		// The "*" of a pattern is a valid character of a header name, so wildcards pass this check.
 		if name != "" && !httpguts.ValidHeaderFieldName(name) {
 			return s3err.InvalidRequest(`AllowedHeader "%s" contains invalid character.`, name)
 		}

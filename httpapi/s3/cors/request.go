@@ -128,6 +128,7 @@ func (r *rule) allowsHeaders(names []string) bool {
 func (r *rule) exposedHeaders() string {
 	names := r.Exposed
 	if !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, "ETag") }) {
+		// Clip forces a copy, because concurrent requests share the rule.
 		names = append(slices.Clip(names), "ETag")
 	}
 	return strings.Join(names, ", ")

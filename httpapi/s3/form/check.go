@@ -35,6 +35,8 @@ func (f *Form) CheckPolicy(bucket string, now time.Time) error {
 	covered := map[string]bool{"policy": true, "x-amz-signature": true, "signature": true, "awsaccesskeyid": true}
 	typePrefix := commonPrefix(fields["content-type"])
 	for _, c := range p.conditions {
+		// A missing field counts as empty. Every value passes a starts-with of "", by which a policy allows a field
+		// without restricting it.
 		value := fields[c.field]
 		if c.prefix && c.field == "content-type" {
 			value = typePrefix

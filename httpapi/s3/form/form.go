@@ -51,6 +51,8 @@ func Read(body io.Reader, contentType string) (*Form, error) {
 	for range maxFields + 1 {
 		// NextPart would decode a quoted-printable part, and so change the content of the file.
 		part, err := parts.NextRawPart()
+		// The form has ended properly, but without a file. If in.err is set, the body has failed or was too large, and
+		// that is reported instead.
 		if err == io.EOF && in.err == nil {
 			return nil, s3err.InvalidArgument("file", "0", "POST requires exactly one file upload per request.")
 		} else if err != nil {

@@ -132,6 +132,7 @@ func (p *policy) addList(raw json.RawMessage) error {
 		return nil
 	case decode.Small.JSON(list[1], &field) != nil || decode.Small.JSON(list[2], &value) != nil:
 		return errJSON
+	// A condition names its field as "$name". Without the "$" it names none, and no form can satisfy it.
 	case !strings.HasPrefix(field, "$"):
 		return violation("Policy Condition failed: %s", raw)
 	}

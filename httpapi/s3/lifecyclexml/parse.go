@@ -131,6 +131,7 @@ func checkElements(d *xml.Decoder, parent string) error {
 		start, ok := token.(xml.StartElement)
 		name := start.Name.Local
 		switch known := slices.Contains(lifecycleElements[parent], name); {
+		// Text and comments between the elements are skipped.
 		case !ok:
 			continue
 		case !known && parent == "":
@@ -168,6 +169,7 @@ func (r *Rule) check() (err error) {
 		days("Days of Expiration", e.Days, 1)
 	}
 	if t := r.Transition; t != nil {
+		// These are the tiers 2 and 3. An unknown class is rejected in the same way as a class of tier 1.
 		if tier, _ := storageclass.Tier(t.StorageClass); tier != model.TierImportant && tier != model.TierRebuildable {
 			return badRule("a Transition to %q is not supported; use STANDARD_IA or REDUCED_REDUNDANCY", t.StorageClass)
 		}

@@ -143,6 +143,8 @@ func mergeVersions(rule *messages.LifecycleRule, all []keptVersions) error {
 // move to tier 1, keeping versions for ever, and the exact value of an age that it has read rounded up and sent back
 // under the same ID.
 func keepInexpressible(rule, old *messages.LifecycleRule, source []Rule) {
+	// An ID with this prefix was made by renderRule: the client has read the configuration and put it back. Without
+	// exact, that would turn an age of one hour into one day.
 	sentBack := slices.ContainsFunc(source, func(r Rule) bool { return strings.HasPrefix(r.ID, renderedID) })
 	exact := func(age *uint64, was uint64) {
 		if sentBack && *age == uint64(*wholeDays(was))*daySeconds {
@@ -152,6 +154,8 @@ func keepInexpressible(rule, old *messages.LifecycleRule, source []Rule) {
 	exact(&rule.ExpireAfterSeconds, old.ExpireAfterSeconds)
 	exact(&rule.MoveAfterSeconds, old.MoveAfterSeconds)
 	exact(&rule.AbortUploadsAfterSeconds, old.AbortUploadsAfterSeconds)
+	// This age has three states: nil is not set, 0 keeps versions for ever, and any other value is an age. S3 cannot
+	// express the 0, so it is kept unless the client sets an age.
 	if rule.KeepVersionsSeconds != nil {
 		exact(rule.KeepVersionsSeconds, old.GetKeepVersionsSeconds())
 	} else if old.GetKeepVersionsSeconds() == 0 {
@@ -198,6 +202,7 @@ func describes(source []Rule, rule *messages.LifecycleRule) bool {
 		return false
 	}
 	keepInexpressible(again, rule, source)
+	// These two fields are not actions, so they are left out of the comparison.
 	again.Source = rule.Source
 	again.Author = rule.Author
 	return proto.Equal(again, rule)
@@ -205,6 +210,8 @@ func describes(source []Rule, rule *messages.LifecycleRule) bool {
 
 // renderRule returns S3 rules for the actions of a rule that S3 can express.
 func renderRule(keyPrefix string, rule *messages.LifecycleRule) (config []Rule) {
+	// IDs must be unique in a configuration. The source is hashed, too, because it can hold a disabled rule with an ID
+	// that was rendered earlier for this prefix.
 	id := fmt.Sprintf("%s%08x", renderedID, crc32.ChecksumIEEE(append([]byte(keyPrefix), rule.Source...)))
 	empty := Rule{ID: id, Status: "Enabled", Filter: &ruleFilter{Prefix: &keyPrefix}}
 	r := empty

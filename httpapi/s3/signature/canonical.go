@@ -26,6 +26,7 @@ func dialectsFor(query []Param) [len(dialects)]dialect {
 			return dialects
 		}
 	}
+	// The query is sorted, so try the raw path and the raw query first. The order affects only the cost.
 	return [...]dialect{dialects[2], dialects[0], dialects[1], dialects[3]}
 }
 

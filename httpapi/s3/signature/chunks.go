@@ -83,6 +83,7 @@ func (c *chunks) begin(contentLeft int64) error {
 		return errSmallChunk.With("Chunk", c.number+1).With("BadChunkSize", c.size)
 	case size > contentLeft:
 		return c.oversized(size)
+	// An empty chunk ends the body, here before x-amz-decoded-content-length is reached.
 	case size == 0 && contentLeft > 0:
 		return errWrongLength
 	default:
@@ -118,6 +119,7 @@ func (c *chunks) finish() error {
 	switch name, value, found := strings.Cut(line, ":"); {
 	case err != nil:
 		return err
+	// trailerName is the one trailer that x-amz-trailer has announced. It must follow, and no other may.
 	case c.trailerName == "" && line == crlf:
 		return nil
 	case c.trailerName == "" || !found || !strings.EqualFold(name, c.trailerName):
@@ -159,7 +161,9 @@ func (c *chunks) verifyChunk() error {
 	return c.verify(algorithm+"-PAYLOAD\n", "\n"+emptyHash+"\n")
 }
 
-// verify checks the claimed signature of the bytes in c.hash, and resets c.hash.
+// verify checks the claimed signature of the bytes in c.hash, and resets c.hash. Each signature covers the previous
+// one, beginning with that of the request, so chunks cannot be dropped or reordered. kind and beforeHash are the fixed
+// lines of AWS's string to sign, which differ between a chunk and a trailer.
 func (c *chunks) verify(kind, beforeHash string) error {
 	s := c.signed
 	c.toSign = appendStrings(c.toSign[:0], kind, s.timestamp, "\n", s.key.scope, "\n", c.previous, beforeHash)

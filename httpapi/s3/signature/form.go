@@ -20,6 +20,8 @@ func (v *Verifier) VerifyForm(fields map[string]string, now time.Time) (*Signed,
 	case isV2:
 		required = []string{"awsaccesskeyid", "signature"}
 		verify = v.verifyFormV2
+	// A form with a policy or with any one of these fields is not anonymous. If it lacks the others, it is rejected
+	// below.
 	case !has("policy") && !slices.ContainsFunc(v4, has):
 		return nil, nil //nolint:nilnil // anonymous
 	}

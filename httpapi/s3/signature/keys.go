@@ -63,6 +63,7 @@ func (c *keyCache) get(secret, scope string) *signingKey {
 		mac.Write([]byte(step))
 		derived = mac.Sum(nil)
 	}
+	// The scope shares its memory with the request's other headers, which a cached key must not keep alive.
 	return &signingKey{secret: secret, scope: strings.Clone(scope), derived: derived}
 }
 

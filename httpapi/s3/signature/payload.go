@@ -64,7 +64,8 @@ func OpenPayload(body io.Reader, header *fasthttp.RequestHeader, s *Signed) (*Pa
 		p.Size = 0
 	}
 	mode := unsignedPayload
-	// Only Version 4 has a key. Use the value that was verified, which a presigned URL may have in its query.
+	// s.key is set only after a Version 4 signature. Then use the value that was verified, which a presigned URL may
+	// have in its query. Anonymous and Version 2 requests can state it only in the header.
 	if s != nil && s.key != nil {
 		mode = s.payloadHash
 	} else if value := header.Peek("X-Amz-Content-Sha256"); len(value) > 0 {
@@ -134,6 +135,7 @@ func (p *Payload) Read(b []byte) (n int, err error) {
 	if p.left > 0 {
 		p.left -= int64(n)
 	}
+	// A caller that knows the size may never read again, so the end of the body and its hash are checked now.
 	if err == nil && p.left == 0 {
 		err = p.readEnd()
 	}

@@ -59,6 +59,8 @@ func AppendHeaders(to []Param, from *fasthttp.RequestHeader) []Param {
 // newScratch sorts the headers of a request, so that a lookup does not scan all of them.
 func newScratch(r *Request) *scratch {
 	s, _ := scratches.Get().(*scratch)
+	// The signature is checked against r.Host, from which the caller has taken the bucket. Any other host header is
+	// ignored.
 	s.headers = append(s.headers[:0], header{name: "host", value: r.Host})
 	for _, h := range r.Headers {
 		if h.Name != "host" {
@@ -104,8 +106,9 @@ func (s *scratch) header(name string) string {
 	return ""
 }
 
-// checkRepeats rejects a repeated x-amz-* header that is not a list. A signature joins repeats with commas, so an
-// attacker could otherwise shorten a signed value, such as the source of a copy, by splitting it at a comma.
+// checkRepeats rejects a repeated x-amz-* header, except for user metadata and the *-object-attributes headers, whose
+// values are lists. A signature joins repeats with commas, so an attacker could otherwise shorten a signed value, such
+// as the source of a copy, by splitting it at a comma.
 func (s *scratch) checkRepeats() error {
 	for i, h := range s.headers[1:] {
 		// i counts from the second header, so s.headers[i] is the one before h. There is always one header: host.

@@ -48,6 +48,7 @@ func (v *Verifier) verifyQueryV2(r *Request, s *scratch, q *presigned, now time.
 	case until > now.Add(maxLifetime+maxSkew).Unix(): // such a URL does not say when it was signed
 		return nil, s3err.Denied("Expires must be at most seven days in the future").With("ServerTime", isoTime(now))
 	}
+	// In a presigned URL, Expires takes the place of the date in the string to sign.
 	return v.verifyV2(r, s, q.accessV2, q.signatureV2, q.expiresV2, now)
 }
 
@@ -71,6 +72,7 @@ func (v *Verifier) verifyV2(r *Request, s *scratch, access, signature, date stri
 	for i, h := range s.headers {
 		switch {
 		case !strings.HasPrefix(h.name, amzPrefix):
+		// The headers are sorted. The values of a repeated one share a line.
 		case i > 0 && h.name == s.headers[i-1].name:
 			s.text = appendStrings(s.text, ",", h.value)
 		default:
@@ -102,6 +104,7 @@ func (v *Verifier) endingsV2(r *Request, subresources string) []string {
 	// Some versions of boto3 sign the first parameter as a part of the path, and again if they know it: /b?acl?acl.
 	operation := "?" + r.Query[0].Name
 	switch first := r.Query[0]; {
+	// ListObjectsV2 is the one operation whose parameter is signed in this way with a value.
 	case first == Param{"list-type", "2"}:
 		operation += "=2"
 	case first.Value != "" || !v.Subresource(first.Name):
@@ -131,6 +134,8 @@ func (s *scratch) addQueryHeaders(query []Param) error {
 			return ambiguous(p)
 		}
 		seen[name] = true
+		// A header of the same name is allowed only with the same value. The signature covers one value, so the other
+		// could be changed unnoticed.
 		switch found := s.named(name); {
 		case len(found) == 0:
 			added = append(added, header{name: name, value: p.Value})

@@ -113,6 +113,7 @@ func (s *scratch) claimInHeader(components, service string, now time.Time) (clai
 	c.timestamp = cmp.Or(s.header("x-amz-date"), s.header("date"))
 	at, valid := parseTimestamp(c.timestamp)
 	if !valid {
+		// The date may be an HTTP date. The string to sign always has it in timestampLayout.
 		if at, err = mail.ParseDate(c.timestamp); err != nil {
 			return c, errNoDate
 		}
@@ -162,6 +163,8 @@ func (v *Verifier) verifyQueryV4(r *Request, s *scratch, q *presigned, now time.
 		return nil, err
 	}
 	c := claim{credential: credential, timestamp: q.date, headers: q.headers, signature: q.signature, presigned: true}
+	// A presigned URL is usually made before its body is known, and then signs none. It can fix the body with a hash in
+	// a header or a parameter; the header takes precedence.
 	c.payloadHash = s.header(hashHeader)
 	for _, p := range r.Query {
 		if c.payloadHash == "" && strings.EqualFold(p.Name, hashHeader) {
@@ -227,7 +230,9 @@ func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*S
 	return nil, withText(mismatch(c.access, c.signature, s.toSign), "CanonicalRequest", s.text)
 }
 
-// checkCoverage checks that a claim lists the host and all x-amz-* headers, and no header twice.
+// checkCoverage checks that a claim lists the host and all x-amz-* headers, and no header twice. Otherwise anybody who
+// has a signed request could add a header such as x-amz-copy-source. hashHeader need not be listed in an Authorization
+// header, because its value is always signed as the payload hash.
 func (s *scratch) checkCoverage(c *claim) error {
 	for name := range strings.SplitSeq(c.headers, ";") {
 		found := s.named(name)

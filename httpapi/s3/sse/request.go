@@ -43,6 +43,7 @@ func Parse(field func(name string) string, reads, secure bool) (r Request, err e
 	algorithm := field(fieldAlgorithm)
 	name := field(fieldKeyName)
 	switch byServer := algorithm != "" || name != ""; {
+	// byServer means SSE-S3 or SSE-KMS. A read finds that key from the object, so only writes may name it.
 	case byServer && reads:
 		err = invalid(fieldAlgorithm, "%s header is not supported for this operation.", fieldAlgorithm)
 	case byServer && key != nil:
@@ -90,6 +91,7 @@ func (r Request) CheckUpload(upload model.Encryption) error {
 	// is rejected by Key.
 	case model.NotEncrypted:
 		return nil
+	// The modes agree. checkKey compares a customer's key, and accepts the other modes.
 	case upload.Mode:
 		return checkKey(r.asked.CustomerKey, upload)
 	}

@@ -30,7 +30,8 @@ func NewHandler(sessions *Sessions, actions policy.Vocabulary) *Handler {
 	return &Handler{sessions, actions}
 }
 
-// Matches reports whether a request on the S3 port is for STS.
+// Matches reports whether a request on the S3 port is for STS: a POST that names no bucket, with its parameters in the
+// query or in a URL-encoded body. An S3 form upload always names a bucket.
 func Matches(r *signature.Request) bool {
 	if r.Method != http.MethodPost || r.Path != "/" || r.HostBucket != "" {
 		return false
@@ -79,15 +80,19 @@ func (c *call) run() (*result, error) {
 		return nil, err
 	}
 	c.now = time.Now() // after the body, which a client can delay
+	// AssumeRoleWithWebIdentity is not signed: its JWT is the credential.
 	authenticate := c.bySignature
 	if c.Action == assumeWebIdentity {
 		authenticate = c.byWebIdentity
 	}
+	// longest is the session with the most rights and the latest expiry that the sender may get. The request can only
+	// narrow it.
 	longest, err := authenticate()
 	if err != nil {
 		return nil, err
 	}
 	tenant := cmp.Or(c.Who.Tenant, model.DefaultTenant)
+	// The request is admitted only now, because its tenant is not known before it is authenticated.
 	if err := c.front.Admit(pipeline.Caller{Who: c.Who, Tenant: tenant}); err != nil {
 		return nil, err
 	}
@@ -108,6 +113,7 @@ func (c *call) bySignature() (longest access.STSSession, err error) {
 			}
 			return secret, err
 		}
+		// A session starts another one, which has the same origin and ends no later.
 		var parent *Opened
 		if parent, who, err = c.sessions.Resolve(key, token, now); err == nil {
 			longest = parent.STSSession

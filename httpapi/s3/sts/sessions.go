@@ -121,11 +121,13 @@ func (s *Sessions) resolveIn(t *access.Table, key, token string, now time.Time) 
 	switch {
 	case err != nil:
 		return nil, nil, err
+	// The token belongs to another access key than the one with which the request is signed.
 	case o.Access != key:
 		return nil, nil, errInvalidToken
 	case now.Unix() >= o.Expires:
 		return nil, nil, errExpiredToken
 	}
+	// Only the decrypted token is cached. The rights are looked up for each request, so a revocation ends the session.
 	who, err := o.Principal(t, s.Keys, now)
 	return o, who, err
 }

@@ -45,6 +45,7 @@ func (s *Service) Serve(ctx context.Context, call *messages.BackupCall) (_ *mess
 	switch k := call.Kind.(type) {
 	case *messages.BackupCall_Read:
 		answer.Pieces, err = s.read(ctx, k.Read.Extents)
+	// This ends the backup's pin on content. It has nothing to do with the releases of a directory.
 	case *messages.BackupCall_Release:
 		_, err = s.Cluster.Ask(ctx,
 			&messages.ReleaseBackup{Id: k.Release.Id, AfterSeconds: k.Release.AfterSeconds, Saved: k.Release.Saved})
@@ -150,6 +151,7 @@ func (s *Service) hash(ctx context.Context, ref *messages.MultipartRef) (unfinis
 		return false, err
 	case len(page.Parts) == 0 || page.Parts[0].Path != ref.Part:
 		return false, errInvalid
+	// The hash is logged already, by an earlier call or together with the part.
 	case len(page.Parts[0].Row.SHA256()) > 0:
 		return false, nil
 	}
@@ -162,6 +164,7 @@ func (s *Service) hash(ctx context.Context, ref *messages.MultipartRef) (unfinis
 	if sum == nil {
 		return true, err
 	}
+	// The prefix is only there because the catalog requires a valid one.
 	_, err = s.Cluster.Restore(ctx, &messages.Restore{
 		Action: messages.Restore_HASH, Name: ref.Name, Prefix: "/",
 		Hash: &messages.FileHash{Path: ref.Part, Version: row.Version, Sha256: sum},

@@ -103,6 +103,8 @@ func isChange(request proto.Message) bool {
 		return !isStaged(m.Compose.GetFile())
 	case *messages.Delete, *messages.Move:
 		return true
+	// This message carries many kinds of commands. Those that only prepare or lease a release are not changes, nor is
+	// an entry of the Xet index. For any other kind, GetRelease is nil and the default applies.
 	case *messages.EditVersions:
 		switch m.GetRelease().GetAction() {
 		case messages.ChangeRelease_STAGE, messages.ChangeRelease_DISCARD, messages.ChangeRelease_HASH,

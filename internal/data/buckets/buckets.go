@@ -80,6 +80,8 @@ func List(
 		next = page.GetNext()
 	}
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		// The listing after "/a" includes the directory "/a/" itself, so after is applied again. A grant on any path
+		// inside a bucket is enough to see its name.
 		if model.IsBucketName(name) && strings.HasPrefix(name, prefix) && name > after &&
 			access.GrantedWithin(who, "/"+name+"/") != 0 {
 			found = append(found, &messages.NamedBucket{Name: name, Row: rows[name]})

@@ -90,11 +90,14 @@ func Create(
 	ctx context.Context, s releases.Service, objects pending.Objects, author string,
 	fill func(context.Context, *Draft) error,
 ) error {
+	// There is no current release. This placeholder only names the repository's directory, to which the staging area of
+	// the pending objects belongs.
 	none := &messages.Release{Directory: model.Destination(objects.Area)}
 	a := &Draft{
 		Request: Request{Repo: Repo{Releases: s, Pending: objects, Current: none}}, timeout: s.StepTimeout,
 		group: map[string][]byte{}, commit: releases.Commit{Directory: none.Directory, Author: author},
 	}
+	// The first release is published even if it has no files.
 	a.changed.Store(true)
 	defer a.discard(ctx)
 	if err := a.open(ctx); err != nil {
@@ -167,6 +170,8 @@ func (a *Draft) AddRelease(
 	ctx context.Context, from *messages.Release, readable *permit.Tree, leases *releases.Leases,
 ) error {
 	stage := func(ctx context.Context, f **messages.ListedFile) error {
+		// A release that was mirrored from another hub has an extra file with the upstream's list of files. It is not
+		// part of the repository.
 		if from.Mirrored() && (*f).Path == from.Directory+model.MirrorListing { // the hub does not show it
 			return nil
 		}

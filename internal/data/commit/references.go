@@ -75,6 +75,8 @@ func (a *Draft) stageDirectly(ctx context.Context, ref *reference) error {
 	} else if err != nil { // the upload replaces unreadable content
 		a.changed.Store(true)
 	}
+	// This does nothing if the file was staged above, or if it is not pending. stageReferences then searches for what
+	// is left.
 	return a.stageFrom(ctx, ref, Pushed(a.Pending, ref.id, uploaded))
 }
 
@@ -86,6 +88,7 @@ func (a *Draft) stageFrom(ctx context.Context, ref *reference, source File) erro
 	if ref.size != nil && *ref.size != source.Row.SizeBytes {
 		return invalid("the content of %q has %d bytes, not %d", ref.path, source.Row.SizeBytes, *ref.size)
 	}
+	// The copy may overwrite (true): a retry, or an earlier file of this commit, may have staged the path already.
 	reply, err := source.Permit.CopyTo(ctx, a.Pending.Store, source.Path, a.commit.From+ref.path, true)
 	if err = messages.PutError(reply, err); model.CodeOf(err) == model.CodeNotFound {
 		return nil

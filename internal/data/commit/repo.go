@@ -55,8 +55,8 @@ func Pushed(objects pending.Objects, id pending.OID, row *messages.FileRow) File
 	return File{objects.Path(id), row, permit.Pushed(objects.Tenant, objects.Path(id))}
 }
 
-// Retry repeats an idempotent step while the cluster is unavailable or overloaded, for up to timeout. Clients do not
-// repeat most requests of a push.
+// Retry repeats an idempotent step while the cluster is unavailable or overloaded, for up to timeout. The server
+// retries because the hub's clients do not repeat most requests of a push, so one election would fail the whole push.
 func Retry(ctx context.Context, e env.Env, timeout time.Duration, step func(context.Context) error) error {
 	ctx, cancel := e.Timeout(ctx, timeout)
 	defer cancel()
@@ -104,6 +104,7 @@ func Each[T any](
 // Stat returns a file of the current release by its relative path.
 func (r Repo) Stat(ctx context.Context, path string) (File, error) {
 	stored := releases.StoredPath(r.Current, r.Current.Directory+path)
+	// A release stores its files under a longer, hidden path. If that exceeds the limit, no such file can exist.
 	if r.Readable == nil || len(stored) > model.MaxStoredPathBytes {
 		return File{}, nil
 	}
@@ -164,6 +165,7 @@ func (r Repo) Search(ctx context.Context, wanted map[pending.OID]File, most int,
 
 // CheckPath returns invalid_argument unless a commit can add a file at a relative path.
 func (r Repo) CheckPath(path string) error {
+	// The path is checked below a staging area, where it is longer than in the repository.
 	if err := model.CheckPath(r.Pending.Area + path); err != nil {
 		return invalid("%.64q cannot be pushed: %s", path, messages.FromError(err).Message)
 	}

@@ -29,6 +29,7 @@ func For(size int64) Part {
 	switch {
 	case size >= 0 && size <= WholeBytes:
 		return Whole
+	// This includes an unknown size.
 	case size <= SmallBytes:
 		return Small
 	}
@@ -52,6 +53,7 @@ func New(e env.Env, bytes, leastShared int64) *Credit {
 
 // Try takes bytes without waiting, from the shared part or else from p. It returns the part to pass to Release.
 func (c *Credit) Try(owner string, p Part, bytes int64) (from Part, ok bool) {
+	// The shared part comes first, so that the reserves are still free when it runs out.
 	for _, from := range [...]Part{Shared, p} {
 		if c.parts[from].Try(owner, bytes) {
 			return from, true

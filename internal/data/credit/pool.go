@@ -130,6 +130,7 @@ func (p *Pool) allows(owner string, n int64) bool {
 func (p *Pool) count(owner string, n int64) {
 	p.free -= n
 	add(p.held, owner, n)
+	// The owner is a principal, and also counts towards its tenant's sum.
 	if tenant := TenantOf(owner); tenant != owner {
 		add(p.tenants, tenant, n)
 	}

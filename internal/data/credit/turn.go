@@ -29,7 +29,8 @@ func WithListingTurn(ctx context.Context, t *ListingTurn) context.Context {
 }
 
 // Begin makes listings wait for a turn of a pool, until End. With keep, the request holds the turn from its first page
-// until End. Otherwise it holds the turn only while it lists.
+// until End: a read builds its response from those pages. Otherwise it holds the turn only while it lists, which suits
+// a change that has a small response and may run for minutes.
 func (t *ListingTurn) Begin(of *Pool, keep bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -29,6 +29,8 @@ func (f *Source) windowOf(
 ) (w window, err error) {
 	size := int64(row.SizeBytes)
 	switch {
+	// A file with few extents has them in its row. Otherwise they are in a manifest, separate rows of the catalog, of
+	// which a single range needs only some.
 	case row.Manifest == 0:
 		w.extents = row.Extents
 	case f.Part != nil:

@@ -41,6 +41,7 @@ func (h *Hashes) Sum(ctx context.Context, pause func() bool, sources ...*Source)
 		}
 		f.Close(ctx)
 		start += size
+		// The loop has stopped within this source, after a pause or an error.
 		if hashed = p.bytes; hashed < start {
 			h.keep(p)
 			return nil, hashed, err

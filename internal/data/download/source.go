@@ -136,12 +136,14 @@ func (f *Source) closeContent() {
 }
 
 // keep pins the content before the first of several reads, and renews the pin for the others. more says that the range
-// continues after this read.
+// continues after this read. A pin keeps the volumes from being dropped, so a download can finish although its file is
+// deleted or replaced.
 func (f *Source) keep(ctx context.Context, more bool) (err error) {
 	if f.pin != nil {
 		f.pin.Renew(ctx)
 	} else if f.Stream != nil && !f.NoPin && (more || f.Ranges) {
 		needed := f.extents
+		// A single range never returns to earlier extents. With several, the next may begin anywhere.
 		if !f.Ranges {
 			needed = needed[f.at:]
 		}

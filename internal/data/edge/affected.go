@@ -55,6 +55,8 @@ func (c *Client) WhatIf(ctx context.Context, lose []string) (*messages.WhatIfRep
 	}
 	var files whatif.Files
 	after := ""
+	// The reply names the volumes that the loss would affect. Their files are found with separate queries, for all
+	// tenants.
 	more := len(r.Volumes) > 0
 	for pages := 0; more && pages < whatif.MaxPages; pages++ {
 		page, err := messages.Ask(ctx, c, "", &messages.HeldFilesQuery{Volumes: r.Volumes, After: after})

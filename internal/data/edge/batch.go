@@ -109,6 +109,7 @@ func (b *batching) shouldFlush(next int64) bool {
 	if len(b.underWay) == 0 {
 		return items >= firstItems || size >= firstBytes
 	}
+	// A group that does not fit keeps growing, because flush could only wait.
 	return (items >= pieceItems || (size > 0 && size+b.client.weigh(next) > pieceBytes)) && b.fits()
 }
 
@@ -192,6 +193,8 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 	if b.group.buf == nil && it.Size > 0 {
 		// The client may send less than it declared, or slowly: begin with a small buffer, unless it has just filled a
 		// larger one.
+		// Class 1 is the small buffer, of 64 KiB. b.class is that of the previous group, and is taken only if it needs
+		// no wait.
 		if b.class > 1 {
 			b.group.buf = b.client.credit.try(b.holder, credit.Shared, b.class)
 		}
@@ -226,6 +229,8 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 			return bodyError(err)
 		}
 	}
+	// The tenant has encoding rules, so the item may be encrypted, which makes it longer. Leave a gap before the next
+	// item.
 	if to > from && b.client.rules.get(b.req.Tenant) != nil { // room to encrypt in place
 		b.group.buf.data = b.group.buf.data[:from+codec.Bound(to-from)]
 	}
@@ -320,6 +325,7 @@ func (g *group) writes(tenant string) []write {
 		file.Meta = it.meta
 		put.IdempotencyKey = it.key
 		file.Digests = messages.DigestsOf(model.Digests{SHA256: it.sha256})
+		// The fingerprint lets the catalog tell a repeat from a key that was reused for other content.
 		if it.key != "" {
 			file.Fingerprint = xxhash.Sum64(body)
 		}

@@ -238,6 +238,7 @@ func (c *Client) Query(ctx context.Context, q *messages.Query) (*messages.QueryR
 // rowsOf returns for how many rows a query needs a listing turn. The default is 0, a full page, so a new kind of query
 // cannot let one caller occupy the catalog.
 func rowsOf(q *messages.Query) uint32 {
+	// A limit of one row is below the size at which credit.AwaitListingTurn takes a turn.
 	const noTurn = 1
 	if traits := q.Traits(); traits.GetSmall() || traits.GetUrgent() {
 		return noTurn
@@ -247,7 +248,8 @@ func rowsOf(q *messages.Query) uint32 {
 		// Downloads need these settings, and share their lookups. They must not wait behind listings.
 		return noTurn
 	case *messages.Query_Releases:
-		// A listing holds the turn for all its pages. A mirror's download polls beyond the last one for minutes.
+		// Only the first page of releases needs a turn, which a listing then holds for its other pages. The download of
+		// a mirrored file polls for releases after the last one for minutes, and must not occupy a turn meanwhile.
 		if kind.Releases.GetAfter() != "" {
 			return noTurn
 		}

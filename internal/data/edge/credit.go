@@ -87,6 +87,7 @@ func (c *bodyCredit) acquire(ctx context.Context, tenant string, from credit.Par
 	}
 	stop := c.env.After(c.crowdedAfter, func() { c.starved.Add(1) })
 	err := c.Wait(ctx, tenant, from, int64(classes[class]))
+	// The timer has fired, so this body was counted as starved.
 	if !stop() {
 		c.starved.Add(-1)
 	}
@@ -147,8 +148,9 @@ func (c *bodyCredit) move(b, larger *buffer) *buffer {
 	return larger
 }
 
-// enlarge moves the content of b into a buffer of a class, and waits for its credit. It returns overloaded if waiting
-// bodies already hold a quarter of the credit, because they must not wait for each other.
+// enlarge moves the content of b into a buffer of a class, and waits for its credit. A waiting body keeps its old
+// buffer, so waiting bodies could hold all the credit and deadlock. It therefore returns overloaded if they would hold
+// more than a quarter of it.
 func (c *Client) enlarge(ctx context.Context, b *buffer, class int) (*buffer, error) {
 	held := int64(classes[b.class])
 	defer c.credit.queued.Add(-held)

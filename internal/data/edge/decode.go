@@ -94,7 +94,8 @@ const readOwner = "\x00reads"
 var blockBuffers = sync.Pool{New: func() any { return new(make([]byte, codec.Bound(codec.BlockBytes))) }}
 
 // decoder reads the content of a file with encoded extents. All reads of such content pass through it. It reads each
-// stored byte once and in order, so read-ahead and the cache work as for plain files.
+// stored byte once and in order, so read-ahead and the cache work as for plain files. The body of an encoded extent is
+// a preamble, which locates the blocks, followed by blocks that are decoded separately (package codec).
 type decoder struct {
 	stored rangeReader
 	at     position
@@ -128,6 +129,7 @@ func (d *decoder) Read(p []byte) (int, error) {
 		return 0, d.err
 	}
 	d.at.skip(uint64(len(p)))
+	// The next extent begins, and has its own preamble.
 	if d.at.within == 0 {
 		d.body = nil
 	}
@@ -193,6 +195,7 @@ func (d *decoder) decode(p []byte) error {
 	from := int(d.at.within) + n
 	memory := d.stored.client.credit
 	class := min(classFor(int64(len(p))), leastPartClass)
+	// A larger buffer helps only if the read covers more than one block.
 	if min(len(p), memory.capacity(class)) > codec.BlockBytes {
 		if buf := memory.spare(readOwner, class); buf != nil {
 			defer memory.release(buf)
@@ -218,6 +221,8 @@ func (d *decoder) decodeThrough(buf, p []byte, from int) (err error) {
 			}
 		}
 		n := d.body.ContentBytes(block)
+		// A whole block is decoded directly into p. A block can only be decoded as a whole, so a partial one goes
+		// through d.partial, which keeps the rest for the next read.
 		if skip == 0 && len(p) >= n {
 			err = d.body.DecodeBlock(p, stored, block)
 		} else {

@@ -11,6 +11,10 @@
 //   - The backlog (package backlog) lets large bodies be read only as fast as the node stores them. Such a body waits
 //     for its turn before each part.
 //
+// An extent is the address of one record in a volume. The body of a record is its bytes as stored, and its content is
+// those bytes after decryption and decompression. The members of a volume are the disks with its replicas or fragments.
+// A reply is unchecked if this node's catalog has answered without a master, so it may be out of date.
+//
 // Sizes pass through Client.weigh before they are compared with a limit. It changes nothing in production. A simulation
 // uses it to make small files take the path of large ones.
 //

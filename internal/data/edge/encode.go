@@ -67,6 +67,8 @@ func (c *Client) applyRule(
 	e := req.Encryption
 	file.Erasure = rule.GetErasure()
 	file.RulesVersion = nil
+	// With a version, the coordinator rejects the write if the tenant's rules have changed. A tenant without cached
+	// rules sends version 0, which is checked, too; only nil turns the check off.
 	if !rules.confirmed {
 		file.RulesVersion = &cmp.Or(rules.EncodingRules, &noRules).Version
 	}
@@ -78,6 +80,7 @@ func (c *Client) applyRule(
 		e = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
 	case rule.GetEncrypt():
 		e = model.Encryption{Mode: model.WithDefaultKey}
+	// A customer's key is not inherited: the copy has one only if its request supplies the key.
 	case req.Inherited.Mode != model.WithCustomerKey:
 		e = req.Inherited
 	}
@@ -165,6 +168,7 @@ func (p *pendingPut) putWhole(ctx context.Context) (reply *messages.PutReply, er
 		if reply, err = ask[*messages.PutReply](ctx, p.client, w.put); err != nil {
 			return err
 		}
+		// BodyHeld means that the body went to more than one volume, and one of them may still be reading it.
 		w.borrowed = w.borrowed || reply.BodyHeld
 		return reply.Error.Err("put")
 	})
@@ -212,6 +216,7 @@ func (c *Client) putAll(ctx context.Context, writes []write) (replies []*message
 		}
 		return retryCause(writes, replies)
 	})
+	// Without a first reply nothing was sent, because the rules could not be confirmed.
 	if failed != nil || replies[0] == nil {
 		return nil, cmp.Or(failed, last)
 	}
@@ -308,6 +313,7 @@ func (p *pendingPut) sendStored(ctx context.Context, record model.StoredBody) er
 	if err != nil {
 		return err
 	}
+	// An actor may still read the body after the reply, so only the credit is returned, and the memory is not reused.
 	defer p.client.credit.abandon(buf)
 	if record.Bytes > cap(buf.data) {
 		return model.Errorf(model.CodeTooLarge, "put", "no record has a body of %d bytes", record.Bytes)

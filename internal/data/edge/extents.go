@@ -85,6 +85,8 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 	r.at.skip(n)
 	r.warm(n, began)
 	r.begun = true
+	// This frees the prefetched pieces that were passed, and may pause the reader so that others of the same file can
+	// share its fetches.
 	if r.remote != nil {
 		r.remote.Advance(r.ctx, r.at.offset)
 	}
@@ -167,6 +169,7 @@ func (r *rangeReader) warm(bytes uint64, began time.Time) {
 			defer d.pending.Add(-1)
 			scratch := c.diskReads.Get().(*diskRead)
 			defer c.diskReads.Put(scratch)
+			// The bytes are discarded. The read only fills the page cache.
 			var err error // the download meets it again
 			for at := uint64(0); at < end && err == nil && !w.closed.Load(); at += reads.BlockBytes {
 				scratch.body, err = d.readBody(e, at, min(at+reads.BlockBytes, end), scratch.body[:0])

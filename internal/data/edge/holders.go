@@ -93,7 +93,8 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 			continue
 		case h.away[m.Disk]:
 			holder.Standing = reads.Away
-		// A member that a job has added may still be incomplete until it is verified.
+		// Absent means that its worker has reported no copy after a recovery. A member that a job has added may still
+		// be incomplete until it is verified.
 		case m.Damaged || m.Absent || (m.Job != 0 && !m.Verified):
 			holder.Standing = reads.Doubtful
 		default:
@@ -101,6 +102,7 @@ func (c *Client) source(row *messages.VolumeRow, e *messages.Extent) *fetch.Sour
 		}
 		src.Holders = append(src.Holders, holder)
 	}
+	// Data is the number of fragments that a read needs, and 1 for a replicated volume.
 	src.Direct = bits.OnesCount64(good) < src.Scheme.Data()
 	return src
 }

@@ -83,6 +83,7 @@ func (c *Client) RewriteRecord(
 	keeps := durability.OfFile(from.Volumes, durability.Listed(from.Locations, durability.Down{Disks: from.Away}))
 	_, err = c.mutate(ctx, "rewrite", &messages.RewriteRecord{
 		Header: &messages.Header{}, From: e, Part: f.First + uint64(i), Body: body, Encoding: encoding,
+		// A coded record stays coded, even if its file is too small for that.
 		Coded: len(from.Volumes) > 0 && from.Volumes[0].Scheme().Coded(),
 		File: &messages.FileAttributes{
 			Tenant: f.Tenant, Path: f.Path, Tier: f.Tier, Erasure: f.Rule.GetErasure(),

@@ -20,6 +20,7 @@ const licenseTimeout = 2 * time.Second
 
 // checkTier returns an error if a tier is requested by name and not licensed, so that its body need not be read.
 func (c *Client) checkTier(ctx context.Context, t model.Tier) error {
+	// An unset tier is not valid. Such a write takes the tier of its path, and is not checked here.
 	if !t.Valid() || license.Of(c.licensed.Load()).DenyTier(t) == nil {
 		return nil
 	}
@@ -48,8 +49,9 @@ type recentCluster struct {
 	at  time.Time
 }
 
-// PlaceClass returns the Tier and Placed of a write that names the S3 storage class of a tier. The log does not check
-// the result, so it uses a row of the cluster that is at most a second old, unless none can be read.
+// PlaceClass returns the Tier and Placed of a model.PutRequest that names the S3 storage class of a tier. A tier in
+// asked needs a licence, and one in placed does not. The log does not check the result, so it uses a row of the cluster
+// that is at most a second old, unless none can be read.
 func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
 	recent := c.recent.Load()
 	if now := c.cfg.Env.Now(); recent == nil || now.Sub(recent.at) >= time.Second {

@@ -25,6 +25,7 @@ func (c *Client) SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (
 	res, err := c.mutate(ctx, "set lifecycle rules", &messages.EditVersions{
 		Header: &messages.Header{}, Kind: &messages.EditVersions_Lifecycle{Lifecycle: set},
 	})
+	// For this command, Id is a count.
 	return int(res.GetId()), err
 }
 
@@ -68,11 +69,14 @@ func (c *Client) MoveByRule(ctx context.Context, m *messages.DueMove, grant func
 	content.source.NoPin = true // a slow job must not keep volumes from being dropped
 	req := tierChange(m.Tenant, m.Path, s.Row, model.Tier(m.Tier))
 	req.ByRule = true
+	// The move is the cluster's own work, and does not use the tenant's share of body memory.
 	req.MemoryOwner = model.SystemTenant
 	req.Body = &pacedReader{content, s.Row.SizeBytes, grant}
 	// Keeps is what the file survives now. Its new volumes must survive as much, if tier and scheme allow that.
 	down := durability.Down{Disks: slices.Concat(s.Away, s.Faults.GetDisks())}
 	req.Keeps = durability.OfFile(s.Volumes, durability.Listed(s.Locations, down))
+	// The file keeps its modification time. The paced body arrives slowly, so it must not use credit.Whole, the reserve
+	// for complete bodies.
 	_, err = c.put(ctx, req, s.Row.ModifiedUnixMs, max(credit.Small, credit.For(c.weigh(req.Size))))
 	return err
 }

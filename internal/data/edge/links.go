@@ -16,6 +16,7 @@ func (c *Client) ReadLink(
 	r, err := consult[*messages.ReadLinkReply](ctx, c, "read link", &messages.ReadLink{
 		Header: &messages.Header{CheckedOnly: true}, Ref: ref, Query: query, AsMaster: asMaster,
 	})
+	// A query for content also returns the members of its volumes, which saves the following reads a lookup.
 	c.holders.learn(r)
 	return r.GetPage(), err
 }

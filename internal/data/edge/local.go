@@ -61,6 +61,7 @@ func (l *localReads) hangs(now time.Time, progress func() vfs.Progress, timeout 
 	for i := range l.slots {
 		if began := l.slots[i].Load(); began != 0 && disk.ReadStall(time.Unix(0, began), now) > timeout {
 			tried := l.tried.Load()
+			// Only the reader that wins the swap gets false, and tries the disk.
 			return at-tried < int64(localPause) || !l.tried.CompareAndSwap(tried, at)
 		}
 	}
@@ -106,6 +107,8 @@ func (c *Client) readHere(id string, read extentRead, dst []byte, others bool) (
 	switch {
 	case d == nil:
 		return dst, model.Errorf(model.CodeUnavailable, "read", "disk %s is missing or has failed", id)
+	// The disk with the id of the node is its data directory. The only replica there is read on this goroutine,
+	// directly into dst, and without a timeout.
 	case !others && id == c.cfg.Node: // saves a copy; a node whose data directory hangs cannot serve anyway
 		return d.readBody(read.extent, read.from, read.to, dst)
 	case !others:

@@ -48,6 +48,8 @@ func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to ui
 
 // ProbeExtent returns nil if a member can read the start of an extent from its disk. It fails like ReadExtent.
 func (c *Client) ProbeExtent(ctx context.Context, e *messages.Extent) error {
+	// A coded record is striped over k data fragments, one block each, so this range ends at the first byte of the last
+	// of them. For a replicated record it is one byte.
 	to := uint64(1 + (c.holders.of(e.Volume).Scheme().Data()-1)*erasure.BlockBytes) // so that it needs k fragments
 	_, err := c.readExtent(ctx, extentRead{extent: e, to: min(to, e.BodyBytes), direct: true}, nil)
 	return err
@@ -64,6 +66,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 	var failedAt time.Time
 	for ; ; read.retry = true {
 		out, err := c.readCopies(ctx, row, read, dst)
+		// No other member can help with a bad range, with lost content, or after the request has ended.
 		if err == nil || model.CodeOf(err) == model.CodeInvalidArgument || isLost(row, e) || ctx.Err() != nil {
 			return out, err
 		}
@@ -75,6 +78,7 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 		if !read.retry || timedOut { // after a long wait, the row is old again
 			r, askErr := c.describeVolume(ctx, e.Volume)
 			switch {
+			// The old row stays. A volume that is missing in an unchecked reply need not have been dropped.
 			case askErr != nil || (len(r.Volumes) == 0 && r.Unchecked): // this node's catalog may be behind
 			case len(r.Volumes) == 0:
 				c.holders.forget(e.Volume)
@@ -86,8 +90,9 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 				silent = r.Silent
 			}
 		}
-		// There is one retry, and more only for a download that has begun and keeps timing out. Even that one is
-		// skipped if the new row has the same members and more time would not help them.
+		// There is one retry, and more only for a download that has begun and keeps timing out. No retry is made if the
+		// new row has the same members and more time would not help them. A row that now says lost counts as changed,
+		// so that the retry returns that error.
 		unchanged := slices.Equal(tried, memberDisks(row)) && !isLost(row, e)
 		resumes := read.begun && timedOut && c.cfg.Env.Now().Sub(failedAt) < resumeTimeout
 		if (read.retry && !resumes) || (unchanged && !c.worthRetry(err, row, silent)) {

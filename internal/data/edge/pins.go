@@ -79,7 +79,7 @@ func (p *pin) Renew(ctx context.Context) {
 	p.update(ctx, func(now time.Time) bool { return p.lease > 0 && now.Sub(p.at) >= renewEvery })
 }
 
-// Release implements model.Pin.
+// Release implements model.Pin. It shortens the lease to idle, and never extends it; 0 ends the pin.
 func (p *pin) Release(ctx context.Context, idle time.Duration) {
 	p.update(ctx, func(time.Time) bool {
 		shorter := idle < p.lease

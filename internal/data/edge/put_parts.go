@@ -58,6 +58,7 @@ func (p *pendingPut) receive(into []byte) (int, error) {
 // smoothBytes limits the next part by the client's rate so far. Waits for the cluster do not count, because smaller
 // parts would slow a busy cluster further.
 func (p *pendingPut) smoothBytes() int64 {
+	// Only coded parts are limited. Before the upload is open, neither the scheme nor the rate is known.
 	if !p.isUpload || p.file.Erasure == 0 {
 		return model.MaxExtentBytes
 	}
@@ -116,6 +117,8 @@ func (p *pendingPut) makeRoom(ctx context.Context) error {
 // admit waits for a buffer that holds a part of reasonable size. From then on the upload always keeps a buffer, so it
 // never waits for memory again.
 func (p *pendingPut) admit(ctx context.Context, class int) error {
+	// A body of unknown length begins in the smallest buffer. It first grows to the head buffer, which the reserve for
+	// small requests can provide.
 	if p.buf.class < headClass { // the length is unknown
 		class = headClass
 		if head := p.client.credit.try(p.creditOwner, p.creditPart, class); head != nil {
@@ -185,6 +188,7 @@ func (p *pendingPut) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The size of the next grant is not known yet. Its buffer is at most one class larger than the last grant.
 	if next := p.client.credit.spare(p.creditOwner, min(p.partClass(p.size), p.grantedClass+1)); next != nil {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next

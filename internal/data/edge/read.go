@@ -17,6 +17,7 @@ func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages
 func (c *Client) extents(
 	ctx context.Context, tenant, path string, part *messages.MultipartRef, row *messages.FileRow,
 ) ([]*messages.Extent, error) {
+	// A file with few extents has them in its row. Otherwise they are in a manifest, which is read in pages.
 	if row.Manifest == 0 {
 		return row.Extents, nil
 	}
@@ -112,6 +113,7 @@ func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrit
 			return nil, targetExists(to)
 		}
 	}
+	// TierAsked is unset if the source got its tier from its path. The copy then gets that of the new path.
 	tier := model.Tier(src.Row.TierAsked)
 	if c.checkTierNow(ctx, tier) != nil {
 		tier = model.TierUnset // this request did not ask for the source's tier, so it is not refused
@@ -157,6 +159,7 @@ func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model
 // tierChange returns the request that replaces a version by the same content in another tier.
 func tierChange(tenant, path string, row *messages.FileRow, tier model.Tier) *model.PutRequest {
 	req := rewrite(tenant, path, row, tier)
+	// The condition keeps a newer write from being overwritten. With SameContent, no old version is left behind.
 	req.IfMatch = true
 	req.Versions = []uint64{row.Version}
 	req.SameContent = true

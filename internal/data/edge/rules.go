@@ -56,6 +56,7 @@ func (r *ruleCache) put(tenant string, rules *messages.EncodingRules) {
 
 // rulesAfter returns rules that are at least as new as those that were current when a write failed with cause.
 func (c *Client) rulesAfter(ctx context.Context, tenant string, cause error) (*messages.EncodingRules, error) {
+	// A rejection for outdated rules names the current version. Any other cause names none, and always leads to a read.
 	if cached := c.rules.get(tenant); encoding.IsCurrent(cached.GetVersion(), cause) {
 		return cached, nil // another write has refreshed them
 	}
@@ -188,6 +189,7 @@ func (e *estimate) list(ctx context.Context, prefix string) error {
 
 // sample adds the record at a position in the content of all files.
 func (e *estimate) sample(ctx context.Context, at uint64) error {
+	// This finds the first file that starts after at. The one before it contains at, and so is never an empty file.
 	following, _ := slices.BinarySearch(e.starts, at+1)
 	if path := e.paths[following-1]; path != e.path {
 		stat, err := e.client.Stat(ctx, e.tenant, path, true)
@@ -221,6 +223,7 @@ func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64)
 	v := e.stat.Volumes[i]
 	rule := encoding.For(e.rules, e.path)
 	body := x.ContentBytes()
+	// Content with a customer's key is never compressed, and could not be read here.
 	if rule.GetCompress() && !e.stat.Row.NeedsCustomerKey() {
 		from := at - at%codec.BlockBytes
 		block, err := e.client.ReadExtent(ctx, x, from, min(from+codec.BlockBytes, body), nil)
@@ -249,6 +252,7 @@ func (e *estimate) addRecord(ctx context.Context, x *messages.Extent, at uint64)
 	} else if v.Scheme().Coded() {
 		members = int(e.stat.CopiesWanted)
 	}
+	// RecordBytes is the size on one member. The record's overhead is assumed to stay the same.
 	header := x.RecordBytes - v.Scheme().MemberBytes(x.BodyBytes)
 	e.samples++
 	e.now += float64(x.RecordBytes) * float64(len(v.Members)) / float64(x.ContentBytes())

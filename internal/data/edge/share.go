@@ -23,6 +23,8 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 	if tier == model.TierUnset {
 		tier = model.Tier(s.GetTierOf())
 	}
+	// Away lists the members of the source's volumes that are unreachable or gone. A copy that shared those records
+	// would be acknowledged with fewer working replicas than a write gets.
 	if err != nil || model.Tier(s.Row.Tier) != tier || len(s.Away) > 0 {
 		return nil
 	}
@@ -42,6 +44,7 @@ func (p *pendingPut) keepsKey(ctx context.Context, source *messages.FileRow) boo
 	if err == nil {
 		_, err = p.client.applyRule(ctx, p.client.cachedRules(p.req.Tenant), p.req, p.file)
 	}
+	// applyRule has set p.file.Encryption to what the copy needs.
 	return err == nil && !source.NeedsCustomerKey() && source.Encryption.Satisfies(p.file.Encryption)
 }
 
@@ -54,6 +57,7 @@ func (p *pendingPut) share(ctx context.Context, source *messages.StatReply) (*me
 	}
 	p.size = int64(source.Row.SizeBytes)
 	p.crc = source.Row.Crc32C
+	// The records stay as they are, so the copy has their tier and encryption, and asks for no erasure scheme.
 	p.file.Tier = source.Row.Tier
 	p.file.Encryption = source.Row.Encryption
 	p.file.Erasure = 0

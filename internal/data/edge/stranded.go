@@ -27,6 +27,8 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 			down = append(down, m.Disk)
 		}
 	}
+	// Tolerates is negative if the members that pass are too few for a read. If enough are left, or none is down, the
+	// failure may be temporary, and the original error lets the client retry.
 	readable := row.Tolerates(func(m *messages.VolumeMember) bool {
 		return replication.Filled(m) && !m.Damaged && !isAmong(silent, m.Disk)
 	}) >= 0
@@ -38,6 +40,7 @@ func stranded(err error, row *messages.VolumeRow, silent []string) error {
 	if !slices.Contains(silent, messages.NodeOf(down[0])) {
 		remedy = "mount that disk"
 	}
+	// Files of this tier can be rebuilt from their source, so giving them up is an option.
 	if model.Tier(row.Tier) == model.TierRebuildable {
 		remedy += ", store the file again, or delete it with 'tiercel cluster replication drop'"
 	}

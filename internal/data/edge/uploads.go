@@ -151,8 +151,9 @@ func (c *Client) recode(ctx context.Context, r *messages.RestoreRecords_Record, 
 		put.File.Digests = &messages.Digests{Sha256: sum[:]}
 	}
 	o := codec.Options{Compress: r.Rule.GetCompress()}
-	// A tenant that was taken off the list of a named key keeps the files that it has stored with it. The keyring lets
-	// RestoreTenant use every key.
+	// A named key lists the tenants that may use it. A tenant that was taken off that list keeps the files that it has
+	// stored with the key, so a record that was saved encrypted is recoded as RestoreTenant, which may use every key. A
+	// plain record that must now be encrypted needs the tenant's own right.
 	user := r.Tenant
 	if r.Encoding.GetKey() != 0 {
 		user = messages.RestoreTenant

@@ -93,6 +93,7 @@ func (m Machine) examine(d *doctor.Directory, fsys vfs.FS) error {
 	if isNew, err := datadir.IsNew(fsys); err != nil || isNew {
 		return err
 	}
+	// The last argument matters only for a new directory, which this is not.
 	dir, err := datadir.Open(fsys, m.Random, false)
 	if err != nil {
 		return err
@@ -129,8 +130,11 @@ func examineLog(d *doctor.Directory, fsys vfs.FS, node datadir.NodeFile, disks [
 	if node.Joined && !node.HeldLog {
 		return nil
 	}
+	// The log is opened read-only (true).
 	end, err := recovery.ReadLog(op, fsys, node, true)
 	switch {
+	// This user cannot read the log, or this program does not know its format. Calling it unusable could lead to the
+	// advice to discard a good log.
 	case errors.Is(err, fs.ErrPermission), model.ReasonOf(err) == model.ReasonFormat:
 		return err // the log may be intact
 	case err != nil:

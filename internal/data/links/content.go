@@ -55,7 +55,9 @@ func (s *Service) read(
 		p = &messages.LinkPiece{
 			Entry: p.Entry, Part: p.Part, Offset: p.Offset, Length: p.Length, Open: p.Open && !reuse,
 		}
-		// The present file is sent, or a busy one would never arrive. A published one travels only with its release.
+		// The file is sent as it is now, and not as it was offered: one that is rewritten often would otherwise never
+		// arrive. The version of a large file is chosen once, by its Open piece. A file with a Published stamp was put
+		// there by the activation of a release, and travels only with that release.
 		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil && !now.Stamp.Published {
 			p.Entry = link.Portable(now)
 			p.Offset = 0
@@ -97,6 +99,8 @@ func (r *reading) fill(ctx context.Context, p *messages.LinkPiece, row *messages
 		if row, err = r.open(ctx, p, row); err != nil || (p.Open && row != nil) {
 			return err
 		}
+		// This node has no pin on the version, and the path has other content by now. Replaced makes the driver ask
+		// again, in case another node has the pin.
 		p.Replaced = row == nil
 	}
 	if !link.HasContent(row, p.Entry) || p.Length > r.room {
@@ -139,6 +143,7 @@ func (r *reading) open(ctx context.Context, p *messages.LinkPiece, now *messages
 		}
 		f = &openFile{path: p.Entry.Path, row: proto.CloneOf(now)}
 		f.row.Extents = extents
+		// The row now has all extents itself, so reads do not need the manifest, which goes away with a replaced file.
 		f.row.Manifest = 0
 		f.pin, err = r.cfg.Cluster.Pin(ctx, messages.PinKind_PIN_LINK, r.ref.Tenant, p.Entry.Path, extents)
 		if err != nil {
@@ -235,11 +240,14 @@ func (s *Service) store(
 		outcome := &messages.LinkPiece{Error: p.Error}
 		if p.Part {
 			file = s.upload(ref, p.Entry).part(p.Offset, p.Length, p.Crc32C)
+			// PutGroup chooses the encoding rule by the path of the future file, and stores the part under its label.
 			file.Path = entry.Path
 			file.Encryption = entry.Row.Encryption
 		} else if drops, err := locks.drops(ctx, entry); err != nil {
 			return nil, err
 		} else if drops { // it may be newer than the entry that was offered
+			// The file has an object lock that this cluster would not store. The offer has checked that, but for a
+			// possibly older version.
 			outcome.Error = noLock
 		}
 		switch outcomes = append(outcomes, outcome); {

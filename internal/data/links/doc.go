@@ -9,6 +9,10 @@
 // queue that is retried later. A record is the entry of a release. A directory is suspended if a bucket policy denies
 // the link listing it. messages/links.proto describes the calls.
 //
+// A stamp orders the changes of one path in both clusters, and a tombstone is the stamp of a deletion. The terms are
+// the roles and settings on which both clusters agree. A walk compares all paths. An entry is withheld if a bucket
+// policy keeps the link from reading it. The stride is the content of one call, adapted to the throughput.
+//
 // It is blocking code above internal/data/edge, supervised by actors/master/link. It gets time and goroutines from an
 // Env, so the simulator runs it deterministically. No lock is held while it waits.
 //

@@ -34,6 +34,7 @@ func (s *Service) ends(row *messages.LinkRow) (own, peer *end, err error) {
 		}
 		return answer, nil
 	}
+	// Scope.Founder is the cluster in which the link was added, and so the one that drives it.
 	return &end{site: s.answerDriver, ref: ref, cluster: row.Scope.Founder}, &end{
 		site: remote, ref: ref, cluster: row.Peer,
 	}, err
@@ -122,6 +123,8 @@ func (s *session) repeat(ctx context.Context, e *end, call *messages.LinkCall) (
 
 // offer returns the receiver's messages.LinkVerdict for each entry. It does not offer withheld ones.
 func (l *sender) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte, error) {
+	// A withheld entry has only its path, because a policy of the sender denies reading it. The receiver would take it
+	// for an entry without a file.
 	offered := slices.DeleteFunc(slices.Clone(entries), (*messages.LinkEntry).GetWithheld)
 	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: offered}}}
 	verdicts, err := l.complete(ctx, l.to, offer)

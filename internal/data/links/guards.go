@@ -35,8 +35,9 @@ func (m *importer) entry(ctx context.Context, sent *messages.LinkEntry) (*messag
 			return nil, err
 		}
 	}
-	// A plain file must ask for the key, too. Otherwise a rename or a release could share unencrypted records. A file
-	// keeps its own encryption unless the guard names a key.
+	// A guard is an admin's rule that requires encryption. A file that the other cluster stores unencrypted must ask
+	// for the key, too. Otherwise a rename or a release could share unencrypted records. An encrypted file keeps its
+	// own key unless the guard names one. The key is that of the longest rule for the path, as for any other write.
 	path := release.UserPath(e.Path)
 	rules := m.rules.GetRules()
 	if rule := encoding.Guard(rules, path); rule != nil && (rule.KeyName != "" || e.Row.Encryption == nil) {
@@ -60,6 +61,7 @@ func (m *importer) blocksPublicACLs(ctx context.Context, path string) (bool, err
 		return blocked, nil
 	}
 	page, err := messages.Ask(ctx, m.cfg.Cluster, m.tenant, &messages.BucketsQuery{NamePrefix: name, Limit: 1})
+	// The query is by prefix. If the bucket has no row, it can return another bucket with a longer name.
 	found := page.GetBuckets()
 	m.blocked[name] = len(found) > 0 && found[0].Name == name && guard.ForbidsPublicACLs(found[0].Row)
 	return m.blocked[name], err

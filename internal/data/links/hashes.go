@@ -44,6 +44,8 @@ func (s *Service) verifyParts(ctx context.Context, u upload, parts multipart.Par
 	switch sum, _, err := s.hashes.Sum(ctx, func() bool { return s.cfg.Env.Now().After(until) }, sources...); {
 	case errors.Is(err, download.ErrVersionGone):
 		return multipart.ErrReplaced
+	// These errors say nothing about the parts, which stay. After any other, the parts are discarded, or each further
+	// try would fail on them again.
 	case err != nil && (ctx.Err() != nil || model.CodeOf(err) == model.CodeNoMaster):
 		return err
 	case err != nil:
@@ -78,5 +80,6 @@ func (s *Service) hashReusable(ctx context.Context, tenant string, offer []*mess
 	}
 	service := releases.Service{Store: s.cfg.Cluster, Tenant: tenant, Env: s.cfg.Env, Hashes: &s.hashes}
 	hashed, err := service.HashFiles(ctx, dir, "", paths, stepsFor)
+	// Without progress the offer is not repeated, so the driver cannot loop for ever.
 	return hashed > 0 && err == nil
 }

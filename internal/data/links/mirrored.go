@@ -18,8 +18,10 @@ import (
 	"tiercel/messages"
 )
 
-// The catalog binds a mirrored commit to its listing, but cannot read it. So the node that receives the record of a
-// mirrored release compares the files with the listing, as the mirror does with those of the upstream.
+// A mirrored release is a copy of a commit of another hub, the upstream. Its listing is one of its files, and has the
+// names, sizes and hashes of all files of that commit; the release may have only some of them. The catalog binds a
+// mirrored commit to its listing, but cannot read it. So the node that receives the record of a mirrored release
+// compares the files with the listing, as the mirror does with those of the upstream.
 
 const (
 	maxListingBytes = 16 << 20

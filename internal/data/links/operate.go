@@ -76,6 +76,7 @@ func (s *Service) identify(ctx context.Context, row *messages.LinkRow) (string, 
 	if err == nil && cluster == "" {
 		err = errMalformed()
 	}
+	// Only a new link needs the licence. Redial calls this for an existing one.
 	if isNew := row.Peer == ""; err == nil && isNew && !answer.Page.Licensed {
 		err = model.Errorf(model.CodeLicenseDenied, "link",
 			"the other cluster needs the enterprise licence, too; see 'tiercel license show' there")
@@ -106,6 +107,7 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 	if err != nil {
 		return nil, err
 	}
+	// The other cluster gets no Dial. Only the cluster that has one drives the link.
 	other := &messages.LinkRow{Scope: row.Scope, Terms: row.Terms, Peer: row.Scope.Founder}
 	if err := peer.change(ctx, &messages.ChangeLink{Kind: &messages.ChangeLink_Create{Create: other}}); err != nil {
 		_ = own.change(context.WithoutCancel(ctx), removal()) // if it stays, it shows as disconnected
@@ -114,6 +116,8 @@ func (s *Service) Add(ctx context.Context, asked *messages.LinkRow) (*messages.L
 	return s.Status(ctx, row.Scope.Name)
 }
 
+// sameLink reports whether adding asked would only repeat the existing link old. A new one-way link makes this cluster
+// its source, so one in which this cluster takes no writes is a different link.
 func sameLink(old, asked *messages.LinkRow) bool {
 	a := old.Scope
 	b := asked.Scope
@@ -279,7 +283,8 @@ func (s *Service) freshStatus(ctx context.Context, name string) (*messages.LinkS
 
 func errTwoWay() error { return conflict("both clusters of a two-way link take writes already") }
 
-// promotionEpochs is how far a promotion raises the epoch: above any switch that this cluster has missed.
+// promotionEpochs is how far a promotion raises the epoch: above any switch that this cluster has missed. A switch
+// raises it by two, when it begins and when it hands over.
 const promotionEpochs = 3
 
 // Promote makes this cluster the source immediately, without involving the other cluster. In the answer,
@@ -293,6 +298,7 @@ func (s *Service) Promote(ctx context.Context, name string) (*messages.LinkStatu
 	if row.Scope.TwoWay {
 		return nil, errTwoWay()
 	}
+	// A cluster that takes writes is the source already, so a repeated Promote changes nothing.
 	if before := link.Status(page.Link, page.Site); !link.Writable(row) {
 		row.Terms.Role = &messages.LinkRole{Epoch: row.Terms.Role.Epoch + promotionEpochs, Source: page.Site.Cluster}
 		if before.Role == link.RoleTarget { // otherwise it ends a switch

@@ -135,6 +135,7 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	_, err = u.Complete(ctx, multipart.Completion{
 		Path: entry.Path,
 		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
+			// file has the attributes of the upload's row, which all versions of the path share.
 			proto.Reset(file) // the record of a link says nothing about the file
 			proto.Merge(file, link.Attributes(u.Tenant, entry))
 			parts, err := u.choose(ctx, stored)
@@ -154,6 +155,8 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined multipart.Parts, _ error) {
 	chain, _, _ := u.chain(stored)
 	switch size, crc := chain.Sum(); {
+	// Missing parts can be added, so the stored ones stay. With too many bytes or another checksum it is unknown which
+	// part is wrong, so all are discarded.
 	case size < u.entry.Row.SizeBytes:
 		return nil, conflict("parts of it are missing, and will be sent again")
 	case size != u.entry.Row.SizeBytes || crc != u.entry.Row.Crc32C:

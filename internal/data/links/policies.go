@@ -62,12 +62,14 @@ func (s *Service) denials(ctx context.Context, ref *messages.LinkRef) (denials, 
 }
 
 func (d denials) deny(op *access.Operation, path string) bool {
+	// The path is empty if the caller passes the old path of an entry that was not renamed.
 	return len(d.policies) > 0 && path != "" &&
 		(d.suspended.Has(path) || access.DeniesLink(d.policies, d.names, op, release.UserPath(path)))
 }
 
 // denyRead reports whether the file at a path must stay in this cluster. Like a copy, it would take its tags along.
 func (d denials) denyRead(path string) bool {
+	// A release keeps earlier content, so a Deny on reading versions applies to its files, too.
 	if _, inRelease := release.Parse(path); inRelease {
 		return d.deny(access.CopyVersion, path)
 	}
@@ -93,12 +95,15 @@ func (s *Service) authorizeRead(ctx context.Context, ref *messages.LinkRef, d de
 func (d denials) denyChange(e *messages.LinkEntry) bool {
 	place, inStore := release.Parse(e.GetPath())
 	from := e.GetPending().GetMovedFrom()
+	// reserves means that in the other cluster the address of a release, such as /models/llm@prod/, hides this file.
 	address, reserves := link.HiddenAt(e)
 	switch record := inStore && place.Kind != release.KindFile; {
 	case reserves && (d.deny(access.Activate, address.Directory) || d.deny(access.Write, address.Prefix())):
 		return true // as a release would, the entry takes the whole address from S3
 	case d.denyRead(from) || d.deny(access.MoveFrom, from): // a rename needs no content, and could expose it
 		return true
+	// The record of a release can write and delete any file of its directory, by an activation. A record that is not
+	// present deletes the release.
 	case record && e.Present():
 		return d.deny(access.Activate, place.Directory)
 	case record:
@@ -171,6 +176,8 @@ func (s *Service) unreadable(
 	ctx context.Context, ref *messages.LinkRef, d denials, e *messages.LinkEntry,
 ) (bool, error) {
 	denied := func(f *messages.LinkEntry) bool { return f.Row != nil && d.denyRead(f.Path) }
+	// For a directory, deny reports whether a Deny can apply anywhere in it. Only then are the files of a release
+	// checked one by one.
 	if place, _ := release.Parse(e.Path); e.Release == nil || !d.deny(access.CopyVersion, place.Directory) {
 		return denied(e), nil
 	}

@@ -39,6 +39,8 @@ func (s *Service) pageForPeer(ctx context.Context, page *messages.LinkPage) *mes
 
 // reportForPeer returns a report about this cluster as the other cluster may see it. An idle link reads no policies.
 func (s *session) reportForPeer(ctx context.Context, report *messages.LinkReport) *messages.LinkReport {
+	// report.Peer is this cluster, which is the peer of the report's receiver. With empty queues and a walk that was
+	// disclosed before, the report reveals nothing new.
 	idle := link.Backlog(report.Peer).Files == 0 && report.Walk == s.disclosed
 	if idle || !s.mustRedact(ctx, s.row) {
 		s.disclosed = report.Walk

@@ -143,10 +143,12 @@ func (l *sender) sendPage(ctx context.Context, page *messages.LinkPage) error {
 			entry: entry, reuse: verdict == messages.LinkVerdict_LINK_REUSE,
 			ack: &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
 		}
+		// The receiver gives these verdicts for the record of a release that it cannot apply yet.
 		isRelease := verdict == messages.LinkVerdict_LINK_INCOMPLETE || verdict == messages.LinkVerdict_LINK_BUSY
 		switch t.ack.Queue = l.queueFor(max(size, entry.Pending.Bytes)); {
 		case t.decided(verdict):
-		// The receiver has refused this file before. It starts again in the first queue, and is sorted by size.
+		// The file was held because the receiver refused it, and is accepted now. It starts again in the first queue,
+		// where it is sorted by size. Sent from the held queue, a large file would delay all other held files.
 		case slices.Contains([]string{noQuota, noLock, changeDenied}, entry.Pending.Reason) && size > 0: // accepted now
 			t.ack.Queue = messages.LinkQueue_LINK_FRESH
 		// The file is too large for this queue. Its ack moves it to the queue whose sender will send it.
@@ -186,7 +188,8 @@ func (l *sender) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	})
 }
 
-// queueFor returns the queue whose sender sends content of this size.
+// queueFor returns the queue whose sender sends content of this size. Only the fresh queue, in which every write
+// begins, passes files on, so that small writes do not wait behind large ones.
 func (l *sender) queueFor(size uint64) messages.LinkQueue {
 	switch {
 	case l.queue != messages.LinkQueue_LINK_FRESH || size <= l.pieceBytes()/4:
@@ -286,6 +289,7 @@ func (l *sender) carry(
 
 func contentBytes(pieces []*messages.LinkPiece) (bytes uint64) {
 	for _, p := range pieces {
+		// The receiver reads a reused piece from its own file, so that costs no bandwidth.
 		if !p.Reuse {
 			bytes += p.Length
 		}

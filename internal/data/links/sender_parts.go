@@ -65,16 +65,20 @@ func (l *sender) sendParts(ctx context.Context, t *transfer) error {
 	if t.entry.Pending.GetReason() == noRoomForParts {
 		atOnce = 1 // the receiver can join only parts that arrive in order
 	}
+	// With reuse, the receiver copies the content from its own file in another tier, so the sender has nothing to pin.
 	if !t.reuse {
 		if err := l.open(ctx, t); err != nil {
 			return err
 		}
 	}
 	again := t.missed
+	// ends[0] is the driver's own cluster. Its fetches all reach this node, so repeating one cannot find another pin,
+	// and the pin can be released as soon as the transfer ends.
 	if l.from == l.ends[0] { // this node reads all parts
 		again = nil
 		defer l.opened.close(ctx, t.entry)
 	}
+	// open may have replaced the entry by a newer version.
 	if t.entry.Row.SizeBytes == 0 { // it was emptied, and has no parts
 		return refusal(l.to.store(ctx, []*messages.LinkPiece{{Entry: t.entry}}))
 	}

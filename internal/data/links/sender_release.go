@@ -37,6 +37,7 @@ func (l *sender) sendRelease(ctx context.Context, record *transfer) error {
 		query.After = page.Next
 	}
 	verdicts, err := l.offer(ctx, []*messages.LinkEntry{record.entry})
+	// All files were sent, yet the receiver still asks for some. The release is held and tried again.
 	if err == nil && !record.decided(messages.LinkVerdict(verdicts[0])) {
 		record.done(incomplete)
 	}
@@ -51,6 +52,7 @@ func (l *sender) sendReleaseFiles(ctx context.Context, entries []*messages.LinkE
 	}
 	var whole, inParts []*transfer
 	for i, entry := range entries {
+		// The reason is preset for a file that gets no outcome, because another transfer of its path is in progress.
 		t := &transfer{entry: entry, ack: &messages.LinkAck{Reason: incomplete}}
 		switch all = append(all, t); {
 		case t.decided(messages.LinkVerdict(verdicts[i])):

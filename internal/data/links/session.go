@@ -56,6 +56,7 @@ func (s *session) run(ctx context.Context) error {
 			}
 		}
 	}
+	// The first heartbeat comes before the tasks, because they read the pages that it stores in the ends.
 	err := s.heartbeat(ctx)
 	if err == nil {
 		err = s.together(ctx, len(tasks), func(ctx context.Context, i int) error { return tasks[i](ctx) })
@@ -98,6 +99,8 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 		return err
 	}
 	terms := link.Merge(pages[0].Link.Terms, pages[1].Link.Terms)
+	// Either cluster may be the source. HandOver returns nil, which Merge ignores, unless that cluster is the source of
+	// a switch and has sent everything.
 	for i, page := range pages {
 		terms = link.Merge(terms, &messages.LinkTerms{Role: link.HandOver(page, pages[1-i].Site, walk)})
 	}
@@ -130,6 +133,8 @@ func (s *session) heartbeat(ctx context.Context) (err error) {
 // worthLogging reports whether a report is worth a log entry in the cluster that a page is from.
 func worthLogging(page *messages.LinkPage, report *messages.LinkReport) bool {
 	kept := proto.CloneOf(page.Link.Report)
+	// Even an unchanged report is logged regularly, because its age tells that cluster whether the link has contact. A
+	// negative age means that its clock was set back.
 	if age := page.Site.NowUnixMs - kept.AtUnixMs; kept.Peer == nil || age < 0 ||
 		age >= link.ReportEvery.Milliseconds() {
 		return true

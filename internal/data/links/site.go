@@ -99,10 +99,14 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 		return nil, err
 	}
 	verdicts := slices.Clone(result.GetVerdicts())
+	// The catalog does not remove a link in the middle of an activation. Remove does not repeat its call on LINK_BUSY,
+	// so the verdict becomes an error.
 	if _, removes := change.Kind.(*messages.ChangeLink_Remove); removes && slices.Equal(verdicts, busy) {
 		return nil, model.Errorf(model.CodeOverloaded, "remove link",
 			"a release of the link is being activated; no further one begins for five minutes, so try again")
 	}
+	// An offered release could share files of this cluster, but needs their SHA-256 first. After some were hashed, the
+	// driver repeats the offer.
 	if s.hashReusable(ctx, ref.Tenant, change.GetOffer().GetEntries(), verdicts) {
 		return busy, nil
 	}
@@ -147,6 +151,7 @@ func (s *Service) withhold(
 		case drops:
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_NO_LOCK})
 		case e.GetRelease() != nil:
+			// This tells the catalog where a Deny keeps the link from deleting, which limits what the record may undo.
 			e.Undeletable = policies.undeletable(e)
 		}
 	}

@@ -42,6 +42,7 @@ func (s *Service) queryFiles(
 		return nil, err
 	}
 	q = proto.CloneOf(q)
+	// In a query of FILES, Paths are the directories to skip. Whatever the caller has put there is replaced.
 	q.Paths = d.suspended
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, q, false)
 	if err != nil {
@@ -100,6 +101,8 @@ func (s *Service) holdSuspended(ctx context.Context, ref *messages.LinkRef, d de
 		// The entry stands for a directory that a walk has skipped (noteSkipped), and has nothing to send.
 		case link.IsSkipped(e.Path):
 			ack.Sent = true
+		// An ordinary entry stays in the page. Any entry that gets past this case was suspended and is resumed: a
+		// deletion in its own queue, and a file in LINK_FRESH, the zero value of ack.Queue.
 		case !held:
 			return false
 		case !e.Present():

@@ -28,6 +28,8 @@ func (s *session) walks(ctx context.Context) error {
 			link.Queued(peer.Site, messages.LinkQueue_LINK_COPY).Files
 		var err error
 		switch next := link.NextWalk(walk, own.Link.Terms, own.Site, peer.Site); {
+		// A first walk follows the creation of the link, or the recovery of a cluster. It measures the total for the
+		// progress that the status shows.
 		case next != nil && next.First:
 			var total *messages.LinkBacklog
 			total, err = s.measure(ctx, s.row.Scope)
@@ -113,20 +115,24 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 	for p, path := range paths {
 		before := reads[0].Entries[p]
 		pair := [2]*messages.LinkEntry{reads[2].Entries[p], reads[1].Entries[p]}
-		// A cluster holds the directory of a withheld path. A switch waits only for the source, so that must queue
-		// the files that a target withholds.
+		// A withheld path is in a suspended directory, which its cluster has put in the held queue. In a cluster that
+		// takes writes, that is enough. A switch of roles waits only for the queues of the source, so a path that a
+		// target withholds must be queued in the source.
 		skipped := (pair[0].GetWithheld() && link.Writable(reads[2].Link)) ||
 			(pair[1].GetWithheld() && link.Writable(reads[1].Link))
 		if skipped || link.Equal(pair[0], pair[1]) {
 			continue
 		}
+		// One cluster has evicted the file, and the other still has that version. Queuing the path renews the tombstone
+		// of the eviction. Otherwise it would be dropped, and a later walk would fetch the file again.
 		if i := slices.IndexFunc(pair[:], (*messages.LinkEntry).GetEvicted); i >= 0 &&
 			link.Compare(pair[0].Stamp, pair[1].Stamp) == 0 {
 			found[i] = append(found[i], &messages.LinkEntry{Path: path}) // renews its tombstone
 			continue
 		}
 		// A change that was pending, or made between the two reads, keeps its time, by which the link's lag is
-		// measured. Not so in a first walk: the other cluster may lack older changes of the path, too.
+		// measured. A path without a time counts as unsent since ever, so the copy is not reported as complete. A first
+		// walk gives no times, because the other cluster may lack older changes of the path, too.
 		var onItsWay [2]*messages.LinkPending
 		if !walk.First {
 			onItsWay = [2]*messages.LinkPending{cmp.Or(before.Pending, pair[0].Pending), pair[1].Pending}
@@ -145,6 +151,8 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 		// Only a difference that no recent or pending change explains is reported to the operator.
 		if proto.Equal(before, pair[0]) && pair[0].Pending == nil && pair[1].Pending == nil {
 			walk.Differences++
+			// Neither cluster sends the path, and not because its content is lost. It is a file that the target of a
+			// one-way link had before the link, and stays where it is.
 			if !sent && !pair[0].Lost && !pair[1].Lost {
 				walk.OnlyInTarget++
 			}
@@ -158,7 +166,8 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 	return nil
 }
 
-// enqueue queues the paths that a walk has found. The record of a release is alone in its command.
+// enqueue queues the paths that a walk has found. The record of a release is alone in its command: the catalog reads
+// all files of the release for it, and refuses a command with two records.
 func (s *session) enqueue(ctx context.Context, e *end, entries []*messages.LinkEntry) error {
 	for len(entries) > 0 {
 		n := slices.IndexFunc(entries, func(in *messages.LinkEntry) bool { return model.InReleasesDir(in.Path) })

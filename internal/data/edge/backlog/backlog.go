@@ -151,6 +151,8 @@ func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 	defer u.backlog.mu.Unlock()
 	u.endReading()
 	now := u.backlog.env.Now()
+	// This is the client's rate during this part, scaled to one lease. The added nanosecond prevents a division by
+	// zero.
 	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(now.Sub(u.since)+1))
 	u.sent += bytes
 	u.queue.storing += bytes
@@ -194,6 +196,7 @@ func (u *Upload) change(f func(now time.Time)) {
 	now := b.env.Now()
 	f(now)
 	for q.waiting() > 0 {
+		// drain with 0 bytes only reads what the tenant has stored recently.
 		window := baseBytes/int64(len(b.queues)) + q.drain(now, 0)
 		room := window - q.reading - q.storing
 		if q.overloaded(now) { // on a slow link, baseBytes take seconds of a client's patience
@@ -205,6 +208,8 @@ func (u *Upload) change(f func(now time.Time)) {
 		case room <= 0:
 			return
 		}
+		// The limit on a part is a fraction of the window, so that several uploads share it, or an equal share of the
+		// room if that is more.
 		q.takeTurn(now, window).grant(now, max(leastPartBytes, window/partsInWindow, room/int64(q.uploads)))
 	}
 }
@@ -238,6 +243,8 @@ func (u *Upload) grant(now time.Time, mostBytes int64) {
 	u.endWait(nil)
 	q := u.queue
 	u.since = now
+	// The upload counts with all that its client can send in one lease, which may be more than this part. So few fast
+	// uploads run at the same time.
 	u.reading = max(u.part, min(u.left(), u.leaseBytes))
 	if u.admittedAt.IsZero() {
 		u.admittedAt = now
@@ -272,12 +279,16 @@ func (u *Upload) onLeaseEnd(now time.Time) {
 	// Renew if, at this rate, the client sends the due bytes within maxRenewals leases, and is not much slower than the
 	// node stores.
 	if bytes*maxRenewals >= due && pace.keptUp(bytes) {
+		// Until the node has stored a part it has no pace, and every client seems to keep up. If this upload is the
+		// only one that runs, it could hold the window for many leases, so a second one is started.
 		if pace.bytes == 0 && q.reading+q.storing == u.reading && len(q.fresh) > 0 {
 			q.fresh[0].grant(now, leastPartBytes) // to measure the pace, since this client may be slow
 		}
 		u.startLease()
 		return
 	}
+	// This client is slow from its first part on. Counting twice its share as stored widens the window, so each round
+	// of stalled clients admits more uploads than the last.
 	if u.sent == 0 && q.storing == 0 { // the node is idle: double the pace through a crowd of stalled clients
 		q.drain(now, 2*u.reading)
 	}

@@ -62,6 +62,7 @@ func (q *queue) heavyOwners() map[string]bool {
 // takeTurn is next, but skips an owner that has had maxStreak consecutive turns if another one waits. Equal turns would
 // spread the window over all principals, and under overload none of them would finish.
 func (q *queue) takeTurn(now time.Time, window int64) *Upload {
+	// next chooses from this copy of the queue, so that the real lines keep the skipped uploads.
 	eligible := *q
 	if q.streak >= maxStreak {
 		eligible.fresh = without(q.served, q.fresh)
@@ -103,11 +104,13 @@ func (q *queue) next(now time.Time, window int64) *Upload {
 	case len(q.fresh) > 0:
 		fresh = q.fresh[0]
 		freshSince = q.fresh[0].since
+		// An upload that has waited this long overtakes even the finishing ones, before its client times out.
 		if now.Sub(freshSince) >= overdueAfter {
 			return fresh
 		}
 	}
 	for _, u := range q.started {
+		// An upload is finishing if its rest fits into a few windows.
 		if u.left() <= finishWindows*window && (finishing == nil || u.admittedAt.Before(finishing.admittedAt)) {
 			finishing = u
 		}
@@ -146,5 +149,6 @@ func (p *storePace) end(now time.Time, bytes int64) {
 
 // keptUp reports whether a client that sent these bytes within readLease is about as fast as the node stores.
 func (p *storePace) keptUp(bytes int64) bool {
+	// This compares the two rates without dividing. It is true while nothing has been stored yet.
 	return float64(bytes)*p.seconds*slowFactor >= p.bytes*readLease.Seconds()
 }

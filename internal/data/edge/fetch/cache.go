@@ -43,6 +43,8 @@ func (p *piece) weight() int64 {
 	for _, memory := range p.memory {
 		owned += cap(memory)
 	}
+	// The content may be in pooled buffers that are larger than it is. Both sums describe the same memory, so the
+	// larger counts.
 	return int64(max(content, owned)) + entryBytes
 }
 

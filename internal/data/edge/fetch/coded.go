@@ -62,6 +62,7 @@ func (l *scheduler) dispatchCoded(p *piece, now time.Time) bool {
 		if i < 0 {
 			return false
 		}
+		// Once a fragment is requested, the others must not wait for the piece before this one.
 		p.after = nil
 		l.start(p, i, views[i], now)
 	}
@@ -74,6 +75,8 @@ func (l *scheduler) dispatchCoded(p *piece, now time.Time) bool {
 }
 
 func (l *scheduler) onFragment(a *attempt, r Reply, err error) {
+	// A fragment with requested bytes stays in its buffer for as long as the piece exists. Any other, such as parity,
+	// is only input for the decoding.
 	if p := a.piece; p.read.Wants(int(a.holder.Fragment)) {
 		p.memory = append(p.memory, r.Memory)
 	} else {
@@ -100,6 +103,7 @@ func (f *Fetcher) decode(p *piece) {
 	})
 	p.scratch.release()
 	if err == nil {
+		// A body that is not nil marks the piece as complete.
 		body = []byte{} // the blocks stay where they were received
 	}
 }

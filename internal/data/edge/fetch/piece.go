@@ -141,6 +141,7 @@ func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces
 				p.scheduler.changed = true
 			}
 		default:
+			// The new piece fills only the gap before the next known one.
 			if i < len(known) {
 				end = min(end, known[i].from)
 			}
@@ -162,6 +163,8 @@ func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to ui
 		block: b, from: from, to: to, owner: r.id, done: make(chan struct{}), ctx: context.WithoutCancel(ctx), src: src,
 		read: src.newRead(from, to),
 	}
+	// A small piece is queued as if it had a separate reader. Only large ones add up in r.turn, behind the reader's
+	// earlier pieces.
 	if p.bytes() <= reads.SmallBytes {
 		p.scheduler = &r.fetcher.small
 		p.turn = p.scheduler.turn + p.cost()
@@ -179,10 +182,12 @@ func (f *Fetcher) release(p *piece) {
 	p.claims--
 	switch {
 	case p.claims > 0 || p.err != nil:
+	// The last reader has left before the piece has arrived.
 	case p.body == nil:
 		f.finish(p, nil, context.Canceled)
 	case p.listed:
 		f.cache.add(p)
+	// A private piece is not cached.
 	default:
 		p.memory.release()
 	}

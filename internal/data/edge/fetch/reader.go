@@ -129,6 +129,7 @@ func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint
 	for _, p := range r.claim(ctx, src, from, to, nil) {
 		// Until the reader catches up, its own large pieces are fetched one after the other. Bursts from several
 		// holders would overflow the switch (docs/decisions/0047).
+		// With claims == 1, no other reader needs the piece, so delaying it holds up nobody else.
 		if !r.parallel && len(r.ahead) > 0 && p.claims == 1 && p.body == nil && p.scheduler == &f.large {
 			p.after = r.ahead[len(r.ahead)-1].piece
 		}
@@ -159,6 +160,7 @@ func (r *Reader) advance(offset uint64) (pause time.Duration) {
 	step := int64(offset) - r.position.At
 	r.position.At = int64(offset)
 	r.position = r.measure(now)
+	// The files that are being read divide the cache equally.
 	share := f.cache.limit / int64(len(f.convoys))
 	for _, other := range f.convoys[r.file] {
 		pause = max(pause, reads.Pause(r.position, other.measure(now), step, share))

@@ -124,13 +124,15 @@ func (l *scheduler) enqueue(p *piece) {
 
 // view describes the holders of a piece for the rules. The result is valid until the next call.
 func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
-	// A probe may have to be hedged, so it needs the budget.
+	// A probe goes to a holder that may be slow. It may have to be hedged, so it needs the budget. The hedge of a
+	// replicated piece is never a probe.
 	mayProbe := (len(p.attempts) == 0 || p.read != nil) && l.budget.Covers(p.requestCost())
 	l.views = l.views[:0]
 	for i, h := range p.src.Holders {
 		peer := l.peer(h.Disk)
 		v := reads.Holder{
 			Estimate: peer.estimate, Distance: h.Distance, Standing: h.Standing, InFlight: peer.inFlight,
+			// A spare holds parity, which costs decoding. Siblings is the load on the other disks of the same node.
 			Skipped: peer.skipped, Spare: int(h.Fragment) >= p.src.Scheme.Data(),
 			Siblings: peer.link.inFlight - peer.inFlight,
 		}
@@ -145,6 +147,7 @@ func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
 		// Without its estimate the holder looks unmeasured, and so gets a request that measures it again.
 		case mayProbe && v.DueForProbe(now.Sub(peer.active)):
 			v.Estimate = reads.Estimate{}
+		// A higher standing is worse, so an offline holder keeps reads.Away.
 		case peer.failed, peer.link.silent:
 			v.Standing = max(v.Standing, reads.Doubtful)
 		}
@@ -302,6 +305,8 @@ func (l *scheduler) onFailure(a *attempt, err error) {
 	a.peer.failed = true
 	if model.CodeOf(err) == model.CodeDeadlineExceeded {
 		if a.holder.Standing != reads.Away { // a missing disk says nothing about its node
+			// If no disk of the node has replied since the request was sent, the whole node is suspect, and its other
+			// disks become doubtful, too.
 			a.peer.link.silent = !a.peer.link.replied.After(a.sent)
 		}
 		a.peer.estimate = reads.Estimate{}.Observe(l.now().Sub(a.sent), p.requestCost())
@@ -324,7 +329,8 @@ func (l *scheduler) onFailure(a *attempt, err error) {
 	}
 }
 
-// exclude records that the holder of an attempt cannot deliver the piece, unless the piece allows it more time.
+// exclude records that the holder of an attempt cannot deliver the piece, unless the piece allows it more time. That is
+// so for a retry: a timeout after one second does not show that the holder would miss RetryTimeout.
 func (p *piece) exclude(a *attempt, err error) {
 	for _, h := range p.src.Holders {
 		if h.Disk == a.holder.Disk && p.src.timeout(h) <= a.src.timeout(a.holder) {
