@@ -115,6 +115,7 @@ func (c *Commit) stat(ctx context.Context, path string, file upstream.File) (*me
 	if file.Algorithm() == upstream.SHA256 && row != nil {
 		sum = hex.EncodeToString(row.SHA256())
 	}
+	// After a failed Stat the row is nil, so this also returns that error.
 	if sum != file.Sum || row.GetSizeBytes() != uint64(file.Size) {
 		return nil, err
 	}
@@ -195,6 +196,7 @@ func (m *Mirror) ExplainMissing(ctx context.Context, tenant, path string, err er
 		if failure != nil {
 			return failure
 		}
+		// r is nil if the repository has no current release. A local or a complete one has no unfetched files.
 		if !r.Partial() {
 			continue
 		}
@@ -203,6 +205,7 @@ func (m *Mirror) ExplainMissing(ctx context.Context, tenant, path string, err er
 			return failure
 		}
 		if _, listed := c.File(path[len(r.Directory):]); listed {
+			// The release is partial, so this is the conflict.
 			return releases.CheckComplete(r)
 		}
 	}

@@ -11,5 +11,8 @@
 // A file is verified once its whole content has the hash in the listing. A file that fails is quarantined: no node
 // fetches it for a while. The mirror owns a repository that is allowed and has no local content.
 //
+// A commit is named by its Git id, and so is its release. A *partial* release lacks some files of its commit. The
+// revision main means the current release of a repository.
+//
 // Read first: revision.go, commit.go, then transfer.go.
 package mirror

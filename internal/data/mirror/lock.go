@@ -50,11 +50,13 @@ func (d download) withLock(ctx context.Context, work func(context.Context) error
 		}
 		ctx, cancel := d.m.env.Timeout(context.WithoutCancel(ctx), renewInterval)
 		defer cancel()
+		// A term of 0 releases the lease.
 		_ = d.Lease(ctx, lockName, holder, 0) // otherwise it expires
 	})
 	if err = d.checkQuarantine(locked); err == nil {
 		err = work(locked)
 	}
+	// If the lock was lost, the work has failed only because it was cancelled. Return why, so that it is retried.
 	if err != nil {
 		err = cmp.Or(context.Cause(locked), err)
 	}

@@ -112,6 +112,7 @@ func New(e env.Env, s Settings, store Store, log *slog.Logger, audit func(api.Au
 		refreshes: pool[struct{}]{limit: maxCommits, ttl: s.Refresh},
 	}
 	if s.Upstream.URL == nil {
+		// Without tenants nothing is allowed, so the missing client is never used.
 		m.settings.Tenants = nil
 	} else {
 		s.Upstream.Env = e
@@ -193,6 +194,8 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 	// The mirror's own files appear only after its first release. Files are read first, or a release between the two
 	// reads would make them look like local content.
 	files, unlisted := m.list(ctx, tenant, &messages.List{Prefix: repo.Directory(), Limit: 1})
+	// The query returns the directories with releases at or below the prefix. One may be the repository itself, so a
+	// limit of 2 is enough to find an inner one, which makes the repository local.
 	dirs, err := messages.Ask(ctx, m.store, tenant,
 		&messages.ReleaseDirectoriesQuery{Prefix: repo.Directory(), Limit: 2})
 	if err := cmp.Or(unlisted, err); err != nil {
@@ -201,7 +204,8 @@ func (m *Mirror) Owns(ctx context.Context, tenant string, repo mirroring.Repo) (
 	return !mirroring.IsLocal(repo, dirs, len(files.Files) > 0), nil
 }
 
-// awaitPublish waits for a publish in steps, which removes the staged files before their release appears.
+// awaitPublish waits while a publish that takes several log entries is in progress. Such a publish removes the staged
+// files before their release appears, so a reader would find them in neither place.
 func (m *Mirror) awaitPublish(ctx context.Context, req Request) error {
 	// The page after all names has no releases, but says whether a publish is in progress.
 	const afterAllNames = "~"

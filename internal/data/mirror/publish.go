@@ -88,8 +88,9 @@ func (m *Mirror) storeListing(
 	})
 }
 
-// checkAddresses rejects the first release of a directory if its addresses would hide plain files. The catalog does
-// that only from cluster version 31 on. Delete this check together with the rules of version 30.
+// checkAddresses rejects the first release of a directory if its addresses would hide plain files: once /models/llm/
+// has releases, /models/llm@v2/ can mean one of them, and no longer a directory of that name. The catalog checks that
+// only from cluster version 31 on. Delete this check together with the rules of version 30.
 func (m *Mirror) checkAddresses(ctx context.Context, tenant, dir string) error {
 	stem := strings.TrimSuffix(dir, "/") + "@"
 	siblings, err := m.list(ctx, tenant, &messages.List{Prefix: stem, Delimiter: "/", Limit: model.MaxListLimit})
@@ -97,6 +98,7 @@ func (m *Mirror) checkAddresses(ctx context.Context, tenant, dir string) error {
 		return err
 	}
 	dirs, err := messages.Ask(ctx, m.store, tenant, &messages.ReleaseDirectoriesQuery{Prefix: dir, Limit: 1})
+	// Origin is set once the directory has had a release. Its addresses then exist already, and hide nothing new.
 	if err != nil || dirs.Origin != messages.Origin_ORIGIN_NONE {
 		return err
 	}
@@ -105,6 +107,7 @@ func (m *Mirror) checkAddresses(ctx context.Context, tenant, dir string) error {
 			return refusal.New("address_taken", "address", address).Err(op)
 		}
 	}
+	// Only one page was checked, and a later one might have such a directory.
 	if siblings.Next != "" {
 		return refusal.New("too_many_siblings", "directory", dir, "prefix", stem).Err(op)
 	}
@@ -120,6 +123,7 @@ func (c *Commit) startPublishing() {
 		if err != nil {
 			c.m.report(c.req, err)
 		}
+		// A staged file contradicts the content to which the catalog has permanently bound this commit.
 		if model.ReasonOf(err) == model.ReasonIDBound { // a staged file would block all others
 			_ = service.Discard(ctx, c.area())
 		}
@@ -145,6 +149,7 @@ func (c *Commit) publishStaged(ctx context.Context) error {
 		if len(staged.GetFiles()) == 0 {
 			return err
 		}
+		// The new release becomes current only if the one that it replaces is, so fetching a file never moves main.
 		_, err = c.m.releases(c.req.Tenant).Publish(c.req.authored(ctx), releases.Publication{
 			Directory: r.Directory, Name: c.ID, From: c.area(), Replaces: r.Id, Inactive: !r.Current,
 			UpstreamFiles: r.UpstreamFiles, Author: r.Author, Message: r.Message,

@@ -44,6 +44,8 @@ func (c *Commit) Open(ctx context.Context, file upstream.File, from, to int64) (
 	switch err := r.await(wait); {
 	case err == nil:
 		return r, nil
+	// This node may not fetch the file (see fetch). The error is a conflict, which isTransient would accept, but a
+	// retry cannot help.
 	case model.ReasonOf(err) == model.ReasonPartlyMirrored:
 		return nil, err
 	case wait.Err() != nil || isTransient(err):
@@ -92,6 +94,8 @@ func (r *Reader) open(ctx context.Context) error {
 	found := &messages.ReadManifestReply{Extents: whole.Row.Extents}
 	from := uint64(r.at)
 	to := uint64(r.to)
+	// A file with many extents has them in a separate manifest. Only those of the range are read, and found.Start is
+	// the offset in the file at which the first of them begins.
 	if whole.Row.Manifest != 0 {
 		found, err = store.ManifestRange(ctx, r.c.req.Tenant, whole.Path, whole.Row, from, to)
 	}
@@ -103,6 +107,7 @@ func (r *Reader) open(ctx context.Context) error {
 }
 
 // fetch makes sure that the node is fetching the file. It returns the error of a recent attempt.
+// If the node has no room for another download, it returns nil, and the next poll tries again.
 func (r *Reader) fetch(ctx context.Context) error {
 	if m, req := r.c.m, r.c.req; !r.owned {
 		if owns, err := m.Owns(ctx, req.Tenant, req.Repo); !owns || !m.forwards(req) {
@@ -137,6 +142,7 @@ func (r *Reader) openPart(ctx context.Context) error {
 			return err
 		}
 	}
+	// Parts are numbered from 1, and the listing begins after the given name.
 	parts, _, err := u.Parts(ctx, multipart.PartName(before), 1)
 	if len(parts) > 0 && parts[0].Path == multipart.PartName(before+1) {
 		r.upload = u

@@ -31,6 +31,7 @@ func (m *Mirror) report(req Request, err error) {
 	defer m.mu.Unlock()
 	k := key{req.Tenant, req.Repo, req.Revision}
 	delete(m.failures, k)
+	// A job that fails because the mirror is stopping says nothing about the upstream.
 	if err == nil || m.ctx.Err() != nil {
 		return
 	}

@@ -27,6 +27,8 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ er
 	switch {
 	case !m.forwards(req):
 		return "", nil
+	// These are refs/tags/NAME and refs/heads/NAME, which the stored tags cannot tell apart, and "latest", which means
+	// the current release in this store.
 	case mirroring.IsAlwaysForwarded(req.Revision):
 		return m.lookUp(ctx, req)
 	case !wellFormed:
@@ -44,6 +46,8 @@ func (m *Mirror) Ensure(ctx context.Context, req Request) (expanded string, _ er
 		return "", err
 	}
 	err = m.setRevision(ctx, req, commit, "")
+	// main now names a release. MainTag is the mirror's own mark of the release that it activated last, and must not
+	// come to mean an upstream revision of that name, so no commit is returned for it.
 	if err != nil || req.Revision == mirroring.Main || req.Revision == mirroring.MainTag {
 		return "", err
 	}
@@ -62,6 +66,7 @@ func (m *Mirror) lookUp(ctx context.Context, req Request) (string, error) {
 	}
 	commit, err := m.lookups.share(m, req.Owner, req.key(req.Revision), func(ctx context.Context) (string, error) {
 		commit, err := m.resolve(ctx, req)
+		// Any client can ask for a name that does not exist. That is no failure of the mirror, and raises no warning.
 		if model.CodeOf(err) != model.CodeNotFound {
 			m.report(req, err)
 		}
@@ -102,6 +107,7 @@ func (m *Mirror) setRevision(ctx context.Context, req Request, commit, current s
 	dir := req.Repo.Directory()
 	return m.retry(ctx, func() (err error) {
 		switch {
+		// Upstream branches are stored as tags, too. An abbreviated commit is not stored.
 		case mirroring.IsTag(req.Revision, commit):
 			_, err = service.Tag(req.authored(ctx), dir, commit, req.Revision, false)
 			if model.ReasonOf(err) == "tags_full" { // the upstream resolves it each time
@@ -121,6 +127,8 @@ func (m *Mirror) setRevision(ctx context.Context, req Request, commit, current s
 
 // refresh checks the upstream's main in the background, if that is due.
 func (m *Mirror) refresh(req Request, current *messages.Release) {
+	// A release that is younger than the interval needs no check yet. After that, the pool keeps each result for the
+	// interval, which spaces the checks.
 	if interval := m.settings.Refresh; interval == 0 || !current.Mirrored() || m.age(current.CreatedUnixMs) < interval {
 		return
 	}
@@ -137,6 +145,8 @@ func (m *Mirror) follow(ctx context.Context, req Request, current *messages.Rele
 		return err
 	}
 	commit, err := m.resolve(ctx, req)
+	// MainTag marks the release that the mirror activated last. If the current one lacks it, an operator has activated
+	// that one, and Follows keeps main there. The exception is the upstream's own commit, which gets the tag again.
 	unchanged := current.Name == commit && slices.Contains(current.Tags, mirroring.MainTag)
 	if err != nil || unchanged || !mirroring.Follows(current, commit) {
 		return err

@@ -39,6 +39,7 @@ func (m *Mirror) resumeAbandoned() {
 		areas, _ := m.releases(tenant).Stagings(m.ctx)
 		for _, area := range areas {
 			req := Request{Tenant: tenant, Repo: mirroring.RepoAt(model.Destination(area))}
+			// The mirror's areas are private. The others belong to clients that are about to publish.
 			if !model.InPrivateStaging(area) {
 				continue
 			}
@@ -74,6 +75,7 @@ func (m *Mirror) resume(req Request, r *messages.Release) {
 		}
 		rejection, unread := d.rejection(m.ctx)
 		locked, err := d.Leased(m.ctx, lockName)
+		// An upload with a rejection has failed verification. It is fetched again only if a client asks for the file.
 		if cmp.Or(unread, err) == nil && rejection == nil && !locked {
 			c.start(file)
 		}

@@ -101,6 +101,8 @@ func (p *pool[T]) end(m *Mirror, j *job[T]) bool {
 	case j.err != nil:
 		ttl = failureTTL
 	case p.repeats && j.requested:
+		// A request that arrived during the run may have brought work that the run has missed, such as a newly staged
+		// file.
 		j.requested = false
 		return false
 	}
@@ -137,11 +139,13 @@ func (j *job[T]) failure() error {
 func isTransient(err error) bool {
 	switch model.CodeOf(err) {
 	case model.CodeNotFound:
+		// Another node may just have ended the upload or the staging area, and the next attempt creates it again.
 		return errors.Is(err, multipart.ErrNoUpload) || model.ReasonOf(err) == model.ReasonNoStaging
 	case model.CodeQuotaExceeded, model.CodeClusterFull, model.CodeTooLarge, model.CodePermissionDenied,
 		model.CodeCorrupt, model.CodeInvalidArgument:
 		return false
 	}
+	// ReasonIDBound means that the catalog has permanently bound the commit to other content.
 	return err != nil && model.ReasonOf(err) != model.ReasonIDBound
 }
 

@@ -21,7 +21,9 @@ const firstPartBytes = 16 << 10
 // maxBaselines limits the newest releases whose unchanged files are reused.
 const maxBaselines = 4
 
-// partEnd returns where the part that begins at an offset ends. Parts grow geometrically.
+// partEnd returns where the part that begins at an offset ends. Readers see only whole parts, so the first is small,
+// and each further one multiplies the stored bytes by 8, until parts have their full size. All nodes compute the same
+// boundaries, so any of them can continue or read a download.
 func partEnd(file upstream.File, offset int64) int64 {
 	return min(file.Size, offset+min(file.PartBytes(), max(firstPartBytes, 7*offset)))
 }
@@ -107,6 +109,7 @@ func (c *Commit) begin(ctx context.Context, file upstream.File) (download, error
 func (c *Commit) checkRoom(ctx context.Context, d download) error {
 	limit := c.m.settings.MaxBytes
 	size := int64(0)
+	// The whole commit fits, so no selection of its files can exceed the limit.
 	if c.SizeBytes() <= limit {
 		return nil
 	}
@@ -164,6 +167,8 @@ func (c *Commit) download(ctx context.Context, d download, file upstream.File) e
 	for at := int64(stored); at < file.Size || len(parts) == 0; at = partEnd(file, at) {
 		name := multipart.PartName(int32(len(parts) + 1))
 		size := partEnd(file, at) - at
+		// MustNotExist stops a second node that downloads at the same time. If it could replace a part, the stored
+		// bytes would not be those that this verifier has seen.
 		row, err := u.PutPart(ctx, name, &model.PutRequest{
 			Body: io.TeeReader(io.LimitReader(content, size), verifier), Size: size, MustNotExist: true,
 		})
@@ -177,6 +182,8 @@ func (c *Commit) download(ctx context.Context, d download, file upstream.File) e
 		return cmp.Or(d.reject(ctx, parts), mismatch)
 	}
 	attributes := multipart.FileOf(u.Row)
+	// Commit.stat compares MetaID with the listing. By MetaUpload, a Reader tells whether the parts that it has already
+	// sent are the verified ones.
 	attributes.Meta = map[string]string{upstream.MetaID: file.Sum, multipart.MetaUpload: uploadID(u)}
 	attributes.Digests = messages.DigestsOf(model.Digests{SHA256: sum})
 	if _, err = u.Join(ctx, attributes, parts); multipart.LostPart(err) != 0 {

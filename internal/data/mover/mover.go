@@ -147,6 +147,7 @@ func (m *mover) publish(ctx context.Context, waits error) {
 		return
 	}
 	s := proto.CloneOf(m.state)
+	// Files may have become due since the survey, so the work that is done can exceed its totals.
 	s.TotalItems = max(s.TotalItems, s.DoneItems)
 	s.TotalBytes = max(s.TotalBytes, s.DoneBytes)
 	s.Blockers = slices.Clone(s.Walk.Skipped)
@@ -182,6 +183,8 @@ func lacksSpace(err error) bool { return model.CodeOf(err) == model.CodeClusterF
 // grant waits until the job may move up to that many bytes, and returns how many.
 func (m *mover) grant(ctx context.Context, bytes uint64) (uint64, error) {
 	for {
+		// The receiving nodes are chosen only by the write, so AnyNode counts the bytes against the limit of every
+		// node.
 		reply, err := m.Asker.Ask(ctx, m.Repair, &messages.AskBandwidth{
 			Header: &messages.Header{BudgetMs: 2 * pace.MaxWait.Milliseconds()}, Job: m.job.Id, Bytes: bytes,
 			AnyNode: true,

@@ -88,6 +88,8 @@ func (r rewrite) move(ctx context.Context, cursor string) (next string, err erro
 	for _, f := range page.Records {
 		// A file can span pages. It is marked as encrypted only on its last one, and only if all its records were
 		// readable.
+		// Unmarked means that the file's row does not say yet that it is encrypted. More means that the next page has
+		// further records of it.
 		if f.Unmarked && !f.More && errorOf(f) == nil && marks.awaitRoom() {
 			var err error
 			marks.start(func() { err = r.Edge.MarkEncrypted(ctx, f) }, func() error { return err })
@@ -101,6 +103,7 @@ func (r rewrite) move(ctx context.Context, cursor string) (next string, err erro
 		if err := errorOf(f); err != nil {
 			r.skip(f.Tenant, f.Path, err)
 			if f.More { // skip the rest, so that the file is not marked as encrypted
+				// f.Row is the file's key in the catalog, so this cursor is behind all its records.
 				next = f.Row + "\x00"
 			}
 		}
@@ -157,6 +160,7 @@ func (r rewrite) endPass(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	walk := r.state.Walk
+	// RetireKeys has just retired the unused versions, so one that is still in the state "replaced" is in use.
 	inUse := slices.ContainsFunc(keys.AccountOf(status).Versions,
 		func(u keys.Use) bool { return u.State == keys.StateReplaced })
 	// A pass without failures may still have missed files that moved behind its cursor.

@@ -55,6 +55,7 @@ func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow,
 		Header: &messages.Header{CheckedOnly: true}, Tenant: u.Tenant,
 		Prefix: c.Path, OnePath: true, Of: messages.List_VERSIONS, Limit: completedAmong,
 	})
+	// The listing has the newest version first, so the last match is the oldest.
 	var oldest *messages.ListedFile // later versions are copies of it
 	for _, f := range page.GetFiles() {
 		if f.Path == c.Path && f.Row.Meta[MetaUpload] == c.ID {
@@ -102,9 +103,11 @@ func (u *Upload) Join(ctx context.Context, file *messages.FileAttributes, parts 
 	}
 	result, err := u.compose(ctx, &messages.ComposeFile{File: file, Upload: u.Ref(""), Parts: parts.Named()})
 	switch model.ReasonOf(err) {
+	// The catalog has recorded the content of a part as lost, and names that part in the error.
 	case "upload_lost":
 		lost := func(p *messages.ListedFile) bool { return p.Path == messages.FromError(err).Details["part"] }
 		err = cmp.Or(u.discard(ctx, parts, "was lost", lost), err)
+	// The path's rule now requires encryption, which the parts were stored without.
 	case model.ReasonEncryptionRequired:
 		plain := func(p *messages.ListedFile) bool { return p.Row.Encryption == nil }
 		err = cmp.Or(u.discard(ctx, parts, outdated, plain), err)

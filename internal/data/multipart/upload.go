@@ -40,6 +40,8 @@ func PartName(number int32) string { return fmt.Sprintf("%05d", number) }
 
 // Ref names a part, or with "" the upload.
 func (u *Upload) Ref(part string) *messages.MultipartRef {
+	// The version of the upload's row is its id. Before Begin or Find that is 0, which means whichever upload has the
+	// name.
 	return &messages.MultipartRef{Bucket: u.Bucket, Name: u.Name, Id: u.Row.GetFile().GetVersion(), Part: part}
 }
 
@@ -135,6 +137,8 @@ func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest
 	req.Tenant = u.Tenant
 	req.Path = u.Ref(name).Label()
 	req.Part = &model.Part{Bucket: u.Bucket, Upload: u.Name, UploadID: u.Row.File.Version, Name: name}
+	// A completion copies nothing, so a part must already have the tier and the encoding of the future file. Tier is
+	// the tier that the client asked for, if any, and Placed the one that was chosen when the upload began.
 	req.Placed = model.Tier(u.Row.File.Tier)
 	req.Tier = model.Tier(u.Row.File.TierAsked)
 	req.FinalPath = u.Row.Path

@@ -68,6 +68,7 @@ type Objects struct {
 
 // Of returns the objects of a principal in the repository with a directory.
 func Of(store Store, e env.Env, tenant, dir string, who *model.Principal) Objects {
+	// The id is always 0, so every node derives the same area from the repository and the principal.
 	return Objects{Store: store, Env: e, Tenant: tenant, Area: model.ObjectStaging(dir, 0, access.StagingOwner(who))}
 }
 
@@ -119,6 +120,7 @@ func retryIfEnded(err error) error {
 func (o Objects) Find(ctx context.Context, id OID) (*messages.FileRow, error) {
 	page, err := o.Store.List(ctx,
 		&messages.List{Header: &messages.Header{CheckedOnly: true}, Tenant: o.Tenant, Prefix: o.Path(id), Limit: 1})
+	// The name proves nothing by itself. Only a file whose row has this verified hash counts as the object.
 	if found := page.GetFiles(); len(found) > 0 && found[0].Path == o.Path(id) && id.Describes(found[0].Row) {
 		return found[0].Row, nil
 	}

@@ -41,6 +41,7 @@ func (l Layout) String() string { return fmt.Sprintf("%s-%d-%d", l.ID, l.SizeByt
 // ParseLayout is the inverse of String.
 func ParseLayout(text string) (l Layout, err error) {
 	var id string
+	// Parts must be whole blocks of SHA-256, because the chaining value exists only at a block boundary.
 	if _, err := fmt.Sscanf(text, "%64s-%d-%d", &id, &l.SizeBytes, &l.PartBytes); err != nil || l.SizeBytes < 0 ||
 		l.SizeBytes > model.MaxContentBytes || l.PartBytes <= 0 || l.PartBytes%sha256.BlockSize != 0 ||
 		l.Parts() > model.MaxComposeParts {
@@ -51,6 +52,7 @@ func ParseLayout(text string) (l Layout, err error) {
 }
 
 // Parts returns the number of parts, which is at least 1.
+// For an empty object, the division rounds towards zero.
 func (l Layout) Parts() int64 { return (l.SizeBytes-1)/l.PartBytes + 1 }
 
 // SizeOf returns the size of a part. The first has the number 1.
@@ -134,6 +136,7 @@ func (o Objects) Complete(ctx context.Context, l Layout) error {
 		if err != nil {
 			return nil, err
 		}
+		// This drops the completion id that multipart has added. An object is found by its hash.
 		file.Meta = nil
 		file.Digests = messages.DigestsOf(model.Digests{SHA256: l.ID[:]})
 		mismatch = l.ID.Verify(sum)

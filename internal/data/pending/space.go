@@ -57,7 +57,9 @@ func (o Objects) Reserve(ctx context.Context, req *model.PutRequest) (done func(
 	}
 	// The room is what the catalog does not hold yet. A write that ends during this lookup may be counted twice, in the
 	// catalog and in takenBytes, but is never missed, because begin has read doneBytes first.
+	// PendingRoom lets the principal grow until it holds as many bytes as stay free in the cluster.
 	r.limit += quota.PendingRoom(status, held.GetPendingBytes())
+	// The size is unknown, so the bytes are reserved as the body is read.
 	if req.Size < 0 {
 		r.body = req.Body
 		req.Body = r

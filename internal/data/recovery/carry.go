@@ -72,6 +72,7 @@ func (s *sources) addExport(from Dir) error {
 	s.opened = append(s.opened, f)
 	return eachInTar(f, from.Name+" is not an export of `tiercel recover`, or is cut off",
 		func(head *tar.Header, body *io.SectionReader) error {
+			// A part was one record of a volume, so a larger entry is none. The limit also bounds the allocation below.
 			if item, ok := archive.Parse("/" + head.Name); ok && head.Size <= volume.MaxRecordBytes {
 				if err := model.CatalogFormat.CheckRange(op, from.Name, head.PAXRecords[formatRecord]); err != nil {
 					return err

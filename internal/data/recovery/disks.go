@@ -29,6 +29,7 @@ func OpenLive(path string) (vfs.FS, error) {
 	wait := e.Go(func() {
 		defer close(done)
 		if fs, err = vfs.OpenDirFS(path); err == nil {
+			// Only the time matters here: this is the first read, which a dead disk never answers.
 			_, _ = datadir.ExamineDisk(fs) // the caller meets any error again
 		}
 	})

@@ -32,6 +32,15 @@
 // continues without those entries. A node that still has them must not follow its log any more. GiveUpLog saves their
 // changes and quarantines the log, and Redo later repeats the changes in the running cluster.
 //
+// Those entries are the *lost part* of the log. What GiveUpLog saves is *kept*: fileSaver makes one pass over the
+// catalog as of the last entry that is known to be committed, and a second, *unsure* one as of the end of the log. An
+// *away* file is kept without its content, which the replay fetches from other nodes. An *open case* is a change that
+// is not replayed, but listed for the operator.
+//
+// A replay compares log indexes, which are also the versions of rows, with an archive.Gap. The two logs differ from
+// Gap.From on. Below Gap.Common, which is 0 if unknown, they are known to agree. Common is usually the lower of the
+// two, but need not be. A row below both is certainly in both logs; for one between them, that is uncertain.
+//
 // The rules are in other packages: cluster/archive decides which checkpoint and journal to use and what happens to each
 // replayed file, and cluster/catalog how a recovered catalog differs.
 //

@@ -70,6 +70,7 @@ func GiveUpLog(dir *datadir.Dir, open OpenPath, random io.Reader) (*GivenUp, err
 	if out.Aside, err = dir.SetLogAside(name, reason); err != nil {
 		return nil, err
 	}
+	// With the generation 0, the node keeps the one that it has.
 	return out, becomeWorker(dir, 0, random)
 }
 
@@ -94,6 +95,7 @@ func keepReplaced(data *datadir.Dir, open OpenPath) error {
 	if err != nil {
 		return err
 	}
+	// The first disk is the data directory, and the only one whose failure is an error.
 	for _, d := range disks.Open[1:] {
 		_ = setAsideVolumes(d.Volumes, part.Volumes) // the node must start without a disk that rejects writes
 	}
@@ -186,6 +188,8 @@ func (k *fileSaver) noteRemoval(e *messages.LogEntry) {
 		gone.Path = move.From
 	}
 	var there bool
+	// For any other command the path is empty, and no file is found. The system tenant has only the cluster's own
+	// files.
 	if gone.Row, there = k.cat.Stat(gone.Tenant, gone.Path); there && gone.Tenant != model.SystemTenant {
 		k.part.Unsure = append(k.part.Unsure, gone)
 	}
@@ -202,6 +206,7 @@ func (k *fileSaver) tenants(from uint64) error {
 	_, err := eachEntry(k.fs, true, from, math.MaxUint64, func(e *messages.LogEntry) error {
 		cmd, _ := e.Command()
 		for _, to := range cmd.MovedTo() {
+			// Keep the lowest offset of each volume.
 			if !k.moved(to) {
 				k.written[to.GetVolume()] = to.GetOffset()
 			}

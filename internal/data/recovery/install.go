@@ -20,12 +20,12 @@ import (
 // chunkBytes is the size of the chunks in which a snapshot is written.
 const chunkBytes = 1 << 20
 
-// install adds the directories to the report. With Apply it creates a log with the recovered catalog in the first
-// directory, and makes workers of the others; of all, if b is nil. The first directory comes last: until then no node
-// serves the new generation.
+// install adds the directories to the report. With Apply it creates a log with the recovered catalog b in the first
+// directory, and makes workers of the others. If b is nil, all become workers. The first directory comes last: until
+// then no node serves the new generation.
 func (s *sources) install(opt Options, b *base) (err error) {
 	report := &s.report
-	dirs := s.dirs[:len(opt.Dirs)] // the others are in memory
+	dirs := s.dirs[:len(opt.Dirs)] // the others stand for nodes of which only disks were named
 	for i, d := range dirs {
 		report.Dirs = append(report.Dirs,
 			DirReport{Name: d.name, Node: d.id, Voter: i == 0 && b != nil, Volumes: len(d.states)})
@@ -38,6 +38,8 @@ func (s *sources) install(opt Options, b *base) (err error) {
 		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err
 		}
+		// Only the first directory can have a successor: the recovered catalog has its node as removed, so it becomes
+		// the voter under a new node id.
 		if d.successor != nil {
 			if err := d.becomeSuccessor(); err != nil {
 				return fmt.Errorf("%s: %w", d.name, err)
@@ -46,6 +48,7 @@ func (s *sources) install(opt Options, b *base) (err error) {
 		switch {
 		case report.Dirs[i].Voter:
 			err = newLog(d.dir, b, report, opt.Random)
+		// The operator has asked for a new node id (`tiercel recover --worker --new-id`).
 		case opt.NewID:
 			err = d.dir.TakeNewID(opt.Random)
 		default:
@@ -92,6 +95,8 @@ func becomeWorker(dir *datadir.Dir, generation uint64, random io.Reader) error {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
+		// Forget all that described the old log: takeovers, restored disks, and reasons not to start on it. Joined
+		// keeps the node from bootstrapping a separate cluster when it starts without a log.
 		n.RaftID = raftID
 		n.Joined = true
 		n.HeldLog = false
@@ -132,6 +137,7 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 		}
 	}
 	index := b.cat.Applied()
+	// b.term is the highest term that the recovery has applied, so the new log begins in a later one.
 	term := b.term + 1
 	if err := writeSnapshot(dir.FS, b, raftID, term); err != nil {
 		return err
@@ -148,6 +154,8 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
+		// This forgets the old log as becomeWorker does. But the node has founded the new one, so it is not Joined, and
+		// HeldLog keeps it from voting under this Raft id if that log is lost, too. StaleAt is not cleared here.
 		n.ClusterID = report.ClusterID
 		n.RaftID = raftID
 		n.Generation = report.Generation

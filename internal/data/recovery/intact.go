@@ -31,6 +31,7 @@ func (s *sources) refuseIntact(worker bool) error {
 		case denied != nil && errors.Is(denied, fs.ErrPermission):
 			return model.Errorf(model.CodeUnavailable, op,
 				"the log of %s may be intact: %w; run this as the user of the node", d.name, denied)
+		// A log without voters is empty, and no node could start on it.
 		case err == nil && len(end.Conf.Voters) > 0:
 			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 			logs = append(logs, d)
@@ -45,6 +46,7 @@ func (s *sources) refuseIntact(worker bool) error {
 				"start it as it is. If the cluster was recovered or restored elsewhere, "+
 				"or the log is incomplete (it is an older copy, or the node says so at startup), "+
 				"--discard-log sets it aside", left[0].name)
+	// For AsWorker, any intact log is now one of an older generation, and setting that aside is its purpose.
 	case worker || len(logs) == 0:
 		return nil
 	case len(left) == 0:
@@ -77,6 +79,7 @@ func refuseRecovery(logs []*source) error {
 			subject, s.Voting, s.Voters)
 	}
 	best := logs[s.Furthest]
+	// The most complete log says that its own node is no longer a member, so a takeover there is not advised.
 	if !logconf.Contains(best.end.Conf, best.node.RaftID) {
 		return model.Errorf(model.CodeConflict, op,
 			"the log of %s is intact, but its node no longer follows the log of its cluster. "+

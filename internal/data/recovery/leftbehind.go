@@ -58,12 +58,15 @@ func (b *base) leftBehind(disks []*Disk, raftID uint64, gone []uint64) *Left {
 	// node's copy reaches if that copy is needed; and otherwise not at all.
 	left, _ := countBeyond(b.cat, func(row *messages.VolumeRow) uint64 {
 		elsewhere := func(m *messages.VolumeMember) bool { return !here(m) && !lost[messages.NodeOf(m.Disk)] }
+		// Tolerates returns how many of the given members the volume could lose. It is negative if they cannot read it.
 		switch spare := row.Tolerates(elsewhere); {
 		case row.LiveBytes <= 0 || len(row.Members) == 0 || spare >= 0:
 			return math.MaxUint64
 		case row.Tolerates(func(m *messages.VolumeMember) bool { return here(m) || elsewhere(m) }) >= 0:
 			var end uint64
 			for _, d := range disks {
+				// The data directory has no Path, and its copy always counts. That of another disk counts only if the
+				// catalog has the disk as a member of the volume.
 				if d.Path == "" || row.MemberOn(d.DiskID) != nil {
 					state, _ := d.Volumes.State(model.VolumeID(row.Id)) // the file may be longer, with a torn record
 					end = max(end, state.End)
@@ -103,6 +106,7 @@ func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint6
 			left.Bytes += n.Extent.RecordBytes * uint64(row.Scheme().Data()) // the extent has the size of one fragment
 			file := n.Tenant + "\x00" + n.Path
 			// The extents of a file are consecutive, so comparing with the previous one counts each file once.
+			// Parts of uploads and the cluster's own files add to the bytes, but are not files of tenants.
 			if n.Upload == 0 && n.Tenant != model.SystemTenant && file != last {
 				left.Files++
 				if len(paths) < maxMissing {

@@ -102,6 +102,8 @@ func (s *sources) openDisks(d *source, open OpenPath) error {
 		d.states = append(d.states, disk.Volumes.States()...)
 	}
 	for _, m := range d.node.Mounts { // a new directory knows only the paths of its disks
+		// Returning means that the directory replaces a lost one, and has taken its node id from the disks. It does not
+		// know their ids, so disks.Missing cannot list them.
 		if err := disks.Errors[m.Path]; err != nil && d.node.Returning() {
 			s.report.note("%s had a disk at %s, which may have a newer journal: %s", d.id, m.Path, plainMessage(err))
 		}

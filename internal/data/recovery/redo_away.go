@@ -26,12 +26,15 @@ func (r *redoRun) fetch(ctx context.Context, f *messages.LostFile) error {
 		}
 		setBody(req, f.Row, body)
 		_, err := r.cluster.Put(ctx, req)
+		// A later extent is missing. Put has failed because of that, but the caller needs this very error to give the
+		// file up instead of trying again.
 		if errors.Is(body.err, errNowhere) {
 			return errNowhere
 		}
 		return err
 	})
-	// store also returns nil if it has only added the file to r.waiting.
+	// store also returns nil if the cluster has refused the file for now, and then adds it to r.waiting. Such a file
+	// does not count as stored, so a file that it may have been renamed from is not deleted.
 	r.storedAway[f] = err == nil && len(r.waiting) == waiting
 	return err
 }
@@ -80,12 +83,14 @@ func (b *awayBody) next() {
 
 // readBody returns the stored body of a record.
 func (r *redoRun) readBody(ctx context.Context, e *messages.Extent) ([]byte, error) {
+	// An erasure-coded record must be assembled from several disks. Of any other, one disk has the whole body.
 	if row := codedRow(r.part, e.Volume); row != nil {
 		return r.readFragments(ctx, row, e)
 	}
 	// errNowhere is final, so it is returned only if no disk is unreachable and every other one reports not_found.
 	failed := mayBeOn(r.unreachableDisks)
 	for _, disk := range r.reachableDisks {
+		// ReadAside also reads copies in quarantine. Every disk is asked, because the cluster may not know the volume.
 		reply, err := r.cluster.ReadAside(ctx, disk, &messages.ReadExtent{Extent: e, To: e.BodyBytes})
 		if err == nil {
 			return reply.Body, nil

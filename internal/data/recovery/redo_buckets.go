@@ -28,7 +28,9 @@ func (k *fileSaver) buckets(tenant string) {
 	}
 }
 
-// storeBuckets replays the creations and changes of buckets. It must precede all deletions (Gap.RemovedAt).
+// storeBuckets replays the creations and changes of buckets. It must precede all deletions of the replay. Those raise
+// Gap.RemovedAt, the index of the cluster's last deletion, after which a missing bucket might be one that a client has
+// deleted.
 func (r *redoRun) storeBuckets(ctx context.Context) error {
 	for _, kept := range r.part.Buckets {
 		// The cluster has had this version, so any difference is a later change by a client.
@@ -56,6 +58,7 @@ func (r *redoRun) storeBuckets(ctx context.Context) error {
 			if err == nil {
 				continue
 			}
+			// A bucket that exceeds the quota is noted below, and does not hold up the rest of the replay.
 			if model.CodeOf(err) != model.CodeQuotaExceeded {
 				return err
 			}
@@ -79,6 +82,7 @@ func (r *redoRun) removeBuckets(ctx context.Context, tenant string) error {
 	for _, b := range found.GetBuckets() {
 		// A bucket that is in both logs, unchanged since, and missing from the kept list was deleted in the lost part.
 		if err == nil && !had[b.Name] && b.Row.Version < r.gap.Common {
+			// A change without a Row deletes the bucket.
 			err = r.cluster.ChangeBucket(ctx,
 				&messages.ChangeBucket{Tenant: tenant, Name: b.Name, IfVersion: &b.Row.Version})
 		}

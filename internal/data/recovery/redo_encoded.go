@@ -55,6 +55,7 @@ const pinLease = 7 * 24 * time.Hour
 // pinFragments keeps compaction from dropping the coded volumes that the replay reads. A lease of 0 releases them.
 func (r *redoRun) pinFragments(ctx context.Context, lease time.Duration) error {
 	pin := &messages.ReaderPin{ // the ids of other readers count up from 1
+		// The id is the same in each attempt, so a repeat renews or releases the same pin.
 		Id: pathHash("", r.dir), Kind: messages.PinKind_PIN_REPLAY, LeaseMs: uint64(lease.Milliseconds()),
 	}
 	for _, row := range r.part.Coded {
@@ -94,6 +95,7 @@ func (r *redoRun) readFragments(ctx context.Context, row *messages.VolumeRow, e 
 	silent := make(map[string]error)
 	read := erasure.NewRead(row.Scheme(), e.BodyBytes, append(members, others...), 0, e.BodyBytes)
 	err := read.Run(func(h erasure.Holder, from, to uint64) (erasure.Piece, error) {
+		// Node is a disk here. One that has failed to answer is not asked for further fragments.
 		if err := silent[h.Node]; err != nil {
 			return erasure.Piece{}, err
 		}

@@ -19,9 +19,13 @@ func releaseHash(x *messages.ListedRelease) uint64 {
 // releases keeps what the lost part did to the releases of a tenant.
 func (k *fileSaver) releases(tenant string) {
 	for _, x := range readAll(k, tenant, &messages.ReleaseRowsQuery{}).Rows {
+		// The first pass lists all releases as of the last committed entry. nameReleases finds the deleted ones by
+		// that.
 		if !k.unsure {
 			k.part.Paths = append(k.part.Paths, releaseHash(x))
 		}
+		// Owner is the row of the release's directory, which says which release is current. So this also keeps a
+		// release that the lost part has only activated.
 		if max(x.Row.Version, x.Owner.Version) >= k.from {
 			k.part.Releases = append(k.part.Releases, x)
 		}
@@ -46,7 +50,8 @@ func (r *redoRun) nameReleases(ctx context.Context, tenants []string) error {
 		for _, x := range found.Rows {
 			now[releaseHash(x)] = x.Row.Release
 			current[owner(x)] = x.Owner.Current
-			// The release is older than the lost part, and did not exist at its end.
+			// The release is older than the lost part, and did not exist at its end. This only writes a note, so it
+			// takes the higher of the two bounds, and includes the releases that may not have been in both logs.
 			if _, had := slices.BinarySearch(r.part.Paths, releaseHash(x)); !had &&
 				x.Row.Version < max(r.gap.Common, r.gap.From) {
 				note(x, "perhaps the release %s was deleted; it is not deleted again", x.Row.Release.Name)

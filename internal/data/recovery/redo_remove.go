@@ -118,6 +118,7 @@ func (r *redoRun) nameSettings(limits map[string]*messages.QuotaInfo) {
 		} else if was == nil && now != nil {
 			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s had no file limit", t.Name))
 		}
+		// This and the next two values are log indexes, so the change was made in the lost part.
 		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
 			r.openCases = append(r.openCases, fmt.Sprintf("tenant %s changed versioning rules, lifecycle or encoding "+
 				"rules or object locks, or deleted versions; look at `tiercel versioning`", t.Name))
@@ -247,10 +248,12 @@ func (r *redoRun) moveAgain(ctx context.Context, f, renamed *messages.LostFile) 
 	if err != nil {
 		return false, err
 	}
+	// Leave means that the new name needs no write: the cluster has the content there, or has had that version.
 	if r.gap.Store(renamed.Row, there, r.isCommitted(renamed)) == archive.Leave {
 		return true, nil
 	}
 	now, err := r.currentFile(ctx, f.Tenant, f.Path)
+	// A client has changed the old name since it was listed. It is then neither copied nor deleted.
 	if err != nil || now.GetVersion() != f.Row.Version {
 		return false, err
 	}

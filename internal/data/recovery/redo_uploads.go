@@ -30,6 +30,7 @@ func (k *fileSaver) uploads(tenant string, from uint64) error {
 			}
 			kept.Parts = append(kept.Parts, &messages.LostFile{Path: p.Path, Row: p.Row})
 			write := func(w io.Writer) error { return k.copyContent(w, p.Row) }
+			// A trial copy shows whether this node has all of the content. If not, only the row is kept.
 			if write(io.Discard) != nil {
 				k.keepSchemes(p.Row.Extents)
 				continue // other nodes may have it
@@ -75,6 +76,8 @@ func (r *redoRun) storeUpload(ctx context.Context, kept *messages.LostUpload) (e
 		rows[p.Path] = p.Row
 	}
 	for _, p := range kept.Parts {
+		// A part that the cluster has may make a write unnecessary. The replay must then still wait until a standby
+		// cluster has it (see awaitStandby).
 		r.noteFound(kept.Tenant, rows[p.Path])
 		// A part is stored if the cluster has none of that name, or one from before the logs diverged. A newer one was
 		// sent by the client since, and stays.
@@ -118,6 +121,7 @@ func (r *redoRun) removeUploads(ctx context.Context, tenant string) error {
 	}
 	found, err := messages.AskAll(ctx, r.cluster, tenant, &messages.UploadsQuery{AllBuckets: true})
 	for _, u := range found.GetUploads() {
+		// An upload that began while the logs agreed, and is not in the kept list, has ended in the lost part.
 		if err == nil && !had[u.Ref.Id] && u.Row.File.LogIndex() < r.gap.Common {
 			_, err = r.cluster.ChangeMultipart(ctx,
 				&messages.ChangeMultipart{Tenant: tenant, Upload: u.Ref, Action: messages.ChangeMultipart_ABORT})

@@ -11,6 +11,8 @@ import (
 	"tiercel/store/kv"
 )
 
+// sealingKeys is the prefix of the catalog's rows of sealing keys. Those encrypt the secrets in the catalog, such as
+// the private key of the CA.
 var sealingKeys = table.Access.Prefix + access.RowKey(&messages.AccessRow{Kind: &messages.AccessRow_SealingKey{}})
 
 // NeedsSealingFile reports whether a row of a catalog names a sealing key that no keyring wraps. Such a key exists only
@@ -51,6 +53,8 @@ func (b *base) authorities() (rows []*messages.AccessRow) {
 func (s *sources) retireAuthorities(b *base, now time.Time) error {
 	rows := b.authorities()
 	if !s.report.Backup && !s.dirs[0].lacksKeys() {
+		// The CA stays. The recovered catalog may lack a removal that the first node has missed, and the certificate of
+		// that node would then still be valid.
 		if len(rows) > 0 {
 			s.report.note("if the first node was down or cut off during the removal of a node, block that node " +
 				"before you start; see docs/operations/certificates.md#recovery")

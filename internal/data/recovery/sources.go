@@ -84,6 +84,7 @@ func (s *sources) openAll(opt Options) error {
 	if err := s.openNodes(opt); err != nil {
 		return err
 	}
+	// Unless the operator has chosen to discard the logs, refuse a recovery while one of them is intact.
 	if !opt.DiscardLog {
 		for _, d := range s.dirs {
 			// This precedes the check, so that a log that was rolled back counts as short and not as intact.

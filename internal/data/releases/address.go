@@ -17,8 +17,8 @@ type Address struct {
 	abbreviates string // the id of the release, if Ref is a short id other than its label
 }
 
-// Unusable reports whether an address can never serve a release. No reader depends on it, so a plain file whose name
-// only begins like it, such as llm@main or llm@main.txt, cannot pass for a release.
+// Unusable reports whether an address can never serve a release, because its ref is main or an abbreviated id. A plain
+// file of that name, such as llm@main, therefore stays readable.
 func (a *Address) Unusable() bool { return a != nil && (a.Ref == release.Main || a.abbreviates != "") }
 
 // AddressOf returns the address with which a path begins, or nil for a plain path.
@@ -31,26 +31,32 @@ func (s Service) AddressOf(ctx context.Context, path string) (*Address, error) {
 	return nil, nil
 }
 
-// resolveAddress returns nil only if the ref has never had a meaning in the directory.
+// resolveAddress returns nil if the path is a plain one: the ref has never had a meaning in the directory, and is not
+// reserved there. IsGone is true for any ref without a release, even one that never had any.
 func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Address, error) {
 	switch r, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseQuery{Directory: a.Directory, Ref: a.Ref}); {
 	// The label of a pushed commit is a short id, but people know it as the name. It cannot come to mean other content:
 	// the resolver rejects it once a second id has begun with it.
 	case err == nil && release.KindOf(r, a.Ref) == release.ByShortID && a.Ref != release.Label(r.Name, r.Id):
 		return &Address{Address: a, abbreviates: r.Id}, nil
+	// A deleted release that a lease keeps is readable only by its full id.
 	case err == nil && r.Deleted && a.Ref != r.Id: // a label ends with its release, as a name does
 		return &Address{Address: a}, nil
 	case err == nil:
 		return &Address{Address: a, Release: r}, nil
 	case !IsGone(err):
 		return nil, err
-	// The ref has meant a release before. Its address keeps hiding plain files, so that they cannot pass for it.
+	// The ref has meant a release before, or is reserved. Its address hides plain files, so that they cannot pass for a
+	// release.
 	case messages.FromError(err).Details[model.DetailGone] != "":
 		return &Address{Address: a}, nil
 	case !release.Reserved(a.Ref):
 		return nil, nil
 	}
-	// A catalog of release 0.1 does not report reserved addresses, and none reports them during a first publish.
+	// The reserved refs (latest, main and full ids) are addresses of every directory that has ever had a release, and
+	// of one whose first release is still being activated or arrives over a link. Origin shows the former: it is set
+	// with the first release, and stays after all are deleted. Directories shows the latter. The query above misses the
+	// latter, and in Tiercel 0.1 both.
 	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
 	if page.GetOrigin() == messages.Origin_ORIGIN_NONE && !slices.Contains(page.GetDirectories(), a.Directory) {
 		return nil, err
@@ -58,7 +64,7 @@ func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Addres
 	return &Address{Address: a}, nil
 }
 
-// HoldAddress is Hold for the release of an address.
+// HoldAddress leases the release of an address (see Hold), or returns an error that says why it has none.
 func (l *Leases) HoldAddress(ctx context.Context, s Service, a *Address) error {
 	switch {
 	case a.Ref == release.Main:

@@ -87,6 +87,7 @@ func (s Service) change(
 		m.AllowListed = s.AllowListed != nil && s.AllowListed(m.Directory)
 	}
 	res, err := s.step(ctx, m)
+	// A change that is too large for one log entry returns a token, with which the next step continues it.
 	for err == nil && res.GetUnfinished() != "" {
 		res, err = s.step(ctx, release.Continued(m, res.Unfinished))
 		// An error with a reason is the catalog's verdict on the change. Any other error, or a busy directory, concerns
@@ -199,6 +200,7 @@ func (s Service) DeleteBranch(ctx context.Context, dir, branch string) error {
 
 // Warning returns what the publisher of a release must know about the limit of its directory, or "".
 func Warning(r *messages.Release) string {
+	// Siblings is the number of releases in the directory.
 	if r.GetSiblings() < model.ManyReleases {
 		return ""
 	}
@@ -285,6 +287,7 @@ func (s Service) StageAt(ctx context.Context, area string) error {
 
 // DiscardIfEmpty ends a staging area, unless it has files or uploads.
 func (s Service) DiscardIfEmpty(ctx context.Context, area string) error {
+	// ExpectFiles points to 0, which makes the discard conditional on an empty area.
 	m := &messages.ChangeRelease{From: area, ExpectFiles: new(uint64)}
 	_, err := s.change(ctx, messages.ChangeRelease_DISCARD, "", m)
 	return err
@@ -320,5 +323,6 @@ func (s Service) MoveDirectory(ctx context.Context, from, to string, overwrite b
 	res, err := s.Store.MoveDirectory(ctx, &messages.MoveDirectory{
 		Tenant: s.Tenant, From: model.AsDirectory(from), To: model.AsDirectory(to), Overwrite: overwrite,
 	})
+	// This command returns its number of files in Id.
 	return int(res.GetId()), err
 }

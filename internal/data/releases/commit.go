@@ -33,6 +33,7 @@ type Commit struct {
 
 // CommitID returns the upstream commit after which a release is named, or else its id.
 func CommitID(r *messages.Release) string {
+	// A Git commit has the form of a release id. Mirrored and imported releases have it as their name.
 	if model.IsReleaseID(r.GetName()) {
 		return r.Name
 	}
@@ -88,6 +89,7 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	if r.Name != keyed || r.Author != truncate(c.Author, model.MaxReleaseAuthorBytes) {
 		return nil, err
 	}
+	// The earlier release is the result, so the staged files are not needed. If this fails, the area expires.
 	_ = s.Discard(ctx, c.From)
 	return r, nil
 }

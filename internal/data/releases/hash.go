@@ -77,7 +77,8 @@ func (s Service) Hash(ctx context.Context, dir, from string) (p Progress, _ erro
 	return p, nil
 }
 
-// needsHash reports whether a file lacks its SHA-256. A publish rejects one that only its owner can decrypt.
+// needsHash reports whether a file lacks its SHA-256, and the server can compute it. It cannot for a file that is
+// encrypted with a customer's key, which a publish rejects.
 func needsHash(row *messages.FileRow) bool { return len(row.SHA256()) == 0 && !row.NeedsCustomerKey() }
 
 // HashFiles is Hash for some absolute paths, and for about a duration. It returns how many of their bytes are hashed.
@@ -125,6 +126,7 @@ func (s Service) HashFiles(ctx context.Context, dir, from string, paths []string
 }
 
 // hashFile sets the version of a file and, unless it pauses, its hash.
+// It returns how many bytes of the file are hashed.
 func (s Service) hashFile(
 	ctx context.Context, path string, h *messages.FileHash, pause func() bool,
 ) (hashed int64, _ error) {

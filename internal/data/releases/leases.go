@@ -52,6 +52,7 @@ func (l *Leases) Get(ctx context.Context, s Service, dir, ref string) (r *messag
 		if r, err = s.Get(ctx, dir, ref); err != nil {
 			return nil, err
 		}
+		// If the release was deleted between the two calls, the ref may mean another one by now.
 		if err = l.Hold(ctx, s, r); !IsGone(err) {
 			return r, err
 		}
@@ -70,6 +71,7 @@ func (l *Leases) Hold(ctx context.Context, s Service, r *messages.Release) error
 	if now.Before(held.renewAt) {
 		return nil
 	}
+	// 0 seconds mean model.DefaultLeaseSeconds.
 	switch _, err := s.Lease(ctx, r.Directory, r.Id, l.id, 0); {
 	case err == nil:
 		held.renewAt = now.Add(renewInterval)
@@ -96,4 +98,5 @@ func (l *Leases) entry(key leaseKey) *renewal {
 }
 
 // IsGone reports whether an error means that a release does not exist.
+// That includes a ref that has never had one.
 func IsGone(err error) bool { return model.ReasonOf(err) == model.ReasonNoRelease }

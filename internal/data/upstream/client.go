@@ -133,6 +133,7 @@ func statusError(resp *http.Response) error {
 			"whose account has accepted the terms of a gated repository", status)
 	}
 	err := unavailable("the upstream responds with status %d", resp.StatusCode)
+	// 16 bits keep the multiplication from overflowing. A date in this header is ignored.
 	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 without the header
 	err.RetryAfter = min(time.Duration(seconds)*time.Second, maxBackoff)
 	return err

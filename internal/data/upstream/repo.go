@@ -72,6 +72,7 @@ func (c Client) Resolve(ctx context.Context, repo mirroring.Repo, revision strin
 		return "", err
 	}
 	var info struct{ SHA string }
+	// A Git commit has the form of a release id. A revision that is a full commit must resolve to itself.
 	if decode.Large.JSON(page, &info) != nil || !model.IsReleaseID(info.SHA) ||
 		(model.IsReleaseID(revision) && info.SHA != revision) {
 		return "", invalid("%.50q is not the commit of the revision", info.SHA)
@@ -95,6 +96,7 @@ func (c Client) Refs(ctx context.Context, repo mirroring.Repo) (refs Refs, _ err
 		return Refs{}, invalid("it is not a list of refs of at most %d bytes", maxRefsBytes)
 	}
 	unusable := func(r Ref) bool {
+		// The mirror stores both kinds of refs as tags, so a branch, too, must have a name that a tag can have.
 		return !model.IsReleaseID(r.TargetCommit) || !mirroring.IsTag(r.Name, r.TargetCommit)
 	}
 	return Refs{slices.DeleteFunc(refs.Branches, unusable), slices.DeleteFunc(refs.Tags, unusable)}, nil

@@ -65,6 +65,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}) {
 		return t.trusted.RoundTrip(req)
 	}
+	// A proxy resolves the name itself, so the dialer's check of the address would not apply.
 	if proxy, err := t.trusted.Proxy(req); proxy != nil || err != nil {
 		return nil, denied("the upstream redirects to %.100q, whose address cannot be checked behind a proxy; "+
 			allowAdvice, req.URL.Hostname())

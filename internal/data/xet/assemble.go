@@ -67,6 +67,8 @@ func plan(spans []span, like *messages.FileRow, limit int) (parts []part) {
 
 // assemble stores the concatenation of spans as a pending object, if it has this hash.
 func (j *job) assemble(ctx context.Context, id pending.OID, size int64, spans []span) (err error) {
+	// j.stored is the shard. It was just written to this repository, so it has the tier and the encryption that the
+	// file must get.
 	parts := plan(spans, j.stored.row, model.MaxComposeParts)
 	// If no part shares extents, a plain write is enough. Put verifies the hash.
 	if !slices.ContainsFunc(parts, func(p part) bool { return p.extents > 0 }) {

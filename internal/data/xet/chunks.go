@@ -104,6 +104,7 @@ func (s *Session) offer(ctx context.Context, b Base, reserve func(int64) error) 
 	if err != nil {
 		return nil, err
 	}
+	// A stored list is a whole shard. The response joins several, so only the xorbs between head and tail are returned.
 	size := list.size() - wire.HeadBytes - wire.TailBytes
 	if list.row.Meta[metaSHA256] != b.id.String() || size <= 0 { // another push has just replaced the entry
 		return nil, ErrUnknownChunk
@@ -133,6 +134,7 @@ func (j *job) saveList(ctx context.Context, f wire.File, entries map[wire.Hash]p
 	if f.Bytes < max(minListedBytes, count*minAverageChunkBytes) {
 		return nil
 	}
+	// Writing the list reads that many bytes of chunk entries, which count against the limit of what a shard may cause.
 	if err := j.admit(count * wire.EntryBytes); err != nil {
 		return err
 	}
@@ -195,6 +197,7 @@ func (r *listReader) Read(p []byte) (int, error) {
 			if err != nil {
 				return 0, err
 			}
+			// The chunks of this run follow its header, which is one entry.
 			r.unread = wire.AppendXorb(nil, runName(r.file.SHA256, r.offset, r.size+wire.EntryBytes), chunks)
 		}
 		r.offset += int64(t.Bytes)

@@ -56,6 +56,7 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 		return err
 	}
 	save := func(ctx context.Context, f *wire.File) error { return j.saveList(ctx, *f, v.entries) }
+	// Only the assembled files get a list, because only their terms were verified against their SHA-256.
 	saved := commit.Each(ctx, j.objects.Env, 0, j.assembled, save)
 	return errors.Join(saved, j.endInterrupted(ctx, shard), j.endIfDone(ctx, v))
 }
@@ -64,7 +65,9 @@ func (j *job) finish(ctx context.Context, shard wire.Shard) error {
 // request for that.
 func (j *job) endIfDone(ctx context.Context, v *survey) error {
 	// Only other shards need the mark, so a full quota does not keep the last one from ending the session.
+	// The mark is an empty file.
 	marked := j.put(ctx, doneDir+j.name, 0, readSpans(ctx))
+	// Look again, because further shards may have arrived while the lists were saved.
 	if err := v.update(ctx, j); err != nil {
 		return err
 	}

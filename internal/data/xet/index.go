@@ -90,6 +90,7 @@ func (x Index) saveWithList(ctx context.Context, e *entry, list io.Reader) error
 	}
 	req := &model.PutRequest{Size: -1, Body: list, Meta: map[string]string{metaSHA256: e.id.String()}}
 	// No principal holds the shared area. The limit on its entries bounds its lists.
+	// Without a principal in the context, the list does not count against the caller's room for pending uploads.
 	if err := x.lists.PutFile(credit.WithPrincipal(ctx, ""), e.name, req); err != nil {
 		return err
 	}
@@ -158,6 +159,7 @@ func (x Index) locate(ctx context.Context, repo commit.Repo, entries []*entry) (
 		// Try the noted path, and then the pending objects. The files that remain are searched in the current release
 		// by their hashes, all in one pass.
 		f, err := noted(ctx, repo, e)
+		// An entry without an id only marks a session (see EndIfOverQuota), and has no file.
 		if f.Row == nil && err == nil && e.id != (pending.OID{}) {
 			var row *messages.FileRow
 			row, err = x.objects.Find(ctx, e.id)

@@ -56,6 +56,7 @@ func (s *Session) FindLeftovers(ctx context.Context) (found []Leftover, _ error)
 		return nil, err
 	}
 	for _, other := range siblings {
+		// The chunk list is written after its xorb, so this finds only complete ones.
 		if err := other.each(ctx, chunksDir, func(name string) error {
 			if len(found) == maxResumed {
 				return errTooManyXorbs
@@ -176,6 +177,7 @@ func (s *Session) inventory(ctx context.Context) (inventory, error) {
 		}
 		return nil
 	})
+	// A session without complete xorbs holds only the bases that it was offered, so those count in their place.
 	if len(v.content) == 0 {
 		v.content = bases
 	}

@@ -168,6 +168,8 @@ func (s *Session) end(ctx context.Context) error {
 // writes would otherwise begin it again, and keep the quota full. It remembers the failure in an entry of the index,
 // which outlives the session. The errors of save and end are ignored, because the entry and the area both expire.
 func (s *Session) EndIfOverQuota(ctx context.Context, err error) error {
+	// The mark is an entry without a file. The hash of the session's area stands in for a first chunk, so that each
+	// session has its own.
 	mark := &entry{name: s.index.nameOf(sha256.Sum256([]byte(s.path(""))), "")}
 	message := "the push has exceeded the quota; see 'tiercel storage quota'"
 	if model.CodeOf(err) == model.CodeQuotaExceeded {

@@ -67,6 +67,7 @@ func (s *Session) PutShard(ctx context.Context, size int64, body io.Reader) (nam
 		return "", err
 	}
 	name = hex.EncodeToString(sum.Sum(nil))
+	// A repeated shard overwrites its earlier copy.
 	_, err := s.objects.Store.Move(ctx, s.objects.Tenant, s.path(temporary), s.path(shardsDir+name), true)
 	return name, retryIfGone(err)
 }
@@ -190,6 +191,7 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 		return err
 	}
 	for _, s := range spans {
+		// One of the sources has the hash of the whole file, so a copy of it is enough, whatever the terms say.
 		if id.Describes(s.row) { // the file is unchanged
 			return copyTo(ctx, j.objects, s.path, j.objects.Path(id))
 		}
@@ -206,6 +208,7 @@ func (j *job) storeFile(ctx context.Context, f *wire.File) error {
 		return err
 	}
 	if err = j.assemble(ctx, id, f.Bytes, spans); err != nil {
+		// Giving bytes back only lowers the count, and the first error is the one to report.
 		_ = j.admit(-f.Bytes) // a retry counts the file again
 		return err
 	}

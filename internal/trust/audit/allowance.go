@@ -158,6 +158,7 @@ func (l *Log) Admit(a api.AuditRecord) error {
 	k := l.keyFor(&a)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Only changes and watched access have an allowance, because rotation may remove other records at any age.
 	if w := l.allowances[k.class]; w != nil && w.load(accountOf(&a)) >= 1 {
 		return model.Errorf(model.CodeOverloaded, "audit",
 			"you have used up your allowance of audit records; slow down, or ask the operator to raise "+
@@ -175,6 +176,7 @@ func isRead(a *api.AuditRecord) bool { return a.Access == model.ActionRead.Strin
 // keyFor is keyOf, but also applies the operator's rules.
 func (l *Log) keyFor(a *api.AuditRecord) key {
 	k := keyOf(a)
+	// Only tenants have series of the class watched. The operator's own access stays in the class data.
 	if k.class == data && k.owner != "" && l.Required != nil && l.Required(a) {
 		k.class = watched
 	}

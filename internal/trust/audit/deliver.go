@@ -80,6 +80,7 @@ func (l *Log) deliver(ctx context.Context, send Collector, sent map[string]int64
 		}
 		sent[name] = through
 		progress = true
+		// A full batch means that the series may have further lines, so the next round begins without a pause.
 		more = more || len(lines) >= deliveryBytes
 	}
 	// If this write is lost, a restarted node only sends some records again.
@@ -99,6 +100,7 @@ func (l *Log) noteGap(s *series) {
 	l.mu.Lock()
 	l.lostAt = l.env.Now()
 	l.mu.Unlock()
+	// The notice is a routine record of the same owner, and is delivered like any other.
 	l.write(l.seriesOf(key{routine, s.owner}), api.AuditRecord{
 		At: l.env.Now().UTC(), Name: "node", Affected: s.owner, Route: "deliver", Subject: s.fileName(),
 		Outcome: dropped, Detail: "records may have been removed before the collector received them",

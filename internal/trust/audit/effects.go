@@ -65,6 +65,7 @@ func (l *Log) collect(ctx context.Context) {
 		return
 	}
 	for more := true; more; {
+		// With AsMaster, the query fails immediately on any other node, so only the master writes the rows.
 		page, err := messages.Ask(ctx, *from, "", &messages.AuditOutboxQuery{AsMaster: true})
 		if err != nil || l.writeRows(page.Rows) != nil {
 			return
@@ -81,6 +82,8 @@ func (l *Log) collect(ctx context.Context) {
 	}
 }
 
+// throttled returns the accounts and groups that have used up their allowance. The catalog rejects their changes of
+// releases.
 func (l *Log) throttled() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,6 +111,8 @@ func (l *Log) writeRows(rows []*messages.AuditRow) error {
 		}
 		l.collected = rows[to-1]
 		for i := from; i < to; i++ {
+			// count charges the record to its author's allowance. The author of a ByRule row has only set the lifecycle
+			// rule, and is not charged for what it removes.
 			if !rows[i].ByRule { // the work of a rule depends on other principals
 				l.count(s, &records[i])
 			}

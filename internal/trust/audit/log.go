@@ -84,6 +84,7 @@ func Open(e env.Env, dataDir, node string, log *slog.Logger) *Log {
 }
 
 // seriesOf returns a series. A new one may lower the size of the others of its class.
+// The tenants share the room of a class (see key.size). The next flush trims the series that have shrunk.
 func (l *Log) seriesOf(k key) *series {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,6 +120,7 @@ func (l *Log) allSeries() []*series {
 func (l *Log) HasData(tenant string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// The last series is the operator's, whose access may have affected any tenant.
 	return l.series[key{data, tenant}] != nil || l.series[key{watched, tenant}] != nil ||
 		l.series[key{class: data}] != nil
 }
@@ -155,6 +157,7 @@ func (l *Log) count(s *series, a *api.AuditRecord) (repeated bool) {
 		l.allowances[changes].charge(accountOf(a), float64(bytes))
 	}
 	// Only denials are summed up. Each other failure of a known caller gets a line.
+	// note returns true for the first denial of its kind, and counts the following ones.
 	return a.Outcome == string(model.CodePermissionDenied) && s.class == failed && !l.queueOf(s.key).note(a)
 }
 

@@ -72,6 +72,8 @@ func (l *Log) queueData(a api.AuditRecord) {
 		k.class = data
 	}
 	q := l.queueOf(k)
+	// The limit on all queues together applies only to the class data, and only beyond an owner's minQueued. So the
+	// access of other tenants cannot cause a watched record to be dropped.
 	if len(q.records) >= maxQueued || (k.class == data && len(q.records) >= minQueued && l.queued >= maxAllQueued) {
 		l.drop(q, &a)
 		return
@@ -87,6 +89,7 @@ func (l *Log) protect(q *queue, a *api.AuditRecord, bytes int) bool {
 	w := l.allowances[watched]
 	maxLoad := 2.0
 	room := maxQueued
+	// Admit never stops a read, so reads lose their protection as soon as their own allowance is used up.
 	if isRead(a) {
 		w = l.allowances[watchedReads]
 		maxLoad = 1

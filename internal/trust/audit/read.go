@@ -43,6 +43,7 @@ func searchText(a *api.AuditRecord) string {
 // goesBackTo reports whether a person is the caller of a record, or a creator of the caller's credential.
 func goesBackTo(a *api.AuditRecord, person string) bool {
 	caller := model.Principal{Tenant: a.Tenant, Name: a.Principal, Credential: a.Name, Subject: a.Identity}
+	// access.Person names a caller who has signed in as ISSUER:SUBJECT, and any other by tenant and principal.
 	if a.Source == string(model.SourceIssuer) {
 		caller.Source = model.SourceIssuer
 	}
@@ -80,10 +81,13 @@ func Summary(a *api.AuditRecord) string {
 func causeOf(a *api.AuditRecord) string {
 	what := strings.TrimPrefix(a.Route, basePath)
 	switch {
+	// Data access, such as a read or a write.
 	case a.Access != "":
 		return a.Access + " " + a.Subject + " by " + cmp.Or(a.Operation, strings.TrimSpace(a.Method+" "+what))
+	// A request that has the name of an operation, as in S3.
 	case a.Operation != "":
 		return a.Operation + " " + a.Subject
+	// Without a method it is an action of the node itself, whose name is in Route.
 	case a.Method == "" && a.Subject != "":
 		return what + " " + a.Subject
 	case a.Method == "":

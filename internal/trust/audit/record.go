@@ -33,7 +33,7 @@ func clean(a *api.AuditRecord) {
 	}
 	a.Subject = access.ForLog(a.Subject, long)
 	a.Detail = access.ForLog(a.Detail, long)
-	// JSON takes six bytes for a control character.
+	// Control characters become spaces. JSON would take six bytes for each, and so multiply the size of the line.
 	a.Body = strings.Map(func(r rune) rune { return max(r, ' ') }, access.ForLog(a.Body, body))
 }
 
@@ -68,5 +68,5 @@ func weight(a *api.AuditRecord) int {
 	return bytes
 }
 
-// cost returns what a record takes from an allowance.
+// cost returns what a record takes from an allowance. Escapes can make the line longer than its estimate.
 func cost(a *api.AuditRecord) int { return max(weight(a), len(encode(a))) }

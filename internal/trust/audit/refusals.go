@@ -109,6 +109,7 @@ func (r *refusals) sum(ended func(*row) bool, next time.Time) (out []api.AuditRe
 
 func kindOf(a *api.AuditRecord) kind {
 	k := kind{from: addressOf(a.Remote), name: a.Name + " " + a.Principal + " " + a.Identity, outcome: a.Outcome}
+	// Only a caller whose credential was accepted has a name.
 	if a.Name != "" {
 		k.method = a.Method
 		k.route = a.Route + a.Operation

@@ -98,6 +98,7 @@ func (l *Log) search(ctx context.Context, q api.AuditQuery) (all page, err error
 				found.Records = append(found.Records, *a)
 			}
 			budget -= weight(a)
+			// One match more than the limit proves that there is a next page.
 			if budget <= stop || len(found.Records) > q.Limit {
 				// This series may have older matches, so the page must end here.
 				found.Next = a.Sequence
@@ -204,6 +205,7 @@ func (l *Log) SearchCluster(ctx context.Context, c Cluster, q api.AuditQuery) (a
 	listing, cancel := l.env.Timeout(ctx, nodeTimeout)
 	defer cancel()
 	status, unlisted := c.Cluster(listing)
+	// This node is searched even if the status has failed. Otherwise it is listed twice, which Compact undoes.
 	nodes := []string{l.node}
 	removed := 0
 	for i, w := range status.GetWorkers() {

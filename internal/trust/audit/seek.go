@@ -100,6 +100,7 @@ func (f *sortedFile) backward(end int64, visit func(*api.AuditRecord) bool) {
 				f.err = cmp.Or(f.err, err)
 				return
 			}
+			// text has no newline here. The limit keeps a damaged file without any from filling the memory.
 			text = slices.Concat(block, text[:min(len(text), maxLineBytes)])
 			continue
 		}
@@ -149,6 +150,7 @@ func (s *series) after(sequence int64, limit int) (lines []byte, through int64, 
 	for n := 0; n < seriesFiles && !reached && err == nil; n++ {
 		err = s.withFile(n, func(f *sortedFile) {
 			oldest = n
+			// The offset is above 0 if something precedes the first line after the sequence.
 			reached = f.find(sequence+1) > 0
 		})
 	}

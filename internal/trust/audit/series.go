@@ -109,6 +109,7 @@ func (s *series) trim() error {
 				return err
 			}
 		}
+		// The current file counts with the size at which it will be rotated, even if it is still smaller.
 		if n == 0 {
 			used = max(used, room/seriesFiles)
 		}

@@ -27,9 +27,12 @@ var nodeID = regexp.MustCompile(`^n-[0-9a-f]{16}$`)
 
 // JoinTLS implements live.Joins. The chain includes the roots, among which the client finds the pinned one.
 func (n *Node) JoinTLS(hello *tls.ClientHelloInfo) *tls.Config {
+	// This is an ordinary connection between nodes, and not a join.
 	if !slices.Contains(hello.SupportedProtos, protocol) {
 		return nil
 	}
+	// Until Run has started the node, its certificate may be a provisional one. A configuration without a certificate
+	// makes the handshake fail.
 	if !n.serving.Load() {
 		return &tls.Config{MinVersion: tls.VersionTLS13} // the handshake fails, and the client tries again
 	}
@@ -89,6 +92,7 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	}
 	record.Name = row.Name
 	record.Source = "join_token"
+	// A join concerns the cluster and no tenant, so the record goes to the operator's audit log.
 	record.Operator = true
 	if err := n.checkNode(ctx, token, r); err != nil {
 		return none, err
@@ -102,6 +106,7 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	if err != nil {
 		return none, err
 	}
+	// The certificate has no host names. The node signs its own, with its names, once it is a member.
 	leaf, err := a.SignNode(r.Node, key, nil, n.cfg.Env.Now(), joinLifetime)
 	chain := append([][]byte{leaf}, crossSigned(rows)...)
 	return response{Chain: chain, Roots: rootsOf(rows), Withdrawn: n.state.Load().Withdrawn}, err

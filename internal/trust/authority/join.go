@@ -55,6 +55,7 @@ func (n *Node) join(ctx context.Context, token access.JoinToken, withdrawn []str
 		return err
 	}
 	r := request{Token: token.Text(), Node: n.cfg.Identity.NodeID, Cluster: n.cfg.Identity.Cluster()}
+	// The token stays in the node's settings. By its hash, a later start knows that it was used already.
 	s := state{Redeemed: token.Hash(), Withdrawn: withdrawn}
 	if r.PublicKey, err = x509.MarshalPKIXPublicKey(key.Public()); err != nil {
 		return err

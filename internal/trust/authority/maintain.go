@@ -84,6 +84,7 @@ func (n *Node) Run(ctx context.Context, started func()) error {
 		case n.problem.Swap(&err) == nil:
 			n.cfg.Log.Error("cannot update the certificate of this node", "error", err)
 		}
+		// The node also starts serving after a lasting failure, with the certificate that it has.
 		if !n.serving.Swap(true) {
 			started()
 		}
@@ -139,6 +140,7 @@ func (n *Node) maintain(ctx context.Context, table *access.Table) (err error) {
 	}
 	failed := n.renew(&s, rows, n.cluster.Sealer.Unseal)
 	s.Roots = rootsOf(rows)
+	// The stored rows let the node renew its certificate while the cluster is down, which needs the signer's key.
 	if _, err := n.cluster.Sealer.Unseal(signerOf(rows)); err == nil { // otherwise the old rows are of more use
 		page := &messages.AccessPage{Rows: slices.Concat(rows, table.Rows(messages.AccessKind_ACCESS_SEALING_KEY))}
 		if s.Rows, err = messages.MarshalDeterministic(page); err != nil {
@@ -188,7 +190,9 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 			return nil, err
 		}
 	}
-	if !n.resealed && len(table.Rows(messages.AccessKind_ACCESS_SEALING_KEY)) > 0 { // a removed node may have them
+	// A removed node may have the existing sealing keys, and could decrypt the new authority with them. So they are
+	// replaced first. resealed keeps a retry from replacing them again.
+	if !n.resealed && len(table.Rows(messages.AccessKind_ACCESS_SEALING_KEY)) > 0 {
 		if _, err := n.cluster.Sealer.Rotate(ctx); err != nil {
 			return nil, err
 		}
@@ -209,6 +213,8 @@ func (n *Node) ensureAuthority(ctx context.Context, table *access.Table) (_ *acc
 		return nil, err
 	}
 	n.record(api.AuditRecord{Route: "create authority", Subject: row.Name, Detail: "sha256 " + pinOf(a.Cert).String()})
+	// Earlier authorities were deleted. That needs no warning if their replacement has signed this node's own, regular
+	// certificate, because it is then the CA that was in use.
 	if len(rows) > 0 && (n.provisional != nil || s.leaf().CheckSignatureFrom(a.Cert) != nil) {
 		n.cfg.Log.Warn("this node has replaced the cluster's CA, after a restore or the loss of its key; the other " +
 			"nodes need 'tiercel access join-token create --rejoin', and clients need the new ca.crt")

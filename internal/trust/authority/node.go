@@ -88,6 +88,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	token, noToken := access.ParseJoinToken(cfg.JoinToken)
 	outside := cfg.Identity.ClusterID == ""
 	// Only a node outside the cluster turns to the initial authority. A restored member must not revive it.
+	// outside means that the node was never admitted. If it has redeemed a token already, it keeps that certificate.
 	if outside && n.initial != nil && s.Redeemed == nil {
 		if noToken != nil {
 			return n, n.startInitially(withdrawn)
@@ -96,6 +97,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	unusable := n.resume(s)
 	// The only voter after a recovery has nobody to ask, but may still have a token in its configuration.
+	// Fork says that a recovery or a restore has begun this generation, and the node that did so is not Joined.
 	alone := strings.HasPrefix(cfg.Identity.Fork, datadir.ForkOfRecovery) && !cfg.Identity.Joined &&
 		len(cfg.Identity.Peers) == 0
 	switch {
@@ -128,6 +130,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 func (n *Node) resume(s state) error {
 	var page messages.AccessPage
 	failed := messages.FromPeer.Decode(s.Rows, &page)
+	// A failed renewal is an error only if the stored certificate cannot be used either.
 	if failed == nil && signerOf(page.Rows) != nil {
 		failed = n.renew(&s, page.Rows, n.offline(page.Rows))
 	} else if n.knowsOnlyInitial(s) && n.due(&s, n.initial.Cert) {
@@ -168,6 +171,8 @@ func (n *Node) knowsOnlyInitial(s state) bool {
 
 // startProvisionally lets the only voter start, so that it can read the cluster's authority or store the first one.
 func (n *Node) startProvisionally(s state) (err error) {
+	// mark makes the directory secure for all later starts. A node with peers is not marked yet, so that it can start
+	// without --secure again if checkAlone rejects it.
 	if len(n.cfg.Identity.Peers) == 0 { // otherwise Run may still reject the node
 		if err := mark(n.cfg.DataDir); err != nil {
 			return err

@@ -43,6 +43,7 @@ func (n *Node) addAuthority(
 		return nil, err
 	}
 	last := 0
+	// rows has the newest first.
 	if len(rows) > 0 {
 		last = numberOf(rows[0])
 	}
@@ -78,7 +79,9 @@ func (n *Node) PlanRotation(ctx context.Context, table *access.Table, change *me
 	if err != nil {
 		return err
 	}
-	if signerOf(rows) == nil { // a new one would revive the authorities of a backup
+	// A restore marks all authorities as not signing. A rotation would keep them and add a signer, and nodes would then
+	// trust them again.
+	if signerOf(rows) == nil {
 		return errNoAuthority
 	}
 	// A holder of the old key also has the sealing key, which would decrypt the new one and forge STS sessions.
@@ -92,6 +95,8 @@ func (n *Node) PlanRotation(ctx context.Context, table *access.Table, change *me
 	signer.GetAuthority().Signs = false
 	change.Put = append(change.Put, signer)
 	row, err := n.addAuthority(ctx, change, rows, next)
+	// old is nil after a forced rotation without its key. The new authority then has no cross-signature, and only those
+	// who get it directly trust it.
 	if err == nil && old != nil {
 		row.GetAuthority().CrossSignedDer, err = old.CrossSign(next)
 	}
@@ -103,6 +108,7 @@ func (n *Node) PlanWithdrawal(
 	ctx context.Context, table *access.Table, change *messages.ChangeAccess, force bool,
 ) error {
 	rows := authoritiesOf(table)
+	// There is only the signer, which is never withdrawn.
 	if len(rows) < 2 {
 		return nil
 	}

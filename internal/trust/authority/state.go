@@ -61,6 +61,7 @@ func (s *state) encode(wrappers []model.Key) ([]byte, error) {
 	}
 	stored := *s
 	for _, key := range wrappers[:min(len(wrappers), maxWrappers)] {
+		// Only this loop removes the plain secrets, so a node without a keyring stores them as they are.
 		stored.secrets = secrets{}
 		stored.Wrapped = append(stored.Wrapped, sealing.Wrap(key, wrapPurpose, plain))
 	}

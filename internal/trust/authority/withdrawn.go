@@ -38,6 +38,7 @@ func (s *state) split(rows []*messages.AccessRow) (trusted, revived []*messages.
 
 // noteWithdrawals records the roots that the table lacks. A root that is newer than the signer was not withdrawn: the
 // catalog has lost its rotation.
+// Without a trusted signer, as after a restore, it records nothing.
 func (s *state) noteWithdrawals(table *access.Table) {
 	rows, _ := s.split(authoritiesOf(table))
 	signer := signerOf(rows)
@@ -51,6 +52,7 @@ func (s *state) noteWithdrawals(table *access.Table) {
 	// index is -1, and all its roots count as older.
 	for _, root := range s.Roots[index(s.Roots, signer.GetAuthority().CertificateDer)+1:] {
 		if index(rootsOf(rows), root) < 0 && !s.withdrew(root) {
+			// s is a copy that shares this slice with the state in force. Clip makes append copy it.
 			s.Withdrawn = append(slices.Clip(s.Withdrawn), fingerprint(root))
 		}
 	}
@@ -90,6 +92,7 @@ func (n *Node) withdrawAgain(ctx context.Context, table *access.Table) error {
 	if len(revived) == 0 {
 		return nil
 	}
+	// Require makes the deletion fail if the trusted rows have changed since this table was read.
 	return n.cluster.Rows.Change(ctx, &messages.ChangeAccess{Require: trusted, Delete: revived})
 }
 

@@ -25,6 +25,7 @@ type upload struct {
 
 func (s *Uploads) find(tenant string, ref *messages.MultipartRef) (*upload, error) {
 	for _, u := range s.open {
+		// An id of 0 matches any upload of that name.
 		if u.tenant == tenant && u.Ref.Bucket == ref.Bucket && u.Ref.Name == ref.Name &&
 			cmp.Or(ref.Id, u.Ref.Id) == u.Ref.Id {
 			return u, nil

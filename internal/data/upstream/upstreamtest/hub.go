@@ -156,6 +156,8 @@ func (h *Hub) serveRepo(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]string{"sha": commit})
 	case resource == "tree":
 		h.servePage(w, r, h.commits[commit])
+	// What remains is a download. A SHA-256 marks an LFS file, which is on the CDN. Any other stays on this host, and
+	// an unknown path gets an empty object.
 	case len(id) == 2*sha256.Size:
 		http.Redirect(w, r, "http://"+h.CDNHost+"/objects/"+id+"?Signature=signed", http.StatusFound)
 	default:

@@ -159,6 +159,7 @@ func (r *shardReader) readFile(flags, terms uint32) (f File) {
 	for i := uint32(0); i < terms && r.err == nil; i++ {
 		h, fields := r.keep()
 		t := Term{Xorb: h, Bytes: fields[1], First: fields[2], End: fields[3]}
+		// The range is not empty, fits into a xorb, and has at least one byte for each chunk.
 		r.require(t.First < t.End && t.End <= MaxXorbChunks && t.End-t.First <= t.Bytes && t.Bytes <= MaxXorbBytes,
 			"a file of the shard has an invalid range of chunks")
 		f.Terms = append(f.Terms, t)
@@ -180,6 +181,8 @@ const HeadBytes, TailBytes = 2 * EntryBytes, EntryBytes + 8*footerWords
 
 // AppendHead appends what precedes the first xorb.
 func AppendHead(dst []byte) []byte {
+	// The tag is no hash, and is swapped here only because appendEntry swaps it back. The version and the size of the
+	// footer follow as 64-bit numbers. The bookend ends the empty section of files.
 	dst = appendEntry(dst, Hash([]byte(shardTag)).swapped(), [4]uint32{shardVersion, 0, 8 * footerWords})
 	return appendEntry(dst, bookend, [4]uint32{})
 }

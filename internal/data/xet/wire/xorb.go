@@ -131,6 +131,7 @@ func (x *XorbReader) decode(chunk []byte, scheme byte, frame []byte) error {
 		return malformed("a chunk is not an LZ4 frame of its stated size")
 	}
 	if scheme == schemeGroupedLZ4 {
+		// The sender has grouped the bytes by their offset modulo 4 before compressing them. This restores their order.
 		ungroup(chunk, plain)
 	}
 	return nil
@@ -163,6 +164,7 @@ func decompress(dst, frame []byte) bool {
 		if header&rawBlock != 0 {
 			copy(dst[filled:], rest[:size])
 		} else {
+			// A block may refer to the output of the earlier ones, which is therefore its dictionary.
 			n, err = lz4.UncompressBlockWithDict(rest[:size], dst[filled:len(dst):len(dst)], dst[:filled])
 		}
 		at = at + 4 + size
