@@ -87,6 +87,7 @@ func Adopt(fsys vfs.FS, index uint64) error {
 	if _, err := loadFile(fsys, name, index, nil); err != nil {
 		return err
 	}
+	// WritePiece does not sync. The content must be durable before the file gets a name that a restart trusts.
 	f, err := fsys.Open(name)
 	if err != nil {
 		return files.Unavailable(err, op, "%s cannot be opened", name)

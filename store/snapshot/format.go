@@ -113,6 +113,8 @@ func blockLength(p []byte) (magic uint32, payload int, err error) {
 }
 
 func (m *Meta) encode() []byte {
+	// The first version is that of the file's layout. It is the oldest, so that the previous release can still read the
+	// file during an upgrade. ClusterVersion is that of the rows, and has its own check in decodeMeta.
 	buf := le.AppendUint32(nil, model.CatalogFormat.Oldest)
 	buf = le.AppendUint32(buf, m.ClusterVersion)
 	buf = le.AppendUint64(buf, m.Index)

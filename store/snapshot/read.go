@@ -113,7 +113,8 @@ type Reader struct {
 
 const opLoad = "load snapshot"
 
-// Next verifies one block. When it returns done or an error, the file is closed, and Next must not be called again.
+// Next verifies one block. The first call opens the file and reads only the header, which CheckHeader and ReadMeta rely
+// on. When Next returns done or an error, the file is closed, and Next must not be called again.
 func (r *Reader) Next() (done bool, err error) {
 	if r.window == nil {
 		var size int64
@@ -167,6 +168,7 @@ func (r *Reader) explain(err error) error {
 		return err
 	case errors.As(err, &callback):
 		return callback.error
+	// block marks the errors of the disk. They say nothing about the content, so the file is not reported as corrupt.
 	case files.IsReadFailure(err):
 		return files.Unavailable(err, opLoad, "%s cannot be read at byte %d", r.name, r.offset)
 	}
@@ -223,6 +225,7 @@ func (r *Reader) chunk(payload []byte) error {
 		pairs = make([]kv.Pair, 0, r.pairs/max(1, r.chunks)*9/8) // a little more than the chunks so far had
 	}
 	raw, err := unpackChunk(payload, r.raw, func(key, value []byte) error {
+		// Keys must ascend strictly, also across chunks. The first has no predecessor, and may be empty.
 		if r.pairs > 0 && bytes.Compare(key, r.last) <= 0 {
 			return errChunkOrder
 		}

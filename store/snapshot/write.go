@@ -148,6 +148,7 @@ func (w *Writer) Finish() error {
 	syncErr := w.file.Sync()
 	closeErr := w.file.Close()
 	err := cmp.Or(syncErr, closeErr)
+	// done means only that the file is closed. If a step has failed, Abort still removes the temporary file.
 	w.done = true
 	if err == nil {
 		err = w.fs.Rename(w.tmp, fileName(w.index))
@@ -177,7 +178,8 @@ func (w *Writer) Abort() error {
 	return errors.Join(err, files.IgnoreMissing(w.fs.Remove(w.tmp)))
 }
 
-// Gone reports whether the file of the snapshot at index is missing.
+// Gone reports whether the file of the snapshot at index is missing, as after a deletion under the running node. Any
+// other error of the disk does not count.
 func Gone(fsys vfs.FS, index uint64) bool {
 	_, err := fsys.Stat(fileName(index))
 	return errors.Is(err, fs.ErrNotExist)

@@ -287,6 +287,7 @@ func (d *DirFS) isLocked(name string) bool {
 		defer f.Close()
 		return errors.Is(flock(f), syscall.EWOULDBLOCK)
 	}
+	// Lock holds both, and either may be missing: the lock file can be deleted, and not every directory can be locked.
 	return held(".", openDirectory) || held(name, os.O_RDONLY)
 }
 
@@ -308,7 +309,7 @@ func uninterrupted(call func() error) error {
 	}
 }
 
-// Attached implements FS.
+// Attached implements FS. Linked checks that the root's path still leads to the directory that was opened.
 func (d *DirFS) Attached() error {
 	err := d.dir.Linked()
 	if errors.Is(err, ErrUnlinked) {

@@ -33,6 +33,7 @@ func alignedBuffers(size int) *sync.Pool {
 
 // aligned returns p from its first address that is a multiple of alignment.
 func aligned(p []byte, alignment uintptr) []byte {
+	// The negated address, modulo a power of two, is the distance to the next multiple of it.
 	return p[-uintptr(unsafe.Pointer(&p[0]))%alignment:] //nolint:gosec // only the address is used
 }
 
@@ -71,6 +72,7 @@ func (f directFile) ReadAt(p []byte, offset int64) (read int, _ error) {
 	buffer := *pooled
 	for read < len(p) {
 		at := offset + int64(read)
+		// A direct read begins at a block boundary. skip is the number of unwanted bytes between that and at.
 		skip := int(at % int64(f.alignment))
 		blocks := (min(skip+len(p)-read, len(buffer)) + f.alignment - 1) / f.alignment
 		n, err := f.readBlocks(buffer[:blocks*f.alignment], at-int64(skip))

@@ -74,6 +74,7 @@ func (f dirFile) writePages(p []byte, offset int64) (written int, err error) {
 		return 0, nil
 	}
 	for err == nil && written < len(p) {
+		// O_DIRECT needs an aligned address, which p need not have.
 		n := copy(*buffer, p[written:])
 		n, err = f.writePiece((*buffer)[:n], offset+int64(written))
 		written += n
@@ -82,6 +83,8 @@ func (f dirFile) writePages(p []byte, offset int64) (written int, err error) {
 	if errors.Is(err, unix.EINVAL) {
 		err = nil
 	}
+	// O_DIRECT is a flag of the open file. If it stayed on, the next unaligned write would fail. For the same reason no
+	// other call may use the file meanwhile.
 	resetErr := f.control(func(fd int) error { return setDirect(fd, false) })
 	return written, cmp.Or(err, resetErr)
 }

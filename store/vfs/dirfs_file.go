@@ -22,6 +22,8 @@ func (f dirFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
+// writePiece is a plain write that the progress meter records. A large write is made of several, so a slow disk shows
+// progress before the whole has finished.
 func (f dirFile) writePiece(p []byte, offset int64) (int, error) {
 	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
 	f.meter.bytes.Add(int64(len(p)))
@@ -67,7 +69,8 @@ func (f dirFile) Size() (int64, error) {
 	return info.Size(), nil
 }
 
-// Linked implements File.
+// Linked implements File. It resolves the absolute path, not the name below the root's descriptor, so it also fails if
+// the root directory was moved or unmounted.
 func (f dirFile) Linked() error {
 	named, err := os.Stat(f.Name())
 	switch {

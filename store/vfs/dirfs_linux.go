@@ -15,6 +15,7 @@ func fallocate(fd int, offset, bytes int64) error { return unix.Fallocate(fd, 0,
 // the next fdatasync still reports it (sync_file_range(2)). The last, partial page is left for the next write.
 func startWriteback(fd int, offset, bytes int64) {
 	bytes -= (offset + bytes) % int64(unix.Getpagesize())
+	// A length of 0 would mean "up to the end of the file".
 	if bytes > 0 {
 		_ = unix.SyncFileRange(fd, offset, bytes, unix.SYNC_FILE_RANGE_WRITE)
 	}
@@ -34,6 +35,7 @@ func deviceUnder(dir string) func() deviceCounters {
 		_, _ = fmt.Sscan(string(text), fields...)
 	}
 	return func() (c deviceCounters) {
+		// other takes the columns that are not needed.
 		other := new(uint64)
 		scan("stat", other, other, &c.sectorsRead, other, other, other, &c.sectorsWritten)
 		scan("inflight", other, &c.writesInFlight)

@@ -44,6 +44,7 @@ func (d *dryRunFS) Open(name string) (File, error) {
 
 func (d *dryRunFS) OpenReadOnly(name string) (File, error) { return d.Open(name) }
 
+// Remove removes only a file that this view has created. A real file stays visible.
 func (d *dryRunFS) Remove(name string) error {
 	if err := d.created.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -72,6 +73,7 @@ func (d *dryRunFS) List(dir string) ([]string, error) {
 }
 
 func (d *dryRunFS) Lock(name string) (io.Closer, error) {
+	// Only DirFS has isLocked. Its Lock would create and write the lock file, which a dry run must not do.
 	if real, ok := d.FS.(interface{ isLocked(name string) bool }); ok && real.isLocked(name) {
 		return nil, &fs.PathError{Op: "lock", Path: name, Err: syscall.EWOULDBLOCK}
 	}

@@ -41,6 +41,8 @@ const (
 func (o FaultOp) matches(op FaultOp) bool {
 	switch o {
 	case FaultMutate:
+		// FaultOpen stands for a read-only open here; Open passes faultOpenWritable. Lock passes because DirFS.Lock
+		// also works on a read-only file system.
 		return !slices.Contains([]FaultOp{FaultOpen, FaultList, FaultStat, FaultUsage, FaultLock, FaultRead}, op)
 	case FaultOpen:
 		return op == FaultOpen || op == faultOpenWritable
@@ -316,6 +318,7 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 // Sync implements File. On a MemFS, an injected failure also prevents the unsynced writes from ever becoming durable.
 func (f *faultFile) Sync() error {
 	if err := f.fs.check(FaultSync, f.name); err != nil {
+		// This mimics Linux, which marks the pages clean after a failed writeback. Only a file of MemFS has failSync.
 		if inner, ok := f.File.(interface{ failSync() }); ok {
 			inner.failSync()
 		}

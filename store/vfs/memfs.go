@@ -161,6 +161,7 @@ func (m *MemFS) Create(name string) (File, error) {
 }
 
 func (m *MemFS) create(name string) (*memInode, error) {
+	// detached simulates a root directory that was moved or unmounted. As in DirFS, no file can be created then.
 	if m.detached {
 		return nil, ErrDetached
 	}
@@ -188,6 +189,7 @@ func (m *MemFS) OpenDirect(name string) (File, error) { return m.OpenReadOnly(na
 
 func (m *MemFS) open(op, name string, writable bool, inode func(string) (*memInode, error)) (File, error) {
 	f := &memFile{fs: m, name: name, writable: writable}
+	// Opening an existing file, even for writing, changes nothing, and so is no point at which CrashAfter crashes.
 	err := m.do(op, name, op == "create", func() (err error) {
 		if f.inode, err = inode(name); errors.Is(err, fs.ErrNotExist) && m.dirs[name] != nil {
 			return syscall.EISDIR
@@ -225,6 +227,7 @@ func (m *MemFS) removeDir(name string) error {
 		return syscall.ENOTEMPTY
 	}
 	delete(m.dirs, name)
+	// A later crash must not apply changes to a directory that no longer exists.
 	m.pending = withoutDir(m.pending, name)
 	return nil
 }
@@ -285,6 +288,7 @@ func (m *MemFS) MkdirAll(name string) error {
 				return syscall.ENOTDIR
 			}
 			m.dirs[dir] = newMemDir()
+			// DirFS syncs the parent here, which also makes the parent's other pending entries durable.
 			m.syncDir(parent)
 		}
 		return nil

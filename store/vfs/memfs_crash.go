@@ -169,6 +169,8 @@ func (n *memInode) afterPowerLoss(random *rand.Rand) *memInode {
 	size := n.sizeAfterPowerLoss(random)
 	data := make([]byte, max(size, int64(len(n.data))))
 	copy(data, n.data)
+	// lost and dirty hold the old content of blocks, so putBlock undoes a write. lost has the blocks whose Sync failed,
+	// and dirty those that were written since the last Sync.
 	for _, block := range slices.Sorted(maps.Keys(n.lost)) {
 		putBlock(data, block, n.lost[block])
 	}
@@ -194,6 +196,8 @@ func (n *memInode) sizeAfterPowerLoss(random *rand.Rand) int64 {
 	if !n.sizeDirty {
 		return n.durableSize
 	}
+	// lowSize is the smallest size since the last good Sync. A truncation may have reached the disk without the writes
+	// that followed it.
 	low := min(n.durableSize, n.lowSize, size)
 	switch random.IntN(4) {
 	case 0:

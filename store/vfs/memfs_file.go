@@ -68,11 +68,13 @@ func (n *memInode) resize(size int64) {
 	n.lowSize = min(n.lowSize, size)
 }
 
+// synced records a successful Sync. The blocks in lost stay there: only a new write makes them dirty again.
 func (n *memInode) synced() {
 	size := int64(len(n.data))
 	if n.sizeDirty {
 		n.durableSize = size
 	}
+	// This matters after a failed Sync, which clears sizeDirty but leaves durableSize behind the size.
 	for block := range n.dirty {
 		// Writing a block back also extends the size on disk to cover it.
 		n.durableSize = max(n.durableSize, min(size, (block+1)*MemBlock))
@@ -235,6 +237,7 @@ func (f *memFile) Size() (size int64, err error) {
 // Linked implements File.
 func (f *memFile) Linked() error {
 	return f.do("check", false, func() error {
+		// detached simulates a root directory that was moved or unmounted, so that no path leads to the file.
 		if inode, _ := f.fs.find(f.name); inode != f.inode || f.fs.detached {
 			return ErrUnlinked
 		}

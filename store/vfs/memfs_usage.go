@@ -23,6 +23,7 @@ func (m *MemFS) Lock(name string) (io.Closer, error) {
 		if m.locks[name] {
 			return syscall.EWOULDBLOCK
 		}
+		// Like DirFS, create the lock file and leave it behind. The lock itself is only in m.locks.
 		if inode, _ := m.find(name); inode == nil {
 			if _, err := m.create(name); err != nil {
 				return err

@@ -68,10 +68,13 @@ func (m *progressMeter) sample(now time.Time) Progress {
 		return m.progress
 	}
 	c := m.device()
+	// The work was done at some time since the previous sample. It gets that sample's time, the earliest possible, so
+	// that old work cannot hide a disk that has hung since.
 	read := c.sectorsRead > m.counters.sectorsRead
 	if read {
 		raise(&m.progress.Read, m.sampledAt)
 	}
+	// Reads count as progress of writes only while writes wait at the device. A frozen file system sends it none.
 	if c.sectorsWritten > m.counters.sectorsWritten || (read && c.writesInFlight > 0) { // or queued behind reads
 		raise(&m.progress.Wrote, m.sampledAt)
 	}

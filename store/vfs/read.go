@@ -38,6 +38,7 @@ var ErrTooLong = errors.New("the file is longer than it may be")
 func ReadFull(r io.ReaderAt, p []byte, off int64) error {
 	n, err := r.ReadAt(p, off)
 	switch {
+	// A ReaderAt may return io.EOF together with all the bytes, if they end at the end of the file.
 	case n == len(p):
 		return nil
 	case err == io.EOF || err == nil:

@@ -76,6 +76,9 @@ type File interface {
 var ErrUnlinked = errors.New(
 	"the file was deleted or replaced while it was in use, or its directory was moved or unmounted")
 
+// failures are the errors of IsDiskFailure. EROFS is one because the kernel remounts a file system read-only after
+// errors. ESTALE, ENOTCONN and ETIMEDOUT come from network and FUSE file systems, and EBADMSG from a failed checksum of
+// file system metadata.
 var failures = append([]error{
 	syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE, syscall.ENOTCONN, syscall.ETIMEDOUT,
 	syscall.EBADMSG, ErrDetached,

@@ -10,9 +10,10 @@ import (
 	"tiercel/store/internal/files"
 )
 
-// ReadAside is like ReadBody, but tries every local copy with the volume's id, including those in quarantine. The
-// checksum identifies the right record, and a mismatch marks no copy as suspect. It returns not_found if no copy has
-// the record.
+// ReadAside is like ReadBody, but tries every local copy with the volume's id, including those in quarantine. A
+// recovery uses it to find the content of lost changes, whose copies may have been quarantined since. The checksum
+// identifies the right record, and a mismatch marks no copy as suspect, because these copies can have other records at
+// the offset. It returns not_found if no copy has the record.
 func (v *Store) ReadAside(
 	id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64,
 ) (body []byte, _ error) {
@@ -60,7 +61,8 @@ func (v *Store) readAside(id model.VolumeID, at Placed, from, to uint64, use fun
 }
 
 // CopyAside writes a duplicate of a copy to quarantine/volume-<id>.<n>/, together with the reason, and makes it
-// durable. The copy itself stays in use, and must take no appends meanwhile.
+// durable. It saves records that the catalog does not know before Trim cuts them off. The copy itself stays in use, and
+// must take no appends meanwhile.
 func (v *Store) CopyAside(id model.VolumeID, reason string) error {
 	const op = "quarantine a duplicate"
 	v.opening.Lock()
@@ -78,6 +80,7 @@ func (v *Store) copyAside(tier model.Tier, id model.VolumeID, reason string) err
 	if err := v.prepareAside(tier, id, reason); err != nil {
 		return err
 	}
+	// This is the directory that prepareAside has just created or reused.
 	dir, _, err := v.newestAside(id)
 	if err != nil {
 		return err

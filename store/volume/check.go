@@ -107,6 +107,7 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 	}
 	w := c.window
 	from := c.at
+	// If the file was truncated, the missing bytes then show as a record that is cut off, which is damage.
 	w.Size = min(size, int64(c.end))
 	// The digest covers only the records, so the first step of a full check verifies the file's header.
 	if from == 0 && c.meta.sealed && !c.meta.hasFileHeader(w) {
@@ -138,6 +139,8 @@ func (c *Check) Step(most int) (read uint64, done bool, err error) {
 // meanwhile, or the check was cancelled. The result of a complete check is stored with the copy, durably if the disk
 // allows.
 func (c *Check) Finish(cancelled bool) (cause string, err error) {
+	// Every record can be intact and the copy still have other records than were sealed. Only a check that has read all
+	// of them has a digest to compare.
 	if c.meta.sealed && c.cause == "" && !cancelled && !c.resumed && !bytes.Equal(c.digest.sum(), c.meta.digest[:]) {
 		c.cause = "its bytes are not those that were sealed"
 	}
@@ -161,10 +164,13 @@ func (c *Check) Finish(cancelled bool) (cause string, err error) {
 func (c *Check) remember() error {
 	state := c.vol.snapshot()
 	meta := c.vol.meta
+	// An intact result clears damage only if the meta had it both at the beginning and now, and no bytes were skipped.
+	// Damage that is only in the state, such as a file that is too short, was not found by a check, and stays.
 	if state.Damage == c.cause || (c.cause == "" && (!meta.damaged || !c.meta.damaged || c.resumed)) {
 		return nil // no change; a check clears only damage that a check had found before it began
 	}
 	c.vol.publish(state.End, state.Watermark, c.cause)
+	// The meta has only a flag. If just the description has changed, there is nothing to write.
 	if meta.damaged == (c.cause != "") {
 		return nil
 	}

@@ -18,6 +18,7 @@ type digester struct{ hash *xxh3.Hasher }
 func newDigester() *digester { return &digester{xxh3.New()} }
 
 func (d *digester) add(header []byte) {
+	// Byte 4 has the record's flags. A coded header is hashed in two parts, around the byte with the fragment's index.
 	if header[4]&recordCoded != 0 {
 		_, _ = d.hash.Write(header[:recordIndexOffset]) // it never fails
 		header = header[recordIndexOffset+1:]
@@ -78,6 +79,8 @@ func (m *volumeMeta) hashRecord(w *files.Window, offset uint64, digest *digester
 	if err != nil {
 		return uint64(h.recordBytes()), err
 	}
+	// Neither the header's checksum nor the digest covers the fragment's index. Only this comparison detects an intact
+	// record of another member.
 	if h.fragment != m.fragment {
 		return 0, &recordError{what: fmt.Sprintf("the record has fragment %d", h.fragment.Index)}
 	}

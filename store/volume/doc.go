@@ -5,7 +5,9 @@
 // its watermark is how far they are durable. Its generation rises when the volume is reopened; its replica generation
 // tells it from earlier and later copies of the volume on this disk. A copy is broken if its .meta or its file header
 // is unusable, and partial while it is received from other copies. To settle a copy is to verify it and record its
-// seal. In names, "aside" means quarantine/.
+// seal. In names, "aside" means quarantine/. The members of a volume are the disks that hold it. In a coded volume,
+// each member stores one erasure-coded fragment of every record. An encoded record is compressed or encrypted. A writer
+// is poisoned once an error has disabled it permanently.
 //
 // Store has all copies, and a Writer appends to an open one. Their promises:
 //   - AppendBatch places all records of a batch or none. With sync they survive a power loss.

@@ -84,6 +84,7 @@ func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func
 		return model.Errorf(model.CodeConflict, op,
 			"the copy of volume %d here is of replica generation %d, not %d; it stays", id,
 			vol.meta.replicaGen, replicaGen)
+	// Without a writer, as after a restart, even an unfenced copy takes no appends.
 	case vol.writer != nil && !vol.meta.fenced:
 		return model.Errorf(model.CodeConflict, op, "the copy of volume %d takes appends; fence it first", id)
 	}
@@ -95,6 +96,7 @@ func (v *Store) leave(op string, id model.VolumeID, replicaGen uint64, away func
 
 // mark durably renames the .meta to ext. From then on the copy counts as removed.
 func (v *Store) mark(tier model.Tier, id model.VolumeID, ext string) error {
+	// The .meta is missing if the copy is broken, or if an earlier attempt has renamed it and then failed to sync.
 	if err := v.fs.Rename(metaName(tier, id), copyName(tier, id, ext)); files.IgnoreMissing(err) != nil {
 		return err
 	}

@@ -54,6 +54,7 @@ func (r *bodyReader) readFragment(fragment int, buf []byte) (erasure.Piece, erro
 		return erasure.Piece{}, err
 	case !h.fragment.Scheme.Coded() || h.fragment.Index != fragment:
 		return erasure.Piece{}, errFragment
+	// Checksums cover whole blocks. Only the last block of the fragment may be shorter.
 	case r.to > h.memberBytes() || r.from%recordBlock != 0 || (r.to%recordBlock != 0 && r.to != h.memberBytes()):
 		return erasure.Piece{}, errRange
 	}

@@ -71,6 +71,7 @@ func (c *handleCache) opened(of *volume) *handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.byID[of.id]
+	// The volume may have been dropped and created again. A handle of the other copy has another file.
 	if h == nil || h.of != of {
 		return nil
 	}

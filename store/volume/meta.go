@@ -169,6 +169,7 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 		hint := p[i*metaBlock:]
 		generation := le.Uint64(hint)
 		watermark := le.Uint64(hint[8:])
+		// A watermark holds only within its generation, because a reopening may cut the file below it.
 		if le.Uint32(hint[16:]) == crc32.Checksum(hint[:16], castagnoli) && generation == m.generation {
 			m.watermark = max(m.watermark, watermark)
 		}

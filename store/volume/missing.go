@@ -32,10 +32,12 @@ func (v *Store) MissingFiles(most int) (missing []model.VolumeID, err error) {
 	}
 	all := v.Summary()
 	states := all.States
+	// first is the position of the copy after the last one checked. The loop wraps around.
 	first := len(states) - len(all.From(model.VolumeID(v.lastChecked.Load()+1)))
 	for i := range min(most, len(states)) {
 		s := &states[(first+i)%len(states)]
 		v.lastChecked.Store(uint64(s.ID))
+		// A broken copy is already reported as damaged, and restore does not accept it.
 		if !s.Broken && v.filesMissing(s) {
 			missing = append(missing, s.ID)
 		}
@@ -86,6 +88,7 @@ func (v *Store) restore(vol *volume) error {
 	}
 	err := v.restoreVol(vol)
 	if err == nil {
+		// The .meta needs no open descriptor: its content is in memory. It is written whichever file was missing.
 		err = vol.saveMeta(v.fs, vol.meta)
 	}
 	if err == nil {

@@ -93,6 +93,7 @@ func newVolume(
 	}
 	return &volume{tier: tier, id: id, meta: volumeMeta{
 		id: id, tier: tier, generation: generation, start: DataStart, replicaGen: replicaGen, watermark: DataStart,
+		// The oldest format, so that the previous release can read the copy during an upgrade.
 		fragment: fragment, format: model.ContentFormat.Oldest,
 	}}, nil
 }
@@ -124,6 +125,7 @@ func (v *Store) Reopen(id model.VolumeID, generation, replicaGen, start uint64) 
 	if err := v.reopen(vol, f, generation, replicaGen, start); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	// Unlike that of Create, this writer has no digest: it has not seen the earlier records, so Seal must read them.
 	vol.writer = &Writer{volumes: v, volume: vol, file: f, generation: generation, hintAt: start}
 	return vol.writer, nil
 }
@@ -250,6 +252,7 @@ func (v *Store) makeDurable(vol *volume) (end, watermark uint64, err error) {
 	if end, err = vol.rescan(f); err != nil {
 		return 0, 0, errors.Join(err, f.Close())
 	}
+	// There is no writer, as after a restart. The records beyond the stored watermark may be only in the page cache.
 	watermark = min(vol.meta.watermark, end)
 	if rewriteAndSync(f, watermark, end) == nil {
 		watermark = end

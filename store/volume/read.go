@@ -101,6 +101,7 @@ func (v *volume) readError(offset, recordBytes uint64, err error) error {
 		return files.Errorf(err, model.CodeUnavailable, op,
 			"the file of volume %d is missing; if the volume has another copy, a running cluster restores it from that",
 			v.id)
+	// Only the simulated file system returns this, after a simulated crash.
 	case errors.Is(err, vfs.ErrCrashed):
 		return files.Errorf(err, model.CodeUnavailable, op, "volume %d cannot be read", v.id)
 	case behind:
@@ -108,6 +109,7 @@ func (v *volume) readError(offset, recordBytes uint64, err error) error {
 			"volume %d is behind: the record at byte %d ends at %d, the copy at %d", v.id, offset,
 			offset+recordBytes, end).
 			With(model.DetailReason, model.ReasonBehind)
+	// EIO counts as damage, like a wrong checksum: the copy becomes a suspect, which the scrubber checks.
 	case isMismatch(err) || errors.Is(err, syscall.EIO):
 		return files.Errorf(err, model.CodeCorrupt, op,
 			"the record at byte %d of volume %d is damaged; if the volume has another copy, it is read and restored "+
@@ -117,6 +119,7 @@ func (v *volume) readError(offset, recordBytes uint64, err error) error {
 		"the record at byte %d of volume %d cannot be read", offset, v.id)
 }
 
+// isMismatch reports whether the bytes were read, but are not the expected record. An error of the disk is no mismatch.
 func isMismatch(err error) bool {
 	var bad *recordError
 	return errors.As(err, &bad)
@@ -210,6 +213,7 @@ func (r *bodyReader) readLarge(dst []byte, buf *[wholeRead]byte) ([]byte, error)
 		if at == blockFrom && r.to >= blockTo {
 			// From here on whole blocks, up to the last that ends within the range.
 			end := r.to
+			// The body's last block is whole even if it is short, so the end of the body is not rounded down.
 			if end < h.bodyBytes {
 				end = end / recordBlock * recordBlock
 			}

@@ -34,9 +34,10 @@ func (v *Store) Receive(
 	return closed(f, nil)
 }
 
-// Adopt durably gives a copy a higher replica generation and fences it. A delete that names the old replica generation
-// is refused from then on. Alternatively, it moves a fenced copy to the higher generation of a reopening that it
-// missed. Both clear the seal, so Settle must verify the copy again.
+// Adopt durably gives a copy a higher replica generation and fences it. The disk can then reuse a copy from an earlier
+// membership instead of fetching the volume again. A delete that names the old replica generation is refused from then
+// on. Alternatively, Adopt moves a fenced copy to the higher generation of a reopening that it missed. Both clear the
+// seal, so Settle must verify the copy again.
 //
 // conflict: the call does not raise exactly one of the two generations and keep the other, or it raises the generation
 // of a copy that is not fenced.
@@ -111,6 +112,7 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	if err != nil {
 		return nil, err
 	}
+	// The stored seal is confirmed and there is no damage to clear, so the meta stays as it is.
 	if own && state.Damage == "" {
 		return digest, nil
 	}
@@ -145,14 +147,15 @@ func unreadable(op string, vol *volume, err error) error {
 	return files.Error(code, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
 }
 
-// RowVersion says which master has read the row of a volume, and at which index of the log.
+// RowVersion says which master has read the row of a volume in the catalog, and at which index of the log.
 type RowVersion struct {
 	Epoch model.Epoch
 	Index uint64
 }
 
-// NoteRow records that a copy is being made to match a version of its row. The record is only in memory, because
-// delayed orders do not outlive the process.
+// NoteRow records that a copy is being made to match a version of its row. An order is the master's SettleVolume
+// message. Orders can overtake each other, and a sealed volume can grow, so an older order could trim a verified copy.
+// The record is only in memory, because delayed orders do not outlive the process.
 //
 // conflict: a later version from the same master was noted; unavailable: the copy is not here.
 func (v *Store) NoteRow(id model.VolumeID, row RowVersion) error {

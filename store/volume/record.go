@@ -122,6 +122,7 @@ func (h *recordHeader) bytes() int {
 
 func (h *recordHeader) namesAt() int { return namesAt(h.fragment.Scheme.Coded(), h.encoded) }
 func (h *recordHeader) memberBytes() int {
+	// A copy stores the whole body after the header, or in a coded volume one fragment of it.
 	return int(h.fragment.Scheme.MemberBytes(uint64(h.bodyBytes)))
 }
 func (h *recordHeader) recordBytes() int  { return h.bytes() + h.memberBytes() }
@@ -131,6 +132,7 @@ func (h *recordHeader) checksums() []byte { return h.raw[h.namesAt()+h.tenantByt
 
 // blockCRC is the checksum of the i-th block that this member stores.
 func (h *recordHeader) blockCRC(i int) uint32 {
+	// The checksums are grouped by fragment. A replicated record has one group, and index 0.
 	return le.Uint32(h.checksums()[4*(h.fragment.Index*blocksOf(h.memberBytes())+i):])
 }
 
@@ -171,6 +173,8 @@ func (r *Record) bodyBytes() int {
 // ContentCRC returns the CRC-32C of the content. It needs the body only if the record is neither coded nor encoded.
 func (r *Record) ContentCRC() uint32 {
 	switch {
+	// An encoded body is compressed or encrypted, and a coded one is split into fragments. A record can be both.
+	// BodyCRC then covers the encoded bytes, so Encoding must come first.
 	case r.Encoding != model.Encoding{}:
 		return r.Encoding.CRC
 	case r.Coded != nil:
@@ -218,6 +222,7 @@ func isFragment(r *Record, f model.Fragment) bool {
 	size := r.Coded.BodyBytes
 	return size <= model.MaxBodyBytes && uint64(len(r.Body)) == f.Scheme.MemberBytes(uint64(size)) &&
 		len(r.Coded.Blocks) == erasure.ChecksumBytes(f.Scheme, size) &&
+		// The checksums of fragment f begin here. Those of the later fragments follow, so only a prefix can match.
 		bytes.HasPrefix(r.Coded.Blocks[4*f.Index*blocksOf(len(r.Body)):], appendChecksums(nil, r.Body))
 }
 

@@ -31,8 +31,10 @@ func (v *Store) Replace(
 	}
 	vol.meta.fenced = true
 	vol.meta.received = true
+	// This meta is written only by Finish, after the verification.
 	vol.meta.sealed = true
 	v.opening.Lock()
+	// The number keeps two replacements of the same volume from sharing a temporary file.
 	v.replacements++
 	name := path.Join(files.TmpDir, fmt.Sprintf("%s.%d.%s", id, v.replacements, extIn))
 	v.opening.Unlock()
@@ -142,6 +144,8 @@ func (v *Store) quarantineReplaced(vol *volume, reason string) error {
 		return files.Unavailable(v.finishLeaving(vol.id), op,
 			"the remaining files of volume %d cannot be removed", vol.id)
 	}
+	// A later copy has arrived while this one was fetched. An equal replica generation is replaced, as when a damaged
+	// copy is repaired in place.
 	if state.ReplicaGen > vol.meta.replicaGen {
 		return model.Errorf(model.CodeConflict, op,
 			"the copy of volume %d here is of replica generation %d by now; it stays", vol.id, state.ReplicaGen)

@@ -57,6 +57,7 @@ func verifyAt(w *files.Window, volume model.VolumeID, off int64) (recordHeader, 
 	if off+int64(h.recordBytes()) > w.Size {
 		return h, errRecordShort
 	}
+	// The header has the checksums of the blocks, and reading these overwrites the window's buffer.
 	h.raw = slices.Clone(h.raw)
 	for at := 0; at < h.memberBytes() && err == nil; at += recordBlock {
 		var block []byte
@@ -74,6 +75,7 @@ func (m *volumeMeta) follows(h *recordHeader, off, prev uint64) bool {
 	switch {
 	case h.generation < prev:
 		return false
+	// A received copy was fetched from other copies, and does not know where its generation began.
 	case m.received:
 		return h.generation <= m.generation
 	case off >= m.start:
@@ -110,12 +112,14 @@ func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, place
 		return err
 	}
 	state := vol.snapshot()
+	// The stored watermark exceeds End if the file has lost durable bytes. That loss must count as damage.
 	err = scanRecords(f, id, max(state.End, vol.durable()), fn)
 	return errors.Join(err, f.Close())
 }
 
-// CheckTail returns corrupt if the intact records of a copy are followed by a damaged record. A record that the end of
-// the file cuts off is no damage: an interrupted write leaves one.
+// CheckTail returns corrupt if the intact records of a copy are followed by a damaged record. Such a copy would
+// otherwise only seem to be behind. A record that the end of the file cuts off is no damage: an interrupted write
+// leaves one.
 func (v *Store) CheckTail(id model.VolumeID) error {
 	const op = "check volume"
 	vol, f, err := v.openToRead(op, id, v.fs.OpenDirect)
@@ -128,6 +132,7 @@ func (v *Store) CheckTail(id model.VolumeID) error {
 		_, _, err = recordAt(files.NewWindow(f, size), id, int64(end))
 	}
 	switch {
+	// This includes a file that ends exactly with its intact records.
 	case errors.Is(err, errRecordShort):
 		err = nil
 	case isMismatch(err):

@@ -24,6 +24,8 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// The bytes of such a copy came from other copies. Settle compares them with the volume's digest; Seal has none to
+	// compare with.
 	if vol.snapshot().Partial {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"volume %d is being received; only Settle seals it, when it is whole", id)
@@ -62,6 +64,7 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 		return nil, files.Unavailable(err, op, "the seal of volume %d cannot be written", id)
 	}
 	state := vol.snapshot()
+	// Unlike Settle, Seal keeps known damage: it has compared its digest with no other.
 	vol.publish(state.End, state.Watermark, state.Damage)
 	return sum, nil
 }

@@ -55,6 +55,7 @@ func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	const op = "trim volume"
 	state := v.snapshot()
 	meta := v.meta
+	// Use end, not size: if the file has lost durable bytes before end, the next start must still report that.
 	meta.watermark = min(meta.watermark, end)
 	// The digest covers bytes that are cut off, so the copy must be verified and sealed again.
 	if meta.sealedEnd > end {
@@ -109,7 +110,8 @@ func (v *Store) ReadRaw(id model.VolumeID, offset uint64, most int) (data []byte
 	return v.readRaw(id, offset, most, false)
 }
 
-// Salvage is ReadRaw for a disk that can no longer raise a watermark. It reads up to the end of the intact records.
+// Salvage is ReadRaw for a failing disk, which may be unable to sync and so to raise a watermark. It reads up to the
+// end of the intact records, but still returns the watermark.
 func (v *Store) Salvage(id model.VolumeID, offset uint64, most int) (data []byte, watermark uint64, err error) {
 	return v.readRaw(id, offset, most, true)
 }

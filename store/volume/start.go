@@ -33,6 +33,8 @@ func Open(fsys vfs.FS, opt Options) (*Store, []State, error) {
 		opt.WatermarkEveryBytes = 32 << 20
 	}
 	v := &Store{fs: fsys, opt: opt, byID: map[model.VolumeID]*volume{}, handles: newHandleCache(fsys, opt.MaxOpenFiles)}
+	// A killed process may have moved a copy to quarantine/. Its new name must be durable before openTier syncs the
+	// removal of the old one.
 	if err := files.SyncAside(fsys); unlessReadOnly(err) != nil {
 		return nil, nil, files.Unavailable(err, "open volumes", "%s/ cannot be synced", files.QuarantineDir)
 	}
@@ -81,6 +83,8 @@ func (v *Store) openTier(tier model.Tier) error {
 		p.in = p.in || ext == extIn
 		found[model.VolumeID(n)] = p
 	}
+	// A .drop or .aside file marks a removal that was interrupted. If there is also a .meta, it belongs to a later
+	// copy, which stays.
 	for _, id := range slices.Sorted(maps.Keys(leaving)) {
 		// If the cleanup fails, the copy still counts as removed. The next Create or Receive of the volume retries it.
 		if !found[id].meta {
@@ -98,6 +102,7 @@ func (v *Store) openTier(tier model.Tier) error {
 			continue
 		}
 		vol, err := v.openVolume(tier, id, p.vol, p.meta)
+		// unread means that a disk error, not the content, made the copy look damaged.
 		for attempt := 1; attempt < openAttempts && vol != nil && vol.unread; attempt++ {
 			vol, err = v.openVolume(tier, id, p.vol, p.meta)
 		}
@@ -127,6 +132,7 @@ func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta b
 		if err != nil {
 			return nil, err
 		}
+		// Create writes the .meta last, before any append. A file with more than its header has lost its .meta.
 		if info.Size <= DataStart {
 			return nil, nil
 		}

@@ -97,7 +97,8 @@ func (v *volume) durable() uint64 {
 	return v.meta.watermark
 }
 
-// publish updates the state from the meta and the given values.
+// publish updates the state, which readers see without the work lock, from the meta and the given values. It writes
+// nothing to the disk.
 func (v *volume) publish(end, watermark uint64, damage string) {
 	v.stateMu.Lock()
 	defer v.stateMu.Unlock()
@@ -228,6 +229,7 @@ func (s *Summary) From(id model.VolumeID) []State {
 func (v *Store) Close() error {
 	var errs []error
 	for _, s := range v.States() {
+		// An error means only that the copy was removed since States listed it.
 		vol, err := v.locked("close volumes", s.ID)
 		if err != nil {
 			continue

@@ -39,6 +39,8 @@ func (v *Store) Header(id model.VolumeID, offset uint64) (found Record, err erro
 		}
 		return io.ErrUnexpectedEOF
 	})
+	// Only the callback's io.EOF means success. Every other result, also an error of the disk, is reported as no
+	// record.
 	if errors.Is(err, io.EOF) {
 		return found, nil
 	}
@@ -58,6 +60,7 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(*recordH
 			}
 			h, err = decodeHeader(p)
 		}
+		// A record that the end of the file cuts off is skipped like a damaged one, although its header is intact.
 		if err == nil && h.volume == uint64(id) && off+int64(h.recordBytes()) <= end {
 			if err := fn(&h, uint64(off)); err != nil {
 				return err

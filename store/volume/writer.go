@@ -102,6 +102,7 @@ func (w *Writer) write(recs []Record, start uint64, sync bool) (placed []Placed,
 	buf := (*pooled)[:0]
 	at := start
 	end = start
+	// After an error, flush writes nothing more. at is the end of what was flushed, and end that of what was encoded.
 	flush := func(p []byte, direct bool) {
 		switch {
 		case err != nil || len(p) == 0:
@@ -114,6 +115,7 @@ func (w *Writer) write(recs []Record, start uint64, sync bool) (placed []Placed,
 	}
 	for i := range recs {
 		r := &recs[i]
+		// Flush if the largest record that is copied into buf might not fit any more.
 		if len(buf) > 0 && len(buf)+maxHeaderBytes+separateBody > maxAppendBuffer {
 			flush(buf, false)
 			buf = buf[:0]
@@ -241,6 +243,8 @@ func (w *Writer) Close() error {
 		return nil
 	}
 	var err error
+	// A fenced writer has stored its watermark with the fence. A poisoned one must not sync again, because a success
+	// would make lost bytes count as durable.
 	if w.usable(op) == nil {
 		if err = w.sync(); err == nil {
 			meta := v.meta

@@ -96,6 +96,7 @@ func decodeState(p []byte) HardState {
 func (h *header) encode() []byte {
 	buf := make([]byte, 0, segmentHeader)
 	buf = append(buf, segmentMagic...)
+	// Write the oldest version, so that the previous release can read the log during an upgrade.
 	buf = le.AppendUint32(buf, model.CatalogFormat.Oldest)
 	flags := uint32(0)
 	if h.hasState {

@@ -47,6 +47,8 @@ func (x *logIndex) cutFrom(index uint64) {
 	n := sort.Search(len(x.spans), func(i int) bool { return x.spans[i].first >= index })
 	clear(x.spans[n:])
 	x.spans = x.spans[:n]
+	// The cut falls within this span. Its bytes stay, because only whole frames can be verified; span.read drops the
+	// entries beyond last.
 	if n > 0 && x.spans[n-1].last >= index {
 		x.spans[n-1].last = index - 1
 	}
@@ -139,7 +141,8 @@ func (x *logIndex) droppable(s *segment, index uint64) (through uint64, ok bool)
 	return through, through < index
 }
 
-// dropThrough forgets the entries up to index, which has a known term.
+// dropThrough forgets the entries up to index, which has a known term. No span may reach across index; droppable
+// returns such an index.
 func (x *logIndex) dropThrough(index, term uint64) {
 	n := sort.Search(len(x.spans), func(i int) bool { return x.spans[i].first > index })
 	x.spans = slices.Clone(x.spans[n:])

@@ -144,6 +144,8 @@ func (w *Log) rotateFor(entries []Entry) error {
 	if len(entries) > 0 {
 		first = entries[0].Index
 	}
+	// A frame may replace only entries of the same segment. Open does not read older segments, and learns from the next
+	// header where each of them ends.
 	if a.size < w.opt.SegmentBytes && first >= a.first {
 		return nil
 	}
@@ -179,6 +181,7 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 		w.poisoned = err
 		return w.usable("append to log")
 	}
+	// The loop runs at least once: a hard state without entries is a frame too, but needs no span.
 	for {
 		start := len(buf)
 		var n int
@@ -271,6 +274,7 @@ func (w *Log) Close() error {
 	if w.poisoned == nil {
 		errs = append(errs, w.finishActive())
 		for _, s := range w.segments {
+			// keep rewrites a segment that was deleted while it was open. After Close its content would be gone.
 			errs = append(errs, w.keep(s))
 		}
 		w.poisoned = errClosed

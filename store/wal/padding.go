@@ -20,8 +20,10 @@ const (
 // padding is not zeros, so that frames which a disk has zeroed still count as a damaged tail.
 var padding = bytes.Repeat([]byte{'.'}, maxPadding)
 
-// pad adds padding after an append of n bytes has used it up. Large appends would only be written twice.
+// pad adds padding after an append of n bytes has used it up. It adds none after a large append: padding that serves
+// only a few appends would have their bytes written twice and save few slow syncs.
 func (w *Log) pad(a *segment, n int) {
+	// a.size is the end of the frames, and a.padded that of the padding. Padding at most doubles a small file.
 	ahead := min(a.size, maxPadding)
 	if a.size < a.padded || a.size < w.opt.SegmentBytes/padFrom || int64(n) > ahead/4 {
 		return
@@ -33,6 +35,7 @@ func (w *Log) pad(a *segment, n int) {
 // finishActive makes the active segment durable, without padding. A failure poisons the log.
 func (w *Log) finishActive() error {
 	a := w.active()
+	// If the frames have reached the end of the padding, there is nothing to cut off.
 	if err := w.syncActive(); err != nil || a.padded <= a.size {
 		return err
 	}

@@ -92,6 +92,7 @@ func (c *collector) take(entries []Entry) {
 			return
 		}
 		c.bytes += len(e.Data)
+		// The first entry is taken whatever its size, or a large one could never be read.
 		if c.full = c.maxBytes > 0 && len(c.out) > 0 && c.bytes > c.maxBytes; c.full {
 			return
 		}
@@ -124,6 +125,7 @@ func (s *span) read(file vfs.File) ([]Entry, error) {
 		}
 		at += n
 	}
+	// Too few entries are damage. Further ones are normal: a frame outside of this span has replaced them.
 	if uint64(len(entries)) <= s.last-s.first {
 		return nil, damaged(s.segment.path(), s.offset, errFrameForm)
 	}

@@ -92,6 +92,7 @@ func (r *recoverer) run() error {
 			return err
 		}
 	}
+	// A commit index is never written before its entries (see appendFrame), so a torn append cannot cause this.
 	if w := r.w; w.state.Commit > w.index.last {
 		return model.Errorf(model.CodeCorrupt, "open log",
 			"log/ ends at entry %d but entry %d is committed: its newest segment is missing or cut off. "+DamagedHelp,
@@ -104,6 +105,7 @@ func (r *recoverer) run() error {
 		}
 	}
 	if r.w.opt.ReadOnly {
+		// Nothing has failed. Poisoning is how the log rejects changes.
 		r.w.poisoned = errReadOnly
 		return nil
 	}
@@ -232,6 +234,7 @@ func (r *recoverer) readFrames(s *segment, newest bool) (end int64, err error) {
 		case err != nil && !newest:
 			return 0, damaged(s.path(), off, err)
 		case err != nil:
+			// An intact frame after the bad one proves nothing by itself: unsynced writes reach the disk in any order.
 			durable, scanErr := durableBeyond(win, off)
 			if scanErr != nil {
 				return 0, files.Unavailable(scanErr, "open log", "%s cannot be read", s.path())
@@ -281,7 +284,8 @@ func (r *recoverer) renew() error {
 		return nil
 	}
 	old := w.active()
-	// The file has only its header, which was synced before the file got its name. Only the name may not be durable.
+	// readSegment has set padded to the size of the file. The file has only its header, which was synced before the
+	// file got its name. Only the name may not be durable.
 	if old.padded == segmentHeader {
 		old.durable = old.size
 		return files.SyncDir(w.fs, "open log", files.LogDir)

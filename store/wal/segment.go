@@ -71,7 +71,8 @@ func (w *Log) keep(s *segment) error {
 	return nil
 }
 
-// keepOneMore calls keep for one of the older segments, a different one with each sync.
+// keepOneMore calls keep for one of the older segments, a different one with each sync. So a deleted segment is
+// restored while its descriptor is still open, at the cost of one check for each sync.
 func (w *Log) keepOneMore() error {
 	older := w.segments[:len(w.segments)-1]
 	if len(older) == 0 {
@@ -132,6 +133,8 @@ func (w *Log) dropOldest(index uint64) (dropped bool, err error) {
 	if !ok {
 		return false, nil
 	}
+	// The log must still know the term of the entry before its first. Term may have to read s for it, so this precedes
+	// the removal.
 	term, err := w.Term(through)
 	if err != nil {
 		return false, err
@@ -155,6 +158,7 @@ func (w *Log) Reset(index, term uint64) error {
 	if err := w.usable(op); err != nil {
 		return err
 	}
+	// The new header keeps the hard state, and Open rejects a log that ends before its commit index.
 	if index < w.state.Commit {
 		return model.Errorf(model.CodeInvalidArgument, op,
 			"entry %d is committed; the log cannot be truncated after %d", w.state.Commit, index)

@@ -22,6 +22,7 @@ func (x *logIndex) addUnread(s, next *segment) {
 	}
 	x.last = next.first - 1
 	x.spans = append(x.spans, span{first: s.first, last: x.last, segment: s, bytes: s.size, unread: true})
+	// prevTerm is the term of the entry before a segment, so next.prevTerm is that of the last entry of s.
 	if s.prevTerm == next.prevTerm {
 		x.addRun(s.first, s.prevTerm)
 		return
@@ -95,6 +96,8 @@ func (w *Log) indexSegment(index uint64) error {
 	scan := recoverer{w: &Log{index: logIndex{spanBytes: w.index.spanBytes}}}
 	w.mu.RUnlock()
 
+	// Scan into a private index without the lock, so that appends continue. An older segment has no torn tail, so
+	// readFrames gets newest == false, and reports every bad frame as damage.
 	scan.w.index.reset(s.first-1, s.prevTerm)
 	if _, err := scan.readFrames(view, false); err != nil {
 		if w.closedSince(s, view.file) {
@@ -104,6 +107,7 @@ func (w *Log) indexSegment(index uint64) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// The log may have been truncated or reset during the scan, so the span may have moved or be gone.
 	if i, unread = w.index.unreadSpan(index); !unread {
 		return nil
 	}

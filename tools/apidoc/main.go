@@ -28,6 +28,7 @@ func run() error {
 	if err != nil {
 		return fmt.Errorf("run it in the root of the module: %w", err)
 	}
+	// After an error files is nil, so nothing is written.
 	files, err := generate(old, settings.All())
 	for name, content := range files {
 		err = errors.Join(err, write(name, content))

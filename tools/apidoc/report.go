@@ -21,6 +21,7 @@ func shown(show func(f protoreflect.FieldDescriptor, name, about string)) {
 	fields := (&messages.CapacityReport{}).ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
+		// A field is shown only if its declaration in the .proto file has the option worker_field.
 		if d, _ := proto.GetExtension(f.Options(), messages.E_WorkerField).(*messages.WorkerField); d != nil {
 			name := d.Name
 			if name == "" {

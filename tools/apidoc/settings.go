@@ -62,6 +62,7 @@ func settingField(s settings.Setting) field {
 		Maximum          *float64 `json:"maximum,omitempty"`
 		Description      string   `json:"description"`
 	}
+	// A setting that is neither a whole number nor a share (from 0 to 1) is true or false.
 	goType := "bool"
 	out := schema{Type: "boolean", Description: s.About}
 	switch s.Kind {

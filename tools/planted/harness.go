@@ -85,6 +85,7 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 
 // mutant returns a test binary that contains the bug.
 func (h *Harness) mutant(ctx context.Context, bug Bug) (string, error) {
+	// Share has compiled this bug into the common binary. run activates it by its name in switchVariable.
 	if h.shared[bug.Name] {
 		return h.sharedBinary(ctx, bug.Package)
 	}
@@ -241,6 +242,7 @@ func (h *Harness) build(ctx context.Context, name, pkg, overlay string) (string,
 // each package, pattern and environment.
 func (h *Harness) passesWithout(ctx context.Context, bug Bug) error {
 	h.mu.Lock()
+	// Bugs that name the same test share one run of it. The lock covers only the map, so other tests run meanwhile.
 	key := bug.Package + "\x00" + bug.Run + "\x00" + strings.Join(bug.Env, "\x00")
 	healthy, ok := h.healthy[key]
 	if !ok {

@@ -72,6 +72,7 @@ func parseSource(name, text string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The hexadecimal path makes a valid identifier that differs for each file of a package.
 	s := &source{text: text, file: file, active: fmt.Sprintf("planted%x", name), inserts: map[token.Pos]string{}}
 	for _, spec := range file.Imports {
 		s.imports = append(s.imports, s.textOf(spec))
@@ -114,6 +115,7 @@ func (s *source) plant(bug string, mutant *source) {
 		}
 	}
 	for i, function := range s.functions {
+		// Share has checked that the outlines are equal, so the functions correspond by position.
 		body := mutant.textOf(mutant.functions[i].Body)
 		if body == s.textOf(function.Body) {
 			continue
@@ -128,6 +130,7 @@ func (s *source) plant(bug string, mutant *source) {
 
 // render returns the file with all its bugs.
 func (s *source) render() string {
+	// The alias cannot collide with the file's own names or its own import of os.
 	s.inserts[s.file.Name.End()] += `; import plantedos "os"`
 	text := s.text
 	// Insert from the end, so that the remaining positions stay valid.

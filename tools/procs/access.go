@@ -118,6 +118,7 @@ func (o operator) authorize(caFile string) (*Access, error) {
 	if err := os.WriteFile(caFile, ca, 0o644); err != nil { //nolint:gosec // the test chooses the path
 		return nil, err
 	}
+	// Both commands print JSON that is decoded into a: this one fills Token, and the next AccessKey and SecretKey.
 	if err := o.create("token", a, "--cluster", "--role", "admin"); err != nil {
 		return nil, err
 	}

@@ -90,6 +90,8 @@ const Timeout = 2 * time.Minute
 // prepare makes a cluster whose nodes have addresses and do not run yet.
 func prepare(opt Options) (*Cluster, error) {
 	opt.ReadyWithin = cmp.Or(opt.ReadyWithin, Timeout)
+	// secure means that neither TLS nor Plain is set. Such a cluster creates its own admin token, and its nodes join
+	// with a token from the first one.
 	if opt.secure() && (opt.Token != "" || opt.Unjoined) {
 		return nil, errors.New("the options Token and Unjoined need TLS or Plain")
 	}
@@ -98,6 +100,7 @@ func prepare(opt Options) (*Cluster, error) {
 	c.client = &http.Client{Timeout: time.Minute, Transport: currentAccess{c}}
 	c.quick = &http.Client{Timeout: 5 * time.Second, Transport: c.client.Transport}
 	if opt.hasLinkSecrets() {
+		// The nodes are started with this file, so that AllowLinkTo can fill it later without a restart.
 		if err := os.WriteFile(c.linkSecretsFile(), []byte("secrets: []"), 0o600); err != nil {
 			return nil, err
 		}
@@ -110,6 +113,7 @@ func prepare(opt Options) (*Cluster, error) {
 			cluster: c, number: i + 1, dir: filepath.Join(opt.Dir, fmt.Sprintf("node-%d", i+1)),
 		})
 	}
+	// Move also assigns the first addresses.
 	return c, Move(c.Nodes...)
 }
 
@@ -146,6 +150,7 @@ func Start(opt Options) (*Cluster, error) {
 			// Wait for the bootstrap node first. The others may start concurrently.
 			err = n.WaitReady(c.opt.ReadyWithin)
 		}
+		// This creates the join token, which the other nodes need on their command lines.
 		if err == nil && i == 0 && opt.secure() {
 			err = c.authorize(n)
 		}
@@ -287,6 +292,8 @@ func (c *Cluster) formed() error {
 	if healthy < len(c.Nodes) || voters < wanted {
 		return fmt.Errorf("%d of %d workers are healthy and %d of %d vote", healthy, len(c.Nodes), voters, wanted)
 	}
+	// The nodes have mixed disk types, and the master moves votes from hard disks to SSDs. Until it has, the voters
+	// would still change under the caller.
 	if voteMoveDue(list.Workers) {
 		return errors.New("a vote has yet to move to an SSD")
 	}
@@ -352,6 +359,7 @@ func (c *Cluster) Master(ctx context.Context) (*Node, error) {
 				continue
 			}
 			for _, candidate := range c.All() {
+				// Until the next election, a node may still name a master that was killed.
 				if candidate.RPC == m.Address && candidate.Running() {
 					return candidate, nil
 				}

@@ -92,6 +92,7 @@ func (l *Line) carry(from, to net.Conn) {
 	}()
 	for c := range chunks {
 		time.Sleep(time.Until(c.due))
+		// This chunk is lost, so the stream cannot continue. A connection that is idle during the cut survives it.
 		if l.cut.Load() {
 			break
 		}

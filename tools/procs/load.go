@@ -221,6 +221,8 @@ func (w *writer) do(method string, f *file, body []byte, want map[int]bool) bool
 			strings.Contains(answer, "is stopping; ask another node") {
 			err = errStopping
 		}
+		// wasStartingAt waits for the node's ready line. If the node was ready before the request, this 503 is a
+		// failure.
 		if err == nil && status == http.StatusServiceUnavailable &&
 			strings.Contains(answer, "cannot check the credentials") && n.process.Load().wasStartingAt(sent) {
 			err = errStarting
@@ -279,6 +281,7 @@ func (l *Load) noteVersion(n *Node, path, key, answer string) {
 	other, taken := l.versions.given[row.Version]
 	l.versions.given[row.Version] = key
 	l.versions.mu.Unlock()
+	// key is the Idempotency-Key, so only a retry of the same write may get the same version.
 	if taken && other != key {
 		l.fail("PUT %s through %s: version %d was given to another write, too", path, n, row.Version)
 	}

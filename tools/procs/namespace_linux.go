@@ -52,6 +52,8 @@ func openTap(name string, offload bool) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open /dev/net/tun: %w", err)
 	}
+	// With IFF_VNET_HDR each frame has a header that describes its pending segmentation and checksum, which offload
+	// needs.
 	request.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI | unix.IFF_VNET_HDR)
 	err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
 	if err == nil && offload {

@@ -76,6 +76,8 @@ func (n *Network) attach(number int, path Path) (*Host, error) {
 
 // connect creates the devices at both ends of a host's link.
 func (n *Network) connect(h *Host, path Path) error {
+	// Without delay and loss, a veth pair keeps the packets in the kernel. Otherwise they pass through relay in this
+	// process, between two TAP devices. The namespace has no name, so ip gets the path of its descriptor.
 	if path == (Path{}) {
 		return n.bridge.shell("ip link add %s type veth peer name eth0 netns /proc/%d/fd/%d",
 			h.port, os.Getpid(), h.namespace.Fd())
@@ -138,6 +140,7 @@ func (n *Network) Traffic() (t Traffic, err error) {
 		t.Total += count(h, sent)
 		t.Received = append(t.Received, count(h, received))
 	}
+	// So far Total has what the nodes have sent. All of it that the client did not receive went to other nodes.
 	t.BetweenNodes = t.Total - count(n.Client, received)
 	t.Total += count(n.Client, sent)
 	return t, err

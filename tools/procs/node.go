@@ -119,6 +119,7 @@ func (n *Node) args() []string {
 	if n.cluster.opt.secure() {
 		args = append(args, "--secure")
 	} else if n.host() != nil {
+		// A host's address is not loopback, where a node without TLS listens only with this flag.
 		args = append(args, "--insecure")
 	}
 	if n.cluster.opt.hasLinkSecrets() {
@@ -144,6 +145,7 @@ func (n *Node) args() []string {
 	if n.cluster.opt.secure() && join != nil && join != n {
 		args = append(args, "--join-token", n.cluster.joinToken)
 	}
+	// The first node bootstraps the cluster, which gets its licence from it.
 	if n.number == 1 {
 		args = append(args, n.cluster.licenseArgs()...)
 	}

@@ -104,6 +104,7 @@ func (p *Process) Stop(within time.Duration) error {
 		p.Kill()
 		return fmt.Errorf("did not exit within %v after SIGTERM", within)
 	}
+	// Stopping a process that never started succeeds. One that had already exited is judged by its status too.
 	if p != nil && !p.cmd.ProcessState.Success() {
 		return fmt.Errorf("exited with %v", p.cmd.ProcessState)
 	}

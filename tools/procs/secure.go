@@ -15,6 +15,7 @@ func (c *Cluster) Access() *Access { return c.access.Load() }
 
 func (c *Cluster) setAccess(a *Access) {
 	if network := c.opt.Network; network != nil {
+		// The nodes cannot be reached from the caller's network namespace, only from that of the Network's client.
 		a.transport.DialContext = network.Client.Dial
 	}
 	c.access.Store(a)
@@ -67,6 +68,7 @@ func (c *Cluster) AllowLinkTo(peer *Cluster, name, tenant string) error {
 		return err
 	}
 	for _, n := range c.All() {
+		// On SIGHUP a node reloads its link secrets.
 		n.Hangup()
 	}
 	return nil

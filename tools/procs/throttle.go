@@ -19,6 +19,7 @@ type Throttle struct {
 // NewThrottle creates the control group.
 func NewThrottle() (*Throttle, error) {
 	t := &Throttle{}
+	// Only cgroup v1 has a directory for each controller. Without it, the group is created in the root of v2.
 	root := "/sys/fs/cgroup/blkio"
 	_, err := os.Stat(root)
 	if err != nil {
@@ -98,5 +99,6 @@ func (*Throttle) Unmount(path string) error {
 
 // Close needs the processes to have exited.
 func (t *Throttle) Close() error {
+	// Unmount may have detached some of them already.
 	return errors.Join(t.each(`! mountpoint -q "$1" || umount -l "$1"`), os.Remove(t.group))
 }

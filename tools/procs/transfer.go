@@ -93,6 +93,7 @@ func (c *Cluster) WaitCopies(ctx context.Context, copies int) (err error) {
 	for _, n := range c.Nodes {
 		var r Receipt
 		Until(Timeout, func() bool {
+			// Paths below /models are in tier 1. Each attempt overwrites the same file.
 			r, err = n.Upload(ctx, "/models/first", 1, func() io.Reader { return strings.NewReader("x") })
 			return r.Tier.Copies == copies || ctx.Err() != nil
 		})

@@ -39,6 +39,7 @@ func (f *file) obeys(rule string) bool {
 	case "callback": // of code that works for requests
 		return !f.test && (under(f.dir, "httpapi") || under(f.dir, "internal/data"))
 	}
+	// The rules random, lock, file and network bind only the code that the simulator must repeat exactly.
 	return f.confined()
 }
 
@@ -162,6 +163,7 @@ func checkBodies(t *Tree) []Violation {
 	obeys := func(f *file) bool { return !f.test && under(f.dir, "httpapi") && f.dir != "httpapi/request" }
 	return inspect(t, obeys, func(_ *file, n *ast.SelectorExpr) string {
 		instead := rawBodies[n.Sel.Name]
+		// Body is too common a name for rawBodies, so it counts only in the form x.Request.Body.
 		if of, ok := n.X.(*ast.SelectorExpr); ok && of.Sel.Name == "Request" && n.Sel.Name == "Body" {
 			instead = "OpenBody"
 		}

@@ -22,6 +22,7 @@ func checkDocs(t *Tree) []Violation {
 	var found []Violation
 	for _, dir := range t.dirs() {
 		first := t.files[t.packages[dir][0]]
+		// The first file may belong to the external test package.
 		name := strings.TrimSuffix(first.ast.Name.Name, "_test")
 		start := "Package " + name + " "
 		if name == "main" {
@@ -87,6 +88,7 @@ func printed(f *file, call *ast.CallExpr) string {
 	if !ok {
 		return ""
 	}
+	// The functions of package log use its global logger. log.New is allowed, because its caller chooses the writer.
 	if (pkg == "fmt" && hasWord("Print Printf Println", name)) || (pkg == "log" && name != "New") {
 		return pkg + "." + name
 	}

@@ -32,6 +32,8 @@ type layer struct {
 	never   []string // prefixes of import paths that are refused although may or outside allows them
 }
 
+// anyModule and protoOnly are values of layer.outside. frameless and actorless are values of layer.never, and list what
+// is forbidden: the actor framework, and for actorless also the edge.
 var (
 	anyModule = []string{"*"}
 	// belowActors lists the directories that have neither actors nor blocking server code.
@@ -198,6 +200,7 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	switch {
 	case inner == f.dir: // the package's external test
 		return ""
+	// An import against the order is decided by upward alone, even if the row's may lists it.
 	case rank(inner) < rank(f.dir):
 		return upwardProblem(f.dir, inner)
 	case under(inner, "cmd/tiercel/internal/command") && f.dir != "cmd/tiercel":
@@ -212,6 +215,7 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	}
 	if under(f.dir, "cluster") && under(inner, "cluster") {
 		top := path.Join(strings.Split(f.dir+"/", "/")[:2]...) // its doc.go also covers its subpackages
+		// cluster/model must stay a leaf, because messages and store import it against the order.
 		if f.dir != "cluster/model" && strings.Contains(t.packageComment(top), inner) {
 			return ""
 		}

@@ -58,6 +58,7 @@ func checkFunctionLengths(t *Tree) []Violation {
 		lines := 1 + t.linesAfterFirst(f, fn)
 		limit := maxFunctionLines
 		if f.test {
+			// More cases must not make a test too long. Function literals in a table are code, and still count.
 			lines -= t.tableLines(f, fn)
 			limit = maxTestFunctionLines
 		}

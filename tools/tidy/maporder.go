@@ -133,7 +133,8 @@ func (j *orderChecker) function(f *file, fn *ast.FuncDecl) []Violation {
 	return found
 }
 
-// overMap reports whether x is a map, or maps.Keys, Values or All of one.
+// overMap reports whether x is a map, or maps.Keys, Values or All of one. It misses a map that another call returns,
+// and one whose type comes from outside the module.
 func (j *orderChecker) overMap(f *file, x ast.Expr) bool {
 	if call, ok := x.(*ast.CallExpr); ok {
 		pkg, name, imported := f.selected(call.Fun)
@@ -165,6 +166,8 @@ func (j *orderChecker) sends(n ast.Node) bool {
 		if method {
 			name = sel.Sel
 		}
+		// A function of this package is judged by its body, not its name. Uses is nil for a name that could not be
+		// resolved, such as one from outside the module.
 		if fn, local := j.bodies[j.info.Uses[name]]; local && j.info.Uses[name] != nil {
 			return j.functionSends(fn)
 		}
@@ -208,6 +211,7 @@ func collects(body *ast.BlockStmt) bool {
 func outlives(target ast.Expr, body *ast.BlockStmt) bool {
 	switch target := target.(type) {
 	case *ast.Ident:
+		// Obj is nil for a name that this file does not declare, such as a package's variable from another file.
 		return target.Obj == nil || target.Obj.Pos() < body.Pos()
 	case *ast.SelectorExpr:
 		return outlives(target.X, body)

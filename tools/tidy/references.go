@@ -45,6 +45,7 @@ func (t *Tree) brokenReference(from, line string) string {
 			}
 		}
 	}
+	// "ssue" matches both Issue and issue.
 	if !strings.Contains(line, ".md") && !strings.Contains(line, "../") && !strings.Contains(line, "ssue") {
 		return "" // the expressions below would take seconds for all lines
 	}
@@ -59,6 +60,7 @@ func (t *Tree) brokenReference(from, line string) string {
 		prose = comment.FindString(line) // paths in code are relative to the working directory
 	}
 	for _, upward := range upwardPath.FindAllStringSubmatch(prose, -1) {
+		// A final dot ends the sentence, and is no part of the path.
 		if !t.hasTarget(from, strings.TrimRight(upward[1], ".")) {
 			return upward[1]
 		}

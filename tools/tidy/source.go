@@ -48,6 +48,7 @@ func Load(root string) (*Tree, error) {
 	texts := make(map[string]string)
 	repository := os.DirFS(root)
 	err := fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		// Both names begin with a dot, and would be skipped as hidden below.
 		if err != nil || name == "." || name == ".ci" {
 			return err
 		}
@@ -61,6 +62,7 @@ func Load(root string) (*Tree, error) {
 		if textFile.MatchString(name) {
 			text, err = fs.ReadFile(repository, name)
 		}
+		// Other files are recorded without content, so that a link to an image is still valid.
 		texts[name] = string(text)
 		return err
 	})

@@ -35,6 +35,7 @@ func checkAssignments(t *Tree) []Violation {
 		}
 		for node := range ast.Preorder(f.ast) {
 			for _, statement := range statementsOf(node) {
+				// "a, b = f()" has one expression on the right, and is allowed.
 				if a, ok := statement.(*ast.AssignStmt); ok && len(a.Rhs) > 1 && !isPermutation(a) {
 					found = append(found, Violation{
 						Path: f.path, Line: t.line(a.Pos()),
@@ -92,6 +93,7 @@ func checkErrorChains(t *Tree) []Violation {
 		if pkg != "cmp" || name != "Or" || len(call.Args) < 2 {
 			return ""
 		}
+		// The first argument is evaluated in any case, so only a call after it misleads.
 		if slices.ContainsFunc(call.Args, isError) && slices.ContainsFunc(call.Args[1:], isCall) {
 			return `cmp.Or evaluates all its arguments, even after an error; write "if err != nil"`
 		}

@@ -22,7 +22,7 @@ type absentKeys struct {
 	filtered int
 }
 
-// has reports whether a key is known to have no row.
+// has reports whether a key is known to have no row. False means "unknown": the caller must read the disk.
 func (a *absentKeys) has(key string) bool {
 	if _, empty := a.empty.end(key); empty {
 		return true
@@ -31,6 +31,7 @@ func (a *absentKeys) has(key string) bool {
 		return false
 	}
 	word, bit := a.bitOf(key)
+	// The range was empty when it was recorded, and fill has set a bit for each row that was added to it since.
 	return *word&bit == 0
 }
 
@@ -40,7 +41,8 @@ func (a *absentKeys) add(from, to string) {
 	a.sparse.add(from, to)
 }
 
-// fill records a new row.
+// fill records a new row. It splits the range in empty, which drops what lies between ascending keys (gaps.fill). The
+// range in sparse stays whole, and the filter records the row instead.
 func (a *absentKeys) fill(key string) {
 	a.empty.fill(key)
 	if _, sparse := a.sparse.end(key); !sparse {

@@ -80,6 +80,7 @@ func (d *Dir) numbers() (numbers []uint64, others []string, err error) {
 		return nil, nil, nil
 	}
 	for _, name := range names {
+		// A name such as 007 is no index: path would not lead back to it.
 		if n, err := strconv.ParseUint(name, 10, 63); err == nil && name == strconv.FormatUint(n, 10) {
 			numbers = append(numbers, n)
 		} else {
@@ -102,6 +103,7 @@ type user struct {
 	number uint64
 }
 
+// replaced reports whether Attach or Close was called since this user attached.
 func (u user) replaced() bool { return u.user.Load() != u.number }
 
 func (u user) exclusively(do func() error) error {
@@ -134,6 +136,7 @@ func (u user) Open(use func(kv.Stored, []byte) error) error {
 				continue
 			}
 			err = u.with(number, true, func(x *index) error {
+				// An index is incomplete if it has no stored state, as after a crash while it was being filled.
 				state, complete := x.resume()
 				if !complete {
 					return kv.ErrNoIndex
@@ -153,6 +156,7 @@ func (u user) Create(fill func(kv.Stored) error) error {
 			return err
 		}
 		u.indexes = slices.DeleteFunc(u.indexes, func(x *index) bool { return x.closed.Load() })
+		// The indexes that are open stay so: the one in use serves reads while fill builds its successor.
 		return u.with(slices.Max(append(numbers, u.newest))+1, false, func(x *index) error { return fill(x) })
 	})
 }

@@ -77,6 +77,7 @@ func (x *index) splitAtTables(start []byte) (_ pebble.SpanPolicy, end []byte, _ 
 		return pebble.SpanPolicy{}, nil, nil
 	}
 	for _, table := range x.opt.Tables {
+		// Pebble wants the first boundary after start. Tables are sorted, so the first match is that one.
 		for _, bound := range []string{rowSpace + table, rowSpace + table + "\xff"} {
 			if string(start) < bound {
 				return pebble.SpanPolicy{}, []byte(bound), nil
@@ -108,7 +109,8 @@ func (x *index) open(opt *pebble.Options) (*pebble.DB, error) {
 	}
 }
 
-// note records the first failure. An error that follows from closing the index is none.
+// note records the first failure, which makes the index unusable. An error that follows from closing the index, or from
+// replacing its user, is no failure: it would make Close remove an intact index.
 func (x *index) note(err error) {
 	if !errors.Is(err, kv.ErrClosed) && !errors.Is(err, pebble.ErrCancelledCompaction) && !x.closed.Load() {
 		x.failure.CompareAndSwap(nil, &err)
@@ -123,7 +125,8 @@ func (x *index) Err() error {
 	return nil
 }
 
-// check panics as kv.Try expects if err is not nil, or if the index is not usable.
+// check panics with a kv.Failure, which kv.Try turns into an error, if err is not nil. check(nil) panics if the index
+// has failed earlier or is closed, or if its user was replaced.
 func (x *index) check(err error) {
 	if err != nil {
 		x.note(err)
@@ -191,6 +194,7 @@ func (x *index) Close() (err error) {
 		if x.Err() != nil {
 			x.Invalidate()
 		}
+		// Without the flush nothing is lost, but the next start must replay more of the Raft log.
 		if !x.invalid.Load() {
 			x.flushBriefly()
 		}
@@ -260,6 +264,7 @@ func (x *index) patiently(do func() error) error {
 
 // Create implements vfs.FS.
 func (p patientFS) Create(name string, category vfs.DiskWriteCategory) (f vfs.File, err error) {
+	// A failed or invalid index will be removed, so its flushes and compactions get no more files.
 	if p.x.Err() != nil || p.x.invalid.Load() {
 		time.Sleep(retryPause) // Pebble retries failed work immediately
 		return nil, kv.ErrClosed
@@ -296,6 +301,7 @@ func (f patientFile) Write(p []byte) (written int, err error) {
 		return 0, kv.ErrClosed // Close does not wait for a compaction
 	}
 	err = f.x.patiently(func() error {
+		// A full disk may take a part of p. The next attempt continues after that part.
 		n, err := f.File.Write(p[written:])
 		written += max(n, 0)
 		return err

@@ -87,13 +87,16 @@ func (g *gaps) add(from, to string) {
 	g.replace(i, j, gap{from: strings.Clone(from), to: strings.Clone(to), used: g.clock})
 }
 
-// fill records a new row. It splits the gap that contains the key.
+// fill records a new row. It splits the gap that contains the key. The part before the key is kept only if the gap does
+// not itself begin at an earlier split. Forgetting a gap is always safe; it only costs time.
 func (g *gaps) fill(key string) {
 	i := g.after(key)
 	if i == len(g.sorted) || g.sorted[i].from > key {
 		return
 	}
 	old := g.sorted[i]
+	// next is the smallest key after key. next[:len(key)] is a copy of key, which does not keep the caller's string
+	// alive.
 	next := key + "\x00"
 	parts := make([]gap, 0, 2)
 	if !old.cut && old.from < key { // ascending keys would otherwise leave a gap between each two

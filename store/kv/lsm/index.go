@@ -49,7 +49,8 @@ type index struct {
 	closing         sync.Once
 }
 
-// resume reads what an existing index keeps in memory, and returns its user's state.
+// resume reads what an existing index keeps in memory, and returns its user's state. complete is false if no batch with
+// a state has reached the disk (see commit).
 func (x *index) resume() (state []byte, complete bool) {
 	value, complete := x.read(x.reader(), []byte(stateKey))
 	rows, n := binary.Uvarint([]byte(value))
@@ -145,6 +146,7 @@ func (x *index) lookup(key string) (value string, found bool) {
 	x.misses++
 	// Probe: find the next row, and remember that the keys up to it are absent.
 	if x.misses%probeEvery == 0 || x.spendCredit() {
+		// Table -1 selects a new iterator, so the probe does not move the table's cursor.
 		x.ascend(-1, key, func(next, _ string) bool {
 			x.absent.add(key, next)
 			return false
@@ -197,6 +199,7 @@ func (x *index) Set(key, value string) (previous string, replaced bool) {
 	} else {
 		previous, replaced = x.small.Set(key, value)
 	}
+	// Small rows are written to Pebble too, because resume loads them from there. An unchanged row is not written.
 	if !replaced || previous != value {
 		x.put(x.batch, key, value, replaced)
 	}
@@ -208,6 +211,7 @@ func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
 	x.cache.invalidate(key, x.version+1)
 	x.value = append(x.value[:0], value...)
 	x.check(batch.Set(x.encode(key), x.value, nil))
+	// The key may be in a range that is recorded as empty. Scans and lookups would then miss the new row.
 	if !replaces {
 		x.rows++
 		x.gaps.fill(key)
@@ -243,6 +247,7 @@ func (x *index) Load(pairs []kv.Pair) {
 	x.last.valid = false
 	x.small.Begin()
 	for _, p := range pairs {
+		// The caller guarantees that the keys are new, so there is no lookup of a previous value.
 		x.put(batch, p.Key, p.Value, false)
 		if !x.onDiskOnly(p.Key) {
 			x.small.Set(p.Key, p.Value)
@@ -251,7 +256,7 @@ func (x *index) Load(pairs []kv.Pair) {
 	x.commit(batch)
 }
 
-// FindByValue implements kv.Index.
+// FindByValue implements kv.Index. It searches only the small rows.
 func (x *index) FindByValue(table, prefix string) (key, value string, found bool) {
 	return x.small.FindByValue(table, prefix)
 }

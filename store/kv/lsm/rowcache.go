@@ -43,7 +43,8 @@ func (c *rowCache) slot(key string) (_ *rowSlot, hash uint64) {
 	return &c.slots[hash%uint64(len(c.slots))], hash
 }
 
-// invalidate records a write. It must precede the commit that creates the version.
+// invalidate records a write. It must precede the commit that creates the version, or a view of that version could get
+// the old row. It removes nothing: get compares the versions.
 func (c *rowCache) invalidate(key string, version uint64) {
 	s, _ := c.slot(key)
 	s.written.Store(version)
@@ -54,6 +55,7 @@ func (c *rowCache) invalidate(key string, version uint64) {
 func (c *rowCache) get(key string, version uint64, read func() (string, bool)) (value string, found bool) {
 	s, hash := c.slot(key)
 	for i := range s.rows {
+		// The reader may be older than the cached row, as a view can be, or newer. No write may follow either version.
 		if r := s.rows[i].Load(); r != nil && r.key == key && s.written.Load() <= min(version, r.version) {
 			return r.value, r.found
 		}

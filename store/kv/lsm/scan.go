@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
+// rowBounds covers all rows. stateKey is the first key after those with the prefix rowSpace.
 var rowBounds = pebble.IterOptions{LowerBound: []byte(rowSpace), UpperBound: []byte(stateKey)}
 
 // pairAt returns the row at a valid iterator. Key and value share one allocation.
@@ -66,6 +67,8 @@ func (x *index) ascend(table int, from string, fn func(key, value string) bool) 
 
 // Range implements kv.Reader.
 func (x *index) Range(from, to string, fn func(key, value string) bool) {
+	// A table is a key prefix. It overlaps the range if it begins within it, or if from lies within the table. An empty
+	// to means no upper bound.
 	overlaps := func(table string) bool { return table < to && (table >= from || strings.HasPrefix(from, table)) }
 	// A range that touches no table on disk is served from memory.
 	if to != "" && !slices.ContainsFunc(x.opt.Tables, overlaps) {
@@ -99,6 +102,7 @@ func (x *index) newIter(from pebble.Reader, bounds *pebble.IterOptions) *pebble.
 
 // park keeps an iterator as the cursor of a table until the batch ends, or closes it.
 func (x *index) park(table int, it *pebble.Iterator) {
+	// The place is taken if the callback of this scan has scanned the same table, and parked its own iterator.
 	if table >= 0 && x.batch != nil && x.cursors[table] == nil {
 		x.cursors[table] = it
 		return

@@ -59,6 +59,8 @@ func (s *Scratch) Poll() {
 // NewIndex returns an empty index, which is valid until WithScratch returns.
 func (s *Scratch) NewIndex() kv.Stored { return &spilling{Stored: kv.NewIndex(), scratch: s} }
 
+// spilling is an index that begins in memory. spill replaces Stored by an index on disk; settled means that it has
+// tried.
 type spilling struct {
 	kv.Stored
 	scratch *Scratch
@@ -103,6 +105,7 @@ func (x *spilling) spill() {
 	dir := NewDir(Options{
 		Path: path, CacheBytes: scratchCacheBytes, Tables: x.scratch.tables, Log: slog.New(slog.DiscardHandler),
 	})
+	// A node's index waits for room on a full disk. This one fails, so that WithScratch can advise another TMPDIR.
 	dir.impatient = true
 	x.scratch.dirs = append(x.scratch.dirs, dir)
 	if err := dir.Attach().Create(func(onDisk kv.Stored) error {

@@ -42,6 +42,7 @@ func (x *index) Snapshot() kv.View {
 	defer x.views.mu.Unlock()
 	x.check(nil)
 	v := &view{x: x, version: x.version, snapshot: x.db.NewSnapshot()}
+	// The view gets a copy: a gap that the index finds later may cover rows that the snapshot still has.
 	v.gaps.Store(x.gaps.freeze())
 	x.views.open[v] = true
 	return v
@@ -103,6 +104,7 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 	defer v.mu.RUnlock()
 	bounds := pebble.IterOptions{LowerBound: []byte(rowSpace + from), UpperBound: rowBounds.UpperBound}
 	if to != "" {
+		// max turns a reversed range into an empty one.
 		bounds.UpperBound = []byte(rowSpace + max(from, to))
 	}
 	it := v.x.newIter(v.reader(), &bounds)
@@ -120,6 +122,7 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 			v.x.check(it.Error())
 		}
 		steps = it.Stats().ForwardStepCount[pebble.InternalIterCall]
+		// Many internal steps for one row mean that the iterator has crossed tombstones.
 		if steps-before >= minGapSteps {
 			v.addGap(from, key)
 		}

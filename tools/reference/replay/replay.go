@@ -62,6 +62,8 @@ func Run(request Request) (response Response) {
 	for done := 0; done < len(request.Entries); done = len(response.Outcomes) {
 		// Restart whenever the number of applied entries is a power of two.
 		if request.Restart && bits.OnesCount(uint(done)) == 1 { // the cost stays linear in the length of the log
+			// The new catalog derives its caches from the rows. A cache that differs from them then changes the
+			// outcomes.
 			c = catalog.NewAs(rows, anyVersion)
 		}
 		batch := request.Entries[done : done+1]
@@ -105,7 +107,8 @@ func apply(c *catalog.Catalog, e Entry, hashes map[uint64]string) (outcome Outco
 	cmd := &messages.Command{}
 	result := &messages.CommandResult{}
 	err := proto.Unmarshal(e.Command, cmd)
-	// A hash of another length is left unchanged, so that the catalog still rejects it as malformed.
+	// CheckStateHash is a command that carries the hash of the rows at an earlier index. It gets this replay's hash. A
+	// hash of another length is left unchanged, so that the catalog still rejects it as malformed.
 	if check := cmd.GetCheckStateHash(); len(check.GetHash()) == hashBytes {
 		// The recorded hash is that of another cluster version. If ours is not known, the empty one is refused.
 		check.Hash = []byte(hashes[check.AtIndex])
