@@ -208,13 +208,15 @@ func TestDecide_ASessionPolicyCannotProbeAnObjectThatItsPrincipalCannotRead(t *t
 		conditions []string
 		want       bool
 	}{
-		"a reader tests the version":        {model.ActionRead, "", []string{onVersion}, true},
-		"a reader tests a tag":              {model.ActionRead, "", []string{onTag}, true},
-		"another user tests the version":    {0, "", []string{onVersion}, false},
-		"another user tests a tag":          {0, "", []string{onTag}, false},
-		"another user tests the request":    {0, "", []string{ifReferer}, true},
-		"the bucket policy allows reading":  {0, "Allow ann s3:Get* bkt/*", []string{onVersion}, true},
-		"the bucket policy denies versions": {model.ActionRead, "Deny ann s3:GetObjectVersion bkt/*", []string{onVersion}, false},
+		"a reader tests the version":       {model.ActionRead, "", []string{onVersion}, true},
+		"a reader tests a tag":             {model.ActionRead, "", []string{onTag}, true},
+		"another user tests the version":   {0, "", []string{onVersion}, false},
+		"another user tests a tag":         {0, "", []string{onTag}, false},
+		"another user tests the request":   {0, "", []string{ifReferer}, true},
+		"the bucket policy allows reading": {0, "Allow ann s3:Get* bkt/*", []string{onVersion}, true},
+		"the bucket policy denies versions": {
+			model.ActionRead, "Deny ann s3:GetObjectVersion bkt/*", []string{onVersion}, false,
+		},
 		"a readable tag follows the probe": {
 			model.ActionRead, "Deny ann s3:GetObject bkt/*", []string{onVersion, onTag}, false,
 		},
@@ -249,15 +251,17 @@ func TestDecide_ADenyAppliesToEquivalentOperationsOfOtherInterfaces(t *testing.T
 		scope     Scope
 		want      string
 	}{
-		"a listing of the prefix":          {listsSecret, List, "/bkt/secret/", Tree, "denied"},
-		"a listing of another prefix":      {listsSecret, List, "/bkt/open/", Tree, "allowed"},
-		"a search for any readable file":   {listsSecret, List, "/bkt/secret/", Somewhere, "allowed"},
-		"a caller without the grant":       {"Deny * * *", Delete, "/bkt/k", File, "not granted"},
-		"a write sets no tags":             {putsTag, Write, "/bkt/k", File, "allowed"},
-		"a copy may bring any tags":        {putsTag, CopyTo, "/bkt/k", File, "denied"},
-		"a stored file may have any tags":  {readsTagged, Read, "/bkt/k", File, "denied"},
-		"a file that begins /lost+found":   {"Deny * * *", Read, "/lost", File, "allowed"},
-		"the marker of a denied directory": {"Deny * * bkt/d/", Read, "/bkt/d/" + model.DirectoryMarker, File, "denied"},
+		"a listing of the prefix":         {listsSecret, List, "/bkt/secret/", Tree, "denied"},
+		"a listing of another prefix":     {listsSecret, List, "/bkt/open/", Tree, "allowed"},
+		"a search for any readable file":  {listsSecret, List, "/bkt/secret/", Somewhere, "allowed"},
+		"a caller without the grant":      {"Deny * * *", Delete, "/bkt/k", File, "not granted"},
+		"a write sets no tags":            {putsTag, Write, "/bkt/k", File, "allowed"},
+		"a copy may bring any tags":       {putsTag, CopyTo, "/bkt/k", File, "denied"},
+		"a stored file may have any tags": {readsTagged, Read, "/bkt/k", File, "denied"},
+		"a file that begins /lost+found":  {"Deny * * *", Read, "/lost", File, "allowed"},
+		"the marker of a denied directory": {
+			"Deny * * bkt/d/", Read, "/bkt/d/" + model.DirectoryMarker, File, "denied",
+		},
 		"a tree that has the marker":       {"Deny * * bkt/d/", Read, "/bkt/d/.s3", Tree, "denied"},
 		"a file that begins the marker":    {"Deny * * bkt/d/", Read, "/bkt/d/.s3", File, "allowed"},
 		"a tree that has an empty segment": {"Deny * * bkt/d//k", Read, "/bkt/d/" + EmptySegment, Tree, "denied"},

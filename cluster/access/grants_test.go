@@ -17,11 +17,15 @@ func TestDecide_ReachesAnotherTenantOnlyAsAnAdminOrALinkOfTheCluster(t *testing.
 		actions model.Actions
 		want    bool
 	}{
-		"an admin of the cluster":  {model.Principal{Role: model.RoleAdmin}, "other", model.ActionRead, true},
-		"a reader of the cluster":  {model.Principal{Role: model.RoleReadOnly}, "other", model.ActionRead, false},
-		"a link of the cluster":    {model.Principal{Role: model.RoleLink}, "other", model.ActionLink, true},
-		"a link of a tenant":       {model.Principal{Role: model.RoleLink, Tenant: "a"}, "other", model.ActionLink, false},
-		"the content of a restore": {model.Principal{Role: model.RoleAdmin}, messages.RestoreTenant, model.ActionRead, false},
+		"an admin of the cluster": {model.Principal{Role: model.RoleAdmin}, "other", model.ActionRead, true},
+		"a reader of the cluster": {model.Principal{Role: model.RoleReadOnly}, "other", model.ActionRead, false},
+		"a link of the cluster":   {model.Principal{Role: model.RoleLink}, "other", model.ActionLink, true},
+		"a link of a tenant": {
+			model.Principal{Role: model.RoleLink, Tenant: "a"}, "other", model.ActionLink, false,
+		},
+		"the content of a restore": {
+			model.Principal{Role: model.RoleAdmin}, messages.RestoreTenant, model.ActionRead, false,
+		},
 	} {
 		assert.Equal(t, c.want, Decide(&Request{Who: &c.who, Tenant: c.tenant, Actions: c.actions}).Allowed, name)
 	}

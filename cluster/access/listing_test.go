@@ -30,11 +30,12 @@ func flatLister(paths ...string) Lister {
 }
 
 func TestListWithin_ShowsEachReadableEntryOnceAtEveryPageSize(t *testing.T) {
-	list := flatLister("/a/1", "/a/2", "/b", "/b-secret", "/c-secret", "/d/x/1", "/d/y/1", "/d/z/secret", "/f")
-	parts := []string{"/a/", "/b", "/c", "/d/x/", "/d/y/", "/e/", "/ee", "/f"}
+	list := flatLister("/a/1", "/a/2", "/b", "/b-secret", "/c-secret", "/d/x/1", "/d/y/1", "/d/z/secret", "/f", "/g/1",
+		"/g/2")
+	parts := []string{"/a/", "/b", "/c", "/d/x/", "/d/y/", "/e/", "/ee", "/f", "/g/"}
 	for delimiter, want := range map[string][]string{
-		"":  {"/a/1", "/a/2", "/b", "/d/x/1", "/d/y/1", "/f"},
-		"/": {"/a/", "/b", "/d/", "/f"},
+		"":  {"/a/1", "/a/2", "/b", "/d/x/1", "/d/y/1", "/f", "/g/1", "/g/2"},
+		"/": {"/a/", "/b", "/d/", "/f", "/g/"},
 	} {
 		for limit := 1; limit <= len(want)+1; limit++ {
 			req := &messages.List{Prefix: "/", Delimiter: delimiter, Limit: uint32(limit)}
@@ -50,6 +51,7 @@ func TestListWithin_ShowsEachReadableEntryOnceAtEveryPageSize(t *testing.T) {
 				if req.After = page.Next; page.Next == "" {
 					break
 				}
+				require.Equal(t, limit, len(page.Files)+len(page.Prefixes), "only the last page may be short")
 			}
 			assert.ElementsMatch(t, want, got, "delimiter %q, limit %d", delimiter, limit)
 		}
@@ -71,7 +73,8 @@ func TestListWithin_RequestsOnlyWhatThePageNeeds(t *testing.T) {
 			&messages.List{After: "/b-x", Delimiter: "/", Limit: 9}, []call{{"/c/", 1, false}},
 		},
 		"all versions of a single file are listed": {
-			&messages.List{After: "/b", Of: messages.List_VERSIONS, Limit: 9}, []call{{"/b", 9, true}, {"/c/", 9, false}},
+			&messages.List{After: "/b", Of: messages.List_VERSIONS, Limit: 9},
+			[]call{{"/b", 9, true}, {"/c/", 9, false}},
 		},
 	} {
 		var calls []call

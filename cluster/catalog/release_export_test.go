@@ -22,3 +22,8 @@ func Spend(c *Catalog, bytes int) {
 func ActivationOf(c *Catalog, tenant, dir string) *messages.ActivationRow {
 	return c.state.Activation(tenant, dir)
 }
+
+// NeedsDelete reports whether a record from a link needs the right to delete the releases of a directory.
+func NeedsDelete(c *Catalog, r *messages.Release, dir string) bool {
+	return c.state.NeedsDelete("default", r, dir)
+}

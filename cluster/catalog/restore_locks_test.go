@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog/guard"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -110,5 +111,64 @@ func TestRestore_ReportsADroppedLockApartFromADroppedACL(t *testing.T) {
 	for i, want := range []string{"DONE", "DONE", "ADAPTED", "ADAPTED"} {
 		assert.Equal(t, want, verdictName(res.Verdicts[i]), m.Entries[i].Path)
 		assert.Equal(t, i%2 == 1, guard.Private.On(res, i), m.Entries[i].Path)
+	}
+}
+
+func TestRestore_AppliesAnExistingDefaultRetentionToFilesButNotToMarkers(t *testing.T) {
+	version := edited(savedFile(guardedPath, 900, 0), asVersioned)
+	marker := edited(savedFile(guardedPath, 900, 0), asMarker)
+	nothing := func(*restoreRig) {}
+	deleted := func(r *restoreRig) {
+		r.mustDo(r.put(guardedPath, 1))
+		r.mustDo(deleteFile(guardedPath, nil))
+	}
+	replaced := func(r *restoreRig) { r.installs("DONE", savedDefault(llm, 5000)) }
+	for name, c := range map[string]struct {
+		clusterVersion   uint32
+		whole, overwrite bool
+		prepare          func(*restoreRig)
+		entry            *messages.BackupEntry
+		locked           bool
+	}{
+		"a file that overwrites everything":     {31, true, true, nothing, version, true},
+		"no marker":                             {31, false, false, nothing, marker, false},
+		"no marker, if the default is replaced": {31, false, true, replaced, marker, false},
+		"version 30: no file that keeps its id": {30, false, false, nothing, version, false},
+		"version 30: a file with a new id":      {30, false, false, deleted, version, true},
+		"version 30: the same, of everything":   {30, true, false, deleted, version, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := beginRestore(newRigAt(t, c.clusterVersion))
+			r.mustDo(lockRule(llm, model.Compliance, 70))
+			r.overwrite = c.overwrite
+			c.prepare(r)
+			res := r.mustDo(restoreCommand(&messages.Restore{
+				Action: messages.Restore_INSTALL, Whole: c.whole, Overwrite: c.overwrite,
+				Entries: []*messages.BackupEntry{c.entry},
+			}))
+			require.Equal(t, "DONE", verdictName(res.Verdicts[0]))
+			assert.Equal(t, c.locked, r.savedVersions()[0].GetFile().Attributes.Lock != nil)
+			assert.Equal(t, c.locked && c.clusterVersion > 30, guard.Retained.On(res, 0))
+			assert.False(t, guard.Private.On(res, 0))
+		})
+	}
+}
+
+func TestRestore_NotesADefaultRetentionOnlyIfItDiffersFromTheInheritedOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		clusterVersion uint32
+		inherited      model.LockMode
+		notes          int
+	}{
+		"the same default":   {31, model.Compliance, 0},
+		"another mode":       {31, model.Governance, 1},
+		"cluster version 30": {30, model.Governance, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := beginRestore(newRigAt(t, c.clusterVersion))
+			r.mustDo(lockRule("/", c.inherited, 70))
+			r.installs("DONE", savedDefault(llm, 70))
+			assert.Equal(t, c.notes, r.ix.count(table.Parts.Prefix))
+		})
 	}
 }

@@ -48,6 +48,8 @@ func TestRestore_DoesNotLengthenPersonalCredentials(t *testing.T) {
 func TestRestore_WeakensNoDefaultThatFilesRelyOn(t *testing.T) {
 	for name, weaken := range map[string]func(s *messages.Settings, tiers []*messages.TierRow){
 		"no scrub":         func(s *messages.Settings, _ []*messages.TierRow) { s.ScrubBytesPerSecond = 0 },
+		"rare scrubs":      func(s *messages.Settings, _ []*messages.TierRow) { s.ScrubPeriodSeconds *= 2 },
+		"no scrub period":  func(s *messages.Settings, _ []*messages.TierRow) { s.ScrubPeriodSeconds = 0 },
 		"no backup pins":   func(s *messages.Settings, _ []*messages.TierRow) { s.BackupKeepSeconds = 0 },
 		"late revocations": func(s *messages.Settings, _ []*messages.TierRow) { s.AccessLeaseSeconds = 9000 },
 		"early expiry":     func(s *messages.Settings, _ []*messages.TierRow) { s.UploadExpirySeconds = 9000 },

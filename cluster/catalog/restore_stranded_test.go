@@ -11,8 +11,8 @@ import (
 )
 
 // strandedRig has the file /tmp/a with one copy on the disk w-a.1, and the saved content in a part on partDisk.
-func strandedRig(t *testing.T, partDisk string) (r *restoreRig, saved *messages.BackupEntry, partVolume uint64) {
-	r = beginRestore(newRig(t))
+func strandedRig(base *rig, partDisk string) (r *restoreRig, saved *messages.BackupEntry, partVolume uint64) {
+	r = beginRestore(base)
 	r.mustDo(register("w-a", func(w *messages.WorkerRow) { w.RaftId = 7 }))
 	r.mustDo(register("w-bb", func(w *messages.WorkerRow) { w.RaftId = 8 }))
 	r.mustDo(setDisks(messages.DiskState_DISK_HEALTHY, "w-a.2", "w-a.1"))
@@ -44,7 +44,7 @@ func TestRestore_RefillsAFileOnlyIfItsOwnDisksAreAway(t *testing.T) {
 		"the new copy is missing, too": {setDisks(missing, "w-a.1", "w-a.2"), "w-a.2", "REFUSED restored_content"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, saved, partVolume := strandedRig(t, c.partDisk)
+			r, saved, partVolume := strandedRig(newRig(t), c.partDisk)
 			r.mustDo(c.fault)
 			r.installs(c.verdicts, saved)
 			assert.Equal(t, c.verdicts == "DONE", r.c.Version("default", "/tmp/a", 0).Extents[0].Volume == partVolume)
@@ -53,7 +53,13 @@ func TestRestore_RefillsAFileOnlyIfItsOwnDisksAreAway(t *testing.T) {
 }
 
 func TestRestore_RefillsAFileThatATakeoverHasLeftBehind(t *testing.T) {
-	r, saved, _ := strandedRig(t, "w-bb")
+	r, saved, _ := strandedRig(newRig(t), "w-bb")
 	r.raiseTo(2, 7)
 	r.installs("DONE", saved)
+}
+
+func TestRestore_RefillsNoStrandedFileAtVersion30(t *testing.T) {
+	r, saved, _ := strandedRig(newRigAt(t, 30), "w-bb")
+	r.mustDo(setDisks(messages.DiskState_DISK_MISSING, "w-a.1"))
+	r.installs("UNCHANGED", saved)
 }

@@ -56,6 +56,7 @@ func (r *rig) savedVersions() (all []*messages.BackupEntry) {
 type restoreRig struct {
 	*rig
 	overwrite bool
+	whole     bool
 	prefix    string
 }
 
@@ -77,6 +78,7 @@ func (r *restoreRig) installs(want string, entries ...*messages.BackupEntry) {
 	r.t.Helper()
 	cmd := restoreCommand(&messages.Restore{Action: messages.Restore_INSTALL, Overwrite: r.overwrite, Entries: entries})
 	cmd.GetRestore().Prefix = r.prefix
+	cmd.GetRestore().Whole = r.whole
 	sent := proto.CloneOf(cmd)
 	res, have := r.mustDo(cmd), ""
 	for _, v := range res.Verdicts {

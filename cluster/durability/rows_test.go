@@ -51,8 +51,10 @@ func TestHolds_OnlyAMemberThatIsKnownToHaveAllCommittedRecords(t *testing.T) {
 		member  *member
 		want    bool
 	}{
-		"verified":                      {important, model.Replicated, 2, &member{Verified: true}, true},
-		"verified, but damaged":         {important, model.Replicated, 2, &member{Verified: true, Damaged: true}, false},
+		"verified": {important, model.Replicated, 2, &member{Verified: true}, true},
+		"verified, but damaged": {
+			important, model.Replicated, 2, &member{Verified: true, Damaged: true}, false,
+		},
 		"verified, but absent":          {important, model.Replicated, 2, &member{Verified: true, Absent: true}, false},
 		"fenced at the committed end":   {important, model.Replicated, 2, &member{Fenced: true, FencedEnd: 9}, true},
 		"fenced before it":              {critical, model.Replicated, 2, &member{Fenced: true, FencedEnd: 8}, false},

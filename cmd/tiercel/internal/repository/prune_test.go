@@ -150,10 +150,12 @@ func TestPrune_DeletesOnlyWhatNoBackupReaderOrRunningBackupNeeds(t *testing.T) {
 			s.addManifest(3, func(m *messages.BackupManifest) { m.Packs[packNamed(2)] = 0 })
 		}, false, "3", "3", ""},
 
-		"a reader":                            {leased(0, 0), false, "13", "13", "is reading it"},
-		"a reader, but exclusive":             {leased(0, 0), true, "3", "3", ""},
-		"an expired lease":                    {leased(-2*leaseLasts, 0), false, "3", "3", ""},
-		"expired only by this clock":          {leased(-2*leaseLasts, -2*leaseLasts), false, "13", "13", "is reading it"},
+		"a reader":                {leased(0, 0), false, "13", "13", "is reading it"},
+		"a reader, but exclusive": {leased(0, 0), true, "3", "3", ""},
+		"an expired lease":        {leased(-2*leaseLasts, 0), false, "3", "3", ""},
+		"expired only by this clock": {
+			leased(-2*leaseLasts, -2*leaseLasts), false, "13", "13", "is reading it",
+		},
 		"expired only by the target's clock":  {leased(0, 2*leaseLasts), false, "13", "13", "is reading it"},
 		"a reader of the backup that is kept": {func(s *shelf) { s.addLease(3, now) }, false, "3", "3", ""},
 		"readers of removed backups": {func(s *shelf) {

@@ -109,7 +109,7 @@ func (r *Repository) Manifests(ctx context.Context) (all []*messages.BackupManif
 		}
 		damaged = slices.DeleteFunc(damaged, func(id string) bool { return objects[id].Name == "" })
 	}
-	if r.SigningKey != nil && len(all) == 0 && unsigned {
+	if len(all) == 0 && unsigned {
 		return nil, nil, model.Errorf(model.CodeConflict, "", "the backups in %s are not signed with this key; use "+
 			"--signing-key exactly as for the first of them", r.Name)
 	}

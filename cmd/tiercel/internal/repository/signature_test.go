@@ -67,3 +67,30 @@ func TestSigningKey_IsNotNeededToReadABackup(t *testing.T) {
 	assert.Equal(t, files{"a": "content"}, readDir(t, dir))
 	assert.Contains(t, g.takeNotes(), "without --signing-key")
 }
+
+func TestSignature_CoversOnlyManifestsAndIndexes(t *testing.T) {
+	signing := &Repository{SigningKey: []byte("key")}
+	for dir, signed := range map[string]bool{backupsDir: true, indexDir: true, readingDir: false} {
+		assert.Equal(t, signed, signing.keyFor(dir+"/a") != nil, dir)
+	}
+	assert.Contains(t, signing.Rejection(), "not signed")
+}
+
+func TestSignature_NeedsTheKeyAndAllItsBytes(t *testing.T) {
+	key, data := []byte("key"), []byte("data")
+	signed := append(data, signature(key, data)...)
+	assert.True(t, isSignedBy(key, signed))
+	assert.False(t, isSignedBy([]byte("other"), signed))
+	assert.False(t, isSignedBy(key, data))
+}
+
+func TestSignature_CausesAWarningOnlyWithoutAKey(t *testing.T) {
+	signed := &messages.BackupManifest{}
+	signed.ProtoReflect().SetUnknown(signature([]byte("key"), nil))
+	for warnings, key := range [][]byte{[]byte("key"), nil} {
+		s := emptyShelf(t)
+		s.signing = key
+		s.repository().warnIfUnchecked([]*messages.BackupManifest{signed})
+		assert.Len(t, s.notes, warnings)
+	}
+}
