@@ -79,7 +79,8 @@ func TestCheckRepeat_AcceptsOnlyTheSameAdoptionOfAUsableKey(t *testing.T) {
 			row:      keyOf(team, 30), caller: model.Principal{Role: model.RoleAdmin},
 		}
 		c.edit(r)
-		err := (&Delegator{table: TableOf(team.row), who: &r.caller}).CheckRepeat(r.Adoption, r.row, []byte("secret"), now)
+		d := &Delegator{table: TableOf(team.row), who: &r.caller}
+		err := d.CheckRepeat(r.Adoption, r.row, []byte("secret"), now)
 		assertOutcome(t, c.differs, err, name)
 	}
 }

@@ -27,7 +27,8 @@ func TestFollower_HandsOutOnlyACompleteTableWithTheCatalogsDigest(t *testing.T) 
 	} {
 		var f Follower
 		first := f.Apply(&messages.AccessPage{
-			Rows: []*messages.AccessRow{team.row}, Through: 1, Totals: &messages.AccessTotals{Version: 1, Digest: digest},
+			Rows: []*messages.AccessRow{team.row}, Through: 1,
+			Totals: &messages.AccessTotals{Version: 1, Digest: digest},
 		})
 		require.NotNil(t, first)
 		second := f.Apply(&messages.AccessPage{Through: 1, Totals: c.totals})

@@ -51,7 +51,8 @@ func TestDecide_ATreeNeedsAGrantOnAllItsPathsAndSomewhereOnOne(t *testing.T) {
 		"two grants on different paths": {"/d/", Somewhere, read | write, false},
 		"a grant without a prefix":      {"", Somewhere, model.ActionDelete, false},
 	} {
-		assert.Equal(t, c.want, Decide(&Request{Who: who, Actions: c.actions, Path: c.path, Scope: c.scope}).Allowed, name)
+		request := &Request{Who: who, Actions: c.actions, Path: c.path, Scope: c.scope}
+		assert.Equal(t, c.want, Decide(request).Allowed, name)
 	}
 }
 

@@ -69,10 +69,12 @@ func TestBadField_NamesEachFieldThatTheCatalogMustNotStore(t *testing.T) {
 		"tenant": {
 			edited(token, func(r *row) { r.Tenant = "a b" }), edited(join, func(r *row) { r.Tenant = "acme" }),
 			{
-				Id: 1, Name: "a", Tenant: "acme", Kind: &messages.AccessRow_Authority{Authority: &messages.AuthorityRow{}},
+				Id: 1, Name: "a", Tenant: "acme",
+				Kind: &messages.AccessRow_Authority{Authority: &messages.AuthorityRow{}},
 			},
 			{
-				Id: 1, Name: "a", Tenant: "acme", Kind: &messages.AccessRow_SealingKey{SealingKey: &messages.SealingKeyRow{}},
+				Id: 1, Name: "a", Tenant: "acme",
+				Kind: &messages.AccessRow_SealingKey{SealingKey: &messages.SealingKeyRow{}},
 			},
 		},
 		"id":         {edited(token, func(r *row) { r.Id = 0 })},

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -268,11 +269,12 @@ func TestFirstRelease_IsRejectedOnlyIfAnAddressThatItReservesHasFiles(t *testing
 
 func TestLinkRelease_ARecordRebindsARefOnlyIfItChangesWhatTheRefMeans(t *testing.T) {
 	type record = messages.Release
-	// The receiver has the release "a" with the tag "t", and the release "b" with the branch "dev".
-	a, b := releaseRigs(t, false)
-	a.mustDo(tagRelease(llm, a.published("a", 1).Name, "t", false))
-	a.mustDo(branchTo(a.published("b", 2).Name, "dev"))
-	shipReleases(a, b)
+	// The receiver has the release "a" with the tag "t", and the release "b" with the branch "dev". A branch from
+	// cluster version 30 has no binding.
+	r := newRigAt(t, 30)
+	r.mustDo(tagRelease(llm, r.published("a", 1).Name, "t", false))
+	r.mustDo(branchTo(r.published("b", 2).Name, "dev"))
+	r.finalize()
 	for name, c := range map[string]struct {
 		release     string
 		edit        func(*record)
@@ -280,6 +282,7 @@ func TestLinkRelease_ARecordRebindsARefOnlyIfItChangesWhatTheRefMeans(t *testing
 		want        bool
 	}{
 		"nothing changes":              {"a", func(*record) {}, llm, false},
+		"a name is an upstream commit": {"a", func(r *record) { r.Name, r.Key, r.Tags = r.Id, "", nil }, llm, false},
 		"a head stays":                 {"b", func(*record) {}, llm, false},
 		"a branch moves":               {"a", func(r *record) { r.Branches = []string{"dev"} }, llm, false},
 		"a branch takes a tag's place": {"b", func(r *record) { r.Branches = []string{"dev", "t"} }, llm, true},
@@ -295,8 +298,53 @@ func TestLinkRelease_ARecordRebindsARefOnlyIfItChangesWhatTheRefMeans(t *testing
 		"the same, with all rights":       {"a", func(r *record) { r.Tags = nil }, "", false},
 		"the same, with rights only here": {"a", func(r *record) { r.Tags = nil }, "/m/", false},
 	} {
-		r := proto.CloneOf(b.find(llm, c.release))
-		c.edit(r)
-		assert.Equal(t, c.want, catalog.NeedsDelete(b.c, r, c.undeletable), name)
+		received := proto.CloneOf(r.find(llm, c.release))
+		c.edit(received)
+		assert.Equal(t, c.want, catalog.NeedsDelete(r.c, received, c.undeletable), name)
 	}
+}
+
+func TestMoveBinding_KeepsOnlyWhatTheNewDirectoryNeeds(t *testing.T) {
+	id := strings.Repeat("a", 40)
+	for name, c := range map[string]struct {
+		ref, to string
+		want    string // the ref of the moved binding, or "" if it is left out
+	}{
+		"a name":                    {"v1", "/other/", "/reserved/v1"},
+		"a branch":                  {"/branch/dev", "/other/", "/reserved/dev"},
+		"a branch named like an id": {"/branch/" + id, "/other/", "/reserved/" + id},
+		"an id":                     {id, "/other/", id},
+		"an id, into an inner one":  {id, llm + "inner/", ""},
+		"the origin":                {"/", "/other/", "/"},
+		"the record of a link":      {"/linked", "/other/", ""},
+	} {
+		b := &messages.BackupBinding{Ref: c.ref}
+		if !releases.MoveBinding(b, llm, c.to) {
+			b.Ref = ""
+		}
+		assert.Equal(t, c.want, b.Ref, name)
+	}
+}
+
+func TestImport_NeedsAnAdminAfterARestore(t *testing.T) {
+	r := beginRestore(newRig(t))
+	r.refusesFor("import_needs_admin", publishFrom(r.areaWith(llm, 1, "w"), llm, strings.Repeat("a", 40)))
+}
+
+func TestTag_MayLookLikeTheShortIDOfAnUnrelatedDirectory(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(publishFrom(r.areaWith("/other/", 1, "w"), "/other/", "o"))
+	r.mustDo(publishFrom(r.areaWith(llm, 1, "w"), llm, "a"))
+	r.mustDo(mayNotDelete(llm, tagRelease(llm, "a", r.find("/other/", "o").Id[:8], false)))
+}
+
+func TestHash_NeverReplacesAHashAndIgnoresAMissingFile(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.put(llm+"w", 1))
+	before := r.rows()
+	r.hash(llm, "w")
+	r.mustDo(changeRelease(messages.ChangeRelease_HASH, llm, "", func(m *messages.ChangeRelease) {
+		m.Hashes = []*messages.FileHash{{Path: "missing", Version: 1, Sha256: make([]byte, 32)}}
+	}))
+	assert.Equal(t, before, r.rows())
 }

@@ -58,7 +58,8 @@ func TestRestore_RejectsAFileThatNoClusterCanHaveSaved(t *testing.T) {
 		{"no version", savedFile("/a", 0, 0), "bad_field"},
 		{"an id above its version", edited(valid, func(f *row) { f.FirstVersion = 6 }), "bad_field"},
 		{
-			"a date without a mode", edited(valid, func(f *row) { f.Lock = &messages.ObjectLock{UntilUnixMs: 1} }), "bad_field",
+			"a date without a mode",
+			edited(valid, func(f *row) { f.Lock = &messages.ObjectLock{UntilUnixMs: 1} }), "bad_field",
 		},
 		{"a marker with content", edited(savedFile("/a", 5, 1), asMarker), "bad_field"},
 		{"a marker with a lock", edited(valid, asMarker, func(f *row) { f.Lock = legalHold(true) }), "bad_field"},

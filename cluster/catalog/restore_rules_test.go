@@ -257,7 +257,8 @@ func TestRestore_ReportsSettingsThatItCannotUse(t *testing.T) {
 		"no settings":      {savedSettings(nil, &tier{Tier: 1, Copies: 5}), "ADAPTED"},
 		"invalid settings": {savedSettings(invalid), "ADAPTED"},
 		"too many tiers": {
-			savedSettings(settings.Defaults(), &tier{Tier: 1}, &tier{Tier: 1}, &tier{Tier: 1}, &tier{Tier: 1}), "ADAPTED",
+			savedSettings(settings.Defaults(), &tier{Tier: 1}, &tier{Tier: 1}, &tier{Tier: 1}, &tier{Tier: 1}),
+			"ADAPTED",
 		},
 		"an invalid tier": {
 			savedSettings(settings.Defaults(), &tier{Tier: 1, DiskPreference: "tape"}), "ADAPTED",

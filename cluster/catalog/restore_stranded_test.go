@@ -62,4 +62,9 @@ func TestRestore_RefillsNoStrandedFileAtVersion30(t *testing.T) {
 	r, saved, _ := strandedRig(newRigAt(t, 30), "w-bb")
 	r.mustDo(setDisks(messages.DiskState_DISK_MISSING, "w-a.1"))
 	r.installs("UNCHANGED", saved)
+
+	r.mustDo(register("n-9", nil))
+	r.mustDo(r.putInto(r.mustDo(createVolume(model.TierRebuildable, "n-9")).Id, "/tmp/lost", 5))
+	r.mustDo(remove("n-9", true))
+	r.installs("UNCHANGED", saved) // although another file is lost
 }

@@ -101,7 +101,9 @@ func TestAddresses_AreTheFirstDirectoriesWithAValidRef(t *testing.T) {
 }
 
 func TestReserved_AreTheRefsOfTheCurrentReleaseAndAllIDs(t *testing.T) {
-	for ref, want := range map[string]bool{model.LatestRelease: true, Main: true, idA: true, short: false, "v1": false} {
+	for ref, want := range map[string]bool{
+		model.LatestRelease: true, Main: true, idA: true, short: false, "v1": false,
+	} {
 		assert.Equal(t, want, Reserved(ref), ref)
 	}
 }
