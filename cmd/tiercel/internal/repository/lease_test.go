@@ -52,7 +52,7 @@ func TestLease_IsReplacedOnlyOnceTheNextOneIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		leaseAfter := func(d time.Duration) string {
-			time.Sleep(d)
+			<-time.After(d) // on the fake clock of synctest
 			synctest.Wait()
 			_, leases, _ := strings.Cut(strings.Join(s.names(), " "), readingDir)
 			return leases
