@@ -47,7 +47,7 @@ func TestClassify_ABusyMachineKillsNoMutant(t *testing.T) {
 		"a test panics":              {2, "panic: runtime error", false, killed},
 		"a test loops":               {-1, "", true, killed},
 		"a test is blocked, or slow": {2, "panic: test timed out after 1m0s", false, undecided},
-		"another process ends it":    {-1, "", false, undecided},
+		"a signal stops it":          {-1, "", false, undecided},
 	} {
 		assert.Equal(t, c.want, classify(c.exitCode, c.output, c.looped), name)
 	}
