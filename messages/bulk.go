@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// PayloadBytes returns the size of the encoded message.
+// PayloadBytes returns the size of the encoded message. An envelope has it either in one piece in Payload, or in Parts,
+// as MarshalShared returns them.
 func (e *Envelope) PayloadBytes() int { return len(e.Payload) + totalBytes(e.Parts) }
 
 func totalBytes(parts [][]byte) (n int) {
@@ -74,6 +75,8 @@ func marshalShared(m protoreflect.Message, depth int) (parts [][]byte, err error
 		tag := protowire.AppendTag(nil, field.Number(), protowire.BytesType)
 		parts = append(append(parts, protowire.AppendVarint(tag, uint64(totalBytes(value)))), value...)
 	}
+	// A small message is copied as a whole. Of a large one, rest collects the fields that do not become parts. Protobuf
+	// accepts fields in any order, so the parts can follow it.
 	if size := proto.Size(m.Interface()); size >= referencedBytes {
 		rest = m.New()
 		rest.SetUnknown(m.GetUnknown())

@@ -18,9 +18,10 @@ import (
 )
 
 // EqualContent reports whether two files, which may be nil, are known to have the same bytes: they refer to the same
-// records, a link has named them alike, or they have the same verified SHA-256. A CRC proves only a difference: all
-// files that end with their own CRC, such as Zarr chunks, have the same one. The rows may come from different logs, so
-// the id of a manifest proves nothing.
+// records, a link to another cluster has given them the same content id, or they have the same verified SHA-256, of the
+// whole or of the hashes of its parts. A CRC proves only a difference: all files that end with their own CRC, such as
+// Zarr chunks, have the same one. A large file has no Extents, only the id of a manifest that lists them. The rows may
+// come from different logs, so that id proves nothing.
 func EqualContent(a, b *FileRow) bool {
 	if Differ(a, b) {
 		return false
@@ -55,8 +56,9 @@ func Differ(a, b *FileRow) bool {
 	return a == nil || b == nil || a.SizeBytes != b.SizeBytes || a.Crc32C != b.Crc32C
 }
 
-// WriteID tells the writes of one path apart, also those of logs that have diverged. Compaction, a change of tier and
-// a replay keep it.
+// WriteID tells the writes of one path apart. A version id derives from a log index, which logs that have diverged use
+// for different writes, so the time is hashed with it. Compaction and a change of tier keep the result. So does the
+// replay of a write that the log has lost: its new row has the WriteID of the lost one in ReplayOf.
 func (x *FileRow) WriteID() uint64 {
 	return cmp.Or(x.ReplayOf, hashNumbers(x.VersionID(), uint64(x.ModifiedUnixMs)))
 }
@@ -64,7 +66,7 @@ func (x *FileRow) WriteID() uint64 {
 const (
 	// copySession marks the session of a record that is a copy. Real sessions are log indexes.
 	copySession = 1 << 63
-	// indirectSession marks a copy that names not its source, but the original of that.
+	// indirectSession marks a copy that was made from another copy, and whose header names the original of both.
 	indirectSession = 1 << 62
 )
 
@@ -125,6 +127,7 @@ func (x *Digests) Request() model.Digests {
 
 // ETag returns the ETag that S3 has given the content, without quotes, or "" if it was not stored through S3.
 func (x *Digests) ETag() string {
+	// S3 appends the number of parts to the ETag of a multipart upload.
 	if x.GetParts() == 0 {
 		return hex.EncodeToString(x.GetMd5())
 	}

@@ -53,7 +53,8 @@ func (x *BucketRow) SettingsBytes() int {
 		len(x.GetPublicAccessBlock()) + len(x.GetTags())
 }
 
-// Bucket returns the first bucket of a page if it has this name, or nil.
+// Bucket returns the first bucket of a page if it has this name, or nil. Pages are sorted by name, so a page that
+// starts at that name has the bucket first if it exists.
 func (x *BucketsPage) Bucket(name string) *BucketRow {
 	if all := x.GetBuckets(); len(all) > 0 && all[0].Name == name {
 		return all[0].Row
@@ -69,6 +70,8 @@ func SizeAtMost(c *Command) int {
 	const numbersAndTags, perEntry = 350, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
+	// The estimate below covers only a plain write of one extent. Other commands, and those with one of these nested
+	// messages, are measured exactly.
 	if f == nil || f.Part != nil || c.Author != nil ||
 		len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil || f.Encryption != nil {
 		return proto.Size(c)
@@ -144,8 +147,8 @@ func StatusLookup(request uint64, status *ClusterStatus) *Lookup {
 	return &Lookup{Header: &Header{Request: request}, Items: []*LookupItem{{Kind: &LookupItem_Status{Status: status}}}}
 }
 
-// CopyCommand copies a command's own fields but the reservation it settles, which
-// never reaches the log; the kind inside is shared.
+// CopyCommand returns a shallow copy of a command, which shares Kind. It leaves out the space reservation that the
+// command settles, because that must not reach the log.
 func CopyCommand(c *Command) *Command {
 	return &Command{
 		Origin: c.Origin, Proposal: c.Proposal, Session: c.Session, Sequence: c.Sequence, LowWater: c.LowWater,

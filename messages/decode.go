@@ -26,7 +26,8 @@ type Limits struct {
 	Strict bool
 }
 
-// stampRecursion allows a LinkStamp with the stamp of an activation, which is the only recursion in the schema.
+// stampRecursion allows a LinkStamp with another one in its field activation, which is the only recursion in the
+// schema.
 const stampRecursion = 2
 
 var (
@@ -135,6 +136,7 @@ func (s *scan) field(value []byte, f *fieldShape, wire protowire.Type, recursion
 	if f.message != nil {
 		return s.message(value, f.message, recursion)
 	}
+	// value has one enum value, or a packed list of them.
 	for f.enum != nil && s.limits.Strict && len(value) > 0 {
 		number, n := protowire.ConsumeVarint(value)
 		if n < 0 {

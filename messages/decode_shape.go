@@ -66,6 +66,7 @@ func buildShape(
 		if field.Enum() != nil {
 			f.enum = field.Enum().Values()
 		}
+		// fields is indexed by number, and the numbers of a message have gaps.
 		for len(s.fields) <= int(field.Number()) {
 			s.fields = append(s.fields, nil)
 		}

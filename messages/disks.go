@@ -44,6 +44,8 @@ func (x *WorkerRow) ForDisk(d *DiskRow) *WorkerRow {
 	}
 	// Worker states are ordered from healthy to left, so max picks the worse one.
 	switch d.State {
+	// The worker runs without this disk, which may return. A replaced disk is missing, too, but another one is at its
+	// path. A removal is by an operator, and permanent.
 	case DiskState_DISK_MISSING:
 		row.State = max(row.State, WorkerState_UNREACHABLE)
 	case DiskState_DISK_REPLACED:
@@ -75,6 +77,8 @@ func (x *WorkerRow) ReadState(disk string) WorkerState {
 		return WorkerState_WORKER_STATE_UNSPECIFIED
 	case d.State == DiskState_DISK_HEALTHY:
 		return x.State
+	// ForDisk keeps the worker's state for a failed disk, which may still serve reads. Unreadable says that it does
+	// not.
 	case d.Unreadable:
 		return max(x.ForDisk(d).State, WorkerState_UNREACHABLE)
 	default:

@@ -30,7 +30,8 @@ func (x *Encoding) Model() model.Encoding {
 	return model.Encoding{ContentBytes: x.GetContentBytes(), CRC: x.GetCrc32C(), Key: model.KeyID(x.GetKey())}
 }
 
-// Satisfies reports whether content with this encryption can serve a file that needs wanted. Both may be nil.
+// Satisfies reports whether content with this encryption can serve a file that needs wanted. Both may be nil. A file
+// that needs no encryption accepts any content. Verifier identifies a key that the customer provides.
 func (x *Encryption) Satisfies(wanted *Encryption) bool {
 	if wanted == nil {
 		return true
@@ -58,7 +59,8 @@ func (x *VolumeRow) Distinct(good func(*VolumeMember) bool) int {
 	return count
 }
 
-// Tolerates returns how many of the good members a volume can lose. It is negative if they are too few to read it.
+// Tolerates returns how many of the good members a volume can lose. It is negative if they are too few to read it. Data
+// is the number of members that a read needs: k for a coded volume, and 1 for a replicated one.
 func (x *VolumeRow) Tolerates(good func(*VolumeMember) bool) int {
 	return x.Distinct(good) - x.Scheme().Data()
 }

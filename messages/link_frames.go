@@ -87,6 +87,7 @@ func DecodeLink(data []byte, m LinkMessage, admit func(bytes int64) error) error
 		// Limit the capacity, so that an append cannot overwrite the next frame.
 		p.Body = p.Body[:len(p.Body):len(p.Body)]
 	}
+	// data still begins with the last frame that was read, whose length is n. Nothing may follow it.
 	if n != len(data) {
 		return errLinkFrames(errMalformed)
 	}

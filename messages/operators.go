@@ -44,7 +44,8 @@ func (r *OperatorRequest) replyName() protoreflect.FullName {
 	return File_messages_options_proto.Package().Append(protoreflect.Name(r.Reply))
 }
 
-// OperatorRequestOf returns how an operator's request is carried; nil for every other message.
+// OperatorRequestOf returns the option operator_request of a message: which actor of the master answers it, and with
+// which type of reply. It returns nil for a message without that option.
 func OperatorRequestOf(m proto.Message) *OperatorRequest {
 	return operators().requests[m.ProtoReflect().Descriptor().FullName()]
 }

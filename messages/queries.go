@@ -59,6 +59,7 @@ func (f QueryFunc) Query(_ context.Context, q *Query) (*QueryReply, error) {
 // Some kinds cover all tenants, and ignore tenant.
 func Ask[R any](ctx context.Context, from Querier, tenant string, kind QueryFor[R]) (none R, _ error) {
 	q := NewQuery(tenant, kind)
+	// Without this, a node that has no master may answer from its own catalog, which can be out of date.
 	q.Header.CheckedOnly = true
 	reply, err := from.Query(ctx, q)
 	if err != nil {
@@ -92,6 +93,7 @@ func AskPages[P Page](ctx context.Context, from Querier, tenant string, kind Que
 
 // AskAll returns the entries of all pages of a query in one page, whose `next` has no meaning, or nil and an error.
 func AskAll[P Page](ctx context.Context, from Querier, tenant string, kind QueryFor[P]) (none P, _ error) {
+	// none is a nil pointer, and only provides the type. Merge appends the lists of each page.
 	all := none.ProtoReflect().New().Interface().(P)
 	if err := AskPages(ctx, from, tenant, kind, func(page P) { proto.Merge(all, page) }); err != nil {
 		return none, err
@@ -155,6 +157,7 @@ func (q *Query) Check() error {
 	case interface{ GetDirectory() string }:
 		return model.CheckStoredPrefix(kind.GetDirectory())
 	case interface{ GetNamePrefix() string }:
+		// A name is a path without the leading slash.
 		return model.CheckStoredPrefix("/" + kind.GetNamePrefix())
 	}
 	return nil

@@ -26,6 +26,7 @@ func UnmarshalShared(data []byte, m proto.Message) error {
 // mergeShared handles the large fields itself. The fields between them, and all malformed input, go to the library.
 func mergeShared(data []byte, m protoreflect.Message, depth int) error {
 	merge := proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}
+	// data[:done] is decoded, and at is the start of the next field to examine.
 	done := 0
 	for at, size := 0, 0; depth > 0 && len(data)-at >= sharedBytes; at += size {
 		number, wire, n := protowire.ConsumeField(data[at:])

@@ -10,8 +10,9 @@ import (
 	"tiercel/cluster/model"
 )
 
-// StampTimeBits is how many of the low bits of a stamp hold unix microseconds. The bits above hold its era
-// (VersionClock).
+// StampTimeBits is how many of the low bits of a stamp hold unix microseconds. A stamp orders the changes of versioned
+// files (VersionClock). The bits above hold its era, which increases when the master's clock was set back, so that
+// stamps still rise.
 const StampTimeBits = 53
 
 // StampTime returns the master's time at which a stamp was given.
@@ -20,14 +21,16 @@ func StampTime(stamp uint64) time.Time {
 }
 
 // VersionID returns the number that names this version of a file for as long as it is kept: the version with which it
-// was first stored. It returns 0 for a nil row.
+// was first stored. It returns 0 for a nil row. Version itself changes when the row is moved to another tier or made
+// current again, and FirstVersion then keeps the id.
 func (x *FileRow) VersionID() uint64 { return cmp.Or(x.GetFirstVersion(), x.GetVersion()) }
 
 // OriginBytes is the length of FileRow.Origin.
 const OriginBytes = 16
 
 // OriginAt returns what identifies this version, which is stored at path, across renames. It returns nil for a nil row,
-// and for a file that a download reads in one piece and therefore never has to find again.
+// and for a file that a download reads in one piece and therefore never has to find again. A longer download uses it to
+// continue after its file was renamed. The first rename stores the result in Origin.
 func (x *FileRow) OriginAt(path string) []byte {
 	onePiece := x.GetSizeBytes() <= model.LeastPieceBytes && len(x.GetExtents()) <= 1 && x.GetManifest() == 0
 	// A stored origin takes precedence, because the file may have been renamed since it was computed.
@@ -47,7 +50,8 @@ func (x *FileRow) MatchesAny(versions []uint64) bool {
 	return x != nil && (slices.Contains(versions, x.Version) || slices.Contains(versions, x.VersionID()))
 }
 
-// LogIndex returns the index of the entry that gave a row its version, or that restored it from a backup.
+// LogIndex returns the index of the entry that gave a row its version, or that restored it from a backup. LoggedAt is
+// set only if that index differs from the version, as after a restore.
 func (x *FileRow) LogIndex() uint64 { return cmp.Or(x.GetLoggedAt(), x.GetVersion()) }
 
 // RestoreTenant holds the content of a running restore, so that it counts against no quota twice.

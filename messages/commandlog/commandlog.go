@@ -110,6 +110,7 @@ func Read(name string) ([][]Entry, error) {
 		} else if err != nil {
 			return nil, fmt.Errorf("read %s: %w", name, err)
 		}
+		// Logs are numbered in the order of their first entries, so a new one always has the next number.
 		if e.Log == len(logs) {
 			logs = append(logs, nil)
 		}

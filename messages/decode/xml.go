@@ -31,6 +31,7 @@ func (l Limits) XMLDecoder(text []byte) (*xml.Decoder, error) {
 }
 
 func (l Limits) checkXML(text []byte) error {
+	// An attribute value cannot contain "<", so no tag is longer than one of these pieces.
 	for tag := range bytes.SplitSeq(text, []byte("<")) {
 		if len(tag) > maxTagBytes {
 			return fmt.Errorf("%w: a tag and its text have more than %d bytes", ErrTooComplex, maxTagBytes)

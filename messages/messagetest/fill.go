@@ -15,6 +15,7 @@ func Fill(m protoreflect.Message, text string, number uint64, depth int) {
 	for i := range fields.Len() {
 		f := fields.Get(i)
 		switch {
+		// An earlier field of this oneof is set, and this one would replace it.
 		case f.ContainingOneof() != nil && m.WhichOneof(f.ContainingOneof()) != nil:
 		case f.IsMap():
 			m.Mutable(f).Map().Set(scalar(f.MapKey(), text, number).MapKey(),

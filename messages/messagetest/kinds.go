@@ -60,6 +60,7 @@ func SetKind(m protoreflect.Message, kind string) {
 		return
 	}
 	switch field := m.Descriptor().Fields().ByName(protoreflect.Name(name)); {
+	// The name is empty, because this type of message has no further kinds.
 	case field == nil:
 	case field.Message() != nil:
 		SetKind(m.Mutable(field).Message(), rest)

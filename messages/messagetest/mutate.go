@@ -19,6 +19,7 @@ func (c *Choices) Done() bool { return len(c.rest) == 0 }
 
 // Of returns a number below n.
 func (c *Choices) Of(n int) (choice int) {
+	// It consumes only as many bytes as n needs.
 	for reach := 1; reach < n && !c.Done(); reach <<= 8 {
 		choice = choice<<8 | int(c.rest[0])
 		c.rest = c.rest[1:]
@@ -107,6 +108,7 @@ func (u *Mutator) Mutate(m protoreflect.Message, c *Choices) {
 	switch f, choice := pick(c, fields), c.Of(8); {
 	case choice == 0:
 		m.Clear(f)
+	// Replace the value in two of eight cases, and always if there is no nested message to descend into.
 	case choice < 3 || f.Message() == nil || f.IsMap() || !m.Has(f):
 		u.change(m, f, c)
 	case f.IsList():
@@ -150,6 +152,7 @@ func (u *Mutator) changeList(list protoreflect.List, f protoreflect.FieldDescrip
 		list.Set(0, list.Get(at))
 		list.Set(at, first)
 	default:
+		// Repeat an item: usually once, and sometimes often enough to make a long list.
 		for range pick(c, []int{1, 1, 1, 2, 70, 1100}) {
 			item := list.Get(at)
 			if f.Message() != nil {
@@ -196,6 +199,7 @@ func (u *Mutator) value(f protoreflect.FieldDescriptor, old protoreflect.Value, 
 		if i := c.Of(values.Len() + 1); i < values.Len() {
 			return protoreflect.ValueOfEnum(values.Get(i).Number())
 		}
+		// The extra choice gives a value that the enum does not define.
 		return protoreflect.ValueOfEnum(-1)
 	case float32:
 		return protoreflect.ValueOfFloat32(float32(pick(c, edgeFloats)))

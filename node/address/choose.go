@@ -68,6 +68,8 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 	if slices.ContainsFunc(routes, func(r route) bool { return r.from == previous }) {
 		return previous, nil
 	}
+	// Rule 2. A shared subnet counts as evidence without a probe, so it also works while the peer is down. That of a
+	// container bridge does not count; see hostOnly.
 	interfaces = slices.DeleteFunc(interfaces, func(i Interface) bool {
 		return hostOnly.MatchString(i.Name) || !i.Prefix.Addr().IsGlobalUnicast()
 	})
@@ -76,6 +78,8 @@ func Choose(ctx context.Context, e env.Env, m Machine, n Node) (netip.Addr, erro
 			return r.from, nil
 		}
 	}
+	// Rule 3. Peers know the node by this address, even if no route to them begins there yet. A lone node prefers the
+	// default route below.
 	if hasPrevious && !alone {
 		return previous, nil
 	}
@@ -136,6 +140,7 @@ func (n Node) isAlone(peers []netip.AddrPort, unresolved error) bool {
 	if n.Creator && len(n.Peers) == 0 { // its list in Join names the node itself, or nodes that have yet to join
 		return true
 	}
+	// A name that does not resolve may be that of a peer, as while a booting machine has no name server yet.
 	return len(peers) == 0 && unresolved == nil
 }
 

@@ -81,7 +81,8 @@ func (Local) Has(ip netip.Addr) bool {
 	return err == nil
 }
 
-// Source implements Machine. Connecting a UDP socket sends nothing.
+// Source implements Machine. Connecting a UDP socket sends nothing. It makes the kernel choose a route, and with it the
+// local address.
 func (Local) Source(to netip.AddrPort) netip.Addr {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {

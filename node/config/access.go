@@ -22,6 +22,7 @@ func checkAccess(s *Server) []error {
 		problems = append(problems,
 			errors.New("tls-cert and tls-key: give both or none; 'tiercel security certs node' makes them"))
 	}
+	// If only one of the two is missing, the check above has reported it.
 	if s.TLSCA != "" && s.TLSCert == "" && s.TLSKey == "" {
 		problems = append(problems, errors.New("tls-ca: other nodes require a certificate from this node; "+
 			"give --tls-cert and --tls-key, made by 'tiercel security certs node'"))
@@ -69,6 +70,7 @@ func checkExposure(s *Server) []error {
 		lacks         []string
 	}{{"http", s.HTTP, http}, {"s3", s.S3, http}, {"rpc", s.RPC, rpc}} {
 		host, _, err := splitAddress(l.address)
+		// A value that is not host:port opens no listener. If it is invalid, its parser reports that.
 		if err != nil || isLoopback(host) || len(l.lacks) == 0 {
 			continue
 		}
@@ -87,6 +89,8 @@ func (s *Server) Warnings() []string {
 	if missing := s.Exposed(); s.Insecure && missing != "" {
 		out = append(out, "other machines can reach this node unprotected, as --insecure allows: "+missing)
 	}
+	// checkExposure allows an rpc port on loopback without mutual TLS. Tokens do not apply to that port, so local users
+	// could bypass them there.
 	if host, _, err := splitAddress(s.RPC); err == nil && isLoopback(host) && s.Authenticates() &&
 		!s.Managed() && (s.TLSCA == "" || s.TLSCert == "") {
 		out = append(out, "tokens guard --http only: every process of this machine can speak to --rpc as if it were "+

@@ -83,8 +83,8 @@ func (s *Server) RPCIsLoopback() bool {
 	return isLoopback(host)
 }
 
-// checkAddresses refuses two listeners that ask for one address.
-// Port 0 is no conflict, because each listener then gets a free port.
+// checkAddresses rejects --http and --rpc with the same address. Port 0 is no conflict, because each listener then gets
+// a free port.
 func checkAddresses(s *Server) []error {
 	if _, port, err := splitAddress(s.HTTP); err == nil && port != 0 && s.HTTP == s.RPC {
 		return []error{errors.New("http and rpc: both are " + s.HTTP + "; use different ports")}

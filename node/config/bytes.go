@@ -39,6 +39,7 @@ func ParseBytes(text string) (int64, error) {
 			return 0, badBytes(text)
 		case f*u.factor >= math.MaxInt64:
 			return 0, fmt.Errorf("%q is more than a file system can have", text)
+		// A fraction of a larger unit is rounded down, unless that would turn a positive size into 0.
 		case u.factor == 1 && f != math.Trunc(f), f > 0 && f*u.factor < 1:
 			return 0, fmt.Errorf("%q is not a whole number of bytes; write whole bytes, or a larger number", text)
 		}

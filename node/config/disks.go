@@ -17,7 +17,8 @@ type Disk struct {
 	Capacity int64  // bytes; 0: the whole file system
 }
 
-// parseDisks needs the data directory, which is the first setting.
+// parseDisks parses all values of --disk. It compares their paths with s.DataDir, which is already set because it is
+// the first setting in the table.
 func parseDisks(s *Server, v string) error {
 	dataDir, err := filepath.Abs(s.DataDir)
 	if err != nil {

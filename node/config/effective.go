@@ -34,8 +34,10 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 			value = *address
 		case set.secret && value != "":
 			value = "(hidden)"
+		// The node requires credentials although no setting names any, so the reader must be told why.
 		case set.name == "no-auth" && s.StaysClosed() && where == "default":
 			where = "the data directory, which has had credentials"
+		// A node is also managed without --secure: if its data directory was so before, or else if it has --join-token.
 		case set.name == "secure" && !s.Secure && s.markedSecure:
 			value = "true"
 			where = "the data directory"
@@ -69,6 +71,7 @@ func UnknownVariables(environ []string) error {
 		key := strings.ReplaceAll(strings.ToLower(bare), "_", "-")
 		forClient := clientVariables[key] && name == EnvName(key)
 		known := forClient || slices.Contains(settingNames(), key) || key == configFlag
+		// A service link is a variable that Kubernetes sets for a service whose name begins with "tiercel".
 		if !ours || known || isServiceLink(name, value) {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"tiercel/internal/data/upstream"
 )
 
+// splitList splits at commas and spaces. It returns nil, and not an empty slice, for an empty list.
 func splitList(v string) []string {
 	return append([]string(nil), strings.Fields(strings.ReplaceAll(v, ",", " "))...)
 }
@@ -54,6 +55,8 @@ func parseHubRefresh(s *Server, v string) error {
 	return parseInterval(&s.Hub.Refresh, v, 100*time.Millisecond, 30*24*time.Hour)
 }
 
+// checkHub requires both settings or neither: the hub to mirror, and the patterns of the repositories that may be
+// fetched from it.
 func checkHub(s *Server) Problems {
 	if (s.Hub.Upstream.URL == nil) != (len(s.Hub.Allow) == 0) {
 		return Problems{errors.New("a mirror needs both hub-upstream and hub-allow")}

@@ -49,6 +49,7 @@ func parseTLSNames(s *Server, v string) error {
 	return nil
 }
 
+// certifiable reports whether a certificate can have a name. "*", 0.0.0.0 and :: stand for all hosts, and name none.
 func certifiable(name string) bool {
 	if ip := net.ParseIP(name); ip != nil {
 		return !ip.IsUnspecified()
@@ -56,7 +57,8 @@ func certifiable(name string) bool {
 	return name != "*" && len(name) <= 253 && hostPattern.MatchString(name)
 }
 
-// CertificateNames returns the names and addresses under which clients reach a managed node.
+// CertificateNames returns the names and addresses under which clients reach a managed node. It drops those that no
+// certificate can have, such as an unusual host name, so that they do not prevent a start.
 func (s *Server) CertificateNames(hostname string) []string {
 	names := slices.Concat(s.Hosts(), s.TLSNames, []string{strings.ToLower(hostname)})
 	return slices.DeleteFunc(names, func(name string) bool { return !certifiable(name) })
@@ -125,6 +127,7 @@ func checkManaged(s *Server) (problems []error) {
 	// These two rules apply only until the data directory is secure. From then on, the node needs no token to start.
 	add(!s.markedSecure && s.JoinToken != "" && len(s.Join) == 0,
 		"join-token: it needs --join with the rpc address of a node")
+	// A node with --initial-ca has the key of the authority, and needs no token to get its first certificate.
 	add(!s.markedSecure && s.JoinToken+s.InitialCA == "" && len(s.Join) > 0,
 		"join: a secure node needs --join-token to join; run 'tiercel access join-token create' on a node of the "+
 			"cluster, with --rejoin if this node was a member and still has its disks. Do not remove --join if the "+

@@ -8,6 +8,7 @@ func Nearest(word string, candidates []string) string {
 	normal := strings.NewReplacer("_", "-", " ", "-", ".", "-").Replace(strings.ToLower(word))
 	best := ""
 	bestDistance := 3 // accept at most two edits
+	// Two edits would turn such a short word into almost any other, so only one is accepted.
 	if len(normal) <= 3 {
 		bestDistance = 2
 	}
@@ -43,6 +44,7 @@ func suggest(word string, candidates []string, render func(string) string) strin
 
 // editDistance counts the insertions, deletions, substitutions and transpositions of bytes that turn a into b.
 func editDistance(a, b string) int {
+	// These are the last three rows of the distance matrix. A transposition needs the one before the last.
 	before := make([]int, len(b)+1)
 	last := make([]int, len(b)+1)
 	row := make([]int, len(b)+1)

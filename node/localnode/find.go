@@ -35,9 +35,11 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 	}
 	server = strings.TrimSuffix(server, "/")
 	for _, dir := range dirs {
-		// Anybody may have prepared the working directory, to send this user's files or token to another server.
+		// The default directory is relative to the working directory, which anybody may have prepared to send this
+		// user's files or token to another server. So only the service's directory and a named one are trusted.
 		n, err := read(dir, dataDir != "" || dir != defaultDir)
 		switch {
+		// A secure data directory without the file is treated like that of a stopped node.
 		case errors.Is(err, ErrStopped), errors.Is(err, os.ErrNotExist) && datadir.IsSecure(os.DirFS(dir)):
 			// This reason replaces any earlier one: the caller must not fall back to a port that another user may have
 			// taken.
@@ -60,6 +62,7 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 
 // read reads the file of a directory. It must belong to this user or, with trustDir, to the owner of the directory.
 func read(dir string, trustDir bool) (*Node, error) {
+	// With OpenPlain, the call neither follows a symbolic link nor waits for a named pipe.
 	f, err := os.OpenFile(filepath.Join(dir, FileName), os.O_RDONLY|platform.OpenPlain, 0)
 	if err != nil {
 		return nil, err
@@ -68,7 +71,8 @@ func read(dir string, trustDir bool) (*Node, error) {
 	if err := checkOwner(f, dir, trustDir); err != nil {
 		return nil, err
 	}
-	// An unpacked archive also belongs to this user, but it cannot hold a lock.
+	// A running node keeps its file locked. In an untrusted directory, the owner is not enough: a file from an archive
+	// that this user has unpacked also belongs to this user, but nothing locks it.
 	if !trustDir && !platform.IsLocked(f) {
 		return nil, ErrStopped
 	}

@@ -31,6 +31,7 @@ func (n *Node) Listen() (err error) {
 func (n *Node) Serve(ctx context.Context, _ env.Env) error {
 	// A deadline interrupts Accept, and leaves the socket open for a restart of the task.
 	err := n.listener.SetDeadline(time.Time{})
+	// AfterFunc is called now, and only its stop function is deferred. A deadline in the past takes effect immediately.
 	defer context.AfterFunc(ctx, func() { _ = n.listener.SetDeadline(time.Unix(1, 0)) })()
 	for err == nil {
 		var conn *net.UnixConn
@@ -50,6 +51,7 @@ func (n *Node) Serve(ctx context.Context, _ env.Env) error {
 }
 
 func (n *Node) fetchToken() error {
+	// An abstract socket disappears with its process, so a failure means that the node has stopped.
 	conn, err := net.Dial("unix", socketPrefix+n.Socket)
 	if err != nil {
 		return ErrStopped

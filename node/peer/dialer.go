@@ -112,6 +112,7 @@ func (d *Dialer) choose(dial *messages.LinkDial) ([]*endpoint, error) {
 	switch {
 	case len(dial.GetEndpoints()) == 0:
 		return nil, invalid("the link has no endpoints")
+	// A link without a token name uses the zero secret, and sends no token.
 	case !known && dial.TokenName != "": // not quoted: it may be the token itself
 		return nil, invalid("this node's --link-secrets has no entry with the link's token name; every node needs it")
 	case len(d.endpoints) > maxEndpoints:
@@ -162,9 +163,11 @@ func (d *Dialer) call(
 	}
 	var first error // of the endpoint that was most likely to work
 	for i, e := range endpoints {
+		// The last endpoint is not given up for being unready, because there is no other one to try.
 		answer, err := e.post(ctx, chunks, size, i+1 < len(endpoints))
 		failed := slices.Contains(anotherMayAnswer, model.CodeOf(err))
 		e.failed.Store(failed)
+		// This includes a rejection, such as permission_denied, which every node of that cluster would repeat.
 		if !failed {
 			return answer, err
 		}

@@ -68,6 +68,7 @@ func (e *endpoint) ready(ctx context.Context) bool {
 	}
 	resp, err := e.transport.RoundTrip(req)
 	if err != nil {
+		// Only a timeout can be due to a full line. Any other error means that the node is not ready.
 		return ctx.Err() != nil && e.received.Load() != before
 	}
 	return resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
@@ -142,12 +143,15 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 	if err != nil {
 		return nil, err
 	}
+	// An answer must state its length, which is checked before the buffer is allocated. Anything else is an error of
+	// the other cluster, or comes from another server, such as a proxy.
 	if resp.StatusCode != http.StatusOK || !frames ||
 		resp.ContentLength < 0 || resp.ContentLength > messages.MaxLinkBytes {
 		return nil, e.refusal(resp)
 	}
 	data := make([]byte, resp.ContentLength)
 	answer := &messages.LinkAnswer{}
+	// Each read counts twice: for this request (watch), and for the endpoint (ready).
 	if _, err := io.ReadFull(progress{progress{resp.Body, &e.received}, &moved}, data); err != nil {
 		return nil, e.broken(ctx, err)
 	}

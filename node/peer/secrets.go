@@ -37,6 +37,7 @@ type secret struct {
 var yamlLine = regexp.MustCompile(`line \d+: `)
 
 func readSecrets(path string) (map[string]secret, error) {
+	// The file has tokens in clear, so other users must have no access to it.
 	text, err := readFile(path, 0o077)
 	if err != nil {
 		return nil, err
@@ -82,6 +83,7 @@ func readFile(path string, forbidden os.FileMode) ([]byte, error) {
 
 // load checks an entry, and reads its authority.
 func (s *secret) load(dir string) (err error) {
+	// HashOf is called only to check the form of the token.
 	if _, err := access.HashOf(s.Token); err != nil {
 		return errors.New("token: it is not one that 'tiercel access token create' has printed")
 	}

@@ -41,6 +41,7 @@ func (s *serving) deliverAudit(ctx context.Context, e env.Env) error {
 // refusedS3 counts and audits a request that failed authentication or authorization.
 func (s *serving) refusedS3(who *model.Principal, a httpapi.Action) {
 	reason := model.CodeUnauthenticated
+	// Outcome is the S3 error code. AccessDenied for an unknown caller still counts as a failed authentication.
 	if who != nil && a.Outcome == "AccessDenied" {
 		reason = model.CodePermissionDenied
 	}
@@ -52,16 +53,19 @@ func (s *serving) auditS3(who *model.Principal, a httpapi.Action) {
 	s.secrets.audit.Write(backend.By(a, who, s.env.Now()))
 }
 
+// admitS3 is called before an audited action. It returns overloaded if the audit log could not keep its record.
 func (s *serving) admitS3(who *model.Principal, a httpapi.Action) error {
 	return s.secrets.audit.Admit(backend.By(a, who, s.env.Now()))
 }
 
+// withS3Author returns a context whose changes of the catalog are recorded in the name of the caller.
 func (s *serving) withS3Author(ctx context.Context, who *model.Principal, a httpapi.Action) context.Context {
 	return audit.WithAuthor(ctx, backend.By(a, who, s.env.Now()))
 }
 
 // auditLink records what a link that this node drives does in its own cluster.
 func (s *serving) auditLink(call *messages.LinkCall, answer *messages.LinkAnswer) {
+	// No request and no credential is behind these changes, so the node itself is named as the caller.
 	by := httpapi.Action{At: s.env.Now().UTC(), Name: "node", Route: "link"}
 	links.Audit{By: by, Write: s.secrets.audit.Write, Watched: s.watched}.Call(call, answer, nil)
 }
@@ -72,6 +76,8 @@ func (s *serving) watched(tenant, path string, tree bool) model.Actions {
 	if table := s.identity.Last(); table != nil {
 		return table.Watched(tenant, path, tree)
 	}
+	// The rules are in the cluster's access table. Without it, only the node's own audit log shows whether a rule may
+	// apply: it has records of data access to this tenant, or by the operator.
 	if s.secrets.audit.HasData(tenant) {
 		return model.FileActions
 	}
@@ -92,6 +98,8 @@ func (s *serving) watchedPrefixes() (all []permit.Prefix) {
 // Before the node has read the rules, it assumes so, which gives the record the longer retention.
 func (s *serving) requiredByOperator(a *api.AuditRecord) bool {
 	table := s.identity.Last()
+	// The first true selects the operator's rules, and not the tenant's. The second also counts rules below the path,
+	// because the record may be about a directory. Affected is the tenant, and Access lists the recorded actions.
 	return table == nil || slices.ContainsFunc(table.WatchedBy(a.Affected, true, a.Subject, true).Names(),
 		func(action string) bool { return strings.Contains(a.Access, action) })
 }

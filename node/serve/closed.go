@@ -26,10 +26,12 @@ func (s *serving) prepareAuthentication() {
 	case s.cfg.HasHadCredentials():
 		_ = dir.MarkAuthRequired() // the node must start on a full disk; the task repeats this and reports a failure
 	case s.cfg.NoAuth:
-	// The first start of a node that does not join creates a cluster, which cannot have credentials yet.
+	// The first start of a node that does not join creates a cluster, which cannot have credentials yet. WasOpen is
+	// false after a recovery or a restore, which may have added some.
 	case id.Incarnation == 1 && !id.Joined, dir.WasOpen():
 		_ = dir.MarkOpen() // without it, clients wait at the next start
 	default:
+		// Clients wait until checkCluster closes this channel.
 		s.mayOpen = make(chan struct{})
 	}
 }
@@ -39,7 +41,8 @@ func (s *serving) keepAuthentication(ctx context.Context, e env.Env) error {
 	reached := func(state <-chan struct{}) bool { return e.Wait(ctx, state) == nil }
 	switch {
 	case s.cfg.Managed() && !reached(s.certified):
-		// A cluster of several nodes rejects --secure. Such a start has served no client, and must not close the node.
+		// The node has stopped before it got its certificate, as when an existing cluster of several nodes rejects
+		// --secure. Such a start has served no client, and must not make the node require credentials from now on.
 		return nil
 	case s.cfg.HasHadCredentials():
 		return s.data.Dir.MarkAuthRequired()
@@ -86,6 +89,7 @@ func (s *serving) clusterHasCredentials(ctx context.Context) (bool, error) {
 	}
 	answer, err := s.client.Ask(ctx, &messages.ListWorkers{})
 	list, _ := answer.(*messages.ListWorkersReply)
+	// No master has confirmed this list. It may lack a node with credentials, and so cannot justify opening this one.
 	if err == nil && list.GetUnchecked() {
 		err = model.Errorf(model.CodeNoMaster, "list workers", "no master has answered")
 	}

@@ -45,6 +45,7 @@ func (d disk) kind() string {
 		return ""
 	}
 	worst := ""
+	// sysfs lists the parts of a stacked device in "slaves". A plain disk has none.
 	below, _ := filepath.Glob(filepath.Join(d.sys, "slaves", "*")) // the pattern is well formed
 	for _, device := range below {
 		kind := diskAt(device).kind()

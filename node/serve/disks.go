@@ -57,6 +57,8 @@ func onEachDisk(
 // formerDisks returns the identities on the disks of a node that has lost its data directory. If there are none, this
 // is a first start, and an unusable --disk is an error. A known node starts without examining its disks.
 func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []datadir.DiskFile, _ error) {
+	// NeedsDisks is true for a new data directory, and for one that has taken its id from disks and is not admitted
+	// yet.
 	if len(s.cfg.Disks) == 0 || !datadir.NeedsDisks(dataDir) {
 		return nil, nil
 	}
@@ -70,6 +72,7 @@ func (s *serving) formerDisks(ctx context.Context, dataDir vfs.FS) (former []dat
 	empty := 0
 	for i, err := range errs {
 		switch {
+		// This case comes first, because the call is still running and may write found[i] at any time.
 		case errors.Is(err, errHangs):
 			errs[i] = worker.Explain(s.cfg.Disks[i].Path, err)
 		case found[i] != nil:
@@ -146,6 +149,8 @@ func (s *serving) diskOptions(opt *actors.Options) {
 	opt.DiskBusy = own.Busy
 	opt.DataDevice = own.Device
 	opt.InspectDisk = s.inspect
+	// The result changes when another file system is mounted at the path. It is read without accessing that file
+	// system, so the worker also notices the replacement of a disk that hangs.
 	opt.MountID = func(path string) string {
 		m := currentMount(path)
 		return m.id + " " + m.device
@@ -166,6 +171,8 @@ func (s *serving) inspect(path string) worker.Hardware {
 		h.DiskType = cmp.Or(device.kind(), "ssd")
 	}
 	if path, err := filepath.EvalSymlinks(path); err == nil {
+		// Subdir is the path from the root of the file system. In a container, only its change shows that the host has
+		// bound an empty mount point in place of the disk.
 		if m := currentMount(path); m.root != "" {
 			h.Subdir = filepath.Join(m.root, strings.TrimPrefix(path, m.point))
 		}
@@ -183,6 +190,7 @@ func currentMount(path string) mount {
 // awaitDisks delays the ready line until the disks that work are open, and the log has them.
 func (s *serving) awaitDisks(ctx context.Context) {
 	node := string(s.node.Node())
+	// The worker of a halting node may never finish its start. len tests for a halt without consuming its reason.
 	if !s.poll(ctx, func() bool { return s.data.Worker.Started() || len(s.halted) > 0 }) {
 		return
 	}

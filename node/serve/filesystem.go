@@ -79,6 +79,7 @@ var network = []string{
 // device the size of the block device, or 0.
 func (m mount) space(boot, dir string, bytes, device uint64) string {
 	switch {
+	// Only this id has no boot id, because all hosts that mount the source share its space.
 	case slices.Contains(network, m.kind):
 		return m.kind + " " + m.source
 	case m.kind == "btrfs": // each subvolume has a separate device number

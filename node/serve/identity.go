@@ -57,7 +57,8 @@ func (s *serving) retireUnconfigured() {
 	}
 }
 
-// tokenFile returns the digest of the token file, or 0 without authentication.
+// tokenFile returns the digest of the token file, or 0 without authentication. With authentication it is never 0, even
+// without a token file. Other nodes rely on that to tell whether the cluster has credentials (clusterHasCredentials).
 func (s *serving) tokenFile() uint64 {
 	if !s.cfg.Authenticates() {
 		return 0
@@ -65,8 +66,9 @@ func (s *serving) tokenFile() uint64 {
 	return s.identity.File().Digest()
 }
 
-// publishLocal creates the local token of a node with authentication, unless it has a token file and no mutual TLS. The
-// node also runs without it, for example on a full disk.
+// publishLocal creates the local token, an admin token in the data directory for commands on this machine. Every node
+// with authentication has one, unless it has a token file and no mutual TLS. With mutual TLS it adds no power, because
+// a user who can read it can also read the node's key. The node also runs without it, for example on a full disk.
 func (s *serving) publishLocal() {
 	// The file of an earlier start must not stay, even if this start writes none.
 	err := localnode.Remove(s.cfg.DataDir)
@@ -87,6 +89,7 @@ func (s *serving) publishLocal() {
 				local.Server = s.httpURL(net.JoinHostPort(host, "0"))
 			}
 		}
+		// With a keyring, no secret may be on the disk in clear. The token is then handed out through a socket.
 		if s.hasKeyring() {
 			err = local.Listen()
 		}

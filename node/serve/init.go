@@ -30,6 +30,7 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 		return api.InitResult{}, err
 	}
 	out := api.InitResult{ClusterID: decision.Cluster, Already: decision.Cluster != ""}
+	// These nodes have answered and have no cluster. The poll below removes each from the list once it has joined.
 	for _, r := range replies {
 		if r != nil && r.ClusterId == "" {
 			out.NotJoined = append(out.NotJoined, r.Address)
@@ -51,6 +52,7 @@ func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 	if own := s.node.Address(); !serves() && !slices.Contains(out.NotJoined, own) {
 		out.NotJoined = append(out.NotJoined, own)
 	}
+	// The chosen node is always the one at the first address.
 	if out.ClusterID == "" {
 		return out, model.Errorf(model.CodeUnavailable, "init",
 			"the node at %s has not confirmed that it created the cluster; run 'tiercel cluster init' again",

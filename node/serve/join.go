@@ -70,5 +70,6 @@ func (s *serving) succeedRemovedNode(reason error) error {
 		return errors.Join(reason, err)
 	}
 	s.log.Warn("the node of these disks was removed from the cluster; this node joins as a new one", "was", former)
+	// ErrStartAgain makes the process replace itself. samePorts keeps the ports that the system has picked for port 0.
 	return &haltedError{fmt.Errorf("this node has a new id: %w", runtime.ErrStartAgain), s.samePorts()}
 }

@@ -18,6 +18,8 @@ const keyCommandEvery = time.Minute
 func keyringSource(cfg config.Server) keyring.Source {
 	source := keyring.Source{
 		File: cfg.Keyring, Command: cfg.KeyringCommand, DataDir: cfg.DataDir,
+		// The keyring is rejected if one of these files is on a data disk, or if a node with authentication lacks the
+		// default key, which wraps its secrets. In both cases a stolen disk would have credentials in clear.
 		Secrets:      []string{cfg.AuthTokens, cfg.LinkSecrets, cfg.TLSKey, cfg.Hub.Upstream.TokenFile},
 		NeedsDefault: cfg.Authenticates(),
 	}

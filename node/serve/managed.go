@@ -39,6 +39,7 @@ func (s *serving) openManaged(ctx context.Context) (_ live.Joins, err error) {
 // attachManaged connects a managed node to its cluster, and sets s.certified.
 func (s *serving) attachManaged() {
 	if s.secrets.managed == nil {
+		// A node with certificates from files, or with none, has no certificate to wait for.
 		s.certified = s.ready
 		return
 	}
@@ -60,6 +61,7 @@ func (s *serving) renewCertificate(ctx context.Context, _ env.Env) error {
 // awaitAuthority waits for the certificate at the first start of a managed node. Until then, a restored node has a
 // sealing key with which a removed node could forge STS sessions.
 func (s *serving) awaitAuthority() {
+	// Ready returns an error, so this is true while the node is not ready.
 	if s.secrets.managed != nil && s.secrets.managed.Ready() != nil {
 		_ = s.env.Wait(s.base, s.certified) // when base ends, the server is shut down
 	}
@@ -70,6 +72,7 @@ func (s *serving) printJoinCommand(stdout io.Writer) {
 	if s.secrets.managed == nil || s.secrets.managed.FirstCommand() == "" {
 		return
 	}
+	// With a keyring, the join token must not be on the disk in clear, so there is no file to refer to.
 	if s.hasKeyring() {
 		s.log.Info("to add a node, get a token with 'tiercel access join-token create'")
 	} else {

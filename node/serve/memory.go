@@ -74,7 +74,8 @@ func (s *serving) readLimits() fetch.Config {
 
 func (s *serving) indexCacheBytes() int64 { return cmp.Or(s.cfg.IndexCache, s.memory.index) }
 
-// limitLogMemory sizes the caches of the log like that of the index. Both share the data of their entries.
+// limitLogMemory sizes the two caches of log entries in proportion to that of the index: the one of the log actor, and
+// the one of the write-ahead log. These two share the data of their entries.
 func (s *serving) limitLogMemory(opt *actors.Options) {
 	opt.LogMemoryBytes = int(min(int64(opt.LogMemoryBytes), s.indexCacheBytes()/4))
 	s.data.LogCacheBytes = opt.LogMemoryBytes / 2

@@ -141,6 +141,8 @@ func Advertised(ctx context.Context, cfg config.Server) string {
 func knownPeers(cfg config.Server) address.Node {
 	id := datadir.PeekIdentity(os.DirFS(cfg.DataDir))
 	return address.Node{
+		// Joined is set if the node was created to join a cluster. A node with a cluster and without it has created
+		// that.
 		Join: cfg.Join, Peers: id.Peers, Creator: id.ClusterID != "" && !id.Joined, Previous: id.Address,
 	}
 }
@@ -207,6 +209,8 @@ func (s *serving) awaitBetterAddress(ctx context.Context, e env.Env, chosen neti
 // does not wait for it: behind NAT it never has that address, and only its peers must resolve its name.
 func (s *serving) checkAdvertised(ctx context.Context, e env.Env) (again bool) {
 	advertised := s.node.Address()
+	// Loopback is a problem only if a peer is on another machine, or if the operator has given --rpc a name and so has
+	// not asked for loopback. Neither changes by waiting, because the listener is bound.
 	if bound, err := netip.ParseAddrPort(advertised); err == nil && bound.Addr().IsLoopback() {
 		if peer := knownPeers(s.cfg).RemotePeer(ctx, e, s.machine); peer.IsValid() {
 			s.noteAddress(fmt.Sprintf(
@@ -221,6 +225,7 @@ func (s *serving) checkAdvertised(ctx context.Context, e env.Env) (again bool) {
 	case ctx.Err() != nil:
 	case err == nil:
 		s.noteAddress("")
+	// The name does not resolve. In the last case it does, but to an address that this machine lacks.
 	case !ip.IsValid():
 		s.noteAddress(fmt.Sprintf("--advertise %s: %v", advertised, err))
 	default:

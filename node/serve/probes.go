@@ -14,7 +14,8 @@ import (
 	"tiercel/messages"
 )
 
-// ReadsAlone implements httpapi.Node. That needs a current catalog, and contact with a master since the start.
+// ReadsAlone implements httpapi.Node. It reports whether the node can serve reads without a master. That needs a local
+// catalog, and contact with a master since the start.
 func (s *serving) ReadsAlone() bool {
 	id := s.data.Dir.Identity()
 	// A node has a catalog if it is a member of the log, or has created the cluster.
@@ -72,6 +73,8 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 	c.lag = s.lag(ctx)
 	c.lagAt = s.env.Now()
 	c.done = c.lag.Reason == ""
+	// A node whose lag has stopped falling counts as started. After a restart of all nodes, a paused repair or a full
+	// disk would otherwise keep them all out of service.
 	if !c.done && c.progress.Stalled(c.lag, c.lagAt) {
 		c.done = true
 		s.log.Warn("this node makes no progress in catching up, and counts as started", "reason", c.lag.Reason)
@@ -83,6 +86,7 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 func (s *serving) lag(ctx context.Context) startup.Lag {
 	status, err := s.client.Status(ctx, string(s.data.Dir.Identity().NodeID))
 	conf := &raftpb.ConfState{}
+	// An Unchecked status was not confirmed by a master, and may be as old as this node's own state.
 	if err != nil || status.Unchecked || messages.FromPeer.Decode(status.ConfState, conf) != nil {
 		return startup.Lag{Reason: "no master answers"}
 	}
@@ -93,6 +97,7 @@ func (s *serving) lag(ctx context.Context) startup.Lag {
 	return startup.Behind(startup.Input{
 		Node: string(id.NodeID), Incarnation: id.Incarnation, Status: status, Voters: conf.Voters,
 		Learners: conf.Learners, Joint: len(conf.VotersOutgoing) > 0,
+		// The min keeps the difference from wrapping around once the node has passed the target.
 		LogBehind: c.target - min(c.target, s.describeLog(ctx).GetApplied()),
 	})
 }

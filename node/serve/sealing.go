@@ -24,6 +24,8 @@ func (s *serving) openSealing() (err error) {
 	}
 	s.sealer.Register(s.services)
 	s.services.Register(audit.Service, s.serveAudit)
+	// Each needs the other: the sealer finds its keys in the access table, whose S3 secrets only the sealer can
+	// decrypt.
 	s.identity.Unseal = s.sealer.Unseal
 	return nil
 }
@@ -36,6 +38,7 @@ func (s *serving) RotateSealingKey(ctx context.Context) (api.SealingRotation, er
 
 // openRemovals rejects the removed nodes, if nodes authenticate each other. It must precede the start of the actors.
 func (s *serving) openRemovals() (err error) {
+	// There is no mutual TLS, so a removed node could claim any other id. certs may be nil.
 	if s.secrets.certs.Nodes() == nil {
 		return nil
 	}
@@ -43,6 +46,8 @@ func (s *serving) openRemovals() (err error) {
 		DataDir: s.cfg.DataDir, Identity: s.data.Dir.Identity, Cluster: s.client, Exclude: s.node.Exclude,
 		Env: s.env, Log: s.log, Observe: func(status *messages.ClusterStatusReply) {
 			if s.secrets.managed != nil {
+				// A removed node knows the key of the authority. This feeds the warning that the cluster still trusts
+				// it.
 				s.secrets.managed.NoteRemovals(status, s.identity.Last())
 			}
 		},

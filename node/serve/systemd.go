@@ -43,6 +43,8 @@ func (s *serving) notifySystemd(ctx context.Context) (stop func()) {
 	}
 }
 
+// systemdState returns the message for systemd. note is a problem with the node's address, or "". After startTimeout it
+// reports READY even if the node does not serve, and STATUS says why.
 func systemdState(r *readiness, note string, age time.Duration) string {
 	status := r.reason
 	if r.ok {

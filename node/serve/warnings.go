@@ -20,6 +20,7 @@ func (s *serving) ownWarnings() []*messages.Warning {
 		out = append(out, s.identity.Warnings()...)
 	}
 	if m := s.secrets.managed; m != nil {
+		// It warns while the cluster trusts an authority whose key a removed node had.
 		out = append(out, m.Exposure()...)
 	}
 	return out
@@ -50,6 +51,7 @@ func (s *serving) fileWarnings() []*messages.Warning {
 // watchFileWarnings keeps a copy of fileWarnings until ctx ends, because an actor must not wait for a disk.
 func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 	for e.Sleep(ctx, reloadInterval) {
+		// These two calls only use this task as their timer, and do nothing in most rounds.
 		s.retireUnconfigured()  // the cluster may get its first credential at any time
 		s.secrets.tokens.Save() // ends its warning once the disk has room
 		s.lastFileWarnings.Store(new(s.fileWarnings()))
@@ -57,7 +59,8 @@ func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 	return nil
 }
 
-// reportedWarnings returns the warnings that the worker reports to the master. It does not block.
+// reportedWarnings returns the warnings that the worker reports to the master. It does not block. OneWay lists the
+// peers that reach this node while it cannot connect to them.
 func (s *serving) reportedWarnings() []*messages.Warning {
 	return slices.Concat(*s.lastFileWarnings.Load(), s.sealer.Warnings(),
 		warning.PeerUnreachable.Each(s.node.OneWay()...), s.issuers.Warnings(), s.mirror.Warnings(),

@@ -38,6 +38,7 @@ func (s *serving) handOver() {
 	// Repeat the offer until another node leads, because a candidate may first have to catch up. If no candidate runs,
 	// there is nothing to wait for.
 	done := err == nil && s.poll(ctx, func() bool {
+		// The leader is 0 during the election. The transfer is finished only when this node knows the new one.
 		if log := s.describeLog(ctx); log.GetLeader() != 0 && log.Leader != log.RaftId {
 			s.log.Info("leadership transferred")
 			return true
@@ -52,11 +53,14 @@ func (s *serving) handOver() {
 // offerLead starts a transfer to the first candidate that has caught up. It returns false if no candidate runs.
 func (s *serving) offerLead(ctx context.Context, candidates []*messages.Candidate) (anyRuns bool) {
 	for _, c := range candidates {
+		// Refusal says why a voter cannot be the master now. The candidates are in order of preference.
 		if c.Refusal != "" || !s.node.Connected(model.NodeID(c.Node)) {
 			continue
 		}
 		anyRuns = true
 		transfer := &messages.TransferLeadership{RaftId: c.RaftId}
+		// The log refuses a candidate that has not caught up, and the next one is tried. No reply also ends the loop;
+		// the caller repeats the offer.
 		if askActor[*messages.TransferLeadershipReply](ctx, s, actors.Log(s.node), transfer).GetError() == nil {
 			break
 		}

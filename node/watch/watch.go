@@ -28,8 +28,8 @@ type Watch struct {
 // Files records the current state of files. Call it before reading them.
 func Files(paths ...string) *Watch { return &Watch{paths: paths, last: fingerprint(paths)} }
 
-// Stale reports whether the last reload has panicked, or no check has found the loaded content on disk for a lease,
-// because the files are invalid or their disk hangs.
+// Stale reports whether the content in use can no longer be trusted: the last reload has panicked, or no check has
+// confirmed it for the duration lease, because the files are invalid or their disk hangs. It is false before Run.
 func (w *Watch) Stale(now time.Time, lease time.Duration) bool {
 	current := w.current.Load()
 	return w.stale.Load() || (current != nil && now.Sub(*current) >= lease)
@@ -65,6 +65,7 @@ func (w *Watch) Run(
 			if failure != nil {
 				panic(failure)
 			}
+			// This also follows an error, so that invalid files are read again only at retryAt, and not at each check.
 			w.last = seen
 			w.due = false
 			w.retryAt = time.Time{}

@@ -80,7 +80,7 @@ const (
 )
 
 // sample reports for each plane whether its bytes are distributed unevenly. It reads 1 KiB, and reports false for a
-// smaller block.
+// smaller block. A plane is every fourth byte of the block (tensor.go).
 func sample(block []byte) (skewed [planes]bool) {
 	if len(block) < sampleRuns*runBytes {
 		return skewed
@@ -91,6 +91,7 @@ func sample(block []byte) (skewed [planes]bool) {
 	stride := (len(block) - runBytes) / (sampleRuns - 1) &^ 7
 	for run := range sampleRuns {
 		for at := 0; at < runBytes; at += 8 {
+			// Rotate as encodeTensor does. A byte forms one equal pair with each earlier byte of the same value.
 			word := bits.RotateLeft64(le.Uint64(block[run*stride+at:]), 1)
 			for i := range uint(8) {
 				count := &seen[i%planes][byte(word>>(8*i))]

@@ -61,11 +61,13 @@ func (b *Body) setPreamble(p []byte) {
 func (b *Body) blocks() int  { return Blocks(int(b.encoding.ContentBytes)) }
 func (b *Body) salt() []byte { return b.preamble[fixedBytes:][:saltBytes] }
 
+// entry reads the table. The length is stored minus one, so that a full block of 64 KiB fits into two bytes.
 func (b *Body) entry(block int) (codec blockCodec, compressedBytes int) {
 	e := b.table[block*entryBytes:]
 	return blockCodec(e[0]), int(le.Uint16(e[1:])) + 1
 }
 
+// nonceOf returns the nonce of a block. The number is unique enough, because each record has its own key.
 func (b *Body) nonceOf(block int) []byte {
 	le.PutUint32(b.nonce[:], uint32(block))
 	return b.nonce[:]
@@ -147,6 +149,7 @@ func Decode(dst, body []byte, e model.Encoding, secret *[32]byte) ([]byte, error
 		}
 		stored = stored[b.StoredBytes(i):]
 	}
+	// The checksums of the record cover only the encoded body. This one covers the content, and so also the decoder.
 	if crc32.Checksum(content, castagnoli) != e.CRC {
 		return dst, malformed("content")
 	}

@@ -129,6 +129,7 @@ func (b *Body) pack(w *workspace, content []byte, compress bool) (packed int) {
 			b.encoding.CRC = crc32.Checksum(content, castagnoli)
 			changed = true
 		}
+		// Until a block has shrunk, each is already in its place.
 		if changed {
 			copy(content[packed:], block)
 		}

@@ -98,6 +98,7 @@ func (w *workspace) decodeTensor(dst, packed []byte) bool {
 		le.PutUint64(dst[24:], bits.RotateLeft64(d, -1))
 	}
 	copy(dst, packed)
+	// dst is now the part after the last whole group. The rest of packed must be exactly these bytes.
 	return len(packed) == len(dst)
 }
 

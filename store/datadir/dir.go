@@ -89,13 +89,17 @@ func Open(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) (*Dir, 
 // Then it changes nothing, so that people can see what is missing.
 func OpenToStart(fsys vfs.FS, random io.Reader, joins bool, former ...DiskFile) (*Dir, error) {
 	return openDir(fsys, random, joins, former, func(n *NodeFile) (err error) {
+		// The directory has taken its id from disks, but was never admitted, and none of the present disks has that id.
+		// It has no data yet, so its identity can be replaced.
 		if n.Returning() && !slices.ContainsFunc(former, func(f DiskFile) bool { return f.NodeID == n.NodeID }) {
 			*n, err = newIdentity(random, joins, former) // an earlier start was given the disks of another node
 			return err
 		}
+		// The cluster was taken over without this node, which now joins under a new id (countStart).
 		if n.Abandoned && joins {
 			return nil // the log will be quarantined
 		}
+		// The node will quarantine its log and take a new Raft id before any actor starts.
 		if n.GaveUpLog != "" {
 			return nil // an interrupted start may have set a part of the log aside
 		}
@@ -170,6 +174,8 @@ func (d *Dir) prepare(random io.Reader, joins bool, former []DiskFile, judge fun
 	if err := d.RaiseVersion(model.CatalogFormat.Oldest); err != nil {
 		return err
 	}
+	// This must precede the syncs below. If a killed process has moved a volume to quarantine/, its new name must be
+	// durable before its removal from volumes/ is.
 	if err := files.SyncAside(d.FS); err != nil {
 		return files.Unavailable(err, op, "%s/ cannot be synced", files.QuarantineDir)
 	}

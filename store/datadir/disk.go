@@ -29,6 +29,7 @@ type Disk struct {
 func (d *Dir) OpenDisk(fsys vfs.FS) (*Disk, error) {
 	node := d.Identity()
 	return d.lockDisk(fsys, "the directory is not a disk of "+string(node.NodeID), func(c Content) bool {
+		// Unlike ClusterID, Cluster() is also known for a returning node that has not been admitted yet.
 		return c.Disk != nil && c.Disk.NodeID == node.NodeID && c.Disk.ClusterID == node.Cluster()
 	})
 }
@@ -118,8 +119,9 @@ func (d *Disk) Prepare() error {
 	return files.Unavailable(err, opDisk, "the directories of the disk cannot be prepared")
 }
 
-// KeepFile writes disk.yaml and its spare again if one was deleted or damaged, if the node's mounts have changed, or
-// to raise the incarnation to least.
+// KeepFile writes disk.yaml and its spare again if one was deleted or damaged, if the node's mounts have changed, or to
+// raise the incarnation to least. The caller raises it when a clone of the disk appears, which makes the clone
+// outdated.
 func (d *Disk) KeepFile(least uint64) error {
 	text, _ := vfs.ReadFile(d.FS, diskFile, maxNodeFile) // empty after an error
 	spare, _ := vfs.ReadFile(d.FS, spareDiskFile, maxNodeFile)
@@ -128,6 +130,8 @@ func (d *Disk) KeepFile(least uint64) error {
 	if intact && file.Incarnation >= least && slices.Equal(d.Identity().Mounts, d.dir.Identity().Mounts) {
 		return nil
 	}
+	// Without volumes/, more than disk.yaml was lost. With its identity back, the disk would pass for the one that has
+	// the copies.
 	if _, err := d.FS.Stat(files.VolumesDir); err != nil {
 		return err // an erased disk must stay empty
 	}
@@ -162,7 +166,8 @@ func (d *Disk) save(epoch model.Epoch, incarnation uint64) error {
 // Close releases the lock. It does not close FS.
 func (d *Disk) Close() error { return d.lock.Close() }
 
-// unrecordedStarts is added to the incarnation on the disks, which lacks the starts that did not open them.
+// unrecordedStarts is added to the incarnation on the disks, which lacks the starts that did not open them. The result
+// must exceed the last incarnation that the cluster has seen, or it takes the node for an outdated copy.
 const unrecordedStarts = 1000
 
 // adopt gives a new identity the node id that its disks have. It keeps the new Raft id. The node must be admitted by
@@ -172,6 +177,7 @@ func (n *NodeFile) adopt(disks []DiskFile) error {
 	if len(disks) == 0 {
 		return nil
 	}
+	// The disk that was written last has the best list of mounts. Within one incarnation, the longer list is taken.
 	newest := slices.MaxFunc(disks, func(a, b DiskFile) int {
 		return cmp.Or(cmp.Compare(a.Incarnation, b.Incarnation), len(a.Mounts)-len(b.Mounts))
 	})

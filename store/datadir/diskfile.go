@@ -38,7 +38,8 @@ type DiskFile struct {
 // Mount is a path at which a node has had a disk.
 type Mount struct {
 	Path string `yaml:"path"`
-	// MountPoint and Subdir are the disks.Place of the last disk at the path.
+	// MountPoint and Subdir say on which file system the last disk at the path was (disks.Place). They tell a new,
+	// empty disk from a directory whose disk is not mounted.
 	MountPoint string `yaml:"mount_point,omitempty"`
 	Subdir     string `yaml:"subdir,omitempty"`
 	// Added is true if the path was added to the running node, and is not in its configuration.
@@ -96,6 +97,7 @@ func ExamineDisk(fsys vfs.FS) (c Content, err error) {
 	}
 	// A disk with neither disk.yaml nor volumes was erased, even if the spare is left.
 	inVolumes := func(name string) bool { return strings.HasPrefix(name, files.VolumesDir+"/") }
+	// So the spare is used only if disk.yaml is damaged, or is missing while volumes are there.
 	if model.CodeOf(err) == model.CodeCorrupt || slices.ContainsFunc(c.Foreign, inVolumes) {
 		if spare, _ := readDiskFile(fsys, spareDiskFile); spare != nil { // otherwise the first finding stands
 			return Content{Disk: spare}, nil

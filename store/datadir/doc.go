@@ -3,7 +3,7 @@
 //
 // Open changes nothing in a directory of another version or with files of other programs. OpenToStart also refuses a
 // directory that has lost its log, because the node has forgotten its votes. UpdateNode makes a change of node.yaml
-// durable before Identity returns it. Nothing is deleted: unusable data is moved to quarantine/, together with the
+// durable before Identity returns it. Unusable data is not deleted, but moved to quarantine/, together with the
 // reason.
 //
 // A takeover, a recovery or a restore begins a new generation of the cluster, which has an id, the fork. A node with a

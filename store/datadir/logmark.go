@@ -99,6 +99,8 @@ func (m *logMark) close() {
 // ReadLogMark returns the marked index, or 0 if the mark is missing, damaged, or of a log under another Raft id.
 func ReadLogMark(fsys vfs.FS, node NodeFile) uint64 {
 	data, err := vfs.ReadFile(fsys, logMarkFile, logMarkBytes)
+	// The mark is not synced, so a power loss may leave it damaged. The mark of another Raft id belongs to a log that
+	// the node has given up, and says nothing about the current one.
 	if err != nil || len(data) != logMarkBytes || binary.LittleEndian.Uint64(data) != node.RaftID ||
 		binary.LittleEndian.Uint32(data[16:]) != crc32.Checksum(data[:16], castagnoli) {
 		return 0

@@ -23,7 +23,8 @@ func LostLog(fsys vfs.FS, node NodeFile) (what string, err error) {
 	if err != nil {
 		return "", err
 	}
-	// After the third case only a bootstrap node without HeldLog is left. Its files must show whether it had a log.
+	// HeldLog records in node.yaml that the node has been a member of the log. After the third case only a bootstrap
+	// node without it is left. Its files must show whether it had a log.
 	switch {
 	case node.HeldLog && !entries:
 		return "log/ is empty, but this node was a member of its cluster's log: " +
@@ -35,6 +36,8 @@ func LostLog(fsys vfs.FS, node NodeFile) (what string, err error) {
 		return "", nil // a node that joins has no log until it becomes a member
 	case len(snapshots) == 0:
 		return lostBeginning(fsys)
+	// A bootstrap writes the first snapshot before any entry, so a crash may leave only that. A later snapshot proves
+	// that there were entries.
 	case !entries && snapshots[len(snapshots)-1] > snapshot.FirstIndex:
 		return "log/ is empty but snapshots/ has more than the first one", nil
 	}

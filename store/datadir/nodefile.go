@@ -238,8 +238,9 @@ func (d *Dir) Identity() NodeFile {
 	return n
 }
 
-// saveNode writes node.yaml. On a full disk it releases the ballast in steps until the write succeeds, and afterwards
-// takes back as much of that space as it can.
+// saveNode writes node.yaml. On a full disk it releases the ballast, a file that reserves space (reserve.go), in steps
+// until the write succeeds. Afterwards it takes back as much of that space as it can. Without this, a full disk would
+// stay full: deleting a volume may need a new epoch to be stored first.
 func (d *Dir) saveNode(n NodeFile) error {
 	const op = "save node.yaml"
 	data, err := n.encode()

@@ -37,6 +37,7 @@ func (d *Dir) KeepBallast(size int64) int64 {
 		want = size
 	case held < least: // after a start, before the log takes the space
 		want = min(least, held+free/2)
+	// The disk is nearly full. Half is released in each call, down to the part that is kept for node.yaml.
 	case held > least && free < size/2:
 		want = max(held/2, least)
 	}
@@ -90,6 +91,7 @@ type CatalogUse struct {
 // MeasureCatalog skips files that cannot be read, because files come and go meanwhile.
 func MeasureCatalog(fsys vfs.FS) (u CatalogUse) {
 	eachFile(fsys, files.SnapshotsDir, func(name string, bytes int64) {
+		// The names are listed in ascending order, so the last one is the newest.
 		u.Newest = name
 		u.NewestBytes = bytes
 		u.SnapshotBytes += bytes

@@ -60,6 +60,8 @@ func (d *Dir) setAside(random io.Reader) error {
 	if err != nil {
 		return err
 	}
+	// The takeover has left the old node behind, so the cluster may end its membership when this one joins. TakeNewID
+	// does not set this.
 	next.EndsPredecessor = true
 	d.node = next
 	d.aside = &Aside{Dir: target, Node: old.NodeID, Superseded: old.SupersededBy}
@@ -74,6 +76,8 @@ func (n NodeFile) Successor(random io.Reader) (NodeFile, error) {
 		return next, files.Unavailable(err, "draw a node id", "there are no random numbers")
 	}
 	next.Predecessor = n.NodeID
+	// ClusterID stays empty until the node is admitted. DisksOf keeps it from joining another cluster with these
+	// volumes.
 	next.DisksOf = n.Cluster()
 	next.Peers = n.Peers
 	next.Mounts = n.Mounts

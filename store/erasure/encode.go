@@ -42,6 +42,7 @@ func layoutOf(s model.Scheme, bodyBytes int) layout {
 	return layout{s, Stripes(s, bodyBytes), int(s.MemberBytes(uint64(bodyBytes)))}
 }
 
+// blockBytes returns the size of each block of a stripe. Only the last stripe can have shorter ones.
 func (l layout) blockBytes(stripe int) int { return min(BlockBytes, l.fragmentBytes-stripe*BlockBytes) }
 
 // locate returns the block that holds a byte of the body, and the byte's offset in it.
@@ -109,6 +110,7 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 	// selects the stripe, which therefore varies between records without a random source.
 	sample := int(sums.BodyCRC % uint32(l.stripes))
 	selectStripe(sample)
+	// This sets the slices to nil, and leaves the bytes of the fragments unchanged.
 	clear(blocks[:s.Parity()])
 	return sums, l.reconstruct(blocks, 1<<s.Parity()-1, sample, sums.Blocks)
 }

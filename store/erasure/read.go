@@ -94,6 +94,7 @@ func (r *Read) Range() (from, to uint64) {
 	return uint64(r.first * BlockBytes), uint64(min((r.first+len(r.rows))*BlockBytes, r.fragmentBytes))
 }
 
+// enough reports whether s has k fragments, from which any other can be reconstructed.
 func (r *Read) enough(s set) bool { return bits.OnesCount32(uint32(s)) >= r.scheme.Data() }
 
 func (r *Read) fragments(of func(*source) bool) (s set) {
@@ -106,7 +107,7 @@ func (r *Read) fragments(of func(*source) bool) (s set) {
 }
 
 // lacking returns the fragments that would help if the expected ones arrive, and which of them are wanted. A stripe is
-// satisfied by all its wanted blocks, or by any k blocks.
+// satisfied by all its wanted blocks, or by any k blocks. useful is 0 if all stripes are satisfied.
 func (r *Read) lacking(expected set) (useful, wanted set) {
 	for _, row := range r.rows {
 		if have := row.present | expected; row.wanted&^have != 0 && !r.enough(have) {
@@ -120,6 +121,7 @@ func (r *Read) lacking(expected set) (useful, wanted set) {
 // Candidates returns the indexes of the holders of which one more should be asked now, in order. If fewer than k
 // fragments are wanted and trusted holders have them, it returns only those.
 func (r *Read) Candidates(trusted func(holder int) bool) []int {
+	// A holder that was asked is expected to deliver, unless it is late.
 	useful, wanted := r.lacking(r.fragments(func(s *source) bool { return s.awaited && !s.late }))
 	var all, direct []int
 	unserved := wanted
@@ -162,9 +164,11 @@ func (r *Read) Deliver(holder int, p Piece, err error) {
 	s.asked = true
 	s.awaited = false
 	s.err = err
+	// A piece with damaged blocks marks its holder as damaged, but its other blocks are still used.
 	if s.damaged = len(p.Damaged) > 0 || model.CodeOf(err) == model.CodeCorrupt; err != nil {
 		return
 	}
+	// Every holder has the checksums of all fragments, so those of any piece serve.
 	r.checksums = slices.Clone(p.Checksums)
 	for i := range r.rows {
 		if !slices.Contains(p.Damaged, uint32(r.first+i)) {
@@ -287,6 +291,7 @@ func (r *Read) AppendFragment(dst []byte) []byte {
 	from, to := r.Range()
 	dst = slices.Grow(dst, int(to-from))
 	for _, row := range r.rows {
+		// A rebuild wants exactly one fragment, whose number is that of the only set bit.
 		dst = append(dst, row.blocks[bits.TrailingZeros32(uint32(row.wanted))]...)
 	}
 	return dst

@@ -36,7 +36,7 @@ func must(err error) {
 	}
 }
 
-// Persist implements Stored.
+// Persist implements Stored. Like the next four methods it has nothing to do, because the index is only in memory.
 func (*buntIndex) Persist(func() []byte) {}
 
 // Flush implements Stored.

@@ -101,5 +101,6 @@ func (v *buntView) Range(from, to string, fn func(key, value string) bool) {
 	})
 }
 
-// Close implements View.
+// Close implements View. It takes no lock. The index stops saving rows for the view, and forgets it at the next
+// Snapshot.
 func (v *buntView) Close() { v.closed.Store(true) }

@@ -47,6 +47,7 @@ func writePair(pair Pair, cert, key []byte, replace bool) error {
 func writeFile(name string, text []byte, mode os.FileMode, replace bool) (err error) {
 	target := name
 	if replace {
+		// An interrupted run may have left this file behind, and O_EXCL would then fail.
 		target = name + ".new"
 		if err := os.Remove(target); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -116,6 +117,7 @@ func readCertificates(path string) (all []*x509.Certificate, err error) {
 		return nil, err
 	}
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		// Other blocks, such as a key in the same file, and certificates that do not parse are skipped.
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
 			all = append(all, c)
 		}

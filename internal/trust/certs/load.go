@@ -47,7 +47,9 @@ type loaded struct {
 
 // Live holds the last valid certificates. It is safe for concurrent use.
 type Live struct {
-	// Withdrawn, if not nil, overrides the trust in an authority. It must be set before the first connection.
+	// Withdrawn, if not nil, reports whether an authority must be rejected although it is still among the loaded ones.
+	// A managed node sets it, so that a withdrawal does not wait for the next Set. It must be set before the first
+	// connection.
 	Withdrawn func(*x509.Certificate) bool
 
 	files   Files
@@ -85,6 +87,7 @@ func (l *Live) Reload() error {
 // the node's own authority, because that mistake would disconnect all nodes that share the file.
 func (l *Live) dropWithdrawn() {
 	listed, err := readCertificates(l.files.CA)
+	// Nothing is loaded yet if the first read, by Open, has failed.
 	if err != nil || l.current.Load() == nil {
 		return
 	}
@@ -183,6 +186,7 @@ func (l *loaded) check(files Files, now time.Time) (problems []error) {
 	if l.roots == nil {
 		return nil
 	}
+	// The certificates after the first one in the file are intermediate authorities.
 	between := x509.NewCertPool()
 	for _, der := range l.cert.Certificate[1:] {
 		if c, err := x509.ParseCertificate(der); err == nil {
@@ -238,7 +242,8 @@ func (l *Live) Expiries() map[string]time.Time {
 	return ends
 }
 
-// checkMark refuses a certificate that is not a node's.
+// checkMark returns an error unless a certificate has NodeURI. The same authority also signs the certificates of
+// clients, which must not get access to the rpc port.
 func checkMark(leaf *x509.Certificate) error {
 	for _, uri := range leaf.URIs {
 		if uri.String() == NodeURI {
@@ -298,6 +303,8 @@ func (l *Live) HTTP() *tls.Config {
 	if !l.files.Clients {
 		return config
 	}
+	// This check is set on config and not only on strict, because the HTTP server takes it from there to repeat it for
+	// established connections. The handshake uses the result of GetConfigForClient.
 	config.VerifyConnection = l.stillTrusts
 	strict := config.Clone()
 	strict.ClientAuth = tls.RequireAndVerifyClientCert
@@ -330,7 +337,8 @@ func (l *Live) Nodes() func() *tls.Config {
 	}
 }
 
-// NodeOf returns the node to which a certificate is bound, or "" if any node may use it.
+// NodeOf returns the node to which a certificate is bound, or "" if any node may use it. Managed certificates are
+// always bound, and those from files only if the operator has added the second URI.
 func NodeOf(leaf *x509.Certificate) model.NodeID {
 	for _, uri := range leaf.URIs {
 		if id, found := strings.CutPrefix(uri.String(), NodeURI+"/"); found {

@@ -53,6 +53,8 @@ func InitCA(dir string, now time.Time) (Pair, error) {
 	if err != nil {
 		return Pair{}, err
 	}
+	// With MaxPathLenZero it signs only nodes and clients, and no other authority. It therefore cannot serve as a
+	// managed authority, which must sign its successor (ReadAuthority).
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Tiercel cluster authority"}, NotBefore: now.Add(-skew),
 		NotAfter: now.AddDate(0, 0, CADays),
@@ -133,6 +135,8 @@ func (r *Request) template(now time.Time) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Only a node gets the mark that the rpc port requires. It both accepts and opens connections, so it needs both
+	// usages.
 	t.URIs = []*url.URL{mark}
 	t.ExtKeyUsage = append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 	for _, name := range r.Names {

@@ -79,6 +79,7 @@ func (a *Authority) SignNode(
 	if err != nil {
 		return nil, err
 	}
+	// This second URI binds the certificate to the node (NodeOf). The template already has the plain NodeURI.
 	bound, err := url.Parse(NodeURI + "/" + string(node))
 	if err != nil {
 		return nil, err

@@ -135,6 +135,7 @@ func (d *Directory) find(now time.Time, in func(*access.Table) (*model.Principal
 	if err != nil {
 		return nil, err
 	}
+	// Only a rejection is checked again, with a table that was read after the request arrived at now.
 	if who, err := in(table); err == nil || model.CodeOf(err) != model.CodeUnauthenticated {
 		return who, err
 	}
@@ -166,6 +167,8 @@ func (d *Directory) Change(ctx context.Context, change *messages.ChangeAccess) (
 
 // Ready returns why clients should use another node, or nil. A cluster without credentials needs no lease.
 func (d *Directory) Ready() error {
+	// Without a token, key or issuer in the cluster, only credentials that need no lease can work, such as those of the
+	// token file. A node that has never read the table cannot know that, and is not ready.
 	if last := d.Last(); last != nil && !last.HasClients() {
 		return nil
 	}

@@ -73,6 +73,7 @@ func (d *Directory) Run(ctx context.Context, e env.Env) error {
 	follower := &access.Follower{Unseal: d.unseal}
 	for ctx.Err() == nil {
 		began, interval := d.runRound(ctx, follower)
+		// A caller that wants the next round ends this wait early, but not the pause of minInterval below.
 		e.WaitFor(ctx, max(0, began.Add(interval).Sub(e.Now())), d.next.Load().wanted)
 		if pause := began.Add(minInterval).Sub(e.Now()); pause > 0 {
 			e.Sleep(ctx, pause)
@@ -112,6 +113,7 @@ func (d *Directory) read(ctx context.Context, f *access.Follower) (*access.Table
 		if err != nil {
 			return nil, nil, err
 		}
+		// The follower returns no table until it has all pages up to the catalog's current state.
 		if table := f.Apply(page); table != nil {
 			return table, page, nil
 		}
@@ -166,6 +168,7 @@ func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 	if d.current.Load().began.After(moment) {
 		return d.valid()
 	}
+	// The counter is also incremented for a caller that is rejected here.
 	defer d.unknown.Add(-1)
 	if d.unknown.Add(1) > maxUnknown {
 		return nil, model.Errorf(model.CodeUnavailable, "authenticate",
@@ -175,6 +178,8 @@ func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 	clock := d.cfg.Env
 	r := d.next.Load()
 	left := func() time.Duration { return unknownTimeout - max(0, clock.Now().Sub(moment)) }
+	// If the rate limit would start the read only after the timeout, fail now. The error is unavailable and not
+	// unauthenticated, because the credential may be valid.
 	if delay := d.pacer.delay(r, clock.Now()); delay > left() {
 		return nil, unconfirmed(nil)
 	} else if delay > 0 {
@@ -184,6 +189,7 @@ func (d *Directory) TableSince(moment time.Time) (*access.Table, error) {
 	return d.await(ctx, r, left())
 }
 
+// await requests a round and waits for it. It checks the lease afterwards, because a slow read may have used it up.
 func (d *Directory) await(ctx context.Context, r *round, timeout time.Duration) (*access.Table, error) {
 	r.want()
 	if !d.cfg.Env.WaitFor(ctx, max(0, timeout), r.done) {

@@ -62,7 +62,8 @@ var (
 // verifiedPayload is the payload of a token with a valid signature.
 type verifiedPayload []byte
 
-// VerifySignature implements oidc.KeySet for that token.
+// VerifySignature implements oidc.KeySet for that token. It checks nothing: it lets go-oidc check the claims of a token
+// whose signature verifySignature has already verified.
 func (p verifiedPayload) VerifySignature(context.Context, string) ([]byte, error) { return p, nil }
 
 // verifySignature returns errUnknownKey if newer keys might verify the token.

@@ -38,6 +38,7 @@ const (
 )
 
 // origin has the settings of an issuer on which its keys and endpoints depend.
+// jwks is a static key set that an admin has given, or "". discovers is false if the issuer is never contacted.
 type origin struct {
 	url, caPEM, jwks string
 	discovers        bool
@@ -142,6 +143,7 @@ func (p *provider) next(last *fetched, moment time.Time) *fetched {
 // a later fetch lacks it too, and errUnreachable if that fetch fails.
 func (p *provider) awaitKey(token *token, now time.Time) error {
 	for state := p.state.Load(); state != nil; state = p.next(state, now) {
+		// A wrong signature also ends the wait: the key is there, and the caller verifies the token again.
 		if _, err := verifySignature(token.signed, state.usableKeys(now)); !errors.Is(err, errUnknownKey) {
 			return nil
 		}
@@ -169,6 +171,7 @@ func (p *provider) fetch(ctx context.Context, f *fetched) (discoveryErr error) {
 	if f.began.Sub(f.endpointsAt) >= refreshInterval {
 		discoveryErr = p.discover(ctx, f)
 	}
+	// Static keys are never replaced by fetched ones. The URL is empty until a discovery has succeeded.
 	if p.jwks != "" || f.endpoints.JWKSURL == "" {
 		return discoveryErr
 	}

@@ -32,6 +32,7 @@ func (v *Verifier) SignIn() api.SignIn {
 // after now.
 func (v *Verifier) Problem(row *messages.AccessRow, now time.Time) string {
 	p := v.trusted().providerOf(row)
+	// An issuer with static keys and no client id is never contacted. p is nil if this node's table lacks the issuer.
 	if p == nil || !p.discovers {
 		return ""
 	}
@@ -54,10 +55,12 @@ func (v *Verifier) Warnings() (out []*messages.Warning) {
 	now := v.env.Now()
 	for _, row := range t.rows {
 		state := t.providerOf(row).state.Load()
+		// Usable returns an error for an issuer that has expired or is suspended. Its tokens are rejected anyway.
 		if state.failures < 2 || access.Usable(row, now) != nil {
 			continue
 		}
 		effect := "its known keys work until " + state.keysAt.Add(keyLifetime).UTC().Format(time.RFC3339)
+		// Static keys do not expire. Such an issuer is contacted only for the endpoints at which people sign in.
 		if row.GetIssuer().Jwks != "" {
 			effect = "people may be unable to sign in"
 		} else if state.usableKeys(now) == nil {

@@ -41,6 +41,7 @@ func parseToken(text string, hash access.Hash) (*token, error) {
 	if err != nil || header.JWK != nil {
 		return nil, rejected("the token is not a JWT, or has an embedded key")
 	}
+	// The unverified claim only selects among the trusted issuers whose keys are tried. verify checks it again.
 	var claims struct{ Iss string }
 	signed, err := jose.ParseSignedCompact(text, algorithms)
 	if err != nil || decode.Small.JSON(signed.UnsafePayloadWithoutVerification(), &claims) != nil {
@@ -64,6 +65,7 @@ func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time
 		Now:                  func() time.Time { return now },
 	}).Verify(context.Background(), t.text)
 	switch expired, isExpired := errors.AsType[*oidc.TokenExpiredError](err); {
+	// go-oidc takes a missing exp for the zero time, and so reports the token as expired.
 	case isExpired && expired.Expiry.IsZero():
 		return nil, rejected("the token has no claim exp; use one that expires")
 	case isExpired:
@@ -79,6 +81,7 @@ func (t *token) verify(row *messages.AccessRow, keys []jose.JSONWebKey, now time
 		return nil, rejected("the token is not valid: %w", err)
 	}
 	decoder.UseNumber()
+	// Subject is also empty if the claim is too long, or looks like the name of a session.
 	if decoder.Decode(&claims) != nil || claims.Subject() == "" {
 		return nil, rejected("the token's claim sub is missing or too long")
 	}

@@ -59,6 +59,8 @@ func New(e env.Env, directory Directory) *Verifier {
 func (v *Verifier) Run(ctx context.Context, e env.Env) error {
 	e.Go(func() { v.runProviders(ctx, e) })
 	for {
+		// Take the channel before the table is read, so that no change is missed. trusted is called for its effect: it
+		// creates the providers of new issuers, and signals runProviders.
 		changed := v.directory.Changed()
 		v.trusted()
 		if err := e.Wait(ctx, changed); err != nil {
@@ -91,6 +93,7 @@ func (v *Verifier) runProviders(ctx context.Context, e env.Env) {
 // trusted returns the issuers of the newest table. Providers survive a change of mappings, and so keep their keys.
 func (v *Verifier) trusted() *trusted {
 	const kind = messages.AccessKind_ACCESS_ISSUER
+	// The rows are compared as pointers. Rows never change in place, so equal pointers mean equal issuers.
 	if t := v.current.Load(); slices.Equal(t.rows, v.directory.Last().Rows(kind)) {
 		return t
 	}
@@ -163,6 +166,7 @@ func (v *Verifier) Principals(jwt string, now time.Time) ([]model.Principal, err
 	if tableErr != nil {
 		return nil, tableErr
 	}
+	// A read that finds no change returns the same table, with which the result would be the same.
 	if newer != table {
 		t = v.trusted()
 		all, err = t.verify(token, newer, now)

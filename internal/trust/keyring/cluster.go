@@ -54,6 +54,7 @@ func (l *Live) Run(ctx context.Context, e env.Env) error {
 // Follow learns of changed versions, and on the master's node activates new ones. It contacts other nodes only if there
 // is a change.
 func (l *Live) Follow(ctx context.Context) error {
+	// The empty name stands for this node.
 	local, err := l.Cluster.ListKeys(ctx, "")
 	if err != nil {
 		return err
@@ -84,6 +85,7 @@ func (r Ring) pending(versions []*messages.KeyVersion) (out []*messages.KeyVersi
 		return nil
 	}
 	for _, v := range r {
+		// Only the newest version of each key is activated. If the key has no active version, GetVersion returns 0.
 		if v.Number > keys.Active(versions, v.Name).GetVersion() && v.Number == r.Newest(v.Name).Number {
 			out = append(out, v.row())
 		}
@@ -177,6 +179,7 @@ func (l *Live) ActivateAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// With a conflict nothing is pending, so waiting is empty although nothing was activated.
 	if v := l.ring().conflict(now.versions); v != nil {
 		return missing(l.lacks(v))
 	}

@@ -98,13 +98,14 @@ func (l *Live) Defaults() (all []model.Key) {
 	return all
 }
 
-// Active implements model.Keys. If the key has no active version yet, it tries to activate one. A restore may
-// use every key for content that was saved encrypted.
+// Active implements model.Keys. If the key has no active version yet, it tries to activate one. RestoreTenant may use
+// every key, because a restore stores the content of all tenants under that name.
 func (l *Live) Active(ctx context.Context, tenant, name string) (model.Key, error) {
 	name = cmp.Or(name, model.DefaultKeyName)
 	own := l.ring().Newest(name)
 	now := l.view.Load()
 	held := own.Number != 0
+	// A key of other tenants gets the same error as one that does not exist.
 	if held && !own.allows(tenant) && tenant != messages.RestoreTenant {
 		return model.Key{}, l.noKey(name)
 	}

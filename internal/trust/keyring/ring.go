@@ -94,6 +94,8 @@ func Parse(text []byte) (Ring, error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
 	switch err := decoder.Decode(&entries); {
+	// The parser's error may quote a secret, so only its line number is kept. EOF means an empty text, which the next
+	// case reports.
 	case err != nil && !errors.Is(err, io.EOF):
 		return nil, fmt.Errorf("%sit must be a list of {name, version, tenants, secret}; see "+
 			"'tiercel security keyring --help'",
@@ -142,6 +144,7 @@ func Append(text []byte, name string, number uint32, tenants []string) ([]byte, 
 	_, _ = rand.Read(secret[:]) // it never fails
 	listed := ""
 	if len(tenants) > 0 {
+		// %q prints ["a" "b"]. The commas make that a YAML list.
 		listed = " tenants: " + strings.ReplaceAll(fmt.Sprintf("%q", tenants), `" "`, `", "`) + ","
 	}
 	text = fmt.Appendf(nil, "%s\n- {name: %q, version: %d,%s secret: %q}\n", bytes.TrimSuffix(text, []byte("\n")),
@@ -156,6 +159,7 @@ func Run(ctx context.Context, command string) (Ring, error) {
 	cmd := platform.Shell(ctx, command)
 	var out limitedBuffer
 	cmd.Stdout = &out
+	// A background process of the command may keep the output pipe open, and Run would wait for it without end.
 	cmd.WaitDelay = 5 * time.Second
 	switch err := cmd.Run(); {
 	// Too much output makes the command fail. Parse then reports the real cause.

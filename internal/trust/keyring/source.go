@@ -56,6 +56,8 @@ func (s Source) checkProtects(ring Ring) error {
 	for _, path := range append([]string{s.File}, s.Secrets...) {
 		for _, dir := range append([]string{s.DataDir}, s.Disks...) {
 			rel, err := filepath.Rel(realPath(dir), realPath(path))
+			// A local relative path is inside dir. "." also results if neither exists, because realPath then returns ""
+			// for both.
 			if path != "" && err == nil && rel != "." && filepath.IsLocal(rel) {
 				return fmt.Errorf("%s is in the data directory %s, so that disk alone would give access to "+
 					"encrypted content; move it elsewhere", path, dir)
@@ -74,6 +76,7 @@ func readFile(path string) (Ring, error) {
 		return nil, err
 	case !info.Mode().IsRegular() || info.Size() > MaxBytes:
 		return nil, fmt.Errorf("it is not a regular file of at most %d bytes", MaxBytes)
+	// OthersAccess tolerates a file of root that this process's group may read, as Kubernetes mounts secrets.
 	case tokens.OthersAccess(info) != 0:
 		return nil, fmt.Errorf("others on this machine have access to it (%#o); chmod 600 it", info.Mode().Perm())
 	}

@@ -66,8 +66,10 @@ func (l File) ExplainRefusal(refusal error, file string, now time.Time) error {
 	with := *e
 	var no *model.Error
 	switch {
+	// The empty cluster id skips the check whether the licence is for this cluster, which the node has not joined.
 	case errors.As(own.CheckValid(now, ""), &no):
 		with.Message += fmt.Sprintf(". The licence of --license %s is no help: %s", file, no.Message)
+	// The details of the refusal say what the cluster's licence lacks.
 	case license.Of(own.Facts()).Allows(e.Details):
 		with.Message += fmt.Sprintf(". The licence %s of --license %s (%s) allows it, but a node installs its "+
 			"licence only once it is in the cluster: "+
@@ -86,6 +88,7 @@ func (l File) Initial(cluster model.ClusterID, now time.Time, log *slog.Logger) 
 	if l.text == "" {
 		return nil
 	}
+	// Set only builds the command. A new cluster has no earlier licence to pass.
 	set, err := l.Keys.Set(l.text, now, string(cluster), nil)
 	if err != nil {
 		log.Warn("the licence given with --license is not used", "error", err)

@@ -37,6 +37,7 @@ func (l Log) Issue(u Use, caller func() api.AuditRecord) (Permit, error) {
 		a.Outcome = api.AuditAllowed
 		a.Access = u.Actions.String()
 		a.Subject = strings.Clone(path)
+		// A denial is recorded without Admit, and is no error here: the caller has made that decision, and reports it.
 		if !u.Allowed {
 			a.Outcome = string(model.CodePermissionDenied)
 		} else if l.Admit != nil {
@@ -52,7 +53,8 @@ func (l Log) Issue(u Use, caller func() api.AuditRecord) (Permit, error) {
 	return Permit{tenant: u.Tenant, path: path, tree: u.Tree}, nil
 }
 
-// opens reports whether the use yields a permit: it is allowed, and includes reading content.
+// opens reports whether the use yields a permit: it is allowed, and includes reading content. Only reading needs a
+// permit, so an allowed write or deletion gets none.
 func (u *Use) opens() bool { return u.Allowed && u.Content && u.Actions&model.ActionRead != 0 }
 
 // Tree is the right to use any file of a directory, for a request that finds its files later, such as by their hash. It

@@ -32,8 +32,11 @@ func Pushed(tenant, stored string) Permit {
 
 // Check returns an error unless p covers a file.
 func (p Permit) Check(stored string) error {
+	// A permit has the path that users see, whereas the file of a release is stored at an internal one.
 	rest, within := strings.CutPrefix(release.UserPath(stored), p.path)
 	marker := rest == model.DirectoryMarker && strings.HasSuffix(p.path, "/") // an S3 key that ends with a slash
+	// The empty path of the zero Permit would be a prefix of all paths. A permit for one file must match exactly,
+	// except that the key "dir/" is stored as a marker file inside that directory.
 	if p.path == "" || !within || (!p.tree && rest != "" && !marker) {
 		return model.Errorf(model.CodeInternal, "authorize", "the handler uses content that it has not authorized")
 	}

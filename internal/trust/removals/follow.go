@@ -60,6 +60,7 @@ func removedIn(status *messages.ClusterStatusReply) nodes {
 	voters := services.Voters(status)
 	for i, node := range status.WorkerNodes {
 		switch {
+		// LEFT is the permanent state of a removed node.
 		case status.Workers[i].State != messages.WorkerState_LEFT:
 		case slices.Contains(voters, node):
 			removed[model.NodeID(node)] = status.Cluster.GetGeneration() + 1
@@ -75,6 +76,7 @@ func (l *List) removeAgain(ctx context.Context, status *messages.ClusterStatusRe
 	ctx, cancel := l.cfg.Env.Timeout(ctx, callTimeout)
 	defer cancel()
 	for i, node := range status.WorkerNodes {
+		// The list has the node, but the catalog has it as a member: a takeover or a recovery has lost its removal.
 		if _, listed := removed[model.NodeID(node)]; listed && status.Workers[i].State != messages.WorkerState_LEFT {
 			// The catalog refuses while the node seems to have the only copy of a file.
 			if _, err := l.cfg.Cluster.Ask(ctx, &messages.RemoveNode{Node: node}); err == nil {
@@ -94,7 +96,8 @@ func (l *List) Spread(ctx context.Context) error {
 	return services.Confirm(ctx, l.cfg.Env, status, l.exchange)
 }
 
-// exchange calls the Service of a node.
+// exchange calls the Service of a node. Both then have the union of their lists, and the called node has it on disk. A
+// node saves its own list by calling itself.
 func (l *List) exchange(ctx context.Context, node model.NodeID) error {
 	ctx, cancel := l.cfg.Env.Timeout(ctx, callTimeout)
 	defer cancel()

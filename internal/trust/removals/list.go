@@ -75,13 +75,15 @@ func Open(cfg Config) (*List, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("cannot read %s (%w); delete it, and the node fetches it again", l.path, err)
 	}
+	// The list of an earlier identity of this directory is ignored; see file.Owner.
 	if stored.Owner == l.self {
 		l.add(stored.Removed)
 	}
 	return l, nil
 }
 
-// add extends the list in memory, excludes the nodes that are due, and returns a copy of the list.
+// add extends the list in memory, excludes the nodes that are due, and returns a copy of the list. A node is due once
+// this node's generation has reached that of its entry. add(nil) adds nothing, but still excludes and copies.
 func (l *List) add(more nodes) nodes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -100,6 +102,7 @@ func (l *List) add(more nodes) nodes {
 	return maps.Clone(l.removed)
 }
 
+// save writes the list if it has changed. It creates no file while no node was removed.
 func (l *List) save() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()

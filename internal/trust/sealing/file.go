@@ -36,6 +36,7 @@ func readFile(dir string) (keys keySet, damaged int, err error) {
 	for line := range strings.Lines(string(text)) {
 		var id uint64
 		var secret []byte
+		// The id is derived from the key, and so also serves as its checksum.
 		if _, err := fmt.Sscanf(line, "%x %x", &id, &secret); err != nil || len(secret) != len(key{}) ||
 			key(secret).id() != id {
 			damaged++
@@ -87,6 +88,7 @@ func (f *keyFile) update(change func(keySet)) error {
 func (f *keyFile) replace(keys keySet) error {
 	path := filepath.Join(f.dir, FileName)
 	temporary := filepath.Join(f.dir, "tmp", FileName)
+	// No key is left in clear, as when a keyring has wrapped them all. Unlike Remove, RemoveAll accepts a missing file.
 	if len(keys) == 0 {
 		return os.RemoveAll(path)
 	}

@@ -33,6 +33,8 @@ type key [32]byte
 var errInvalid error = model.Errorf(model.CodeInvalidArgument, "unseal",
 	"the value was not sealed by this cluster, or its sealing key was replaced")
 
+// derive returns 32 bytes that depend on the key. Each use has its own label, so that a public result, such as the
+// fingerprint, reveals nothing about a secret one.
 func (k key) derive(label string, salt []byte) []byte {
 	mac := hmac.New(sha256.New, k[:])
 	mac.Write(append([]byte("tiercel sealing "+label), salt...))
@@ -136,6 +138,7 @@ func keyRows(t *access.Table) []*messages.AccessRow {
 	return t.Rows(messages.AccessKind_ACCESS_SEALING_KEY)
 }
 
+// numberOf returns N for the row "key-N". Each new key gets the next number.
 func numberOf(row *messages.AccessRow) int {
 	n, _ := strconv.Atoi(strings.TrimPrefix(row.GetName(), namePrefix)) // 0 without a row
 	return n
@@ -164,7 +167,8 @@ func secretOf(row *messages.AccessRow) (purpose string, sealed *[]byte) {
 	return AuthorityPurpose, &row.GetAuthority().SealedKey
 }
 
-// stored reports whether the values of a purpose are in rows. All others come from clients.
+// stored reports whether the values of a purpose are in rows. All others come from clients. A stored value, the secret
+// of an authority or an S3 key, is resealed by a rotation. The others, such as session tokens, become invalid.
 func stored(purpose string) bool {
 	return purpose == AuthorityPurpose || strings.HasPrefix(purpose, access.KeyPurpose(""))
 }

@@ -42,6 +42,7 @@ func (s *Sealer) Run(ctx context.Context, e env.Env) error {
 // Maintain fetches missing keys, and removes those that the node no longer needs. On the master's node it also wraps
 // keys, finishes rotations and deletes unused keys. Calls must not overlap.
 func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error {
+	// Without a current table, a key may have been used unnoticed. So after an error all periods of disuse start anew.
 	table, err := s.cfg.Rows.Table(now)
 	if err != nil {
 		s.unusedSince = nil
@@ -60,6 +61,8 @@ func (s *Sealer) Maintain(ctx context.Context, now time.Time, master bool) error
 	}
 	for _, row := range keyRows(table) {
 		replaced := row != newest(table)
+		// No secret needs this key, so it is not fetched. Its row stays for keepUnused, because a secret that was
+		// sealed just before the rotation may not be committed yet.
 		if replaced && len(sealedBy(table, row.Id)) == 0 {
 			if master && expired(row.Id) {
 				problems = append(problems,
@@ -135,6 +138,7 @@ func (s *Sealer) rewrap(ctx context.Context, table *access.Table) error {
 	change := &messages.ChangeAccess{}
 	for _, row := range keyRows(table) {
 		k, missing := s.held(row)
+		// A key that this node lacks cannot be wrapped here. It must not keep the others from being wrapped.
 		if missing != nil {
 			continue
 		}
@@ -142,6 +146,7 @@ func (s *Sealer) rewrap(ctx context.Context, table *access.Table) error {
 		if err != nil {
 			return err
 		}
+		// The id is 0 if the cluster has no keyring. A key that was never wrapped has the wrapper 0, and is included.
 		if wrapper.ID != 0 && wrapper.ID != wrapperOf(row) {
 			row = proto.CloneOf(row)
 			row.Kind = k.row(wrapper)
@@ -162,8 +167,8 @@ type Rotation struct {
 	Unreadable int // rows whose key this node lacks
 }
 
-// Rotate replaces the key and reseals the rows. All other sealed values end. If it is interrupted, Maintain finishes
-// it.
+// Rotate replaces the key and reseals the rows. All other sealed values, such as session tokens, become invalid. If it
+// is interrupted, Maintain finishes it.
 func (s *Sealer) Rotate(ctx context.Context) (Rotation, error) {
 	if _, err := s.current(ctx, true); err != nil {
 		return Rotation{}, err
@@ -204,6 +209,7 @@ func (s *Sealer) resealBatch(
 	// Require makes the change fail if the key's row has changed or was deleted since the table was read.
 	change := &messages.ChangeAccess{Require: []*messages.AccessRow{newest(table)}}
 	for _, listed := range rows {
+		// rows may be from an older table. Use the current version of each, and skip those that were deleted since.
 		row := proto.CloneOf(table.ByID(listed.Id))
 		if row == nil {
 			continue

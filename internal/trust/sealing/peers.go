@@ -36,6 +36,7 @@ func (s *Sealer) Register(r *services.Registry) {
 	r.Register(holdService, s.serveHold)
 }
 
+// serveGet sends a key only to a current member, and only from the file, so never one that the keyring has unwrapped.
 func (s *Sealer) serveGet(ctx context.Context, from model.NodeID, request []byte) ([]byte, error) {
 	status, err := s.status(ctx) // the registry accepts a stale status, which may lack a removal
 	if err == nil {
@@ -47,6 +48,8 @@ func (s *Sealer) serveGet(ctx context.Context, from model.NodeID, request []byte
 	return nil, err
 }
 
+// serveHold gets only the id of a key. The node fetches the key itself, first from the caller, and checks it against
+// the fingerprint in its row. That row may be new, so the table is refreshed first.
 func (s *Sealer) serveHold(ctx context.Context, from model.NodeID, request []byte) ([]byte, error) {
 	table, err := s.cfg.Rows.Refresh(ctx)
 	if err != nil {
@@ -60,7 +63,7 @@ func (s *Sealer) serveHold(ctx context.Context, from model.NodeID, request []byt
 	return nil, err
 }
 
-// status returns a quorum-checked status.
+// status returns a status that a master with a quorum has confirmed. An Unchecked one may be out of date.
 func (s *Sealer) status(ctx context.Context) (*messages.ClusterStatusReply, error) {
 	status, err := s.cfg.Cluster.Cluster(ctx)
 	if status.GetUnchecked() {
@@ -97,6 +100,8 @@ func (s *Sealer) call(ctx context.Context, nodes []string, service string, id ui
 		ctx, cancel := s.cfg.Env.Timeout(ctx, callTimeout)
 		defer cancel()
 		request := binary.BigEndian.AppendUint64(nil, id)
+		// The simulator can only wait through Env.Wait, hence the second channel. Both have room for all calls, so that
+		// none blocks after the caller has stopped iterating.
 		results := make(chan result, len(nodes))
 		arrived := make(chan struct{}, len(nodes))
 		for _, node := range nodes {
@@ -137,6 +142,7 @@ func (s *Sealer) obtain(ctx context.Context, row *messages.AccessRow, holders ..
 	lacking := map[string]bool{}
 	for _, nodes := range [][]string{holders, voters, others} {
 		for node, secret := range s.call(ctx, nodes, getService, row.Id) {
+			// A node that lacks the key responds with an empty secret, which fails this check.
 			if k, err := verified(row, secret); err == nil {
 				return k, s.file.add(k)
 			}

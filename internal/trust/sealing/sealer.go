@@ -125,7 +125,8 @@ func (s *Sealer) held(row *messages.AccessRow) (key, error) {
 // Seal encrypts a value for one purpose, with a key that a majority of the voters has on disk. It creates a key if
 // there is none, or if the last one is lost.
 func (s *Sealer) Seal(ctx context.Context, purpose string, plain []byte) ([]byte, error) {
-	// A stored value needs a fresh table: a replaced key may be deleted before the lease ends.
+	// The fast path takes the key from the leased table, without a call to the master. It is not for a value that will
+	// be stored in a row: that table may still show a key that was replaced, and is deleted before the lease ends.
 	if table, err := s.cfg.Rows.Table(s.cfg.Env.Now()); err == nil && !stored(purpose) {
 		if row := newest(table); row != nil && row.Id == s.durable.Load() {
 			if k, err := s.held(row); err == nil {
@@ -140,7 +141,8 @@ func (s *Sealer) Seal(ctx context.Context, purpose string, plain []byte) ([]byte
 	return k.seal(purpose, plain), nil
 }
 
-// current returns the newest key, or a new one, once it is durable.
+// current returns the newest key once it is durable. It first creates a new one if replace is set, if there is none, or
+// if the newest is lost. Secrets of a lost key stay unreadable, but new ones can then be sealed again.
 func (s *Sealer) current(ctx context.Context, replace bool) (k key, err error) {
 	err = s.retry(ctx, func(*access.Table) (err error) {
 		if s.cfg.Env.Wait(ctx, s.turn) != nil {
@@ -198,6 +200,7 @@ func (s *Sealer) create(ctx context.Context, table *access.Table) (k key, row *m
 		CreatedUnixMs: s.cfg.Env.Now().UnixMilli(),
 	}
 	err = s.cfg.Rows.Change(ctx, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
+	// Only a conflict proves that the row was not logged. After any other error it may have been, so the key stays.
 	if model.CodeOf(err) == model.CodeConflict {
 		_ = s.file.remove(row.Id) // otherwise Maintain removes it
 	}
@@ -207,6 +210,8 @@ func (s *Sealer) create(ctx context.Context, table *access.Table) (k key, row *m
 // wrapper returns the active version of the keyring's default key. Its id is 0 if the cluster has none.
 func (s *Sealer) wrapper(ctx context.Context) (model.Key, error) {
 	wrapper, err := s.cfg.Keyring.Active(ctx, model.SystemTenant, "")
+	// Only "there is no such key" means that the cluster has no keyring. If this node merely lacks the cluster's key,
+	// the error is returned, so that no sealing key is stored in clear instead.
 	if model.ReasonOf(err) == model.ReasonNoKey {
 		return model.Key{}, nil
 	}

@@ -67,6 +67,7 @@ func remove(path, kind, name string) error {
 		return model.Errorf(model.CodeNotFound, op,
 			"there is no %s %q in %s; '%[4]s ls --file %[3]s' shows them", kind, name, path, Command(kind))
 	})
+	// The entry or the whole file is missing. The user may mean a credential of the cluster, which would stay valid.
 	if e, ok := errors.AsType[*model.Error](err); ok && (e.Code == model.CodeNotFound || errors.Is(e, os.ErrNotExist)) {
 		return model.Errorf(e.Code, op,
 			"%s. Nothing was revoked; if the cluster stores it, use 'tiercel access %s revoke %s'", e.Message, kind,
@@ -114,6 +115,7 @@ func editLocked(op, path, section string, create bool, change func(list *yaml.No
 			mode = info.Mode().Perm()
 		}
 	}
+	// The file is edited as a tree of nodes, which keeps its comments.
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		return model.Errorf(model.CodeInvalidArgument, op, "%s is not valid YAML: %w", path, err)

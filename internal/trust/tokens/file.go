@@ -212,6 +212,7 @@ func (l *line) into(e *access.Entry, number int) (problems []error) {
 // ParseTime parses an expiry: RFC 3339, or a day, which means its first moment in UTC.
 func ParseTime(text string) (time.Time, error) {
 	for _, form := range []string{time.RFC3339, time.DateOnly} {
+		// The year 1 would allow the zero time, which means that the credential never expires.
 		if t, err := time.Parse(form, text); err == nil && t.Year() > 1 {
 			return t, nil
 		}

@@ -97,6 +97,7 @@ func (h *history) fingerprint(secret string, rounds int) string {
 
 // sightings returns the tokens of a table, followed by its keys. The last rootKeys keys are not from the file.
 func (h *history) sightings(table *access.Table, rootKeys int) (seen []sighting) {
+	// Tokens are always generated and cannot be guessed, so one round is enough. See chosenSecretRounds.
 	for _, e := range table.Entries() {
 		seen = append(seen, sighting{Name: e.Name, Source: fromFile, Fingerprint: h.fingerprint(e.Hash.String(), 1)})
 	}
@@ -151,6 +152,7 @@ func (h *history) record(seen []sighting, sources []source, serving bool, now ti
 	revoked = revoked[max(0, len(revoked)-maxRevoked):]
 	isRevoked := make(map[string]bool, len(revoked))
 	for _, s := range revoked {
+		// A reinstated credential is still listed only while the node does not serve yet. It is not refused.
 		isRevoked[s.Fingerprint] = !s.Reinstated
 	}
 	for _, s := range seen {
@@ -177,6 +179,7 @@ func CheckHistory(dir string) error {
 func (h *history) reinstate(name string) (found bool) {
 	for i := range h.Credentials {
 		s := &h.Credentials[i]
+		// ReturnedAs is empty for all credentials that have not returned, so an empty name would match those.
 		if s.ReturnedAs == name && name != "" && !s.Reinstated {
 			s.Reinstated = true
 			found = true

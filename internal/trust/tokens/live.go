@@ -107,6 +107,7 @@ func (l *Live) RevokeUnconfigured() (revoked []string) {
 			revoked = append(revoked, s.Name)
 		}
 	}
+	// Unlike l.sources(), this names both settings, so the credentials of the missing one are revoked, too.
 	l.apply(fromFile, fromRootKey)
 	return revoked
 }
@@ -147,6 +148,7 @@ func (l *Live) sources() (sources []source) {
 // apply revokes the credentials that the given sources no longer have, and publishes the table.
 // Without sources it revokes nothing, and only brings the table and the file up to date. It needs l.mu.
 func (l *Live) apply(sources ...source) {
+	// Before Remember, no credential is known to be revoked.
 	if l.history == nil {
 		l.table.Store(l.configured)
 		return

@@ -58,6 +58,7 @@ func (w *Window) Find(off int64, magic uint32) (int64, error) {
 	for off < w.Size {
 		// Less than a full window, so that repeated calls at nearby offsets are served from the buffer.
 		p, err := w.Need(off, WindowBytes/2)
+		// After an error, the returned offset has no meaning.
 		if i := bytes.Index(p, binary.LittleEndian.AppendUint32(nil, magic)); i >= 0 || err != nil {
 			return off + int64(i), err
 		}
