@@ -57,9 +57,10 @@ func TestSession_OfASignInNeedsTheRowsOfAnIssuerAndAPrincipal(t *testing.T) {
 		session STSSession
 		want    string
 	}{
-		"both exist":               {STSSession{CredentialID: o.issuer().Id, PrincipalID: o.team.ID}, ""},
-		"the issuer is a token":    {STSSession{CredentialID: o.team.token.Id, PrincipalID: o.team.ID}, "or replaced"},
-		"the principal is a token": {STSSession{CredentialID: o.issuer().Id, PrincipalID: o.team.token.Id}, "or replaced"},
+		"both exist":            {STSSession{CredentialID: o.issuer().Id, PrincipalID: o.team.ID}, ""},
+		"the issuer is a token": {STSSession{CredentialID: o.team.token.Id, PrincipalID: o.team.ID}, "or replaced"},
+		"the principal is a token": {STSSession{CredentialID: o.issuer().Id,
+			PrincipalID: o.team.token.Id}, "or replaced"},
 	} {
 		_, err := c.session.Principal(o.table, nil, o.now)
 		assertOutcome(t, c.want, err, name)
