@@ -65,7 +65,8 @@ func (r *StabilityRule) UpdateDisks(disks []string, rows []*messages.WorkerRow) 
 // IsStable reports whether a volume needs neither a plan nor a scan.
 func (r *StabilityRule) IsStable(row *messages.VolumeRow) bool {
 	// A volume with lost ranges must stay visible, because the plan counts it for the status. After a recovery,
-	// AwaitsScan is true while a member may have records that the catalog does not know.
+	// AwaitsScan is true while a member may have records that the catalog does not know. An empty volume has no copies
+	// to plan (isPlannedVolume), so stableOn must not offer it to a rebalance.
 	if row.State != messages.VolumeState_SEALED || row.SealedEnd == 0 || len(row.Lost) > 0 || row.AwaitsScan() ||
 		len(row.Members) != tier.WantedOf(row, r.cluster.Tiers, int(r.cluster.ReplicationFactor)) {
 		return false

@@ -29,7 +29,8 @@ func EncodeCursor(tenant, prefix, delimiter, place string) string {
 
 // DecodeCursor returns the position in a cursor. It rejects a cursor of another listing.
 func DecodeCursor(cursor, tenant, prefix, delimiter string) (place string, err error) {
-	// The checksum, the longest path, and room for what some listings add to the path, such as a tenant or a version.
+	// The checksum, the longest path, 8 bytes for a gateway's mark after a prefix, and the room for a tenant. Listings
+	// that add a release id, or a time and a version, rely on that room, too.
 	const longest = 4 + model.MaxStoredPathBytes + 8 + maxTenantPlace
 	// The base64 decoder skips line breaks, so reject them here: each position has exactly one cursor.
 	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") {

@@ -29,7 +29,8 @@ func (s *serving) listenS3() (err error) {
 	}
 
 	// The default port may belong to another node of this machine. That must not keep a node from starting whose
-	// operator has not asked for S3. Any other port was asked for, so a failure there is an error.
+	// operator has not asked for S3. Naming the default address counts as not asking. Any other port was asked
+	// for, so a failure there is an error.
 	if s.cfg.S3IsDefault() && errors.Is(err, syscall.EADDRINUSE) {
 		s.log.Warn("this node answers no S3 requests, because the default port is taken; give it one with --s3",
 			"address", s.cfg.S3)

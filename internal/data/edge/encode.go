@@ -12,7 +12,8 @@ import (
 	"tiercel/store/codec"
 )
 
-// maxRuleTries limits how often a write is sent. A third try is needed only if the encryption of its path changes.
+// maxRuleTries limits how often a write is sent. Outdated cached rules cost one try. Each further one needs a
+// change of the path's encryption, or a retired key.
 const maxRuleTries = 4
 
 // writeRules are the encoding rules that a write applies.
