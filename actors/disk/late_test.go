@@ -84,7 +84,7 @@ func TestLateStep_LeavesTheCopyThatANewerOrderHasVerified(t *testing.T) {
 				require.Nil(t, ask[*messages.SettleVolumeReply](r.rig, pathB, newer).Error)
 				release()
 				r.world.Run(time.Second)
-				_, err := r.stores[diskB].Settle(1, newer.SealedEnd, newer.Digest, true)
+				_, err := r.stores[diskB].Settle(1, newer.SealedEnd, newer.Digest)
 				assert.NoError(t, err, "step %d", step)
 			}
 		})
@@ -130,4 +130,29 @@ func TestLateOrder_DoesNotTrimACopyThatFollowsANewerRow(t *testing.T) {
 	r.term++
 	code, _ = settle(1, endOf(last))
 	assert.Empty(t, code, "a recovered log can have lower indexes")
+}
+
+// The master takes the reply as proof that the copy is readable now, and may then drop another copy.
+func TestRepeatedOrder_ReadsACopyThatIsAlreadySealed(t *testing.T) {
+	r := newDisksRig(t)
+	pathB := messages.DiskPath(diskB)
+	last := r.fill(1, 3, 2)
+	digest := r.fenceOn(diskA).Digest
+	order := func() *messages.SettleVolumeReply {
+		m := r.copyFromA(last)
+		m.Digest = digest
+		return ask[*messages.SettleVolumeReply](r.rig, pathB, m)
+	}
+	require.Nil(t, order().Error)
+
+	fs, err := r.devices[diskB].Open()
+	require.NoError(t, err)
+	f, err := fs.Open("volumes/t3/1.vol")
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("rot"), int64(last.Offset+last.RecordBytes/2))
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+
+	require.Nil(t, order().Error)
+	assert.NoError(t, r.stores[diskB].Scan(1, func(uint64, volume.Record, volume.Placed) error { return nil }))
 }

@@ -31,7 +31,6 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	if err := noteRow(volumes, m); err != nil {
 		return &settled{req: m, err: err}
 	}
-	adopted := false
 	// The copy is longer than the sealed volume, and the master has asked not to trim such a copy. Its tail may have
 	// records that the catalog counts as lost.
 	keepsTail := state.ReplicaGen < m.KeepTailBelow && state.Generation >= m.Generation && state.End > m.SealedEnd
@@ -54,7 +53,6 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		if err := followReopening(volumes, m); err != nil {
 			return &settled{req: m, err: err}
 		}
-		adopted = true
 	case state.Generation+1 == m.Generation && m.SealedEnd <= m.GenerationStart:
 		// An adopted copy has missed a reopening after which nothing was committed.
 		if err := volumes.Adopt(id, state.Generation, m.ReplicaGen); err != nil {
@@ -63,7 +61,6 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		if err := followReopening(volumes, m); err != nil {
 			return &settled{req: m, err: err}
 		}
-		adopted = true
 	// The copy has missed a reopening after which records were committed, or several reopenings. Its bytes may differ
 	// from those of the volume, so it is replaced.
 	case state.Generation < m.Generation:
@@ -76,7 +73,6 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 		if err := volumes.Adopt(id, m.Generation, m.ReplicaGen); err != nil {
 			return &settled{req: m, err: err}
 		}
-		adopted = true
 	case !state.Fenced:
 		if _, err := volumes.Fence(id); err != nil {
 			return &settled{req: m, err: err}
@@ -90,8 +86,7 @@ func firstSettle(volumes *volume.Store, m *messages.SettleVolume) *settled {
 	if err != nil {
 		return &settled{req: m, err: err}
 	}
-	// An adopted or suspect copy is read again, even if it is already sealed.
-	return sealIfWhole(volumes, m, min(end, max(m.SealedEnd, volume.DataStart)), adopted || m.Replace)
+	return sealIfWhole(volumes, m, min(end, max(m.SealedEnd, volume.DataStart)))
 }
 
 // saveBeforeTrim quarantines a duplicate of an inherited copy that is longer than its volume. Its further records may
@@ -127,12 +122,12 @@ func followReopening(volumes *volume.Store, m *messages.SettleVolume) error {
 }
 
 // sealIfWhole compares a copy that has its full length with the digest of its row.
-func sealIfWhole(volumes *volume.Store, m *messages.SettleVolume, end uint64, again bool) *settled {
+func sealIfWhole(volumes *volume.Store, m *messages.SettleVolume, end uint64) *settled {
 	s := &settled{req: m, end: end}
 	if end < max(m.SealedEnd, volume.DataStart) {
 		return s
 	}
-	s.digest, s.err = volumes.Settle(model.VolumeID(m.Volume), end, m.Digest, again)
+	s.digest, s.err = volumes.Settle(model.VolumeID(m.Volume), end, m.Digest)
 	return s
 }
 
@@ -178,7 +173,7 @@ func (f *filling) piece() *settled {
 	}
 	s.end += uint64(len(f.data))
 	if f.replacement == nil {
-		return sealIfWhole(f.volumes, f.req, s.end, false)
+		return sealIfWhole(f.volumes, f.req, s.end)
 	}
 	if s.end >= f.req.SealedEnd {
 		s.replacement = nil

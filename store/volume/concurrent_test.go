@@ -72,7 +72,7 @@ func TestVolume_ReadsGoOnWhileItsCopyIsReplacedAndDropped(t *testing.T) {
 		for gen := uint64(10); gen < 24; gen += 2 {
 			require.NoError(t, v.Receive(1, 5, 2, gen, model.Fragment{}))
 			require.NoError(t, s.fill(v))
-			_, err := v.Settle(5, s.end(), s.digest, false)
+			_, err := v.Settle(5, s.end(), s.digest)
 			require.NoError(t, err)
 			r, err := v.Replace(1, 5, 2, gen+1, model.Fragment{})
 			require.NoError(t, err)

@@ -53,7 +53,7 @@ func TestVolume_ThePageCacheHidesNoDamageFromVerification(t *testing.T) {
 			_, err = v.Seal(5, w.End())
 			storetest.AssertCode(t, model.CodeCorrupt, err)
 		}
-		_, err = v.Settle(5, w.End(), nil, true)
+		_, err = v.Settle(5, w.End(), nil)
 		storetest.AssertCode(t, model.CodeCorrupt, err)
 
 		r, err := v.Replace(model.TierCritical, 5, 1, 2, model.Fragment{})

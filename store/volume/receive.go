@@ -80,11 +80,11 @@ func (v *Store) Adopt(id model.VolumeID, generation, replicaGen uint64) error {
 
 // Settle verifies and seals a fenced copy that has its full length, and clears any recorded damage. It compares the
 // digest with want, or with the copy's earlier seal if want is empty. With neither, it relies on the checksums of the
-// records. If again is set, it reads the bytes even if the copy is already sealed. It reads the device,
-// because an intact cached page must not clear the damage that a scrub found.
+// records. It reads even a copy that is already sealed, because the master takes a success as a reason to drop another
+// copy. It reads the device, because an intact cached page must not clear the damage that a scrub found.
 //
 // corrupt: verification failed, and nothing was changed; conflict: the copy is shorter.
-func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (digest []byte, err error) {
+func (v *Store) Settle(id model.VolumeID, end uint64, want []byte) (digest []byte, err error) {
 	const op = "settle volume"
 	vol, err := v.fenced(op, id)
 	if err != nil {
@@ -96,13 +96,11 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 		return nil, model.Errorf(model.CodeConflict, op,
 			"volume %d is durable up to byte %d; it cannot be sealed at %d", id, state.Watermark, end)
 	}
-	// own: the copy already has a seal at this length, whose digest can be reused or compared.
-	own := vol.meta.sealed && vol.meta.sealedEnd == end
-	if own && !again && state.Damage == "" {
-		digest = append([]byte(nil), vol.meta.digest[:]...)
-	} else if digest, err = v.readDigest(op, vol, end, v.fs.OpenDirect); err != nil {
+	if digest, err = v.readDigest(op, vol, end, v.fs.OpenDirect); err != nil {
 		return nil, err
 	}
+	// own: the copy already has a seal at this length, with which the digest can be compared.
+	own := vol.meta.sealed && vol.meta.sealedEnd == end
 	switch {
 	case len(want) > 0:
 		err = vol.sameDigest(op, want, digest)

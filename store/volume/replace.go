@@ -98,6 +98,12 @@ func (r *Replacement) Finish(want []byte, reason string) (digest []byte, err err
 	}
 	v.opening.Lock()
 	defer v.opening.Unlock()
+	// An old copy that has lost its .vol goes first. After a crash, finishReplace would take its .meta for the new one.
+	if _, err := v.fs.Stat(volName(vol.tier, vol.id)); err != nil {
+		if err := v.quarantineReplaced(vol, reason); err != nil {
+			return nil, err
+		}
+	}
 	// The file is named .in until its meta is written, which commits the replacement.
 	in := copyName(vol.tier, vol.id, extIn)
 	if err := errors.Join(v.fs.Rename(r.name, in), v.fs.SyncDir(files.TierDir(vol.tier))); err != nil {

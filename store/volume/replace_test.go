@@ -83,3 +83,31 @@ func TestReplace_ThatIsNotWhatWasSealedChangesNothing(t *testing.T) {
 	s.alongside = true
 	s.checkWhole(t, fsys)
 }
+
+func TestReplace_NeverPairsTheNewContentWithTheMetaOfACopyThatHasLostItsFile(t *testing.T) {
+	s := newSource(t)
+	s.alongside = true
+	storetest.CrashSuite{
+		Seeds: 4,
+		Scenario: func(fsys *vfs.MemFS) any {
+			if s.olderCopy(fsys, len(s.bytes), true) != nil || fsys.Remove(volName(1, 5)) != nil ||
+				fsys.SyncDir(files.TierDir(1)) != nil {
+				return false
+			}
+			if v, _, err := Open(fsys, Options{}); err == nil {
+				_ = s.replace(v)
+			}
+			return true
+		},
+		Recover: func(fsys *vfs.MemFS) { _, _, _ = Open(fsys, Options{}) },
+		Check: func(t *testing.T, fsys *vfs.MemFS, began any) {
+			if !began.(bool) {
+				return
+			}
+			if state, here := openVolumes(t, fsys).State(5); here && !state.Broken {
+				assert.EqualValues(t, 7, state.ReplicaGen, "the new content has the old meta")
+			}
+			s.checkWhole(t, fsys)
+		},
+	}.Run(t)
+}

@@ -53,6 +53,10 @@ func (v *Store) Trim(id model.VolumeID, end uint64) (length uint64, err error) {
 // cut shortens the file of a fenced copy to size, because its volume ends at end.
 func (v *volume) cut(fsys vfs.FS, f vfs.File, end, size uint64) error {
 	const op = "trim volume"
+	// The writer's running digest covers the bytes that are cut off. Seal must not use it after Fill has added others.
+	if err := v.endWriter(); err != nil {
+		return files.Unavailable(err, op, "the writer of volume %d cannot be closed", v.id)
+	}
 	state := v.snapshot()
 	meta := v.meta
 	// Use end, not size: if the file has lost durable bytes before end, the next start must still report that.

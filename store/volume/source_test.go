@@ -70,7 +70,7 @@ func (s *sealedSource) settle(v *Store) error {
 		if err := s.fill(v); err != nil {
 			return err
 		}
-		_, err := v.Settle(5, s.end(), s.digest, true)
+		_, err := v.Settle(5, s.end(), s.digest)
 		if model.CodeOf(err) != model.CodeCorrupt {
 			return err
 		}
@@ -90,7 +90,7 @@ func (s *sealedSource) settle(v *Store) error {
 	if err := s.fill(v); err != nil {
 		return err
 	}
-	_, err := v.Settle(5, s.end(), s.digest, false)
+	_, err := v.Settle(5, s.end(), s.digest)
 	return err
 }
 
@@ -170,7 +170,7 @@ func (s *sealedSource) olderCopy(fsys *vfs.MemFS, bytes int, other bool) error {
 		return err
 	}
 	if other {
-		_, err = v.Settle(5, uint64(bytes), nil, false)
+		_, err = v.Settle(5, uint64(bytes), nil)
 	}
 	return err
 }
