@@ -1,6 +1,7 @@
 package tiercel
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net"
@@ -36,9 +37,12 @@ func (c *Client) ReleaseBackup(ctx context.Context, id uint64) error {
 }
 
 // Backup writes the whole catalog at one log index to sink. After a broken connection
-// it begins anew, with the state as it is then.
+// it begins anew, with the state as it is then. progress receives the bytes written, or taken back; it may be nil.
 func (c *Client) Backup(ctx context.Context, sink Sink, progress func(int64)) (Backup, error) {
 	const op = "backup"
+	if progress == nil {
+		progress = func(int64) {}
+	}
 	var made Backup
 	began := false
 	err := c.repeat(ctx, op, true, func(time.Duration) (bool, error) {
@@ -135,9 +139,16 @@ func (c *Client) BackupCall(
 			return false, err
 		}
 		defer resp.Body.Close()
-		answer = make([]byte, min(max(resp.ContentLength, 0), maxBytes))
-		_, err = io.ReadFull(&watched{Reader: resp.Body, watch: w}, answer)
-		return false, c.classifyReadError(ctx, &k, err)
+		// A proxy may have removed Content-Length, so it only sizes the buffer. ReadFrom needs MinRead spare bytes.
+		buffer := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), maxBytes)+bytes.MinRead))
+		if _, err := buffer.ReadFrom(io.LimitReader(&watched{Reader: resp.Body, watch: w}, maxBytes+1)); err != nil {
+			return false, c.classifyReadError(ctx, &k, err)
+		}
+		if buffer.Len() > maxBytes {
+			return false, model.Errorf(model.CodeTooLarge, op, "the response has more than %d bytes", maxBytes)
+		}
+		answer = buffer.Bytes()
+		return false, nil
 	})
 	return answer, err
 }

@@ -102,3 +102,36 @@ func TestBackup_WaitsWhileTheServerReportsProgress(t *testing.T) {
 		assert.EqualValues(t, 7, made.Index)
 	})
 }
+
+func TestBackupCall_ReturnsTheWholeResponseOrAnError(t *testing.T) {
+	for name, c := range map[string]struct {
+		bytes   int
+		chunked bool
+		want    model.Code
+	}{
+		"with its length":                {bytes: 100_000},
+		"a proxy has removed its length": {bytes: 100_000, chunked: true},
+		"at the limit":                   {bytes: 16 << 20},
+		"too large":                      {bytes: 16<<20 + 1, want: model.CodeTooLarge},
+		"too large, without its length":  {bytes: 16<<20 + 1, chunked: true, want: model.CodeTooLarge},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				if !c.chunked {
+					w.Header().Set("Content-Length", strconv.Itoa(c.bytes))
+				}
+				_, _ = w.Write(make([]byte, c.bytes))
+			}))
+			defer server.Close()
+			client, err := New(Options{Server: server.URL})
+			require.NoError(t, err)
+			answer, err := client.BackupCall(t.Context(), "backup", "application/x-test", nil, 0)
+			if c.want != "" {
+				assert.Equal(t, c.want, model.CodeOf(err))
+				return
+			}
+			require.NoError(t, err)
+			assert.Equal(t, c.bytes, len(answer))
+		})
+	}
+}

@@ -341,6 +341,7 @@ func (c *Client) sendTo(
 		f := c.transportError(ctx, k, err)
 		f.stalled = connected.Load() && errors.Is(context.Cause(ctx), errStalled)
 		f.largeBody = connected.Load() && k.length >= spreadBytes
+		f.harmless = f.harmless || !connected.Load()
 		return nil, f
 	}
 	if c.learns {

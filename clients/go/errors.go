@@ -46,6 +46,7 @@ type failure struct {
 	retryable bool // an attempt after a pause may succeed
 	failover  bool // another server may succeed. Without retryable, each server is tried once, without a pause
 	ambiguous bool // this attempt may have taken effect
+	harmless  bool // the attempt was only a read, or had no connection, so it has changed nothing
 
 	// How soon it may follow.
 	busy      bool // the server asks for a pause. Another server would only add to the load of the same cluster
@@ -107,6 +108,7 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) *failur
 	if cause := context.Cause(ctx); cause != nil {
 		f := c.contextFailure(k.op, cause)
 		f.server = k.server
+		f.harmless = k.method == http.MethodGet || k.method == http.MethodHead
 		return f
 	}
 

@@ -46,11 +46,16 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 			c.learnedStall.Store(int64(min(needed, 2*time.Since(began))))
 			return nil
 		}
+		var f *failure
+		isFailure := errors.As(err, &f)
 		if ctx.Err() != nil {
+			// The error of an earlier attempt would hide that this one may have taken effect.
+			if isFailure && f.ambiguous && !f.harmless {
+				last = f
+			}
 			return c.outOfTime(ctx, op, last, number)
 		}
-		var f *failure
-		if !errors.As(err, &f) {
+		if !isFailure {
 			return err
 		}
 		if f.largeBody {

@@ -105,3 +105,18 @@ func TestFirstContact_WaitsForAServerThatDiedBeforeItsAnswer(t *testing.T) {
 	_, err = c.Status(ctx)
 	assert.GreaterOrEqual(t, retries, 2, "after the broken connection, and after the refused one: %v", err)
 }
+
+func TestDeadline_DuringARetryDoesNotReportTheEarlierRejection(t *testing.T) {
+	c := newClient(t, clienttest.New(t), time.Minute)
+	ctx, expire := context.WithCancelCause(t.Context())
+	attempts := 0
+	err := c.repeat(ctx, "move", false, func(time.Duration) (bool, error) {
+		attempts++
+		if attempts == 1 {
+			return false, &failure{err: model.Errorf(model.CodeNoMaster, "move", "rejected"), retryable: true}
+		}
+		expire(context.DeadlineExceeded) // while the server may be moving the file
+		return false, c.contextFailure("move", context.Cause(ctx))
+	})
+	assert.Equal(t, model.CodeDeadlineExceeded, model.CodeOf(err), "no_master would say that nothing was moved")
+}
