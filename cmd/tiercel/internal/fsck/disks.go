@@ -13,8 +13,8 @@ type diskCheck struct {
 	*check
 	disk    *recovery.Disk
 	states  map[model.VolumeID]volume.State
-	behind  map[model.VolumeID]bool   // copies that are catching up
-	covered map[model.VolumeID]*int64 // record bytes that were read as part of files
+	behind  map[model.VolumeID]bool      // copies that are catching up
+	covered map[model.VolumeID]*coverage // the records that were read as part of files
 }
 
 // openDisks opens each disk behind an overlay, and reports those that are missing.

@@ -211,8 +211,7 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	}
 	sum.crc = model.JoinChecksums(sum.crc, crc, e.ContentBytes())
 	atomic.AddInt64(&c.report.CheckedBytes, int64(e.ContentBytes()))
-	// scanVolumes skips a volume once this count reaches the size of its records.
-	atomic.AddInt64(d.covered[id], int64(e.RecordBytes))
+	d.covered[id].add(e.Offset, e.Offset+e.RecordBytes)
 	c.opt.Watch.Moved(int64(e.ContentBytes()))
 	return nil
 }

@@ -13,10 +13,10 @@ import (
 // countVolumes notes the state of each volume file on the disk, and reports the damage that opening it has found.
 func (c *diskCheck) countVolumes() {
 	c.states = map[model.VolumeID]volume.State{}
-	c.covered = map[model.VolumeID]*int64{}
+	c.covered = map[model.VolumeID]*coverage{}
 	for _, s := range c.disk.Volumes.States() {
 		c.states[s.ID] = s
-		c.covered[s.ID] = new(int64)
+		c.covered[s.ID] = new(coverage)
 		c.report.Volumes++
 		c.report.VolumeBytes += int64(s.End)
 		if s.Damage != "" {
@@ -132,8 +132,8 @@ func (c *diskCheck) scanVolumes() {
 		if c.ctx.Err() != nil {
 			return
 		}
-		// checkFiles has already read as many bytes of records as the volume has.
-		if *c.covered[id] >= payload(state.End) {
+		// checkFiles has already read every record of the volume.
+		if state.End <= volume.DataStart || c.covered[id].isExactly(volume.DataStart, state.End) {
 			continue
 		}
 		err := c.disk.Volumes.Scan(id, func(uint64, volume.Record, volume.Placed) error { return c.ctx.Err() })
