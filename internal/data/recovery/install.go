@@ -95,26 +95,30 @@ func becomeWorker(dir *datadir.Dir, generation uint64, random io.Reader) error {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
-		// Forget all that described the old log: takeovers, restored disks, and reasons not to start on it. Joined
-		// keeps the node from bootstrapping a separate cluster when it starts without a log.
-		n.RaftID = raftID
-		n.Joined = true
+		forgetLog(n, raftID)
+		n.Joined = true // or it would bootstrap a separate cluster when it starts without a log
 		n.HeldLog = false
-		n.SupersededBy = 0
 		n.Fork = ""
-		n.TakenOverAt = 0
-		n.Superseded = nil
-		n.Abandoned = false
-		n.RestoredDisk = ""
-		n.GaveUpLog = ""
-		n.ReplacedFrom = 0
-		n.WithoutLogAt = 0
 		n.Generation = max(n.Generation, generation)
-		// With a new Raft id the node has no forgotten votes, and its volumes are compared with those of others. So it
-		// may start again, even if it was refused as an old copy.
-		n.Incarnation = max(n.Incarnation, n.StaleAt)
-		n.StaleAt = 0
 	})
+}
+
+// forgetLog gives a node a new Raft id, and clears all that described its old log: takeovers, restored disks, and
+// reasons not to start on it.
+func forgetLog(n *datadir.NodeFile, raftID uint64) {
+	n.RaftID = raftID
+	n.SupersededBy = 0
+	n.TakenOverAt = 0
+	n.Superseded = nil
+	n.Abandoned = false
+	n.RestoredDisk = ""
+	n.GaveUpLog = ""
+	n.ReplacedFrom = 0
+	n.WithoutLogAt = 0
+	// With a new Raft id the node has no forgotten votes, and its volumes are compared with those of others. So it may
+	// start again, even if it was refused as an old copy.
+	n.Incarnation = max(n.Incarnation, n.StaleAt)
+	n.StaleAt = 0
 }
 
 // newLog writes a snapshot, a log that continues after it, and the new node.yaml. Until node.yaml is written, the
@@ -154,22 +158,12 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 		return err
 	}
 	return dir.UpdateNode(func(n *datadir.NodeFile) {
-		// This forgets the old log as becomeWorker does. But the node has founded the new one, so it is not Joined, and
-		// HeldLog keeps it from voting under this Raft id if that log is lost, too. StaleAt is not cleared here.
+		forgetLog(n, raftID)
 		n.ClusterID = report.ClusterID
-		n.RaftID = raftID
 		n.Generation = report.Generation
 		n.Fork = report.Fork
-		n.Joined = false
-		n.HeldLog = true
-		n.SupersededBy = 0
-		n.TakenOverAt = 0
-		n.Superseded = nil
-		n.RestoredDisk = ""
-		n.WithoutLogAt = 0
-		n.GaveUpLog = ""
-		n.ReplacedFrom = 0
-		n.Abandoned = false
+		n.Joined = false // it has bootstrapped the new log
+		n.HeldLog = true // keeps it from voting under this Raft id if that log is lost, too
 		n.Peers = nil // an operator brings the other nodes to the new generation (recoverCatalog in cluster/catalog)
 	})
 }
