@@ -29,7 +29,12 @@ func Write(target string, fill func(*os.File) error) error {
 	if err := os.Rename(f.Name(), target); err != nil {
 		return model.Errorf(model.CodeUnavailable, "", "cannot rename the temporary file to %s: %w", target, err)
 	}
-	dir, err := os.Open(filepath.Dir(target))
+	return SyncDir(filepath.Dir(target))
+}
+
+// SyncDir makes the names in a directory durable.
+func SyncDir(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}

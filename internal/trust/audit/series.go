@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -64,6 +65,14 @@ func (s *series) fill(lines [][]byte, durable bool, limit int64) (written int, e
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
+	}
+	// An empty file may have just been created, after a rotation or together with its directory. Its name is made
+	// durable before the first line, so that a failure leaves the file empty and the next call tries again.
+	if durable && info.Size() == 0 {
+		dir := filepath.Dir(s.path)
+		if err := errors.Join(atomicfile.SyncDir(dir), atomicfile.SyncDir(filepath.Dir(dir))); err != nil {
+			return 0, err
+		}
 	}
 	var text []byte
 	if last := make([]byte, 1); info.Size() > 0 {
