@@ -61,6 +61,10 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	if now.Sub(at) > maxLifetime {
 		return nil, s3err.Denied("Invalid according to Policy: Policy expired.")
 	}
+	// A future date would extend that limit.
+	if at.Sub(now) > maxSkew {
+		return nil, s3err.Denied("Request is not valid yet").With("ServerTime", isoTime(now))
+	}
 	c, fault := parseCredential(fields["x-amz-credential"], "s3")
 	if fault != "" {
 		return nil, s3err.InvalidArgument("x-amz-credential", fields["x-amz-credential"], "%s", fault)

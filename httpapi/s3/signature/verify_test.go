@@ -297,6 +297,9 @@ func TestVerifyForm_ChecksThePolicysSignature(t *testing.T) {
 		if _, err := v.VerifyForm(fields, testNow.Add(8*24*time.Hour)); fields["x-amz-date"] != "" && err == nil {
 			t.Error("a Version 4 form is valid for more than a week")
 		}
+		if _, err := v.VerifyForm(fields, testNow.Add(-time.Hour)); fields["x-amz-date"] != "" && err == nil {
+			t.Error("a Version 4 form is valid before its date")
+		}
 		fields["policy"] = "q"
 		if _, err := v.VerifyForm(fields, testNow); s3err.Code(err) != "SignatureDoesNotMatch" {
 			t.Errorf("another policy: %v", err)
