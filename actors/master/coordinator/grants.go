@@ -194,6 +194,8 @@ func (c *Coordinator) whyNoVolume(
 	case c.AllFailing() != "":
 		return model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"no disk takes new content; that of %s", c.AllFailing())
+	// The gateway retries this error like the one below. It differs only at the write's deadline: the client then gets
+	// this reason instead of a timeout. Tier 1 is the only tier that needs more than one disk by default.
 	case c.short[tier] != "" && tier == model.TierCritical:
 		return model.Errorf(model.CodeInsufficientReplicas, "begin", "%s", c.short[tier])
 	}

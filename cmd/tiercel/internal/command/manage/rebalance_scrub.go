@@ -29,8 +29,8 @@ func scrubCommand() *cli.Command {
 		Short: "Check every copy against its digest now",
 		Long: `Reads every copy on every worker and compares it with the digest in the log. A copy that
 differs is quarantined, and replaced from an intact copy if one exists. The job lists the
-damage found; with --watch the exit status is then 1. Each worker reads its own copies, so
---limit applies per worker.`,
+damage found; with --watch the exit status is then 1. Each disk reads its own copies, so
+--limit applies per disk.`,
 		Example: `  tiercel cluster scrub
   tiercel cluster scrub --limit 20MiB/s --watch`,
 	}, nil, func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error) {
