@@ -81,7 +81,7 @@ const (
 // Decision is the result of Decide. The zero value denies.
 type Decision struct {
 	Allowed bool
-	// Explicit means that the tenant, a policy or a staging area denies the request, so a further grant would not help.
+	// Explicit means that the tenant, a policy or a staging area denies the request, and not only a missing grant.
 	Explicit bool
 
 	cause          cause
@@ -120,8 +120,8 @@ func Decide(r *Request) Decision {
 	// and delete its files.
 	case r.missing() == 0 || r.resumesStaging():
 		return Decision{Allowed: true}
-	// A policy can stand in for grants on files. It stands in for the action admin only if an admin has written it, or
-	// a read-write key could allow itself to bypass a governance retention.
+	// A policy can stand in for grants on files. It stands in for the action admin only if an admin has written it.
+	// Otherwise a read-write key could allow itself to bypass a governance retention.
 	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
 		(r.PolicyByAdmin && r.missing() == model.ActionAdmin)):
 		return Decision{Allowed: true, cause: byBucketPolicy}

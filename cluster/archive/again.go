@@ -63,8 +63,8 @@ func (g Gap) lostEarly(kept, now *messages.FileRow) bool {
 // Missing returns the action for a current file that did not exist at the end of the lost part.
 func (g Gap) Missing(now *messages.FileRow) ReplayAction {
 	switch {
-	// Both logs had this version, so the lost part has removed it. Up to From that is only possible. From then on, the
-	// cluster has written the file after the logs diverged.
+	// Below Common, both logs had this version, so the lost part has removed it. Between Common and From, that is
+	// uncertain. A later version was written by the cluster after the logs diverged.
 	case now.LogIndex() < g.Common:
 		return Remove
 	case now.LogIndex() < g.From:

@@ -49,7 +49,8 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	}
 	c.state.Principal = cmd.Principal
 	c.state.Tick(cmd)
-	// The master sets NoRoom while the disks have no room for metadata. For this command, no usage may then grow.
+	// The master sets NoRoom while the disks have no room for metadata. CheckQuota then rejects more rows, and more
+	// bytes unless the command also removes rows.
 	c.state.NoRoom = cmd.NoRoom
 	// Admit answers a repeated command from its session. A new one goes to DispatchLinked, which adds the rules of
 	// links and calls dispatch.

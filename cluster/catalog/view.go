@@ -92,8 +92,8 @@ func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 // ViewCanList reports whether a view can answer a List. That of the system's files depends on the state of volumes.
 func ViewCanList(m *messages.List) bool { return m.Tenant != model.SystemTenant }
 
-// ViewCanAnswer reports whether a view can answer a Query. It loads the cached rows of only one tenant, and not those
-// of workers. An urgent query must not wait behind the listings of clients.
+// ViewCanAnswer reports whether a view can answer a Query. A view loads the cached rows of only one tenant, and not
+// those of workers. An urgent query must not wait behind the listings of clients.
 func ViewCanAnswer(q *messages.Query) bool {
 	t := q.Traits()
 	return !t.GetAllTenants() && !t.GetNeedsWorkers() && !t.GetUrgent()

@@ -118,7 +118,7 @@ func (p *planner) count(row *messages.VolumeRow) {
 	case row.LiveBytes <= 0:
 		p.dead++
 	// A volume that cannot be read may stay retiring for ever, so it must not use up the limits of the others.
-	case readable(row): // else it may stay for ever
+	case readable(row):
 		p.occupy(row, 1)
 	}
 }
@@ -156,7 +156,7 @@ func damagedWithout(row *messages.VolumeRow, down map[string]bool) bool {
 }
 
 // worthIt lists the volumes that have enough dead bytes or await a purge, the deadest first. A purge is an operator's
-// request to remove all deleted content from the disks, however little a volume has.
+// request to remove from the disks all content that was deleted before it, however little a volume has.
 func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	var due []*messages.VolumeRow
 	for _, row := range rows {

@@ -180,7 +180,7 @@ func (s *Space) Needs(disks []string) (needs []*messages.Evict_Need) {
 		maps.Copy(freeing, s.Stable.freeing)
 	}
 	for _, row := range s.Rows {
-		// Ordinary compaction is what LowPressure frees. Only that is subtracted from the need of a disk.
+		// Only what compaction frees under LowPressure is subtracted from the need of a disk.
 		if !s.freeable(row, LowPressure) || Pinned(s.Backups, row) || s.lacksTarget(row) {
 			continue
 		}

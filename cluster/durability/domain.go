@@ -50,7 +50,8 @@ func DomainIn(cluster *messages.ClusterRow) Level {
 
 // DomainOf returns the failure domain of a volume.
 func DomainOf(cluster *messages.ClusterRow, row *messages.VolumeRow) Level {
-	// Archive marks a volume for the archive of the catalog, whose copies may always share a host.
+	// Archive marks a volume for the archive of the catalog, whose copies may share a host even in a cluster with
+	// several.
 	if cluster.GetSettings().GetAcrossDisks() && (row.SharesHosts || row.Archive) {
 		return Disk
 	}

@@ -50,6 +50,7 @@ func (g Grant) Has(f Feature) bool { return at(g.level, f).has }
 func (g Grant) MaxWorkers() uint64 {
 	most := lowerLimit(at(g.Kept().level, DataWorkers).workers, g.row.GetMaxWorkers())
 	if g.row.GetExpired() {
+		// PeakWorkers is the most that the cluster has had under this licence. A 0 would mean no limit.
 		return lowerLimit(most, max(g.row.PeakWorkers, 1))
 	}
 	return most
@@ -95,7 +96,6 @@ func (g Grant) denial(f Feature, needs Level) *Denial {
 	if g.row != nil {
 		d.facts[factLicense] = g.row.Id
 	}
-	// PeakWorkers is the most that the cluster has had under this licence. A 0 would mean no limit.
 	if g.row.GetExpired() {
 		d.facts[factExpired] = "true"
 	}

@@ -87,8 +87,9 @@ func AsDirectory(path string) string {
 	return path + "/"
 }
 
-// DetailGone is set in an error with ReasonNoRelease if the directory has had a release with that ref, or if the ref is
-// reserved there. A caller must then not look for another meaning of the ref.
+// DetailGone is set in an error with ReasonNoRelease if the directory has had a release with that ref, if the ref is
+// reserved there, or if only the upstream of a mirror can resolve it. A caller must then not look for another meaning
+// of the ref.
 const DetailGone = "gone"
 
 // AddToDigest returns the digest of a release's files after one more file. The digest of no files is "". Paths are

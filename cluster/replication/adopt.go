@@ -59,8 +59,8 @@ func MayExtend(cluster *messages.ClusterRow, row *messages.VolumeRow, disk strin
 	if LostOn(row, disk) {
 		return true
 	}
-	// From cluster version 0.2 on, a disk that is no member may also supply the end. The disks of a node that a
-	// takeover has superseded, for example, return under new ids.
+	// From cluster version 31 on, a disk that is no member may also supply the end. The disks of a node that a takeover
+	// has superseded, for example, return under new ids.
 	return cluster.GetClusterVersion() >= model.Version02 && lacksEnd(row) && row.MemberOn(disk) == nil
 }
 

@@ -12,7 +12,7 @@ import (
 // DryRun returns what jobs of one kind would move if they began now: all moves, not only those that can start
 // immediately. jobs are one or more drains on one host, or a rebalance.
 func DryRun(in Input, jobs ...JobKey) (moves []Move, bytes uint64, blockers []string) {
-	// Without limits, copies in flight or recent failures, a single plan has all the moves.
+	// Without limits, copies in flight or recent failures, a single plan has all the moves, up to maxDryMoves.
 	in.PerDisk = 0
 	in.Total = 0
 	in.Settling = nil

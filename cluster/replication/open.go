@@ -30,7 +30,8 @@ func (p *planner) openOnDraining() {
 			least = min(least, int(row.LicensedCopies))
 		}
 		for _, m := range row.Members {
-			// The states are ordered, so this leaves out decommissioned and removed disks; see strandedOnDraining.
+			// The states are ordered, so this leaves out replaced and removed disks, and those of decommissioned
+			// workers; see strandedOnDraining.
 			if d := p.disks[m.Disk]; d != nil && d.Draining && d.State < messages.WorkerState_DECOMMISSIONED {
 				r := p.drainReason(m.Disk)
 				p.noteWork(r.key, r.cause, row.Id, 0)

@@ -41,8 +41,8 @@ func present(s messages.WorkerState) bool {
 	return s == messages.WorkerState_HEALTHY || s == messages.WorkerState_DEGRADED
 }
 
-// classify sorts the members of one fragment into the lists of a volume. The first case that applies wins, so the state
-// of a worker hides that of its disk, and only a disk that works can be leaving, good or pending.
+// classify sorts the members of one fragment into the lists of a volume. The first case that applies wins, so only a
+// disk that works can be leaving, good or pending.
 func (p *planner) classify(row *messages.VolumeRow, fragment uint32) *volume {
 	v := &volume{row: row, tier: model.Tier(row.Tier), fragment: fragment, domain: durability.DomainOf(p.cluster, row)}
 	// WantedOf counts the members of all fragments, so this is 1 for a fragment of a coded volume.

@@ -46,7 +46,8 @@ func Behind(in Input) Lag {
 	if (votes || learns) && in.LogBehind > 0 {
 		return Lag{fmt.Sprintf("the log of this node is %d entries behind", in.LogBehind), in.LogBehind + copies}
 	}
-	// The standby of a sole voter is a learner permanently. Any other learner is about to be promoted.
+	// The standby of a sole voter is a learner permanently. Any other learner is about to be promoted, or dropped from
+	// the log.
 	standby := len(in.Voters) == 1 && len(in.Learners) == 1
 	if (learns && !standby) || (votes && in.Joint) {
 		return Lag{Reason: "this node is becoming a voter"}

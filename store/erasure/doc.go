@@ -5,7 +5,7 @@
 // to the other fragments. The last stripe has shorter blocks, and is padded with zeros. Every block has a checksum, so
 // damage counts by stripe, and every reconstructed block is verified.
 //
-// A holder is a node with one fragment, and a piece is the range of it that the holder returns. In a Read, a block is
+// A holder is a disk with one fragment, and a piece is the range of it that the holder returns. In a Read, a block is
 // wanted if it has requested bytes, and useful if it is wanted or can help to reconstruct a wanted one.
 //
 // Read encode.go first, then read.go.

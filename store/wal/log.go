@@ -149,8 +149,8 @@ func (w *Log) rotateFor(entries []Entry) error {
 	if a.size < w.opt.SegmentBytes && first >= a.first {
 		return nil
 	}
-	// Open treats any invalid byte in an older segment as damage. So sync this one and remove its padding before the
-	// next one exists.
+	// Any invalid byte in an older segment counts as damage when it is read. So sync this one and remove its padding
+	// before the next one exists.
 	if err := w.finishActive(); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func passesOf(patterns []pattern) (sum int) {
 }
 
 func (s *statement) check(v Vocabulary, bucket string) error {
-	// Next to "*", a named principal would have no effect.
+	// "*" includes every named principal, and must stand alone.
 	if len(s.principals) > 1 && slices.Contains(s.principals, everybody) {
 		return errPrincipal
 	}

@@ -10,7 +10,7 @@
 // The state of a path is present if it has a file or a release. It is lost if its content is unreadable here, and
 // evicted if a lifecycle rule has freed it in this cluster only. A stamp knows another if its change was made with
 // knowledge of that one; otherwise the two are concurrent. The origin of a stamp is one cluster under one master. A
-// verdict other than LINK_DONE means that the entry was not applied, and is offered again.
+// verdict other than LINK_DONE means that the entry is not applied yet: it needs its content, or must wait.
 //
 // A record is the row of a release under its name, not a record of a volume. An activation makes the plain files of a
 // directory equal to a release, in passes that may take many log entries. Its kind is LINKED for a client's request,

@@ -100,7 +100,8 @@ func (c *State) ArrivalOf(
 		Route: route, Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked, Public: file.Public,
 		Lock: file.Lock,
 	}
-	// Each flag that is added to the route exempts the write from some guards. Package guard lists them with reasons.
+	// Each flag that is added to the route changes what some guards do. Package guard lists the exceptions with
+	// reasons.
 	if file.ReplayOf != 0 {
 		in.Route |= guard.Replay
 	}

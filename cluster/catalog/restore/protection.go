@@ -79,8 +79,8 @@ func (s step) weakensTier(saved *messages.TierRow) bool {
 	if i := slices.IndexFunc(now, func(row *messages.TierRow) bool { return row.Tier == saved.Tier }); i >= 0 {
 		have = now[i]
 	}
-	// A path without a pattern is critical. So a tier other than the highest must gain no pattern, and a tier other
-	// than the lowest must lose none.
+	// A new pattern can take paths from a more durable tier, so only tier 1 may gain one. The paths of a lost pattern
+	// can match that of a less durable tier, so only tier 3 may lose one.
 	return tier.Wanted(next, t, factor) < tier.Wanted(now, t, factor) ||
 		tier.MinCopies(next, t, manyWorkers) < tier.MinCopies(now, t, manyWorkers) ||
 		(t != model.TierCritical && !hasPatternsOf(have, saved)) ||

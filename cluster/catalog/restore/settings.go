@@ -37,7 +37,7 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 	// The version is a log index of each cluster, and must not count as a difference.
 	saved.Version = have.GetVersion()
 	bare := &messages.BucketRow{Version: have.GetVersion(), CreatedUnixMs: have.GetCreatedUnixMs()}
-	// A whole restore treats a bucket without any setting as missing. The node creates such buckets at its start.
+	// A whole restore treats a bucket without any setting as missing.
 	if s.m.Whole && proto.Equal(have, bare) && !proto.Equal(have, saved) {
 		have = nil // --buckets may have created it, and its files must not return without their policy
 	}
@@ -203,7 +203,8 @@ func (s step) settings(saved *messages.BackupSettings) verdict {
 			next.ProtoReflect().Set(field, saved.Settings.ProtoReflect().Get(field))
 		}
 	}
-	// These two are never restored. Version is an index of this cluster's log, and Purge requests an operation on it.
+	// These two are never restored. Version is an index of this cluster's log, and Purge is a request to clear deleted
+	// content from this cluster's disks.
 	next.Version = now.Version
 	next.Purge = now.Purge
 	weaker := s.keepProtection(next, now)

@@ -164,7 +164,8 @@ func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *m
 	case change.To == messages.JobState_DONE && old.Walk.GetRestarts() != old.Restarts:
 		return refusal.New("job_restarted", "job", refusal.Decimal(old.Id))
 	}
-	// Only a cancellation puts the worker or disk back in use. After a finished or failed drain it still takes no data.
+	// A cancellation puts the worker or disk back in use. After a finished or failed drain it keeps its mark, until
+	// SetDraining clears that.
 	if old.Kind == messages.JobKind_DRAIN && change.To == messages.JobState_CANCELLED {
 		c.drain(old.Subject, old.OneDisk, false)
 	}

@@ -22,7 +22,8 @@ const (
 // SetPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if the backup gets no pin.
 //
 // A pin keeps compaction from dropping the volumes to which a backup refers. A command with the id 0 makes one. It is
-// unfinished, and holds all volumes, until a command gives it the log index of its snapshot.
+// unfinished until a command gives it the log index of its snapshot, and meanwhile also holds new volumes
+// (compaction.Holds).
 func (c *State) SetPin(e core.Entry, set *messages.SetPin) *messages.CommandResult {
 	cluster := c.NextCluster()
 	keep := min(cluster.GetSettings().GetBackupKeepSeconds(), model.MaxKeepSeconds)

@@ -50,7 +50,7 @@ func (c *State) findMultipart(tenant string, ref *messages.MultipartRef) (*multi
 // saveMultipart stores the row and updates the tenant's usage. u must not be used again.
 func (c *State) saveMultipart(u *multipart) {
 	table.Multiparts.Put(c, u.name, u.MultipartRow)
-	// AgesFromMs is the time of the newest part. A new part keeps the staging area of the upload from expiring.
+	// AgesFromMs is the time of the newest part or lease. Either keeps the staging area of the upload from expiring.
 	c.RenewStaging(u.tenant, u.Path, u.File.AgesFromMs)
 	c.AddUsage(u.tenant, quota.ChargeMultipart(u.MultipartRow).Minus(u.charged))
 }

@@ -48,8 +48,8 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case set.KeepSeconds > model.MaxKeepSeconds:
 		return refusal.TooLarge("keep_seconds", model.MaxKeepSeconds)
 	}
-	// A guard is an enabled rule that an admin has set. Only an admin may weaken it, at its prefix or below.
 	badLock := c.checkLockRule(set)
+	// A guard is an enabled rule that an admin has set. Only an admin may weaken it, at its prefix or below.
 	guarded := c.checkGuard(set)
 	switch refused := cmp.Or(badLock, guarded); {
 	case refused != nil:
