@@ -170,8 +170,8 @@ func quotient(a, b []float64) string {
 }
 
 // s3Signer signs the requests of one connection (AWS Signature Version 4). The access key is "tiercel". So is the
-// secret, unless one is set: that pair is what a node without tokens accepts. Paths must need no escaping, and queries
-// must be sorted. A presigned request must have no query.
+// secret, unless one is set: a node without tokens accepts that pair. Paths must need no escaping, and queries must be
+// sorted. A presigned request must have no query.
 type s3Signer struct {
 	payload bool   // sign the SHA-256 of each body, too
 	presign bool   // put the signature into the query

@@ -53,7 +53,8 @@ func auditKind(method, pattern string, needs request.Need) (kind string, classif
 }
 
 // revokes reports whether a route only removes credentials. Such a route works even if the caller has used up its
-// allowance of audit records. It cannot flood the log, because creating the credentials has counted against one.
+// allowance of audit records. A credential can be removed only once, and its creation has counted against an allowance.
+// POST /access/revoke can also succeed without removing any, so its handler limits those records itself.
 func revokes(method, pattern string) bool {
 	return slices.Contains([]string{
 		"DELETE /tokens/{name}", "DELETE /keys/{name}", "DELETE /principals/{name}", "DELETE /issuers/{name}",

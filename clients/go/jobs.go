@@ -30,8 +30,8 @@ func (s *Started) UnmarshalJSON(answer []byte) error {
 	return json.Unmarshal(answer, &s.Plan)
 }
 
-// Rebalance starts to even out the workers, or with dryRun returns what would move. limit is
-// in bytes a second, below the cluster's own; 0: only the cluster's.
+// Rebalance starts to even out the workers, or with dryRun returns what would move. If a rebalance is active, it
+// returns that job. limit is in bytes per second, and 0 sets none. The cluster's limit applies in addition.
 func (c *Client) Rebalance(ctx context.Context, dryRun bool, limit int64) (Started, error) {
 	return doJSON[Started](ctx, c, order{
 		op: "rebalance", method: http.MethodPost, path: "/cluster/rebalance",
@@ -39,17 +39,17 @@ func (c *Client) Rebalance(ctx context.Context, dryRun bool, limit int64) (Start
 	})
 }
 
-// Scrub starts to check every copy against its digest. limit is in bytes a second of each
-// worker, below the cluster's own; 0: only the cluster's.
+// Scrub starts to check every copy against its digest. If a scrub is active, it returns that job. limit is in bytes per
+// second for each disk, and 0 sets none. The cluster's limit applies in addition.
 func (c *Client) Scrub(ctx context.Context, limit int64) (Started, error) {
 	return doJSON[Started](ctx, c, order{
 		op: "scrub", method: http.MethodPost, path: "/cluster/scrub", body: api.JobRequest{Limit: limit},
 	})
 }
 
-// Rewrite starts the job that applies new keys and encoding rules to existing content. A running one starts over. limit
-// is in bytes a second; 0: only the cluster's applies. The server activates the new keys before it responds, so the
-// call has a longer timeout.
+// Rewrite starts the job that applies new keys and encoding rules to existing content. If that job is active, it starts
+// over. limit is as for Rebalance. The server activates the new keys before it responds, so the call has a longer
+// timeout. Unlike Rebalance, Scrub and Drain, it is also retried after a lost response, which can restart the job.
 func (c *Client) Rewrite(ctx context.Context, limit int64) (api.Job, error) {
 	return doJSON[api.Job](ctx, c, order{
 		op: "rewrite", method: http.MethodPost, path: "/cluster/rewrite", body: api.JobRequest{Limit: limit},
@@ -65,8 +65,8 @@ func (c *Client) RotateSealingKey(ctx context.Context) (api.SealingRotation, err
 	})
 }
 
-// Drain starts to empty a worker, or with dryRun returns what would move. In place of a worker, Drain and CancelDrain
-// take a disk, by its id or as WORKER:PATH.
+// Drain starts to empty a worker, or with dryRun returns what would move. If a drain of that worker is active, it
+// returns that job. In place of a worker, Drain and CancelDrain take a disk, by its id or as WORKER:PATH.
 func (c *Client) Drain(ctx context.Context, worker string, dryRun bool) (Started, error) {
 	o := order{op: "drain " + worker, method: http.MethodPost, path: below("/cluster/workers", worker, "drain")}
 	if dryRun {
@@ -75,15 +75,15 @@ func (c *Client) Drain(ctx context.Context, worker string, dryRun bool) (Started
 	return doJSON[Started](ctx, c, o)
 }
 
-// CancelDrain lets a worker take new content again. It returns the job that has ended, nil if
-// none is remembered.
+// CancelDrain lets a worker take new content again. It returns the job that it has cancelled, or nil if the drain had
+// no active job.
 func (c *Client) CancelDrain(ctx context.Context, worker string) (*api.Job, error) {
 	return doJSON[*api.Job](ctx, c, order{
 		op: "drain " + worker, method: http.MethodDelete, path: below("/cluster/workers", worker, "drain"),
 	})
 }
 
-// Jobs returns the jobs of a kind and in a state, the newest first; empty: of all.
+// Jobs returns the jobs of a kind and in a state, the newest first. An empty kind or state matches all.
 func (c *Client) Jobs(ctx context.Context, kind, state string) (api.JobList, error) {
 	return get[api.JobList](ctx, c, "jobs", "/cluster/jobs", given("kind", kind, "state", state))
 }

@@ -23,8 +23,9 @@ type Gateway interface {
 		ctx context.Context, req *model.BatchRequest,
 		answer func(index int, path string, reply *messages.PutReply, err error),
 	) error
-	// Barrier waits until the standby cluster, if the tenant has one, has all that was read. It is for a response that
-	// reports a write as done which the request has only found. Only package request calls it.
+	// Barrier waits until all that was read is as durable as an acknowledged write of tier 1. In a two-node cluster,
+	// that includes the standby. It precedes a response that confirms a write which the request has found already done.
+	// Only package request calls it.
 	Barrier(ctx context.Context, tenant string) error
 	// Stat returns a file's row as a quorum sees it, not_found when there is none.
 	// withVolumes adds the rows of the volumes that hold it, for the receipt.

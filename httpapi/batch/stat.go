@@ -52,8 +52,9 @@ func Stat(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	// With ?confirm, the client skips the writes of the files that it finds, so the response waits for the standby
-	// cluster as a write of tier 1 would. That appends to the log, which a caller who may only read must not cause.
+	// With ?confirm, the client skips the writes of the files that it finds, so the response waits for the standby of a
+	// two-node cluster, as a write of tier 1 would. That appends to the log, which a caller who may only read must not
+	// cause.
 	writable := func(path string) bool { return c.May(access.Write, access.File, path) }
 	var found []api.FileDetails
 	if ref, given := params["release"]; given && len(paths) > 0 {

@@ -64,7 +64,7 @@ func (v *view) claimName(c *request.Call, name string) error {
 			}
 		}
 	}
-	// No policy can give more than a caller has who may do everything with all files.
+	// A caller who may do everything with all files can gain nothing from a policy.
 	if c.Env.Config.Policies == nil || access.Holds(c.Who, model.FileActions) {
 		return nil
 	}

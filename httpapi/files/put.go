@@ -35,7 +35,7 @@ func Put(c *request.Call) error {
 	b := c.OpenBody(req.Size)
 	req.Body = b
 	req.Principal = c.Principal()
-	// The catalog stores the key together with a hash of the principal, so the keys of two principals never collide.
+	// HeldKey hashes the key and adds a hash of the principal, so two principals can use the same key.
 	req.IdempotencyKey = c.HeldKey(req.IdempotencyKey)
 	reply, err := c.Env.Gateway.Put(ctx, req)
 	b.Close()

@@ -48,8 +48,8 @@ func CopiesWanted(tier model.Tier, factor uint32) uint32 {
 	return 1
 }
 
-// copiesWanted returns the copies of the tier, or fewer if a rule with per_host has asked for that. With several
-// fragments on each host, a scheme survives the loss of Parity/PerHost hosts, as one more than that many copies do.
+// copiesWanted returns the copies of the tier, or fewer if a rule with per_host has asked for that. A scheme with
+// several fragments on each host survives the loss of Parity/PerHost hosts, so it counts as Parity/PerHost + 1 copies.
 func (r *Receipt) copiesWanted() uint32 {
 	wanted := cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
 	for _, v := range r.volumes {
@@ -112,8 +112,7 @@ func (r *Receipt) replicas() (copies []replica, durable uint32) {
 		default:
 			durableHere = uint32(1 + r.place().HostsOf(v, locate, inSync))
 		}
-		// A file is as durable as its weakest volume.
-		// The first volume sets the initial value.
+		// A file is as durable as its weakest volume. The first volume sets the initial value.
 		if durable = min(durable, durableHere); v == volumes[0] {
 			durable = durableHere
 		}

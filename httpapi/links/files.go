@@ -12,8 +12,8 @@ import (
 )
 
 // fileStates are the states of the files that need attention, in the order in which they are listed. A held file is one
-// that this cluster cannot send, a missing one was offered by the other cluster and has not arrived, and a conflict is
-// a version that the other cluster has changed without knowing it.
+// that this cluster cannot send for now. A missing one was offered by the other cluster and has not arrived. A conflict
+// is a version that has lost against a concurrent change, and is kept.
 var fileStates = []string{"held", "missing", "conflict"}
 
 // Files answers with a page of the files in the requested states. The place of a cursor is "state:after".

@@ -10,10 +10,11 @@ import (
 	"tiercel/cluster/model"
 )
 
-// maxTenantPlace is the extra length of a position that includes the tenant.
+// maxTenantPlace is the room for what a listing adds to the path in a position: a tenant, a release id, or a time and a
+// version.
 const maxTenantPlace = 128
 
-// Castagnoli is the table of CRC-32C.
+// Castagnoli is the table of CRC-32C. Package batch uses it, too.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // A cursor is the position at which a listing resumes. It is opaque to clients: unpadded base64url of a crc32c (4
@@ -29,8 +30,8 @@ func EncodeCursor(tenant, prefix, delimiter, place string) string {
 
 // DecodeCursor returns the position in a cursor. It rejects a cursor of another listing.
 func DecodeCursor(cursor, tenant, prefix, delimiter string) (place string, err error) {
-	// The checksum, the longest path, 8 bytes for a gateway's mark after a prefix, and the room for a tenant. Listings
-	// that add a release id, or a time and a version, rely on that room, too.
+	// The checksum, the longest path, and what a listing adds to it. The 8 bytes are only a margin: no listing has a
+	// field that they stand for.
 	const longest = 4 + model.MaxStoredPathBytes + 8 + maxTenantPlace
 	// The base64 decoder skips line breaks, so reject them here: each position has exactly one cursor.
 	if len(cursor) <= base64.RawURLEncoding.EncodedLen(longest) && !strings.ContainsAny(cursor, "\r\n") {
@@ -60,7 +61,7 @@ func cursorSum(parts ...string) uint32 {
 	return sum.Sum32()
 }
 
-// CheckDelimiter accepts none and "/".
+// CheckDelimiter accepts only the empty string and "/".
 func CheckDelimiter(delimiter string) error {
 	if delimiter == "" || delimiter == "/" {
 		return nil

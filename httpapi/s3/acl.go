@@ -202,8 +202,8 @@ func (r *request) putObjectACL() error {
 	if err != nil {
 		return err
 	}
-	// The caller was authorized to make this row public, so that change names its version. Making an object private
-	// needs no such care.
+	// The caller was authorized to make this row public, so that change applies only to its version. A change to
+	// private needs no such restriction.
 	switch row, err := r.existing(r.object); {
 	case err != nil || public == row.Public:
 		return err

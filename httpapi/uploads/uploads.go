@@ -115,8 +115,8 @@ func Begin(c *request.Call) error {
 	}
 	ctx := c.Context()
 	// The same path and key give the same name, so a client can resume without having kept the id. Without a key, each
-	// request begins a new upload.
-	// OwnKey gives a principal with limited rights separate keys, so it cannot find or occupy the uploads of others.
+	// request begins a new upload. OwnKey gives separate keys to a principal that cannot write everywhere, so it cannot
+	// find or occupy the uploads of others.
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(c.OwnKey(req.IdempotencyKey), rand.Text())))
 	u := uploadNamed(c, uploadMark+hex.EncodeToString(name[:16]))
 	// A completion copies no content, so the parts must already be stored in the tier of the file's path.

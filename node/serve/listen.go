@@ -54,8 +54,7 @@ func (s *serving) serveClients() {
 	go func() { s.exit(s.http.Serve(s.listener)) }()
 	if s.s3Listener != nil {
 		go func() {
-			// At the first start of a managed node, S3 waits for the certificate. Until then, a restored node could
-			// accept STS sessions that a removed node has forged.
+			// At the first start of a managed node, S3 waits for the certificate; awaitAuthority says why.
 			s.awaitAuthority()
 			s.exit(s.serveS3())
 		}()

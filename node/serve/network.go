@@ -141,8 +141,8 @@ func Advertised(ctx context.Context, cfg config.Server) string {
 func knownPeers(cfg config.Server) address.Node {
 	id := datadir.PeekIdentity(os.DirFS(cfg.DataDir))
 	return address.Node{
-		// Joined is set if the node was created to join a cluster. A node with a cluster and without it has created
-		// that.
+		// Joined is set if the node was created to join a cluster. A node that has a cluster but has not joined it is
+		// its creator.
 		Join: cfg.Join, Peers: id.Peers, Creator: id.ClusterID != "" && !id.Joined, Previous: id.Address,
 	}
 }

@@ -20,8 +20,7 @@ type Asked struct {
 }
 
 // Say registers canned responses for a method and a path below the API's base, such as "GET /cluster/jobs". The query
-// is ignored.
-// Requests get the responses in turn, and the last one is repeated.
+// is ignored. Requests get the responses in turn, and the last one is repeated.
 func (s *Server) Say(line string, answers ...Answer) {
 	s.Lock()
 	defer s.Unlock()

@@ -12,7 +12,7 @@ func (c *cluster) explain() {
 	environment := ""
 	curl := ""
 	more := ""
-	// Without --tls the nodes have no credentials. These values are placeholders for the aws command.
+	// Without --tls the nodes have no authentication, and S3 accepts this fixed key pair.
 	s3 := "AWS_ACCESS_KEY_ID=tiercel-dev AWS_SECRET_ACCESS_KEY=tiercel-dev"
 	if c.secured != nil {
 		environment = c.secured.environment()

@@ -122,7 +122,7 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 		return stored, nil
 	}
 	// A skipped file counts as stored, so it must be as durable as a new write. For tier 1, ConfirmMany therefore waits
-	// for the standby cluster, if there is one.
+	// for the standby of a two-node cluster.
 	stat := p.c.ConfirmMany
 	if p.o.Tier > model.TierCritical {
 		stat = p.c.StatMany // no file of tier 1 will be skipped

@@ -234,7 +234,7 @@ Also disable the person at their issuer, or remove them from the token file.`,
 				r.Person)
 		}
 		done, err := c.Conn.RevokePerson(c.Context(), r)
-		// Similar is set only if no stored credential goes back to the name, but some go back to a similar one.
+		// Similar is set only if no stored credential goes back to the name. It has the people whom the user may mean.
 		if err == nil && len(done.Similar) > 0 { // success would let the operator believe that they are out
 			return model.Errorf(model.CodeNotFound, "revoke", "no stored credential goes back to %q; "+
 				"did you mean %s? They are not revoked", r.Person, strings.Join(done.Similar, " or "))
