@@ -43,7 +43,8 @@ func fairPosition(queue []*op, principal string) int {
 	}
 	earlier := map[string]int{}
 	for i, o := range queue {
-		// The new command has own predecessors of its principal. It goes before the first one that has more than that.
+		// own counts the queued commands of the new command's principal. The new one goes before the first command
+		// whose principal has more than that ahead of it.
 		if i >= afterOwn && earlier[o.principal] > own {
 			return i
 		}

@@ -248,7 +248,8 @@ func (g *Gateway) sweepPause() time.Duration {
 // onSweep fails expired requests and retries steps that got no reply.
 func (g *Gateway) onSweep(ctx *runtime.Context) {
 	ctx.After(g.sweepPause(), sweepDue{})
-	// A mark serves one sweep. A write that was already proposed then continues to its outcome.
+	// Only this sweep acts on the requests that were abandoned since the last one. It skips a write that was already
+	// proposed, which continues to its outcome.
 	defer clear(g.abandoned)
 	g.meter(ctx)
 	now := ctx.Now()

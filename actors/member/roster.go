@@ -87,7 +87,8 @@ func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 // pickPeer returns the node to request changes from: any peer, and sometimes the master.
 func (m *Member) pickPeer(ctx *runtime.Context) string {
 	master := m.master.GetNode()
-	// The first attempt never goes to the master, because many nodes may have missed the same change.
+	// The first attempt goes to the master only if there is no other peer, because many nodes may have missed the same
+	// change.
 	if p := &m.rosterSync; p.emptyReplies > maxEmptyReplies || (p.emptyReplies > 1 && ctx.Rand()%masterShare == 0) {
 		return master
 	}

@@ -14,9 +14,9 @@ import (
 	"tiercel/messages"
 )
 
-// progress returns what the leader knows of the other members, by Raft id. The result includes the leader itself, and
-// is empty on other nodes. CaughtUp counts entries, and decides who may vote or lead. Behind measures time (lag.go),
-// and decides who counts as working.
+// progress returns what the leader knows of each member, including itself, by Raft id. The result is empty on other
+// nodes. CaughtUp counts entries, and decides who may vote or lead. Behind measures time (lag.go), and decides who
+// counts as working.
 func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 	out := make(map[uint64]*messages.LogProgress)
 	if l.node == nil || !l.leading {

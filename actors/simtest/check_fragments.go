@@ -188,7 +188,7 @@ func (s *story) unconverted(c *rules.Catalog) string {
 		}
 		wanted[at] = scheme
 		// No scheme is demanded of a record that an upload in progress holds, or a path in the cluster's reserved
-		// directory, to which no rule applies.
+		// directory.
 		unfinished[at] = unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)
 	}
 	for _, named := range extents {

@@ -296,7 +296,7 @@ func (c *client) onStat(ctx *runtime.Context, m *messages.StatReply) {
 		return
 	}
 	// A node without a master marks its reply as unchecked. Such a reply may be stale, so it is recorded as unknown,
-	// which keeps it out of the linearizability check. Its content must still be intact. Otherwise not_found is no
+	// which keeps it out of the linearizability check. Its content must still be intact. A checked not_found is no
 	// refusal, but a successful read of an absent path: the zero output.
 	c.checkShown(m)
 	switch {

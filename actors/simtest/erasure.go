@@ -81,7 +81,8 @@ func (s *story) scheduleSchemes(horizon time.Duration) {
 		for change := range 1 + random.IntN(3) {
 			var at time.Duration
 			scheme := drawScheme(random, t, s.machines())
-			// The first rule is set immediately. A later change comes at a random time, and every third removes it.
+			// The first rule is set immediately. A later change comes at a random time, and removes it with a chance of
+			// one in three.
 			if change > 0 {
 				at = time.Duration(random.Int64N(int64(horizon)))
 				scheme = [...]model.Scheme{scheme, scheme, model.Replicated}[random.IntN(3)]

@@ -160,7 +160,8 @@ func newStory(p Params) *story {
 	})
 	// Buffers are overwritten when they are released, so that a use after the release shows as wrong content.
 	runtime.OverwriteReleased()
-	// These features follow from the seed's remainders, so that any six consecutive seeds have all combinations.
+	// These features follow from the seed's remainders, so that any six consecutive seeds have batches and bursts, each
+	// with and without the limit.
 	s.limited = p.Seed%2 == 0
 	s.batches = p.Seed%3 == 0
 	s.pipelined = p.Seed%3 != 0

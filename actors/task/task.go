@@ -20,7 +20,7 @@ type Task struct {
 	Run func(ctx context.Context, e env.Env) error
 	// After, if not nil, delays Run until it is closed.
 	After <-chan struct{}
-	// Vital halts the node if the task keeps failing. It is for the tasks that learn of revoked credentials and removed
+	// Vital halts the node if the task keeps failing. It is for the tasks that learn of withdrawn CAs and removed
 	// nodes. Without them, the node would keep trusting those.
 	Vital bool
 }

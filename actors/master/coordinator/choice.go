@@ -37,7 +37,8 @@ func (c *Coordinator) choose(
 		return i, true
 	}
 	t := model.Tier(item.Tier)
-	// LargeFrom, the node through which the content enters, is set only for large writes. Erasure is 0 for replicas.
+	// LargeFrom, the node through which the content enters, is set only for large writes and for conversions to a coded
+	// scheme. Erasure is 0 for replicas.
 	small := item.LargeFrom == "" && item.Erasure == 0
 	if g := c.gathers[t]; small && now.Sub(g.since) < placement.GatherFor {
 		limit := c.volumes.Traffic.GatherLimit()

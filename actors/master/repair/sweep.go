@@ -211,9 +211,9 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, disk string, s *sweep) (ne
 			}
 		case m.Verified && s.before[id] != nil && s.before[id].ReplicaGen == m.ReplicaGen:
 			// Only a member that was verified before the sweep began can be judged. The report of any other may show a
-			// copy that was still being filled.
-			// The volume's only copy is intact but lacks committed bytes, as on a disk restored from a snapshot. It
-			// must not count as damaged, because compaction would then move its records.
+			// copy that was still being filled. Outdated means that the volume's only copy is intact but lacks
+			// committed bytes, as on a disk restored from a snapshot. It must not count as damaged, because compaction
+			// would then move its records.
 			if replication.Outdated(row, report) {
 				r.recordLoss(ctx, row, m, report.End)
 			} else if why := wrongCopy(row, m, report); why != "" {

@@ -112,8 +112,8 @@ func (r *remote) SendSystemMessage(pid *actor.PID, message any) {
 // Stop implements actor.Process: an actor of another node cannot be stopped.
 func (r *remote) Stop(*actor.PID) { r.proc.counters.RefusedFrames.Add(1) }
 
-// transmit sends a frame to the node that currently has the address, subject to the Chaos settings. Those spare system
-// frames: no timeout repeats a Watch or a Terminated, so they may be lost only with the connection.
+// transmit sends a frame to the node that currently has the address, subject to the Chaos settings. These do not apply
+// to system frames: no timeout repeats a Watch or a Terminated, so they may be lost only with the connection.
 func (p *process) transmit(address string, f *frame) {
 	w := p.world
 	if p.dead {

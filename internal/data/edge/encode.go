@@ -169,7 +169,7 @@ func (p *pendingPut) putWhole(ctx context.Context) (reply *messages.PutReply, er
 		if reply, err = ask[*messages.PutReply](ctx, p.client, w.put); err != nil {
 			return err
 		}
-		// BodyHeld means that the body went to more than one volume, and one of them may still be reading it.
+		// BodyHeld means that a volume may still be reading the body, after a retry or a failure.
 		w.borrowed = w.borrowed || reply.BodyHeld
 		return reply.Error.Err("put")
 	})

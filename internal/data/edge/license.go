@@ -50,8 +50,8 @@ type recentCluster struct {
 }
 
 // PlaceClass returns the Tier and Placed of a model.PutRequest that names the S3 storage class of a tier. A tier in
-// asked needs a licence, and one in placed does not. The log does not check the result, so it uses a row of the cluster
-// that is at most a second old, unless none can be read.
+// asked needs a licence, and one in placed does not. The log does not check the result, so PlaceClass uses a row of the
+// cluster that is at most a second old, unless none can be read.
 func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
 	recent := c.recent.Load()
 	if now := c.cfg.Env.Now(); recent == nil || now.Sub(recent.at) >= time.Second {

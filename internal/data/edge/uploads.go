@@ -20,7 +20,7 @@ func (c *Client) ChangeBucket(ctx context.Context, change *messages.ChangeBucket
 		result, err := c.mutate(ctx, "change bucket", &messages.EditVersions{
 			Header: &messages.Header{}, Kind: &messages.EditVersions_Bucket{Bucket: change},
 		})
-		// A deletion first ends the bucket's uploads, in steps. Id is 1 while some are left.
+		// A deletion first ends the bucket's uploads and staging areas, in steps. Id is 1 while some are left.
 		if err != nil || result.Id == 0 {
 			return err
 		}

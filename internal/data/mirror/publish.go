@@ -89,8 +89,9 @@ func (m *Mirror) storeListing(
 }
 
 // checkAddresses rejects the first release of a directory if its addresses would hide plain files: once /models/llm/
-// has releases, /models/llm@v2/ can mean one of them, and no longer a directory of that name. The catalog checks that
-// only from cluster version 31 on. Delete this check together with the rules of version 30.
+// has releases, /models/llm@v2/ can mean one of them, and no longer a directory of that name. Before cluster version
+// 31, the catalog checks only the new release's own addresses, latest and full ids. Delete this check together with the
+// rules of version 30.
 func (m *Mirror) checkAddresses(ctx context.Context, tenant, dir string) error {
 	stem := strings.TrimSuffix(dir, "/") + "@"
 	siblings, err := m.list(ctx, tenant, &messages.List{Prefix: stem, Delimiter: "/", Limit: model.MaxListLimit})

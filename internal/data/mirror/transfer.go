@@ -119,7 +119,8 @@ func (c *Commit) checkRoom(ctx context.Context, d download) error {
 		return err
 	}
 	for _, u := range uploads {
-		// An upload's version is the log index at which it began, so all nodes agree on which downloads came first.
+		// An upload's version follows from the log index at which it began, so all nodes agree on which downloads came
+		// first.
 		if u.Row.File.Version <= d.Row.File.Version {
 			paths[strings.TrimPrefix(u.Row.Path, c.area())] = true
 		}

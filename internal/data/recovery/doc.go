@@ -37,9 +37,10 @@
 // *away* file is kept without its content, which the replay fetches from other nodes. An *open case* is a change that
 // is not replayed, but listed for the operator.
 //
-// A replay compares log indexes, which are also the versions of rows, with an archive.Gap. The two logs differ from
-// Gap.From on. Below Gap.Common, which is 0 if unknown, they are known to agree. Common is usually the lower of the
-// two, but need not be. A row below both is certainly in both logs; for one between them, that is uncertain.
+// A replay compares the log indexes of rows with an archive.Gap. The index of a file is FileRow.LogIndex, because after
+// a restore its version differs from that. The two logs differ from Gap.From on. Below Gap.Common, which is 0 if
+// unknown, they are known to agree. Common is usually the lower of the two, but need not be. A row below both is
+// certainly in both logs; for one between them, that is uncertain.
 //
 // The rules are in other packages: cluster/archive decides which checkpoint and journal to use and what happens to each
 // replayed file, and cluster/catalog how a recovered catalog differs.

@@ -28,9 +28,9 @@ func (k *fileSaver) buckets(tenant string) {
 	}
 }
 
-// storeBuckets replays the creations and changes of buckets. It must precede all deletions of the replay. Those raise
-// Gap.RemovedAt, the index of the cluster's last deletion, after which a missing bucket might be one that a client has
-// deleted.
+// storeBuckets replays the creations and changes of buckets. It must precede all deletions of the replay. A deletion
+// raises Gap.RemovedAt, the index of the cluster's last deletion. A later attempt could then not rule out that a client
+// has deleted a missing bucket, and would not create it.
 func (r *redoRun) storeBuckets(ctx context.Context) error {
 	for _, kept := range r.part.Buckets {
 		// The cluster has had this version, so any difference is a later change by a client.

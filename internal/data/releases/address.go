@@ -46,17 +46,17 @@ func (s Service) resolveAddress(ctx context.Context, a release.Address) (*Addres
 		return &Address{Address: a, Release: r}, nil
 	case !IsGone(err):
 		return nil, err
-	// The ref has meant a release before, or is reserved. Its address hides plain files, so that they cannot pass for a
-	// release.
+	// The ref has meant a release before, is reserved, or is for the upstream of a mirrored directory to resolve. Its
+	// address hides plain files, so that they cannot pass for a release.
 	case messages.FromError(err).Details[model.DetailGone] != "":
 		return &Address{Address: a}, nil
 	case !release.Reserved(a.Ref):
 		return nil, nil
 	}
 	// The reserved refs (latest, main and full ids) are addresses of every directory that has ever had a release, and
-	// of one whose first release is still being activated or arrives over a link. Origin shows the former: it is set
-	// with the first release, and stays after all are deleted. Directories shows the latter. The query above misses the
-	// latter, and in Tiercel 0.1 both.
+	// of one whose first release is still being activated or arrives over a link. The query above does not report them
+	// during a first publish, and a catalog of Tiercel 0.1 never does. Origin is set with the first release, and stays
+	// after all are deleted. Directories also lists a directory whose first release is in progress.
 	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: a.Directory, Limit: 1})
 	if page.GetOrigin() == messages.Origin_ORIGIN_NONE && !slices.Contains(page.GetDirectories(), a.Directory) {
 		return nil, err

@@ -111,7 +111,7 @@ func (j *job) endInterrupted(ctx context.Context, shard wire.Shard) error {
 	if len(siblings) == 0 {
 		return err
 	}
-	// A row's version is the log index of its write, so the lowest one tells when this session began. A session that
+	// Versions rise with the log index of the write, so the lowest one tells when this session began. A session that
 	// has written since then is a concurrent push, and must stay.
 	began := j.stored.row.Version
 	if err := j.eachRow(ctx, "", func(_ string, row *messages.FileRow) error {

@@ -106,7 +106,8 @@ func (n *Node) admit(ctx context.Context, r request, record *api.AuditRecord) (n
 	if err != nil {
 		return none, err
 	}
-	// The certificate has no host names. The node signs its own, with its names, once it is a member.
+	// The certificate has only the names that SignNode adds for every node. The node signs its own, with its host
+	// names, once it is a member.
 	leaf, err := a.SignNode(r.Node, key, nil, n.cfg.Env.Now(), joinLifetime)
 	chain := append([][]byte{leaf}, crossSigned(rows)...)
 	return response{Chain: chain, Roots: rootsOf(rows), Withdrawn: n.state.Load().Withdrawn}, err

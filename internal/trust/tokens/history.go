@@ -97,7 +97,8 @@ func (h *history) fingerprint(secret string, rounds int) string {
 
 // sightings returns the tokens of a table, followed by its keys. The last rootKeys keys are not from the file.
 func (h *history) sightings(table *access.Table, rootKeys int) (seen []sighting) {
-	// Tokens are always generated and cannot be guessed, so one round is enough. See chosenSecretRounds.
+	// The token file has only the hash of a token, and it is assumed to be that of a generated one. So tokens get one
+	// round; compare chosenSecretRounds.
 	for _, e := range table.Entries() {
 		seen = append(seen, sighting{Name: e.Name, Source: fromFile, Fingerprint: h.fingerprint(e.Hash.String(), 1)})
 	}
