@@ -21,6 +21,9 @@ import (
 // the identity of the process, so that a copied or outdated data directory is found before its log and volumes are
 // used.
 
+// unknownRaftID is passed to recordPeer for a message without a Raft id. The known id then stays.
+const unknownRaftID = 0
+
 // onStarted sends the first round of greetings, unless node.yaml forbids this node to run.
 func (m *Member) onStarted(ctx *runtime.Context) {
 	identity := m.cfg.Identity()
@@ -52,7 +55,7 @@ func (m *Member) checkMayStart(identity *datadir.NodeFile, ownAddress string) er
 		return staleError(identity)
 	case identity.SupersededBy != 0: // the cluster has continued in a higher generation without this node's log
 		return identity.SupersededError()
-	case identity.RefusedAddress != "" && identity.RefusedAddress == ownAddress:
+	case identity.RefusedAddress != "" && identity.RefusedAddress == ownAddress: // at another address it may start
 		return createdByMistakeError("another cluster expected one of its nodes at this address, " + ownAddress)
 	case identity.ClusterID == "" && len(m.contacts) == 0 && len(m.cfg.Join) == 0:
 		// A --join that lists only this node yields no contacts either, but is valid: it waits for 'cluster init'.
@@ -75,7 +78,7 @@ func (m *Member) newGreeting(ctx *runtime.Context) *messages.Greet {
 
 	greet := &messages.Greet{
 		Header:      &messages.Header{EpochGeneration: newestEpoch.Generation, EpochTerm: newestEpoch.Term},
-		ClusterId:   string(identity.Cluster()),
+		ClusterId:   string(identity.Cluster()), // with a new data directory, that of its disks, if any
 		Generation:  identity.Generation,
 		Node:        string(ctx.Runtime().Node()),
 		Incarnation: ctx.Runtime().Incarnation(),
@@ -140,7 +143,8 @@ func (m *Member) advancePhase(ctx *runtime.Context) {
 		// A peer has reported a higher cluster generation. If this node has a log, it is about to halt, and that log
 		// must not start.
 	case !m.firstRoundIsOver(now) || len(m.identityChecks) > 0:
-		// Replies are outstanding. Each of these waits has a timeout.
+		// This node still waits for the replies to its greetings, or has not yet answered the greeting of another node
+		// (onGreet). Each of these waits has a timeout.
 	case m.cfg.Identity().ClusterID == "":
 		m.phase = joining
 		m.roundStartedAt = time.Time{} // the next tick starts a round
@@ -153,6 +157,7 @@ func (m *Member) advancePhase(ctx *runtime.Context) {
 
 // firstRoundIsOver reports whether the contacts have answered the first greeting, or have had enough time to refuse it.
 func (m *Member) firstRoundIsOver(now time.Time) bool {
+	// This only compares numbers, because a reply has the sender's own address, which may differ from the contact.
 	allAnswered := len(m.answered) >= len(m.contacts)
 	timedOut := now.Sub(m.roundStartedAt) >= greetTimeout
 	// One reply shows that the network works, so the other contacts get only a short time more.
@@ -184,7 +189,8 @@ func (m *Member) onGreetReply(ctx *runtime.Context, reply *messages.GreetReply) 
 		m.onRefusal(ctx, reply, err)
 		return
 	}
-	// Nothing in a reply from a higher cluster generation is used before that generation is recorded in node.yaml.
+	// Nothing in a reply from a higher cluster generation is used before that generation is recorded in node.yaml. A
+	// node that has not joined yet is the exception: it records the generation together with the cluster (saveCluster).
 	sameCluster := reply.ClusterId == string(m.cfg.Identity().ClusterID)
 	if sameCluster && m.adoptIfNewer(ctx, reply.Generation, reply.Fork) {
 		return
@@ -205,7 +211,7 @@ func (m *Member) onGreetReply(ctx *runtime.Context, reply *messages.GreetReply) 
 
 // recordReply stores what a reply says about its sender, the other nodes and the master.
 func (m *Member) recordReply(ctx *runtime.Context, reply *messages.GreetReply) {
-	sender := m.recordPeer(ctx, reply.Node, reply.Address, reply.Incarnation, 0)
+	sender := m.recordPeer(ctx, reply.Node, reply.Address, reply.Incarnation, unknownRaftID)
 	if sender != nil && reply.Incarnation == sender.incarnation {
 		sender.lastSeen = ctx.Now() // a late reply of an earlier process says nothing about the present one
 	}
@@ -240,7 +246,7 @@ func (m *Member) onRefusal(ctx *runtime.Context, reply *messages.GreetReply, ref
 				"it is ignored. Correct --join if it names that address",
 				"address", reply.Address, "its_cluster", reply.ClusterId, "cluster", m.cfg.Identity().ClusterID)
 		}
-		m.answered[reply.Address] = true
+		m.answered[reply.Address] = true // ends the wait for this contact, and the warning is not repeated
 		return
 	}
 
@@ -252,8 +258,9 @@ func (m *Member) onRefusal(ctx *runtime.Context, reply *messages.GreetReply, ref
 	if m.awaitsLicense(ctx, refusal) {
 		return
 	}
-	// The cluster knows a higher incarnation of this node, so this directory is a copy or an old backup. That is
-	// recorded before the halt. Otherwise repeated starts would raise the incarnation until the copy looks newer.
+	// The cluster knows another process of this node, at another address and with at least this incarnation. So this
+	// directory is a copy or an old backup. That is recorded before the halt. Otherwise repeated starts would raise the
+	// incarnation until the copy looks newer.
 	knownIncarnation, _ := strconv.ParseUint(reply.Error.GetDetails()[health.StartedTimes], 10, 64) // 0 if absent
 	if knownIncarnation > 0 {
 		m.noteStale(ctx, knownIncarnation, refusal)
@@ -262,6 +269,8 @@ func (m *Member) onRefusal(ctx *runtime.Context, reply *messages.GreetReply, ref
 
 	switch model.CodeOf(refusal) {
 	case model.CodeConflict, model.CodeInvalidArgument, model.CodeStaleEpoch, model.CodeLicenseDenied:
+		// For example, the node was removed, its id is in use, or the licence allows no further node. explainReturn
+		// only rewords the advice for a node that has taken its id from its disks.
 		ctx.Runtime().Halt(m.explainReturn(reply, refusal))
 	default:
 		ctx.Log().Warn("this node is not admitted yet", "by", reply.Node, "error", refusal)
@@ -354,7 +363,8 @@ type identityCheckDue struct{ request uint64 }
 // identityCheckTimeout limits the wait for the known address.
 const identityCheckTimeout = 200 * time.Millisecond
 
-// onGreet answers the greeting of another node, after an identity check if that is necessary.
+// onGreet answers the greeting of another node. If the process may be a copy or have a restored disk, it first asks the
+// node's known address which process runs there. onIAmHere or onIdentityCheckDue then continues.
 func (m *Member) onGreet(ctx *runtime.Context, greet *messages.Greet) {
 	if err := m.checkGreeting(ctx, greet); err != nil {
 		ctx.Reply(m.greetReply(ctx, greet, err))
@@ -366,7 +376,7 @@ func (m *Member) onGreet(ctx *runtime.Context, greet *messages.Greet) {
 		return
 	}
 
-	request := ctx.Rand() | 1 // never 0
+	request := ctx.Rand() | 1 // random, so that onIAmHere does not take the answer to a probe for this one
 	m.identityChecks[request] = &identityCheck{from: ctx.Sender(), greet: greet}
 	knownAddress := m.peers[greet.Node].address
 	ctx.Request(ctx.Runtime().PeerAt(knownAddress, messages.MemberPath),
@@ -434,6 +444,7 @@ func (m *Member) acceptPeer(ctx *runtime.Context, replyTo *actor.PID, greet *mes
 		return
 	}
 
+	// If the greeting node has obeyed a later term than the one in which this node leads, it would ignore this master.
 	m.reportTerm(ctx, model.Epoch{Generation: greet.Header.GetEpochGeneration(), Term: greet.Header.GetEpochTerm()})
 	if p := m.recordPeer(ctx, greet.Node, greet.Address, greet.Incarnation, greet.RaftId); p != nil {
 		p.boot = greet.Boot

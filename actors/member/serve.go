@@ -37,9 +37,10 @@ func (m *Member) serve(ctx *runtime.Context) {
 		m.tellGatewayOfSilence(ctx)
 		m.findMaster(ctx)
 	}
-	m.checkAddress(ctx)
+	m.checkAddress(ctx) // finds out whether another cluster expects one of its nodes here (address.go)
 
-	// A round of probes starts at the tick that is nearest to its due time, so it may be up to half a tick early.
+	// Probes measure the latency to peers (probe.go). A round starts at the tick that is nearest to its due time, so it
+	// may be up to half a tick early.
 	probeIsDue := m.probing.due.Sub(now) < m.tickEvery()/2
 	if probeIsDue && len(m.peers) > 0 {
 		m.probe(ctx)
@@ -100,6 +101,7 @@ func (m *Member) onPeersSaved(ctx *runtime.Context, saved *peersSaved) {
 // findMaster is one step of the search for a master. It asks this node and a few peers, which change with each call.
 // A coordinator exists only on the master's node, and answers with its announcement.
 func (m *Member) findMaster(ctx *runtime.Context) {
+	// The silence may be this node's own doing: its log may lead in an earlier term, whose announcements it ignores.
 	m.reportTerm(ctx, m.epoch())
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), m.masterQuery())
 
@@ -233,7 +235,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, msg *messages.MasterReady) 
 // generation or cluster version in the data directory, and either of them can halt the node.
 func (m *Member) acceptsAnnouncement(ctx *runtime.Context, announcement *messages.MasterReady) bool {
 	ownCluster := string(m.cfg.Identity().ClusterID) // "" until this node has joined
-	theirCluster := clusterOf(announcement)
+	theirCluster := clusterOf(announcement)          // "" until that master has read the cluster's row
 	if ownCluster != "" && theirCluster != "" && theirCluster != ownCluster {
 		return false // a node of that cluster had this address before
 	}
@@ -272,13 +274,13 @@ func (m *Member) followAnnouncement(ctx *runtime.Context, announcement *messages
 	m.noMasterReason = ""
 	ctx.Runtime().SetMaster(model.NodeID(announcement.Node))
 	if announcement.Address != "" { // it may be newer than the master's address in the roster
-		m.recordPeer(ctx, announcement.Node, announcement.Address, announcement.Incarnation, 0)
+		m.recordPeer(ctx, announcement.Node, announcement.Address, announcement.Incarnation, unknownRaftID)
 	}
 	m.applyRoster(ctx, announcement)
 	m.passSettings(ctx, announcement.Cluster)
 
 	// The worker needs to know where to send its reports. It also learns that from the master's orders for its disks.
-	// But the first order may arrive before the disk's actor has started, so it is told of each new master. A data
+	// But the first order may arrive before the disk's actor has started, so it is told when the master changes. A data
 	// directory without volumes gets no further orders, so its worker gets every announcement.
 	if newMaster || m.cfg.MetadataOnly {
 		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), announcement)
@@ -301,14 +303,16 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, ack *messages.HeartbeatAck
 		return
 	}
 
-	m.recordPeers(ctx, ack.Peers)
+	m.recordPeers(ctx, ack.Peers) // a master of this version sends none; addresses come with its announcements
+
 	if len(ack.Disks) > 0 { // the states of this node's disks in the catalog
 		ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.DisksChanged{Disks: ack.Disks})
 	}
 	m.adoptHeartbeatInterval(ctx, time.Duration(ack.IntervalMs)*time.Millisecond)
 
-	// If the master says that this node is neither voter nor learner, but the node has a log, then it was removed. The
-	// log actor cannot find that out from Raft. It gives up its log, and the running node takes a new Raft id. Before
+	// WithoutLogAt is a log index at which this node was neither voter nor learner. If the node has a log nevertheless,
+	// it was removed. The log actor cannot find that out from Raft, because a leader sends nothing to a removed node.
+	// Unless the notice is outdated, it gives up its log, and the running node takes a new Raft id. Before
 	// model.Version02 the catalog rejects a new Raft id without a restart, so the node keeps its log until then.
 	removedFromLog := ack.WithoutLogAt != 0 && m.cfg.Identity().HeldLog
 	if removedFromLog && m.clusterVersion >= model.Version02 {

@@ -107,7 +107,7 @@ type Log struct {
 
 	// Voters and learners (members.go, standby.go, lag.go).
 	conf            *raftpb.ConfState     // as of committed
-	confChangeIndex uint64                // upper bound of the index of the newest change that this node has proposed
+	confChangeIndex uint64                // no further change is proposed until the catalog has applied this index
 	replacement     logconf.Replacement   // of one standby by another
 	standby         standbyState          // as last reported to the coordinator
 	stalledVoters   []uint64              // likewise: the voters that have not worked for faultIntervals
@@ -209,8 +209,9 @@ func (l *Log) updateDirectIndex(hadOtherMembers bool) {
 		// carry any commit index up to Raft's own.
 		l.directIndex = l.node.BasicStatus().GetCommit()
 	case l.directIndex == 0:
-		// The index is set once and then stays. Only the local catalog reveals later entries, and readers also wait for
-		// what it has published. So they need not wait for entries that are committed but not yet applied.
+		// The node has just become a leader without other members. The index is set once and then stays, although
+		// l.committed grows: only the local catalog reveals later entries, and readers also wait for what it has
+		// published. So they need not wait for entries that are committed but not yet applied.
 		l.directIndex = l.committed
 	}
 }
@@ -256,7 +257,7 @@ func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 		l.onSnapshotInstalled(ctx, m)
 	case *messages.SnapshotRefused:
 		l.onSnapshotRefused(ctx, m)
-	case *messages.LookupReply:
+	case *messages.LookupReply: // from the leader's catalog, about a snapshot that contradicts this log (compare.go)
 		l.onLeaderStatus(ctx, m)
 	case *truncated:
 		l.onTruncated(ctx, m)
@@ -264,7 +265,7 @@ func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 		l.onLogMembers(m)
 	case *messages.CandidateRanks:
 		l.onCandidateRanks(m)
-	case *messages.HeartbeatAck:
+	case *messages.HeartbeatAck: // passed on only if it says that this node was removed from the group
 		l.onHeartbeatAck(ctx, m)
 	case *messages.MasterTerm:
 		l.onMasterTerm(ctx, m)
@@ -280,7 +281,7 @@ func (l *Log) dispatch(ctx *runtime.Context, msg any) {
 		l.onWantSnapshot(ctx, m)
 	case *messages.DescribeLog:
 		l.onDescribe(ctx, m)
-	case *messages.StandbyMatch:
+	case *messages.StandbyMatch: // an empty one, with which the coordinator asks for the standby's state
 		l.onStandbyMatch(ctx)
 	case *messages.Superseded:
 		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Fork)
@@ -324,7 +325,8 @@ func (l *Log) onTick(ctx *runtime.Context, m tick) {
 }
 
 // onPropose appends a batch of the coordinator's commands to the log, either all of them or none. It replies only if
-// they were not appended. Otherwise the catalog reports their outcomes when it applies them.
+// they were not appended. Otherwise the catalog reports their outcomes when it applies them. m.Encoded[i] is the
+// encoding of m.Commands[i].
 func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 	if len(m.Encoded) == 0 { // Raft panics on a proposal without entries
 		ctx.Reply(droppedReply(m, model.Errorf(model.CodeInvalidArgument, "propose", "there is no command to log")))
@@ -347,7 +349,8 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 		return
 	}
 
-	// The queue must match the order of the log, so it gets only commands that Raft has accepted.
+	// encodedPuts is a queue whose head is compared with each committed entry. A command that Raft has not accepted
+	// would never be committed, and would block it.
 	for i, command := range m.Commands {
 		l.encodedPuts.add(command, m.Encoded[i])
 	}
@@ -365,7 +368,8 @@ func (l *Log) refuseProposal() error {
 		return model.Errorf(model.CodeClusterFull, "propose",
 			"the disk of the log is full; free some space, the write is tried again")
 	case l.window.overrun || !l.attached:
-		// This is the backpressure that keeps the log from running ever further ahead of the catalog.
+		// The catalog has too many entries to apply, or gets none while it rebuilds its index. This backpressure keeps
+		// the log from running ever further ahead of it.
 		return model.Errorf(model.CodeOverloaded, "propose", "the catalog is behind the log; the write is tried again")
 	}
 	return nil
@@ -398,11 +402,14 @@ func (l *Log) onReadIndex(ctx *runtime.Context, m *messages.ReadIndex) {
 		l.heldReads = append(l.heldReads, read)
 	case l.directIndex != 0:
 		// A sole voter bypasses Raft, whose answer would wait behind a pending append, even on a full disk.
+		// revealedIndex also covers what the catalog has published beyond directIndex, because the sender waits only
+		// for the index that it gets.
 		ctx.Send(read.from, &messages.ReadIndexReply{
 			Header: &messages.Header{Request: read.request}, Index: l.revealedIndex(), Term: l.term,
 		})
 	default:
-		// Raft confirms with a quorum that this node still leads, and finishReads replies.
+		// Raft confirms with a quorum that this node still leads, and finishReads replies. A leader that is cut off
+		// gets no confirmation, so the read waits until the contact returns or the leader steps down.
 		l.startRead(read)
 		l.advanceAll(ctx)
 	}

@@ -61,6 +61,7 @@ func (l *Log) onOpened(ctx *runtime.Context, m *walOpened) {
 	l.committed = stored.Commit
 
 	// The catalog reports unasked when it has loaded, but that may have been before this actor could use the report.
+	// It ignores LogFirst.
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.AttachCatalog{LogFirst: m.recovered.First})
 }
 
@@ -94,9 +95,11 @@ func (l *Log) offloadStartState(ctx *runtime.Context, report *messages.CatalogLo
 		start := readStartState(w, committed, report, takeover)
 		start.logMark = datadir.ReadLogMark(fs, identity())
 
-		// No other member can give a single node the entries that its log has lost, so it must not start with a log
-		// that ends before its log mark. This error replaces any other, because it has the more specific advice. If the
-		// index must be rebuilt, the members are not known yet, and the check follows the next report.
+		// The log mark is a file outside the log that says how far the log was durable. No other member can give a
+		// single node the entries that its log has lost, so it must not start with a log that ends before the mark.
+		// This error replaces any other. A sole voter with learners is checked later, after it has asked them
+		// (lone_voter.go). If the index must be rebuilt, the members are not known yet, and the check follows the next
+		// report.
 		members := len(start.conf.GetVoters()) + len(start.conf.GetLearners())
 		if !start.needsRebuild && members == 1 {
 			if err := datadir.RefuseShortLog(fs, identity(), w.Last()); err != nil {
@@ -165,7 +168,7 @@ func (l *Log) rebuildIndex(ctx *runtime.Context, cause string) {
 
 // startState is what the RawNode starts with: the configuration at the commit index, and the entries after it.
 type startState struct {
-	report *messages.CatalogLoaded // for which it was read
+	report *messages.CatalogLoaded // the catalog's position from which the log was read
 
 	// If err or needsRebuild is set, the fields below them are incomplete.
 	err          error
@@ -206,6 +209,8 @@ func (s *startState) read(w *wal.Log, committed uint64, takeover logconf.Takeove
 		}
 	}
 
+	// The log must hold all that it has recorded as committed, and must leave no gap after the catalog's position. A
+	// catalog that is ahead of the log is no loss: its index is rebuilt below.
 	lacksEnd := committed > w.Last()
 	lacksBeginning := max(report.Applied, report.Snapshot)+1 < w.First()
 	if lacksEnd || lacksBeginning {
@@ -293,6 +298,7 @@ func indexNeedsRebuild(w *wal.Log, report *messages.CatalogLoaded) (bool, error)
 // Of the committed ones, which may be too many for memory, it only applies the changes of the configuration to s.conf.
 func (s *startState) readEntries(w *wal.Log, takeover logconf.Takeover) error {
 	for next := s.report.Applied + 1; next <= w.Last(); {
+		// A knob's present value needs the actor's context, which offloaded work does not have.
 		piece, err := w.Entries(next, w.Last()+1, deliverChunkBytes.Default)
 		if err != nil {
 			return err
@@ -361,7 +367,7 @@ func (l *Log) startRaft(ctx *runtime.Context, start *startState) error {
 
 	switch {
 	case !l.isSoleVoter():
-		return nil
+		return nil // it waits for a leader, or campaigns in its turn (silence.go)
 	case l.hasLearners():
 		// If this node's disk was restored from an older state, only a learner has the newest acknowledged entries. A
 		// sole voter needs no other vote, so it would lead without them. It therefore asks its learners first.
@@ -384,7 +390,7 @@ func (l *Log) resumeSnapshots(ctx *runtime.Context, start *startState) {
 		// The node can run, because its index bridges the gap. But it could not replace that index after a failure.
 		ctx.Log().Warn("the log lacks entries after the newest snapshot, so the index could not be rebuilt; "+
 			"another snapshot is taken", "snapshot", index, "first_entry", l.wal.First())
-		l.storage.wanted = true
+		l.storage.wanted = true // maybeSnapshot takes one
 	}
 }
 

@@ -170,6 +170,7 @@ func (l *Log) admitFrame(ctx *runtime.Context, frame *messages.RaftMessages) boo
 	case frame.To != l.cfg.RaftID || !sameCluster:
 		return false // the frame is for an earlier log of this node, or for a node that had this address before
 	case frame.Generation < identity.Generation:
+		// The sender is the older side. This reply makes it halt (onSuperseded).
 		ctx.Reply(&messages.Superseded{
 			ClusterId: string(identity.ClusterID), Generation: identity.Generation, Fork: identity.Fork,
 			Node: string(ctx.Runtime().Node()),
@@ -210,7 +211,8 @@ func (l *Log) receiveRaftMessage(ctx *runtime.Context, frame *messages.RaftMessa
 //
 // Raft compares the candidate's log only with the local one, and both may have lost the same committed entry. So the
 // vote is denied if the candidate lacks an entry that any member has reported as committed. It is also denied for a
-// while after this node has found that its own disk was restored.
+// while after this node has found that its own disk was restored, so that the intact voters decide the election if they
+// are enough.
 func (l *Log) interceptVoteRequest(ctx *runtime.Context, node string, m *raftpb.Message) bool {
 	if !isVoteRequest(m) {
 		return false
@@ -253,7 +255,9 @@ func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 	switch m.GetType() {
 	case raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote:
 		// If this node's disk was restored, Raft has forgotten its votes, and could elect a second leader in one term.
-		// So the node never votes in a term whose leader it knows, and skips a term in which it may have voted.
+		// So the node does not vote in the term of the newest leader that it knows; a pre-vote elects nobody, and may
+		// pass. If it may have voted in the term before its start, skipUsedTerms raises its own term, and Raft then
+		// rejects the request.
 		if m.GetType() == raftpb.MessageType_MsgVote && l.history.HadLeader(m.GetTerm()) {
 			return
 		}
@@ -264,7 +268,8 @@ func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 			l.silence.leaderSeen(ctx.Now())
 		}
 		// The message only refers to a snapshot. Raft would confirm it immediately, so it gets the message only after
-		// the catalog has fetched and installed the content (finishInstall).
+		// the catalog has fetched and installed the content (finishInstall). beginInstall is false for an outdated
+		// snapshot, which Raft does not install.
 		if m.GetType() == raftpb.MessageType_MsgSnap && l.beginInstall(ctx, m) {
 			return
 		}
@@ -278,7 +283,7 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 	if l.loneVoter.Waiting() {
 		// This sole voter is fetching lost entries from a learner, which sends them in the form in which a leader
 		// would. Raft must not keep treating that learner as the leader.
-		_ = l.node.ForgetLeader()
+		_ = l.node.ForgetLeader() // never fails
 	}
 }
 
@@ -288,7 +293,7 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 func (l *Log) onSuperseded(ctx *runtime.Context, clusterID string, generation uint64, fork string) {
 	identity := l.cfg.Identity()
 	if clusterID != string(identity.ClusterID) || generation <= identity.Generation {
-		return
+		return // from another cluster, or about a generation that this node already has
 	}
 	if !logconf.Contains(l.conf, l.cfg.RaftID) {
 		return // on a node that is neither voter nor learner, the member actor handles the new generation

@@ -29,7 +29,7 @@ import (
 // silence is the state of that failure detection.
 type silence struct {
 	// As a follower. leaderSeen ends a period of silence.
-	leaderSeenAt time.Time // when a leader was last heard; the present while this node leads
+	leaderSeenAt time.Time // when a leader was last heard; renewed at each tick while this node leads
 	campaignAt   time.Time // when this node campaigns next; zero until it has noticed the silence
 	silentLeader uint64    // Raft id of the last leader that fell silent
 
@@ -86,7 +86,7 @@ func (l *Log) onCandidateRanks(m *messages.CandidateRanks) {
 	}
 }
 
-// campaignRank returns this node's place in the order of campaigns, from 0.
+// campaignRank returns this node's place in the order of campaigns, from 0. Each place adds about two ticks of delay.
 func (l *Log) campaignRank() uint32 {
 	rank, ranked := l.silence.ranks[l.cfg.RaftID]
 	if !ranked {
@@ -155,14 +155,16 @@ func (l *Log) mayCampaign(now time.Time) bool {
 	return l.electable(now) // false if it lacks a committed entry, or has just found that its disk was restored
 }
 
-// replacedAsVoter reports whether this node has lost its vote, although its own log still lists it as a voter. The
-// evidence is a ranking without this node, from a master of a later term than this log has seen. The ranking arrives
-// with the acknowledgement of a worker heartbeat, independently of Raft, so it can be newer than the log. The result is
-// also true for a voter that this master has found ineligible, because onCandidateRanks stores no rank for it.
+// replacedAsVoter reports whether this node has probably lost its vote, although its own log still lists it as a voter.
+// The evidence is a ranking without this node, from a master of a later term than this log has seen. The ranking
+// arrives with the acknowledgement of a worker heartbeat, independently of Raft, so it can be newer than the log. The
+// result is also true for a voter that this master has found ineligible, because onCandidateRanks stores no rank for
+// it. It only prevents the early campaign: Raft still campaigns at its own election timeout.
 func (l *Log) replacedAsVoter() bool {
 	_, ranked := l.silence.ranks[l.cfg.RaftID]
 	fromLaterMaster := l.silence.ranksTerm > l.term
-	return fromLaterMaster && len(l.silence.ranks) > 0 && !ranked
+	othersAreRanked := len(l.silence.ranks) > 0 // if no voter is eligible, the ranking excludes none
+	return fromLaterMaster && othersAreRanked && !ranked
 }
 
 // campaignInTurn runs at every tick while the leader is silent. The first call plans a campaign. Later calls start it
@@ -180,7 +182,7 @@ func (l *Log) campaignInTurn(ctx *runtime.Context, now time.Time) {
 	// A campaign right after a vote could depose the candidate that this node has just elected. An election needs a
 	// round trip and a sync, which may be slow, so the wait doubles with each election that has failed.
 	retryAfter := campaignRetryTicks*l.cfg.Tick + election.CampaignDelay(l.campaignRank(), l.cfg.Tick)
-	failedElections := max(s.termsVoted-1, 0)
+	failedElections := max(s.termsVoted-1, 0) // the newest one may still succeed
 	backoff := retryAfter << min(failedElections, maxBackoffDoublings)
 	if now.Sub(s.votedAt) < backoff {
 		return
@@ -201,11 +203,13 @@ func (l *Log) forgetSilentLeader(ctx *runtime.Context) {
 	}
 	l.silence.silentLeader = l.leader
 	ctx.Log().Warn("the master is silent", "leader", l.peers.nodes[l.leader], "rank", l.campaignRank())
-	_ = l.node.ForgetLeader() // a candidate has no leader to forget, which does no harm
+	_ = l.node.ForgetLeader() // never fails
 }
 
 // checkContact updates silence.cutOff. A leader that is cut off fails its waiting reads, and the node actor stops the
-// master's actors. In Raft it remains the leader, so it resumes without an election if the contact returns in time.
+// master's actors. In Raft it remains the leader, so it resumes without an election if the contact returns in time. The
+// contact can return although this leader is silent, because followers without a leader send frames to all members
+// (sendHello).
 func (l *Log) checkContact(ctx *runtime.Context) {
 	cutOff := l.leading && !logconf.Quorum(l.conf, func(id uint64) bool { return l.inContact(ctx, id) })
 	if cutOff == l.silence.cutOff {

@@ -62,7 +62,8 @@ func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) {
 	if err != nil {
 		return nil, err
 	}
-	// msg may have been an Envelope whose message is in Payload.
+	// Parts is empty only if msg is an Envelope from Seal, which no actor passes. The result must have Parts in any
+	// case, because that marks an Envelope as one for the bulk transport.
 	if len(envelope.Parts) == 0 {
 		envelope.Parts = [][]byte{envelope.Payload}
 		envelope.Payload = nil
@@ -161,7 +162,7 @@ func open(host Host, envelope *messages.Envelope) (proto.Message, *atomic.Uint64
 			"the %s is for another node, which had this address before", name)
 	}
 
-	// Once a node has been heard with a higher incarnation, the delayed messages of its earlier processes are dropped.
+	// Admit records the highest incarnation of each node, and rejects the delayed messages of its earlier processes.
 	origin := model.NodeID(envelope.GetOrigin())
 	if !identityMessages[name] && !host.Admit(origin, envelope.GetIncarnation()) {
 		return nil, &counters.StaleIncarnations, model.Errorf(model.CodeStaleEpoch, op,
@@ -186,8 +187,8 @@ func open(host Host, envelope *messages.Envelope) (proto.Message, *atomic.Uint64
 // misdirected reports whether an Envelope is for another node, which had this node's address before. Actors have the
 // same paths on all nodes, so without this check the wrong node's actor would handle the message.
 //
-// Envelope.To is the mark of the intended node: a nonzero hash of its id. It is 0 in a reply, and if the sender means
-// whichever node is at the address.
+// Envelope.To is the mark of the intended node: a nonzero hash of its id, which the sender's transport sets. It is 0 in
+// a reply, and if the sender means whichever node is at the address (Runtime.PeerAt).
 func misdirected(host Host, envelope *messages.Envelope) bool {
 	return envelope.GetTo() != 0 && envelope.GetTo() != mark(host.Node())
 }
@@ -195,9 +196,10 @@ func misdirected(host Host, envelope *messages.Envelope) bool {
 // identityMessages are the messages with which processes find out which of them owns a node id. They bypass Host.Admit,
 // and the receiving actor checks the incarnation itself.
 //
-// A copy of a data directory can run with a higher incarnation than the original. If its greeting counted here, all
-// further messages of the original would be dropped, including the answer which proves that the original still runs.
-// And a process with a lower incarnation could never be told why it is refused.
+// A copy of a data directory can run with a higher incarnation than the original. If its greeting or its heartbeat
+// counted here, all further messages of the original would be dropped, including the answer which proves that the
+// original still runs. And a process with a lower incarnation would never be refused: the reply to its greeting or its
+// heartbeat is what tells it to exit.
 var identityMessages = map[protoreflect.FullName]bool{
 	"tiercel.v1.Greet": true, "tiercel.v1.GreetReply": true, "tiercel.v1.AreYouThere": true, "tiercel.v1.IAmHere": true,
 	"tiercel.v1.Heartbeat": true,

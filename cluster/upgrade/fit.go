@@ -11,7 +11,8 @@ import (
 const Newest = model.ClusterVersion
 
 // Added lists everything that the cluster versions after the first have added to commands, rows and the requests of
-// operators. Fit treats anything that is not listed as known to all programs.
+// operators. Fit treats anything that is not listed as known to all programs. The fields of rows are listed because
+// commands can carry rows, as in a restore. A test compares the list with the recorded schema of each version.
 var Added = Additions{
 	{Name: "tiercel.v1.AccessRow.personal", Since: model.Version02},
 	{Name: "tiercel.v1.ClaimMapping.trusted_since", Since: model.Version02, Optional: true},
@@ -66,7 +67,7 @@ func (a Additions) lookup(descriptor protoreflect.Descriptor) Addition {
 	return Addition{}
 }
 
-// Has reports whether a cluster version has a field. Version 0 stands for the first one.
+// Has reports whether a cluster version has a field. Every version, including 0, has the fields that are not listed.
 func (a Additions) Has(field protoreflect.Descriptor, version uint32) bool {
 	return a.lookup(field).Since <= version
 }
@@ -89,6 +90,7 @@ func Fit[M proto.Message](added Additions, m M, version uint32) (M, error) {
 	w.requireIfNewer(descriptor) // a request can be new as a whole
 	w.walkMessage(m.ProtoReflect())
 
+	// A rejection comes first: stripping would also clear the fields that m cannot do without.
 	if w.requiredVersion != 0 {
 		return m, model.Errorf(model.CodeConflict, "upgrade",
 			"this needs cluster version %d (%s), but the cluster has version %d; "+
@@ -143,7 +145,8 @@ func (w *walker) walkField(m protoreflect.Message, field protoreflect.FieldDescr
 
 	switch {
 	case field.IsMap():
-		// The maps of commands hold only strings and numbers, so they cannot contain an addition.
+		// The maps of commands and requests hold only strings and numbers, so they cannot contain an addition. A map of
+		// messages or enums would have to be walked.
 	case field.IsList():
 		list := value.List()
 		for i := range list.Len() {

@@ -77,6 +77,7 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, replyTo *actor.PID, 
 		ms.register(ctx, node, heartbeat.Worker, "")
 	}
 
+	// The median enters the scores of the worker's disks. Ways has the latency to each peer.
 	if micros := medianLatency(heartbeat.Latency); micros > 0 {
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
 			&messages.WorkerLatency{Node: node, Micros: micros, Ways: heartbeat.Latency})
@@ -95,8 +96,9 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, replyTo *actor.PID, 
 	ctx.Send(replyTo, ack)
 }
 
-// rowMatchesHeartbeat reports whether a row, which may be nil, is up to date. Labels such as the rack are not compared:
-// they change only with a start of the node, which raises the incarnation.
+// rowMatchesHeartbeat reports whether a row, which may be nil, is up to date. Each start raises the incarnation, so
+// that also covers the labels, such as the rack, which change only with a start. The Raft id can change while a process
+// runs.
 func rowMatchesHeartbeat(row *messages.WorkerRow, heartbeat *messages.Heartbeat) bool {
 	reported := heartbeat.Worker
 	return row != nil && row.Incarnation == heartbeat.Incarnation && row.Address == heartbeat.Address &&
@@ -147,8 +149,9 @@ func (ms *Membership) onGreet(ctx *runtime.Context, greet *messages.Greet) {
 	case health.Refuse:
 		refusal := idInUseError(node, known.Address)
 		if claim.Incarnation < known.Incarnation {
-			// The directory is an old copy. This detail makes the node record that, because repeated starts would
-			// otherwise raise its incarnation until it looks newer than the original.
+			// The directory is an old copy. This detail makes the node record that and refuse to start again, because
+			// repeated starts would otherwise raise its incarnation until it looks newer than the original. With an
+			// equal incarnation the process only exits, and its next start is probed like a node that has moved.
 			refusal = refusal.With(health.StartedTimes, strconv.FormatUint(known.Incarnation, 10))
 		}
 		ctx.Reply(ms.greetReply(ctx, greet, refusal))
@@ -166,8 +169,8 @@ func otherClusterError(node, theirs, ours string) error {
 		"%s belongs to cluster %s and this is cluster %s; start it with an empty data directory", node, theirs, ours)
 }
 
-// acceptGreeting admits a node, but only when the catalog has the row of this very process. If the row must be written
-// first, onRegistered replies.
+// acceptGreeting admits a node, but only when the catalog has its row. If the row is missing or is not that of this
+// process, the greeting waits, and onRegistered replies.
 func (ms *Membership) acceptGreeting(ctx *runtime.Context, replyTo *actor.PID, greet *messages.Greet) {
 	// The node may have been removed while claims.go probed its address. The catalog then refuses the registration.
 	row := ms.row(greet.Node)
@@ -200,7 +203,8 @@ func (ms *Membership) predecessorToSupersede(greet *messages.Greet) string {
 	return greet.Predecessor
 }
 
-// greetReply returns the reply to a greeting. It admits the node if refusal is nil.
+// greetReply returns the reply to a greeting. It admits the node if refusal is nil. A refusal has the same fields, so
+// that the node can tell whether it comes from its own cluster.
 func (ms *Membership) greetReply(ctx *runtime.Context, greet *messages.Greet, refusal error) *messages.GreetReply {
 	self := string(ctx.Runtime().Node())
 	return &messages.GreetReply{
@@ -273,6 +277,7 @@ func (ms *Membership) onRegistered(
 			"worker", node, "dc", keptDC, "asked", row.Dc)
 	}
 
+	// The greeting may be from a later process than row. It is admitted, too, and its first heartbeat updates the row.
 	if waiting := ms.greets[node]; waiting != nil {
 		delete(ms.greets, node)
 		ctx.Send(waiting.to, ms.greetReply(ctx, waiting.m, refusal))

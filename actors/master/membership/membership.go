@@ -25,7 +25,7 @@ type Config struct {
 	Generation, Term  uint64        // the epoch of this master: cluster generation and Raft term
 	RaftID            uint64        // of this node
 	HeartbeatInterval time.Duration // between two heartbeats of a worker
-	BrakeShare        float64       // the share of missing workers above which the storm brake engages
+	BrakeShare        float64       // the storm brake engages above this share of missing workers; see health.Brake
 	LicenseKeys       signed.Keys   // public keys that verify licences
 	// HandOverAfter is for how many heartbeat intervals another voter must be a clearly better candidate before this
 	// master transfers leadership to it. 0 turns that off.
@@ -75,7 +75,8 @@ type Membership struct {
 	votersChangedAt time.Time            // when the newest ChangeVoters was sent
 
 	// removedBefore is the index of an entry that is appended after the last removal from the log was committed. Once
-	// that entry is committed, too, removed nodes may be told to give up their logs (roles.go).
+	// that entry is committed, too, a majority of the voters knows of the removal, and no longer needs the vote of a
+	// removed node. Only then is such a node told to give up its log (roles.go).
 	removedBefore uint64
 
 	// Transfers of leadership (promote.go).
@@ -135,11 +136,12 @@ func New(cfg Config) *Membership {
 		heartbeats:  make(map[string]*messages.Heartbeat),
 		heartbeatAt: make(map[string]time.Time),
 		disks:       make(map[string]*workerDisks),
-		brake:       health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
-		Proposer:    propose.New(),
-		proposedAt:  make(map[string]time.Time),
-		greets:      make(map[string]*request[*messages.Greet]),
-		claims:      make(map[string]*claimant),
+		// Workers count as missing together if they go missing within the time that it takes to decommission one.
+		brake:      health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
+		Proposer:   propose.New(),
+		proposedAt: make(map[string]time.Time),
+		greets:     make(map[string]*request[*messages.Greet]),
+		claims:     make(map[string]*claimant),
 	}
 }
 
@@ -153,7 +155,7 @@ func (ms *Membership) Receive(ctx *runtime.Context, msg any) {
 	case *messages.Heartbeat:
 		ms.onHeartbeat(ctx, m)
 	case *messages.WorkerReport:
-		ms.onDisks(ctx, m.DataDir.GetDisk(), m, true) // directly from the worker, not from a heartbeat
+		ms.onDisks(ctx, m.DataDir.GetDisk(), m, true) // true: not from a heartbeat; a data directory has its node's id
 	case *messages.Greet:
 		ms.onGreet(ctx, m)
 	case *messages.CheckAdoption:
@@ -260,7 +262,7 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 
 	if ms.logStatus == nil {
-		return // both kinds of replies say which workers vote
+		return // the answers below say which workers vote, so the requests wait until the log has replied
 	}
 	ms.answerLists(ctx)
 	if current {
@@ -275,7 +277,7 @@ func (ms *Membership) followWorkers(ctx *runtime.Context, now time.Time) {
 		row := ms.rows[i]
 		ms.tracker.Follow(node, row.State, now) // first, because the tracker ignores calls for an unknown worker
 		if ms.cluster.InMaintenance(node, row) {
-			ms.tracker.Excuse(node, now) // the worker is not decommissioned, however long it is down
+			ms.tracker.Excuse(node, now) // the worker is not decommissioned while the maintenance lasts
 		}
 
 		// A heartbeat that arrived before this actor had the worker's row has not been counted.
@@ -321,8 +323,8 @@ func (ms *Membership) onLogStatus(ctx *runtime.Context, m *messages.DescribeLogR
 func (ms *Membership) updateWorkerStates(ctx *runtime.Context, now time.Time) {
 	for _, change := range ms.tracker.Tick(now) {
 		node := change.Node
-		// The master's own node is evidently alive, even if its heartbeats are late. It may still have to recover from
-		// a state that an earlier master has logged.
+		// The master's own node is evidently alive, even if its heartbeats are late, so it is never marked down. But it
+		// may still have to return to HEALTHY from a state that an earlier master has logged.
 		if node == string(ctx.Runtime().Node()) && change.To != messages.WorkerState_HEALTHY {
 			continue
 		}
@@ -367,7 +369,8 @@ func (ms *Membership) rankCandidates() {
 	}
 }
 
-// holdsLog reports whether a worker is a voter or a learner.
+// holdsLog reports whether a worker is a voter or a learner. A voter that a joint configuration is removing does not
+// count.
 func (ms *Membership) holdsLog(row *messages.WorkerRow) bool {
 	id := row.GetRaftId()
 	return slices.Contains(ms.conf.Voters, id) || slices.Contains(ms.conf.Learners, id)
@@ -389,7 +392,7 @@ func (ms *Membership) asCandidates() []election.Candidate {
 			DiskType: row.DiskType, Free: dataDir.GetFreeBytes(), Total: dataDir.GetTotalBytes(),
 
 			Voter:       slices.Contains(ms.conf.Voters, row.RaftId),
-			Licensed:    true, // the licence limits who becomes a voter, but every voter may lead
+			Licensed:    true, // a voter may lead even after the licence has ended; see licensedFailover
 			SlowDisk:    slices.Contains(ms.slowNodes, node),
 			Maintenance: ms.cluster.InMaintenance(node, row),
 			Leaving:     row.Draining || dataDir.GetFailing() != "",
@@ -404,7 +407,8 @@ func (ms *Membership) adjustVoters(ctx *runtime.Context) {
 	if !ms.logStatus.GetLeading() {
 		return // only a leader knows the progress of the other members
 	}
-	// The log's state is read once in each check, so the copy needs some time to show the previous step.
+	// The log's state is read once in each check, so the copy needs some time to show the previous step. Planning from
+	// the old copy would request that step again.
 	if ctx.Now().Sub(ms.votersChangedAt) < 2*ms.checkInterval() {
 		return
 	}
@@ -413,6 +417,7 @@ func (ms *Membership) adjustVoters(ctx *runtime.Context) {
 	for _, p := range ms.logStatus.Progress {
 		progress[p.RaftId] = p
 	}
+	// Failover says whether further nodes may become voters, and OneCopy whether tier 1 accepts writes with one copy.
 	change := voters.Plan(voters.Input{
 		Workers: ms.workers, Voters: ms.conf.Voters, Learners: ms.conf.Learners, Joint: len(ms.conf.VotersOutgoing) > 0,
 		Self: ms.cfg.RaftID, Failover: ms.licensedFailover(), Progress: progress,
