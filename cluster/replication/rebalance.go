@@ -23,8 +23,10 @@ import (
 const (
 	// defaultSpread applies if the settings have no value; see startThreshold.
 	defaultSpread = 0.10
-	// maxMoves limits the moves that are planned ahead, so that a plan is quick. maxDryMoves does so for a dry run.
-	maxMoves, maxDryMoves = 500, 10_000
+	// maxMoves limits the moves that are planned ahead, so that a plan is quick.
+	maxMoves = 500
+	// maxDryMoves does so for a dry run, whose moves an operator sees.
+	maxDryMoves = 10_000
 	// maxFruitless is about how many copies a plan examines without finding a move for them. It also keeps plans quick.
 	maxFruitless = 8192
 	// copyOverheadBytes is about what a copy takes in addition to its volume file: its metadata file.
@@ -107,6 +109,7 @@ func (p *planner) rebalance() {
 	if job == nil {
 		return
 	}
+	// The moves are chosen as if no disk were busy. The limits then decide only which of them start now.
 	perDisk := p.in.PerDisk
 	total := p.in.Total
 	p.ignoreCopyLimits()
@@ -147,7 +150,8 @@ func (p *planner) describeImbalance(fuller, emptier string) string {
 		fuller, 100*p.used(fuller), emptier, 100*p.used(emptier))
 }
 
-// disksToBalance returns the disks between which copies may be moved, the fullest first.
+// disksToBalance returns the disks between which copies may be moved, the fullest first. A disk that is slow or in
+// maintenance neither gets nor loses copies, and does not count as the fullest or the emptiest.
 func (p *planner) disksToBalance() (disks []string) {
 	for _, disk := range p.ids {
 		d := p.disks[disk]
@@ -202,6 +206,7 @@ func (p *planner) newMoveSearch() *moveSearch {
 			fullDisks++
 		}
 	}
+	// Each full disk gets a share, so that one whose copies cannot move does not end the search for the others.
 	s.fruitlessPerDisk = 1 + maxFruitless/(1+fullDisks)
 
 	for _, v := range p.volumes {
@@ -269,7 +274,7 @@ func (p *planner) addFree(s *moveSearch, disk string, bytes float64) {
 func (p *planner) nextMove(s *moveSearch) (_ move, found bool) {
 	for _, from := range s.disks {
 		if s.loaded[from] && len(s.candidates[from]) == 0 {
-			continue
+			continue // the search is done with this disk
 		}
 		if !p.isTooFull(s, from) {
 			break // the remaining disks are emptier still
@@ -283,7 +288,7 @@ func (p *planner) nextMove(s *moveSearch) (_ move, found bool) {
 			if s.moved[row.Id] {
 				continue
 			}
-			v := p.fragmentsOf(row)[row.MemberOn(from).Fragment]
+			v := p.fragmentsOf(row)[row.MemberOn(from).Fragment] // a replicated volume has only fragment 0
 			if to := p.moveTarget(s, v, from); to != "" {
 				return move{volume: v, from: from, to: to, why: p.describeImbalance(from, to)}, true
 			}
@@ -325,16 +330,16 @@ func (p *planner) moveTarget(s *moveSearch, v *volume, from string) string {
 	return to
 }
 
-// possibleTargets returns disks to which moving the copy on from improves the balance, without bringing it closer to
-// the other members, which are on others.
+// possibleTargets returns disks to which moving the copy on from improves the balance, without spreading the volume
+// less widely over hosts, racks and datacenters. others are the disks of its other members.
 func (p *planner) possibleTargets(s *moveSearch, v *volume, from string, others []*placement.Disk) (disks []string) {
-	goal, _ := p.goal(v)
+	goal, _ := p.goal(v) // how its members should be spread over hosts, racks and datacenters
 	// The members of a volume stay in one group of disks, which makes it less likely that simultaneous failures hit all
 	// of them. But groups have equally many disks, not equally much space. So a copy may leave its group to relieve a
 	// disk that is nearly full: above the first of these thresholds that is set.
 	nearlyFull := cmp.Or(p.in.Settings.GetWarnUsedShare(), p.in.Settings.GetFullUsedShare(), 1)
 	mayLeaveGroup := p.leastUsed(from) > nearlyFull
-	maxUsed := p.leastUsed(from) - p.tolerance()
+	maxUsed := p.leastUsed(from) - p.tolerance() // improvesBalance would reject any fuller target
 
 	// Only the emptiest pickAmong disks are tried, to save time. That limit is for each type of disk, so that empty
 	// disks of an unsuitable type do not hide the others.
@@ -375,7 +380,7 @@ func (p *planner) improvesBalance(v *volume, from, to string) bool {
 
 	// The target may end up fuller than the source. That reversed gap must be smaller than the present one by the
 	// tolerance, or rounding or a few writes would make the next plan move the copy back.
-	withOverhead := 1 + copyOverheadBytes/max(bytes, 1)
+	withOverhead := 1 + copyOverheadBytes/max(bytes, 1) // the factor from the volume's length to its footprint
 	reversedGap := (sourceFalls+targetRises)*withOverhead - gap
 	return reversedGap <= gap-p.tolerance()
 }
@@ -383,6 +388,6 @@ func (p *planner) improvesBalance(v *volume, from, to string) bool {
 // typeSuitsAsWell reports whether the type of the disk to suits the volume's tier at least as well as that of from.
 // Volumes of tier 3 may move to any type.
 func (p *planner) typeSuitsAsWell(v *volume, from, to string) bool {
-	scores := p.in.Ranking[v.tier]
+	scores := p.in.Ranking[v.tier] // DiskType is the term of the score: from 0 to 1, and higher is better
 	return v.tier == model.TierRebuildable || scores[to].GetDiskType() >= scores[from].GetDiskType()
 }

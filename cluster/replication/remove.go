@@ -31,7 +31,7 @@ func (p *planner) remove(v *volume) {
 		return
 	}
 	if p.domainsOf(v, v.good) < v.wanted {
-		return
+		return // until the volume is repaired, even a copy on a disk that is gone stays a member
 	}
 	// A good copy is removed only if no other member can be.
 	if p.removeLeaving(v) || p.removeFailed(v) || p.removeUnfinished(v) {
@@ -41,7 +41,8 @@ func (p *planner) remove(v *volume) {
 }
 
 // noteMembersToVacate counts the volume as work of the evacuations and drains that must still remove one of its
-// members, even if that is impossible now. A job without work would end.
+// members, even if that is impossible now. A job without work would end. The work is noted with 0 bytes, because a
+// removal copies nothing.
 func (p *planner) noteMembersToVacate(v *volume) {
 	// An evacuation does not wait for a volume that has no source, because that might never end.
 	for _, m := range p.toEvacuate(v) {
@@ -60,6 +61,7 @@ func (p *planner) noteMembersToVacate(v *volume) {
 		}
 		p.awaitExcused(v, r.key)
 	}
+	// The copies on an unreachable worker are not removed, because it may return. So its drain waits.
 	for _, m := range slices.Concat(v.away, v.excused) {
 		if d := p.disks[m.Disk]; d != nil && d.Draining {
 			r := p.drainReason(m.Disk)
@@ -75,6 +77,8 @@ func (p *planner) noteMembersToVacate(v *volume) {
 // then stays a member, so that its decommissioned worker can return without copying it again, and no job waits for it.
 func (p *planner) toEvacuate(v *volume) []*messages.VolumeMember {
 	hasEnoughDomains := p.holders.Count(v.domain) >= v.target
+	// A fragment is always evacuated. So is a replica of a volume that compaction is emptying, or that a recovery has
+	// yet to scan.
 	isPlainSealedVolume := !v.coded() && v.row.State == messages.VolumeState_SEALED && !v.row.AwaitsScan()
 	if hasEnoughDomains || !isPlainSealedVolume {
 		return v.gone
@@ -82,8 +86,8 @@ func (p *planner) toEvacuate(v *volume) []*messages.VolumeMember {
 	return slices.DeleteFunc(slices.Clone(v.gone), func(m *messages.VolumeMember) (stays bool) {
 		d := p.disks[m.Disk]
 		mayReturn := d.State == messages.WorkerState_DECOMMISSIONED && !d.Missing && !d.DiskFailed && !d.Draining
-		replaceableOnItsHost := p.holders.DisksOn(d.Machine()) > 0
-		hasContent := Filled(m) && !m.Damaged && !m.Absent
+		replaceableOnItsHost := p.holders.DisksOn(d.Machine()) > 0 // another worker there can take the copy
+		hasContent := Filled(m) && !m.Damaged && !m.Absent         // Absent: the disk has reported no file
 		return mayReturn && !replaceableOnItsHost && hasContent
 	})
 }
@@ -141,12 +145,14 @@ func (p *planner) removeLeaving(v *volume) bool {
 // ones. That happens, for example, when a worker returns while its copies are being replaced.
 func (p *planner) removeUnfinished(v *volume) bool {
 	for _, m := range v.pending {
-		// The target of a move is an extra copy on purpose: once it is verified, removeSurplus removes another one.
+		// The target of a move is an extra copy on purpose: once it is verified, removeSurplus removes another one. A
+		// move balances the disks, or widens the volume, which means that it spreads it over more hosts, racks or
+		// datacenters.
 		isMoveTarget := p.isRebalance(m.Job) || p.widens(v, m)
 		if isMoveTarget && !m.Damaged {
 			continue
 		}
-		key := p.jobOf(m)
+		key := p.jobOf(m) // the zero key if no active job has added it; such a step is never paused
 		p.noteWork(key, "", v.row.Id, 0)
 		if p.isRunning(key) && !p.heldByBrake(key) && p.canRemove(v, m) {
 			p.planRemoval(v, m, key, "it is not needed any more")
@@ -200,12 +206,14 @@ type removalCandidate struct {
 	used      float64             // the used share of the disk
 }
 
-// isBetterThan reports whether c should be removed rather than other. The first criterion that differs decides.
+// isBetterThan reports whether c should be removed rather than other. The first criterion that differs decides: the
+// volume survives more without c, or c is more crowded, was not just moved, is further from the group, or is on a
+// fuller disk.
 func (c *removalCandidate) isBetterThan(other *removalCandidate) bool {
 	return cmp.Or(
 		c.survives.Compare(other.survives),
 		cmp.Compare(c.crowding, other.crowding),
-		one(other.justMoved)-one(c.justMoved),
+		one(other.justMoved)-one(c.justMoved), // reversed: such a copy should stay
 		cmp.Compare(c.distance, other.distance),
 		cmp.Compare(c.used, other.used),
 	) > 0
@@ -238,8 +246,8 @@ func (p *planner) leastNeeded(v *volume, disks []string, movedTo string) string 
 	return best.disk
 }
 
-// canRemove reports whether enough intact copies remain without m. It mirrors the check of the catalog, so that no plan
-// repeats a removal that the catalog rejects.
+// canRemove reports whether enough intact copies remain without m. It anticipates the check of the catalog
+// (ChangeMembers), so that plans do not keep proposing a removal that is rejected.
 func (p *planner) canRemove(v *volume, m *messages.VolumeMember) bool {
 	// All bytes of a job's unfinished copy came from other members. They can be copied or rebuilt again.
 	if !Filled(m) && v.readable() {
@@ -252,7 +260,9 @@ func (p *planner) canRemove(v *volume, m *messages.VolumeMember) bool {
 }
 
 // holdsTail reports whether a member of a coded volume has fragments beyond the sealed end that may still be needed.
-// After a recovery of the catalog, a worker that reports later may bring the fragments that complete those records.
+// After a recovery of the catalog, a worker that reports later may bring the fragments that complete those records. The
+// catalog marks such a member by both flags: Fenced says that its length is known, and Unreported stays set
+// nevertheless.
 func (v *volume) holdsTail(m *messages.VolumeMember) bool {
 	return v.coded() && m.Unreported && m.Fenced && !slices.Contains(v.gone, m)
 }
@@ -260,7 +270,7 @@ func (v *volume) holdsTail(m *messages.VolumeMember) bool {
 // copiesToKeep returns how many other intact copies must exist before m is removed. It is at least 1.
 func (p *planner) copiesToKeep(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
-		return 1
+		return 1 // it does not count as one of the tier's copies
 	}
 	// A verified copy goes only if the tier keeps its number of copies, or one in each failure domain if there are
 	// fewer. The member's own domain counts only if it has another disk that could hold a copy.
@@ -277,7 +287,7 @@ func (p *planner) copiesToKeep(v *volume, m *messages.VolumeMember) int {
 // planRemoval makes m the member that the volume loses next. It plans the step only if a remaining copy is known to be
 // good at this moment. Otherwise a later plan chooses again.
 func (p *planner) planRemoval(v *volume, m *messages.VolumeMember, key JobKey, why string) {
-	v.removed = m.Disk
+	v.removed = m.Disk // also if the removal has to wait, so that this plan makes no other change of the members
 
 	// The space counts as free even if the removal has to wait below. Otherwise a rebalance would move further volumes
 	// to free the same space. Only a verified copy, or one that a job is making, is known to take the full size.

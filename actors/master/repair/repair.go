@@ -78,7 +78,7 @@ type Repair struct {
 	log                 *messages.DescribeLogReply
 	network             *messages.NetworkStatus            // from the coordinator; only its cuts are current
 	lags                *messages.DescribeReplicationReply // from the coordinator: how far followers are behind
-	inDebtSince         [3]time.Time                       // by tier: since when it has lacked copies, or zero
+	inDebtSince         [3]time.Time                       // by tier, from index 0: since when it has lacked copies
 
 	// Bandwidth of jobs (bandwidth.go).
 	waiting    map[bandwidthKey]bool // the requests that have no reply yet
@@ -139,6 +139,8 @@ func New(cfg Config) *Repair {
 func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
+		// Start returns a random number. The jobs outlive a restart of the planner, and must not take a new step for an
+		// old one with the same id.
 		r.lastStepID = r.Start(ctx)
 		r.onDue(ctx)
 	case due:
@@ -218,7 +220,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if len(m.Answers) != 1 {
 		return
 	}
-	if m.Header.GetRequest() == r.search.request {
+	if m.Header.GetRequest() == r.search.request { // it belongs to no round; see mover.go
 		r.onDueMoves(ctx, m.Answers[0])
 		return
 	}
@@ -239,7 +241,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		r.requestChanges(ctx)
 		return
 	}
-	r.forgetDetached()
+	r.forgetDetached() // what was known about the copies on a disk that is gone, or was opened again
 
 	if r.isIdle(status) && ctx.Now().Before(r.idleUntil) {
 		r.sweepCopies(ctx) // the contents of a disk can change without a log entry
@@ -253,7 +255,7 @@ func (r *Repair) updateView(status *messages.ClusterStatusReply) (complete bool)
 	r.disks, r.diskRows = messages.DisksOf(status.WorkerNodes, status.Workers)
 	// A volume can come to need attention although its row is unchanged: when one of its disks changes, or when its
 	// tier wants other copies. The latter needs a new rule, and a pass over all volumes.
-	if r.stability.Fits(status.Cluster) {
+	if r.stability.Fits(status.Cluster) { // false before the first rule
 		changedDisks := r.stability.UpdateDisks(r.disks, r.diskRows)
 		r.view.Recheck(changedDisks)
 	} else {
@@ -264,7 +266,9 @@ func (r *Repair) updateView(status *messages.ClusterStatusReply) (complete bool)
 	return r.view.Apply(status)
 }
 
-// isIdle reports whether nothing was logged since the last plan, and nothing waits for the next one.
+// isIdle reports whether nothing was logged since the last plan, and nothing waits for the next one. Failures and
+// verified copies count as waiting, because they expire without a log entry. An idle cluster still gets a plan every
+// idleTicks, because the reports of the disks change without one, too.
 func (r *Repair) isIdle(status *messages.ClusterStatusReply) bool {
 	nothingLogged := r.status.GetApplied() == status.Applied
 	tracksCopies := len(r.copies) > 0 || len(r.failed) > 0 || len(r.verified) > 0
@@ -276,7 +280,7 @@ func (r *Repair) isIdle(status *messages.ClusterStatusReply) bool {
 func (r *Repair) plan(ctx *runtime.Context, status *messages.ClusterStatusReply) {
 	r.idleUntil = ctx.Now().Add(idleTicks * r.cfg.ReconcileTick)
 	r.status = status
-	r.plannedRows = r.view.Due()
+	r.plannedRows = r.view.Due() // all but the stable volumes
 
 	// Obsolete assignments go first, because each one counts against the plan's limit on concurrent copies.
 	r.forgetObsolete(ctx)
@@ -347,6 +351,8 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	for key := range r.copies {
 		in.Settling[key] = true
 	}
+	// The plan skips a Failed copy until its pause is over. Tried lasts longer: no job waits for such a copy if it has
+	// no working source.
 	for key, f := range r.failed {
 		in.Tried[key] = true
 		if now.Before(f.retryAt) {
@@ -365,10 +371,10 @@ func (r *Repair) disksForPlan(now time.Time) []replication.Disk {
 	disks := make([]replication.Disk, len(r.disks))
 	for i, id := range r.disks {
 		d := replication.DiskOf(r.diskRows[i], r.workerOf(id).GetState(), r.scores.GetDisks()[id], r.cluster())
-		_, d.Outdated = r.usageChangedAt[id]
+		_, d.Outdated = r.usageChangedAt[id] // a rebalance waits for its next report
 		d.Unswept = !r.swept(id, now)
 		if !d.Unswept {
-			d.Unlisted = r.sweeps[id].unlisted
+			d.Unlisted = r.sweeps[id].unlisted // the copies on it that no row lists, which a new one could overwrite
 		}
 		disks[i] = d
 	}
@@ -418,6 +424,7 @@ func (r *Repair) isOnline(disk string) bool {
 }
 
 // retired reports whether r.disks[i] was removed, or is drained and empty, so that its worker may have closed it.
+// Scrubs and scans do not wait for such a disk.
 func (r *Repair) retired(i int) bool {
 	row := r.diskRows[i]
 	return row.State == messages.WorkerState_LEFT || (row.Disks[0].Draining && len(r.view.On(r.disks[i])) == 0)

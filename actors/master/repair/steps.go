@@ -59,7 +59,7 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 	j.copies = make(map[replication.Copy]*copyStep)
 	for _, step := range j.work.Steps {
 		kind := replication.Kind(step.Kind)
-		member := step.Volume.MemberOn(step.Disk)
+		member := step.Volume.MemberOn(step.Disk) // nil for AddReplica
 		if kind == replication.AddReplica || kind == replication.RemoveReplica {
 			j.changeMembers(ctx, step, member)
 			continue
@@ -68,7 +68,8 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 		key := replication.Copy{Volume: step.Volume.Id, Disk: step.Disk}
 		c := previous[key]
 		if c == nil || c.id != step.Id {
-			// The job that added the member may have ended. It counts only if the step belongs to no job.
+			// This is a new attempt. Its bandwidth is charged to this job. The actor settle has the id 0, and charges
+			// the job that added the member, if any.
 			c = &copyStep{
 				id: step.Id, isCheck: kind == replication.Check, disk: step.Disk, job: cmp.Or(j.id(), member.Job),
 			}
@@ -79,7 +80,7 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 		j.copies[key] = c
 
 		switch {
-		case c.state == stepEnded:
+		case c.state == stepEnded: // the planner has not received the report yet
 		case member.Verified && !c.isCheck:
 			// The verification is committed. Its outcome has not arrived yet, or was lost in a restart of this actor.
 			j.completeSettle(ctx, c)
@@ -119,7 +120,8 @@ func (j *job) changeMembers(ctx *runtime.Context, step *messages.JobStep, member
 		// volume was truncated because of that disk. Such a file is left to the sweep, which sees its real length.
 		mayBeLonger := member.Unreported || replication.LostOn(row, step.Disk)
 		if !mayBeLonger {
-			j.drop(ctx, step.Disk, row.Id, member.ReplicaGen, false, step.Why)
+			const quarantine = false
+			j.drop(ctx, step.Disk, row.Id, member.ReplicaGen, quarantine, step.Why)
 		}
 	})
 }
@@ -136,7 +138,9 @@ func (j *job) sendOrder(ctx *runtime.Context, c *copyStep, member *messages.Volu
 		})
 		return
 	}
-	// A sealed volume can grow. RowIndex lets the disk reject a delayed order, which would trim the copy again.
+	// A sealed volume can grow, when a recovery finds further records. RowIndex lets the disk reject a delayed order,
+	// which would trim the copy again. Sources have the same bytes as this member. If none of them delivers, a fragment
+	// is rebuilt from the Holders of the other fragments.
 	order := &messages.SettleVolume{
 		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: member.ReplicaGen,
 		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,
@@ -148,7 +152,8 @@ func (j *job) sendOrder(ctx *runtime.Context, c *copyStep, member *messages.Volu
 }
 
 // keepTailBelow returns a replica generation that protects the bytes beyond the sealed end. A disk usually trims them,
-// because they were never committed. It does not trim a file whose replica generation is below the result.
+// because they were never committed. It does not trim a file whose replica generation is below the result. So 0
+// protects no file, and member.ReplicaGen+1 protects that of the member.
 func (j *job) keepTailBelow(row *messages.VolumeRow, member *messages.VolumeMember) uint64 {
 	if replication.LostOn(row, member.Disk) {
 		// The volume was truncated when this disk returned with a short copy. That may have been an outdated clone of
@@ -173,7 +178,7 @@ func (c *copyStep) sources(target *messages.VolumeMember) []string {
 	var verified, verifiedOffline, unverified []string
 	for _, m := range c.row.Members {
 		switch {
-		case m.Disk == target.Disk || m.Damaged || m.Fragment != target.Fragment:
+		case m.Disk == target.Disk || m.Damaged || m.Fragment != target.Fragment: // all replicas have fragment 0
 		case c.row.Scheme().Coded() && c.isOffline(m.Disk):
 			// The disk rebuilds the fragment from the other fragments instead of waiting for this source.
 		case m.Verified && c.isOffline(m.Disk):
@@ -282,7 +287,8 @@ func (j *job) onSettleFailed(ctx *runtime.Context, c *copyStep, reply *messages.
 		// The other members, if any, are unfinished copies of jobs. No loss is recorded while one of them is offline,
 		// because it may have fetched the missing bytes earlier.
 		j.recordLossIfShort(ctx, c.row, reply)
-	case otherIsOffline, someIsDamaged: // the missing bytes may never arrive
+	case otherIsOffline, someIsDamaged:
+		// The missing bytes may never arrive. Otherwise nothing is recorded, because a retry can fetch them.
 		j.recordLengthIfShort(ctx, c.row, reply)
 	}
 	j.markDamagedIfLost(ctx, c.row, reply)
@@ -299,6 +305,8 @@ func isIntactButShort(row *messages.VolumeRow, reply *messages.SettleVolumeReply
 func (j *job) recordLossIfShort(ctx *runtime.Context, row *messages.VolumeRow, reply *messages.SettleVolumeReply) {
 	holder := replication.SoleHolder(row)
 	isFromHolder := holder.GetDisk() == reply.Disk && holder.ReplicaGen == reply.ReplicaGen
+	// A verified copy was complete once. If that is short now, the sweep records the loss. The length of a damaged copy
+	// proves no loss.
 	if isFromHolder && !holder.Verified && !holder.Damaged && isIntactButShort(row, reply) {
 		j.recordLoss(ctx, row, holder, reply.End)
 	}
@@ -308,6 +316,7 @@ func (j *job) recordLossIfShort(ctx *runtime.Context, row *messages.VolumeRow, r
 // knows that no working disk has the whole volume, and moves the records that this copy has.
 func (j *job) recordLengthIfShort(ctx *runtime.Context, row *messages.VolumeRow, reply *messages.SettleVolumeReply) {
 	member := row.MemberOn(reply.Disk)
+	// Unmeasured means that the member took the volume's appends, and that the catalog does not have its length yet.
 	if !isIntactButShort(row, reply) || member.ReplicaGen != reply.ReplicaGen || !replication.Unmeasured(member) {
 		return
 	}
@@ -329,6 +338,7 @@ func (j *job) dropUncommittedTail(ctx *runtime.Context, c *copyStep, reply *mess
 	row := c.row
 	isOnline := func(disk string) bool { return !c.isOffline(disk) }
 	end, canTruncate := storage.ShorterEnd(row, row.MemberOn(reply.Disk), isOnline)
+	// The truncation helps only if this member has everything up to the new end.
 	becomesComplete := isIntactButShort(row, reply) && reply.End >= end
 	if !canTruncate || !becomesComplete {
 		return
@@ -351,7 +361,7 @@ func truncateCommand(row *messages.VolumeRow, reply *messages.SettleVolumeReply,
 func (j *job) markDamagedIfLost(ctx *runtime.Context, row *messages.VolumeRow, reply *messages.SettleVolumeReply) {
 	member := row.MemberOn(reply.Disk)
 	if member.ReplicaGen != reply.ReplicaGen || member.Verified || member.Damaged {
-		return
+		return // the reply is about another copy, or the catalog has a verdict on this one already
 	}
 	if member.Job != 0 {
 		return // a member that a job has added starts without a file
@@ -360,7 +370,8 @@ func (j *job) markDamagedIfLost(ctx *runtime.Context, row *messages.VolumeRow, r
 	case reply.Error.Details[model.DetailReason] == model.ReasonAbsent:
 		j.markDamaged(ctx, row, member, "its file is gone")
 	case row.Scheme().Coded() && reply.End > 0 && reply.End < row.CommittedEnd:
-		// A coded write is committed only after every member has synced it.
+		// A coded write is committed only after every member has synced it, so this member once had those bytes. An End
+		// of 0 is no length: the order has failed before the disk knew one.
 		j.markDamaged(ctx, row, member, "it has lost a committed record, which cannot be rebuilt now")
 	}
 }
