@@ -13,16 +13,20 @@ import (
 	"tiercel/messages"
 )
 
+// This file has Pick, which chooses the members of a volume, and its filters. The scores come from rank.go, and the
+// choice of each member is in members.go. Pick never gives two members the same disk, and relaxes only the filters for
+// slow disks, slow links and maintenance.
+
 // Disk is a disk that may hold copies, as the master knows it at this moment.
 type Disk struct {
 	ID       string
 	DiskType string // nvme, ssd or hdd; empty if unknown
 
-	// Where it is. DC, Rack and Host are labels, and may be empty. Host defaults to the machine's id.
+	// Where it is. DC, Rack and Host are labels, and may be empty; see Machine.
 	DC     string
 	Rack   string
 	Host   string
-	Group  Group  // set by AssignGroups, from Joined and Path
+	Group  Group  // a volume prefers disks of one group; AssignGroups derives it from Joined and Path
 	Joined uint64 // the log index at which its worker joined
 	Path   string
 
@@ -34,7 +38,7 @@ type Disk struct {
 	Suspect     string // why it gets no new data for now, such as a failed write to it, or ""
 	Draining    bool   // it is being emptied on request
 	Maintenance bool   // its host may be stopped at any moment
-	// CutFrom has the nodes with which its node cannot exchange messages. It is set only for open volumes.
+	// CutFrom has the nodes with which its node cannot exchange messages. Only the plan for open volumes sets it.
 	CutFrom []string
 
 	// Its space, in bytes. The reserve is the part of a disk that content leaves free for metadata and compaction.
@@ -46,9 +50,10 @@ type Disk struct {
 	// The limits that it has reached.
 	Low           bool    // it has no room for another volume, so its open volumes should move
 	Watermark     string  // says that its used share has reached the setting disk.full_used_share, or is ""
-	ReadOnlyShare float64 // the configured used share at which it stops taking writes; 0 if there is none
-	// Crowded is true for each tier that may not write another volume to the disk, and Tight for each that may write
-	// less than Plenty. The index is the tier, which starts at 1.
+	ReadOnlyShare float64 // the used share at which it stops taking writes, or 0; only for the text of a refusal
+	// Each tier may fill only a share of a disk (class.go). Crowded is true for a tier that has no room for another
+	// volume in its share. Tight is true if it has less than Plenty, the margin that a disk needs before volumes move
+	// to it. The index is the tier, which starts at 1.
 	Crowded, Tight [len(model.Tiers) + 1]bool
 	// Jobs such as a rebalance must leave some space for clients; see JobRoom. CrowdedForJobs is true if they have no
 	// room for another volume, and KeptForClients if they have none for the copy that is being placed.
@@ -191,7 +196,7 @@ func Pick(req Request, disks []Disk, by Ranking) (members []string, evaluations 
 		// choice starts over, on a copy of the evaluations in case it is no better.
 		if unreachable := cutFollowers(members, byID); unreachable > 0 {
 			withSlow := slices.Clone(evaluations)
-			waive(withSlow, SlowDisk) // in the second pass, the first one may have discarded its waiver
+			waive(withSlow, SlowDisk) // the first pass may have waived it only in a copy that it discarded
 			waive(withSlow, slowness)
 			alternative := choose(req, nil, withSlow, byID)
 			if cutFollowers(alternative, byID) < unreachable {
@@ -201,7 +206,8 @@ func Pick(req Request, disks []Disk, by Ranking) (members []string, evaluations 
 		}
 	}
 
-	// A host in maintenance may stop at any moment. It is the last fallback, and only for the indispensable members.
+	// A host in maintenance may stop at any moment. It is the last fallback, and only for the indispensable members. So
+	// from here on, choose stops at Least.
 	req.Copies = min(req.Copies, req.Least)
 	if len(members) < req.Copies {
 		waive(evaluations, InMaintenance)
@@ -265,7 +271,7 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, eva
 
 		// The ranking comes from the disks' reports, which lack the copies that cluster/replication has planned since.
 		// Without the correction, all copies of a plan would go to the disk that was the best at its start.
-		ranked := by[req.Tier][d.ID] // nil for a disk that has not reported, which is refused
+		ranked := by[req.Tier][d.ID] // nil if the ranking lacks the disk, which then scores 0
 		e := Evaluation{
 			ID: d.ID, Open: d.Open, Score: ranked.GetScore() - d.Planned*ranked.GetCostPerByte(),
 			Terms: Terms{ranked.GetFree(), ranked.GetDiskType(), ranked.GetLoad(), ranked.GetLatency()},
@@ -275,7 +281,7 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, eva
 		}
 		if req.Stable {
 			e.Score = ranked.GetStableScore()
-			e.Terms.Load = unknown
+			e.Terms.Load = unknown // the neutral value with which the stable score was computed
 			e.Terms.Latency = unknown
 		}
 		e.Refusal, e.Detail = refuse(d, req.Bytes)
@@ -286,7 +292,8 @@ func evaluate(req Request, disks []Disk, by Ranking) (byID map[string]*Disk, eva
 }
 
 // recordChoice completes and sorts the evaluations once the members are known. whyPassedOver becomes the Detail of the
-// eligible disks that score higher than a member.
+// eligible disks that score higher than a member. choose skips a disk on an occupied host without marking it, so
+// SameHost is set here.
 func recordChoice(
 	req Request, evaluations []Evaluation, members []string, byID map[string]*Disk, whyPassedOver string,
 ) []Evaluation {

@@ -38,10 +38,12 @@ func (p *planner) minCopies(class Class) int {
 	case class.Archive:
 		return 1 // one copy is better than none, and repair adds the second when a disk returns
 	}
+	// Unless min_copies is set, that is 1, or 2 for tier 1 if the cluster has two workers or replicates across disks.
 	return tier.MinCopies(p.in.Tiers, class.Tier, tier.Domains(p.in.SingleHost, p.in.Workers))
 }
 
 // domain returns the failure domain of a new volume: whether its members need separate hosts, or only separate disks.
+// The archive needs only separate disks, so that it gets its two copies on one host, too.
 func (p *planner) domain(class Class) durability.Level {
 	if p.in.SingleHost || class.Archive || p.in.Owed[class].SharesHosts {
 		return durability.Disk
@@ -59,24 +61,25 @@ type fullness int8
 
 const (
 	withinJobRoom fullness = iota - 1 // jobs have room for another volume
-	withinClass                       // the tier has room for another volume; each plan starts with this zero value
-	beyondClass                       // there is room for another volume before the reserve
+	withinClass                       // the tier has room for another volume in its space class; the initial value
+	beyondClass                       // there is room for another volume beyond that, but before the reserve
 	intoReserve                       // compaction can still write something
 	ontoSlowDisks                     // also, slow disks count as normal ones; only for the widest volumes
 )
 
 // diskFor returns a disk as placement should see it for a class, at the class's present fullness. Placement refuses a
-// disk that is Low, has a Watermark, or has no Writable bytes.
+// disk that is Low, has a Watermark, or has no Writable bytes. d is a copy. Low starts as "no room for a volume before
+// the reserve", and the stricter limits add to it.
 func (p *planner) diskFor(class Class, d placement.Disk) placement.Disk {
 	limit := p.fullness[class]
 	if limit == withinJobRoom {
-		d.Low = d.Low || d.CrowdedForJobs
+		d.Low = d.Low || d.CrowdedForJobs // jobs stop before any tier does, so this includes Crowded
 	}
 	if limit == withinClass {
 		d.Low = d.Low || d.Crowded[class.Tier]
 	}
 	if limit >= beyondClass {
-		d.Watermark = ""
+		d.Watermark = "" // ignores the setting disk.full_used_share
 	}
 	if limit >= intoReserve {
 		d.Low = false
@@ -129,7 +132,9 @@ func (p *planner) areEnough(class Class, members []string) bool {
 	}
 
 	// The volume would lack a copy. That is worthwhile if it lets writes continue for long, because all the members
-	// have plenty of room. If they are nearly full as well, the class keeps its copies instead.
+	// have plenty of room. If they are nearly full as well, the class keeps its copies instead; otherwise volumes would
+	// move back and forth between disks that are about equally full. Tight is the lack of Plenty within the tier's
+	// space class.
 	current := p.fullness[class]
 	lacksRoom := func(disk string) bool {
 		d := p.byID[disk]
@@ -220,7 +225,9 @@ func (p *planner) pickCurrent(class Class, primary string) ([]string, []placemen
 	return p.pickFrom(disks, class, primary, false)
 }
 
-// pickFrom calls placement.Pick with the copies and failure domains that a class needs.
+// pickFrom calls placement.Pick with the copies and failure domains that a class needs. stable is as in
+// placement.Request. Only a widest class has an entry in Input.Owed; the others get the best spread that the disks
+// allow.
 func (p *planner) pickFrom(
 	disks []placement.Disk, class Class, primary string, stable bool,
 ) ([]string, []placement.Evaluation) {

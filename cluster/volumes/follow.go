@@ -13,8 +13,8 @@ import (
 //
 //   - A volume is replaced if a new one would be at a clearly better place (whyMove). The old one is sealed only when a
 //     well-placed volume takes writes, so that writes never pause for a move.
-//   - Each node with one of the best disks is the primary of one volume, so that all of them take writes. A second
-//     volume on the same node is sealed, unless one of the following rules needs it.
+//   - Each node with one of the best disks is the primary of one volume, so that all of them take writes, up to maxOpen
+//     volumes. A second volume on the same node is sealed, unless one of the following rules needs it.
 //   - There are at least Input.PerTier volumes, so that one is left when another is full.
 //   - If all volumes need the same disk, one more is kept in reserve on other disks. It takes writes only while the
 //     others cannot.
@@ -26,8 +26,8 @@ import (
 // count together; see atLimit.
 const maxVolumes = 256
 
-// maxOpen returns the most ordinary volumes that a tier has open without load. With one for every four workers, the
-// copies of the three tiers can cover all workers.
+// maxOpen returns the most ordinary volumes that a tier has open without load. A large cluster gets one for every four
+// workers, with which the copies of the three tiers can cover all workers.
 func maxOpen(workers int) int { return min(max(32, workers/4), maxVolumes) }
 
 // classPlan is the working state of follow for one class.
@@ -122,7 +122,7 @@ func (p *planner) whyMove(class Class, members []string, best place) string {
 		case d == nil:
 		case d.Draining:
 			return disk + " is being drained"
-		case d.Known && p.diskFor(class, d.Disk).Low:
+		case d.Known && p.diskFor(class, d.Disk).Low: // too full by the limit that applies to new volumes, too
 			if d.Failing != "" { // a failed disk reports no free space, and so looks full
 				return "the disk " + disk + " has failed"
 			}
@@ -138,7 +138,7 @@ func (p *planner) whyMove(class Class, members []string, best place) string {
 	if p.in.Single[class.Tier] {
 		wanted = max(wanted, current.copies) // a volume is not replaced to reduce its copies when the licence ends
 	}
-	return whyMove(current, best, wanted)
+	return whyMove(current, best, wanted) // the function in place.go, which compares two ratings
 }
 
 // primariesLike returns the disks that are about as good a primary as the disk reference. evaluations is the result of
@@ -148,7 +148,7 @@ func (p *planner) primariesLike(class Class, reference string, evaluations []pla
 	for _, e := range evaluations {
 		d := p.byID[e.ID]
 		if d.Slow != "" && p.byID[reference].Slow == "" {
-			continue // the stable score does not show that
+			continue // a slow disk is not as good, although its stable score may be the same
 		}
 		// SameHost kept the disk out of that one volume only. It can still be the primary of another.
 		isEligible := e.Refusal == "" || e.Refusal == placement.SameHost
@@ -167,7 +167,7 @@ func (plan *classPlan) hasBestPrimary(v *openVolume) bool {
 // sealSpares seals the second and further writable volumes of each of the best primaries, as long as those primaries
 // together keep Input.PerTier volumes.
 func (p *planner) sealSpares(plan *classPlan) {
-	excess := -p.in.PerTier
+	excess := -p.in.PerTier // how many volumes the best primaries have beyond that minimum
 	for _, v := range plan.stay {
 		if plan.hasBestPrimary(v) {
 			excess++
@@ -225,6 +225,7 @@ func (p *planner) sealReplaced(class Class, plan *classPlan) {
 		case plan.hasWritable:
 			p.seal(v.usable, cause)
 		default: // it takes the writes until its replacement does
+			// Writes of tier 1 then wait a moment for the replacement, rather than get fewer copies.
 			v.usable.ReplacementPending = cause == CauseMoreCopies
 			p.usable = append(p.usable, *v.usable)
 		}
@@ -287,7 +288,7 @@ func (p *planner) createReserve(class Class, plan *classPlan) bool {
 	if !plan.hasWritable || plan.hasReserve || len(common) == 0 {
 		return false
 	}
-	// sealReplaced keeps a reserve only if a lower score is its one drawback.
+	// sealReplaced keeps a reserve only if a lower score is its one drawback, so no other is created.
 	members, evaluations := p.pickStable(class, "", common...)
 	if len(members) < p.minCopies(class) || p.whyMove(class, members, plan.best) != CauseHigherScore {
 		return false
@@ -305,6 +306,7 @@ func (p *planner) create(class Class, primary string, plan *classPlan) bool {
 	// of the best disk the same busy follower, and that disk would then get hardly any writes.
 	if plan.spread != nil && plan.spread.Pressure >= Concurrent && len(members) > 0 {
 		others := slices.Concat(plan.stay, plan.forLoad, plan.created)
+		// createInTurn keeps the primary, starts the turn of the followers behind it, and adds the action itself.
 		inTurn := p.createInTurn(Pool{Class: class}, members[0], members[0], others, plan.best)
 		if inTurn != nil {
 			plan.created = append(plan.created, &openVolume{replicas: inTurn})
@@ -325,7 +327,8 @@ func (p *planner) create(class Class, primary string, plan *classPlan) bool {
 }
 
 // isPremature reports whether a volume on members would lack a copy only because a report is late: a volume with more
-// copies still takes writes, and its silent follower has not failed.
+// copies still takes writes, and its silent follower has not failed. A later plan can create the volume with all its
+// copies.
 func (p *planner) isPremature(class Class, members []string) bool {
 	isLate := func(disk string) bool { return !p.byID[disk].Reached && !outOfOrder(*p.byID[disk]) }
 	return slices.ContainsFunc(p.usable, func(u Usable) bool {
@@ -367,6 +370,7 @@ func (p *planner) markUrgentSeals(plans map[model.Tier]*classPlan) {
 	for i := range p.actions {
 		a := &p.actions[i]
 		plan := plans[a.Tier]
+		// best.slow counts the members of the best place that are slow or behind a slow link.
 		hasFastVolume := plan != nil && plan.hasWritable && plan.best.slow == 0
 		if a.Planned && hasFastVolume {
 			// Fragments do not compare with copies. A coded write may always fall back to replicas.

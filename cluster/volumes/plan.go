@@ -23,8 +23,8 @@ func (c Class) OnDemand() bool { return c.Scheme.Coded() || c.Widest || c.Archiv
 // Route identifies the large or coded writes that one node sends in one class.
 type Route struct {
 	Class
-	// Entry is the node that receives the writes from clients. It is empty for the coded writes of compaction. See also
-	// HomeRoute.
+	// Entry is the node that receives the writes from clients. It is empty for the coded writes of compaction. In a
+	// HomeRoute it names a disk instead, on which the parts of a file with one copy stay together.
 	Entry string
 }
 
@@ -55,7 +55,7 @@ type Action struct {
 	Large       bool     // Create: the volume takes only large writes
 	Widest      bool     // Create: as in Class
 	Archive     bool     // Create: as in Class
-	SharesHosts bool     // Create: as in Owed
+	SharesHosts bool     // Create: several members may be on one host; only for a widest volume
 	Planned     bool     // Seal: the volume works, so its writes in flight finish first
 	Urgent      bool     // Seal: it is planned, but its writes in flight are faster if they start again elsewhere
 }
@@ -113,14 +113,15 @@ type Input struct {
 	ReplicationFactor int
 	Tiers             []*messages.TierRow
 	Ranking           placement.Ranking // the scores of the disks, from the placement actor
-	// Single has the tiers whose new volumes the licence limits to one copy.
+	// Single has the tiers whose new volumes the licence limits to one copy. It is unrelated to SingleHost.
 	Single map[model.Tier]bool
 	// Pending and PendingLarge have the members of the ordinary and the large volumes that are being created, and so
 	// are not in Rows yet.
 	Pending, PendingLarge map[Class][][]string
 	// Entries has, for each class, the Entry of each route that has had writes.
 	Entries map[Class][]string
-	// Owed has, for each widest class, what the newest move that had to wait for it must survive.
+	// Owed has, for each widest class, the losses that its volume should survive: those of the newest record that a job
+	// could not move for lack of such a volume.
 	Owed map[Class]Owed
 	// Demand has the recent write load; a Pool without load may be absent.
 	Demand map[Pool]Demand
@@ -157,12 +158,13 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	}
 	p.follow()
 
-	// If a failure has left a tier only disks that are too full for it, clients may use the space that is usually kept
-	// free. Without a failure, the tier is simply full.
-	someDiskIsDown := slices.ContainsFunc(in.Disks, outOfOrder)
+	// If a tier has only disks that are too full for it while any disk has a fault, the fault may be the cause. Clients
+	// may then use the space that is usually kept free. Without a fault, the tier is simply full.
+	someDiskHasFault := slices.ContainsFunc(in.Disks, outOfOrder)
 	for i := range p.usable {
 		u := &p.usable[i]
-		u.Headroom = someDiskIsDown && p.fullness[Class{Tier: u.Tier}] > withinClass
+		tierIsTooFull := p.fullness[Class{Tier: u.Tier}] > withinClass
+		u.Headroom = someDiskHasFault && tierIsTooFull
 	}
 	return p.usable, p.actions, p.short
 }
@@ -261,6 +263,7 @@ func (p *planner) examine(row *messages.VolumeRow) {
 
 	full := p.byID[u.Replicas[0]].Reports[row.Id].Full
 	switch {
+	// A seal that was postponed is planned again even if its cause has passed, because the volume gets no more grants.
 	case p.in.Closing[row.Id] != "":
 		p.seal(&u, p.in.Closing[row.Id])
 	case len(u.Replicas) < p.minCopies(class): // for example, it was created when there were fewer workers
@@ -302,7 +305,8 @@ func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
 			return u, false
 		}
 		// A follower's report may just be late, and the primary stops the volume if the follower really fails. But if
-		// the disk is already known to have failed, waiting for that would cost a write on each volume a timeout.
+		// the disk is Suspect, as after a failed write, or is Failing by its own last report, waiting for that would
+		// cost a write on each volume a timeout. Its missing report then makes the volume unwritable below.
 		if !d.Reached && d.Suspect == "" && d.Failing == "" {
 			continue
 		}
@@ -369,12 +373,13 @@ func (p *planner) planUnwritable(row *messages.VolumeRow) (_ Action, wait bool) 
 
 	switch {
 	case members.someDiskFailing && allAnswered && (hasOneMember || hasNoFiles):
-		// The cases below might try to open this volume again and again, which the disk cannot do. It must be sealed,
-		// because repair saves only sealed volumes.
+		// Only a volume with one member, or one without files, can get an Open or a Reopen below. A failing disk cannot
+		// open it, so that would be tried again and again. The volume must be sealed, because repair saves only sealed
+		// volumes.
 		return asSeal(action, "its disk has failed"), false
 	case p.in.Fresh[row.Id] && allAnswered && hasNoFiles:
 		action.Kind = Open
-		return action, !p.haveRoom(action.Replicas)
+		return action, !p.haveRoom(action.Replicas) // on a full disk it waits until there is space
 	case members.answered < row.Scheme().Data() && members.silent > 0:
 		// A seal needs one replica, or k fragments, to find out where the volume ends. Without them it ends at the last
 		// commit. So wait until the silent members answer or are down.
@@ -402,7 +407,7 @@ func sealCause(members memberStates) string {
 			return r.Damage
 		case r.Suspect != "":
 			return "the member " + r.Suspect + " failed"
-		case r.Stopped:
+		case r.Stopped: // the copy was open in this process of the worker, and has failed
 			return "its disk or its actor failed"
 		case r.Fenced:
 			return "it was fenced and the seal was not logged"
@@ -443,9 +448,9 @@ func (p *planner) planSingleReplica(
 		return asSeal(action, report.Damage), false
 	case report.Generation > row.Generation:
 		return asSeal(action, "the worker's file is of a generation the catalog does not know"), false
-	case report.Stopped:
+	case report.Stopped: // no restart: the copy was open in this process of the worker, and has failed
 		return asSeal(action, "its disk or its actor failed"), false
-	case report.Fenced:
+	case report.Fenced: // a seal was begun, perhaps by an earlier master
 		return asSeal(action, "it was fenced and the seal was not logged"), false
 	case missedReopening && row.CommittedEnd > row.GenerationStart:
 		// Records were committed in a generation that this file never had, so the disk is an outdated clone. Whatever
@@ -456,6 +461,9 @@ func (p *planner) planSingleReplica(
 		action.Kind = Open
 		return action, diskIsFull
 	default:
+		// The worker has restarted. Or the file has missed a reopening and ends before the start of that generation, so
+		// it cannot be opened there. If it lacks committed bytes, the catalog records their loss and seals the volume
+		// instead.
 		return reopenAt(report.End)
 	}
 }
@@ -463,7 +471,7 @@ func (p *planner) planSingleReplica(
 // haveRoom reports whether all these disks can take some content, from clients or at least from compaction.
 func (p *planner) haveRoom(disks []string) bool {
 	for _, disk := range disks {
-		if d := p.byID[disk]; d == nil || (d.Writable == 0 && d.CompactionRoom == 0) {
+		if d := p.byID[disk]; d == nil || (d.Writable == 0 && d.CompactionRoom == 0) { // both are bytes
 			return false
 		}
 	}

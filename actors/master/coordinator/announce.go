@@ -42,8 +42,8 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 		return
 	}
 
-	// The commands of clients arrive from now on, and need a measurement of the room for metadata. Usually the first
-	// housekeeping has not taken one yet.
+	// The commands of clients arrive from now on, and are charged against the room for metadata. Housekeeping measures
+	// that room, but usually has not run yet.
 	if ready && !c.ready {
 		c.measureMetadata(ctx.Now())
 	}
@@ -52,7 +52,8 @@ func (c *Coordinator) updateReady(ctx *runtime.Context) {
 	c.announce(ctx)
 }
 
-// readiness reports whether this master can serve, and what it is still waiting for.
+// readiness reports whether this master can serve. reason says what it is waiting for, which for a master that is ready
+// can only be the volume of a tier.
 func (c *Coordinator) readiness(ctx *runtime.Context, allFull bool) (ready bool, reason string) {
 	// Until the catalog has the start of this master, it may lack entries of earlier masters.
 	if c.Cluster.GetTerm() != c.cfg.Term || c.Cluster.GetMaster() != string(ctx.Runtime().Node()) {
@@ -121,7 +122,7 @@ func (c *Coordinator) updateNetworkStatus(ctx *runtime.Context) {
 
 // announce sends the announcement to the member actor of every node, this one first.
 func (c *Coordinator) announce(ctx *runtime.Context) {
-	rosterAfter := c.announcedRosters[0]
+	rosterAfter := c.announcedRosters[0] // the changes up to here have been announced announcedTimes times
 	m := c.announcement(ctx, rosterAfter, maxAnnouncedPeers.Get(ctx))
 
 	// If there were too many changes of the roster, nodes fetch them from each other. That works only if some node has
@@ -145,7 +146,8 @@ func (c *Coordinator) announce(ctx *runtime.Context) {
 	}
 }
 
-// onMasterQuery sends the announcement to a node that asks for it. query.Roster is the newest change that the node has.
+// onMasterQuery sends the announcement to the member actor of a node that asks for it. query.Roster is the newest
+// change of the roster that the node has.
 func (c *Coordinator) onMasterQuery(ctx *runtime.Context, query *messages.MasterReady) {
 	from := ctx.Sender()
 	if from == nil {
@@ -168,6 +170,8 @@ func (c *Coordinator) announcement(ctx *runtime.Context, rosterAfter uint64, max
 		Capacity: c.capacity(ctx), Roster: c.roster.Newest(),
 	}
 	m.Silent, m.SilentWorkers = c.silentWorkers(ctx.Now())
+	// Faults has the nodes, disks and voters that do not work now. Unlike Silent, it includes the nodes that have not
+	// yet reported to a new master.
 	m.Faults = c.Faults(c.voters, c.standby.GetStalledVoters(), ctx.Now().Add(-silentFor))
 
 	// The message promises that Peers has every change between RosterAfter and Roster. If those are too many, the range
@@ -191,7 +195,7 @@ func (c *Coordinator) silentWorkers(now time.Time) (first []string, count uint32
 	}
 	var unexpected, inMaintenance []string
 	for i, node := range c.Nodes {
-		report := c.Space[node]
+		report := c.Space[node] // of its data directory, which has the id of the node
 		hasReported := report != nil && now.Sub(report.At) < silentFor
 		switch {
 		case c.Rows[i].State == messages.WorkerState_LEFT || hasReported:

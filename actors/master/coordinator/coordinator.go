@@ -23,15 +23,16 @@ import (
 type Config struct {
 	Generation, Term uint64 // the epoch of this master: its cluster generation and its Raft term
 
-	// The master logs these when it starts (start.go). A takeover is an operator's promotion of the standby, which
-	// raises the cluster generation.
+	// The master logs these when it starts (start.go). In a takeover, an operator makes a standby or another member of
+	// the log its only voter, which raises the cluster generation.
 	Bootstrap  *messages.Bootstrap // logged once, by the first master of a cluster
-	Fork       string              // identifies the newest takeover; empty if there was none
+	Fork       string              // the id of a raised cluster generation; empty for the first one
 	Superseded []uint64            // the Raft ids of the log members that this takeover left behind
 	Worker     *messages.WorkerRow // this node's own worker
 	Election   *messages.Election  // how this node became master
 
-	// Added lists what newer cluster versions have added to commands. The log must not hold it before that version.
+	// Added lists the fields and commands of newer cluster versions, which must not be logged before the cluster has
+	// that version. It is upgrade.Added, except in tests.
 	Added upgrade.Additions
 
 	VolumesOpen    int           // the least number of open volumes of each tier
@@ -56,7 +57,7 @@ type Coordinator struct {
 
 	// The master's own commands (start.go, version.go, expiry.go).
 	startProposed time.Time // when the start of this master was proposed; zero unless that proposal is pending
-	hashedAt      uint64    // the log index that the newest logged hash of the catalog covers
+	hashedAt      uint64    // the log index of the newest logged hash, by which all nodes compare their catalogs
 	raisedVersion uint32    // a cluster version that this master has logged; Cluster shows it only a round later
 	expiry        expiry
 
@@ -74,9 +75,9 @@ type Coordinator struct {
 	encodings ruleVersions // the version of each tenant's rules for compression, encryption and erasure coding
 
 	// The volumes that take writes, and the choice among them (grants.go, choice.go, large.go, homes.go).
-	usable     map[model.Tier][]placement.Open // the load of each; those for large writes come last
+	usable     map[model.Tier][]placement.Open // with their load; those for large writes come last
 	usableByID map[uint64]usableVolume         // their members and properties
-	short      map[model.Tier]string           // why a tier has too few disks for a volume
+	short      map[model.Tier]string           // for each tier that has no volume and too few disks for one: why
 	routes     map[rules.Route][]uint64        // the volumes for the large or coded writes from each node
 	unrouted   map[rules.Route]time.Time       // since when writes have waited for the first volume of a route
 	gathers    map[model.Tier]gathering        // the volume on which small writes currently share their syncs
@@ -91,7 +92,7 @@ type Coordinator struct {
 	reports          map[string]*messages.WorkerReport // the newest, by node
 	newcomersPending bool                              // a newcomersDue timer is running
 	disksOpening     bool                              // a worker has disks that the newest round could not use yet
-	diskless         map[string]time.Time              // since when such a worker has had no disk in the log
+	diskless         map[string]time.Time              // by node: since when such a worker has had no disk in the log
 
 	// Lack of space (room.go, metadata.go). A refused write is told to retry while space may be about to be freed.
 	space     *messages.SpaceReport    // the compactor's newest report of what it can free
@@ -167,7 +168,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onWorkerReport(ctx, m)
 	case *messages.NetworkReport:
 		c.network.Report(m, ctx.Now())
-		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m) // it looks for slow links in the same report
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m) // placement looks for slow links in it
 	case *messages.SpaceReport:
 		c.onSpace(m)
 	case *messages.WrongClocks:
@@ -190,7 +191,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onExpiryDue(ctx)
 	case newcomersDue:
 		c.newcomersPending = false
-		c.volumes.Reconcile(ctx)
+		c.volumes.Reconcile(ctx) // starts a round
 	case announceDue:
 		c.onAnnounceDue(ctx)
 	case *messages.MasterReady: // a node asks for the announcement, which has the same type
@@ -210,7 +211,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 func (c *Coordinator) onStarted(ctx *runtime.Context) {
 	c.startedAt = ctx.Now()
 	// The log may still deliver the outcomes of commands that this actor proposed before a restart. With a random first
-	// number, they match no new proposal, so no sender gets the outcome of another command.
+	// number, they match no new proposal, so no sender gets the outcome of another command. Nothing depends on the
+	// cleared low bits, except that the number is not about to wrap to 0.
 	c.lastRequest = ctx.Rand() >> 16 << 16
 
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})

@@ -15,10 +15,14 @@ import (
 
 // A grant tells a write to which volume it may send its content. If there is none, the code of the error tells the
 // sender what to do. After CodeUnavailable it asks again, so that is also how a write waits: the coordinator keeps no
-// queue for volumes. CodeInsufficientReplicas and CodeClusterFull report a lack of workers or of space.
+// queue for volumes. CodeInsufficientReplicas and CodeClusterFull report a lack of workers or of space. A gateway also
+// retries the former until the write's deadline, and the latter while space is being freed. Its client then gets that
+// error instead of a timeout.
 //
 // An item is one write of a Begin message. It comes from a gateway, or from the master itself if the gateway session is
 // 0. Reserved marks the writes that may use the reserve of a disk because they free space, such as those of compaction.
+// ForJob marks those of a tier move or a rewrite, which must leave room for clients. LargeFrom is set only for a large
+// write, to the node through which its content enters.
 
 // usableVolume is what a grant needs to know of a volume that takes writes.
 type usableVolume struct {
@@ -110,7 +114,8 @@ func (c *Coordinator) searchVolumes(session uint64, item *messages.BeginItem) (s
 
 // checkAdmission rejects an item whose commit could not succeed now, before its content is sent in vain.
 func (c *Coordinator) checkAdmission(now time.Time, item *messages.BeginItem) error {
-	standbyIsOffline := c.standby.GetStanding() && !c.standby.GetInContact()
+	hasStandby := c.standby.GetStanding()
+	standbyIsOffline := hasStandby && !c.standby.GetInContact()
 	if model.Tier(item.Tier) == model.TierCritical && standbyIsOffline {
 		return model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"the standby is out of contact, and tier 1 is not acknowledged without it; "+
@@ -136,6 +141,8 @@ func (c *Coordinator) awaitBetterVolume(
 	ctx *runtime.Context, now time.Time, item *messages.BeginItem, chosen uint64, homeWithoutVolume string,
 ) error {
 	tier := model.Tier(item.Tier)
+	// The chosen volume lacks a copy that a new volume will soon have. All tiers wait while a new worker opens its
+	// first disks. Only tier 1 also waits until that volume is open.
 	if c.awaitDisks(now, tier, chosen) || (tier == model.TierCritical && c.awaitCopies(now, chosen)) {
 		return tryAgain("a volume with more copies is being opened")
 	}
@@ -179,19 +186,23 @@ func (c *Coordinator) whyNoVolume(
 	tier := model.Tier(item.Tier)
 	switch {
 	case search.unsafe:
+		// The job waits while a widest volume is opened, which may also use full and slow disks.
 		return c.requestWidest(ctx, item)
 	case c.disksOpening && !search.full:
 		return tryAgain("a worker is still opening its disks")
 	case search.full && item.ForJob:
+		// The remaining space is kept for clients. The job shows this error while it waits.
 		return c.noRoomForJob()
 	case search.full && !item.Reserved && c.OthersHaveRoom(tier, ctx.Now()):
-		// Only the disks of the open volumes are full, and not the cluster. A round moves the volumes.
+		// Only the disks of the open volumes are full, and not the cluster. A round moves the volumes. A reserved write
+		// does not wait for that, and gets cluster_full below. For compaction that ends one move, whereas a wait that
+		// times out skips the rest of its volume.
 		c.volumes.Reconcile(ctx)
 		return tryAgain("each open volume of tier %d has a replica on a full disk; others are being opened elsewhere",
 			item.Tier)
 	case search.full || c.AllFull():
 		return c.noRoom(c.whyFull(tier), c.spaceMayBeFreed(item, now))
-	case c.AllFailing() != "":
+	case c.AllFailing() != "": // no disk takes writes; the text names a failing one and its error
 		return model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"no disk takes new content; that of %s", c.AllFailing())
 	case c.short[tier] != "" && tier == model.TierCritical:
@@ -276,7 +287,8 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 	}
 }
 
-// Withdraw implements volumes.Host. It stops the grants of a volume that has failed or is about to be sealed.
+// Withdraw implements volumes.Host. It stops the grants of a volume that has failed or is about to be sealed. Its entry
+// in usableByID stays until the next round, but grants find volumes only through usable.
 func (c *Coordinator) Withdraw(volume uint64) {
 	for _, tier := range model.Tiers {
 		c.usable[tier] = slices.DeleteFunc(c.usable[tier], func(o placement.Open) bool { return o.Volume == volume })
@@ -289,7 +301,8 @@ func (c *Coordinator) Withdraw(volume uint64) {
 // RoundEnded implements volumes.Host. It updates which workers the writes wait for, and whether this master can serve.
 func (c *Coordinator) RoundEnded(ctx *runtime.Context) {
 	c.findOpening(ctx)
-	// Writes stop waiting for a new worker once a round has planned with it, or if it does not report in time.
+	// Writes stop waiting for a new worker once a round has planned with it, or if it does not report in time. Reached
+	// is keyed by disk, and a data directory has the id of its node.
 	maps.DeleteFunc(c.joined, func(node string, joinedAt time.Time) bool {
 		return c.volumes.Newest.Reached[node].GetReport() != nil || ctx.Now().Sub(joinedAt) >= copiesTimeout
 	})

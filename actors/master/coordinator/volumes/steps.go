@@ -54,6 +54,12 @@ func (s *step) noteReply(disk string) {
 // message names only request numbers, and this bit tells those of steps from those of rounds.
 const stepRequest = 1 << 63
 
+// byMaster is passed to suspect in place of a complaining disk, if this master has noticed the failure itself.
+const byMaster = ""
+
+// checksPerFenceTimeout sets how often a step is checked after its first timer. It also applies to an Open.
+const checksPerFenceTimeout = 4
+
 // stepDue is the timer message that checks a step for a timeout.
 type stepDue struct{ volume uint64 }
 
@@ -94,8 +100,8 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 				return
 			}
 			pending.volume = o.Result.Id
-			pending.round = k.number
-			k.fresh[o.Result.Id] = true
+			pending.round = k.number    // this round may have read the catalog before; all later ones see the volume
+			k.fresh[o.Result.Id] = true // its members have no files yet, which the plan must not take for a loss
 			k.Reconcile(ctx)
 		})
 }
@@ -123,12 +129,13 @@ func (k *Keeper) startStep(ctx *runtime.Context, a *rules.Action) {
 	}
 	if previous := k.steps[a.Volume]; previous != nil {
 		if k.withinTimeout(ctx, previous.since) {
-			return
+			return // that step is still in progress
 		}
 		delete(k.steps, a.Volume) // its reply was lost
 	}
-	// A volume that works is sealed only after its writes in flight have finished, so that none is sent twice. postpone
-	// also stops further grants. An urgent seal does not wait, because its writes are faster on another volume.
+	// A volume that works is sealed only after its writes in flight have finished, so that none is sent twice, and
+	// after its followers have caught up. postpone also stops further grants. An urgent seal does not wait, because its
+	// writes are faster on another volume.
 	if a.Planned && !a.Urgent && k.postpone(a) {
 		return
 	}
@@ -180,10 +187,11 @@ func (k *Keeper) onVolumeOpened(ctx *runtime.Context, m *messages.OpenVolumeRepl
 	if s == nil || s.action.Kind != rules.Open {
 		return
 	}
+	// Any error ends the step, even a late one about an earlier generation. The next round plans again.
 	if m.Error != nil {
 		ctx.Log().Error("a volume could not be opened", "volume", m.Volume, "disk", m.Disk, "code", m.Error.Code,
 			"error", m.Error.Message)
-		k.suspect(ctx, m.Disk, "", "it could not open a volume") // so that the replacement avoids the disk
+		k.suspect(ctx, m.Disk, byMaster, "it could not open a volume") // so that the replacement avoids the disk
 		k.endOpen(ctx, m.Volume)
 		return
 	}
@@ -215,7 +223,8 @@ func (k *Keeper) reopen(ctx *runtime.Context, s *step) {
 	cmd := &messages.ReopenVolume{Volume: volume, Generation: s.action.Generation, RecoveredEnd: s.action.Recovered}
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_ReopenVolume{ReopenVolume: cmd}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			// The new generation has no records, so a member without a file may create one.
+			// If the command has succeeded, the new generation has no records yet. So the next plan may open it even if
+			// the member has no file.
 			k.fresh[volume] = !o.Dropped && o.Result.GetCode() == ""
 			k.endCommittedStep(ctx, volume, o)
 		})
@@ -276,7 +285,8 @@ func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
 		s.fenced = append(s.fenced, m)
 	}
 
-	// An error is an answer, too. The seal continues without that copy.
+	// In a planned seal, the first answer is the primary's, and the followers get their orders now. An error is an
+	// answer, too: the seal continues without that copy.
 	k.fenceDeferred(ctx, s)
 	s.noteReply(m.Disk)
 	if len(s.waiting) == 0 {
@@ -311,7 +321,7 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 		stoppedWaiting = k.checkOpenTimeout(ctx, s, idle)
 	}
 	if !stoppedWaiting {
-		ctx.After(fenceTimeout.Get(ctx)/4, stepDue{m.volume})
+		ctx.After(fenceTimeout.Get(ctx)/checksPerFenceTimeout, stepDue{m.volume})
 	}
 }
 
@@ -321,7 +331,7 @@ func (k *Keeper) checkOpenTimeout(ctx *runtime.Context, s *step, idle time.Durat
 		return false
 	}
 	for _, disk := range s.waiting {
-		k.suspect(ctx, disk, "", "it did not open a volume in time")
+		k.suspect(ctx, disk, byMaster, "it did not open a volume in time")
 	}
 	k.endOpen(ctx, s.action.Volume)
 	return true
@@ -361,11 +371,12 @@ func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 	if isBeingSealed || slices.Contains(k.sealed, m.Volume) {
 		return
 	}
+	// m.Disk has sent the notice, and blames m.Suspect. If that is empty, no disk is suspected.
 	k.suspect(ctx, m.Suspect, m.Disk, m.Cause)
 	k.Reconcile(ctx)
 }
 
-// rememberedSeals is the length of Keeper.sealed, by which late VolumeStopped messages are recognized.
+// rememberedSeals limits Keeper.sealed, by which late VolumeStopped messages are recognized.
 const rememberedSeals = 256
 
 // endStep ends the step of a volume, if it has one.
