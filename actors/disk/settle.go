@@ -14,7 +14,8 @@ import (
 )
 
 // To settle a copy is to make it equal to what the catalog says of its sealed volume. The master orders that for a
-// member that missed the seal or is damaged, and for a new member, which has no copy yet.
+// member that missed the seal or is damaged, and for a new member, which has no copy yet. The result must have the
+// sealed length and, if the seal has one, its digest.
 //
 // The first disk step inspects the local copy, and trims it to the sealed length. Missing bytes are then fetched from
 // other disks, one piece at a time:
@@ -88,7 +89,8 @@ func (d *Disk) settleVolume(ctx *runtime.Context, from *actor.PID, req *messages
 			return
 		}
 	case sameSettle(running.req, req):
-		// A retry must not restart a copy that takes long. It only redirects the reply.
+		// A retry must not restart a copy that takes long. It only redirects the reply; the sources stay those of the
+		// first order.
 		running.replyTo = from
 		running.header = req.Header
 		return
@@ -111,7 +113,9 @@ func (d *Disk) settleVolume(ctx *runtime.Context, from *actor.PID, req *messages
 	volumes := d.cfg.Volumes
 	inherited := d.cfg.Inherited
 	d.changeCopy(ctx, req.Volume, func() any {
-		if inherited { // the end of an adopted disk's copy may have records that the catalog never knew
+		// On a disk that has had another id, the end of a copy may have records that the catalog never knew. A
+		// duplicate goes to quarantine before firstSettle trims them.
+		if inherited {
 			if err := saveBeforeTrim(volumes, req); err != nil {
 				return &settled{req: req, err: err}
 			}
@@ -162,15 +166,15 @@ func (d *Disk) onSettled(ctx *runtime.Context, result *settled) {
 			"the data that %s sent of volume %d is not what was sealed; check their copies",
 			s.sourceNames(), s.req.Volume)})
 		return
-	case result.discarded:
+	case result.discarded: // discardFetchedCopy has ended, and has chosen the source for the next attempt
 		s.startsCopy = true
 		s.fetchedAll = false
-	case incomplete:
+	case incomplete: // the copy is still short, so the next piece follows
 	case corrupt && s.fetchedAll:
 		d.discardFetchedCopy(ctx, s)
 		return
 	case corrupt:
-		// Some of the bytes were here before, so the sources are not suspected yet.
+		// Some of the bytes were here before, so the sources are not suspected yet. A replacement is fetched.
 		s.startsCopy = true
 		s.replaceReason = result.err.Error()
 	default: // the copy is verified, or the step has failed for another reason
@@ -265,8 +269,9 @@ func (d *Disk) failIfOutOfSources(ctx *runtime.Context, s *settling) bool {
 	return true
 }
 
-// failFetch ends a settling that cannot get its next piece. If that was the first piece, the error also tells the
-// master that this disk has no usable copy at all.
+// failFetch ends a settling that cannot get its next piece. If that was the first piece of a new copy or of a
+// replacement, the error also says that this disk has no usable copy, so that the master can mark the member as
+// damaged.
 func (d *Disk) failFetch(ctx *runtime.Context, s *settling, err *model.Error) {
 	if s.startsCopy {
 		_ = err.With(model.DetailReason, model.ReasonAbsent) // changes err in place
@@ -296,7 +301,7 @@ func (d *Disk) fetchPiece(ctx *runtime.Context, s *settling) {
 	source := s.req.Sources[s.source]
 	generation := s.req.Generation
 	if source == s.laggingSource {
-		generation--
+		generation-- // see nextSource
 	}
 	s.expect(ctx, awaitPiece)
 	ctx.Request(runtime.DiskActor(ctx.Runtime(), source), &messages.ReadVolume{
@@ -341,7 +346,7 @@ func (d *Disk) onPiece(ctx *runtime.Context, reply *messages.ReadVolumeReply) {
 		return
 	}
 
-	// A source without further bytes is itself short.
+	// A source without further bytes is itself short. Bytes beyond the sealed end were never requested.
 	pieceEnd := s.nextOffset() + uint64(len(reply.Data))
 	if reply.Error != nil || len(reply.Data) == 0 || pieceEnd > s.req.SealedEnd {
 		s.nextSource()
@@ -413,7 +418,7 @@ func (d *Disk) discardReplacement(ctx *runtime.Context, replacement *volume.Repl
 type givenUp struct{ err error }
 
 // endSettle ends a settling with a result, and replies. A copy that is still short stays, so that a later order
-// continues it.
+// continues it. An unfinished replacement is deleted, so that order fetches it from its beginning.
 func (d *Disk) endSettle(ctx *runtime.Context, s *settling, result *settled) {
 	delete(d.settling, s.req.Volume)
 	d.discardReplacement(ctx, s.replacement)

@@ -109,7 +109,8 @@ func (w *Worker) onAddDisk(ctx *runtime.Context, req *messages.AddDisk) {
 	m.adding = &addition{replyTo: ctx.Sender(), header: req.Header, newPath: newPath}
 	m.nextAt = ctx.Now() // examine the path without the usual pause
 
-	// If a disk at the path has already reported, its actor may never be started again, which is what sends the reply.
+	// startChild normally sends the reply. If the disk at the path has already reported, its actor may never be started
+	// again, so the reply is sent here. That includes a disk that has failed since, but is still there.
 	d := w.disk(w.lastDiskAt(m.Path).ID)
 	if d != nil && d.report != nil && !d.absent && !d.Removed {
 		m.answerAddition(ctx, d.ID, nil)
@@ -203,8 +204,8 @@ func (w *Worker) hasCurrentDisk(path string) bool {
 // mayForget reports whether the node no longer needs its record of a closed disk.
 func (w *Worker) mayForget(d *disk) bool {
 	if d.Removed {
-		// A removed disk usually stays mounted. While its path is examined and has no other disk, only this record
-		// keeps a restarted node from opening it again.
+		// A removed disk usually stays mounted. While its path is listed and has no other disk, this record keeps a
+		// restarted node from opening it again: the rows of the log are not stored, and arrive only later.
 		m := w.mount(d.Path)
 		if m == nil || !m.listed() || w.hasCurrentDisk(d.Path) {
 			return true
@@ -220,7 +221,7 @@ func (w *Worker) isReplaced(d *disk) bool {
 		return row.State == messages.DiskState_DISK_REPLACED
 	}
 	// The log deletes the row of a replaced disk after the repair. But d also has no row if the rows have not arrived
-	// yet, so it takes the row of another disk at its path as proof.
+	// yet, so only the row of another disk at its path proves a replacement.
 	return slices.ContainsFunc(w.rows, func(r *messages.DiskRow) bool { return r.Path == d.Path })
 }
 
@@ -251,6 +252,7 @@ func (w *Worker) save(ctx *runtime.Context) {
 	}
 
 	stored := w.cfg.Dir.Identity()
+	// After a failed write the difference remains, so a later call writes again.
 	upToDate := slices.Equal(mounts, stored.Mounts) && slices.Equal(known, stored.Disks) &&
 		!stored.HighestEpoch.Less(w.diskEpoch)
 	switch {
@@ -297,7 +299,9 @@ func (w *Worker) refreshDiskFiles(ctx *runtime.Context, mounts []datadir.Mount) 
 		d.savedAt = ctx.Now()
 
 		h := d.at.handle
-		minIncarnation := d.minIncarnation // raised when a clone of the disk appears, which makes the clone outdated
+		// If a clone of the disk has appeared, this raises the incarnation in disk.yaml above that of the clone, which
+		// then stays refused even without the original.
+		minIncarnation := d.minIncarnation
 		d.saving = startJob(ctx, h, func() (struct{}, error) { return struct{}{}, h.disk.KeepFile(minIncarnation) })
 	}
 }

@@ -25,7 +25,9 @@ type Hardware struct {
 	DiskType   string // nvme, ssd or hdd
 	FileSystem string // identifies the file system among all machines, so that shared capacity is counted once
 	Device     string // identifies the physical device; equal for its partitions
-	Subdir     string // the path of the directory from the root of its file system
+	// Subdir is the path of the directory from the root of its file system. In a container, only this shows that the
+	// host has bound a bare mount point in place of the disk.
+	Subdir string
 	// Busy returns for how long the device has been busy in total, or false if that is not known. It may block.
 	Busy func() (time.Duration, bool)
 }
@@ -127,7 +129,7 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onMasterReady(ctx, m)
 	case *messages.DisksChanged:
 		w.rows = m.Disks
-	case *messages.WorkerInfo:
+	case *messages.WorkerInfo: // the rows, too, and which failed or draining disks have no volume left
 		w.onOwnInfo(m)
 	case *messages.AddDisk:
 		w.onAddDisk(ctx, m)
@@ -196,7 +198,8 @@ func (w *Worker) reconcile(ctx *runtime.Context) {
 	// Old uses are closed first, because a disk cannot be opened again while it has one.
 	w.closeReleased(ctx)
 
-	// The mounts examine and open directories. The disks then get their actors, or are released.
+	// The mounts examine and open directories. The disks then get their actors, or are released. A disk that needs a
+	// new entry for its mount gets its actor only in a later call, after save has stored that entry.
 	for _, m := range w.mounts {
 		w.advanceMount(ctx, m)
 	}

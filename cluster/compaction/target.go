@@ -27,7 +27,8 @@ func (s *Space) TargetOf(row *messages.VolumeRow, wanted model.Scheme) (Target, 
 	current := formOf(row)
 	sameScheme := Target{Scheme: current.scheme, Reserved: true}
 
-	// 1. The record keeps its scheme. Replicas always can, and fragments if such a volume can be opened now.
+	// 1. The record keeps its scheme. Replicas always can. Fragments can if a volume of that scheme can be opened now,
+	// or, if they already share hosts, one that needs only separate disks.
 	if !current.scheme.Coded() || s.hosts.obstacle(current) == "" || s.hosts.fitsSharing(row) {
 		return sameScheme, true
 	}
@@ -99,7 +100,7 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 
 	// A member that is silent or in maintenance may be back in a moment, and an unverified one may be complete by then.
 	// A move that ignored them would lower what the records survive, so they count. Only an urgent move, which cannot
-	// wait for such a target, leaves them out.
+	// wait for such a target, leaves them out. A member whose disk the log has as down or leaving never counts.
 	urgent := s.Urgent(row)
 	locate := func(disk string) (durability.Location, bool) {
 		at, works := s.hosts.working[disk]
@@ -107,7 +108,7 @@ func (s *Space) Keeps(row *messages.VolumeRow) durability.Survival {
 		return at, works && (!urgent || !doubtful)
 	}
 	counts := func(row *messages.VolumeRow, m *messages.VolumeMember) bool {
-		// A damaged member always counts, because most of its records are intact.
+		// A damaged member counts even in an urgent move, because most of its records are intact.
 		return !urgent || m.Damaged || durability.Holds(row, m)
 	}
 	now := durability.OfMembers(row, locate, counts)
@@ -149,6 +150,8 @@ func (s *Space) Accepts(row *messages.VolumeRow, t Target, wanted model.Scheme, 
 	if granted == row.Scheme() {
 		return true
 	}
+	// A record changes its scheme only for a volume with all the members that its form needs. Unless the move frees
+	// space, it must also stay off crowded disks, where it would cause evictions or rejected writes.
 	hasAllMembers := len(grant.Members) >= s.hosts.shape(formOf(row).with(granted)).Members
 	return hasAllMembers && (mayUseReserve || !slices.ContainsFunc(grant.Members, s.crowded))
 }
@@ -166,7 +169,8 @@ func (s *Space) Retirements(movable []*messages.VolumeRow) []Choice {
 		isUnfit := s.hosts.unfit(row) != ""
 		switch {
 		case s.NeedsSalvage(row):
-			// After a recovery, a volume that awaits its scan may hold records that the catalog does not know yet.
+			// After a recovery, a volume that awaits its scan may hold records that the catalog does not know yet. As
+			// in Plan, the tier needs an open volume to move the records to.
 			mayRetire := row.State == messages.VolumeState_SEALED && !row.AwaitsScan()
 			if mayRetire && len(salvage) < MaxSalvagePerRound && hasOpenVolume(movable, row.Tier) {
 				salvage = append(salvage, choice(row, salvageCause))
@@ -208,7 +212,8 @@ func hasOpenVolume(rows []*messages.VolumeRow, tier uint32) bool {
 }
 
 // cramped reports whether a volume has content both on a disk that takes writes, and on one that may have no room even
-// for a moved record. If the target needs that full disk to keep a copy or a rack, the volume waits indefinitely.
+// for a moved record. If the target needs that full disk to keep a copy or a rack, the volume waits indefinitely. It
+// must not use up the limits of the writable disk meanwhile, where other volumes can be compacted.
 func (s *Space) cramped(row *messages.VolumeRow) bool {
 	var onWritableDisk, onExhaustedDisk bool
 	for _, m := range row.Members {
@@ -226,7 +231,8 @@ func (s *Space) cramped(row *messages.VolumeRow) bool {
 
 // NeedsSalvage reports whether a volume has live content, and the working disks have only damaged or short copies of
 // it. Repair copies whole volumes and has no source then, so compaction moves the readable records one by one. It does
-// not wait for a disk that is down, which may never return.
+// not wait for a disk that is down, which may never return. A coded volume needs salvage only if it has a damaged
+// member, and too few good ones on working disks.
 func (s *Space) NeedsSalvage(row *messages.VolumeRow) bool {
 	return damagedWithout(row, s.hosts.down) || onlyShortCopies(row, s.hosts.down) || lacksTail(row, s.hosts.down)
 }
@@ -249,7 +255,7 @@ func onlyShortCopies(row *messages.VolumeRow, down map[string]bool) bool {
 			noCompleteSource = true
 		}
 		if hasRecords(m) && !down[m.Disk] {
-			hasPartialSource = true
+			hasPartialSource = true // it may be short or damaged
 		}
 	}
 	return noCompleteSource && hasPartialSource && row.LiveBytes > 0 && !row.Scheme().Coded()

@@ -55,7 +55,7 @@ type Archive struct {
 
 	writeCopies int    // how many copies the newest write has got; 0: there was no write
 	mergeAfter  uint64 // segments up to this log index cannot be merged
-	merges      int    // the number of completed merges
+	merges      int    // the number of completed merges; every few of them cause a listing
 
 	applied      uint64    // the applied index that the log has reported at the newest read
 	truncatedTo  uint64    // the log is known to lack its entries up to this index
@@ -162,7 +162,8 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 	pause := a.roundInterval()
 	if !a.listed && !a.failing() {
 		// A listing is discarded while this master's epoch is not in the log. That passes soon, and the entries that
-		// the previous master has not archived should not wait for a long interval.
+		// the previous master has not archived should not wait for a long interval. The first failure of a part of a
+		// checkpoint also leads here, and the checkpoint then resumes soon.
 		pause = min(pause, firstRound)
 	}
 	ctx.After(pause, due{})
@@ -203,7 +204,7 @@ func (a *Archive) onJournalWanted(ctx *runtime.Context, m *messages.JournalCover
 	switch {
 	case a.listed:
 		a.startDueWork(ctx)
-	case a.journalFailure != "":
+	case a.journalFailure != "": // repeat the failed operation now; it must begin with a listing
 		a.list(ctx, "")
 	default:
 		// This master has no listing yet, or a checkpoint has failed. The next round lists the files.
@@ -304,6 +305,7 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: expectReply(a, ctx, a.journalOp, a.onListed),
 		Items: []*messages.LookupItem{
+			// An empty selection leaves out all volume rows.
 			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{Select: &messages.VolumeSelection{}}}},
 			{Kind: &messages.LookupItem_List{List: &messages.List{
 				Tenant: model.SystemTenant, After: after, Limit: model.MaxListLimit,
@@ -406,8 +408,9 @@ func (a *Archive) startDueWork(ctx *runtime.Context) {
 		}
 	}
 
-	// A segment is useful only if it continues a checkpoint without a gap. If the log has been truncated beyond the end
-	// of the journal, the plan asks for a new checkpoint, and the journal continues from that one.
+	// The next segment begins after plan.Journaled. It is useful only if it continues a checkpoint without a gap. If
+	// the log has been truncated beyond the end of the journal, the plan asks for a new checkpoint, and the journal
+	// continues from that one.
 	hasCheckpoint := plan.Newest != 0
 	logHasNextEntry := plan.Journaled >= a.truncatedTo
 	if hasCheckpoint && logHasNextEntry {
@@ -426,6 +429,7 @@ func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
 		a.Propose(ctx, deletion, func(ctx *runtime.Context, outcome *messages.CommitOutcome) {
 			err := outcome.Result.Err("retire")
 			gone := err == nil || model.CodeOf(err) == model.CodeNotFound // an earlier round may have deleted it
+			// A command that never entered the log has no result, and so no error either.
 			if gone && !outcome.Dropped {
 				delete(a.items, path)
 			}

@@ -23,7 +23,7 @@ type Config struct {
 	Generation, Term uint64 // the cluster generation and the Raft term
 }
 
-// Compactor is the actor.
+// Compactor is the actor. The package comment lists its invariants.
 type Compactor struct {
 	propose.Proposer
 	cfg           Config
@@ -148,7 +148,8 @@ func (c *Compactor) requestStatus(ctx *runtime.Context) {
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(c.statusRequest, c.view.Query()))
 }
 
-// onLookup dispatches a reply of the catalog. Each lookup of the compactor has exactly one item.
+// onLookup dispatches a reply of the catalog. Each lookup of the compactor has exactly one item, so a reply with
+// another number of answers has failed, and counts as lost.
 func (c *Compactor) onLookup(ctx *runtime.Context, reply *messages.LookupReply) {
 	if len(reply.Answers) != 1 {
 		return
@@ -241,7 +242,8 @@ func (c *Compactor) planRound(ctx *runtime.Context, status *messages.ClusterStat
 	movable := rules.Keeping(c.space.Movable(), license.SingleCopyTiers(c.cluster))
 
 	// Conversion plans first, and its sealed volumes are not retired yet. Otherwise their records would move twice:
-	// once for compaction, and again to change their scheme.
+	// once for compaction, and again to change their scheme. converting has an entry for each volume that is due for
+	// conversion, but the value is false if its compaction is too urgent to wait.
 	converting := c.planConversion(ctx, status.Reviewing)
 	compactable := slices.DeleteFunc(slices.Clone(movable), func(row *messages.VolumeRow) bool {
 		return converting[row.Id] && row.State == messages.VolumeState_SEALED
@@ -278,8 +280,9 @@ func (c *Compactor) updatePins(ctx *runtime.Context) {
 	c.readers.forReplays = c.readers.replays.Pin(&c.space, c.cluster.GetTermStarts())
 }
 
-// relieveFullDisks handles the disks that stay short of space after ordinary compaction. It reports whether eviction
-// may free space on them. evictable is true if a lifecycle rule allows some file to be evicted.
+// relieveFullDisks handles the disks that stay short of space after ordinary compaction. It proposes to evict files if
+// a lifecycle rule allows that for some file (evictable), and reports whether that may free space. It also sets
+// space.HighPressure.
 func (c *Compactor) relieveFullDisks(ctx *runtime.Context, evictable bool) (evicting bool) {
 	needs := c.space.Needs(c.disks)
 	if evictable {
@@ -295,8 +298,8 @@ func (c *Compactor) relieveFullDisks(ctx *runtime.Context, evictable bool) (evic
 		}
 	}
 
-	// No file is evicted for a job that waits for room, and the job could wait for ever for the space of the records
-	// that it has replaced itself.
+	// A tier move or a rewrite leaves the records that it has replaced as dead space, and may then wait for room. No
+	// file is evicted for a job, so without high pressure it could wait for ever.
 	for _, disk := range c.disks {
 		if c.space.BlocksJob(disk) {
 			c.space.HighPressure[disk] = true
@@ -309,6 +312,7 @@ func (c *Compactor) relieveFullDisks(ctx *runtime.Context, evictable bool) (evic
 // disks wait instead of being rejected, so a paused job must not say that.
 func (c *Compactor) reportSpace(ctx *runtime.Context, evicting bool) {
 	report := c.space.Report()
+	// If content was deleted after this index, the coordinator does not trust the report, and lets writes wait, too.
 	report.Applied = c.applied
 	report.Reclaiming = (report.Reclaiming || evicting) && !c.compaction.paused()
 	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
@@ -339,7 +343,7 @@ func (c *Compactor) planCompaction(ctx *runtime.Context, rows []*messages.Volume
 	}
 
 	// The storm brake means that many workers have become unreachable together, probably because of the network. No
-	// further volume is retired while it is engaged.
+	// further volume is retired while it is engaged, but those that are already retiring are still emptied.
 	if !c.cluster.GetBrake().GetEngaged() {
 		for _, choice := range c.space.Retirements(rows) {
 			// A moved record looks dead until its commit, so a volume that moves have just filled looks empty. If it
@@ -352,12 +356,14 @@ func (c *Compactor) planCompaction(ctx *runtime.Context, rows []*messages.Volume
 
 	// Moves take their bandwidth from the job, which actors/master/repair creates when it sees retiring volumes.
 	if len(ready) > 0 && c.compaction.job != nil {
-		c.startPasses(ctx, &c.compaction, ready, false)
+		const reserved = false // only for conversions; TargetOf decides for each record that compaction moves
+		c.startPasses(ctx, &c.compaction, ready, reserved)
 	}
 }
 
 // hasRecordsToMove reports whether a volume is retiring, and has live records that a pass should try to move. A volume
 // with a lost range is tried only if it has a verified, undamaged copy, or if its readable records must be salvaged.
+// Otherwise it stays retiring until that changes, or until its files are deleted.
 func (c *Compactor) hasRecordsToMove(row *messages.VolumeRow) bool {
 	if row.State != messages.VolumeState_RETIRING || row.LiveBytes <= 0 {
 		return false
@@ -395,7 +401,7 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 		ctx.Request(runtime.DiskActor(ctx.Runtime(), m.Disk), &messages.DropCopy{
 			Header: &messages.Header{EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term},
 			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped",
-			Checked: true, // no content depends on the copy, so the disk need not quarantine it
+			Checked: true, // no content depends on the copy, so even an adopted disk need not quarantine it
 		})
 	}
 }

@@ -119,11 +119,12 @@ func (c *Compactor) remainingSources(m *move, reader string) []string {
 		case member.Damaged:
 			// Most records of a damaged copy are intact, and the read verifies the checksums.
 			damaged = append(damaged, disk)
+		// The reader has just been granted as a primary, so its own copy counts as local whatever the last round saw.
 		case disk != reader && (c.space.Offline[disk] || c.space.Failed[disk]):
 			doubtful = append(doubtful, disk)
 		case messages.NodeOf(disk) == messages.NodeOf(reader):
 			local = append(local, disk)
-		case disk == m.pass.Source: // each pass has another one, which spreads the reads
+		case disk == m.pass.Source: // concurrent passes prefer different disks, which spreads the reads
 			healthy = slices.Insert(healthy, 0, disk)
 		case c.onHealthyWorker(disk):
 			healthy = append(healthy, disk)
@@ -137,7 +138,8 @@ func (c *Compactor) remainingSources(m *move, reader string) []string {
 // isSource reports whether records are worth reading from a member of a replicated volume.
 func (c *Compactor) isSource(row *messages.VolumeRow, member *messages.VolumeMember) bool {
 	// In a salvage, many records fail on every other source, and a disk that does not respond would add a timeout to
-	// each of them. A failed disk still responds.
+	// each of them. A failed disk may count as offline, too, but its node still reports it, and some of its reads may
+	// work.
 	unresponsive := c.space.Offline[member.Disk] && !c.space.Failed[member.Disk]
 	if unresponsive && c.space.NeedsSalvage(row) {
 		return false
@@ -174,8 +176,11 @@ func (c *Compactor) requestTarget(ctx *runtime.Context, m *move) {
 	c.enterStep(ctx, m, moveAwaitsTarget)
 	item := &messages.BeginItem{
 		Item: m.id, Tier: m.from.Tier, Bytes: m.record.Extent.BodyBytes, Tenant: m.record.Tenant,
-		Erasure: uint32(m.wanted.Scheme), Reserved: m.wanted.Reserved, LargeFrom: c.entryOf(m),
-		Keeps: c.space.Keeps(m.from).Message(), // the target must survive as many losses as the old volume
+		Erasure: uint32(m.wanted.Scheme), Reserved: m.wanted.Reserved,
+		// If this names a node, the record is placed like a large write that has entered the cluster there.
+		LargeFrom: c.entryOf(m),
+		// The target must survive as many losses as the old volume.
+		Keeps: c.space.Keeps(m.from).Message(),
 		Home:  homeOf(m.from),
 	}
 	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath),
@@ -238,13 +243,15 @@ func (c *Compactor) onTargetsGranted(ctx *runtime.Context, reply *messages.Begin
 
 // onTargetRefused asks again if a suitable volume may be about to open, and otherwise ends the move.
 func (c *Compactor) onTargetRefused(ctx *runtime.Context, m *move, refusal *messages.Error) {
+	// The time counts from the last progress of the move, so it includes any wait for a source that was silent.
 	timedOut := ctx.Now().Sub(m.progressAt) >= targetOpenTimeout
 	if refusal.GetCode() == string(model.CodeUnavailable) && !timedOut {
 		ctx.After(targetOpenPause, beginAgain(m.id))
 		return
 	}
 	if timedOut {
-		// Each further record would wait as long, so the pass skips the rest of this volume.
+		// Each further record would wait as long, so the pass skips the rest of this volume. A prompt refusal, such as
+		// for lack of room, ends only this move.
 		m.pass.failedMoves[m.from.Id] = maxFailedMoves
 	}
 	c.endMove(ctx, m)
@@ -283,8 +290,9 @@ func (c *Compactor) orderCopy(ctx *runtime.Context, m *move) {
 		Holders: m.from.Holders(func(disk string) bool { return c.space.Offline[disk] }),
 		// Where to append it.
 		Volume: m.grant.Volume, Generation: m.grant.Generation,
-		// The header of the new record names its file and its original, for the scan after a recovery. Nodes before
-		// Version02 would misread the mark of a copy of a copy.
+		// The header of the new record names its file and the old record, so that the scan after a recovery knows it as
+		// a copy. If the old record is itself a copy, KeepOriginal names the original instead, which an older backup
+		// knows. MarkIndirect notes that in the header, which nodes before Version02 would misread.
 		Tenant: m.record.Tenant, Path: m.record.Path, KeepOriginal: c.space.KeepsOriginal(m.from),
 		MarkIndirect: c.cluster.GetClusterVersion() >= model.Version02,
 	})
@@ -361,7 +369,8 @@ func (c *Compactor) commitIfSynced(ctx *runtime.Context, m *move) {
 		if !outcome.Dropped {
 			m.pass.moved[m.from.Id] = true
 		}
-		// One command updates a bounded number of the files that share a record. It is repeated for the others.
+		// One command updates a bounded number of the files that share a record. Id is 1 if others are left, and the
+		// same command is then proposed again.
 		referencesLeft := outcome.Result.GetId() != 0
 		if referencesLeft {
 			c.commitIfSynced(ctx, m)
@@ -411,7 +420,8 @@ func (c *Compactor) onWatermark(ctx *runtime.Context, reply *messages.ReportVolu
 		}
 	case replica == nil || replica.Fenced || (replica.Stopped && replica.End < recordEnd):
 		// The member takes no more records, so waiting would only hold up the pass. A stopped member that has already
-		// written the record is different: it only has to sync, and giving up would leave a dead copy behind.
+		// written the record only has to sync. That is usual in tier 3 for the moves that fill a volume. If they were
+		// given up, their dead copies could use up the room for compaction.
 		c.endMove(ctx, m)
 	case replica.Watermark > m.watermarks[reply.Disk]:
 		// The member is slow, but it is catching up.

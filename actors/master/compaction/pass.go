@@ -16,8 +16,8 @@ import (
 const (
 	// passBytes is the most that one pass has in flight.
 	passBytes = 64 << 20
-	// All passes together may have passBytes in flight for each workersPerWindow workers, and not for each worker,
-	// because a record is written to several.
+	// The limit of all passes together grows by passBytes for every workersPerWindow workers. It does not grow with
+	// each worker, because a record is written to several.
 	workersPerWindow = 3
 )
 
@@ -41,6 +41,8 @@ const (
 	// wait doubles with each further such pass, up to maxBackoff.
 	minBackoff = 5 * time.Second
 	maxBackoff = time.Minute
+	// maxDoublings keeps the shift from overflowing. It is enough for busyRoundInterval to reach maxBackoff.
+	maxDoublings = 8
 	// After maxFailedMoves in one volume, a pass skips the rest of it, so that its timeouts do not delay the other
 	// volumes. The next pass continues at that offset.
 	maxFailedMoves = 64
@@ -180,17 +182,21 @@ func (c *Compactor) nextToMove(ctx *runtime.Context) int {
 		}
 	}
 	return slices.IndexFunc(c.passes, func(p *pass) bool {
-		// Passes yield to slow writes of clients, unless they free a full disk or save content that is at risk.
+		// Passes yield to slow writes of clients, unless they free a full disk or save content that is at risk. One
+		// such volume exempts all passes of compaction.
 		urgent := p.reserved || (p.activity == &c.compaction && c.urgent)
 		if !urgent && c.yield.Paused(ctx.Now()) {
 			return false
 		}
-		if awaitingBandwidth[p.activity] >= passWaiting.Get(ctx) || len(p.queued) == 0 ||
-			p.inFlightMoves >= passMoves.Get(ctx) {
+		// The passes of an activity share the bandwidth of one job. If enough moves wait for it, another would only
+		// lengthen that queue.
+		jobIsSaturated := awaitingBandwidth[p.activity] >= passWaiting.Get(ctx)
+		if jobIsSaturated || len(p.queued) == 0 || p.inFlightMoves >= passMoves.Get(ctx) {
 			return false
 		}
 
-		// One record is always allowed, or a record that is larger than the window would never move.
+		// A pass gets an equal share of the limit of all passes, or its own window if that is smaller. One record is
+		// always allowed, or a record that is larger than the window would never move.
 		window := min(p.window.Bytes(), c.maxInFlightBytes/uint64(len(c.passes)))
 		return p.inFlightBytes == 0 || p.inFlightBytes+p.queued[0].Extent.GetBodyBytes() <= window
 	})
@@ -259,7 +265,7 @@ func (c *Compactor) endPass(ctx *runtime.Context, p *pass) {
 		if moved {
 			b = backoff{}
 		} else if tried {
-			b.until = ctx.Now().Add(min(firstWait<<min(b.idlePasses, 8), maxBackoff))
+			b.until = ctx.Now().Add(min(firstWait<<min(b.idlePasses, maxDoublings), maxBackoff))
 			b.idlePasses++
 		}
 		b.fromOffset = p.skippedFrom[id] // 0 if nothing was skipped, so the failed records get another try
@@ -272,7 +278,8 @@ func (c *Compactor) endPass(ctx *runtime.Context, p *pass) {
 // that wait for space. A volume that needs salvage keeps its backoff, because room does not help against failing reads.
 func (c *Compactor) resetBackoffs(dropped *messages.VolumeRow) {
 	onFullDisk := func(m *messages.VolumeMember) bool { return c.isShort(m.Disk) }
-	if dropped.SealedEnd == 0 || !slices.ContainsFunc(dropped.Members, onFullDisk) {
+	madeRoom := dropped.SealedEnd != 0 && slices.ContainsFunc(dropped.Members, onFullDisk)
+	if !madeRoom {
 		return
 	}
 	for id, b := range c.compaction.backoffs { // each is changed by itself: the order does not matter
