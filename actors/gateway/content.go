@@ -116,7 +116,8 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			continue
 		}
 
-		// Tier and scheme depend on the master's announcement, so they are chosen only now. They select the flow.
+		// Tier and scheme depend on the master's announcement, so they are chosen only now. They select the flow. A
+		// coded write counts as large whatever its size, and a write stays large in its retries.
 		g.resolveTier(o)
 		o.wantedScheme = g.schemeFor(o)
 		o.large = o.large || o.wantedScheme.Coded() || o.writeBytes > largeBytes.Get(ctx)
@@ -240,8 +241,9 @@ func (g *Gateway) startAppend(ctx *runtime.Context, o *op, grant *messages.Begin
 	g.setState(ctx, o, appending)
 
 	item := &messages.AppendItem{
-		Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
-		Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
+		Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Body: o.body, Encoding: o.encoding,
+		// These only label the record's header. Sequence is not that of the command, which o does not have yet.
+		Session: g.session, Sequence: o.id, Part: uint32(o.part),
 		// The commit of a job gives up a record that has all its copies, so all members must sync the new one first,
 		// even in a tier that does not wait for them.
 		SyncAll: o.forJob(),
@@ -289,7 +291,7 @@ func (g *Gateway) requeueOrFail(ctx *runtime.Context, o *op, err error) (requeue
 		// Workers may return in time. If the deadline passes first, the client gets this error instead of a timeout.
 		o.refusal = err
 	default:
-		// Likewise, a full cluster is worth waiting for only if space is being freed.
+		// Any other error is final, except that of a full cluster in which space is being freed.
 		if model.ReasonOf(err) != model.ReasonReclaiming {
 			g.fail(ctx, o, err)
 			return false
@@ -359,7 +361,8 @@ func blamesDisk(err error, appends int) bool {
 		return true
 	case model.CodeOverloaded:
 		// One full queue may be that of a hung disk. Several mean overload, which further retries would add to.
-		return appends <= 2
+		const maxRetries = 2
+		return appends <= maxRetries
 	}
 	return false
 }
@@ -422,9 +425,9 @@ func (g *Gateway) buildCommand(ctx *runtime.Context, o *op) (*messages.Command, 
 	cmd.Principal = o.principal
 	cmd.Author = o.author
 
-	// Prepare also checks the encoding and the size, so that a bad command cannot spoil a message that it shares with
-	// others. The hot path skips that: its commands are far below the size limit, and reach a master on the same node
-	// without being encoded.
+	// Prepare also checks the encoding and the size, because one bad command would make its whole batch undeliverable.
+	// A write with content skips that if the master is on this node: its command is far below the size limit, and the
+	// batch is not encoded on its way.
 	terms := proposal.Terms{Version: g.clusterVersion(), Added: g.cfg.Added}
 	if o.hasContent && g.master.Node == string(ctx.Runtime().Node()) {
 		return upgrade.Fit(terms.Added, cmd, terms.Version)
@@ -461,7 +464,8 @@ func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.Co
 	err := result.Err("commit")
 	switch {
 	case err == nil && o.replaces != nil && result.Id != 0:
-		// One command updates a bounded number of the files that share a rewritten record, and some are left.
+		// One command updates a bounded number of the files that share a rewritten record, and Id says that some are
+		// left. The next command needs a new sequence, or the catalog would only repeat this result.
 		g.forgetCommand(o)
 		g.commit(ctx, []*op{o})
 	case err == nil:

@@ -30,7 +30,7 @@ const (
 )
 
 // completeStatus adds the master's announcement, the warnings and the overall state to a status from the catalog.
-// Warnings are listed in the order in which they are added here.
+// The API sorts the warnings by severity, so the order in which they are added here matters only among equal ones.
 func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	s.Ready = g.serving()
 	if !s.Ready && g.reason != "" {
@@ -95,7 +95,8 @@ func (g *Gateway) addWarnings(s *messages.ClusterStatusReply) (degraded bool) {
 	}
 
 	// A full disk may still accept small writes. The cluster is then not read-only, and the master may give no reason.
-	// One full disk does not degrade the cluster, but all of them do.
+	// One full disk does not degrade the cluster, but all of them do. s.State is not degraded yet, so stateHealthy only
+	// excludes read_only and no_master here.
 	if s.State == stateHealthy && g.master.Reason == "" && allDisksFull(s) {
 		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(
 			"every disk is nearly full, and only small writes succeed; delete files, or add capacity or a worker"))
@@ -133,7 +134,8 @@ func (g *Gateway) warnOfSilentWorkers(s *messages.ClusterStatusReply) (anySilent
 	}
 
 	// The master itself warns of workers that it has not heard from. But that warning travels in its capacity reports,
-	// and a new master has none at first.
+	// and a new master has none at first. It never warns about the master's node, so a single worker needs no warning
+	// here.
 	if s.Ready && len(s.Capacity) == 0 && len(s.Workers) > 1 {
 		s.Warnings = append(s.Warnings, warning.WorkersUnreported.Newf(
 			"the new master has not heard from any worker yet; check again in a few seconds"))
@@ -236,7 +238,8 @@ func allDisksFull(s *messages.ClusterStatusReply) bool {
 	if full == 0 {
 		return false
 	}
-	// DisksOf returns a worker row for each content disk, so CountWorkers counts the disks that have not left.
+	// DisksOf returns a worker row for each content disk, so CountWorkers counts the disks that have not left. The
+	// master never names a draining disk as full, so those are left out. A missing or unreachable disk counts.
 	_, disks := messages.DisksOf(s.WorkerNodes, s.Workers)
 	notDraining := slices.DeleteFunc(disks, (*messages.WorkerRow).GetDraining)
 	return full == license.CountWorkers(notDraining)

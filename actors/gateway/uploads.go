@@ -16,7 +16,8 @@ import (
 )
 
 // A large file is written as an upload (not to be confused with a multipart upload of S3, each of whose parts may be
-// one). Each request becomes an op in the commit queue of the upload:
+// one). The client, in this file, is internal/data/edge on this node. Each request becomes an op in the commit queue of
+// the upload:
 //
 //	OpenUpload      reserves quota at the master; nothing is logged
 //	UploadPart      appends one record, and stages its extent in the log. The first one creates the upload there
@@ -53,6 +54,8 @@ type upload struct {
 	missedScheme uint32                // not 0 if any part went to replicas in place of this erasure scheme
 }
 
+// maxReceiptExtents limits the extents that an upload keeps in memory for its receipt. A longer upload reports none
+// instead of some, because the receipt would take those for the whole file.
 const maxReceiptExtents = 256
 
 // uploadQueue returns the key of an upload's commit queue.
@@ -198,7 +201,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 		}
 		return &messages.Command{Kind: &messages.Command_StageExtents{StageExtents: &messages.StageExtents{
 			Upload: u.logID, Tenant: u.file.Tenant, First: u.stagedParts, Extents: []*messages.Extent{o.extent},
-			Replay: u.file.ReplayOf != 0,
+			Replay: u.file.ReplayOf != 0, // the replay of a lost write may use a key that is retired by now
 		}}}
 	}
 
@@ -265,6 +268,7 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 		}
 		err = u.cause
 		u.failed = true
+		// Without a result, a first part may have created the upload in the catalog, which sweepUploads must abort.
 		if u.logID == 0 && result == nil {
 			u.unknownSequence = max(u.unknownSequence, o.sequence) // o.sequence is 0 if the part was never proposed
 		}
@@ -405,7 +409,8 @@ func (g *Gateway) forgetStaged() {
 	}
 }
 
-// sweepUploads fails idle uploads, and removes the failed ones that have no step in progress.
+// sweepUploads fails idle uploads, and removes the failed ones that have no step in progress. It does nothing unless
+// the gateway is serving, because the quota and the staged extents are freed through the master.
 func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	if len(g.uploads) == 0 || !g.serving() {
 		return
@@ -446,6 +451,7 @@ func (g *Gateway) proposeAbort(ctx *runtime.Context, u *upload) {
 		queueKeys: []string{uploadQueue(u)},
 		build: func(*op) *messages.Command {
 			return &messages.Command{Kind: &messages.Command_AbortUpload{
+				// If the id is not known, the catalog finds the upload by the sequence that has begun it.
 				AbortUpload: &messages.AbortUpload{Upload: u.logID, Begun: u.unknownSequence},
 			}}
 		},

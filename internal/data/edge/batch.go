@@ -392,7 +392,7 @@ func (b *batching) await() error {
 			if stored = stored || err == nil; model.CodeOf(err) == model.CodeNoMaster {
 				fatal = err
 			}
-			b.answerNext(it.path, b.client.complete(b.ctx, b.req.Tenant, it.path, replies[0]), err)
+			b.answerNext(it.path, b.client.correctRepeatedReply(b.ctx, b.req.Tenant, it.path, replies[0]), err)
 			replies = replies[1:]
 		}
 	}

@@ -28,7 +28,8 @@ import (
 //     sizes and sends the parts. A body of unknown length becomes an upload when its buffer is full and cannot grow.
 //
 // In each case only the last message makes the file visible. With a body, that message is sent only after the length
-// and the checksum of the whole body have been checked.
+// and the checksum of the whole body have been checked. Records that are already encoded (PutRequest.Stored) are an
+// exception: only their length is checked, and the caller vouches for the checksum of their content.
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -43,8 +44,9 @@ func (c *Client) Put(ctx context.Context, req *model.PutRequest) (*messages.PutR
 	return c.put(ctx, req, 0, credit.For(c.weigh(req.Size)))
 }
 
-// ExpectPut returns overloaded if the backlog has no room for a body of size bytes, so that a client can be rejected
-// before it sends that body. It reserves nothing. owner is a credit.Owner of the tenant, or of PutRequest.MemoryOwner.
+// ExpectPut returns overloaded if a body of size bytes would have to wait in a full backlog, of which owner has used
+// its share. A client can then be rejected before it sends that body. It reserves nothing. owner is a credit.Owner of
+// the tenant, or of PutRequest.MemoryOwner.
 func (c *Client) ExpectPut(owner string, size int64) error {
 	if c.weigh(size) <= placement.LargeWriteBytes { // small, or of unknown size
 		return nil
@@ -57,7 +59,8 @@ func (c *Client) ExpectPut(owner string, size int64) error {
 func (c *Client) Overloaded(owner string) bool { return c.backlog.Overloaded(owner) }
 
 // put is Put with two further choices. modifiedUnixMs is the file's time of modification, or 0 for the time of the
-// commit. The first buffer comes from creditPart.
+// commit. creditPart is the part of the credit from which the first buffer comes. It has nothing to do with the parts
+// of an upload.
 func (c *Client) put(
 	ctx context.Context, req *model.PutRequest, modifiedUnixMs int64, creditPart credit.Part,
 ) (*messages.PutReply, error) {
@@ -107,6 +110,7 @@ func attributes(req *model.PutRequest, modifiedUnixMs int64) *messages.FileAttri
 
 // commitConditions returns what the catalog must check when it commits the file, or nil for an unconditional write.
 func commitConditions(req *model.PutRequest) *messages.Conditions {
+	// The other fields only qualify these four. A change of tier, for example, sets SameContent together with IfMatch.
 	if !req.MustNotExist && !req.MustExist && !req.IfMatch && req.Source == "" {
 		return nil
 	}
@@ -118,7 +122,7 @@ func commitConditions(req *model.PutRequest) *messages.Conditions {
 		conditions.Keeps = durability.Survival(req.Keeps).Message()
 	}
 	// An If-Match header without any usable version must fail, but an empty list would mean that there is no condition.
-	// No file has version 0.
+	// No file has version 0. "If-Match: *" is MustExist, and needs no version.
 	if req.IfMatch && !req.MustExist && len(req.Versions) == 0 {
 		conditions.Versions = []uint64{0}
 	}
@@ -222,8 +226,8 @@ func (p *pendingPut) prepare(ctx context.Context) error {
 			return err
 		}
 		// The best size of the first part depends on whether the cluster has one node, which the first upload of a
-		// process learns only from that reply. The size is corrected, unless the backlog has granted less than was
-		// requested.
+		// process learns only from that reply. The size is corrected, unless the backlog has granted another size than
+		// was requested.
 		if p.grantedClass == requestedClass {
 			p.grantedClass = p.partClass(0)
 		}
@@ -338,7 +342,7 @@ func (p *pendingPut) commit(ctx context.Context) (*messages.PutReply, error) {
 	}
 
 	p.committed = true
-	return p.client.complete(ctx, p.req.Tenant, p.req.Path, reply), nil
+	return p.client.correctRepeatedReply(ctx, p.req.Tenant, p.req.Path, reply), nil
 }
 
 // finishUpload sends the last part, waits until all parts are stored and hashed, and asks the gateway to commit them.
@@ -356,13 +360,15 @@ func (p *pendingPut) finishUpload(ctx context.Context) (*messages.PutReply, erro
 	})
 }
 
-// complete corrects the reply to a repeated write, and returns any other reply unchanged.
+// correctRepeatedReply corrects the reply to a repeated write, and returns any other reply unchanged.
 //
 // If an earlier request with the same idempotency key has stored the file, the gateway's reply describes where this
 // request's content went, to which nothing refers. Only the catalog knows where the file really is. That takes a
 // separate read, which may have to wait for a master. The write has succeeded, so a failed read is no error: the reply
 // then names no volumes, and Placement says why.
-func (c *Client) complete(ctx context.Context, tenant, path string, reply *messages.PutReply) *messages.PutReply {
+func (c *Client) correctRepeatedReply(
+	ctx context.Context, tenant, path string, reply *messages.PutReply,
+) *messages.PutReply {
 	if !reply.Earlier {
 		return reply
 	}
