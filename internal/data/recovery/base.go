@@ -62,8 +62,8 @@ func (s *sources) chooseBase(backup Dir) (*base, error) {
 		s.consider(&choice, "the log of "+dir.name, dir.fromLog(s.scratch), nil)
 	}
 	for _, candidate := range archive.Candidates(s.sorted()) {
-		// Reaches follows from the names of the segments, so the candidate cannot do better, only worse. Loading is
-		// slow, and is skipped unless the candidate can win.
+		// Reaches is the index up to which the journal continues this checkpoint if all its segments are intact.
+		// Loading is slow, and is skipped unless that would beat the best so far.
 		if !choice.best.olderThan(candidate.Generation, candidate.Reaches) {
 			continue
 		}
@@ -92,7 +92,8 @@ type baseChoice struct {
 }
 
 // consider applies the journal to a candidate, and makes it the best one if it then is the newest. name describes it
-// in the report. candidate is nil if there is none, or if loading it has failed with err.
+// in the report. candidate is nil if there is none, or if loading it has failed with err. If an entry of the journal
+// cannot be applied, the whole candidate is dropped, and not used up to that entry.
 func (s *sources) consider(choice *baseChoice, name string, candidate *base, err error) {
 	if candidate != nil {
 		err = s.replayJournal(candidate)
@@ -152,7 +153,8 @@ func (s *sources) fromBackup(file Dir) (*base, error) {
 // was removed. Such a log may reach further than the journal, which is written with a delay. It returns nil if the
 // directory has no such log, or if it is unusable; a checkpoint may still be intact then.
 func (d *source) fromLog(scratch *lsm.Scratch) *base {
-	// A sole voter commits every entry that it makes durable, so its log mark is a commit index.
+	// A sole voter commits every entry that it makes durable, so its log mark is a commit index. It is 0 if the node
+	// has never been the sole voter under its current Raft id, or if the mark is lost.
 	committed := datadir.ReadLogMark(d.dir.FS, d.node)
 	if committed == 0 {
 		committed = d.committedIfRemoved()
@@ -180,14 +182,16 @@ func (d *source) fromLog(scratch *lsm.Scratch) *base {
 // members of the log or from the cluster. It returns 0 for any other log: that one would allow a takeover, so an
 // operator who discards it may have a reason to distrust it.
 func (d *source) committedIfRemoved() uint64 {
-	end, err := ReadLog(op, d.dir.FS, d.node, true)
+	const readOnly = true
+	end, err := ReadLog(op, d.dir.FS, d.node, readOnly)
 	if err != nil {
 		return 0
 	}
 	if !logconf.Contains(end.Conf, d.node.RaftID) {
 		return end.Committed
 	}
-	// The catalog can have a node as removed while the Raft configuration still lists it.
+	// The catalog can have a node as removed while the Raft configuration still lists it. LeftBehind builds that
+	// catalog. Only its list of removed nodes is used, which needs no disks and no lost members.
 	left, err := LeftBehind(op, d.dir.FS, nil, d.node.RaftID, nil)
 	if err != nil || !slices.Contains(left.Removed, d.node.RaftID) {
 		return 0

@@ -37,7 +37,7 @@ const logChunkBytes = 4 << 20
 
 // ReadLog reads the log of a stopped node to its end, as a start would, but does not build the catalog. op is the
 // operation for errors. If readOnly is set, it changes nothing on disk. Otherwise everything that it has read is
-// durable afterwards.
+// durable afterwards. A takeover needs that, because it records the last index in node.yaml.
 //
 // Errors: conflict if the log is lost or has no intact snapshot; invalid_argument if it is for a newer program; corrupt
 // if it is damaged or has lost its end; unavailable if its files cannot be read, such as for lack of permission.
@@ -52,12 +52,12 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (*LogEn
 		return nil, model.Errorf(model.CodeCorrupt, op,
 			"the voters in snapshot %d cannot be read: %w", meta.Index, err)
 	}
-	// An earlier takeover has made this node the only voter without a log entry: only node.yaml records that. It
-	// overrides the members in the snapshot and in all entries up to its index.
+	// An earlier takeover may have made this node the only voter. No log entry records that, only TakenOverAt in
+	// node.yaml. It overrides the members in the snapshot and in all entries up to its index.
 	takeover := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}
 	end.Conf = logconf.Start(end.Conf, meta.Index, takeover)
 
-	log, err := eachEntry(fs, readOnly, meta.Index+1, math.MaxUint64, func(entry *messages.LogEntry) (err error) {
+	bounds, err := eachEntry(fs, readOnly, meta.Index+1, math.MaxUint64, func(entry *messages.LogEntry) (err error) {
 		end.Term = entry.Term
 		// The time only informs the operator, so an entry without a readable command is no error here.
 		if cmd, _ := entry.Command(); cmd.GetProposedUnixMs() != 0 {
@@ -69,19 +69,20 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (*LogEn
 	if err != nil {
 		return nil, err
 	}
-	if log.First > meta.Index+1 {
+	if bounds.First > meta.Index+1 {
 		return nil, model.Errorf(model.CodeCorrupt, op,
 			"log/ begins with entry %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
-			log.First, meta.Index)
+			bounds.First, meta.Index)
 	}
 
 	// The snapshot is ahead of the entries if the node stopped while it installed one from the leader. A snapshot has
 	// only committed entries.
-	end.Last = max(log.Last, meta.Index)
-	end.Committed = max(log.State.Commit, meta.Index)
+	end.Last = max(bounds.Last, meta.Index)
+	end.Committed = max(bounds.State.Commit, meta.Index)
 
 	// A log that has lost its end looks intact. If it has other members, they may have the missing entries. Otherwise
-	// acknowledged changes are gone, and the node's log mark is the only evidence.
+	// acknowledged changes are gone, and the node's log mark is the only evidence: the log is corrupt if it ends before
+	// that index.
 	if len(end.Conf.Voters)+len(end.Conf.Learners) == 1 {
 		return end, datadir.RefuseShortLog(fs, node, end.Last)
 	}
@@ -160,25 +161,25 @@ func (b *base) applyLog(fs vfs.FS, upTo uint64, beforeApply func(*messages.LogEn
 // eachEntry calls visit for those entries from..to, both included, that the write-ahead log has. It stops at the first
 // error. It returns the first and last index and the Raft state of the whole log.
 func eachEntry(fs vfs.FS, readOnly bool, from, to uint64, visit func(*messages.LogEntry) error) (*wal.Recovery, error) {
-	log, found, err := wal.Open(fs, wal.Options{ReadOnly: readOnly, Verify: true})
+	log, bounds, err := wal.Open(fs, wal.Options{ReadOnly: readOnly, Verify: true})
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close() // nothing was appended, so an error does not matter
 
-	last := min(to, found.Last)
-	for next := max(from, found.First); next <= last; {
+	last := min(to, bounds.Last)
+	for next := max(from, bounds.First); next <= last; {
 		entries, err := log.Entries(next, last+1, logChunkBytes)
 		if err != nil {
-			return found, err
+			return bounds, err
 		}
 		for _, e := range entries {
 			entry := &messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data}
 			if err := visit(entry); err != nil {
-				return found, err
+				return bounds, err
 			}
 		}
 		next += uint64(len(entries))
 	}
-	return found, nil
+	return bounds, nil
 }

@@ -53,9 +53,9 @@ func (s *sources) reportTotals(cat *catalog.Catalog) {
 	}
 
 	const noLimit, onlyWithQuota = math.MaxInt - 1, false
-	tenants, _ := cat.Tenants("", noLimit, onlyWithQuota)
+	tenants, _ := cat.Tenants("", noLimit, onlyWithQuota) // one page, without the system tenant
 	for _, tenant := range tenants {
-		if tenant.Row.GetFiles() > 0 {
+		if tenant.Row.GetFiles() > 0 { // a tenant also has a row while it only has a limit or an idempotency key
 			s.report.Tenants++
 		}
 	}
@@ -78,11 +78,11 @@ func (s *sources) reportAbsentWorkers(cat *catalog.Catalog) {
 func (s *sources) reportFilesElsewhere(cat *catalog.Catalog) {
 	// storage.FencedEnd returns how far a volume can be read: to the end of its longest replica, or, if it is
 	// erasure-coded, as far as enough different fragments reach. It counts only fenced members, whose length is final.
-	// The nodes are stopped, so each copy is presented as such a member.
+	// The nodes are stopped, so no copy can grow, and each is presented as such a member.
 	copies := make(map[uint64][]*messages.VolumeMember) // by volume id
 	for _, dir := range s.dirs {
 		for _, state := range dir.states {
-			if state.Broken {
+			if state.Broken { // none of its records can be read; a copy with damage in places still counts
 				continue
 			}
 			id := uint64(state.ID)

@@ -178,6 +178,7 @@ func (s *sources) recover(opt Options) error {
 	if err := base.startGeneration(s.report.Generation, fork, first.id, opt.Now); err != nil {
 		return err
 	}
+	// A catalog from a backup, or a first node that lacks the keys, needs a new CA at the first start.
 	if err := s.retireAuthorities(base, opt.Now); err != nil {
 		return err
 	}
@@ -209,9 +210,9 @@ func (s *sources) replaceRemovedFirstNode(b *base, opt Options) error {
 }
 
 // reportBase records where the catalog comes from and how far it reaches. It must precede startGeneration, which makes
-// the log index jump.
+// the log index jump, and follow replaceRemovedFirstNode, because a removed node may lack the current keys.
 func (s *sources) reportBase(b *base, opt Options) {
-	mayLackKeys := opt.restore || s.dirs[0].lacksKeys()
+	mayLackKeys := opt.restore || s.dirs[0].lacksKeys() // a restore has no s.dirs yet, and its new node has no keys
 	s.report.NeedsSealingFile = mayLackKeys && b.needsSealingFile()
 	s.report.Checkpoint = b.loadedAt
 	s.report.JournalTo = b.cat.Applied()
@@ -227,6 +228,7 @@ func (s *sources) reportBase(b *base, opt Options) {
 func (s *sources) chooseGeneration(b *base, requested uint64) error {
 	highest := b.generation()
 	for _, d := range s.dirs {
+		// SupersededBy is the generation of a cluster that has continued without this node.
 		highest = max(highest, d.node.Generation, d.node.HighestEpoch.Generation, d.node.SupersededBy)
 		for _, disk := range d.disks {
 			highest = max(highest, disk.HighestEpoch.Generation)
@@ -248,7 +250,7 @@ func (s *sources) chooseGeneration(b *base, requested uint64) error {
 // stopAcceptingInterrupts ends the work if Options.Stop is closed, and otherwise makes the rest of the work ignore it.
 // So an interrupt never leaves some directories converted and others not.
 func (s *sources) stopAcceptingInterrupts() {
-	s.scratch.Poll()
+	s.scratch.Poll() // does not return if Stop is closed; withSources then reports the interrupt
 	s.scratch.Stop = nil
 }
 

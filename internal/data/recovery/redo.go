@@ -126,8 +126,8 @@ type redoRun struct {
 	gap                 archive.Gap // where its log differs from the old one; decides what happens to each file
 	clusterGeneration   uint64      // part of the paths under archive.LostFound
 	reachableDisks      []string    // these are asked for the content of away files
-	unreachableDisks    []string
-	decommissionedDisks []string
+	unreachableDisks    []string    // they may have such content, so it is not given up as lost
+	decommissionedDisks []string    // likewise, but only for the coded volumes of which they are members
 
 	done        Redone
 	openCases   []string // the lines of the file Redone.NamedIn
@@ -150,7 +150,8 @@ type redoRun struct {
 
 // run replays the lost part, and marks its list as done if nothing is left.
 func (r *redoRun) run(ctx context.Context) error {
-	// The pin is taken even if the suspension fails, because a later attempt still needs the fragments.
+	// The pin keeps compaction from dropping the coded volumes that away files are read from. It is taken even if the
+	// suspension fails, because a later attempt still needs the fragments.
 	suspendErr := r.suspendAccess(ctx)
 	pinErr := r.pinFragments(ctx, pinLease)
 	if err := cmp.Or(suspendErr, pinErr); err != nil {
@@ -319,6 +320,7 @@ func (r *redoRun) currentFile(ctx context.Context, tenant, path string) (*messag
 }
 
 // noteFound records for awaitStandby that the cluster has a row which may make a write unnecessary. row may be nil.
+// Only tier 1 counts, because a write to another tier does not wait for the standby either.
 func (r *redoRun) noteFound(tenant string, row *messages.FileRow) {
 	if model.Tier(row.GetTier()) == model.TierCritical {
 		r.unconfirmedTenant = tenant
@@ -357,7 +359,7 @@ func (r *redoRun) store(
 	req := createRequest(kept, current)
 	counter := &r.done.Created
 	switch action {
-	case archive.Leave:
+	case archive.Leave: // the row needs no replay, but its content may be gone
 		refill, err := r.needsRefill(ctx, kept, current)
 		if err != nil || !refill {
 			return err
@@ -410,7 +412,7 @@ func (r *redoRun) store(
 //
 //   - Leave: the cluster has had this version, or has the same content;
 //   - Create: the path is free, and no client can have deleted the file;
-//   - Replace: the path still has the version that the lost part replaced;
+//   - Replace: no client has written the path since, and the kept write is known to be committed;
 //   - Aside: the file goes under archive.LostFound.
 func (r *redoRun) chooseAction(
 	ctx context.Context, kept *messages.LostFile, current *messages.FileRow, committed bool,
@@ -423,7 +425,7 @@ func (r *redoRun) chooseAction(
 		// The cluster rejects writes to a staging area that has ended, or that only the lost part had created.
 		page, err := messages.Ask(ctx, r.cluster, kept.Tenant, &messages.StagingsQuery{Prefix: area})
 		if len(page.GetAreas()) == 0 {
-			return archive.Aside, err
+			return archive.Aside, err // after an error, the caller ignores the action
 		}
 	}
 	if model.InReleasesDir(kept.Path) {
@@ -466,10 +468,12 @@ func keepAttributes(req *model.PutRequest, current *messages.FileRow) {
 // redirectToLostFound makes a request store a private file under archive.LostFound, with the old path in its metadata.
 func (r *redoRun) redirectToLostFound(req *model.PutRequest, kept *messages.LostFile) {
 	oldPath := release.UserPath(kept.Path)
+	// The two numbers only make the name unique. A scan passes a volume and an offset. Here they are the same in each
+	// attempt, which is how a later one finds the file.
 	req.Path = archive.LostPath(r.clusterGeneration, oldPath, r.part.From, kept.Row.Version, 0)
 	req.Meta = archive.LostMeta(oldPath, 0)
 	req.Public = false
-	req.Placed = model.TierUnset
+	req.Placed = model.TierUnset // the new path decides the tier, unless the client has named one
 }
 
 // needsRefill reports whether the cluster's file has the same content as the kept one, but cannot be read. That happens
@@ -479,8 +483,8 @@ func (r *redoRun) needsRefill(ctx context.Context, kept *messages.LostFile, curr
 	// Encrypted records are replayed unchanged, so a refill must not change which key a client has to supply.
 	usesCustomerKey := current.NeedsCustomerKey() || kept.Row.NeedsCustomerKey()
 	otherKey := usesCustomerKey && !proto.Equal(current.GetEncryption(), kept.Row.Encryption)
-	// A linked cluster can declare two contents equal. That is not enough here, because the refilled version keeps its
-	// SHA-256, which must stay true.
+	// Identical also accepts the word of a linked cluster that two contents are equal. That is not enough here: the
+	// refilled version keeps its SHA-256, which must stay true, so the kept file must have the same one.
 	fromLink := kept.Row.LinkStamp != nil
 	unproven := fromLink && current.SHA256() != nil && string(current.SHA256()) != string(kept.Row.SHA256())
 	if otherKey || unproven || !archive.Identical(current, kept.Row) {
@@ -494,6 +498,8 @@ func (r *redoRun) needsRefill(ctx context.Context, kept *messages.LostFile, curr
 	if err != nil {
 		return false, err
 	}
+	// A volume in which one probe has failed counts as unreadable for the rest of the attempt. A success says nothing
+	// about the other extents.
 	for _, extent := range extents {
 		if !r.unreadableVolumes[extent.Volume] {
 			r.unreadableVolumes[extent.Volume] = r.cluster.ProbeExtent(ctx, extent) != nil

@@ -26,7 +26,7 @@ import (
 // as restored, unchanged, exists or refused, which count (restore_count.go) records.
 //
 // Content waits in an upload in the cluster until its file is installed. The name of that upload follows from the
-// backup and the options, and every step can be repeated. So a second run continues an interrupted one.
+// backup, the scope and Into, and every step can be repeated. So a second run continues an interrupted one.
 
 // RestoreOptions say what is restored, and where.
 type RestoreOptions struct {
@@ -63,6 +63,9 @@ const (
 	maxBatchContentBytes = 4 << 30                   // of the content of its files
 )
 
+// noContent is the size of the content in a call that moves none.
+const noContent = 0
+
 // busyPause is the wait before a command is repeated that has decided no entry, because a release is being published.
 const busyPause = 20 * time.Millisecond
 
@@ -70,8 +73,10 @@ const busyPause = 20 * time.Millisecond
 type item struct {
 	*messages.BackupEntry
 	records []*messages.BackupFile_Record // the content of a file, which is sent apart from its entry
-	isScope bool                          // the operator has named exactly this file as the prefix
-	counted bool                          // it has its final verdict
+	// namedByOperator is set if the prefix is exactly this file. With Overwrite, it is then restored even into a
+	// directory whose releases hold back other plain files.
+	namedByOperator bool
+	counted         bool // it has its final verdict
 }
 
 // restoring is the state of one call of Restore.
@@ -119,7 +124,8 @@ func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, opt Restor
 	lostLeaves, err := r.restoreEntries(ctx)
 	// The operator learns what the backup lacks even if the restore has failed.
 	r.Failed += lostLeaves
-	b.nameUnsaved(opt.Scope, false, &r.Tally)
+	const onlyPlain = false // the files of releases count, too
+	b.nameUnsaved(opt.Scope, onlyPlain, &r.Tally)
 	if err != nil {
 		return r.Restored, err
 	}
@@ -154,7 +160,7 @@ func (r *restoring) begin(ctx context.Context) error {
 // the restore, because the entries that do not need it can still be restored.
 func (r *restoring) warnOfMissingKeys(ctx context.Context) error {
 	keys := &messages.BackupCall_CheckKeys{CheckKeys: &messages.BackupCall_Keys{Keys: r.contents.Keys}}
-	_, err := call(ctx, r.client, &messages.BackupCall{Kind: keys}, 0)
+	_, err := call(ctx, r.client, &messages.BackupCall{Kind: keys}, noContent)
 	if missing, ok := errors.AsType[*model.Error](err); ok && missing.Code == model.CodeInvalidArgument {
 		r.Note("warning: %s, and repeat the command. Meanwhile, all that needs no such key is restored",
 			missing.Message)
@@ -177,7 +183,7 @@ func (r *restoring) restoreEntries(ctx context.Context) (lostLeaves int64, err e
 			}
 		}
 		if r.opt.Overwrite && r.restoredEarly(e) {
-			return nil // beforeFiles has restored this release
+			return nil // beforeFiles has restored this release and its files
 		}
 		return r.add(ctx, e)
 	})
@@ -196,8 +202,8 @@ func sectionOf(e *messages.BackupEntry) byte { return keyOf(e)[0] }
 
 // beforeFiles does the work for releases that must precede all plain files.
 func (r *restoring) beforeFiles(ctx context.Context) error {
-	// A branch has an address below its directory. A plain file at that address would make the cluster reject the
-	// branch, so the addresses are reserved first.
+	// A branch is read at an address of its directory, and hides any plain file there. A backup from cluster version 30
+	// has no binding that reserves the address. The hidden file would be restored first, and take it.
 	if err := r.bindBranches(ctx); err != nil {
 		return err
 	}
@@ -231,17 +237,18 @@ func (r *restoring) sendStep(ctx context.Context, step *messages.Restore) (*mess
 	step.Overwrite = r.opt.Overwrite
 	step.Prefix = cmp.Or(r.opt.Into, r.opt.Prefix, "/")
 	if r.Backup != nil { // ResumeRules has no backup
-		step.ClusterVersion = r.contents.ClusterVersion
+		step.ClusterVersion = r.contents.ClusterVersion // an older cluster refuses the backup
 	}
-	answer, err := call(ctx, r.client, &messages.BackupCall{Kind: &messages.BackupCall_Restore{Restore: step}}, 0)
+	kind := &messages.BackupCall_Restore{Restore: step}
+	answer, err := call(ctx, r.client, &messages.BackupCall{Kind: kind}, noContent)
 	return answer.GetResult(), err
 }
 
 // add adapts an entry, which it may change, and appends it to the batch unless it is skipped or needs no batch.
 func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
-	// These two use the saved path, which moveInto changes. The walk also passes entries from outside the scope that it
-	// needs, such as the rules of a parent directory. They do not show that the scope exists.
-	isScope := e.Path == r.opt.Prefix
+	// namedByOperator and foundEntry need the saved path, which moveInto changes. The walk also passes entries from
+	// outside the scope that it needs, such as the rules of a parent directory. They do not show that the scope exists.
+	namedByOperator := e.Path == r.opt.Prefix
 	if r.opt.has(e.Tenant, e.Path) {
 		r.foundEntry = true
 	}
@@ -270,7 +277,7 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 		return nil
 	}
 
-	it := &item{BackupEntry: e, isScope: isScope}
+	it := &item{BackupEntry: e, namedByOperator: namedByOperator}
 	if e.GetFile() != nil {
 		if err := r.addFile(ctx, it); err != nil {
 			return err
@@ -285,7 +292,7 @@ func (r *restoring) batchIsFull() bool {
 	return len(r.batch) == maxBatchEntries || r.batchBytes > maxBatchBytes || r.batchContentBytes > maxBatchContentBytes
 }
 
-// addFile is the part of add that concerns only files.
+// addFile decides the final path and the encryption of a file, and counts its size.
 func (r *restoring) addFile(ctx context.Context, it *item) error {
 	// The cluster accepts only paths within the prefix of the restore, so lost+found is available only without one.
 	if model.InRecordsDir(it.Path) && r.opt.Prefix == "" && r.opt.Into == "" {
@@ -311,7 +318,7 @@ func (r *restoring) destinationOf(path string) string {
 }
 
 // moveInto changes an entry so that it is restored below Into, and reports whether it is wanted there. Only files,
-// releases and some bindings are.
+// releases and the bindings that MoveBinding keeps are.
 func (r *restoring) moveInto(e *messages.BackupEntry) (wanted bool) {
 	if e.Path == r.opt.Prefix && r.opt.IntoDirectory {
 		e.Path += "/" + path.Base(e.Path) // destinationOf replaces the whole prefix, and leaves this name
@@ -369,6 +376,7 @@ func (r *restoring) restoreQuota(ctx context.Context, e *messages.BackupEntry) e
 		return nil
 	}
 
+	// Both limits are set. One that the backup lacks is a pointer to nil, which removes the limit in the cluster.
 	change := api.QuotaChange{Tenant: e.Tenant, LimitBytes: &saved.Bytes, LimitFiles: &saved.Files}
 	if _, err := r.client.ChangeQuota(ctx, change); err != nil {
 		r.count(&item{BackupEntry: e}, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(err))
@@ -381,5 +389,5 @@ func (r *restoring) restoreQuota(ctx context.Context, e *messages.BackupEntry) e
 func ResumeRules(ctx context.Context, client *tiercel.Client) (uint64, error) {
 	r := &restoring{client: client}
 	result, err := r.sendStep(ctx, &messages.Restore{Action: messages.Restore_RESUME_RULES})
-	return result.GetId(), err
+	return result.GetId(), err // for this action, Id is the count
 }

@@ -256,7 +256,7 @@ func (r *restoring) holdBack(ctx context.Context, needed []*item) error {
 	blocked := map[obstacle][]*item{}
 	for _, it := range needed {
 		// An operator who names one file and gives --overwrite gets it, whatever its directory holds.
-		if !isPlain(it.BackupEntry) || (r.opt.Overwrite && it.isScope) {
+		if !isPlain(it.BackupEntry) || (r.opt.Overwrite && it.namedByOperator) {
 			continue
 		}
 		o, err := r.obstacleTo(ctx, it.BackupEntry)

@@ -155,7 +155,7 @@ func (f *recoverFlags) checkMode() error {
 }
 
 // addDirs adds the named data directories to opt, and makes the paths of its disks absolute. Each directory must be
-// named once, and must be that of a node, with one exception.
+// named once, and must be that of a node, unless it replaces a lost one.
 func addDirs(opt *recovery.Options, dirs []string) error {
 	// Nodes record the absolute paths of their disks. Under a relative path, the same disk would be opened twice.
 	for i, disk := range opt.Disks {
@@ -166,8 +166,8 @@ func addDirs(opt *recovery.Options, dirs []string) error {
 		opt.Disks[i] = absolute
 	}
 
-	// The exception: if all data directories are lost, the operator names the disks and one empty directory, which
-	// replaces that of the first disk's node.
+	// If all data directories are lost, the operator names the disks and one empty directory, which replaces that of
+	// the first disk's node.
 	mayReplaceLostDir := len(dirs) == 1 && len(opt.Disks) > 0
 	for i, dir := range dirs {
 		if slices.ContainsFunc(dirs[:i], func(earlier string) bool { return sameDir(dir, earlier) }) {
@@ -189,8 +189,8 @@ func addDirs(opt *recovery.Options, dirs []string) error {
 // must not do, so a preview gets an empty one in memory instead.
 func replacementDir(dir string, apply bool) (vfs.FS, error) {
 	if _, err := os.Stat(dir); os.IsNotExist(err) && !apply {
-		// The argument is a random seed, whose value does not matter here.
-		return vfs.NewMemFS(1), nil
+		const anySeed = 1
+		return vfs.NewMemFS(anySeed), nil
 	}
 	return vfs.NewDirFS(dir)
 }
@@ -203,7 +203,8 @@ func sameDir(a, b string) bool {
 }
 
 // runRecovery calls run, which is Recover, AsWorker or Restore of package recovery, and prints its report. command is
-// the name for errors and for the audit logs. backup is the path of a backup of the catalog, or "".
+// the name for errors and for the audit logs. backup is the path of a backup of the catalog, or "". An interrupt ends
+// the recovery only until it begins to change the directories.
 func runRecovery(
 	c *cli.Call, command string, run func(recovery.Options) (*recovery.Report, error),
 	opt recovery.Options, backup string,

@@ -61,6 +61,8 @@ func restoreCommand() *cli.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the new node, empty or absent")
 	addConfigFlag(cmd)
+	// Unlike recover, a restore reads no old directory, so it cannot see a takeover or recovery after the backup.
+	// Workers that have seen the generation of one would refuse a master of a lower generation.
 	flags.Uint64Var(&opt.Generation, "generation", 0,
 		"`N`, if workers have seen a higher generation than the backup's next")
 	return cmd
@@ -118,7 +120,7 @@ func backupFile(op, name string) (recovery.Dir, error) {
 }
 
 // fileOf converts a path to the form in which package recovery takes a file: a file system that is rooted at the file's
-// directory, and the name within it.
+// directory, and the name within it. It creates that directory if it is missing.
 func fileOf(name string) (recovery.Dir, error) {
 	fs, err := vfs.NewDirFS(filepath.Dir(name))
 	return recovery.Dir{Name: filepath.Base(name), FS: fs}, err

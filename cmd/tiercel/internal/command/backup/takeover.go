@@ -64,7 +64,8 @@ func takeoverCommand() *cli.Command {
 }
 
 // run previews or performs the takeover. actors.TakeOver decides whether it is allowed; its refusal is the command's
-// error, also in a preview.
+// error, also in a preview. Only the refusal for lack of --longest-log is a warning in a preview, because the operator
+// needs the previews of all standbys to compare their logs.
 func (f *takeoverFlags) run(c *cli.Call) error {
 	fs, err := existingDir("take over", f.dir)
 	if err != nil {
