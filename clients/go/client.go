@@ -52,6 +52,7 @@ type Options struct {
 	// NoSpread makes the client use only the addresses in Server. By default it spreads large transfers over the nodes.
 	NoSpread bool
 	// Learn makes the client discover the other nodes even without a large transfer, so that it can fail over to them.
+	// It has no effect with NoSpread.
 	Learn  bool
 	Tenant string // empty: the tenant of the token, or else the server's default
 	Token  string // bearer token; empty: none
@@ -123,14 +124,15 @@ type core struct {
 	onStale      func(string)
 	staleTimeout time.Duration
 
-	// everConnected is set once any server has accepted a connection. Until then, a server that cannot be reached is
-	// not retried, because its address is probably wrong.
+	// everConnected is set once any server has accepted a connection. Until then, a call that can reach no server fails
+	// after it has tried each of them once, because the addresses are probably wrong.
 	everConnected atomic.Bool
 	// firstStall is how long a first attempt may go without progress before another server is tried. It is
 	// firstStallTimeout, except in tests.
 	firstStall time.Duration
-	// learnedStall is the time.Duration that the last successful call needed in place of firstStall. The next call
-	// begins with it, so that a slow cluster does not get every request several times.
+	// learnedStall is a time.Duration that replaces firstStall if it is longer. It grows when a call succeeds only
+	// after attempts that stalled, so that a slow cluster does not get every later request several times. A fast
+	// success lowers it again.
 	learnedStall atomic.Int64
 	// warnedStale is when onStale was last called.
 	warnedStale atomic.Pointer[time.Time]
@@ -323,6 +325,7 @@ func (c *Client) sendTo(
 		return nil, err
 	}
 	// A transfer that stands still may only be under backpressure. Its watch waits longer while this server is ready.
+	// k.watch may be nil.
 	k.watch.probeWith(func() bool { return isReady(ctx, client, server) })
 
 	var connected atomic.Bool // in this attempt
@@ -337,21 +340,22 @@ func (c *Client) sendTo(
 
 	resp, err := client.Do(req)
 	if err != nil {
-		// Both facts slow down the retries, to spare the cluster. An attempt without a connection has cost it nothing.
 		f := c.transportError(ctx, k, err)
+		// stalled and largeBody slow down the retries, to spare the cluster. An attempt that got no connection has cost
+		// the cluster nothing, so it has neither.
 		f.stalled = connected.Load() && errors.Is(context.Cause(ctx), errStalled)
 		f.largeBody = connected.Load() && k.length >= spreadBytes
 		return nil, f
 	}
 	if c.learns {
-		// Wait a little, because most commands end before they could use another node. Passing discoverBytes makes
-		// discover start as if that much content had been transferred.
+		// Wait a little, because most runs of the command line end before they could use another node. discover starts
+		// only once discoverBytes of content have been transferred, so it is told that they have.
 		c.startLearning.Do(func() { time.AfterFunc(learnAfter, func() { c.discover(c.background, discoverBytes) }) })
 	}
 
 	// A node without a master answers reads from its own catalog, and marks them as unchecked. Test that before the
-	// status, because a 404 or a 412 may be just as much out of date as a 200. A 5xx says nothing about the catalog,
-	// and keeps its own error.
+	// status, because a 404 or a 412 may be just as much out of date as a 200. A 5xx is not turned into no_master, and
+	// keeps its own error. needsCheck is false for writes, and for the calls whose result has a field Unchecked.
 	mayBeStale := isUnchecked(resp) && resp.StatusCode < 500 && k.needsCheck()
 	if mayBeStale {
 		if err := c.checkStale(k, allowStale); err != nil {
@@ -429,7 +433,7 @@ func (c *Client) requestURL(k *call) string {
 	u.Path = basePath + plain
 	u.RawPath = basePath + encoded
 	u.RawQuery = k.query.Encode()
-	if c.readsRelease(k) {
+	if c.readsRelease(k) { // the parameter is added to the text, so that k.query, which may be nil, stays unchanged
 		u.RawQuery = strings.TrimPrefix(u.RawQuery+"&release="+url.QueryEscape(c.release), "&")
 	}
 	return u.String()

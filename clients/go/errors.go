@@ -33,7 +33,7 @@ import (
 // maxErrorBytes limits how much of an error response is read.
 const maxErrorBytes = 64 << 10
 
-// maxRetryAfterSeconds is one day. A Retry-After of this many seconds or more is ignored.
+// maxRetryAfterSeconds is one day. A Retry-After of this many seconds or more is ignored. A date has no such limit.
 const maxRetryAfterSeconds = 86400
 
 // failure is the error of one attempt, with what a retry needs to know. If no flag is set, the failure is permanent and
@@ -43,14 +43,14 @@ type failure struct {
 	server *url.URL // where it happened; nil if no server is at fault
 
 	// Whether another attempt makes sense, and is safe.
-	retryable bool // an attempt after a pause may succeed
+	retryable bool // another server may succeed, or an attempt after a pause
 	failover  bool // another server may succeed. Without retryable, each server is tried once, without a pause
 	ambiguous bool // this attempt may have taken effect
 
 	// How soon it may follow.
 	busy      bool // the server asks for a pause. Another server would only add to the load of the same cluster
-	largeBody bool // the request has a large body, so only a few attempts may follow each other without a pause
-	stalled   bool // the server accepted the connection, but did not respond in time. The next attempt waits longer
+	largeBody bool // the body has spreadBytes or more, so only a few attempts may follow each other without a pause
+	stalled   bool // the server accepted the connection, but did not respond in time. The next attempt gets more time
 
 	// What went wrong.
 	unreachable bool // no connection could be made
@@ -66,8 +66,8 @@ func Unreachable(err error) bool {
 	return errors.As(err, &f) && f.unreachable
 }
 
-// Message formats err for a person, as in "put /a: the disk is full (cluster_full)". It leaves out the errors that wrap
-// the client's own. For a fault of the server it adds the id under which the server has logged the request.
+// Message formats err for a person, as in "put /a: the disk is full (cluster_full)". It leaves out any text that was
+// wrapped around the *model.Error. For a fault of the server it adds the id under which that has logged the request.
 func Message(err error) string {
 	var e *model.Error
 	if !errors.As(err, &e) {
@@ -217,6 +217,7 @@ func rootCause(err error) error {
 	}
 	var timeout net.Error
 	switch text := err.Error(); {
+	// The two texts match "http: server closed idle connection" and "use of closed network connection", for example.
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), strings.HasPrefix(text, "http: "),
 		strings.Contains(text, "use of closed"):
 		return errors.New("closed by the server too early")
@@ -224,7 +225,7 @@ func rootCause(err error) error {
 		return errors.New("nothing answers there")
 	case strings.HasPrefix(text, "net/http: "), strings.HasPrefix(text, "tls: "),
 		strings.HasPrefix(text, "remote error: "):
-		_, text, _ = strings.Cut(text, ": ")
+		_, text, _ = strings.Cut(text, ": ") // drop that prefix
 		return errors.New(text)
 	}
 	return err
@@ -260,8 +261,9 @@ func (c *Client) responseError(k *call, resp *http.Response) *failure {
 		f.ambiguous = e.Code != model.CodeCorrupt
 	}
 
-	// Sending a large body again is expensive, so any request for a pause counts. The exception is a node without a
-	// master: it may be cut off from the others, and the next server may work.
+	// A small request pauses before the next server only after overloaded. Sending a large body again is expensive, so
+	// it pauses after any response with Retry-After. The exception is a node without a master: it may be cut off from
+	// the others, and the next server may work.
 	mustPauseUpload := f.largeBody && e.RetryAfter > 0 && e.Code != model.CodeNoMaster
 	f.busy = f.retryable && (e.Code == model.CodeOverloaded || mustPauseUpload)
 	return f
@@ -300,7 +302,8 @@ func (c *Client) decodeError(k *call, resp *http.Response) *model.Error {
 
 // waitsForMaster reports whether a call is retried until the cluster has a master. Calls for files are, so that they
 // survive an election. Calls that manage the cluster fail as soon as every server has been tried, because an operator
-// needs to know that there is no master. The status and the calls of a backup are the exceptions.
+// needs to know that there is no master. The status and the calls of a backup are the exceptions: they wait like calls
+// for files, so an election does not make them fail.
 func (k *call) waitsForMaster() bool {
 	switch k.path {
 	case "/cluster/status", "/cluster/backup", "/cluster/backup-calls":

@@ -16,9 +16,9 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// This file has the calls that list, delete, move and copy files, and callWithin, which runs all calls with a small
+// This file has the calls that list, delete, move and copy files, and callWithin, which runs most calls with a small
 // response. Their main concern is the retry after a lost response: a listing is simply repeated, a delete is repeated
-// and allows for its own earlier success, and a move or a copy is not repeated at all.
+// and allows for its own earlier success, and a move or a copy fails with outcome_unknown.
 
 // pageFiles is how many entries one request for a listing asks for.
 const pageFiles = model.MaxListLimit
@@ -151,6 +151,7 @@ func (c *Client) relocate(
 	}
 
 	k := &call{op: command + " " + from, method: http.MethodPost, path: route}
+	// On a client that InRelease has returned, the source is the file of that release.
 	body := api.Relocation{From: from, To: to, Overwrite: overwrite, FromRelease: c.release}
 	if err := k.carryJSON(body); err != nil {
 		return err
@@ -249,8 +250,8 @@ func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64
 // the version.
 func (c *Client) dropVersion(ctx context.Context, path string, version uint64, etag string) error {
 	// If the version is the current one, first delete the file in the ordinary way. With versioning this leaves a
-	// delete marker, so that no older version becomes current. If-Match protects a newer version: the condition then
-	// fails, and only the old version is left to delete.
+	// delete marker, so that no older version becomes current. If the path has a newer version or no current file,
+	// If-Match fails and changes nothing. In both outcomes, the version itself is deleted next.
 	err := c.delete(ctx, &call{
 		op: "drop " + path, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {etag}},
 	})

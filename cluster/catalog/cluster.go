@@ -75,7 +75,7 @@ func wrongBootstrapField(boot *messages.Bootstrap) string {
 	switch {
 	case !core.ValidName(boot.GetClusterId()):
 		return "cluster_id"
-	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= core.MaxReplicas:
+	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= core.MaxReplicas: // tier 1 gets one more copy
 		return "replication_factor"
 	case boot.ClusterVersion == 0:
 		return "cluster_version"
@@ -137,14 +137,14 @@ func (c *Catalog) masterStarted(e core.Entry, started *messages.MasterStarted) *
 	row.Master = node
 	row.MasterSinceUnixMs = e.Cmd.ProposedUnixMs
 	if row.KeptMaster != node {
-		row.KeptMaster = "" // the node that an operator chose has failed, or could not become master
+		row.KeptMaster = "" // an operator's choice (keepMaster) lasts only until another node becomes master
 	}
 
 	// The voters may have lost the last entries of an earlier master, for example if their disks were restored. Workers
-	// can still have volumes and copies with the numbers that those entries gave out. So that no number is given twice,
-	// each master but the first skips a random count of them. The count comes with the command, because the catalog
-	// draws no random numbers.
-	if old.Term != 0 {
+	// can still have volumes and copies with the numbers that those entries gave out. Each master but the first skips a
+	// random count of numbers, which makes it unlikely that one is given out twice. The count comes with the command,
+	// because the catalog draws no random numbers.
+	if hadMaster := old.Term != 0; hadMaster {
 		skip := min(started.Skip, storage.MaxSkip)
 		storage.SkipVolumeIDs(row, row.NextVolume+skip)
 		storage.SkipReplicaGens(row, row.NextReplicaGen+skip)
@@ -184,8 +184,9 @@ func MasterOf(row *messages.ClusterRow) *messages.ClusterRow {
 	}
 }
 
-// Follows reports whether a catalog has applied a prefix of a master's log. Only then does a log index mean the same in
-// both. own is the cluster row of that catalog, term the Raft term of its newest entry, and master the master's row.
+// Follows reports whether a catalog is known to have applied a prefix of a master's log. Only then may it answer a read
+// at a log index that this master has confirmed. It is false, too, while the catalog has not applied the master's
+// start. own is the cluster row of that catalog, term the Raft term of its newest entry, and master the master's row.
 func Follows(own *messages.ClusterRow, term uint64, master *messages.ClusterRow) bool {
 	// A row gets its term from a MasterStarted, which is not the first entry of that term. So the row and the newest
 	// entry can have different terms, and both must be the master's.
@@ -215,12 +216,15 @@ func (c *Catalog) keepMaster(e core.Entry, keep *messages.KeepMaster) *messages.
 }
 
 // raiseVersion raises the cluster version, which finalizes an upgrade. All nodes switch to the new rules at this entry.
-// It is refused while a worker that has not left runs a program that does not know the version.
+// It is refused while a worker that has not left runs a program that does not know the version. The result has Created
+// only if this command has raised the version.
 func (c *Catalog) raiseVersion(e core.Entry, raise *messages.RaiseVersion) *messages.CommandResult {
 	version := raise.GetVersion()
 	if c.state.Since(version) { // the cluster has this version or a higher one, and never goes back
 		return &messages.CommandResult{Version: e.Index}
 	}
+	// Without workers, the next check would pass for any version, even one that halts every node. The fact completes
+	// the sentence "there is no worker {node}".
 	nodes, rows := c.state.Workers()
 	if len(nodes) == 0 {
 		return refusal.New("no_worker", "node", "that knows version "+refusal.Decimal(uint64(version)))
@@ -270,7 +274,7 @@ func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *
 	}
 
 	remembered := c.checked
-	present := hashAt{c.state.AppliedIndex, c.StateHash()}
+	present := hashAt{c.state.AppliedIndex, c.StateHash()} // the state after the entry just before this one
 	c.checked = present
 	for _, own := range []hashAt{remembered, present} {
 		if own.index == index && own.hash != nil && !bytes.Equal(own.hash, mastersHash) {

@@ -2,9 +2,9 @@ package main
 
 import "tiercel/cmd/tiercel/internal/cli"
 
-// moved lists the commands that are in a group, and not in the list of 'tiercel --help'. Their former names keep
-// working permanently, so never delete a row. A group that is itself moved comes before its members.
-var moved = []struct{ former, to string }{
+// movedCommands lists the commands that are in a group, and not in the list of 'tiercel --help'. Their former names
+// keep working permanently, so never delete a row. A group that is itself moved comes before its members.
+var movedCommands = []struct{ former, to string }{
 	{"rollback", "versioning rollback"},
 	{"lock", "versioning lock"},
 

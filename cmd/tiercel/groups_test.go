@@ -31,7 +31,7 @@ func TestHelp_BeginsWithS3AndTheHubAndListsAtMost35Commands(t *testing.T) {
 	assert.LessOrEqual(t, len(listed), 35, listed)
 	assert.Subset(t, listed, []string{"put", "hub", "access", "login", "doctor", "help"})
 	offered := newShell(t).must("__complete", "")
-	for _, m := range moved {
+	for _, m := range movedCommands {
 		assert.NotContains(t, listed, m.former)
 		assert.NotContains(t, "\n"+offered, "\n"+m.former+"\t")
 	}
@@ -51,7 +51,7 @@ func TestFormerNames_EveryCommandOfTheFirstReleaseWorksWithAllItsFlags(t *testin
 		name, flags, _ := strings.Cut(strings.TrimSpace(line), ":")
 		former := strings.Fields(name)
 		current := former
-		for _, m := range moved {
+		for _, m := range movedCommands {
 			if m.former == former[0] {
 				current = slices.Concat(strings.Fields(m.to), former[1:])
 			}
@@ -92,7 +92,7 @@ func TestFormerNames_HaveTheSameOutputAndStatus(t *testing.T) {
 
 func TestFormerNames_AreNotInMessagesOrTheManual(t *testing.T) {
 	names := []string{"backup FILE"}
-	for _, m := range moved {
+	for _, m := range movedCommands {
 		names = append(names, m.former)
 	}
 	former := regexp.MustCompile("(?m)(^|[ '`/])tiercel (" + strings.Join(names, "|") + ")([ '`]|$)")

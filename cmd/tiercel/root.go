@@ -44,7 +44,7 @@ it as text; --quiet omits them.`
 //
 // 'tiercel --help' lists the frequent commands in sections. To keep that list short, the rare ones are subcommands of a
 // few group commands, such as 'tiercel cluster drain'. The packages of commands know nothing of those groups: they
-// return their commands flat, and the table moved (groups.go) says which go where.
+// return their commands flat, and the table movedCommands (groups.go) says which go where.
 func rootCommand() *cli.Command {
 	root := &cli.Command{
 		Use:     "tiercel",
@@ -58,9 +58,9 @@ func rootCommand() *cli.Command {
 	}
 
 	// The commands that use a data directory exist only on Linux and macOS. On Windows, both lists are empty.
-	runCommands, backupCommands := storageCommands()
+	runCommands, backupCommands := dataDirCommands()
 
-	// The help shows the sections in this order. Each group command is empty so far.
+	// The help shows the sections in this order. The group commands, such as storageGroup, get their subcommands below.
 	addSection(root, "Run", runCommands)
 	addSection(root, "Work with files", append(files.Commands(), storageGroup()))
 	addSection(root, "Watch the cluster", append(monitor.Commands(), inspectGroup()))
@@ -72,7 +72,7 @@ func rootCommand() *cli.Command {
 
 	// This comes last, because a command and the group that it moves to must both exist. Its former name, such as
 	// "drain" for "cluster drain", keeps working for scripts, but the help no longer shows it.
-	for _, move := range moved {
+	for _, move := range movedCommands {
 		cli.Move(root, move.former, move.to)
 	}
 	return root

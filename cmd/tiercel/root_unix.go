@@ -8,5 +8,5 @@ import (
 	"tiercel/cmd/tiercel/internal/command/run"
 )
 
-// storageCommands returns the groups of commands that use data directories.
-func storageCommands() (running, recovering []*cli.Command) { return run.Commands(), backup.Commands() }
+// dataDirCommands returns the groups of commands that use data directories.
+func dataDirCommands() (running, recovering []*cli.Command) { return run.Commands(), backup.Commands() }

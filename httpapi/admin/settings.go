@@ -29,7 +29,7 @@ import (
 
 const (
 	keyAutomaticRebalance = "rebalance.automatic"
-	// keyWithoutEffect is a field of the response that is no setting.
+	// keyWithoutEffect names the field of the response that has the result of withoutEffect. It is not a setting.
 	keyWithoutEffect = "without_effect"
 
 	// maxExampleBytes limits the JSON that an error shows as an example.
@@ -98,7 +98,7 @@ func ChangeConfig(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	// Prefer the settings as they are stored, because those have the new version.
+	// Prefer the settings in the master's reply, because they have the new version. patched still has the old one.
 	if stored := reply.GetCluster().GetSettings(); stored != nil {
 		return answerConfig(c, stored, status.License)
 	}
@@ -188,11 +188,11 @@ func decodePatch(patch parse.Object, old *messages.Settings) (*messages.Settings
 	}
 	problems := &parse.Problems{}
 
-	// A client may edit the response to a GET and send it back, with the two fields that are no settings. The version
-	// is accepted only if it is the present one.
+	// A client may edit the response to a GET and send it back, with "version" and keyWithoutEffect, which are not
+	// settings. The version is accepted only if it is the present one, even with "If-Match: *".
 	if value, given := patch["version"]; given {
 		version := problems.Whole("version", value, 0, math.MaxInt64)
-		isNumber := len(problems.List) == 0
+		isNumber := len(problems.List) == 0 // Whole has reported any other value
 		if isNumber && version != old.GetVersion() {
 			problems.Add("version", "is %d; it is counted by the cluster and cannot be set", old.GetVersion())
 		}
@@ -229,7 +229,7 @@ func applyPatch(
 		case setting == nil && !isBranch:
 			problems.Add(key, "unknown setting%s", parse.Suggest(key, settingKeys()))
 		case strings.Contains(name, "."):
-			// Documents and the command line write keys with dots, so clients are likely to try that here, too.
+			// The key exists, but the patch has it as one name with dots, as the documents and the command line do.
 			problems.Add(key, "settings are nested; send %s", nestedExample(key, value))
 		case isBranch && isObject:
 			givenKeys = append(givenKeys, applyPatch(problems, object, key+".", s)...)
@@ -263,7 +263,7 @@ func applyValue(problems *parse.Problems, setting *settings.Setting, value any, 
 		if isValid && share == 0 && setting.AboveZero {
 			problems.Add(key, "must be more than 0%s", insteadOfZero[key])
 		}
-	default:
+	default: // a boolean
 		setting.Set(s, problems.Flag(key, value))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // CopyObject takes the cheapest of four ways that gives the result which S3 prescribes:
 //
 //   - A copy of the current version onto itself replaces only the attributes (changeAttributes).
-//   - A copy of an old version onto its own key, without changes, makes that version current again (restore).
+//   - A copy of an old version onto its own key, without changes, restores it as the current version (restore).
 //   - Any other copy is a new file (copyContent). It refers to the stored records of its source, if it can.
 //   - Otherwise that new file gets the bytes of the source, read and written again.
 
@@ -26,7 +26,8 @@ const (
 	// maxCopyAttempts limits the attempts at a copy whose source is replaced meanwhile.
 	maxCopyAttempts = 8
 	// maxSharingAttempts is how many of them try to share the records of the source. Sharing fails if the source is
-	// replaced before the copy is committed, so it might never succeed for a busy source. Copying the bytes does not.
+	// replaced before the copy is committed, so it might never succeed for a busy source. Later attempts copy the
+	// bytes, and that does not fail for this reason, except for a copy onto itself.
 	maxSharingAttempts = 2
 )
 
@@ -54,9 +55,8 @@ func (r *request) copyObject() error {
 		return err
 	}
 
-	// These errors mean that the version which was looked up as the source may have been replaced or deleted since.
 	row, err := c.attempt()
-	for attempts := 1; attempts < maxCopyAttempts && (changed(err) || isNotFound(err)); attempts++ {
+	for attempts := 1; attempts < maxCopyAttempts && sourceMayHaveChanged(err); attempts++ {
 		c.mayShare = attempts < maxSharingAttempts
 		row, err = c.retry()
 	}
@@ -72,6 +72,10 @@ func (r *request) copyObject() error {
 		ETag: etagOf(row), LastModified: timestamp(modified(row)), Sum: stored, ChecksumType: stored.kind(),
 	})
 }
+
+// sourceMayHaveChanged reports whether an attempt may have failed because the version that it had looked up as its
+// source was replaced or deleted meanwhile.
+func sourceMayHaveChanged(err error) bool { return changed(err) || isNotFound(err) }
 
 // parseCopy reads the headers of a CopyObject request.
 func (r *request) parseCopy() (c *objectCopy, err error) {
@@ -109,7 +113,8 @@ func (c *objectCopy) retry() (*messages.FileRow, error) {
 	if err := c.authorize(); err != nil {
 		return nil, err
 	}
-	if err := c.issuePermit(c.source, model.ActionRead, true); err != nil {
+	const allowed = true
+	if err := c.issuePermit(c.source, model.ActionRead, allowed); err != nil {
 		return nil, err
 	}
 	return c.attempt()
@@ -139,23 +144,27 @@ func (c *objectCopy) attempt() (*messages.FileRow, error) {
 		return c.copyContent(source, algorithm, put)
 	}
 
+	// From here on, the copy is onto its own key. A case that does not return leads to the ordinary copy at the end.
 	sameMetadata := !c.replacesMeta && !c.replacesTags && c.wanted.meta.System[metaRedirect] == ""
+	namesVersion := c.source.version != ""
 	switch {
-	case sameMetadata && c.source.version == "" && c.field(fieldStorageClass) == "":
+	case sameMetadata && !namesVersion && c.field(fieldStorageClass) == "":
 		// S3 rejects a copy that asks for nothing. Naming a version or a storage class counts, even the present one.
 		return nil, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to " +
 			"itself without changing the object's metadata, storage class, website redirect location or " +
 			"encryption attributes.")
 
 	case put.MustNotExist || put.IfMatch:
-		// The request has conditions on its target. Only an ordinary copy has them checked when it is committed.
+		// The request has If-Match or If-None-Match for its target. Only an ordinary copy has them checked when it is
+		// committed.
 
-	case !source.Old():
+	case !source.Old(): // it is the current version
 		return c.changeAttributes(source, put)
 
 	case sameMetadata && !target.public && target.lock == (model.Lock{}):
-		// A restore cannot set attributes, so it serves only a request that sets none. While versioning is suspended,
-		// the catalog rejects it with conflict, and S3 prescribes an ordinary copy.
+		// A restore cannot set attributes, so it serves only a request that sets no metadata, public ACL or lock. While
+		// versioning is suspended, the catalog rejects a restore that would destroy the current version, with conflict.
+		// S3 prescribes an ordinary copy then.
 		restored, err := c.restore(source)
 		if model.CodeOf(err) != model.CodeConflict {
 			return restored, err
@@ -224,13 +233,15 @@ func (a *attributes) keepsTier(row *messages.FileRow) bool {
 		// The storage class is not copied. Unless the request asks for it again, the copy gets the tier of its path.
 		return uint32(a.tier) == row.TierAsked
 	}
+	// The row keeps the tier of its path, unless the request names a storage class that means another one.
 	return a.namedTier() == model.TierUnset || uint32(a.namedTier()) == row.Tier
 }
 
 // keepsEncryption reports whether a copy onto itself needs no new encryption, by its request or by the encoding rule of
 // its path. Copying an object onto itself is how a user changes its key.
 func (c *objectCopy) keepsEncryption(source *messages.FileRow) (bool, error) {
-	// A customer's key (SSE-C) is never inherited, so content that has one is always written again.
+	// A request that names any encryption has the content written again, even for the same key. So has a source with a
+	// customer's key (SSE-C), because that key is never inherited.
 	if c.wanted.encryption.Mode != model.NotEncrypted || source.NeedsCustomerKey() {
 		return false, nil
 	}
@@ -239,7 +250,7 @@ func (c *objectCopy) keepsEncryption(source *messages.FileRow) (bool, error) {
 		return false, err
 	}
 	if !rule.GetEncrypt() {
-		return true, nil
+		return true, nil // the copy inherits the encryption of its source, if that has one
 	}
 	return source.Encryption != nil && source.Encryption.KeyName == rule.KeyName, nil
 }
@@ -258,7 +269,7 @@ func (c *objectCopy) copyContent(
 	put.Body = body
 	put.Size = int64(source.SizeBytes)
 	put.Checksum = &source.Crc32C
-	put.Inherited = source.Encryption.Request()
+	put.Inherited = source.Encryption.Request() // applies unless the request or the rule asks for encryption
 
 	// The records and the ETag of content with a customer's key both depend on that key, so neither can be taken over.
 	customerKey := source.NeedsCustomerKey() || put.Encryption.CustomerKey != nil
@@ -284,8 +295,9 @@ func (c *objectCopy) copyContent(
 	for _, key := range contentKeys {
 		delete(put.Meta, string(key))
 	}
-	// A linked cluster can send other bytes for a version that has no SHA-256 yet. If it did so while the version is
-	// hashed, a copy that shares its records would get the new bytes with the hash of the old ones.
+	// A LinkStamp marks a file that a link replicates. The other cluster can send other bytes for a version that has no
+	// SHA-256 yet. If it did so while the version is hashed, a copy that shares its records would get the new bytes
+	// with the hash of the old ones.
 	if algorithm == checksum.SHA256 && source.LinkStamp != nil && source.SHA256() == nil {
 		put.CopyOf = nil
 	}
@@ -358,7 +370,8 @@ func (r *request) copyPart() error {
 }
 
 // parseSourceRange parses x-amz-copy-source-range, "bytes=first-last", for a source of size bytes. Without the header
-// it selects the whole source. Unlike the Range of a GET, it must be well-formed and lie within the source.
+// it selects the whole source, and without last the rest of it. Unlike the Range of a GET, it must be well-formed and
+// lie within the source.
 func parseSourceRange(header string, size uint64) (span, error) {
 	const field = fieldCopySource + "-range"
 	if header == "" {
@@ -366,9 +379,10 @@ func parseSourceRange(header string, size uint64) (span, error) {
 	}
 	spec, hasUnit := strings.CutPrefix(header, "bytes=")
 	firstText, lastText, hasDash := strings.Cut(spec, "-")
-	first, firstErr := strconv.ParseUint(firstText, 10, 63)
+	first, firstErr := strconv.ParseUint(firstText, 10, 63) // with 63 bits, first+1 cannot overflow
 
-	// An open range ends with the source. If it begins beyond that, it is out of range, and not malformed.
+	// An open range ends with the source. If it begins beyond that, last becomes first, so that the error below is
+	// about the size of the source, and not about the form.
 	last := max(size, first+1) - 1
 	var lastErr error
 	if lastText != "" {

@@ -44,8 +44,8 @@ const (
 // by age, and with the time in front, that is the order of their ids.
 func newUploadID() string {
 	var raw [uploadIDBytes]byte
-	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8)
-	_, _ = rand.Read(raw[7:]) // crypto/rand never fails
+	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8) // the shift puts it into bytes 0 to 6
+	_, _ = rand.Read(raw[7:])                                             // crypto/rand never fails
 	return hex.EncodeToString(raw[:])
 }
 
@@ -183,7 +183,7 @@ func (r *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	put.Placed = tier
+	put.Placed = tier // unlike put.Tier, this is no explicit choice of the client, and so needs no licence
 
 	// The bucket was read from a cache, and may have been deleted since, so the catalog must check it again. A
 	// directory that was not created through S3 also serves as a bucket, but has no row that could be checked.
@@ -234,7 +234,7 @@ func (r *request) uploadPart() error {
 		return err
 	}
 	r.setHeader("ETag", etagOf(part))
-	r.setSum(partSum(part), "")
+	r.setSum(partSum(part), "") // a part has no checksum type
 	return nil
 }
 
@@ -284,8 +284,8 @@ func beginPartChecksums(upload *messages.FileRow, body *content) error {
 	}
 	body.begin(required)
 
-	// The object of an upload without an algorithm gets the default checksum, which is combined from those of its
-	// parts. So each part needs that one, too, whatever its client has sent.
+	// The object of an upload without an algorithm gets the default checksum, CRC64NVME, which is combined from those
+	// of its parts. So each part needs that one, too, whatever its client has sent.
 	if required == "" && body.sent.algorithm != checksum.Default {
 		body.extra = checksum.Default.New()
 	}
@@ -363,7 +363,7 @@ func (r *request) listParts() error {
 	}{r.bucket, r.describeUpload(r.uploadID(), upload.Row), partsPage{PartNumberMarker: after, MaxParts: limit}}
 	var parts []*messages.ListedFile
 	if limit > 0 { // max-parts=0 asks for an empty page
-		// The name of a part is its number, padded with zeros. A longer number would not sort after all names.
+		// The name of a part is its number, padded with zeros. No part follows a marker of maxParts or more.
 		afterName := multipart.PartName(int32(min(after, maxParts)))
 		parts, out.IsTruncated, err = upload.Parts(r.ctx, afterName, limit)
 		if err != nil {
@@ -382,6 +382,7 @@ func (r *request) listParts() error {
 		out.Part = append(out.Part, entry)
 		out.NextPartNumberMarker = number
 	}
+	// For an upload without a checksum, this response has the word "null" in both fields, and does not omit them.
 	out.ChecksumAlgorithm = cmp.Or(out.ChecksumAlgorithm, "null")
 	out.ChecksumType = cmp.Or(out.ChecksumType, "null")
 	return r.reply("ListPartsResult", out)
@@ -443,6 +444,8 @@ func (r *request) uploadsAfter(page *listing, marker uploadEntry) (found []uploa
 		}
 		for _, upload := range stored.Uploads {
 			entry := r.describeUpload(upload.Ref.Name, upload.Row)
+			// A key with the delimiter after the prefix is listed as a common prefix. That comes before the test of the
+			// marker, so that a page which ends with a common prefix is not followed by the same one again.
 			rest, hasPrefix := strings.CutPrefix(entry.Key, page.prefix)
 			if head, _, grouped := strings.Cut(rest, page.delimiter); grouped && page.delimiter != "" {
 				entry = uploadEntry{Key: page.prefix + head + page.delimiter}

@@ -89,8 +89,8 @@ type Config struct {
 	Leases  *releases.Leases // the release leases that keep a release readable; shared with the hub
 	Mirror  *mirror.Mirror   // explains why a file of a mirrored repository is missing; may be nil
 
-	// The remaining fields connect the audit log. Each may be nil, and is called concurrently. who is nil for an
-	// unsigned request.
+	// The remaining fields connect the audit log. Each may be nil, and is called concurrently. who is nil for a
+	// request that is unsigned, or has failed authentication.
 
 	// Refused records a request that has failed authentication or authorization.
 	Refused func(who *model.Principal, a api.AuditRecord)
@@ -127,10 +127,11 @@ func New(cfg Config) *Server {
 	s := &Server{Config: cfg}
 	s.addRoutes(operations())
 
+	// Signature version 2 signs only those query parameters that select an operation, so it needs to know them.
 	s.verifier.Subresource = func(name string) bool { return s.subresources[name] }
 	s.verifier.Secret = func(accessKey, sessionToken string, now time.Time) (string, error) {
 		c, err := s.credential(accessKey, sessionToken, now)
-		return c.secret, keyError(accessKey, err)
+		return c.secret, keyError(accessKey, err) // it hides why a key is invalid
 	}
 
 	// The policy of an STS session can also name ListAllMyBuckets, which concerns no single bucket.
@@ -144,7 +145,7 @@ func New(cfg Config) *Server {
 // Serve answers one request.
 func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 	r := s.newRequest(ctx, front)
-	defer r.release()
+	defer r.release() // returns r to a pool, so nothing that outlives this call may refer to it
 
 	// An STS request is a POST to "/", which is no S3 operation. Parsing it therefore fails, but only after it has
 	// filled r.wire, the request as it is signed. So test for STS before the error.
@@ -211,7 +212,7 @@ func (*Server) Reject(response *fasthttp.Response, requestID string, err error) 
 
 // checkAccess authenticates, admits and authorizes a request, in this order.
 func (r *request) checkAccess() error {
-	// A browser sends no credentials with a CORS preflight request.
+	// A browser sends no credentials with a CORS preflight request, so it skips all three steps.
 	if r.op.access == preflight {
 		return nil
 	}

@@ -34,7 +34,8 @@ const configFlag = "config"
 const maxFileBytes = 1 << 20
 
 // clientVariables are the environment variables of the client commands, by the names of their flags. They may be set in
-// the shell that starts a server, so they are not reported as unknown.
+// the shell that starts a server, so they are not reported as unknown. The clients' TIERCEL_TLS_CA, TIERCEL_TLS_CERT
+// and TIERCEL_TLS_KEY are not listed, because a server has settings of the same names, and reads them as its own.
 var clientVariables = map[string]bool{
 	"server": true, "tenant": true, "output": true, "token": true, "token-file": true, "no-spread": true,
 }
@@ -76,9 +77,10 @@ func AddFlags(flags *pflag.FlagSet) {
 		flags.String(name, "", "removed; use DNS names in --join")
 		flags.Lookup(name).Hidden = true
 	}
-	flags.Lookup("bootstrap").NoOptDefVal = "true" // it was given without an argument
+	flags.Lookup("bootstrap").NoOptDefVal = "true" // it was a boolean flag, and must not take the next argument
 
-	// Numbers and durations are string flags, too. The flag parser would stop at the first invalid one.
+	// Numbers and durations are string flags, too. With typed flags, the flag parser would stop at the first invalid
+	// value, and the operator would not see the other problems.
 	for _, s := range settings {
 		switch {
 		case s.boolean:
@@ -110,7 +112,8 @@ func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	// A managed node rejects --tls-ca. But the client commands read TIERCEL_TLS_CA, too, and need it to trust that very
 	// node, so the variable is often set in the same shell. Ignore it; the flag and the key in the file remain errors.
 	_, tlsCASource := (&setting{name: "tls-ca"}).find(layers)
-	if s.Managed() && tlsCASource == EnvName("tls-ca") {
+	tlsCAIsFromEnv := tlsCASource == EnvName("tls-ca")
+	if s.Managed() && tlsCAIsFromEnv {
 		s.TLSCA = ""
 	}
 
@@ -130,6 +133,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 func loadLayers(flags *pflag.FlagSet, environ []string) ([]layer, Problems) {
 	flagLayer, flagProblems := loadFlags(flags)
 	envLayer, envProblems := loadEnviron(environ)
+	// Unlike an empty setting, an empty --config does not override the variable.
 	path := cmp.Or(flagLayer.values.String(configFlag), envLayer.values.String(configFlag))
 	fileLayer, fileProblems := loadFile(path)
 	return []layer{flagLayer, envLayer, fileLayer}, slices.Concat(flagProblems, envProblems, fileProblems)
@@ -342,7 +346,7 @@ func settingText(key string, value yaml.Node) (text string, ok bool) {
 			return strings.Join(items, listSeparator), takesList
 		}
 	}
-	if value.Kind == yaml.AliasNode {
+	if value.Kind == yaml.AliasNode { // *name, which repeats the value that is marked &name
 		value = *value.Alias
 	}
 	return value.Value, isPlainValue(&value)

@@ -42,7 +42,7 @@ type Server struct {
 
 	HeartbeatInterval       time.Duration // between two reports of this worker to the master
 	MasterHeartbeatInterval time.Duration // between two Raft heartbeats; it determines how fast a master is replaced
-	JournalInterval         time.Duration // between two writes of the commit journal, while this node is the master
+	JournalInterval         time.Duration // between two writes of the catalog's commit journal, on the master
 	StallTimeout            time.Duration // how long a client may pause within an upload or a download
 	ShutdownDelay           time.Duration // how long a stopping node keeps serving while it reports not ready
 
@@ -70,10 +70,10 @@ type Server struct {
 	// NoAuth does turn authentication off on such a node.
 	NoAuth bool
 
-	// Load derives these facts. They are no settings.
+	// Load derives these facts. They are not settings.
 	markedSecure   bool // the data directory was started with --secure before, so the node stays managed
 	hadCredentials bool // no setting names credentials, but the data directory shows that the node has had some
-	s3Default      bool // the node is managed, and no setting has named the address in S3
+	s3Default      bool // the field S3 has the default of a managed node, which may differ from DefaultS3
 }
 
 // Access holds the settings for authentication, TLS and encryption. An empty path means that there is no such file.
@@ -138,7 +138,9 @@ type setting struct {
 
 	boolean bool // the flag needs no argument
 	secret  bool // Explain, which lists the settings in force, hides the value
-	list    bool // the flag can be repeated, and the file can have a list; parse gets the items joined by listSeparator
+	// list means that the flag can be repeated, and that the file can have a YAML list. parse gets the items joined by
+	// listSeparator. A setting such as join is no list in this sense: it is one text, which parse splits at commas.
+	list bool
 
 	// parse validates a value and stores it in s. Its error need not name the setting, because the caller adds that.
 	// The parsers that several settings share are in values.go.

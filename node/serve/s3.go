@@ -28,9 +28,8 @@ func (s *serving) listenS3() (err error) {
 		return nil
 	}
 
-	// The default port may belong to another node of this machine. That must not keep a node from starting whose
-	// operator has not asked for S3. Naming the default address counts as not asking. Any other port was asked
-	// for, so a failure there is an error.
+	// The default port may belong to another node of this machine, and this node then starts without S3. That also
+	// applies to an explicit --s3 that equals config.DefaultS3. With any other --s3, a failure is an error.
 	if s.cfg.S3IsDefault() && errors.Is(err, syscall.EADDRINUSE) {
 		s.log.Warn("this node answers no S3 requests, because the default port is taken; give it one with --s3",
 			"address", s.cfg.S3)
@@ -67,8 +66,8 @@ func (openNodeKeys) HasPrincipal(_, name string) bool { return name == model.Ano
 // serveS3 serves the S3 port until the HTTP server is shut down or the listener fails. Both ports share that server's
 // TLS settings and its limits on connections and requests.
 func (s *serving) serveS3() error {
-	// STS issues temporary credentials in exchange for a key, also on an open node. Exchanging an OpenID Connect token
-	// needs authentication.
+	// STS issues temporary credentials in exchange for a key, also on an open node. Only a node with authentication
+	// also issues them for an OpenID Connect token.
 	var keys s3.Keys = openNodeKeys{}
 	stsSessions := &sts.Sessions{Sealer: s.sealer, Rows: s.identity}
 	if s.cfg.Authenticates() {
@@ -83,7 +82,7 @@ func (s *serving) serveS3() error {
 		// The node's other interfaces use the same bucket policies, release leases and mirror.
 		Buckets: s.policies, Leases: s.http.Leases(), Mirror: s.mirror,
 
-		// They also write to the same audit log; see audit.go.
+		// All interfaces share one audit log; see audit.go.
 		Audit: s.auditS3, AdmitAudit: s.admitS3, Refused: s.refusedS3, WithAuthor: s.withS3Author, Watched: s.watched,
 	})
 	return s.http.ServeProtocol(s.s3Listener, "s3", server)

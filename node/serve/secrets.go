@@ -29,7 +29,7 @@ import (
 // This file reads the secrets that the settings name, and reads them again when their files change, so that an operator
 // can revoke a token or replace a certificate without a restart.
 //
-// At the start, an invalid file is an error. Later it is only logged, and the previous content stays in force. The
+// At the start, an invalid file is an error. Later it is only reported, and the previous content stays in force. The
 // token file is the exception: it may hold a revocation, so its credentials stop working after tokenFileGrace.
 
 // reloadInterval is how often the files of secrets are checked for changes.
@@ -98,7 +98,7 @@ func (s *serving) openCertificates() (err error) {
 
 	// With --tls-ca, the files decide which peers this node trusts. If their task keeps crashing, the node halts,
 	// because it would otherwise keep trusting an authority that the operator has removed.
-	reloadTask := &s.secrets.reloads[len(s.secrets.reloads)-1]
+	reloadTask := &s.secrets.reloads[len(s.secrets.reloads)-1] // reloadOnChange has just appended it
 	reloadTask.Vital = files.CA != ""
 	return err
 }
@@ -117,14 +117,15 @@ func (s *serving) openLinkSecrets() (err error) {
 }
 
 // tokenFileStale reports whether the token file may have a revocation that this node has not read: for tokenFileGrace
-// the file has been invalid or its disk has hung, or the last reload has panicked. Its credentials then get 503.
+// the file has been invalid or its disk has hung, or the last reload has panicked. Its credentials then get 503, and so
+// does the root key, which is kept in the same table. The cluster's credentials keep working.
 func (s *serving) tokenFileStale() bool {
 	return s.secrets.tokenWatch != nil && s.secrets.tokenWatch.Stale(s.env.Now(), tokenFileGrace)
 }
 
 // CheckFiles reads the licence and the secrets that the settings name, and returns everything that is wrong with them.
-// It keeps nothing open. cfg may itself be invalid, because 'tiercel server' reports the problems of the settings and
-// those of their files together.
+// It keeps nothing open. 'tiercel server' calls it before each start and for --check. cfg may itself be invalid,
+// because that command reports the problems of the settings and those of their files together.
 func CheckFiles(cfg config.Server) error {
 	e := env.Live{}
 	var problems []error // errors.Join drops the nil ones
@@ -185,8 +186,8 @@ func advertisedHost(cfg config.Server) string {
 // reloadOnChange appends a task to secrets.reloads that calls reload when the files change, on SIGHUP, and periodically
 // after a reload has failed. kind names the secret in the task's name and in the logs, and path is shown with it.
 func (s *serving) reloadOnChange(files *watch.Watch, kind, path string, reload reloadFunc) {
-	// SIGHUP is caught from now on, although the task starts later. A node that has nothing to reload never gets here,
-	// so the signal ends its process.
+	// SIGHUP is caught from now on, although the task starts later. A node that has nothing to reload never calls this
+	// function, so there the signal keeps its default effect, and ends the process.
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	context.AfterFunc(s.base, func() { signal.Stop(hangup) })
@@ -239,7 +240,8 @@ func (s *serving) withAccessControl(cfg httpapi.Config) httpapi.Config {
 		cfg.AwaitOpen = s.awaitOpen
 	}
 
-	// TLS, and the addresses under which clients reach the node.
+	// TLS, and the addresses under which clients reach the node. The S3 address is that of the listener, because the
+	// setting may have port 0.
 	if s.secrets.certs != nil {
 		cfg.TLS = s.secrets.certs.HTTP()
 	}

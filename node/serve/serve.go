@@ -112,7 +112,7 @@ type serving struct {
 	lastFileWarnings atomic.Pointer[[]*messages.Warning] // a copy for actors, which must not wait for a disk
 
 	// The stages of the start. Each channel is closed once, in this order, when its stage is reached.
-	ready        chan struct{} // the node has a master
+	ready        chan struct{} // the node has had a master; it stays closed if that master is lost
 	certified    chan struct{} // a managed node has its certificate; on other nodes, this is the channel ready
 	mayOpen      chan struct{} // the cluster has no credentials either; nil unless an open node must ask for that
 	printedReady chan struct{} // the ready line is printed
@@ -137,7 +137,8 @@ type haltedError struct {
 func (e *haltedError) Unwrap() error { return e.error }
 
 // Run starts a node and serves until ctx ends. It then stops the node cleanly, and returns nil unless that fails. It
-// returns an error earlier if the node cannot start, fails or halts.
+// returns an error earlier if the node cannot start, fails or halts. If ctx ends while the node still waits for its
+// network, the error is that of ctx.
 //
 // Once requests can be served, Run prints the ready line, with the node's addresses and id, to stdout. Scripts and
 // tests wait for that line.
@@ -145,9 +146,9 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 	s := newServing(cfg, log, stdout)
 
 	// This ballast keeps a small heap from being collected every few milliseconds under load, which costs 5 % of the
-	// CPU. It is never touched, so it takes no memory.
-	ballast := make([]byte, s.memory.floor)
-	defer goruntime.KeepAlive(ballast)
+	// CPU. It is never touched, so it takes no physical memory.
+	heapBallast := make([]byte, s.memory.floor)
+	defer goruntime.KeepAlive(heapBallast)
 
 	defer func() { err = s.finish(err) }()
 
@@ -256,7 +257,8 @@ func (s *serving) open(ctx context.Context) error {
 		return err
 	}
 
-	// A wrong file or a port in use ends the start here, before openData gives a new directory its identity.
+	// An invalid file, or a port for clients that is in use, ends the start here, before openData gives a new directory
+	// its identity. The port for other nodes needs that identity, and is opened later.
 	if err := s.openSecrets(); err != nil {
 		return err
 	}
@@ -283,8 +285,9 @@ func (s *serving) open(ctx context.Context) error {
 
 // openData opens the data directory, or initializes a new one, and reads what the node has stored in it.
 func (s *serving) openData(ctx context.Context, dataFS vfs.FS) error {
-	// These two steps concern only a new data directory, so they must see it before it is initialized. If its disks
-	// already belong to a node, this one takes over that identity.
+	// These two steps concern a new data directory, so they must see it before it is initialized. The first rejects a
+	// --join that names a port for clients. The second finds out whether the disks already belong to a node, as after
+	// the loss of its data directory. The new directory then takes over that node's id.
 	if err := s.checkJoin(ctx, dataFS); err != nil {
 		return err
 	}
@@ -309,7 +312,8 @@ func (s *serving) openData(ctx context.Context, dataFS vfs.FS) error {
 	}
 
 	s.warnSetAside(s.data.Dir.SetAside())
-	// Discarding the log is routine for a node that the master has removed from the log's members.
+	// GaveUp describes a log that the node has quarantined. That is routine, and needs no warning, if the master has
+	// removed the node from the log's members.
 	if discarded := s.data.GaveUp; discarded != nil && !discarded.Removed {
 		s.log.Warn("this node had to discard its log", "notice", discarded.Notice())
 	}
@@ -319,8 +323,9 @@ func (s *serving) openData(ctx context.Context, dataFS vfs.FS) error {
 // startNode starts the network, creates the services that call the actors, and then starts the actors. The actors come
 // last, because they and their tasks immediately call back into those services.
 func (s *serving) startNode(ctx context.Context) error {
-	// A managed node needs a certificate before it can talk to other nodes. joins serves new nodes that have none yet.
-	joins, err := s.openManaged(ctx)
+	// A managed node needs a certificate before it can talk to other nodes. joinService answers new nodes that have
+	// none yet, and is nil unless this node is managed.
+	joinService, err := s.openManaged(ctx)
 	if err != nil {
 		return err
 	}
@@ -332,7 +337,7 @@ func (s *serving) startNode(ctx context.Context) error {
 	s.node, err = live.New(live.Config{
 		Node: id.NodeID, Incarnation: id.Incarnation, FS: s.data.Dir.FS, Fence: s.data,
 		RPC: s.cfg.RPC, Advertise: s.cfg.Advertise, HTTP: s.httpURL(cmp.Or(s.cfg.Advertise, s.cfg.RPC)),
-		TLS: s.secrets.certs.Nodes(), NodeOf: certs.NodeOf, Insecure: s.cfg.Insecure, Joins: joins,
+		TLS: s.secrets.certs.Nodes(), NodeOf: certs.NodeOf, Insecure: s.cfg.Insecure, Joins: joinService,
 		Log: s.log, Metrics: s.registry, Tracer: s.tracer, Waits: waits, WrapAccepted: s.windows.Manage,
 		OnHalt: func(reason error) { s.halted <- reason },
 	})
@@ -374,7 +379,7 @@ func (s *serving) newEdge(self model.NodeID, waits pace.Waits) *edge.Client {
 		Disk:        func(id string) *actor.PID { return runtime.DiskActor(s.node, id) },
 		Root:        func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.NodePath) },
 		PeerGateway: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.GatewayPath) },
-		Outside:     func() bool { return s.data.Dir.Identity().ClusterID == "" },
+		Outside:     func() bool { return s.data.Dir.Identity().ClusterID == "" }, // it belongs to no cluster yet
 
 		Ready: s.isReady, StatDirectly: s.data.Lookups.Stat, Waits: waits,
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Reads: s.readLimits(),
@@ -425,10 +430,12 @@ func (s *serving) actorOptions() actors.Options {
 // setIntervals sets the intervals and timeouts of the actors.
 func (s *serving) setIntervals(opt *actors.Options) {
 	// Raft counts time in ticks. For a short --master-heartbeat-interval, shorten the tick to a quarter of it, so that
-	// a whole number of ticks comes close to the interval.
+	// a whole number of ticks comes close to the interval. The three lower bounds here have no effect on an interval
+	// that package config accepts.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
-	// Four and a half intervals leave time for three missed heartbeats and the delays of the ranked candidates.
+	// Voters normally campaign after three missed heartbeats, one after another in the order of their rank. Raft's own
+	// election timeout ignores that order, so it is only a fallback, after four and a half intervals.
 	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
 
 	opt.HeartbeatInterval = s.cfg.HeartbeatInterval
@@ -441,8 +448,8 @@ func (s *serving) setIntervals(opt *actors.Options) {
 	opt.ReportEvery = min(opt.ReportEvery, s.cfg.HeartbeatInterval)
 }
 
-// announced records whether the node can serve writes, and why not. The member and gateway actors call it, possibly at
-// the same time, so it must not block and must close ready only once.
+// announced records whether the node can serve writes, and why not. The member and gateway actors call it whenever that
+// changes, possibly at the same time. It must not block them, and must close ready only once.
 func (s *serving) announced(ok bool, reason string) {
 	s.state.Store(&readiness{ok: ok, reason: reason})
 	if ok && s.wasReady.CompareAndSwap(false, true) {
@@ -464,8 +471,8 @@ func (s *serving) isReady() (ok bool, reason string) {
 func (s *serving) close() error {
 	var errs []error
 
-	// Tell the command line that this node has stopped, before another process can take its port. The command line
-	// would otherwise send the node's local admin token to that process.
+	// The lock on the file of the local admin token tells the command line that this node runs. Release it before
+	// another process can take the port, or the command line would send the token to that process.
 	if s.secrets.local != nil {
 		s.secrets.local.Unlock()
 	}

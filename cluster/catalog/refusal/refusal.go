@@ -22,6 +22,9 @@ type refusal struct {
 // The catalog stores the results of commands, so a reason, its code and the names of its facts are part of the
 // replicated state. Nodes that disagreed about one of them would diverge, so they must not change, even where the name
 // is poor. A text is not stored, and may be reworded. It can use only the facts that its caller passes to New.
+//
+// The code overloaded does not always mean load. It also marks a state that passes by itself, such as a publish in
+// progress, because clients retry that code after a pause.
 var refusals = map[Reason]refusal{
 	// Commands that are malformed. The node that receives a request checks most of this first, but the catalog trusts
 	// no sender.
@@ -106,6 +109,7 @@ var refusals = map[Reason]refusal{
 		"the idempotency key was used for another path or other content; take a new key"},
 	"source_changed": {model.CodeConflict,
 		"the file that was copied is at version {current_version} (0: there is none) by now"},
+	// The name is a path in the cluster's own directory /.s3/, or the tenant that restores use internally.
 	"reserved": {model.CodeInvalidArgument, "{name} is reserved; choose another place for this file"},
 	"public_acl_blocked": {model.CodePermissionDenied,
 		"the public access block or the object ownership of the bucket {bucket} forbids public ACLs"},
@@ -145,6 +149,7 @@ var refusals = map[Reason]refusal{
 		"{prefix} still has old versions; suspend versioning, and let them expire or delete them first"},
 	"admin_guard": {model.CodePermissionDenied,
 		"an admin has set the {guard} of {path}; weakening or removing it needs the action admin"},
+	// An admin enables versioning for a directory, and a rule below it would escape that protection.
 	"weaker_rule": {model.CodeConflict,
 		"the versioning rule of {prefix} is weaker, and no admin has set it; first set or remove it as an admin"},
 
@@ -254,8 +259,10 @@ var refusals = map[Reason]refusal{
 	model.ReasonReleasesFull: {model.CodeConflict,
 		"the directory has {releases} releases, which is the limit; delete some with 'tiercel release rm', or keep " +
 			"only the newest and the tagged ones with 'tiercel storage lifecycle set {directory} --keep-releases 100'"},
+	// Releases with equal files, parent and message have the same id, and only so many may share one.
 	"equal_releases_full": {model.CodeConflict,
 		"{limit} stored or leased releases have these files, this parent and this message; change the message"},
+	// A mirrored release grows by being replaced. That must not undo an operator's rollback.
 	"replaces_current": {model.CodeConflict,
 		"replacing the release {release} would change whether it is current"},
 
@@ -293,6 +300,7 @@ var refusals = map[Reason]refusal{
 	"address_taken": {model.CodeConflict,
 		"{address} would become the address of a release, which would hide the plain files or old versions there; " +
 			"move the files with 'tiercel mv' and delete the versions, or choose a name with another address"},
+	// The first release of /a/b/ makes names such as /a/b@main/ addresses, so the names that begin with /a/b@ are read.
 	"too_many_siblings": {model.CodeConflict,
 		"too many names begin with {prefix} to check that the first release of {directory} hides no files; " +
 			"move them, or choose another directory"},
@@ -333,6 +341,7 @@ var refusals = map[Reason]refusal{
 	"not_mirrored": {model.CodePermissionDenied, "{directory} has had local releases, so it is not mirrored"},
 	"upstream_tag_used": {model.CodePermissionDenied,
 		"{release} has meant a local release above or below this directory, so it is not mirrored; use its commit"},
+	// A name in the form of a commit id counts as an import.
 	"not_an_import": {model.CodePermissionDenied,
 		"{release} looks like an upstream commit, and importing one needs the right to delete; choose another name"},
 	"import_needs_admin": {model.CodePermissionDenied,
@@ -402,10 +411,11 @@ var refusals = map[Reason]refusal{
 		"volume {volume} is of tier {tier}, and not the tier of the file"},
 
 	// Volumes and their members, the replicas. Here a generation is a volume generation, unless it is called a replica
-	// generation. A volume is retired when its content has been moved elsewhere.
+	// generation. A volume is retiring while compaction moves its live records elsewhere, and is dropped afterwards.
 	"no_volume":        {model.CodeNotFound, "there is no volume {volume}"},
 	"stale_generation": {model.CodeConflict, "volume {volume} is at generation {generation}"},
 	"volume_state":     {model.CodeConflict, "volume {volume} is {state} and cannot do this"},
+	// Only a volume with a single copy is reopened.
 	"many_members": {model.CodeConflict,
 		"volume {volume} has {members} members; it is sealed, not reopened"},
 	"no_member": {model.CodeConflict,
@@ -416,11 +426,13 @@ var refusals = map[Reason]refusal{
 	"last_copies": {model.CodeConflict,
 		"volume {volume} would have {verified} verified copies on workers that are here, which is not enough"},
 	"digest_mismatch": {model.CodeConflict, "the copy of volume {volume} on {node} is not what was sealed"},
+	// A copy that was found on a disk is not adopted, for example because its number is implausibly high.
 	"copy_too_new": {model.CodeConflict,
 		"the copy of volume {volume} on {node} has replica generation {replica_gen}, which is not from before the " +
 			"recovery"},
 	"volume_unscanned": {model.CodeConflict,
 		"volume {volume} may hold records that are newer than the recovered catalog; it must be scanned first"},
+	// The volume cannot be dropped, because records in it are still referred to.
 	"volume_named": {model.CodeConflict,
 		"volume {volume} still holds {live_bytes} bytes that are in use"},
 	"not_retiring": {model.CodeConflict,

@@ -91,7 +91,7 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 	if refused := c.checkRegistration(node, old, reported); refused != nil {
 		return refused
 	}
-	// This is the last step that can refuse, because it changes the row of a predecessor if it succeeds.
+	// No later step may refuse: admitWorker can change the row of a predecessor, and a refusal must change nothing.
 	if old == nil {
 		if refused := c.admitWorker(e, register); refused != nil {
 			return refused
@@ -107,8 +107,8 @@ func (c *State) RegisterWorker(e core.Entry, register *messages.RegisterWorker) 
 		c.RecordEvent(e, messages.EventRow_WORKER_RESTARTED, &core.Event{Worker: node, Subject: next.Version})
 	}
 
-	// This worker may be the last one to ask for a new name of the datacenter. Or it has moved, and so no longer holds
-	// back the others.
+	// Under a licence for one datacenter, the workers get a new label only when all of them have asked for it. This
+	// registration may complete that: by asking for the label (DcAsked), or by giving up the old one.
 	moved := old != nil && old.Dc != next.Dc
 	if next.DcAsked != "" || moved {
 		c.Relabel()
@@ -132,13 +132,14 @@ func (c *State) checkRegistration(node string, old, reported *messages.WorkerRow
 		return refusal.New("worker_left", "node", node)
 	case old.GetIncarnation() > reported.Incarnation: // it comes from an earlier start, or from an old copy of the node
 		return refusal.New("stale_incarnation", "incarnation", refusal.Decimal(old.Incarnation))
-	case reported.MaxClusterVersion < uint64(c.ClusterRow.ClusterVersion):
+	case reported.MaxClusterVersion < uint64(c.ClusterRow.ClusterVersion): // its program cannot follow this cluster
 		return refusal.New("version_too_old", "has", refusal.Decimal(reported.MaxClusterVersion),
 			"needs", refusal.Decimal(uint64(c.ClusterRow.ClusterVersion)))
 	}
 
-	// Before cluster version 31, a node changes its Raft id only across a restart. From then on, a running node takes a
-	// new one when it was removed from the log. Only the master knows the members of the log, so it checks that case.
+	// Before cluster version 31, a node changes its Raft id only across a restart, which raises its incarnation. From
+	// then on, a running node takes a new one when it was removed from the log. The catalog does not know the members
+	// of the log, so the master checks that case before it proposes the registration.
 	raftIDChanged := old.GetRaftId() != 0 && reported.RaftId != 0 && old.RaftId != reported.RaftId
 	if raftIDChanged && reported.Incarnation == old.Incarnation && !c.Since(model.Version02) {
 		return refusal.New("raft_id_changed", "node", node)
@@ -215,7 +216,7 @@ func (c *State) registeredRow(e core.Entry, node string, old, reported *messages
 func inheritFromOldRow(next, old *messages.WorkerRow) {
 	// A restart does not make a worker healthy. The master decides that, with ChangeWorkerState.
 	next.State = old.State
-	if next.State == messages.WorkerState_WORKER_STATE_UNSPECIFIED {
+	if next.State == messages.WorkerState_WORKER_STATE_UNSPECIFIED { // no present command writes such a row
 		next.State = messages.WorkerState_HEALTHY
 	}
 	next.Transitions = old.Transitions
@@ -224,7 +225,8 @@ func inheritFromOldRow(next, old *messages.WorkerRow) {
 	if next.RaftId == 0 { // the report does not know it
 		next.RaftId = old.RaftId
 	}
-	// ChangedAt orders the roster, the list of addresses that all nodes follow. It advances only with these fields.
+	// ChangedAt is the log index by which the master tells that it must announce a worker to all nodes again. They need
+	// only these three fields, so a change of labels alone does not advance it.
 	if next.Address == old.Address && next.Incarnation == old.Incarnation && next.RaftId == old.RaftId {
 		next.ChangedAt = old.ChangedAt
 	}
@@ -250,7 +252,7 @@ func (c *State) ChangeWorkerState(e core.Entry, change *messages.ChangeWorkerSta
 	}
 	old := c.WorkerByNode[change.Node]
 	switch {
-	case change.To < messages.WorkerState_HEALTHY || change.To > messages.WorkerState_DECOMMISSIONED:
+	case change.To < messages.WorkerState_HEALTHY || change.To > messages.WorkerState_DECOMMISSIONED: // excludes LEFT
 		return refusal.BadField("to")
 	case !core.ValidText(change.Cause, core.MaxDecisionBytes):
 		return refusal.BadField("cause")
@@ -308,7 +310,8 @@ func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messa
 	member.Damaged = false
 
 	// Content that was recorded as lost can return, on a copy that the cluster has adopted. The loss is withdrawn once
-	// enough copies are verified to read the volume. They prove nothing about ranges beyond its end.
+	// enough members are whole to read the volume (Tolerates is not negative). They are verified only up to SealedEnd,
+	// so a loss beyond that stays.
 	lostBelowEnd := slices.ContainsFunc(row.Lost, func(l *messages.LostRange) bool { return l.From < row.SealedEnd })
 	if c.Since(model.Version02) && lostBelowEnd && row.Tolerates((*messages.VolumeMember).Whole) >= 0 {
 		c.withdrawLoss(e, row)
@@ -319,7 +322,8 @@ func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messa
 
 // matchesVolume reports whether a verified copy has the content that the row of its volume describes now. The end of a
 // sealed volume can move while a copy is being read: a longer copy that is found extends it, and an erasure-coded
-// volume can also be shortened.
+// volume can also be shortened. verify.End is how far the digest reaches, so it shows whether the report is from before
+// such a change.
 func matchesVolume(verify *messages.VerifyMember, row *messages.VolumeRow) bool {
 	if len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest) {
 		return false

@@ -39,7 +39,8 @@ type route struct {
 	serve func(c *request.Call, s *xet.Session, name string, openRepo OpenRepo) error
 }
 
-// streamedShards is the resource whose response is a stream of events. The older ones answer once, at the end.
+// streamedShards is the resource whose response is a stream of events. The other two resources for shards answer once,
+// at the end, and send no heartbeats.
 const streamedShards = "v2/shards"
 
 var routes = []route{
@@ -123,12 +124,12 @@ func serveChunk(c *request.Call, s *xet.Session, name string, openRepo OpenRepo)
 // sendShard writes a shard with the encoded lists of xorbs that offer returns, and returns the first error. The shard
 // is complete and valid even if offer fails, because an invalid one would fail the push.
 //
-// The format has no heartbeat. So for each tick while offer runs, sendShard writes a filler: a xorb whose only chunk
-// has a random hash, which matches nothing that the client has.
+// The format has no heartbeat. So sendShard writes a filler at the beginning, and one for each tick while offer runs. A
+// filler is a xorb whose only chunk has a random hash, which matches nothing that the client has.
 func sendShard(
 	ctx context.Context, w *bufio.Writer, ticks <-chan time.Time, offer func(context.Context) ([][]byte, error),
 ) error {
-	var sentBytes int64 // the end of a shard states its own offset
+	var sentBytes int64 // the tail of a shard records the length of all that precedes it
 	send := func(p []byte) error {
 		sentBytes += int64(len(p))
 		_, _ = w.Write(p) // Flush returns its error
@@ -142,6 +143,8 @@ func sendShard(
 	if err := send(wire.AppendHead(nil)); err != nil {
 		return err
 	}
+	// With this filler, the shard has a xorb even if offer returns none before the first tick. Whether a client would
+	// reject a shard without xorbs has not been tested.
 	if err := sendFiller(); err != nil {
 		return err
 	}
@@ -177,7 +180,7 @@ func serveXorb(c *request.Call, s *xet.Session, name string, _ OpenRepo) error {
 	if err != nil {
 		return err
 	}
-	return c.AnswerValue(map[string]bool{"was_inserted": true})
+	return c.AnswerValue(map[string]bool{"was_inserted": true}) // the same response for a repeated xorb
 }
 
 // serveShard stores a shard, and then assembles and verifies the files that it describes. That reads each file once,
@@ -216,7 +219,7 @@ func serveShard(c *request.Call, s *xet.Session, resource string, openRepo OpenR
 	if err := storeFiles(ctx); err != nil {
 		return err
 	}
-	return c.AnswerValue(map[string]int{"result": 1})
+	return c.AnswerValue(map[string]int{"result": 1}) // the protocol's response to a success; it is no count
 }
 
 // sendEvents runs work, and writes a line of JSON for each tick and one for the result. The status 200 is sent before
@@ -254,7 +257,8 @@ func receive(c *request.Call, s *xet.Session, store func(ctx context.Context, si
 	// If the client has failed to send the body, that is the cause of storeErr, and the better error to report.
 	bodyErr := body.Failure()
 	// This must run whatever the result. Once any write of the Xet session has exceeded the quota, the session's
-	// content is deleted. A concurrent write that has succeeded would otherwise create it again, and fill the quota.
+	// content is deleted. A concurrent write that has succeeded would otherwise create it again, and keep the quota
+	// full. So that write fails here, too.
 	storeErr = s.EndIfOverQuota(c.Context(), storeErr)
 	return cmp.Or(bodyErr, storeErr)
 }
@@ -316,7 +320,8 @@ func (m *lockedShare) reserve(bytes int64) error {
 // scanBudget returns the limits for the scans of a request. A scan reads a stored file in order to find its chunks. A
 // small request can cause large scans, so principals take turns, and each scan reserves its own memory.
 func scanBudget(c *request.Call) xet.Budget {
-	empty := c.Share(credit.Shared)
-	newShare := func() xet.Memory { return new(empty) } // a copy, which can be made when c is gone
+	// Each scan gets its own copy of an empty share. Scans begin when c is no longer valid, so they cannot ask it.
+	emptyShare := c.Share(credit.Shared)
+	newShare := func() xet.Memory { return new(emptyShare) }
 	return xet.Budget{Memory: newShare, Turns: c.Env.ScanTurns}
 }

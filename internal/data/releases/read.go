@@ -21,7 +21,8 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 
 	// A node runs only a few large listings at a time, to bound their memory. One turn covers all pages. With a turn
 	// for each page, any number of requests could each hold a part of the list.
-	done, err := credit.AwaitListingTurn(ctx, s.Tenant, 0)
+	const fullPage = 0 // as the limit of rows; a listing of only a few would need no turn
+	done, err := credit.AwaitListingTurn(ctx, s.Tenant, fullPage)
 	if err != nil {
 		return nil, err
 	}
@@ -43,14 +44,17 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 	}
 	for _, r := range all {
 		r.Current = r == current
-		r.Directory = dir // the pages leave it out, to save space
+		r.Directory = dir // the pages do not have it
 	}
 	release.Sort(all)
 	return all, nil
 }
 
 // Directories returns up to model.MaxListLimit directories below dir that have releases, without dir itself. dir may be
-// "/". This is the only way to find a directory that still has releases, but whose plain files were deleted.
+// "/". It finds a directory even if its plain files were deleted, so that no listing of files shows it.
+//
+// It also counts a release that is unfinished, is arriving over a link, or is deleted but still stored. So List may
+// return nothing for such a directory.
 func (s Service) Directories(ctx context.Context, dir string) ([]string, error) {
 	dir = model.AsDirectory(dir)
 	page, err := messages.Ask(ctx, s.Store, s.Tenant, &messages.ReleaseDirectoriesQuery{Prefix: dir})
@@ -145,14 +149,15 @@ func (s Service) Read(
 		if !listed {
 			return errNoFile(r, path)
 		}
-		// The release has the file by now, so the not_found of read must not reach the caller. Try again.
+		// r was deleted, and the listing has shown another release with the same id, as when a mirrored release is
+		// replaced by a larger one. That one has the file, under another stored path, so resolve again.
 	}
 	return model.Errorf(model.CodeUnavailable, "read", "releases of %s are deleted faster than they can be read; "+
 		"take a lease, and read by its id", path)
 }
 
-// hasFile reports whether a release has a file at a user's path. If the release is gone, it returns an error with
-// model.ReasonNoRelease.
+// hasFile reports whether a release has a file at a user's path. If no release has its id any more, it returns an error
+// with model.ReasonNoRelease.
 func (s Service) hasFile(ctx context.Context, r *messages.Release, path string) (bool, error) {
 	// One entry is enough, because path sorts before all longer paths that begin with it.
 	page, err := s.ListStored(ctx, r, &messages.List{Prefix: path, Limit: 1})
@@ -189,8 +194,8 @@ func CheckComplete(r *messages.Release) error {
 // ListFiles returns one page of a release's files. Of req it uses Prefix, Delimiter, After and Limit. All paths in the
 // request and in the page are users' paths. An empty prefix, or one above the directory, means the whole directory.
 //
-// A listing never silently lacks files. If the release is gone, also between two pages, the error has
-// model.ReasonNoRelease. A partial release is a conflict.
+// A listing never silently lacks files. If the release is gone, also between two pages, and no other has its id, the
+// error has model.ReasonNoRelease. A partial release is a conflict.
 func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
 	if err := CheckComplete(r); err != nil {
 		return nil, err
@@ -199,6 +204,8 @@ func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messag
 }
 
 // ListStored is like ListFiles, but of a partial release it lists the files that are stored so far.
+//
+// Several releases can have one id, and the key picks r among them. If r is gone, another one with its id is listed.
 func (s Service) ListStored(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
 	return s.Store.List(ctx, &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, // without a master, fail instead of reading a stale catalog

@@ -105,10 +105,11 @@ func Run(ctx context.Context, opt Options) error {
 }
 
 // checkFormat returns an error if dir is, or contains, the data directory of a node whose storage format this program
-// does not support. It ignores all other problems.
+// does not support. It ignores all other problems. It runs before anything is written to dir, and gives the user the
+// reason directly, which a node that exits would write only to its log.
 func checkFormat(dir string) error {
-	// Each pattern matches an entry in a data directory. For dir itself, that is "volumes": a VERSION file there is no
-	// sign of a node, because many projects have one.
+	// Each pattern matches an entry in a data directory: of a single server in dir itself, of a node of Run, or of a
+	// node of RunSites. For dir itself, a VERSION file is no sign of a node, because many projects have one.
 	var entries []string
 	for _, pattern := range []string{"volumes", "node-*/VERSION", "site-*/node-*/VERSION"} {
 		matches, _ := fs.Glob(os.DirFS(dir), pattern) // it fails only for an invalid pattern
@@ -180,7 +181,8 @@ func (c *cluster) waitForAll(ctx context.Context, isRestart bool) error {
 	for _, n := range c.nodes {
 		err := c.waitReady(ctx, n, readyWithin)
 		// A node that the user has removed from the cluster in an earlier run exits at each start. That must not keep
-		// the rest of the cluster down. In a new cluster, an exit is always a failure.
+		// the rest of the cluster down. The cause of an exit is not known here, so a restart tolerates any, unless all
+		// nodes exit. In a new cluster, an exit is always a failure.
 		hasExited := model.CodeOf(err) == model.CodeUnavailable
 		if hasExited && isRestart {
 			c.printf("continuing without %s. If it was removed from the cluster, delete its directories, "+
@@ -273,7 +275,8 @@ func (c *cluster) serverArgs(i int, diskFlags []string) []string {
 	if c.secured != nil {
 		args = append(args, c.secured.args(i)...)
 	}
-	// A node needs this address only to join, so the first node may be down at its later starts.
+	// The first node gets no --join, so it creates a cluster if its data directory is new. The others need its address
+	// only at their first start, so they can later restart while it is down.
 	if i > 0 {
 		args = append(args, "--join", address(c.ports[0].RPC))
 	}

@@ -101,7 +101,8 @@ func checkFS(ctx context.Context, onDisk vfs.FS, opt Options) (_ *Report, err er
 	// Opening a data directory writes to it: it counts a start, and creates missing subdirectories. From here on, all
 	// access therefore goes through the overlay.
 	overlaid := newOverlay(onDisk)
-	dir, err := datadir.Open(overlaid, rand.Reader, false)
+	const joins = false // as for a node without --join; a new identity would stay in the overlay
+	dir, err := datadir.Open(overlaid, rand.Reader, joins)
 	if err != nil {
 		return nil, err
 	}
@@ -122,8 +123,9 @@ func checkFS(ctx context.Context, onDisk vfs.FS, opt Options) (_ *Report, err er
 	return c.report, nil
 }
 
-// requireNodeFiles returns not_found if a directory has none of a node's files. One of them is enough, so that a
-// damaged data directory is not mistaken for a wrong path.
+// requireNodeFiles returns not_found if a directory has none of a node's files. Otherwise an empty directory would be
+// opened as a new node, and reported as clean. One of the files is enough, so that a damaged data directory is not
+// mistaken for a wrong path.
 func requireNodeFiles(onDisk vfs.FS) error {
 	names, err := onDisk.List(".")
 	if err != nil {
@@ -182,8 +184,8 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 	if c.catalog != nil {
 		return c.checkWithCatalog()
 	}
-	// A worker without a log never has a catalog, so the scan of its records is a complete check. On a node that should
-	// have one, it is not.
+	// A worker without a log never has a catalog, so the scan of its records is all that can be checked. A node that
+	// holds a log should have a catalog, so its report must say that the files were left out.
 	if c.report.HoldsLog {
 		c.report.Incomplete = "without a catalog, files could not be checked"
 	}
@@ -191,7 +193,7 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 	return nil
 }
 
-// checkWithCatalog checks the catalog, and the volumes and files against it. Each step depends on those before it.
+// checkWithCatalog checks the catalog, and the volumes and files against it.
 func (c *check) checkWithCatalog() error {
 	c.opt.Step("checking the catalog")
 	for _, problem := range c.catalog.Verify() {
@@ -212,7 +214,8 @@ func (c *check) checkWithCatalog() error {
 		return fmt.Errorf("%w: %w", lsm.ErrScratch, err)
 	}
 
-	// The scan finds damage in records of no file. It skips the volumes that checkFiles has read completely.
+	// The scan finds damage in records that no file refers to. It follows checkFiles, because it skips each volume of
+	// which that step has read as many bytes as the volume has.
 	c.eachDisk((*diskCheck).scanVolumes)
 	// This step comes last, because it moves the catalog beyond the state that the others check.
 	c.confirmRemovals()

@@ -51,8 +51,8 @@ func (c *check) loadCatalog() error {
 		return err
 	}
 	if len(snapshots) == 0 {
-		// The node's first start has ended before it wrote its first snapshot, so nothing is lost. In any other case,
-		// holdsLog has reported a problem.
+		// Either the node that creates a cluster has stopped before it wrote its first snapshot, so that nothing is
+		// lost, or holdsLog has already reported a problem. The check continues with an empty catalog.
 		c.index = kv.NewIndex()
 		c.catalog = catalog.New(c.index)
 		return nil
@@ -80,8 +80,9 @@ func (c *check) reportLostLog(whatIsLost string) {
 	c.report.add(Problem{Kind: kind, Message: whatIsLost + ". " + datadir.LostLogHelp(c.fs, c.node)})
 }
 
-// awaitsFirstLog reports whether node.yaml is that of a node which has joined an existing cluster, and has not become a
-// member of its log. Such a node normally has only volumes.
+// awaitsFirstLog reports whether node.yaml is that of a node which has joined an existing cluster, and has not stored
+// a log under its present Raft id. Such a node normally has only volumes. It has a snapshot, too, if it has stopped
+// just as it became a member of the log.
 func (c *check) awaitsFirstLog() bool { return c.node.Joined && !c.node.HeldLog }
 
 // holdsLog reports whether the node has, or should have, a copy of the log. snapshots are the indexes of its snapshots.
@@ -167,12 +168,18 @@ func (c *check) replay(loaded snapshot.Meta) {
 	// lost acknowledged changes, unless the snapshot or other members have them; ReadLog decides that. This check
 	// precedes the next one, because its advice is more specific.
 	if datadir.ReadLogMark(c.fs, c.node) > found.Last {
-		if _, err := recovery.ReadLog(op, c.fs, c.node, true); err != nil {
+		const readOnly = true
+		if _, err := recovery.ReadLog(op, c.fs, c.node, readOnly); err != nil {
 			c.reportDamage(KindLog, err)
 			return
 		}
 	}
-	if found.First > loaded.Index+1 || found.Last < loaded.Index {
+
+	// The second test is stricter than a start, which accepts such a log and continues after the snapshot. A node that
+	// stops while it installs the leader's snapshot can leave one.
+	beginsAfterGap := found.First > loaded.Index+1
+	endsBeforeSnapshot := found.Last < loaded.Index
+	if beginsAfterGap || endsBeforeSnapshot {
 		c.report.add(Problem{Kind: KindLog, Message: fmt.Sprintf(
 			"it holds entries %d to %d but the newest intact snapshot is at %d: a piece is missing. "+wal.DamagedHelp,
 			found.First, found.Last, loaded.Index)})
@@ -208,6 +215,8 @@ func (c *check) applyCommitted(log *wal.Log, loaded snapshot.Meta, found *wal.Re
 // lastCommitted returns the index of the last entry that counts as committed. In general that is the stored commit
 // index, which lags. But if the snapshot has this node as the only voter, every durable entry counts, because the node
 // is a majority by itself. That does not hold while a change of voters also needs the outgoing ones.
+//
+// Only the voters of the snapshot are considered, and not later changes of them in the log.
 func (c *check) lastCommitted(loaded snapshot.Meta, found *wal.Recovery) (uint64, error) {
 	conf := &raftpb.ConfState{}
 	if err := messages.DecodeStored(loaded.Conf, conf); err != nil {
@@ -217,11 +226,11 @@ func (c *check) lastCommitted(loaded snapshot.Meta, found *wal.Recovery) (uint64
 	if soleVoter {
 		return found.Last, nil
 	}
-	return max(found.State.Commit, loaded.Index), nil
+	return max(found.State.Commit, loaded.Index), nil // a snapshot has only committed entries
 }
 
-// notePendingRemovals keeps the entries first to last in c.unapplied, and records which copies of this node they
-// remove: by dropping the volume, or by removing one of the node's disks from its members.
+// notePendingRemovals keeps the entries first to last in c.unapplied, and records the volumes whose copies on this node
+// they would remove: by dropping the volume, or by removing one of the node's disks from its members.
 func (c *check) notePendingRemovals(log *wal.Log, first, last uint64) error {
 	c.pendingRemovals = map[uint64]bool{}
 	for next := first; next <= last; {
@@ -294,7 +303,7 @@ func (c *check) applyOne(entry *wal.Entry) error {
 		return err
 	}
 	if cmd == nil {
-		return c.catalog.Advance(entry.Index)
+		return c.catalog.Advance(entry.Index) // an entry of Raft itself only moves the applied index
 	}
 	_, err = c.catalog.Apply(entry.Index, cmd)
 	return err

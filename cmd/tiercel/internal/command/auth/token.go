@@ -39,7 +39,8 @@ const maxTokenInputBytes = 4096
 func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cli.Command {
 	file := cmd.Flags().String("file", "./tokens.yaml", "token `FILE`, as for 'tiercel server --auth-tokens'")
 
-	// One sign of the mistake is a listing of the default file where there is none. For create, that is normal.
+	// One sign of the mistake is a listing of the default file where there is none. The hint is only a note: the
+	// command still runs, and reports the missing file. For create, a missing file is normal.
 	cli.Local(cmd, func(c *cli.Call) error {
 		_, statErr := os.Stat(*file)
 		listsDefaultFile := cmd.Name() == "ls" && !c.Changed("file")
@@ -64,7 +65,7 @@ func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cl
 // clusterHint returns a sentence that names the counterpart of cmd for the cluster's credentials.
 func clusterHint(cmd *cli.Command) string {
 	kind := "token"
-	if cmd.Parent().Name() == "key" {
+	if cmd.Parent().Name() == "key" { // the other parent is token-file
 		kind = "key"
 	}
 	return fmt.Sprintf("this command is for a node's token file; for the cluster's %ss and your own, use "+
@@ -202,8 +203,9 @@ func (f *entryFlags) complete(entry *access.Entry, kind string) (err error) {
 	return nil
 }
 
-// parseExpiry parses a day, a time in RFC 3339, or a duration from now such as 90d. It returns the time in UTC and in
-// whole seconds, and an error unless that is in the future. An empty text means never, and gives the zero time.
+// parseExpiry parses a day, a time in RFC 3339, or a duration from now such as 90d. A day means its first moment in
+// UTC, so today is in the past. It returns the time in UTC and in whole seconds, and an error unless that is in the
+// future. An empty text means never, and gives the zero time.
 func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
@@ -271,6 +273,7 @@ secrets.`,
 
 // printTokens prints a table of tokens, and then their warnings as notes.
 func printTokens(c *cli.Call, list []shownToken) {
+	// Table yields each item of list, together with a function that adds its row.
 	for addRow, token := range cli.Table(c, "NAME\tROLE\tBOUND TO\tEXPIRES", list) {
 		expires := "never"
 		if token.Expires != nil {
