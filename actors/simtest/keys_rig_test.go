@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tiercel/actors/task"
@@ -101,13 +102,28 @@ func (n *siteNode) awaitRewrite() error {
 		job = list.(*messages.ListJobsReply).Jobs[0].Row
 	}
 	n.site.fired["record rewritten"] += int(job.DoneItems)
-	if job.Walk.GetSkippedFiles() > 0 && !n.site.troubled {
+	if job.Walk.GetSkippedFiles() > 0 && !n.site.troubled && !n.missedOnlyANewerFile(job) {
 		n.site.violate("a rewrite cannot read files: %v", job.Blockers)
 	}
 	if len(job.Blockers) > 0 {
 		return fmt.Errorf("the rewrite has left work: %v", job)
 	}
 	return nil
+}
+
+// missedOnlyANewerFile reports whether the only file that a rewrite has left was committed after the job began. An
+// upload with the previous key can end behind the cursor of the last pass, and the job then asks to be repeated.
+func (n *siteNode) missedOnlyANewerFile(job *messages.JobRow) bool {
+	path, missed := strings.CutSuffix(job.Blockers[0],
+		" of tenant "+clientTenant+": it was written, renamed or copied during the rewrite; rewrite again")
+	if !missed || job.Walk.SkippedFiles != 1 {
+		return false
+	}
+	found, err := n.edge.Stat(n.ctx, clientTenant, path, false)
+	if model.CodeOf(err) == model.CodeNotFound {
+		return true // a client has deleted or renamed it since, so its age is unknown
+	}
+	return err == nil && found.Row.LogIndex() > job.Id // a job's id is the log index of its creation
 }
 
 // retireKeys tries to retire all replaced versions. The cluster must reject those that are in use.

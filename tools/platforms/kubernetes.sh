@@ -80,7 +80,7 @@ install_as_the_guide_says() {
 	store_files installed
 }
 
-commands_in_a_pod() { try_commands /var/lib/tiercel/backups inside; }
+commands_in_a_pod() { TRUNCATED_OUTPUT_TRIES=5 try_commands /var/lib/tiercel/backups inside; }
 
 # confined TOKEN NAME checks that a token can only write to /models/llm.
 confined() {

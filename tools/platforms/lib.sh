@@ -111,7 +111,14 @@ try_commands() {
 	"$@" rm /models/inside/a
 	prints /c "$@" ls /models/inside/
 	rejected not_found "$@" get /models/inside/a -
-	"$@" get /models/inside/c - | cmp - sent
+	# kubectl exec can drop the end of a large output and still succeed (kubernetes/kubernetes#124571). So only there,
+	# a correct beginning is tried again. Any wrong byte fails at once.
+	for _ in $(seq "${TRUNCATED_OUTPUT_TRIES:-1}"); do
+		"$@" get /models/inside/c - >received
+		cmp -n "$(stat -c %s received)" received sent
+		! cmp -s received sent || break
+	done
+	cmp received sent
 	"$@" backup create --to "$backups"
 	"$@" backup verify --from "$backups" --read-data 100%
 	for command in version ready status whoami workers audit; do "$@" $command; done

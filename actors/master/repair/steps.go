@@ -141,6 +141,7 @@ func (j *job) sendOrder(ctx *runtime.Context, c *copyStep, member *messages.Volu
 	// A sealed volume can grow, when a recovery finds further records. RowIndex lets the disk reject a delayed order,
 	// which would trim the copy again. Sources have the same bytes as this member. If none of them delivers, a fragment
 	// is rebuilt from the Holders of the other fragments.
+	// Replace makes a disk of release 0.1 read a sealed copy again. Newer disks always do.
 	order := &messages.SettleVolume{
 		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: member.ReplicaGen,
 		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,

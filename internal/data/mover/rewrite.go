@@ -176,7 +176,7 @@ func (r rewrite) endPass(ctx context.Context) (done bool, err error) {
 	return done, nil
 }
 
-var errMissed = errors.New("it was renamed or copied during the rewrite; rewrite again")
+var errMissed = errors.New("it was written, renamed or copied during the rewrite; rewrite again")
 
 // findMissed counts the first file that still lacks its key as skipped. It reads only the catalog. It ignores
 // compression, because incompressible records stay due.
