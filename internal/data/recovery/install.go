@@ -164,7 +164,7 @@ func newLog(dir *datadir.Dir, b *base, report *Report, random io.Reader) error {
 		n.Fork = report.Fork
 		n.Joined = false // it has bootstrapped the new log
 		n.HeldLog = true // keeps it from voting under this Raft id if that log is lost, too
-		n.Peers = nil // an operator brings the other nodes to the new generation (recoverCatalog in cluster/catalog)
+		n.Peers = nil    // an operator brings the other nodes to the new generation (recoverCatalog in cluster/catalog)
 	})
 }
 
