@@ -62,7 +62,9 @@ func (c *Coordinator) keepWidest(ctx *runtime.Context, item *messages.BeginItem)
 }
 
 // awaitWidest reports whether a moved record should wait for a widest volume of its scheme, instead of going to the
-// replicated volume that was chosen for it. Compaction would reject that one, or take more space.
+// replicated volume that was chosen for it. safeFor chooses replicas if the open coded volumes would survive less, for
+// example because they avoid a full disk. Replicas take more space, so compaction accepts them only if the record's
+// rule wants them, or as a last resort for a retiring volume (Space.Accepts). The wait ends after routeTimeout.
 func (c *Coordinator) awaitWidest(ctx *runtime.Context, item *messages.BeginItem, chosen uint64) bool {
 	scheme := model.Scheme(item.Erasure)
 	// Keeps is set only for content that a job moves, and only a coded scheme is valid.

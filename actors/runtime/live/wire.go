@@ -20,8 +20,9 @@ import (
 )
 
 // The protocol of a bulk lane. Each end first sends the line "BULK <versions> <address>". Then one end sends frames,
-// and the other acknowledgements. Each is the length of a protobuf message (4 bytes, little-endian), the length of a
-// payload (4 bytes), the message and the payload. So content passes between its buffer and the socket without a copy.
+// and the other acknowledgements. Each is the length of a head (4 bytes, little-endian), the length of a payload (4
+// bytes), the head and the payload. The head is a BulkFrame or a BulkAck without content. The actor's whole message is
+// payload, cut into frames. So content passes between its buffer and the socket without a copy.
 const (
 	laneMagic   = "BULK"
 	prefixBytes = 8
@@ -126,7 +127,8 @@ func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
 	}
 	head := binary.LittleEndian.Uint32(prefix)
 	payload := binary.LittleEndian.Uint32(prefix[4:])
-	// The peer chooses these lengths, so they are checked before memory is allocated.
+	// The peer chooses these lengths, so they are checked before memory is allocated. A head never has content, so
+	// MaxBulkBytes is only a generous bound for it.
 	if head > runtime.MaxBulkBytes || payload > bulk.FrameBytes {
 		return 0, errFrame
 	}

@@ -321,9 +321,9 @@ func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messa
 }
 
 // matchesVolume reports whether a verified copy has the content that the row of its volume describes now. The end of a
-// sealed volume can move while a copy is being read: a longer copy that is found extends it, and an erasure-coded
-// volume can also be shortened. verify.End is how far the digest reaches, so it shows whether the report is from before
-// such a change.
+// sealed volume can move while a copy is being read: a longer copy that is found extends it, and a loss shortens it.
+// verify.End is how far the digest reaches. For a coded volume, any other end is refused. For a replicated one only a
+// shorter end is, so a report from before a shortening is accepted (docs/limits.md, "Suspected defects").
 func matchesVolume(verify *messages.VerifyMember, row *messages.VolumeRow) bool {
 	if len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest) {
 		return false

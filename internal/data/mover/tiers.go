@@ -8,7 +8,7 @@ import (
 	"tiercel/messages"
 )
 
-// tierMove moves the files that lifecycle rules want in another tier, one at a time. A file that cannot move delays no
+// tierMove moves the files that lifecycle rules want in another tier, one at a time. A file that cannot move blocks no
 // other, and keeps the job from ending.
 type tierMove struct {
 	*mover
@@ -54,7 +54,8 @@ func (t *tierMove) moveFile(ctx context.Context, due *messages.DueMove) (err err
 	move := func() error {
 		return t.Edge.MoveByRule(ctx, due, func(bytes uint64) (uint64, error) { return t.grant(ctx, bytes) })
 	}
-	// Only a file of several extents can fail after it has written parts, so only such a file is delayed.
+	// Only a file of several extents can fail after it has written parts, which stay as dead space. So only its retries
+	// back off across passes.
 	if due.SizeBytes > model.MaxExtentBytes {
 		err = t.delays.try(fileID{due.Tenant, due.Path, due.SizeBytes, due.Tier}, t.env.Now, move)
 	} else {

@@ -64,7 +64,7 @@ func restoreCommand() *cli.Command {
 	// Unlike recover, a restore reads no old directory, so it cannot see a takeover or recovery after the backup.
 	// Workers that have seen the generation of one would refuse a master of a lower generation.
 	flags.Uint64Var(&opt.Generation, "generation", 0,
-		"`N`, if workers have seen a higher generation than the backup's next")
+		"begin cluster generation `N`, above all that workers have seen (default: the backup's plus 1)")
 	return cmd
 }
 
