@@ -76,6 +76,12 @@ func TestBackup_StreamsTheSnapshotAndNamesItsIndex(t *testing.T) {
 	wantError(t, w.do("GET", backupURL, nil), 503, "no_master")
 }
 
+func TestBackup_ReleasesThePinOfASnapshotWithoutContent(t *testing.T) {
+	w := inMemory(t, Config{})
+	wantError(t, w.do("GET", backupURL, nil), 500, "internal")
+	assert.EqualValues(t, 76, w.gw.backup.released.Load())
+}
+
 // One that was cut off holds less than everything, and the log does not call it done.
 func TestBackup_IsInTheAuditLogWithWhatBecameOfItsStream(t *testing.T) {
 	for gone, want := range map[uint64]struct{ outcome, detail string }{

@@ -56,6 +56,7 @@ func Backup(c *request.Call) error {
 		return err
 	}
 	if len(first.Data) == 0 || first.TotalBytes < uint64(len(first.Data)) {
+		releaseUnused(c.Env, made.Pin.GetId())
 		return model.Errorf(model.CodeInternal, "backup", "the snapshot at %d has no content", made.Index)
 	}
 	st := &backupStream{
