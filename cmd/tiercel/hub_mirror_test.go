@@ -116,6 +116,7 @@ func TestMirror(t *testing.T) {
 		"serves-a-partial-commit":     (*mirrorShell).partlyMirrored,
 		"every-read-can-be-the-first": (*mirrorShell).firstReads,
 		"a-branch-is-never-a-tag":     (*mirrorShell).branchIsNoTag,
+		"conditions-precede-a-fetch":  (*mirrorShell).conditions,
 		"loops-end":                   (*mirrorShell).loop,
 	})
 	runOnHub(t, hub, node, map[string]func(*mirrorShell){"reports-a-gated-model": (*mirrorShell).gated})
@@ -174,6 +175,29 @@ func (c *mirrorShell) streams() {
 	assert.Contains(c.t, c.text("POST", "api/models/"+c.repo+"/commit/main"), "read-only")
 	c.awaitOutput("publish: main of "+c.hub.URL+" is "+commit, "audit", "--limit", "0")
 	c.awaitOutput(`"anybody"`, "audit", "--kind", "change", "--action", "mirror in "+c.dir+"/; publish "+commit)
+}
+
+// conditions sends conditional requests for a file that has not been fetched yet.
+func (c *mirrorShell) conditions() {
+	content, id := c.weights(1 << 20)
+	file := c.repo + "/resolve/" + c.hub.Commit(c.repo, "main", fileTree{"w.bin": content}) + "/w.bin"
+	etag := c.request("HEAD", file, "").Header.Get("X-Linked-Etag")
+	status := func(method, header, value string) int {
+		req, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+c.node+"/hub/"+file, nil)
+		require.NoError(c.t, err)
+		req.Header.Set(header, value)
+		resp, err := http.DefaultClient.Do(req)
+		require.NoError(c.t, err)
+		defer resp.Body.Close()
+		return resp.StatusCode
+	}
+	assert.Equal(c.t, http.StatusOK, status("HEAD", "If-Match", etag))
+	assert.Equal(c.t, http.StatusOK, status("HEAD", "If-None-Match", `"other"`))
+	for _, method := range []string{"HEAD", "GET"} {
+		assert.Equal(c.t, http.StatusPreconditionFailed, status(method, "If-Match", `"other"`), method)
+		assert.Equal(c.t, http.StatusNotModified, status(method, "If-None-Match", etag), method)
+	}
+	assert.Empty(c.t, c.hub.Requests(id))
 }
 
 // branchIsNoTag reads an upstream branch in each spelling. A tag of that name follows.

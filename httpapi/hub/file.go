@@ -45,11 +45,11 @@ func (c call) sendFile(r *messages.Release) error {
 	if err != nil {
 		return err
 	}
+	c.translateConditions(etag)
 	// The upstream's commit has the file, but it has not been fetched yet.
 	if row == nil {
 		return c.sendFetched(etag)
 	}
-	c.translateConditions(etag)
 	if err := files.Send(c.Call, &source); err != nil {
 		return err
 	}

@@ -184,11 +184,24 @@ func (t *upstreamTree) storedRow(ctx context.Context, path string) (*messages.Fi
 	return found.GetRow(), err
 }
 
-// sendFetched answers with a file that its release lacks. GET fetches it.
+// sendFetched answers with a file that its release lacks. GET fetches it. The caller must have called
+// translateConditions, after which only "*" matches the file.
 func (c call) sendFetched(etag string) error {
-	file, _ := c.mirrored.File(c.path)
+	match, err := parse.ReadTagList("If-Match", c.Headers.IfMatch)
+	if err != nil {
+		return err
+	}
+	if match.Given && !match.Any {
+		return model.Errorf(model.CodePreconditionFailed, "get", "the file is not the version that was asked for")
+	}
 	h := &c.HTTP.Response.Header
 	h.Set("ETag", etag)
+	if string(c.Headers.IfNoneMatch) == "*" {
+		h.SetStatusCode(fasthttp.StatusNotModified)
+		return nil
+	}
+
+	file, _ := c.mirrored.File(c.path)
 	h.SetContentType("application/octet-stream")
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
 	c.adaptDownload(file.Size == 0)
