@@ -212,16 +212,18 @@ var localMessages = map[protoreflect.FullName]bool{
 	"tiercel.v1.AttachCatalog": true, "tiercel.v1.CatalogLoaded": true, "tiercel.v1.RebuildIndex": true,
 	"tiercel.v1.TakeSnapshot": true, "tiercel.v1.SnapshotTaken": true,
 	"tiercel.v1.InstallSnapshot": true, "tiercel.v1.SnapshotInstalled": true,
+	"tiercel.v1.WantSnapshot": true, "tiercel.v1.HurrySnapshot": true, "tiercel.v1.SnapshotAdvanced": true,
 
 	// The node's role in the cluster and in the log.
 	"tiercel.v1.Admitted": true, "tiercel.v1.LeadershipChanged": true, "tiercel.v1.LogLeft": true,
-	"tiercel.v1.CandidateRanks": true,
+	"tiercel.v1.CandidateRanks": true, "tiercel.v1.MasterTerm": true,
 
 	// The master's use of the log, and the outcomes.
 	"tiercel.v1.Propose": true, "tiercel.v1.ProposeReply": true, "tiercel.v1.CommandsApplied": true,
 	"tiercel.v1.TransferLeadership": true, "tiercel.v1.TransferLeadershipReply": true,
 	"tiercel.v1.ChangeVoters": true, "tiercel.v1.ChangeVotersReply": true,
 	"tiercel.v1.DescribeLog": true, "tiercel.v1.DescribeLogReply": true, "tiercel.v1.StandbyMatch": true,
+	"tiercel.v1.ReadLog": true, "tiercel.v1.ReadLogReply": true,
 
 	// Among the master's actors, and among the worker's.
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,

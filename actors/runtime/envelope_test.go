@@ -58,6 +58,12 @@ func TestSeal_RefusesWhatMustNotTravel(t *testing.T) {
 		{"of another package", wrapperspb.Bytes(nil), model.CodeInvalidArgument},
 		{"what only the own log says", &messages.ApplyEntries{}, model.CodeInvalidArgument},
 		{"what only the own coordinator says", &messages.Propose{}, model.CodeInvalidArgument},
+		{"the master's term, for the own log", &messages.MasterTerm{}, model.CodeInvalidArgument},
+		{"a read of the own log", &messages.ReadLog{}, model.CodeInvalidArgument},
+		{"entries of the own log", &messages.ReadLogReply{}, model.CodeInvalidArgument},
+		{"a request for a snapshot", &messages.WantSnapshot{}, model.CodeInvalidArgument},
+		{"a request to hurry a snapshot", &messages.HurrySnapshot{}, model.CodeInvalidArgument},
+		{"the progress of a snapshot", &messages.SnapshotAdvanced{}, model.CodeInvalidArgument},
 		{"not UTF-8", &messages.Stat{Path: "\xff"}, model.CodeInvalidArgument},
 		{"too large", &messages.Stat{Path: strings.Repeat("x", MaxMessageBytes)}, model.CodeTooLarge},
 	} {
