@@ -30,11 +30,11 @@ func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 		ctx.Reply(&messages.VerifyQuotasReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
 			model.Errorf(model.CodeOverloaded, "verify quotas",
 				"%d such requests are already waiting; try again", len(q.verifying)))})
-		return
+	} else {
+		q.verifying = append(q.verifying, verifying{to: ctx.Sender(), header: messages.ReplyHeader(m.Header)})
 	}
-	q.verifying = append(q.verifying, verifying{to: ctx.Sender(), header: messages.ReplyHeader(m.Header)})
 	// The first request starts the survey. No timer watches it: if a reply of the catalog was lost, only a later
-	// request starts it over.
+	// request starts it over, even a rejected one.
 	if len(q.verifying) == 1 || ctx.Now().Sub(q.surveyed) > surveyTimeout {
 		q.survey(ctx, true)
 	}
