@@ -136,8 +136,9 @@ func explainCoded(
 	if i := slices.IndexFunc(usable, func(v *messages.VolumeRow) bool { return v.Erasure == m.Erasure }); i >= 0 {
 		return usable[i].Nodes(), ""
 	}
-	// No open volume has this scheme, so find out whether one could be created. Slow disks do not count for that.
-	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" })
+	// No open volume has this scheme, so find out whether one could be created. A slow disk counts only if coded
+	// writes would wait for it.
+	fast := slices.DeleteFunc(slices.Clone(disks), func(w rules.Disk) bool { return w.Slow != "" && !w.KeepsCoding })
 	req := rules.Request{Tier: t, Bytes: scheme.MemberBytes(m.Bytes), Copies: scheme.Fragments()}
 	req.Goal = rules.GoalFor(scheme, durability.DomainIn(cluster), fast)
 	// If too few disks qualify, the reason counts failure domains, because several disks may share one.
