@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/recovery"
 	"tiercel/messages"
@@ -188,7 +189,7 @@ func (c *check) replay(loaded snapshot.Meta) {
 // applyCommitted applies the entries after the snapshot that are known to be committed, and notes the removals in the
 // remaining ones.
 func (c *check) applyCommitted(log *wal.Log, loaded snapshot.Meta, found *wal.Recovery) error {
-	committed, err := c.lastCommitted(loaded, found)
+	committed, err := c.lastCommitted(log, loaded, found)
 	if err != nil {
 		return err
 	}
@@ -207,17 +208,37 @@ func (c *check) applyCommitted(log *wal.Log, loaded snapshot.Meta, found *wal.Re
 
 // lastCommitted returns the index of the last entry that counts as committed. In general that is the stored commit
 // index, which lags. But if the snapshot has this node as the only voter, every durable entry counts, because the node
-// is a majority by itself. That does not hold while a change of voters also needs the outgoing ones.
-func (c *check) lastCommitted(loaded snapshot.Meta, found *wal.Recovery) (uint64, error) {
+// is a majority by itself. That holds up to the entry that adds other voters.
+func (c *check) lastCommitted(log *wal.Log, loaded snapshot.Meta, found *wal.Recovery) (uint64, error) {
 	conf := &raftpb.ConfState{}
 	if err := messages.DecodeStored(loaded.Conf, conf); err != nil {
 		return 0, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", loaded.Index, err)
 	}
-	soleVoter := slices.Equal(conf.GetVoters(), []uint64{c.node.RaftID}) && len(conf.GetVotersOutgoing()) == 0
-	if soleVoter {
-		return found.Last, nil
+	takeover := logconf.Takeover{At: c.node.TakenOverAt, Self: c.node.RaftID}
+	conf = logconf.Start(conf, loaded.Index, takeover)
+	last := loaded.Index
+	for last < found.Last && c.isSoleVoter(conf) {
+		entries, err := log.Entries(last+1, found.Last+1, replayBytes)
+		if err != nil {
+			return 0, err
+		}
+		for _, e := range entries {
+			if !c.isSoleVoter(conf) {
+				break
+			}
+			if conf, err = logconf.Fold(conf, e.Index, raftpb.EntryType(e.Kind), e.Data, takeover); err != nil {
+				return 0, err
+			}
+			last = e.Index
+		}
 	}
-	return max(found.State.Commit, loaded.Index), nil
+	return max(found.State.Commit, last), nil
+}
+
+// isSoleVoter reports whether this node is a majority by itself. It is not while a change of voters also needs the
+// outgoing ones.
+func (c *check) isSoleVoter(conf *raftpb.ConfState) bool {
+	return slices.Equal(conf.GetVoters(), []uint64{c.node.RaftID}) && !logconf.Joint(conf)
 }
 
 // notePendingRemovals keeps the entries first to last in c.unapplied, and records which copies of this node they
