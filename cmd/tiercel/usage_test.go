@@ -33,6 +33,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"backup", "a subcommand is missing"},
 		{"backup save-catalog", "missing argument FILE; usage: tiercel backup save-catalog FILE"},
 		{"backup save-catalgo f", "did you mean save-catalog?"},
+		{"backup save-catalgo", "did you mean 'tiercel backup save-catalog'?"},
 		{"put", "missing argument SRC; usage: tiercel "},
 		{"put a", "missing argument DST; usage: tiercel "},
 		{"put a dst", `must start with "/"`},

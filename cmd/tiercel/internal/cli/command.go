@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -150,6 +151,22 @@ func Tenant(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 func Writes(cmd *Command) *Command {
 	cmd.Flags().Lookup("allow-stale").Hidden = true
 	return cmd
+}
+
+// Offline marks a client command that reads files instead of calling a server if it gets an argument or one of these
+// flags. It then works while the node of this machine is stopped, and must not use Call.Conn.
+func Offline(cmd *Command, flags ...string) *Command {
+	cmd.Flags().Lookup("server").Annotations = map[string][]string{offlineWith: flags}
+	return cmd
+}
+
+// offlineWith is the annotation that Offline adds to --server.
+const offlineWith = "offline-with"
+
+// isOffline reports whether this run calls no server; see Offline.
+func (c *Call) isOffline() bool {
+	flags, marked := c.Flags().Lookup("server").Annotations[offlineWith]
+	return marked && (len(c.Args) > 0 || slices.ContainsFunc(flags, c.Changed))
 }
 
 // Context returns a context that the first interrupt cancels.

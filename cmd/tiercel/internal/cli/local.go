@@ -13,6 +13,9 @@ import (
 
 // useLocalNode completes o from a secured node of this machine, unless the user has chosen another server.
 func (c *Call) useLocalNode(o *tiercel.Options) (err error) {
+	if c.isOffline() {
+		return nil
+	}
 	server := o.Server
 	if !c.Changed("server") && server == c.Flags().Lookup("server").DefValue && c.Variable("TIERCEL_SERVER") == "" {
 		server = ""

@@ -68,7 +68,7 @@ it reads files instead, so no node needs to run. Run it as the node's user then.
 	flags.StringVar(&filter.Outcome, "outcome", "",
 		"only with this `OUTCOME`: done, or an error code such as unauthenticated or permission_denied")
 	flags.Int64VarP(&limit, "limit", "n", 100, "the newest `N` lines; 0: all")
-	return cmd
+	return cli.Offline(cmd, "data-dir")
 }
 
 // parseSince parses a past time or an age. An empty text gives the zero time.

@@ -142,7 +142,7 @@ func showVersion(v keyring.Version) shownVersion {
 }
 
 func listKeyringCommand() *cli.Command {
-	return cli.Client(&cli.Command{
+	cmd := cli.Client(&cli.Command{
 		Use:   "ls [FILE]",
 		Short: "List the cluster's keys with their bytes, or those in a file",
 		Long: `Lists each version that the cluster knows, with the live content that it encrypts and its state:
@@ -172,4 +172,5 @@ With FILE it checks and lists that keyring, and calls no server. It never shows 
 			}
 		})
 	})
+	return cli.Offline(cmd)
 }

@@ -38,6 +38,10 @@ save-catalog and restore-catalog handle only the catalog, without the content of
 	// file, so such a word is rejected unless it looks like a path.
 	return cli.Client(cmd, func(c *cli.Call) error {
 		subcommands := []string{"create", "ls", "list", "verify", "prune", "restore", "extract", "release"}
+		// Nearest would also suggest save-catalog for "catalog", which is a likely name of the file.
+		if c.Args[0] != "catalog" {
+			subcommands = append(subcommands, "save-catalog")
+		}
 		if near := config.Nearest(c.Args[0], subcommands); near != "" && !strings.ContainsAny(c.Args[0], "./") {
 			return cli.Usagef("did you mean 'tiercel backup %s'? To save the catalog to this file, run "+
 				"'tiercel backup save-catalog %s'", near, c.Args[0])
@@ -118,7 +122,7 @@ how much space they pin.`,
 		}
 		return nil
 	})
-	return f.addTo(cmd, "from", "identity")
+	return f.addTo(cli.Offline(cmd, "from"), "from", "identity")
 }
 
 func releaseBackupCommand() *cli.Command {

@@ -136,8 +136,8 @@ func (f *recoverFlags) run(c *cli.Call) error {
 	return runRecovery(c, "recover", recovery.Recover, f.opt, f.catalog)
 }
 
-// checkMode returns a usage error for flags that belong to another mode. It does not reject --discard-log with
-// --export, which ignores it.
+// checkMode returns a usage error for flags that belong to another mode. It allows --discard-log with --export,
+// which accepts any log and discards none.
 func (f *recoverFlags) checkMode() error {
 	hasCatalogSource := f.catalog != "" || len(f.imports) > 0
 	switch {
