@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/namespace"
-	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
 	"tiercel/cluster/tier"
@@ -73,7 +72,7 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 	reply.Row = row
 	// A file with many extents has them in a manifest, which readers page through with ReadManifest. The whole manifest
 	// is read here only on request.
-	if row.Manifest == 0 || c.lost(row.Extents) || m.WithVolumes {
+	if row.Manifest == 0 || m.WithVolumes {
 		// A reader needs to know who holds the extents it is given.
 		extents := row.Extents
 		if row.Manifest != 0 {
@@ -113,16 +112,6 @@ func (c files) missing(m *messages.Stat, marker *messages.FileRow) error {
 		return err.With(model.DetailDeleteMarker, namespace.MarkerName(marker))
 	}
 	return err
-}
-
-// lost reports whether any extent is known to be gone, so that the reader gets an explanation instead of a short file.
-func (c files) lost(extents []*messages.Extent) bool {
-	for _, e := range extents {
-		if v, ok := c.cat.Volume(e.Volume); ok && len(v.Lost) > 0 && storage.ExtentState(v, e) != storage.ExtentOK {
-			return true
-		}
-	}
-	return false
 }
 
 // volumesOf returns the rows of the volumes that hold extents, each once.
