@@ -291,7 +291,8 @@ func (c *Client) postOnce(
 	}
 	defer resp.Body.Close()
 	resp.Body = io.NopCloser(&watched{Reader: resp.Body, watch: w})
-	return answer, c.classifyReadError(ctx, k, decodeJSON(ctx, k.op, resp, &answer))
+	err = decodeJSON(ctx, k.op, resp, &answer)
+	return answer, c.classifyReadError(ctx, k, err)
 }
 
 // watched is a reader that reports progress to a watch.
