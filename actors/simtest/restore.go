@@ -142,9 +142,12 @@ func (h *host) votes() bool {
 		slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
 }
 
-// standby returns the host of the master's standby learner.
+// standby returns the host of the master's standby learner, or nil.
 func (s *story) standby() *host {
 	m := s.master()
+	if m == nil {
+		return nil
+	}
 	for _, h := range s.currentHosts() {
 		if h != m && h.data != nil && logconf.Contains(m.conf(), h.data.Dir.Identity().RaftID) {
 			return h

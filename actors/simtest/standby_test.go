@@ -19,6 +19,11 @@ import (
 	"tiercel/messages"
 )
 
+func TestStandby_IsNilIfNoRunningHostHasACatalog(t *testing.T) {
+	s := &story{hosts: []*host{{name: "n-1", node: &sim.Node{}, data: &actors.Data{}}}}
+	assert.Nil(t, s.standby())
+}
+
 // A sole voter enters a joint configuration without any other node, so tier 1 must still wait for a second log.
 func TestStory_TierOneSurvivesTheLossOfASoleVoterWhileTheClusterGrows(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 700, Nodes: 2, observe: observe})
