@@ -114,6 +114,7 @@ func TestMissing_EntriesAreSentOnlyIfTheyContinueTheVotersLog(t *testing.T) {
 func TestSkipBeforeVote_SkipsATermThatAThirdVoterHasReachedUnlessTheRequestIsStale(t *testing.T) {
 	request := &raftpb.Message{From: new(uint64(2)), Term: new(uint64(3))}
 	assert.True(t, started("", &frame{From: 3, Term: 3}).SkipBeforeVote(request, 2, three))
+	assert.True(t, started("").SkipBeforeVote(request, 3, three), "this node is in that term already")
 	assert.False(t, started("").SkipBeforeVote(request, 4, three))
 }
 

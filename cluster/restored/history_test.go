@@ -51,6 +51,7 @@ func TestLearn_FindsALossThatALeaderHasAlreadyRepaired(t *testing.T) {
 	}{
 		"the peer remembers the log of the start":        {10, true, false},
 		"the peer remembers more":                        {11, true, true},
+		"the leader has resent exactly that much":        {20, true, true},
 		"this process has told it so":                    {11, false, false},
 		"the entry is still missing, which is for Check": {21, true, false},
 	} {
@@ -152,6 +153,7 @@ func TestCompareEntries_ConfirmsOnlyWhatTheLeaderHas(t *testing.T) {
 		reject bool
 	}{
 		"it has all":            {[]uint64{2, 2, 2, 3}, true, Accept, 0, false},
+		"it has no more":        {[]uint64{2, 2, 2}, true, Accept, 0, false},
 		"it has shown a part":   {[]uint64{2, 2}, true, Reply, 9, false},
 		"the logs part earlier": {[]uint64{3, 3}, true, Reply, 8, true},
 		"replaced, but needed":  {[]uint64{2, 2, 3}, false, Ignore, 0, false},
@@ -180,6 +182,7 @@ func TestSnapshot_ThatContradictsCommittedEntriesEndsTheLogOnceReleased(t *testi
 	}{
 		"the same entry":        {3, 2, true, false, ""},
 		"of a former leader":    {1, 1, true, false, ""},
+		"of the present leader": {2, 1, false, true, ""},
 		"replaced, but needed":  {3, 3, false, true, ""},
 		"replaced and released": {3, 3, true, true, "b"},
 	} {
@@ -276,16 +279,20 @@ func TestOverlaps_OnlyEntriesOfANewLeader(t *testing.T) {
 func TestCompareEntries_HintsAtTheLastEntryThatTheLeaderMayHave(t *testing.T) {
 	compacted := logOf(10)
 	compacted.TermAt = func(index uint64) uint64 { return map[uint64]uint64{10: 2}[index] }
+	twoTerms := logOf(10)
+	twoTerms.TermAt = func(index uint64) uint64 { return 1 + index/6 } // term 2 begins at entry 6
 	for name, c := range map[string]struct {
-		own              logconf.Own
-		leaderTerm, hint uint64 // leaderTerm is that of the leader's entry 8
+		own            logconf.Own
+		leaderTerm     uint64 // of the leader's entry 8
+		hint, hintTerm uint64
 	}{
-		"the leader's entry is newer": {logOf(10), 3, 8},
-		"it is older than all here":   {logOf(10), 1, 1},
-		"the entry was compacted":     {compacted, 3, 8},
+		"the leader's entry is newer": {logOf(10), 3, 8, 2},
+		"it is older than all here":   {logOf(10), 1, 1, 2},
+		"its term ends earlier here":  {twoTerms, 1, 5, 1},
+		"the entry was compacted":     {compacted, 3, 8, 2},
 	} {
 		m := &raftpb.Message{Index: new(uint64(8)), LogTerm: &c.leaderTerm}
 		reply := started("").CompareEntries(m, c.own, false).Reply
-		assert.Equal(t, []uint64{c.hint, 2}, []uint64{reply.GetRejectHint(), reply.GetLogTerm()}, name)
+		assert.Equal(t, []uint64{c.hint, c.hintTerm}, []uint64{reply.GetRejectHint(), reply.GetLogTerm()}, name)
 	}
 }
