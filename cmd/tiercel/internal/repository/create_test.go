@@ -149,8 +149,10 @@ func TestCreating_TriesARecordThreeTimesAndThenLeavesItsFileOut(t *testing.T) {
 		want      files
 		note, err string
 	}{
-		"the third read succeeds":   {tamper: lost, times: 2, reads: 3, want: both},
-		"the cluster has lost it":   {tamper: lost, times: 3, reads: 3, want: files{"b": "b"}, note: "no copy is intact"},
+		"the third read succeeds": {tamper: lost, times: 2, reads: 3, want: both},
+		"the cluster has lost it": {
+			tamper: lost, times: 3, reads: 3, want: files{"b": "b"}, note: "no copy is intact",
+		},
 		"the network damages it":    {tamper: garbled, times: 3, reads: 3, want: files{"b": "b"}, note: "on the way"},
 		"the response lacks it":     {tamper: short, times: 1, reads: 1, err: "does not match"},
 		"the response is malformed": {faults: map[string][]error{"read": {errTrailingByte}}, reads: 1, err: "body"},
@@ -201,7 +203,9 @@ func TestCreating_KeepsNoManifestIfItsPacksOrItsTargetAreLost(t *testing.T) {
 		"a prune condemns its packs":        {"put backups", condemn, "concurrent prune", 0},
 		"another cluster has made a backup": {"put backups", overtake, "another cluster", 1},
 		"a pack cannot be written":          {"put owner", func(s *shelf) { s.failOn("put packs") }, "cannot write", 0},
-		"only the last check fails":         {"put backups", func(s *shelf) { s.failOn("list packs") }, "cannot list", 1},
+		"only the last check fails": {
+			"put backups", func(s *shelf) { s.failOn("list packs") }, "cannot list", 1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := emptyShelf(t)

@@ -68,9 +68,11 @@ func TestExtracting_ReplacesADifferentFileOnlyWithOverwrite(t *testing.T) {
 		overwrite bool
 		want      Tally
 	}{
-		"the same SHA-256":        {saved: hashedAt("/a", "saved"), local: "saved", want: Tally{Unchanged: 1}},
-		"another SHA-256":         {saved: hashedAt("/a", "saved"), local: "other", at: savedAt, want: Tally{Kept: 1}},
-		"the same CRC and time":   {saved: fileAt("/a", "saved"), local: "saved", at: savedAt, want: Tally{Unchanged: 1}},
+		"the same SHA-256": {saved: hashedAt("/a", "saved"), local: "saved", want: Tally{Unchanged: 1}},
+		"another SHA-256":  {saved: hashedAt("/a", "saved"), local: "other", at: savedAt, want: Tally{Kept: 1}},
+		"the same CRC and time": {
+			saved: fileAt("/a", "saved"), local: "saved", at: savedAt, want: Tally{Unchanged: 1},
+		},
 		"only the same CRC":       {saved: fileAt("/a", "saved"), local: "saved", want: Tally{Kept: 1}},
 		"only the same time":      {saved: fileAt("/a", "saved"), local: "other", at: savedAt, want: Tally{Kept: 1}},
 		"only the size differs":   {saved: longer, local: "saved", at: savedAt, want: Tally{Kept: 1}},
@@ -146,8 +148,12 @@ func TestExtracting_NamesAFileThatItCannotWriteIntactAndContinues(t *testing.T) 
 		"only a customer has its key": {encrypted("/a", model.CustomerKeyID), "", "SSE-C"},
 		"its first blob is damaged":   {fileAt("/a", "first", "second"), "first", damage("").Error()},
 		"its last blob is damaged":    {fileAt("/a", "first", "second"), "second", damage("").Error()},
-		"a wrong size":                {edited(fileAt("/a", "a"), func(r *messages.FileRow) { r.SizeBytes++ }), "", "saved size"},
-		"a wrong checksum":            {edited(fileAt("/a", "a"), func(r *messages.FileRow) { r.Crc32C++ }), "", "saved size"},
+		"a wrong size": {
+			edited(fileAt("/a", "a"), func(r *messages.FileRow) { r.SizeBytes++ }), "", "saved size",
+		},
+		"a wrong checksum": {
+			edited(fileAt("/a", "a"), func(r *messages.FileRow) { r.Crc32C++ }), "", "saved size",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := emptyShelf(t)

@@ -171,8 +171,10 @@ func TestRestoring_SkipsAClassOfStorageThatAcceptsNoWritesButEndsAtAnOutage(t *t
 		"all classes work":       {nil, nil, 3, "/a, /large, v1:/m/b", "", ""},
 		"no space for replicas":  {[]error{full}, nil, 2, "/large", "writes of tier 2: ", ""},
 		"no space for fragments": {[]error{nil, full}, nil, 3, "/a, v1:/m/b", "tier 2 with erasure coding", ""},
-		"the cluster is down":    {[]error{full}, []error{nil, rejection(model.CodeUnavailable)}, 1, "", "", "rejected"},
-		"the right is revoked":   {[]error{rejection(model.CodePermissionDenied)}, nil, 1, "", "", "rejected"},
+		"the cluster is down": {
+			[]error{full}, []error{nil, rejection(model.CodeUnavailable)}, 1, "", "", "rejected",
+		},
+		"the right is revoked": {[]error{rejection(model.CodePermissionDenied)}, nil, 1, "", "", "rejected"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := emptyShelf(t)

@@ -64,7 +64,8 @@ func TestRestoring_AddsNoFilesOfASavedReleaseToOtherPlainFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cluster := newStub(t)
 			cluster.has("", c.plain...)
-			s, done := cluster.mustRestore(RestoreOptions{Scope: wholeTenant, Overwrite: c.overwrite}, savedRelease()...)
+			o := RestoreOptions{Scope: wholeTenant, Overwrite: c.overwrite}
+			s, done := cluster.mustRestore(o, savedRelease()...)
 			assert.Equal(t, c.want, labels(cluster.installed))
 			assert.Equal(t, c.want != allOfIt, done.Kept > 0)
 			assert.Equal(t, c.want != allOfIt, strings.Contains(s.takeNotes(), "/m/ now has other files"))
@@ -130,14 +131,16 @@ func TestRestoring_WithOverwriteActivatesTheSavedReleaseFirstIfThatLosesNothing(
 		prepare         func(*stub)
 		want, note, err string
 	}{
-		"no plain files":             {func(*stub) {}, switched, "", ""},
-		"those of the release":       {plain(hashedAt("/m/c", "c")), switched, "", ""},
-		"one has no SHA-256":         {plain(fileAt("/m/c", "c")), switched, "", ""},
-		"a new file":                 {plain(fileAt("/m/new")), onlyTheRelease, "delete or replace /m/new", ""},
-		"another checksum":           {plain(fileAt("/m/c", "x")), onlyTheRelease, "delete or replace /m/c", ""},
-		"another size":               {plain(resized("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
-		"another SHA-256":            {plain(rehashed("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
-		"a concurrent publish":       {fails("activate", model.CodePreconditionFailed), onlyTheRelease, "has failed", ""},
+		"no plain files":       {func(*stub) {}, switched, "", ""},
+		"those of the release": {plain(hashedAt("/m/c", "c")), switched, "", ""},
+		"one has no SHA-256":   {plain(fileAt("/m/c", "c")), switched, "", ""},
+		"a new file":           {plain(fileAt("/m/new")), onlyTheRelease, "delete or replace /m/new", ""},
+		"another checksum":     {plain(fileAt("/m/c", "x")), onlyTheRelease, "delete or replace /m/c", ""},
+		"another size":         {plain(resized("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
+		"another SHA-256":      {plain(rehashed("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
+		"a concurrent publish": {
+			fails("activate", model.CodePreconditionFailed), onlyTheRelease, "has failed", "",
+		},
 		"it may not activate":        {fails("activate", model.CodePermissionDenied), onlyTheRelease, "", "rejected"},
 		"the files cannot be listed": {fails("files /m/", model.CodePermissionDenied), onlyTheRelease, "", "rejected"},
 		"the release is refused": {
@@ -270,7 +273,8 @@ func TestRestoring_ComparesALargeDirectoryInGroups(t *testing.T) {
 		for _, e := range many {
 			cluster.say("COMPARE "+e.Path, isUnchanged)
 		}
-		cluster.mustRestore(RestoreOptions{Scope: wholeTenant}, append(entries{releaseAt("/m/", "v1", true)}, c.saved...)...)
+		saved := append(entries{releaseAt("/m/", "v1", true)}, c.saved...)
+		cluster.mustRestore(RestoreOptions{Scope: wholeTenant}, saved...)
 		assert.Equal(t, c.want, labels(cluster.installed), name)
 		assert.Len(t, cluster.called("stat"), c.stats, name)
 	}

@@ -129,10 +129,12 @@ func TestRestoring_PutsEntriesAtTheirDestinationsAndDropsPublicACLsThere(t *test
 		options RestoreOptions
 		want    string
 	}{
-		"in place":                {"/d/a", RestoreOptions{Scope: Scope{"t", "/d"}}, "/d/a"},
-		"all of a tenant":         {"/d/a", RestoreOptions{Scope: wholeTenant}, "/d/a"},
-		"a directory elsewhere":   {"/d/a", RestoreOptions{Scope: Scope{"t", "/d"}, Into: "/e"}, "/e/a"},
-		"the same, with a slash":  {"/d/a", RestoreOptions{Scope: Scope{"t", "/d"}, Into: "/", IntoDirectory: true}, "/a"},
+		"in place":              {"/d/a", RestoreOptions{Scope: Scope{"t", "/d"}}, "/d/a"},
+		"all of a tenant":       {"/d/a", RestoreOptions{Scope: wholeTenant}, "/d/a"},
+		"a directory elsewhere": {"/d/a", RestoreOptions{Scope: Scope{"t", "/d"}, Into: "/e"}, "/e/a"},
+		"the same, with a slash": {
+			"/d/a", RestoreOptions{Scope: Scope{"t", "/d"}, Into: "/", IntoDirectory: true}, "/a",
+		},
 		"a file under a new name": {"/d/a", RestoreOptions{Scope: Scope{"t", "/d/a"}, Into: "/e"}, "/e"},
 		"a file into a directory": {
 			"/d/a", RestoreOptions{Scope: Scope{"t", "/d/a"}, Into: "/e", IntoDirectory: true}, "/e/a",
