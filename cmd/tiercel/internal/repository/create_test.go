@@ -118,6 +118,7 @@ func TestCreating_ReadsARecordAgainUnlessAHintNamesABlobThatTheTargetHas(t *test
 		assert.Len(t, c.called("read"), before+reads, situation)
 		return made
 	}
+	s.addPack(0, "", 1) // a blob without an id is not the content of records that have no hint
 	backUp("the first backup", 1)
 	pack := ""
 	for name, data := range s.objects {

@@ -69,7 +69,6 @@ func TestRestoring_AddsNoFilesOfASavedReleaseToOtherPlainFiles(t *testing.T) {
 			assert.Equal(t, c.want, labels(cluster.installed))
 			assert.Equal(t, c.want != allOfIt, done.Kept > 0)
 			assert.Equal(t, c.want != allOfIt, strings.Contains(s.takeNotes(), "/m/ now has other files"))
-			assert.Empty(t, cluster.called("stat "), "there is no release to look into")
 		})
 	}
 }
@@ -93,6 +92,7 @@ func TestRestoring_AddsToAnotherCurrentReleaseOnlyItsOwnFiles(t *testing.T) {
 	}{
 		"the saved release":                 {"v1", nil, tenant, allOfIt},
 		"a part of it":                      {"v1", nil, part, "/m/d/b"},
+		"its directory":                     {"v1", nil, RestoreOptions{Scope: Scope{"t", "/m"}}, allOfIt},
 		"that part in another place":        {"v1", nil, elsewhere, ""},
 		"another release":                   {"v2", nil, tenant, release},
 		"it has one of the files":           {"v2", entries{hashedAt("/m/a", "a")}, tenant, "/m/a, " + release},
@@ -114,6 +114,46 @@ func TestRestoring_AddsToAnotherCurrentReleaseOnlyItsOwnFiles(t *testing.T) {
 	}
 }
 
+func TestRestoring_ComparesADirectoryOnlyWithTheReleaseThatWasCurrent(t *testing.T) {
+	file := fileAt("/m/a", "a")
+	sealed := edited(fileAt("/m/a"), func(row *messages.FileRow) {
+		row.Encryption = &messages.Encryption{Mode: uint32(model.WithCustomerKey)}
+	})
+	v1 := releaseAt("/m/", "v1", false)
+	for name, c := range map[string]struct {
+		saved   entries
+		prepare func(*stub)
+		want    string
+		kept    int64
+	}{
+		"a saved release has become current": {
+			entries{file, v1}, func(c *stub) { c.hasCurrent("/m/", "v1") }, "/m/@v1", 1,
+		},
+		"other files, but no release was current": {
+			entries{file, v1}, func(c *stub) { c.has("", fileAt("/m/c")) }, "/m/a, /m/@v1", 0,
+		},
+		"other files, and another release was current": {
+			entries{releaseAt("/m/", "v0", true), v1}, func(c *stub) { c.has("", fileAt("/m/c")) }, "/m/@v0, /m/@v1", 1,
+		},
+		"the present release has no digest": {
+			entries{file}, func(c *stub) { c.releases = []api.Release{{Directory: "/m/", Current: true}} }, "", 1,
+		},
+		"it lacks an empty file with a customer's key": {
+			entries{sealed}, func(c *stub) { c.hasCurrent("/m/", "v2") }, "", 1,
+		},
+		"the only saved file needs repair": {entries{file}, func(c *stub) {
+			c.hasCurrent("/m/", "v2")
+			c.has("", file)
+		}, "/m/a", 0},
+	} {
+		cluster := newStub(t)
+		c.prepare(cluster)
+		_, done := cluster.mustRestore(RestoreOptions{Scope: wholeTenant}, c.saved...)
+		assert.Equal(t, c.want, labels(cluster.installed), name)
+		assert.Equal(t, c.kept, done.Kept, name)
+	}
+}
+
 func TestRestoring_AddsAPartOfAReleaseToOtherPlainFiles(t *testing.T) {
 	cluster := newStub(t)
 	cluster.has("", fileAt("/m/c", "c"))
@@ -131,13 +171,14 @@ func TestRestoring_WithOverwriteActivatesTheSavedReleaseFirstIfThatLosesNothing(
 		prepare         func(*stub)
 		want, note, err string
 	}{
-		"no plain files":       {func(*stub) {}, switched, "", ""},
-		"those of the release": {plain(hashedAt("/m/c", "c")), switched, "", ""},
-		"one has no SHA-256":   {plain(fileAt("/m/c", "c")), switched, "", ""},
-		"a new file":           {plain(fileAt("/m/new")), onlyTheRelease, "delete or replace /m/new", ""},
-		"another checksum":     {plain(fileAt("/m/c", "x")), onlyTheRelease, "delete or replace /m/c", ""},
-		"another size":         {plain(resized("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
-		"another SHA-256":      {plain(rehashed("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
+		"no plain files":            {func(*stub) {}, switched, "", ""},
+		"those of the release":      {plain(hashedAt("/m/c", "c")), switched, "", ""},
+		"one has no SHA-256":        {plain(fileAt("/m/c", "c")), switched, "", ""},
+		"a new file":                {plain(fileAt("/m/new")), onlyTheRelease, "delete or replace /m/new", ""},
+		"one has just been deleted": {func(c *stub) { c.vanishing = []api.File{{Path: "/m/x"}} }, switched, "", ""},
+		"another checksum":          {plain(fileAt("/m/c", "x")), onlyTheRelease, "delete or replace /m/c", ""},
+		"another size":              {plain(resized("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
+		"another SHA-256":           {plain(rehashed("/m/c", "c")), onlyTheRelease, "delete or replace /m/c", ""},
 		"a concurrent publish": {
 			fails("activate", model.CodePreconditionFailed), onlyTheRelease, "has failed", "",
 		},

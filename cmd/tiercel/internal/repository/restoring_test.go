@@ -3,6 +3,7 @@ package repository
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,9 +98,9 @@ func TestRestoring_FailsForAnEmptyScopeUnlessItsEntriesMayBeLost(t *testing.T) {
 }
 
 func TestRestoring_SendsEachSectionInOrderAndInBatchesOfLimitedSize(t *testing.T) {
-	var rules entries
+	var many entries
 	for i := range maxBatchEntries + 1 {
-		rules = append(rules, entryOf("lifecycle", fmt.Sprint("/", i)))
+		many = append(many, fileAt(fmt.Sprint("/", i)))
 	}
 	huge := edited(fileAt("/a"), func(row *messages.FileRow) { row.SizeBytes = maxBatchContentBytes + 1 })
 	for name, c := range map[string]struct {
@@ -108,13 +109,15 @@ func TestRestoring_SendsEachSectionInOrderAndInBatchesOfLimitedSize(t *testing.T
 	}{
 		"small files":   {entries{fileAt("/a"), fileAt("/b")}, []int{2}},
 		"two sections":  {entries{entryOf("bucket", "/b/"), fileAt("/b/a")}, []int{1, 1}},
-		"many entries":  {rules, []int{maxBatchEntries, 1}},
+		"many entries":  {many, []int{maxBatchEntries, 1}},
 		"large entries": {entries{withMeta(fileAt("/a"), maxBatchBytes), fileAt("/b"), fileAt("/c")}, []int{1, 2}},
 		"much content":  {entries{huge, fileAt("/b"), fileAt("/c")}, []int{1, 2}},
 	} {
 		cluster := newStub(t)
 		cluster.mustRestore(RestoreOptions{}, c.saved...)
 		assert.Equal(t, c.want, cluster.batches(messages.Restore_INSTALL), name)
+		assert.NotContains(t, strings.Join(cluster.called("COMPARE", "INSTALL"), " "), "COMPARE COMPARE",
+			"%s: a batch is installed before the next one is compared", name)
 	}
 }
 

@@ -2,7 +2,6 @@ package repository
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -59,6 +58,7 @@ type stub struct {
 	installed entries
 	releases  []api.Release
 	files     map[string][]api.FileDetails // by the id of their release; "" has the plain files
+	vanishing []api.File                   // each listing has them, but they are deleted before they are looked up
 	quotas    []api.Quota
 }
 
@@ -245,7 +245,9 @@ func (c *stub) answer(m *messages.BackupCall) *messages.BackupAnswer {
 		body := []byte(c.records[x.Offset])
 		answer.Pieces = append(answer.Pieces, &messages.LinkPiece{Body: body, Crc32C: backups.Checksum(body)})
 	}
-	c.reported = cmp.Or(m.GetRelease().GetSaved(), c.reported)
+	if saved := m.GetRelease().GetSaved(); saved != nil {
+		c.reported = saved
+	}
 	for _, record := range m.GetStore().GetRecords() {
 		c.stored = append(c.stored, record)
 		answer.Pieces = append(answer.Pieces, &messages.LinkPiece{})
@@ -308,7 +310,7 @@ func (c *stub) answerJSON(r *http.Request, body []byte) any {
 	case "releases":
 		return c.releasesOf(query.Get("directory"))
 	case "files":
-		var listing api.Listing
+		listing := api.Listing{Files: slices.Clone(c.vanishing)}
 		for _, f := range c.files[""] {
 			if strings.HasPrefix(f.Path, query.Get("prefix")) {
 				listing.Files = append(listing.Files, api.File{Path: f.Path})

@@ -160,6 +160,29 @@ func TestVerifying_DoesNotTakeTheDeletionsOfAPruneForDamage(t *testing.T) {
 	}
 }
 
+func TestVerifying_CountsABackupWhoseManifestIsPrunedMeanwhileOnlyIfItIsIntact(t *testing.T) {
+	for name, c := range map[string]struct {
+		content string
+		backups int
+	}{
+		"it is intact":          {"content", 3},
+		"its leaf is malformed": {"", 2}, // no record is empty
+	} {
+		s := newChecked(t)
+		s.write(3, fileAt("/c", c.content))
+		s.fault = func(op string, do func() error) error {
+			if op == "list "+packsDir {
+				delete(s.objects, backupsDir+"/"+idOf(3))
+			}
+			return do()
+		}
+		v, err := s.command().Verify(t.Context(), "", 1)
+		require.NoError(t, err)
+		assert.Equal(t, c.backups, v.Backups, name)
+		assert.Zero(t, v.LostFiles, name)
+	}
+}
+
 func TestVerifying_FailsIfAnyRequestFails(t *testing.T) {
 	everyStep(t, "failure", func(t *testing.T, next func(string) int64) {
 		s := newChecked(t)
