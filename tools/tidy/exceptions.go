@@ -20,6 +20,7 @@ var exceptions = []exception{
 	{"tools/tidy/rules_test.go", []string{"reference"}, "its cases name invented documents"},
 	{".ci/docs", []string{"reference"}, "it names the documents that it generates"},
 	{"node/localnode/socket.go", []string{"clock"}, "the command line sets the deadline of a real socket"},
+	{"cmd/tiercel/internal/repository/scratch_test.go", []string{"sleep"}, "its time is virtual"},
 	{"cmd/tiercel/internal/sweep", []string{"sleep"}, "its time is virtual"},
 	{
 		"actors/runtime/live", []string{"clock", "random", "lock", "file", "network", "goroutine", "future"},
