@@ -27,3 +27,31 @@ func ActivationOf(c *Catalog, tenant, dir string) *messages.ActivationRow {
 func NeedsDelete(c *Catalog, r *messages.Release, dir string) bool {
 	return c.state.NeedsDelete("default", r, dir)
 }
+
+// Rebinds reports whether a record from a link has a ref that its author could not have used here.
+func Rebinds(c *Catalog, r *messages.Release) bool { return c.state.Rebinds("default", r) }
+
+// SpendWork is Spend for rows, and for more than one budget.
+func SpendWork(c *Catalog, w table.Work) {
+	c.state.ApplyLocal = func(e core.Entry) *messages.CommandResult {
+		for range w.Rows {
+			c.state.Value(table.PrefixFile)
+		}
+		for left := w.Bytes; left > 0; left -= table.BudgetBytes {
+			c.state.Value(longKey[:len(table.PrefixFile)+min(left, table.BudgetBytes)])
+		}
+		return c.dispatch(e)
+	}
+}
+
+// FirstPage returns the files that a pass over a directory reads at once.
+func FirstPage(c *Catalog, dir string) []*messages.ListedFile {
+	files, _ := c.state.Page("default", dir, "")
+	return files
+}
+
+// FitsOneEntry reports whether a directory is small enough for an atomic change of at most so many files.
+func FitsOneEntry(c *Catalog, dir string, most int) bool {
+	_, refused := c.state.AtomicContent("default", dir, most)
+	return refused == nil
+}
