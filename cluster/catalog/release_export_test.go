@@ -44,7 +44,7 @@ func SpendWork(c *Catalog, w table.Work) {
 	}
 }
 
-// FirstPage returns the files that a pass over a directory reads at once.
+// FirstPage returns the files that a pass over a directory reads first.
 func FirstPage(c *Catalog, dir string) []*messages.ListedFile {
 	files, _ := c.state.Page("default", dir, "")
 	return files

@@ -247,6 +247,23 @@ func TestUpstreamTag_MustNotHaveMeantALocalRelease(t *testing.T) {
 	})
 }
 
+func TestUpstreamTag_TheSearchForALiveOuterReleaseEndsWithTheBudgetAtVersion30(t *testing.T) {
+	const inner, digits = llm + "inner/", "20260101"
+	byMirror := func(m *messages.ChangeRelease) {
+		m.ByMirror = true
+		m.Author = model.MirrorAuthor
+		m.UpstreamFiles = 1
+	}
+	for version, want := range map[uint32]string{model.FirstVersion: "upstream_tag_used", model.Version02: ""} {
+		r := newRigAt(t, version)
+		r.mustDo(r.publishIn(inner, mirroredCommit, byMirror))
+		r.mustDo(r.publishIn("/m/", digits))
+		tag := tagRelease(inner, mirroredCommit, digits, false)
+		tag.GetChangeRelease().ByMirror = true
+		assert.Equal(t, want, r.applyAfter(table.Work{Bytes: table.BudgetBytes}, tag).Details["reason"])
+	}
+}
+
 func savedBinding(dir string, b *messages.BackupBinding) *messages.BackupEntry {
 	return &messages.BackupEntry{Tenant: "default", Path: dir, Kind: &messages.BackupEntry_Binding{Binding: b}}
 }

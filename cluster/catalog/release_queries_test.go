@@ -18,7 +18,10 @@ func TestReleaseDirectories_IncludeThoseWithAnUnfinishedPublishOnce(t *testing.T
 	for _, dir := range []string{llm, "/m/new/", "/other/"} {
 		r.beginPublish(dir)
 	}
-	assert.Equal(t, []string{llm, "/m/new/"}, ask(r, &messages.ReleaseDirectoriesQuery{Prefix: "/m/"}).Directories)
+	for _, limit := range []uint32{2, 3} {
+		found := ask(r, &messages.ReleaseDirectoriesQuery{Prefix: "/m/", Limit: limit})
+		assert.Equal(t, []string{llm, "/m/new/"}, found.Directories)
+	}
 }
 
 func TestReleaseFiles_AreListedWithinTheirDirectory(t *testing.T) {
@@ -29,7 +32,7 @@ func TestReleaseFiles_AreListedWithinTheirDirectory(t *testing.T) {
 		want          int
 	}{
 		"a prefix above it":  {"/m/", "", 2},
-		"a prefix beside it": {"other/", "", 0},
+		"a prefix elsewhere": {"other/", "", 0},
 		"a cursor before it": {"", "/a", 2},
 		"a cursor within it": {"", llm + "a", 1},
 		"a cursor beyond it": {"", "/z", 0},

@@ -110,7 +110,7 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 	}
 	switch {
 	// Continues has the release key of an activation that an earlier command left unfinished, and whose row is gone
-	// now. If that did not succeed, only an ordinary publish begins again.
+	// now. If that did not succeed, a publish begins again, unless it is a commit.
 	case m.Continues == "":
 	case m.Continues == known.GetKey() && (publishes || known.Current): // another entry has finished it
 		return &messages.CommandResult{Version: e.Index, Release: known}

@@ -235,7 +235,7 @@ func (c *State) mayPause(e core.Entry, a *activation) bool {
 		changesPerCheck*w.Bytes > table.BudgetBytes
 }
 
-// peakRows returns how many rows an activation may add before it removes those that the release lacks.
+// peakRows returns how many rows an activation may add before PRUNE. It omits the delete markers of that pass.
 func (c *State) peakRows(a *activation) int64 {
 	// The record, the key row and the row of the directory.
 	const records = 3

@@ -46,7 +46,7 @@ func (c *State) checkOrigin(m *messages.ChangeRelease) *messages.CommandResult {
 	case m.ByMirror && origin == messages.Origin_ORIGIN_LOCAL:
 		return refusal.New("not_mirrored", "directory", m.Directory)
 	// The mirror must not begin below a local directory: upstream tags would hide the names of the outer releases. That
-	// is checked only in the first step of a publish.
+	// is checked only in the first step of a publish, and not if a later step begins a failed one again.
 	case m.ByMirror && origin != messages.Origin_ORIGIN_MIRROR && m.Continues == "":
 		return c.checkOutside(m, messages.Origin_ORIGIN_LOCAL, "not_mirrored")
 	case m.ByMirror || origin == messages.Origin_ORIGIN_LOCAL:

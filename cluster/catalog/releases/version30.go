@@ -52,7 +52,7 @@ func (c *State) matches30(tenant, dir, ref string) (found []*messages.Release) {
 // completions30 is completions for dir and its inner and outer directories, including mirrored commits.
 func (c *State) completions30(tenant, dir, short string) (ids []string) {
 	c.Ascend(table.Bindings.Prefix+tenant+"\x00"+short, func(rest, _ string) bool {
-		// A search that takes too long adds ids that no release has, so the prefix counts as ambiguous.
+		// A search that takes too long adds ids that no release has, so the prefix cannot be used.
 		if id, other, _ := strings.Cut(short+rest, "\x00"); c.Work().Rows > 2*table.BudgetRows {
 			ids = append(ids, "")
 		} else if release.Overlap(dir, other) {
