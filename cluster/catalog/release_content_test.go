@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -201,6 +202,19 @@ func TestRestore_KeepsTheTierOfAFileOfARelease(t *testing.T) {
 	r.mustDo(part)
 	require.Equal(t, "DONE DONE", r.verdictsOn(content, record))
 	assert.EqualValues(t, 3, r.releaseFiles(llm, "b").Files[0].Row.Tier)
+}
+
+// The other guards exempt these routes, or repeat an earlier check. No write can give this tenant a file either.
+func TestGuards_KeepAPublishAndARenameOutOfTheReservedTenant(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.put("/s/w", 1))
+	r.ix.Set(namespace.FileKey(messages.RestoreTenant, "/s/w"), r.ix.rows[namespace.FileKey("default", "/s/w")])
+	publish := publishFrom("/s/", llm, "a", func(m *messages.ChangeRelease) { m.Tenant = messages.RestoreTenant })
+	rename := moveDirectory("/s/", llm, false)
+	rename.GetMoveDirectory().Tenant = messages.RestoreTenant
+	for _, cmd := range []*messages.Command{publish, rename} {
+		assert.Equal(t, "reserved", r.inBudget(cmd).Details["reason"], kindOf(cmd))
+	}
 }
 
 func TestImport_ReplacesPlainFilesUnlessItRequiresThatNoReleaseIsCurrent(t *testing.T) {
