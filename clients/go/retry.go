@@ -46,16 +46,11 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 			c.learnedStall.Store(int64(min(needed, 2*time.Since(began))))
 			return nil
 		}
-		var f *failure
-		isFailure := errors.As(err, &f)
 		if ctx.Err() != nil {
-			// The error of an earlier attempt would hide that this one may have taken effect.
-			if isFailure && f.ambiguous && !f.harmless {
-				last = f
-			}
-			return c.outOfTime(ctx, op, last, number)
+			return c.outOfTime(ctx, op, failureToReport(last, err), number)
 		}
-		if !isFailure {
+		var f *failure
+		if !errors.As(err, &f) {
 			return err
 		}
 		if f.largeBody {
@@ -149,6 +144,16 @@ func (c *Client) notRepeated(op string, f *failure) error {
 	e.Message += c.words.Replace("; it may or may not have been done, so it was not repeated: look with List")
 	g.err = &e
 	return &g
+}
+
+// failureToReport chooses between an earlier failure and the error of the attempt during which the context has ended.
+// The earlier one explains more, but must not hide that the final attempt may have taken effect.
+func failureToReport(earlier *failure, final error) *failure {
+	var f *failure
+	if errors.As(final, &f) && f.ambiguous && !f.harmless {
+		return f
+	}
+	return earlier
 }
 
 // outOfTime returns the error for a call whose context has ended. It prefers the last failure to a bare timeout.
