@@ -2,7 +2,7 @@
 #
 #   make run     build and start one node on ./tiercel-data
 #   make quick   the unit tests that your change affects
-#   make test    the checks that find most, in about ten minutes on two cores
+#   make test    the checks that find most, in about five minutes on two cores
 #   make ci      the gate that every change must pass: .ci/run
 #   make soak    all other checks; run it before closing an issue
 #
@@ -72,28 +72,35 @@ MISSING := "$(CURDIR)/.ci/missing"
 SIMULATE = go test -vet=all -count=1 -timeout $(SIM_TIMEOUT) $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) \
 	-exec 'env GOMAXPROCS=1 GOGC=400 "$(CURDIR)/.ci/shard"' ./actors/simtest
 SIM_TIMEOUT = 20m
-# The suites whose listed seeds make test plays. make seeds plays those of the other suites.
-TEST_SUITES := ^Test(|Cluster|Space)Seeds$$
+# make test plays the first seeds of these suites. make seeds plays the listed seeds of all suites.
+MAIN_SUITES := ^Test(|Cluster|Space)Seeds$$
+TEST_SEEDS  := 12
 
 # BASE and DEPTH select the packages: see .ci/quick.
 .PHONY: quick
 quick: format
 	@.ci/quick
 
-test: format size unit
-	$(SIMULATE) -run '$(TEST_SUITES)'
+# The seeds run on virtual time, so they can use the processor while unit tests wait for a real clock or a disk.
+test: format size
+	@$(MAKE) --no-print-directory -j2 unit first-seeds
+
+.PHONY: first-seeds
+first-seeds:
+	TIERCEL_SEEDS=$(TEST_SEEDS) nice $(SIMULATE) -run '$(MAIN_SUITES)'
 
 # The architecture test and the checks of generated files are Go tests like the others. They read all of the source, so
-# results are not cached. Planted bugs are only checked to fit the code.
+# results are not cached. Planted bugs are only checked to fit the code. Many tests wait, so there is one more process
+# than there are cores. GOGC also applies to the linker, which takes a quarter of the time.
 unit:
-	go test -vet=all -count=1 -timeout 20m -skip TestPlantedBugsAreCaught \
-		$$(go list ./... | grep -v -e /tools/drill -e /tools/reference -e /actors/simtest$$)
+	GOGC=400 go test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=all -count=1 -timeout 20m \
+		-skip TestPlantedBugsAreCaught $$(go list ./... | grep -v -e /tools/drill -e /tools/reference -e /actors/simtest$$)
 
 stories:
 	$(SIMULATE) -skip 'Seeds$$'
 
 seeds:
-	$(SIMULATE) -run 'Seeds$$' -skip '$(TEST_SUITES)'
+	$(SIMULATE) -run 'Seeds$$'
 
 # Compares the catalog with that of the previous release, which is built from the Git history. Tests record their
 # commands in the directory COMMAND_LOGS, if that is set. The gate records its earlier stages that way.
@@ -106,7 +113,7 @@ commands: export COMMAND_LOGS := $(CURDIR)/bin/commands
 commands:
 	rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"
 	go test -vet=off -count=1 -timeout 20m ./cluster/catalog
-	$(SIMULATE) -run '$(TEST_SUITES)'
+	$(SIMULATE) -run '$(MAIN_SUITES)'
 
 # Each trial has its own time limit. The total is generous, because the soak gives this part the lowest priority.
 planted: commands

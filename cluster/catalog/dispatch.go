@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"reflect"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -116,22 +117,23 @@ type rules map[reflect.Type]rule
 func (all rules) add(by proposer, added ...rule) {
 	for _, r := range added {
 		r.proposer = by
-		all[kindType(r.kind)] = r
+		all[kindTypes()[r.kind]] = r
 	}
 }
 
-// kindType returns the type that Command.Kind has when it holds a message of a kind.
-func kindType(kind protoreflect.MessageDescriptor) reflect.Type {
+// kindTypes returns, for each kind of message, the type that Command.Kind has when it holds one. It is computed once,
+// because Verify builds two catalogs in each call.
+var kindTypes = sync.OnceValue(func() map[protoreflect.MessageDescriptor]reflect.Type {
+	all := map[protoreflect.MessageDescriptor]reflect.Type{}
 	cmd := new(command)
 	fields := cmd.ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
 	for i := range fields.Len() {
-		if fields.Get(i).Message() == kind {
-			// Mutable allocates the field, which sets cmd.Kind to its wrapper type.
-			cmd.ProtoReflect().Mutable(fields.Get(i))
-		}
+		// Mutable allocates the field, which sets cmd.Kind to its wrapper type.
+		cmd.ProtoReflect().Mutable(fields.Get(i))
+		all[fields.Get(i).Message()] = reflect.TypeOf(cmd.Kind)
 	}
-	return reflect.TypeOf(cmd.Kind)
-}
+	return all
+})
 
 // find returns the rule for a command, and whether there is one.
 func (all rules) find(cmd *command) (rule, bool) {
