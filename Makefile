@@ -94,7 +94,8 @@ first-seeds:
 # than there are cores. GOGC also applies to the linker, which takes a quarter of the time.
 unit:
 	GOGC=400 go test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=all -count=1 -timeout 20m \
-		-skip TestPlantedBugsAreCaught $$(go list ./... | grep -v -e /tools/drill -e /tools/reference -e /actors/simtest$$)
+		-skip TestPlantedBugsAreCaught \
+		$$(go list ./... | grep -v -e /tools/drill -e /tools/reference -e /actors/simtest$$)
 
 stories:
 	$(SIMULATE) -skip 'Seeds$$'
