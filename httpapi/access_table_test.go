@@ -20,6 +20,8 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/versions":  "rwaRWA", "POST /api/v1/storage/rollback": "waWA",
 	"GET /api/v1/storage/buckets": "rwaRWA", "POST /api/v1/storage/buckets": "waWA",
 	"GET /api/v1/storage/versioning": "rwaRWA", "PUT /api/v1/storage/versioning": "waWA",
+	"GET /api/v1/storage/feeds": "rwaRWA", "PUT /api/v1/storage/feeds": "waWA",
+	"DELETE /api/v1/storage/feeds": "waWA", "GET /api/v1/storage/changes": "rwaRWA",
 	"GET /api/v1/storage/lifecycle": "rwaRWA", "PUT /api/v1/storage/lifecycle": "waWA",
 	"DELETE /api/v1/storage/lifecycle": "waWA", "GET /api/v1/storage/encoding": "rwaRWA",
 	"PUT /api/v1/storage/encoding": "waWA", "DELETE /api/v1/storage/encoding": "waWA",

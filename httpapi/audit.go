@@ -15,6 +15,7 @@ var auditKinds = map[string]string{
 	"PUT /versioning": api.AuditChange, "PUT /lock": api.AuditChange, "POST /buckets": api.AuditChange,
 	"PUT /lifecycle": api.AuditChange, "DELETE /lifecycle": api.AuditChange,
 	"PUT /encoding": api.AuditChange, "DELETE /encoding": api.AuditChange,
+	"PUT /feeds": api.AuditChange, "DELETE /feeds": api.AuditChange,
 	"POST /releases": api.AuditRoutine, "DELETE /releases": api.AuditRoutine,
 	"POST /releases/activate": api.AuditRoutine, "POST /releases/keep": api.AuditRoutine,
 	"POST /releases/tags": api.AuditRoutine, "DELETE /releases/tags": api.AuditRoutine,

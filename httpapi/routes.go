@@ -13,6 +13,7 @@ import (
 	"tiercel/httpapi/audit"
 	"tiercel/httpapi/batch"
 	"tiercel/httpapi/credentials"
+	"tiercel/httpapi/feeds"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/hub"
 	"tiercel/httpapi/links"
@@ -79,6 +80,10 @@ func storageRoutes() []declaration {
 		{"GET", "/encoding?prefix", request.NeedRead, files.ListEncoding, nil},
 		{"PUT", "/encoding?dry_run", request.NeedWrite, files.SetEncoding, json},
 		{"DELETE", "/encoding?prefix&dry_run", request.NeedWrite, files.RemoveEncoding, json},
+		{"GET", "/feeds?prefix", request.NeedRead, feeds.List, nil},
+		{"PUT", "/feeds", request.NeedWrite, feeds.Set, json},
+		{"DELETE", "/feeds?prefix", request.NeedWrite, feeds.Remove, nil},
+		{"GET", "/changes?prefix&after&wait&limit", request.NeedRead, feeds.Changes, nil},
 		{"POST", "/uploads?path", request.NeedWrite, uploads.Begin, nil},
 		{"GET", "/uploads?cursor", request.NeedRead, uploads.List, nil},
 		{"GET", "/uploads/{id}", request.NeedRead, uploads.Show, nil},

@@ -158,6 +158,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	servers := s.servers
 	s.mu.Unlock()
 	defer s.cancel()
+	s.env.Config.Changes.EndWaits()
 	var err error
 	for _, l := range listeners {
 		err = errors.Join(err, l.Close()) // including one that Serve has not started on yet

@@ -231,6 +231,7 @@ type Command struct {
 	//	*Command_AckAudit
 	//	*Command_Restore
 	//	*Command_Barrier
+	//	*Command_SetFeed
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -951,6 +952,15 @@ func (x *Command) GetBarrier() *Barrier {
 	return nil
 }
 
+func (x *Command) GetSetFeed() *SetFeed {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetFeed); ok {
+			return x.SetFeed
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1219,6 +1229,10 @@ type Command_Barrier struct {
 	Barrier *Barrier `protobuf:"bytes,301,opt,name=barrier,proto3,oneof"`
 }
 
+type Command_SetFeed struct {
+	SetFeed *SetFeed `protobuf:"bytes,330,opt,name=set_feed,json=setFeed,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1350,6 +1364,8 @@ func (*Command_AckAudit) isCommand_Kind() {}
 func (*Command_Restore) isCommand_Kind() {}
 
 func (*Command_Barrier) isCommand_Kind() {}
+
+func (*Command_SetFeed) isCommand_Kind() {}
 
 // Changes nothing. Its success shows that all earlier entries are as durable as the commit of a file in a tier.
 type Barrier struct {
@@ -6043,7 +6059,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xb5#\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xe8#\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -6134,7 +6150,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\rchange_access\x18\x84\x02 \x01(\v2\x18.tiercel.v1.ChangeAccessH\x00R\fchangeAccess\x124\n" +
 	"\tack_audit\x18\xa6\x02 \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAudit\x120\n" +
 	"\arestore\x18\xac\x02 \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestore\x120\n" +
-	"\abarrier\x18\xad\x02 \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrierB\x06\n" +
+	"\abarrier\x18\xad\x02 \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrier\x121\n" +
+	"\bset_feed\x18\xca\x02 \x01(\v2\x13.tiercel.v1.SetFeedH\x00R\asetFeedB\x06\n" +
 	"\x04kind\"I\n" +
 	"\aBarrier\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -6681,29 +6698,30 @@ var file_messages_commands_proto_goTypes = []any{
 	(*ChangeAccess)(nil),        // 78: tiercel.v1.ChangeAccess
 	(*AckAudit)(nil),            // 79: tiercel.v1.AckAudit
 	(*Restore)(nil),             // 80: tiercel.v1.Restore
-	(*TierRow)(nil),             // 81: tiercel.v1.TierRow
-	(*Settings)(nil),            // 82: tiercel.v1.Settings
-	(*Survival)(nil),            // 83: tiercel.v1.Survival
-	(*MultipartRef)(nil),        // 84: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 85: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 86: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 87: tiercel.v1.Digests
-	(*Encryption)(nil),          // 88: tiercel.v1.Encryption
-	(*Extent)(nil),              // 89: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 90: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 91: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 92: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 93: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 94: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 95: tiercel.v1.DiskRow
-	(*Election)(nil),            // 96: tiercel.v1.Election
-	(WorkerState)(0),            // 97: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 98: tiercel.v1.StormBrake
-	(JobKind)(0),                // 99: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 100: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 101: tiercel.v1.JobWalk
-	(JobState)(0),               // 102: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 103: tiercel.v1.LicenseRow
+	(*SetFeed)(nil),             // 81: tiercel.v1.SetFeed
+	(*TierRow)(nil),             // 82: tiercel.v1.TierRow
+	(*Settings)(nil),            // 83: tiercel.v1.Settings
+	(*Survival)(nil),            // 84: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 85: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 86: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 87: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 88: tiercel.v1.Digests
+	(*Encryption)(nil),          // 89: tiercel.v1.Encryption
+	(*Extent)(nil),              // 90: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 91: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 92: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 93: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 94: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 95: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 96: tiercel.v1.DiskRow
+	(*Election)(nil),            // 97: tiercel.v1.Election
+	(WorkerState)(0),            // 98: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 99: tiercel.v1.StormBrake
+	(JobKind)(0),                // 100: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 101: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 102: tiercel.v1.JobWalk
+	(JobState)(0),               // 103: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 104: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	69,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
@@ -6773,68 +6791,69 @@ var file_messages_commands_proto_depIdxs = []int32{
 	79,  // 64: tiercel.v1.Command.ack_audit:type_name -> tiercel.v1.AckAudit
 	80,  // 65: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
 	3,   // 66: tiercel.v1.Command.barrier:type_name -> tiercel.v1.Barrier
-	81,  // 67: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	82,  // 68: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	57,  // 69: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	83,  // 70: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
-	84,  // 71: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	66,  // 72: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	6,   // 73: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	85,  // 74: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	86,  // 75: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	87,  // 76: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	88,  // 77: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	7,   // 78: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	89,  // 79: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	9,   // 80: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	89,  // 81: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	7,   // 82: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	6,   // 83: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	7,   // 84: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	84,  // 85: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	18,  // 86: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	84,  // 87: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 88: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	7,   // 89: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	18,  // 90: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	17,  // 91: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	15,  // 92: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	90,  // 93: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	9,   // 94: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	91,  // 95: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	92,  // 96: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	93,  // 97: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 98: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	67,  // 99: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	86,  // 100: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	68,  // 101: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	89,  // 102: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	28,  // 103: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	94,  // 104: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	95,  // 105: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	96,  // 106: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	97,  // 107: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	97,  // 108: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	98,  // 109: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	41,  // 110: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	41,  // 111: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	89,  // 112: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	89,  // 113: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	89,  // 114: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	89,  // 115: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	99,  // 116: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	100, // 117: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	101, // 118: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	102, // 119: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	82,  // 120: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	81,  // 121: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	103, // 122: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	41,  // 123: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	124, // [124:124] is the sub-list for method output_type
-	124, // [124:124] is the sub-list for method input_type
-	124, // [124:124] is the sub-list for extension type_name
-	124, // [124:124] is the sub-list for extension extendee
-	0,   // [0:124] is the sub-list for field type_name
+	81,  // 67: tiercel.v1.Command.set_feed:type_name -> tiercel.v1.SetFeed
+	82,  // 68: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	83,  // 69: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	57,  // 70: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	84,  // 71: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	85,  // 72: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	66,  // 73: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	6,   // 74: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	86,  // 75: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	87,  // 76: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	88,  // 77: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	89,  // 78: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	7,   // 79: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	90,  // 80: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	9,   // 81: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	90,  // 82: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	7,   // 83: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	6,   // 84: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	7,   // 85: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	85,  // 86: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	18,  // 87: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	85,  // 88: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 89: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	7,   // 90: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	18,  // 91: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	17,  // 92: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	15,  // 93: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	91,  // 94: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	9,   // 95: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	92,  // 96: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	93,  // 97: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	94,  // 98: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 99: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	67,  // 100: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	87,  // 101: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	68,  // 102: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	90,  // 103: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	28,  // 104: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	95,  // 105: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	96,  // 106: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	97,  // 107: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	98,  // 108: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	98,  // 109: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	99,  // 110: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	41,  // 111: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	41,  // 112: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	90,  // 113: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	90,  // 114: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	90,  // 115: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	90,  // 116: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	100, // 117: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	101, // 118: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	102, // 119: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	103, // 120: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	83,  // 121: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	82,  // 122: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	104, // 123: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	41,  // 124: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	125, // [125:125] is the sub-list for method output_type
+	125, // [125:125] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6845,6 +6864,7 @@ func file_messages_commands_proto_init() {
 	file_messages_access_proto_init()
 	file_messages_audit_proto_init()
 	file_messages_encoding_proto_init()
+	file_messages_feeds_proto_init()
 	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
@@ -6921,6 +6941,7 @@ func file_messages_commands_proto_init() {
 		(*Command_AckAudit)(nil),
 		(*Command_Restore)(nil),
 		(*Command_Barrier)(nil),
+		(*Command_SetFeed)(nil),
 	}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[6].OneofWrappers = []any{}

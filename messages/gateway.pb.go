@@ -1011,6 +1011,7 @@ type EditVersions struct {
 	//	*EditVersions_Encoding
 	//	*EditVersions_Restore
 	//	*EditVersions_Barrier
+	//	*EditVersions_Feed
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1168,6 +1169,15 @@ func (x *EditVersions) GetBarrier() *Barrier {
 	return nil
 }
 
+func (x *EditVersions) GetFeed() *SetFeed {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Feed); ok {
+			return x.Feed
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1220,6 +1230,10 @@ type EditVersions_Barrier struct {
 	Barrier *Barrier `protobuf:"bytes,8,opt,name=barrier,proto3,oneof"`
 }
 
+type EditVersions_Feed struct {
+	Feed *SetFeed `protobuf:"bytes,9,opt,name=feed,proto3,oneof"`
+}
+
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
 
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
@@ -1243,6 +1257,8 @@ func (*EditVersions_Encoding) isEditVersions_Kind() {}
 func (*EditVersions_Restore) isEditVersions_Kind() {}
 
 func (*EditVersions_Barrier) isEditVersions_Kind() {}
+
+func (*EditVersions_Feed) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -1873,7 +1889,7 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
@@ -1955,7 +1971,7 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xd7\x05\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\x82\x06\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
@@ -1969,7 +1985,8 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x0emove_directory\x18\x06 \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x126\n" +
 	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\bencoding\x12/\n" +
 	"\arestore\x18\a \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestore\x12/\n" +
-	"\abarrier\x18\b \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrierB\x06\n" +
+	"\abarrier\x18\b \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrier\x12)\n" +
+	"\x04feed\x18\t \x01(\v2\x13.tiercel.v1.SetFeedH\x00R\x04feedB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -2078,13 +2095,14 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*SetEncoding)(nil),     // 44: tiercel.v1.SetEncoding
 	(*Restore)(nil),         // 45: tiercel.v1.Restore
 	(*Barrier)(nil),         // 46: tiercel.v1.Barrier
-	(*ChangeLink)(nil),      // 47: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 48: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 49: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 50: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 51: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 52: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 53: tiercel.v1.Extent
+	(*SetFeed)(nil),         // 47: tiercel.v1.SetFeed
+	(*ChangeLink)(nil),      // 48: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 49: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 50: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 51: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 52: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 53: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 54: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2131,33 +2149,34 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	44, // 41: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
 	45, // 42: tiercel.v1.EditVersions.restore:type_name -> tiercel.v1.Restore
 	46, // 43: tiercel.v1.EditVersions.barrier:type_name -> tiercel.v1.Barrier
-	24, // 44: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	47, // 45: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 46: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 47: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 48: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 49: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	48, // 50: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 51: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 52: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 53: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	48, // 54: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 55: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 56: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	49, // 57: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 58: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	50, // 59: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	51, // 60: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	52, // 61: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 62: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	53, // 63: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 64: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 65: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	47, // 44: tiercel.v1.EditVersions.feed:type_name -> tiercel.v1.SetFeed
+	24, // 45: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	48, // 46: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 47: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 48: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 49: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 50: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	49, // 51: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 52: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 53: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 54: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	49, // 55: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 56: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 57: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	50, // 58: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 59: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	51, // 60: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	52, // 61: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	53, // 62: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 63: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	54, // 64: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 65: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 66: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2170,6 +2189,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_commands_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
+	file_messages_feeds_proto_init()
 	file_messages_keys_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
@@ -2190,6 +2210,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_Encoding)(nil),
 		(*EditVersions_Restore)(nil),
 		(*EditVersions_Barrier)(nil),
+		(*EditVersions_Feed)(nil),
 	}
 	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
 		(*EditKeys_Key)(nil),

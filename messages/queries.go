@@ -37,6 +37,8 @@ func (*XetEntriesQuery) resultOf(r *QueryReply) *XetEntriesPage     { return r.X
 func (*HeldFilesQuery) resultOf(r *QueryReply) *HeldFilesPage       { return r.HeldFiles }
 func (*AuditOutboxQuery) resultOf(r *QueryReply) *AuditOutboxPage   { return r.AuditOutbox }
 func (*RenamedQuery) resultOf(r *QueryReply) *ListedFile            { return r.Renamed }
+func (*ChangesQuery) resultOf(r *QueryReply) *ChangesPage           { return r.Changes }
+func (*FeedsQuery) resultOf(r *QueryReply) *FeedsPage               { return r.Feeds }
 func (*ReleaseDirectoriesQuery) resultOf(r *QueryReply) *ReleaseDirectories {
 	return r.ReleaseDirectories
 }

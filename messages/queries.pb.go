@@ -55,6 +55,8 @@ type Query struct {
 	//	*Query_XetEntries
 	//	*Query_Renamed
 	//	*Query_HeldFiles
+	//	*Query_Changes
+	//	*Query_Feeds
 	Kind          isQuery_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -309,6 +311,24 @@ func (x *Query) GetHeldFiles() *HeldFilesQuery {
 	return nil
 }
 
+func (x *Query) GetChanges() *ChangesQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_Changes); ok {
+			return x.Changes
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetFeeds() *FeedsQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_Feeds); ok {
+			return x.Feeds
+		}
+	}
+	return nil
+}
+
 type isQuery_Kind interface {
 	isQuery_Kind()
 }
@@ -401,6 +421,14 @@ type Query_HeldFiles struct {
 	HeldFiles *HeldFilesQuery `protobuf:"bytes,30,opt,name=held_files,json=heldFiles,proto3,oneof"`
 }
 
+type Query_Changes struct {
+	Changes *ChangesQuery `protobuf:"bytes,31,opt,name=changes,proto3,oneof"`
+}
+
+type Query_Feeds struct {
+	Feeds *FeedsQuery `protobuf:"bytes,32,opt,name=feeds,proto3,oneof"`
+}
+
 func (*Query_Versioning) isQuery_Kind() {}
 
 func (*Query_Lifecycle) isQuery_Kind() {}
@@ -445,6 +473,10 @@ func (*Query_Renamed) isQuery_Kind() {}
 
 func (*Query_HeldFiles) isQuery_Kind() {}
 
+func (*Query_Changes) isQuery_Kind() {}
+
+func (*Query_Feeds) isQuery_Kind() {}
+
 // Has an error, or the result of the query's kind (resultOf in queries.go).
 type QueryReply struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
@@ -471,6 +503,8 @@ type QueryReply struct {
 	Renamed            *ListedFile            `protobuf:"bytes,29,opt,name=renamed,proto3" json:"renamed,omitempty"`
 	HeldFiles          *HeldFilesPage         `protobuf:"bytes,30,opt,name=held_files,json=heldFiles,proto3" json:"held_files,omitempty"`
 	AuditOutbox        *AuditOutboxPage       `protobuf:"bytes,94,opt,name=audit_outbox,json=auditOutbox,proto3" json:"audit_outbox,omitempty"`
+	Changes            *ChangesPage           `protobuf:"bytes,31,opt,name=changes,proto3" json:"changes,omitempty"`
+	Feeds              *FeedsPage             `protobuf:"bytes,32,opt,name=feeds,proto3" json:"feeds,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -662,6 +696,20 @@ func (x *QueryReply) GetHeldFiles() *HeldFilesPage {
 func (x *QueryReply) GetAuditOutbox() *AuditOutboxPage {
 	if x != nil {
 		return x.AuditOutbox
+	}
+	return nil
+}
+
+func (x *QueryReply) GetChanges() *ChangesPage {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *QueryReply) GetFeeds() *FeedsPage {
+	if x != nil {
+		return x.Feeds
 	}
 	return nil
 }
@@ -2697,7 +2745,7 @@ var File_messages_queries_proto protoreflect.FileDescriptor
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xe7\v\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xcd\f\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12E\n" +
@@ -2727,8 +2775,11 @@ const file_messages_queries_proto_rawDesc = "" +
 	"xetEntries\x12<\n" +
 	"\arenamed\x18\x1d \x01(\v2\x18.tiercel.v1.RenamedQueryB\x06\xf2\xf4\x18\x02\b\x01H\x00R\arenamed\x12C\n" +
 	"\n" +
-	"held_files\x18\x1e \x01(\v2\x1a.tiercel.v1.HeldFilesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\theldFilesB\x06\n" +
-	"\x04kind\"\xdd\t\n" +
+	"held_files\x18\x1e \x01(\v2\x1a.tiercel.v1.HeldFilesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\theldFiles\x124\n" +
+	"\achanges\x18\x1f \x01(\v2\x18.tiercel.v1.ChangesQueryH\x00R\achanges\x12.\n" +
+	"\x05feeds\x18  \x01(\v2\x16.tiercel.v1.FeedsQueryH\x00R\x05feedsB\x06\n" +
+	"\x04kind\"\xbd\n" +
+	"\n" +
 	"\n" +
 	"QueryReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -2758,7 +2809,9 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\arenamed\x18\x1d \x01(\v2\x16.tiercel.v1.ListedFileR\arenamed\x128\n" +
 	"\n" +
 	"held_files\x18\x1e \x01(\v2\x19.tiercel.v1.HeldFilesPageR\theldFiles\x12>\n" +
-	"\faudit_outbox\x18^ \x01(\v2\x1b.tiercel.v1.AuditOutboxPageR\vauditOutbox\"&\n" +
+	"\faudit_outbox\x18^ \x01(\v2\x1b.tiercel.v1.AuditOutboxPageR\vauditOutbox\x121\n" +
+	"\achanges\x18\x1f \x01(\v2\x17.tiercel.v1.ChangesPageR\achanges\x12+\n" +
+	"\x05feeds\x18  \x01(\v2\x15.tiercel.v1.FeedsPageR\x05feeds\"&\n" +
 	"\fRenamedQuery\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\")\n" +
 	"\x0fVersioningQuery\x12\x16\n" +
@@ -2945,28 +2998,32 @@ var file_messages_queries_proto_goTypes = []any{
 	(*HeldFilesPage)(nil),           // 38: tiercel.v1.HeldFilesPage
 	(*Header)(nil),                  // 39: tiercel.v1.Header
 	(*AuditOutboxQuery)(nil),        // 40: tiercel.v1.AuditOutboxQuery
-	(*Error)(nil),                   // 41: tiercel.v1.Error
-	(*EncodingRules)(nil),           // 42: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),              // 43: tiercel.v1.AccessPage
-	(*Release)(nil),                 // 44: tiercel.v1.Release
-	(*UploadLeaseRow)(nil),          // 45: tiercel.v1.UploadLeaseRow
-	(*ListedFile)(nil),              // 46: tiercel.v1.ListedFile
-	(*AuditOutboxPage)(nil),         // 47: tiercel.v1.AuditOutboxPage
-	(*VersioningRow)(nil),           // 48: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),           // 49: tiercel.v1.LifecycleRule
-	(*SetLifecycle)(nil),            // 50: tiercel.v1.SetLifecycle
-	(*LifecycleEffect)(nil),         // 51: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                 // 52: tiercel.v1.DueMove
-	(*SetEncoding)(nil),             // 53: tiercel.v1.SetEncoding
-	(*EncodingRule)(nil),            // 54: tiercel.v1.EncodingRule
-	(*Extent)(nil),                  // 55: tiercel.v1.Extent
-	(*NamedBucket)(nil),             // 56: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),            // 57: tiercel.v1.ListedUpload
-	(*MultipartRef)(nil),            // 58: tiercel.v1.MultipartRef
-	(Origin)(0),                     // 59: tiercel.v1.Origin
-	(*ListedRelease)(nil),           // 60: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 61: tiercel.v1.XetEntryRow
-	(*HeldFile)(nil),                // 62: tiercel.v1.HeldFile
+	(*ChangesQuery)(nil),            // 41: tiercel.v1.ChangesQuery
+	(*FeedsQuery)(nil),              // 42: tiercel.v1.FeedsQuery
+	(*Error)(nil),                   // 43: tiercel.v1.Error
+	(*EncodingRules)(nil),           // 44: tiercel.v1.EncodingRules
+	(*AccessPage)(nil),              // 45: tiercel.v1.AccessPage
+	(*Release)(nil),                 // 46: tiercel.v1.Release
+	(*UploadLeaseRow)(nil),          // 47: tiercel.v1.UploadLeaseRow
+	(*ListedFile)(nil),              // 48: tiercel.v1.ListedFile
+	(*AuditOutboxPage)(nil),         // 49: tiercel.v1.AuditOutboxPage
+	(*ChangesPage)(nil),             // 50: tiercel.v1.ChangesPage
+	(*FeedsPage)(nil),               // 51: tiercel.v1.FeedsPage
+	(*VersioningRow)(nil),           // 52: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),           // 53: tiercel.v1.LifecycleRule
+	(*SetLifecycle)(nil),            // 54: tiercel.v1.SetLifecycle
+	(*LifecycleEffect)(nil),         // 55: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                 // 56: tiercel.v1.DueMove
+	(*SetEncoding)(nil),             // 57: tiercel.v1.SetEncoding
+	(*EncodingRule)(nil),            // 58: tiercel.v1.EncodingRule
+	(*Extent)(nil),                  // 59: tiercel.v1.Extent
+	(*NamedBucket)(nil),             // 60: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),            // 61: tiercel.v1.ListedUpload
+	(*MultipartRef)(nil),            // 62: tiercel.v1.MultipartRef
+	(Origin)(0),                     // 63: tiercel.v1.Origin
+	(*ListedRelease)(nil),           // 64: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 65: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 66: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
 	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
@@ -2992,53 +3049,57 @@ var file_messages_queries_proto_depIdxs = []int32{
 	34, // 20: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
 	2,  // 21: tiercel.v1.Query.renamed:type_name -> tiercel.v1.RenamedQuery
 	37, // 22: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
-	39, // 23: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
-	41, // 24: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
-	4,  // 25: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
-	6,  // 26: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
-	8,  // 27: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
-	10, // 28: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
-	42, // 29: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
-	14, // 30: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
-	43, // 31: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
-	18, // 32: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
-	20, // 33: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
-	22, // 34: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
-	25, // 35: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
-	44, // 36: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
-	29, // 37: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
-	31, // 38: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
-	33, // 39: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
-	45, // 40: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
-	35, // 41: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
-	46, // 42: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
-	38, // 43: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
-	47, // 44: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
-	48, // 45: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
-	49, // 46: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
-	50, // 47: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
-	51, // 48: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
-	52, // 49: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
-	53, // 50: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
-	15, // 51: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
-	54, // 52: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	55, // 53: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	56, // 54: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
-	57, // 55: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
-	58, // 56: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
-	46, // 57: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	58, // 58: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	44, // 59: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	59, // 60: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
-	60, // 61: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 62: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	61, // 63: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	62, // 64: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	41, // 23: tiercel.v1.Query.changes:type_name -> tiercel.v1.ChangesQuery
+	42, // 24: tiercel.v1.Query.feeds:type_name -> tiercel.v1.FeedsQuery
+	39, // 25: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
+	43, // 26: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
+	4,  // 27: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
+	6,  // 28: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
+	8,  // 29: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
+	10, // 30: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
+	44, // 31: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
+	14, // 32: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
+	45, // 33: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
+	18, // 34: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
+	20, // 35: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
+	22, // 36: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
+	25, // 37: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
+	46, // 38: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
+	29, // 39: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
+	31, // 40: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
+	33, // 41: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
+	47, // 42: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
+	35, // 43: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
+	48, // 44: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
+	38, // 45: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
+	49, // 46: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
+	50, // 47: tiercel.v1.QueryReply.changes:type_name -> tiercel.v1.ChangesPage
+	51, // 48: tiercel.v1.QueryReply.feeds:type_name -> tiercel.v1.FeedsPage
+	52, // 49: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
+	53, // 50: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
+	54, // 51: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
+	55, // 52: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
+	56, // 53: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
+	57, // 54: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
+	15, // 55: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
+	58, // 56: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	59, // 57: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	60, // 58: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
+	61, // 59: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
+	62, // 60: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
+	48, // 61: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
+	62, // 62: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	46, // 63: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	63, // 64: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
+	64, // 65: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 66: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	65, // 67: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	66, // 68: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }
@@ -3051,6 +3112,7 @@ func file_messages_queries_proto_init() {
 	file_messages_commands_proto_init()
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
+	file_messages_feeds_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
@@ -3078,6 +3140,8 @@ func file_messages_queries_proto_init() {
 		(*Query_XetEntries)(nil),
 		(*Query_Renamed)(nil),
 		(*Query_HeldFiles)(nil),
+		(*Query_Changes)(nil),
+		(*Query_Feeds)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -72,3 +72,8 @@ func (x *FileRow) Saved() *FileRow {
 func (x *BackupEntry) Protects() bool {
 	return x.GetBucket() != nil || x.GetVersioning() != nil || x.GetEncoding() != nil
 }
+
+// AppendETag appends the entity tag that the REST API gives this version, quotes included.
+func (x *FileRow) AppendETag(dst []byte) []byte {
+	return model.AppendETag(dst, x.VersionID(), x.VisibleCRC())
+}

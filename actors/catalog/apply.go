@@ -100,6 +100,7 @@ func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry)
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)
 	}
 	c.answerWaiting(ctx)
+	c.answerWatchers(ctx)
 	c.watchFinalization(ctx)
 }
 

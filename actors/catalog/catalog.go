@@ -50,15 +50,16 @@ type Catalog struct {
 	attempts    uint64 // to load; only the newest counts
 	encodedConf []byte
 
-	term    uint64
-	conf    *raftpb.ConfState // voters at the applied index
-	syncing bool              // just loaded: the log may still send entries for the previous state
-	backlog backlog
-	waiting []waitingLookup
-	snap    *snapshotting
-	fetch   *fetching
-	fetches uint64
-	pins    pins // snapshots that are being read
+	term     uint64
+	conf     *raftpb.ConfState // voters at the applied index
+	syncing  bool              // just loaded: the log may still send entries for the previous state
+	backlog  backlog
+	waiting  []waitingLookup
+	watchers []*watcher
+	snap     *snapshotting
+	fetch    *fetching
+	fetches  uint64
+	pins     pins // snapshots that are being read
 
 	ended             bool // the actor restarts or stops
 	finalizing        bool // a finalizationDue is on its way
@@ -122,6 +123,10 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 		c.onApply(ctx, m)
 	case *messages.Lookup:
 		c.onLookup(ctx, m)
+	case *messages.AwaitChanges:
+		c.onAwaitChanges(ctx, m)
+	case *watcher:
+		c.onWatchTimeout(ctx, m)
 	case lookedUp:
 		c.onLookedUp(ctx, m)
 	case *messages.TakeSnapshot:

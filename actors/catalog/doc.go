@@ -34,6 +34,7 @@
 //
 //   - Gateways and the master's actors send Lookup, and get LookupReply. On a sole voter, Direct also looks files up
 //     without any message.
+//   - Nodes whose consumers wait for a change feed send AwaitChanges, and get AwaitChangesReply.
 //   - The local coordinator is sent CommandsApplied, with the outcomes of the commands that this node has proposed.
 //   - Other catalogs and backups read a snapshot in pieces, with FetchSnapshot and FetchSnapshotReply.
 //

@@ -20,6 +20,8 @@ var (
 	fetchPiece   = runtime.NewKnob("catalog.fetchPiece", 1<<20, 1<<10)
 	// feedPage bounds the volume rows of one page of the change feed. Log entries are applied between two pages.
 	feedPage = runtime.NewKnob("catalog.feedPage", 1024, 2)
+	// watchTimeout is how long an AwaitChanges waits. A node that has asked a former master is that late.
+	watchTimeout = runtime.NewKnob("catalog.watchTimeout", time.Second, 20*time.Millisecond)
 	// maxOffloaded limits the lookups that read a view. Further listings wait. Other lookups are answered in the
 	// mailbox, which slows their senders.
 	maxOffloaded = runtime.NewKnob("catalog.maxOffloaded", 8, 1)

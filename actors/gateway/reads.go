@@ -10,6 +10,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -77,6 +78,10 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		err = m.Check()
 		if err == nil {
 			err = g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster())
+		}
+		// An older catalog would not know the kind. The version is 0 until a master has announced it.
+		if version := g.clusterVersion(); err == nil && version != 0 {
+			_, err = upgrade.Fit(g.cfg.Added, m, version)
 		}
 	case *messages.ClusterStatus:
 		h = m.Header

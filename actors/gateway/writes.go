@@ -7,6 +7,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/encoding"
+	"tiercel/cluster/feed"
 	"tiercel/cluster/license"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
@@ -235,6 +236,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),
 			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)))
+		return
+	}
+	if set := m.GetFeed(); set != nil {
+		cmd := &messages.Command{Kind: &messages.Command_SetFeed{SetFeed: set}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix), feed.Check(set))
 		return
 	}
 	if set := m.GetEncoding(); set != nil {

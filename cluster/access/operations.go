@@ -74,6 +74,7 @@ var (
 	SetLifecycle  = onBucket(model.ActionConfigure, "s3:PutLifecycleConfiguration")
 	SetVersioning = onBucket(model.ActionConfigure, "s3:PutBucketVersioning")
 	SetEncoding   = onBucket(model.ActionConfigure, "s3:PutEncryptionConfiguration")
+	SetFeed       = onBucket(model.ActionConfigure, "s3:PutBucketNotification")
 	SetLockRule   = onBucket(model.ActionConfigure, "s3:PutBucketObjectLockConfiguration")
 	SetRetention  = onObjects(model.ActionConfigure, "s3:PutObjectRetention")
 	SetLegalHold  = onObjects(model.ActionConfigure, "s3:PutObjectLegalHold")

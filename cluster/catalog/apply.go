@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/feed"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/kv"
@@ -48,15 +49,19 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 		defer c.End()
 	}
 	c.state.Principal = cmd.Principal
+	c.state.Cause = feed.CauseOf(cmd)
 	c.state.Tick(cmd)
 	// The master sets NoRoom while the disks have no room for metadata. CheckQuota then rejects more rows, and more
 	// bytes unless the command also removes rows.
 	c.state.NoRoom = cmd.NoRoom
 	// Admit answers a repeated command from its session. A new one goes to DispatchLinked, which adds the rules of
 	// links and calls dispatch.
-	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd, Author: cmd.Author}, c.state.DispatchLinked)
-	// Whatever the command was: audit the changes of releases that it has made, and derive ClusterRow.SingleHost.
+	entry := core.Entry{Index: index, Cmd: cmd, Author: cmd.Author}
+	res := c.state.Admit(entry, c.state.DispatchLinked)
+	// Whatever the command was: audit the changes of releases that it has made, add those and the changes of files to
+	// their feeds, and derive ClusterRow.SingleHost.
 	c.state.RecordObserved()
+	c.state.RecordChanges(entry)
 	c.state.NoteSingleHost()
 	c.state.NoRoom = false
 	if err := c.finishEntry(index); err != nil {
@@ -182,6 +187,7 @@ func (c *Catalog) derive(key, before, after string) {
 		c.state.Account(key, before, after)
 	}
 	if strings.HasPrefix(key, table.PrefixFile) {
+		c.state.Observe(key, before, after)
 		c.state.IndexOrigin(key, before, after)
 		c.state.ScheduleFile(key, after)
 		// A new version can push an old one out of the newest versions that a rule keeps.

@@ -36,6 +36,7 @@
 //	storage    workers, jobs, volumes, replicas, pins
 //	namespace  files, their records, and the accounts of tenants
 //	versions   versioning rules, object lock, listings of the past
+//	feeds      the changes of directories, for consumers
 //	uploads    sessions, and content that arrives in several commands
 //	releases   releases, leases, staging, renames of directories
 //	links      changes that are sent to a linked cluster, or accepted from it
@@ -53,7 +54,7 @@
 // cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
 // cluster/settings (which settings are shares), cluster/upgrade (cluster versions), messages and store/kv.
 // It also imports cluster/keys (which version of a key is active), cluster/health (limit of disks), cluster/encoding,
-// and cluster/mirroring (the tag of main).
+// cluster/feed (what counts as a change), and cluster/mirroring (the tag of main).
 // Its tests also import cluster/affected, and cluster/proposal to fuzz what the master admits.
 //
 // It takes what members survive from cluster/durability.

@@ -98,6 +98,7 @@ func (c *Catalog) loaded() *Catalog {
 	// newest entry, and begin the feed of volume changes there.
 	c.state.LastRemoval = c.state.AppliedIndex
 	c.state.Feed.Floor = c.state.AppliedIndex
+	c.state.FeedsKnownSince = c.state.AppliedIndex
 	return c
 }
 
@@ -148,6 +149,11 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		row := &messages.EncodingRules{}
 		c.state.Decode(prefix+rest, value, row)
 		c.state.Encodings[rest] = row
+	case table.Feeds.Prefix:
+		tenant, _, _ := strings.Cut(rest, "\x00")
+		row := &messages.FeedRow{}
+		c.state.Decode(prefix+rest, value, row)
+		c.state.CacheFeed(tenant, row)
 	case table.PrefixLink:
 		l := &links.End{Row: &messages.LinkRow{}}
 		c.state.Decode(prefix+rest, value, l.Row)

@@ -47,6 +47,10 @@ func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
 		r.Access.Nodes = uint32(len(s.WorkerByNode))
 	case *messages.Query_AuditOutbox:
 		r.AuditOutbox = s.AuditOutboxPage()
+	case *messages.Query_Changes:
+		r.Changes, err = s.ChangesPage(q.Tenant, k.Changes)
+	case *messages.Query_Feeds:
+		r.Feeds = s.FeedsPage(q.Tenant, k.Feeds)
 	case *messages.Query_Buckets:
 		r.Buckets = s.BucketsPage(q.Tenant, k.Buckets)
 	case *messages.Query_Uploads:
@@ -128,6 +132,9 @@ type Queries interface {
 
 	// package versions
 	Rules(tenant string, prefix string) (rules []*messages.VersioningRow)
+
+	// package feeds
+	ChangedFeeds(since *messages.LogPosition) *messages.AwaitChangesReply
 
 	// package uploads
 	HasSession(id uint64) bool

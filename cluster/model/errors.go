@@ -21,6 +21,7 @@ const (
 	CodeNotFound             Code = "not_found"
 	CodeMethodNotAllowed     Code = "method_not_allowed"
 	CodeConflict             Code = "conflict"
+	CodeCursorExpired        Code = "cursor_expired"
 	CodePreconditionFailed   Code = "precondition_failed"
 	CodeTooLarge             Code = "too_large"
 	CodeRangeNotSatisfiable  Code = "range_not_satisfiable"
@@ -42,9 +43,10 @@ const (
 // Codes lists every code a client can meet, for tests that walk the table.
 var Codes = [...]Code{
 	CodeInvalidArgument, CodeUnauthenticated, CodePermissionDenied, CodeLicenseDenied, CodeNotFound,
-	CodeMethodNotAllowed, CodeConflict, CodePreconditionFailed, CodeTooLarge, CodeRangeNotSatisfiable,
-	CodeOverloaded, CodeInternal, CodeCorrupt, CodeNoMaster, CodeStaleEpoch, CodeInsufficientReplicas,
-	CodeUnavailable, CodeOutcomeUnknown, CodeDeadlineExceeded, CodeQuotaExceeded, CodeClusterFull,
+	CodeMethodNotAllowed, CodeConflict, CodeCursorExpired, CodePreconditionFailed, CodeTooLarge,
+	CodeRangeNotSatisfiable, CodeOverloaded, CodeInternal, CodeCorrupt, CodeNoMaster, CodeStaleEpoch,
+	CodeInsufficientReplicas, CodeUnavailable, CodeOutcomeUnknown, CodeDeadlineExceeded, CodeQuotaExceeded,
+	CodeClusterFull,
 }
 
 // Error is the one error type: what failed (Op), how (Code), and what to do
@@ -90,6 +92,8 @@ const (
 	ReasonReclaiming = "reclaiming"
 	// ReasonAbsent means that a copy cannot be repaired: it is missing here, and no other worker could supply it.
 	ReasonAbsent = "absent"
+	// ReasonNoFeed means that no change feed contains a prefix.
+	ReasonNoFeed = "no_feed"
 )
 
 // DetailConsistency of an error is ConsistencyUnchecked when the error is based on one node's possibly stale catalog,

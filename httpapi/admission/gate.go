@@ -18,11 +18,14 @@ const (
 	Operator               // requests about the cluster, by token
 	Anonymous              // requests without verified credentials, by address
 	Admin                  // requests of a tenant about its credentials or its audit log, by tenant
+	Waiting                // requests that wait for an event, such as a change, by tenant
 	classes
 )
 
 // String returns the name of the class in metrics.
-func (c Class) String() string { return [classes]string{"tenant", "operator", "anonymous", "admin"}[c] }
+func (c Class) String() string {
+	return [classes]string{"tenant", "operator", "anonymous", "admin", "waiting"}[c]
+}
 
 // Claim says whose share a request counts against. Each field divides the share of the one before it.
 type Claim struct {
@@ -50,7 +53,8 @@ func (c Claim) shares() (s shares) {
 	return s
 }
 
-// The other classes each get an eighth as many slots as the tenants, and at least leastSlots.
+// Waiting requests get three quarters as many slots as the tenants, which leaves connections for the other classes.
+// These each get an eighth, and at least leastSlots.
 const (
 	smallShare = 8
 	leastSlots = 8
@@ -71,7 +75,9 @@ type Gate struct {
 func NewGate(tenantSlots int, preempted func()) *Gate {
 	small := max(tenantSlots/smallShare, leastSlots)
 	g := &Gate{
-		limits:    [classes]int{Tenant: tenantSlots, Operator: small, Anonymous: small, Admin: small},
+		limits: [classes]int{
+			Tenant: tenantSlots, Operator: small, Anonymous: small, Admin: small, Waiting: max(tenantSlots*3/4, 1),
+		},
 		preempted: preempted, held: make(map[uint64]int),
 	}
 	for class := range classes {
@@ -98,7 +104,9 @@ func (g *Gate) enter(s *Session, c Claim) error {
 	if !credit.Allows(int64(g.held[own[0]]), 1, int64(free)) {
 		if victim = g.victimFor(c.Class, own); victim == nil {
 			g.mu.Unlock()
-			whose := [classes]string{"of this tenant", "with this token", "without credentials", "of admins"}[c.Class]
+			whose := [classes]string{
+				"of this tenant", "with this token", "without credentials", "of admins", "that wait for changes",
+			}[c.Class]
 			return model.Errorf(model.CodeOverloaded, "admit request",
 				"too many requests %s are in flight on this node; try again", whose)
 		}

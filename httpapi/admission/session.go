@@ -90,6 +90,14 @@ func (s *Session) Admit(g *Gate, c Claim, check Check) error {
 	return nil
 }
 
+// Reclassify is Admit for a request that holds a slot, and keeps its check.
+func (s *Session) Reclassify(g *Gate, c Claim) error {
+	s.mu.Lock()
+	check := s.check
+	s.mu.Unlock()
+	return s.Admit(g, c, check)
+}
+
 // Claim returns the claim of the current request, and whether it holds a slot.
 func (s *Session) Claim() (Claim, bool) {
 	s.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/pace"
 	"tiercel/httpapi/admission"
+	"tiercel/internal/data/changes"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/env"
 	"tiercel/internal/trust/permit"
@@ -80,6 +81,9 @@ type Config struct {
 	Links Links
 	// Backups serves the calls of backups and restores; nil: their routes answer not_found.
 	Backups func(context.Context, *messages.BackupCall) (*messages.BackupAnswer, error)
+	// Changes reads change feeds. Its Run must be running, or consumers get a change only when their wait ends. Default:
+	// a reader of the gateway.
+	Changes *changes.Reader
 	// Mirror fetches the repositories that the hub lacks; nil: off.
 	Mirror *mirror.Mirror
 	// SpreadHubUploads lets the upload URLs of the hub name other nodes.

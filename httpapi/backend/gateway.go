@@ -49,6 +49,7 @@ type Gateway interface {
 	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
+	SetFeed(ctx context.Context, set *messages.SetFeed) (*messages.CommandResult, error)
 	SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error
 	// ManifestRange is Extents for the bytes [from, to) of a file with a manifest.
 	ManifestRange(

@@ -133,7 +133,7 @@ func detailsOf(ctx context.Context, gw backend.Gateway, tenant, path string) (d 
 	row := stat.Row
 	d = api.FileDetails{
 		Path: path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier),
-		ETag:           string(parse.AppendETag(nil, row.VersionID(), row.VisibleCRC())),
+		ETag:           string(row.AppendETag(nil)),
 		ChecksumCRC32C: string(parse.AppendFileChecksum(nil, row)),
 		SHA256:         hex.EncodeToString(row.SHA256()),
 		PartsSHA256:    hex.EncodeToString(row.Digests.GetPartsSha256()),

@@ -206,7 +206,7 @@ func (r *Receipt) Append(dst []byte) []byte {
 // that it can be sent back in If-Match as it is.
 func appendETagJSON(dst []byte, row *messages.FileRow) []byte {
 	dst = append(dst, '"', '\\')
-	dst = parse.AppendETag(dst, row.VersionID(), row.VisibleCRC())
+	dst = row.AppendETag(dst)
 	// Replace the ETag's closing quote by an escaped one, and then end the string.
 	dst[len(dst)-1] = '\\'
 	return append(dst, '"', '"')
@@ -247,7 +247,7 @@ func PutStatus(reply *messages.PutReply) int {
 func versionHeaders(c *request.Call, row *messages.FileRow) {
 	h := &c.HTTP.Response.Header
 	var buf [40]byte
-	h.SetCanonical(headerETag, parse.AppendETag(buf[:0], row.VersionID(), row.VisibleCRC()))
+	h.SetCanonical(headerETag, row.AppendETag(buf[:0]))
 	h.SetCanonical(headerVersion, strconv.AppendUint(buf[:0], row.Version, 10))
 }
 

@@ -156,7 +156,7 @@ func ListVersions(c *request.Call) error {
 		out.Versions = append(out.Versions, api.FileVersion{
 			File: api.File{
 				Path: f.Path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), Version: row.VersionID(),
-				ETag:       string(parse.AppendETag(nil, row.VersionID(), row.VisibleCRC())),
+				ETag:       string(row.AppendETag(nil)),
 				ModifiedAt: render.OptionalTimestamp(row.ModifiedUnixMs),
 			},
 			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp),

@@ -12,18 +12,6 @@ import (
 	"tiercel/messages"
 )
 
-// AppendETag appends the entity tag of a version of a file, quotes included:
-// "<version id, hexadecimal>-<crc32c of the content, 8 hexadecimal digits>".
-func AppendETag(dst []byte, version uint64, crc32c uint32) []byte {
-	dst = append(dst, '"')
-	dst = strconv.AppendUint(dst, version, 16)
-	dst = append(dst, '-')
-	for shift := 28; shift >= 0; shift -= 4 {
-		dst = append(dst, "0123456789abcdef"[crc32c>>shift&15])
-	}
-	return append(dst, '"')
-}
-
 // EntityTag is one member of If-Match or If-None-Match. Ours is false for a tag
 // this system never gave: it is well formed and matches nothing.
 type EntityTag struct {
@@ -116,7 +104,7 @@ func parseOurTag(s []byte) (version uint64, crc32c uint32, ok bool) {
 	first, second, _ := strings.Cut(string(s), "-")
 	version, _ = strconv.ParseUint(first, 16, 64) // the comparison below notices an error
 	sum, _ := strconv.ParseUint(second, 16, 32)
-	ours := AppendETag(make([]byte, 0, 32), version, uint32(sum))
+	ours := model.AppendETag(make([]byte, 0, 32), version, uint32(sum))
 	// No file has the version 0. Encoding the numbers again rejects every other spelling of them.
 	if version == 0 || !bytes.Equal(ours[1:len(ours)-1], s) {
 		return 0, 0, false

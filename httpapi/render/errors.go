@@ -27,6 +27,7 @@ var Statuses = map[model.Code]Status{
 	model.CodeNotFound:             {Code: 404},
 	model.CodeMethodNotAllowed:     {Code: 405},
 	model.CodeConflict:             {Code: 409},
+	model.CodeCursorExpired:        {Code: 410},
 	model.CodePreconditionFailed:   {Code: 412},
 	model.CodeTooLarge:             {Code: 413},
 	model.CodeRangeNotSatisfiable:  {Code: 416},

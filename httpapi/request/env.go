@@ -12,6 +12,7 @@ import (
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/meters"
+	"tiercel/internal/data/changes"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/download"
 	"tiercel/internal/data/pending"
@@ -77,6 +78,9 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	short := s.Config.Crowded
 	s.Config.Crowded = func() bool {
 		return s.Gate.Crowded() || s.Batches.short() || s.Spooled.short() || short()
+	}
+	if s.Config.Changes == nil {
+		s.Config.Changes = changes.NewReader(gw, env.Live{})
 	}
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }

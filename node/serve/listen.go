@@ -32,7 +32,7 @@ func (s *serving) newHTTPServer(self model.NodeID, waits pace.Waits) *httpapi.Se
 
 		// The services behind the routes.
 		Links: s.links, Policies: s.policies, Mirror: s.mirror, SpreadHubUploads: s.cfg.HubSpread,
-		Backups: (&backups.Service{Cluster: s.client, Env: s.env}).Serve,
+		Backups: (&backups.Service{Cluster: s.client, Env: s.env}).Serve, Changes: s.changes,
 
 		Logger: s.log, Registry: s.registry, Tracer: s.tracer, Waits: waits,
 	}

@@ -26,6 +26,7 @@ import (
 	"tiercel/httpapi"
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/s3"
+	"tiercel/internal/data/changes"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/recovery"
@@ -79,6 +80,7 @@ type serving struct {
 	services *services.Registry
 	replayer *recovery.Replayer // repeats the changes that this node knew and the cluster has lost
 	links    *nodeLinks         // replication to other clusters
+	changes  *changes.Reader    // reads change feeds, for clients and webhooks
 	mirror   *mirror.Mirror     // fetches models from an upstream hub
 
 	// Access control.
@@ -361,6 +363,7 @@ func (s *serving) startNode(ctx context.Context) error {
 	s.registerMetrics()
 	s.policies = s3.NewBucketCache(s.client)
 	s.links = s.newLinks()
+	s.changes = changes.NewReader(s.client, s.env)
 	s.mirror = mirror.New(env.Live{}, s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
 	s.replayer = &recovery.Replayer{Cluster: s.client, FS: s.data.Dir.FS, Log: s.log}
 	s.lastFileWarnings.Store(new(s.fileWarnings())) // the worker may read them before their task has run

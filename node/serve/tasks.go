@@ -19,6 +19,7 @@ func (s *serving) tasks() []task.Task {
 		{Name: "audit", Run: sec.audit.Run},
 		{Name: "audit-effects", Run: s.collectAudit, After: s.ready},
 		{Name: "authentication", Run: s.keepAuthentication},
+		{Name: "change-feeds", Run: s.changes.Run},
 		{Name: "download-pacing", Run: s.http.Pace},
 		{Name: "file-warnings", Run: s.watchFileWarnings},
 		{Name: "key-versions", Run: sec.keys.Run, After: s.printedReady},

@@ -43,7 +43,8 @@ func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 		*messages.Command_SetLifecycle, *messages.Command_DeleteFile, *messages.Command_MoveFile,
 		*messages.Command_MoveDirectory, *messages.Command_ChangeRelease, *messages.Command_SetEncoding,
 		*messages.Command_ChangeAccess, *messages.Command_Restore, *messages.Command_SetQuota,
-		*messages.Command_RemoveQuota, *messages.Command_SetFileLimit, *messages.Command_RaiseVersion:
+		*messages.Command_RemoveQuota, *messages.Command_SetFileLimit, *messages.Command_RaiseVersion,
+		*messages.Command_SetFeed:
 		return waitsIfHere
 
 	// These are preparations and housekeeping, which can be repeated, and barriers of tiers 2 and 3. A later command

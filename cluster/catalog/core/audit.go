@@ -25,6 +25,10 @@ func (c *State) outbox() *messages.AuditOutboxRow {
 	return cmp.Or(table.AuditOutbox.Get(c, ""), &messages.AuditOutboxRow{})
 }
 
+func auditJournal(box *messages.AuditOutboxRow) table.Journal[messages.AuditRow, *messages.AuditRow] {
+	return table.AuditRows.Journal("", &box.Acked, &box.Last)
+}
+
 // AuditBacklog returns the number of rows in the outbox.
 func (c *State) AuditBacklog() uint64 {
 	box := c.outbox()
@@ -50,11 +54,10 @@ func (c *State) RecordEffects(row *messages.AuditRow) {
 			}
 		}
 		box := c.outbox()
-		box.Last++
-		row.Id = box.Last
+		row.Id = box.Last + 1
 		row.Effects = rest[:n]
 		rest = rest[n:]
-		table.AuditRows.Put(c, table.Hex(row.Id, 16), row)
+		auditJournal(box).Append(c, row)
 		table.AuditOutbox.Put(c, "", box)
 	}
 }
@@ -83,8 +86,7 @@ func (c *State) AckAudit(m *messages.AckAudit) *messages.CommandResult {
 	}
 	box := c.outbox()
 	for box.Acked < min(m.GetThrough(), box.Last) && !c.Exhausted() {
-		box.Acked++
-		table.AuditRows.Delete(c, table.Hex(box.Acked, 16))
+		auditJournal(box).Trim(c)
 	}
 	box.Throttled = m.GetThrottled()
 	table.AuditOutbox.Put(c, "", box)
@@ -96,8 +98,12 @@ func (c *State) AuditOutboxPage() *messages.AuditOutboxPage {
 	box := c.outbox()
 	bytes := 0
 	page := &messages.AuditOutboxPage{Throttled: box.Throttled}
-	table.AuditRows.Scan(c, "", table.Hex(box.Acked+1, 16), func(_ string, row *messages.AuditRow) bool {
-		bytes += proto.Size(row)
+	auditJournal(box).Read(c, box.Acked, func(_ uint64, key, value string) bool {
+		row := &messages.AuditRow{}
+		if !c.Decode(key, value, row) {
+			return false
+		}
+		bytes += len(value)
 		page.Rows = append(page.Rows, row)
 		page.More = row.Id < box.Last
 		return bytes < auditPageBytes

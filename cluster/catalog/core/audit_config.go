@@ -22,6 +22,7 @@ var configTables = map[string]struct {
 	table.VersioningRules.Prefix: {kind: "versioning"},
 	table.LifecycleRules.Prefix:  {kind: "lifecycle"},
 	table.Encodings.Prefix:       {kind: "encoding"},
+	table.Feeds.Prefix:           {"feed", []string{"keep_seconds", "max_bytes"}},
 	table.Tenants.Prefix:         {"quota", []string{"limited", "limit_bytes", "file_limit"}},
 	table.Links.Prefix:           {"link", []string{"scope", "terms", "peer", "dial"}},
 	table.KeyCluster:             {"cluster", []string{"settings", "tiers", "license", "keys"}},
@@ -52,7 +53,7 @@ func configures(cmd *messages.Command) (can, checked bool) {
 	}
 	switch k := cmd.Kind.(type) {
 	case *messages.Command_ChangeBucket, *messages.Command_SetVersioning, *messages.Command_SetLifecycle,
-		*messages.Command_SetEncoding:
+		*messages.Command_SetEncoding, *messages.Command_SetFeed:
 		return true, true
 	case *messages.Command_ChangeAccess, *messages.Command_ChangeKey, *messages.Command_SetSettings,
 		*messages.Command_SetTier, *messages.Command_SetLicense, *messages.Command_SetQuota,

@@ -45,6 +45,9 @@ func (c *State) ExpireAfter() time.Duration {
 	for _, pin := range c.ClusterRow.GetPins() {
 		by(pin.ExpiresAtMs)
 	}
+	if at := c.NextTrimMs(); at != 0 {
+		by(at)
+	}
 	if a := c.NextActivation(); a != nil {
 		by(a.DueMs)
 	}
@@ -63,7 +66,7 @@ func (c *State) expiryBusy() bool {
 	// Cursor is set during a round over the rows of links. Unlinked asks for another round, because a link was removed.
 	// Garbage counts the manifests of deleted files, of which each entry frees a part.
 	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy() ||
-		c.Has(table.PrefixEndedParts) || c.ReviewsQueued() || c.Access().NextDue() != ""
+		c.Has(table.PrefixEndedParts) || c.ReviewsQueued() || c.Access().NextDue() != "" || c.FeedsBusy()
 }
 
 // Expire does a bounded part of each kind of work that is due. The result's id is 1 if work is left.
@@ -77,6 +80,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 	c.SweepParts()
 	c.Review()
 	c.Access().RemoveExpired()
+	c.TrimFeeds()
 	c.reportRemovals(e)
 	res := &messages.CommandResult{Version: e.Index}
 	if c.expiryBusy() {

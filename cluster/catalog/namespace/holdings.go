@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/feed"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/messages"
@@ -31,6 +32,7 @@ var Resources = []Resource{
 	{table.Buckets.Prefix, "buckets", 10_000, 100_000, "held_rows"},
 	{table.VersioningRules.Prefix, "versioning rules", 750, core.MaxRulesPerTenant, "held_rows"},
 	{table.LifecycleRules.Prefix, "lifecycle rules", 750, model.MaxLifecycleRules, "held_rows"},
+	{table.Feeds.Prefix, "feeds", feed.MaxPerTenant * 3 / 4, feed.MaxPerTenant, "held_rows"},
 	{table.Activations.Prefix, "unfinished publishes", 6, core.MaxActivations, "held_briefly"},
 	{table.Bindings.Prefix, "ids, names and tags of releases", 2_000_000, 20_000_000, "held_for_good"},
 }

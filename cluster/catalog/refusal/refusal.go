@@ -11,6 +11,8 @@ type Reason string
 // detailReason is the name under which the details of a result hold the Reason.
 const detailReason = "reason"
 
+const listAgain = "take a new cursor, and then list the files again"
+
 // refusal is what a reason means to a client.
 type refusal struct {
 	code model.Code // the class of the error, which decides the HTTP status and whether a client retries
@@ -55,6 +57,19 @@ var refusals = map[Reason]refusal{
 			"a clock that was moved back does not change that"},
 	// A command has asked to compare the state hash at a log index that is not before its own.
 	"future_hash": {model.CodeInvalidArgument, "the hash is of an index that is not applied yet"},
+
+	// Change feeds.
+	model.ReasonNoFeed: {model.CodeNotFound,
+		"no feed records the changes of {prefix}; 'tiercel feed set' or PUT /feeds creates one"},
+	"feeds_full":   {model.CodeConflict, "a {scope} can have at most {limit} feeds; remove one first"},
+	"feeds_nested": {model.CodeConflict, "at most {limit} feeds can contain one path; read from an outer feed instead"},
+	"feeds_too_large": {model.CodeConflict,
+		"the feeds of a {scope} can have a size of at most {limit} bytes together; choose a lower max_bytes"},
+	"cursor_of_other_feed": {model.CodeCursorExpired,
+		"the feed of the cursor has been removed, or does not contain this prefix; " + listAgain},
+	"cursor_trimmed": {model.CodeCursorExpired, "the feed no longer has the changes after the cursor; " + listAgain},
+	"cursor_replaced": {model.CodeCursorExpired,
+		"the cluster has been recovered, and may have lost changes since the cursor was issued; " + listAgain},
 
 	// Fencing: the command comes from a master or a process that has been superseded. The cluster generation grows with
 	// a takeover or a recovery, the term with each election, and a node's incarnation with each start.

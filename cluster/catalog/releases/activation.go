@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/feed"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -176,6 +177,8 @@ func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
 
 // run advances an activation until it has a result, or until pause reports true. In that case it returns nil.
 func (c *State) run(e core.Entry, a *activation, deleted release.Deletions, pause func() bool) *messages.CommandResult {
+	defer func(cause messages.ChangeRow_Cause) { c.Cause = cause }(c.Cause) // this may be a step of an Expire
+	c.Cause = feed.CauseOfActivation(a)
 	for !pause() && c.Halted == nil {
 		p := c.passOf(e, a, deleted, pause)
 		files, next := c.pageOf(a, p, deleted)

@@ -20,6 +20,7 @@ type observed struct {
 	row    *messages.AuditRow // nil: there are none
 	names  []observedName     // in the order of the changes
 	before map[observedName]*messages.Release
+	causes map[observedName]messages.ChangeRow_Cause
 }
 
 type observedName struct {
@@ -36,8 +37,10 @@ func (c *State) observe(e core.Entry, tenant, dir string, kind messages.AuditEff
 		c.RecordObserved()
 		o.row = e.AuditRow(tenant, dir)
 		o.before = map[observedName]*messages.Release{}
+		o.causes = map[observedName]messages.ChangeRow_Cause{}
 	}
 	n := observedName{kind, name}
+	o.causes[n] = c.Cause
 	if _, known := o.before[n]; !known {
 		o.names = append(o.names, n)
 		o.before[n] = c.meaning(tenant, dir, n)
@@ -92,7 +95,16 @@ func (c *State) meaning(tenant, dir string, n observedName) *messages.Release {
 	return r
 }
 
-// RecordObserved adds the observed changes to the audit outbox. It must be called at the end of each entry.
+// refKinds has the observed kinds that change feeds show. They omit whether a release is kept.
+var refKinds = map[messages.AuditEffect_Kind]messages.RefChange_Kind{
+	messages.AuditEffect_PUBLISH: messages.RefChange_NAME,
+	messages.AuditEffect_MAIN:    messages.RefChange_MAIN,
+	messages.AuditEffect_TAG:     messages.RefChange_TAG,
+	messages.AuditEffect_BRANCH:  messages.RefChange_BRANCH,
+}
+
+// RecordObserved adds the observed changes to the audit outbox, and passes them on to the change feeds. It must be
+// called at the end of each entry.
 func (c *State) RecordObserved() {
 	o := c.observed
 	if o.row == nil {
@@ -105,6 +117,10 @@ func (c *State) RecordObserved() {
 		// The name means the same release as before, or still none.
 		if before.GetKey() == after.GetKey() {
 			continue
+		}
+		if kind, isRef := refKinds[n.kind]; isRef {
+			c.ObserveRef(o.row.Tenant, o.row.Directory, o.causes[n],
+				&messages.RefChange{Kind: kind, Name: n.name, Release: after.GetName(), ReleaseId: after.GetId()})
 		}
 		effect := &messages.AuditEffect{Kind: n.kind, Name: n.name, Before: before.GetId(), After: after.GetId()}
 		if n.kind == messages.AuditEffect_PUBLISH && after == nil {

@@ -78,13 +78,19 @@ func (c *State) set(key, value string) (previous string, replaced bool) {
 
 // Remove deletes a row, and updates the hash and all that is derived from the row. It reports whether there was one.
 func (c *State) Remove(key string) bool {
-	previous, deleted := c.Index.Delete(key)
+	_, deleted := c.take(key)
+	return deleted
+}
+
+// take is Remove, and also returns the value.
+func (c *State) take(key string) (previous string, deleted bool) {
+	previous, deleted = c.Index.Delete(key)
 	c.count(key, previous)
 	if deleted {
 		c.Hash.remove(key, previous)
 		c.OnChange(key, previous, "")
 	}
-	return deleted
+	return previous, deleted
 }
 
 // Exists reports whether there is a row with this key.

@@ -54,6 +54,10 @@ var (
 	AuditRows   = declare[messages.AuditRow]("4/", large)
 	AuditOutbox = declare[messages.AuditOutboxRow]("5/", large)
 
+	Feeds        = declare[messages.FeedRow]("2/", small)
+	RemovedFeeds = declare[messages.FeedRow]("1/", small)
+	Changes      = declare[messages.ChangeRow]("3/", largeUncounted) // at most feed.MaxNested for each row of a file
+
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)

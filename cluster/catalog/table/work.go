@@ -52,6 +52,14 @@ func (c *State) BeginWork() {
 	c.forecast = Work{}
 }
 
+// OutsideBudget calls fn without counting its work. It is for a few lookups that accompany a row that is counted, and
+// that must not lower the limits of atomic changes.
+func (c *State) OutsideBudget(fn func()) {
+	before := c.work
+	fn()
+	c.work = before
+}
+
 // Work returns the work since BeginWork.
 func (c *State) Work() Work { return c.work }
 

@@ -255,6 +255,8 @@ func rowsOf(q *messages.Query) uint32 {
 		}
 	case *messages.Query_ReleaseDirectories:
 		return kind.ReleaseDirectories.GetLimit()
+	case *messages.Query_Changes:
+		return kind.Changes.GetLimit()
 	case *messages.Query_Uploads:
 		return kind.Uploads.GetLimit()
 	case *messages.Query_Parts:

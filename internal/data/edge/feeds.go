@@ -1,0 +1,15 @@
+package edge
+
+import (
+	"context"
+
+	"tiercel/messages"
+)
+
+// SetFeed creates, changes or removes a change feed. It returns not_found for the removal of one that does not exist,
+// and conflict if a limit on feeds is reached.
+func (c *Client) SetFeed(ctx context.Context, set *messages.SetFeed) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "set feed", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Feed{Feed: set},
+	})
+}
