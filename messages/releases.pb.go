@@ -148,7 +148,7 @@ func (x ChangeRelease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeRelease_Action.Descriptor instead.
 func (ChangeRelease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{10, 0}
+	return file_messages_releases_proto_rawDescGZIP(), []int{11, 0}
 }
 
 // Release describes one release.
@@ -180,6 +180,7 @@ type Release struct {
 	// For its name and each tag and branch: the length of ChangeRelease.undeletable of its author, unless that is 0.
 	Undeletable       map[string]uint32 `protobuf:"bytes,21,rep,name=undeletable,proto3" json:"undeletable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	EditorUndeletable uint32            `protobuf:"varint,22,opt,name=editor_undeletable,json=editorUndeletable,proto3" json:"editor_undeletable,omitempty"` // the same for the last command that has changed or activated the existing release
+	RefDate           *NameDate         `protobuf:"bytes,23,opt,name=ref_date,json=refDate,proto3" json:"ref_date,omitempty"`                                // not stored, and only in the answer for a ref that can change: when it got this meaning
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -382,6 +383,74 @@ func (x *Release) GetEditorUndeletable() uint32 {
 	return 0
 }
 
+func (x *Release) GetRefDate() *NameDate {
+	if x != nil {
+		return x.RefDate
+	}
+	return nil
+}
+
+// NameDate says when a path or a ref got its content. Package cluster/dates has the rules.
+type NameDate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	UnixSeconds   int64                  `protobuf:"varint,1,opt,name=unix_seconds,json=unixSeconds,proto3" json:"unix_seconds,omitempty"`
+	Early         bool                   `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"` // it was ahead of the master's clock, because the name changed twice in a second
+	Steps         uint32                 `protobuf:"varint,3,opt,name=steps,proto3" json:"steps,omitempty"` // successive changes of the name for which the master's clock was behind its date
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameDate) Reset() {
+	*x = NameDate{}
+	mi := &file_messages_releases_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameDate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameDate) ProtoMessage() {}
+
+func (x *NameDate) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameDate.ProtoReflect.Descriptor instead.
+func (*NameDate) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NameDate) GetUnixSeconds() int64 {
+	if x != nil {
+		return x.UnixSeconds
+	}
+	return 0
+}
+
+func (x *NameDate) GetEarly() bool {
+	if x != nil {
+		return x.Early
+	}
+	return false
+}
+
+func (x *NameDate) GetSteps() uint32 {
+	if x != nil {
+		return x.Steps
+	}
+	return 0
+}
+
 // release tag row: K/<tenant>\0<directory>\0<tag>. It indexes Release.tags and Release.branches.
 type ReleaseTagRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -392,7 +461,7 @@ type ReleaseTagRow struct {
 
 func (x *ReleaseTagRow) Reset() {
 	*x = ReleaseTagRow{}
-	mi := &file_messages_releases_proto_msgTypes[1]
+	mi := &file_messages_releases_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +473,7 @@ func (x *ReleaseTagRow) String() string {
 func (*ReleaseTagRow) ProtoMessage() {}
 
 func (x *ReleaseTagRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[1]
+	mi := &file_messages_releases_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +486,7 @@ func (x *ReleaseTagRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseTagRow.ProtoReflect.Descriptor instead.
 func (*ReleaseTagRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{1}
+	return file_messages_releases_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ReleaseTagRow) GetNames() []string {
@@ -437,7 +506,7 @@ type CommitDeletionsRow struct {
 
 func (x *CommitDeletionsRow) Reset() {
 	*x = CommitDeletionsRow{}
-	mi := &file_messages_releases_proto_msgTypes[2]
+	mi := &file_messages_releases_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -449,7 +518,7 @@ func (x *CommitDeletionsRow) String() string {
 func (*CommitDeletionsRow) ProtoMessage() {}
 
 func (x *CommitDeletionsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[2]
+	mi := &file_messages_releases_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -462,7 +531,7 @@ func (x *CommitDeletionsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitDeletionsRow.ProtoReflect.Descriptor instead.
 func (*CommitDeletionsRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{2}
+	return file_messages_releases_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *CommitDeletionsRow) GetPaths() []string {
@@ -488,7 +557,7 @@ type ReleaseDirectoryRow struct {
 
 func (x *ReleaseDirectoryRow) Reset() {
 	*x = ReleaseDirectoryRow{}
-	mi := &file_messages_releases_proto_msgTypes[3]
+	mi := &file_messages_releases_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +569,7 @@ func (x *ReleaseDirectoryRow) String() string {
 func (*ReleaseDirectoryRow) ProtoMessage() {}
 
 func (x *ReleaseDirectoryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[3]
+	mi := &file_messages_releases_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +582,7 @@ func (x *ReleaseDirectoryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectoryRow.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectoryRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{3}
+	return file_messages_releases_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReleaseDirectoryRow) GetCurrent() string {
@@ -574,13 +643,14 @@ type BindingRow struct {
 	Name          bool                   `protobuf:"varint,3,opt,name=name,proto3" json:"name,omitempty"`                                         // the ref is not the id of a local release
 	UpstreamFiles uint64                 `protobuf:"varint,60,opt,name=upstream_files,json=upstreamFiles,proto3" json:"upstream_files,omitempty"` // as in Release. A mirrored commit has no digest until it has been complete
 	Origin        Origin                 `protobuf:"varint,61,opt,name=origin,proto3,enum=tiercel.v1.Origin" json:"origin,omitempty"`             // of the ref "/"
+	Date          *NameDate              `protobuf:"bytes,4,opt,name=date,proto3" json:"date,omitempty"`                                          // of the last change of the ref's meaning. The ref "/" has that of "latest"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BindingRow) Reset() {
 	*x = BindingRow{}
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +662,7 @@ func (x *BindingRow) String() string {
 func (*BindingRow) ProtoMessage() {}
 
 func (x *BindingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +675,7 @@ func (x *BindingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BindingRow.ProtoReflect.Descriptor instead.
 func (*BindingRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{4}
+	return file_messages_releases_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BindingRow) GetDigest() string {
@@ -643,6 +713,13 @@ func (x *BindingRow) GetOrigin() Origin {
 	return Origin_ORIGIN_NONE
 }
 
+func (x *BindingRow) GetDate() *NameDate {
+	if x != nil {
+		return x.Date
+	}
+	return nil
+}
+
 // release order rows: 9/<tenant>\0<directory>\0n<rank> for each named release, and ...\0o<age> for those that
 // keep_releases may delete. Only the latter have all fields.
 type ReleaseOrderRow struct {
@@ -657,7 +734,7 @@ type ReleaseOrderRow struct {
 
 func (x *ReleaseOrderRow) Reset() {
 	*x = ReleaseOrderRow{}
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -669,7 +746,7 @@ func (x *ReleaseOrderRow) String() string {
 func (*ReleaseOrderRow) ProtoMessage() {}
 
 func (x *ReleaseOrderRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -682,7 +759,7 @@ func (x *ReleaseOrderRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseOrderRow.ProtoReflect.Descriptor instead.
 func (*ReleaseOrderRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{5}
+	return file_messages_releases_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReleaseOrderRow) GetName() string {
@@ -725,7 +802,7 @@ type FileHash struct {
 
 func (x *FileHash) Reset() {
 	*x = FileHash{}
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -737,7 +814,7 @@ func (x *FileHash) String() string {
 func (*FileHash) ProtoMessage() {}
 
 func (x *FileHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +827,7 @@ func (x *FileHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileHash.ProtoReflect.Descriptor instead.
 func (*FileHash) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{6}
+	return file_messages_releases_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FileHash) GetPath() string {
@@ -787,7 +864,7 @@ type ReleaseKeyRow struct {
 
 func (x *ReleaseKeyRow) Reset() {
 	*x = ReleaseKeyRow{}
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -799,7 +876,7 @@ func (x *ReleaseKeyRow) String() string {
 func (*ReleaseKeyRow) ProtoMessage() {}
 
 func (x *ReleaseKeyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -812,7 +889,7 @@ func (x *ReleaseKeyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseKeyRow.ProtoReflect.Descriptor instead.
 func (*ReleaseKeyRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{7}
+	return file_messages_releases_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReleaseKeyRow) GetName() string {
@@ -854,7 +931,7 @@ type ReleaseLease struct {
 
 func (x *ReleaseLease) Reset() {
 	*x = ReleaseLease{}
-	mi := &file_messages_releases_proto_msgTypes[8]
+	mi := &file_messages_releases_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +943,7 @@ func (x *ReleaseLease) String() string {
 func (*ReleaseLease) ProtoMessage() {}
 
 func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[8]
+	mi := &file_messages_releases_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +956,7 @@ func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLease.ProtoReflect.Descriptor instead.
 func (*ReleaseLease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{8}
+	return file_messages_releases_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReleaseLease) GetId() uint64 {
@@ -908,7 +985,7 @@ type SharedChargeRow struct {
 
 func (x *SharedChargeRow) Reset() {
 	*x = SharedChargeRow{}
-	mi := &file_messages_releases_proto_msgTypes[9]
+	mi := &file_messages_releases_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +997,7 @@ func (x *SharedChargeRow) String() string {
 func (*SharedChargeRow) ProtoMessage() {}
 
 func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[9]
+	mi := &file_messages_releases_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1010,7 @@ func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedChargeRow.ProtoReflect.Descriptor instead.
 func (*SharedChargeRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{9}
+	return file_messages_releases_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SharedChargeRow) GetRows() uint64 {
@@ -994,7 +1071,7 @@ type ChangeRelease struct {
 
 func (x *ChangeRelease) Reset() {
 	*x = ChangeRelease{}
-	mi := &file_messages_releases_proto_msgTypes[10]
+	mi := &file_messages_releases_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1083,7 @@ func (x *ChangeRelease) String() string {
 func (*ChangeRelease) ProtoMessage() {}
 
 func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[10]
+	mi := &file_messages_releases_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1096,7 @@ func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRelease.ProtoReflect.Descriptor instead.
 func (*ChangeRelease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{10}
+	return file_messages_releases_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeRelease) GetTenant() string {
@@ -1249,7 +1326,7 @@ type DroppedReleaseRow struct {
 
 func (x *DroppedReleaseRow) Reset() {
 	*x = DroppedReleaseRow{}
-	mi := &file_messages_releases_proto_msgTypes[11]
+	mi := &file_messages_releases_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1338,7 @@ func (x *DroppedReleaseRow) String() string {
 func (*DroppedReleaseRow) ProtoMessage() {}
 
 func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[11]
+	mi := &file_messages_releases_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1351,7 @@ func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedReleaseRow.ProtoReflect.Descriptor instead.
 func (*DroppedReleaseRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{11}
+	return file_messages_releases_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DroppedReleaseRow) GetCursor() string {
@@ -1297,7 +1374,7 @@ type MoveDirectory struct {
 
 func (x *MoveDirectory) Reset() {
 	*x = MoveDirectory{}
-	mi := &file_messages_releases_proto_msgTypes[12]
+	mi := &file_messages_releases_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1386,7 @@ func (x *MoveDirectory) String() string {
 func (*MoveDirectory) ProtoMessage() {}
 
 func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[12]
+	mi := &file_messages_releases_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1399,7 @@ func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDirectory.ProtoReflect.Descriptor instead.
 func (*MoveDirectory) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{12}
+	return file_messages_releases_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MoveDirectory) GetTenant() string {
@@ -1358,7 +1435,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xfe\x05\n" +
+	"tiercel.v1\"\xaf\x06\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1385,10 +1462,15 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\bsiblings\x18\x14 \x01(\rR\bsiblings\x12#\n" +
 	"\rforward_since\x18< \x01(\x04R\fforwardSince\x12F\n" +
 	"\vundeletable\x18\x15 \x03(\v2$.tiercel.v1.Release.UndeletableEntryR\vundeletable\x12-\n" +
-	"\x12editor_undeletable\x18\x16 \x01(\rR\x11editorUndeletable\x1a>\n" +
+	"\x12editor_undeletable\x18\x16 \x01(\rR\x11editorUndeletable\x12/\n" +
+	"\bref_date\x18\x17 \x01(\v2\x14.tiercel.v1.NameDateR\arefDate\x1a>\n" +
 	"\x10UndeletableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"%\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"Y\n" +
+	"\bNameDate\x12!\n" +
+	"\funix_seconds\x18\x01 \x01(\x03R\vunixSeconds\x12\x14\n" +
+	"\x05early\x18\x02 \x01(\bR\x05early\x12\x14\n" +
+	"\x05steps\x18\x03 \x01(\rR\x05steps\"%\n" +
 	"\rReleaseTagRow\x12\x14\n" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"*\n" +
 	"\x12CommitDeletionsRow\x12\x14\n" +
@@ -1401,14 +1483,15 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"last_order\x18\x05 \x01(\x04R\tlastOrder\x12#\n" +
 	"\rforward_since\x18\x06 \x01(\x04R\fforwardSince\x12!\n" +
-	"\fserved_order\x18\a \x01(\x04R\vservedOrder\"\x9f\x01\n" +
+	"\fserved_order\x18\a \x01(\x04R\vservedOrder\"\xc9\x01\n" +
 	"\n" +
 	"BindingRow\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\bR\x04name\x12%\n" +
 	"\x0eupstream_files\x18< \x01(\x04R\rupstreamFiles\x12*\n" +
-	"\x06origin\x18= \x01(\x0e2\x12.tiercel.v1.OriginR\x06origin\"n\n" +
+	"\x06origin\x18= \x01(\x0e2\x12.tiercel.v1.OriginR\x06origin\x12(\n" +
+	"\x04date\x18\x04 \x01(\v2\x14.tiercel.v1.NameDateR\x04date\"n\n" +
 	"\x0fReleaseOrderRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04rank\x18\x02 \x01(\tR\x04rank\x12\x14\n" +
@@ -1508,38 +1591,41 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_messages_releases_proto_goTypes = []any{
 	(Origin)(0),                 // 0: tiercel.v1.Origin
 	(ChangeRelease_Action)(0),   // 1: tiercel.v1.ChangeRelease.Action
 	(*Release)(nil),             // 2: tiercel.v1.Release
-	(*ReleaseTagRow)(nil),       // 3: tiercel.v1.ReleaseTagRow
-	(*CommitDeletionsRow)(nil),  // 4: tiercel.v1.CommitDeletionsRow
-	(*ReleaseDirectoryRow)(nil), // 5: tiercel.v1.ReleaseDirectoryRow
-	(*BindingRow)(nil),          // 6: tiercel.v1.BindingRow
-	(*ReleaseOrderRow)(nil),     // 7: tiercel.v1.ReleaseOrderRow
-	(*FileHash)(nil),            // 8: tiercel.v1.FileHash
-	(*ReleaseKeyRow)(nil),       // 9: tiercel.v1.ReleaseKeyRow
-	(*ReleaseLease)(nil),        // 10: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),     // 11: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),       // 12: tiercel.v1.ChangeRelease
-	(*DroppedReleaseRow)(nil),   // 13: tiercel.v1.DroppedReleaseRow
-	(*MoveDirectory)(nil),       // 14: tiercel.v1.MoveDirectory
-	nil,                         // 15: tiercel.v1.Release.UndeletableEntry
+	(*NameDate)(nil),            // 3: tiercel.v1.NameDate
+	(*ReleaseTagRow)(nil),       // 4: tiercel.v1.ReleaseTagRow
+	(*CommitDeletionsRow)(nil),  // 5: tiercel.v1.CommitDeletionsRow
+	(*ReleaseDirectoryRow)(nil), // 6: tiercel.v1.ReleaseDirectoryRow
+	(*BindingRow)(nil),          // 7: tiercel.v1.BindingRow
+	(*ReleaseOrderRow)(nil),     // 8: tiercel.v1.ReleaseOrderRow
+	(*FileHash)(nil),            // 9: tiercel.v1.FileHash
+	(*ReleaseKeyRow)(nil),       // 10: tiercel.v1.ReleaseKeyRow
+	(*ReleaseLease)(nil),        // 11: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),     // 12: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),       // 13: tiercel.v1.ChangeRelease
+	(*DroppedReleaseRow)(nil),   // 14: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),       // 15: tiercel.v1.MoveDirectory
+	nil,                         // 16: tiercel.v1.Release.UndeletableEntry
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	15, // 0: tiercel.v1.Release.undeletable:type_name -> tiercel.v1.Release.UndeletableEntry
-	0,  // 1: tiercel.v1.BindingRow.origin:type_name -> tiercel.v1.Origin
-	10, // 2: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
-	2,  // 3: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
-	1,  // 4: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	8,  // 5: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
-	2,  // 6: tiercel.v1.ChangeRelease.restored:type_name -> tiercel.v1.Release
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	16, // 0: tiercel.v1.Release.undeletable:type_name -> tiercel.v1.Release.UndeletableEntry
+	3,  // 1: tiercel.v1.Release.ref_date:type_name -> tiercel.v1.NameDate
+	0,  // 2: tiercel.v1.BindingRow.origin:type_name -> tiercel.v1.Origin
+	3,  // 3: tiercel.v1.BindingRow.date:type_name -> tiercel.v1.NameDate
+	11, // 4: tiercel.v1.ReleaseKeyRow.leases:type_name -> tiercel.v1.ReleaseLease
+	2,  // 5: tiercel.v1.ReleaseKeyRow.deleted:type_name -> tiercel.v1.Release
+	1,  // 6: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
+	9,  // 7: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
+	2,  // 8: tiercel.v1.ChangeRelease.restored:type_name -> tiercel.v1.Release
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -1547,14 +1633,14 @@ func file_messages_releases_proto_init() {
 	if File_messages_releases_proto != nil {
 		return
 	}
-	file_messages_releases_proto_msgTypes[10].OneofWrappers = []any{}
+	file_messages_releases_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

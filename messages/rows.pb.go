@@ -1343,6 +1343,7 @@ type FileRow struct {
 	SharedCharge  uint64      `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
 	Encryption    *Encryption `protobuf:"bytes,23,opt,name=encryption,proto3" json:"encryption,omitempty"` // empty: none
 	Origin        []byte      `protobuf:"bytes,24,opt,name=origin,proto3" json:"origin,omitempty"`         // of a renamed file: OriginAt its first path
+	Date          *NameDate   `protobuf:"bytes,26,opt,name=date,proto3" json:"date,omitempty"`             // when its path got this content; empty: the second of modified_unix_ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1576,6 +1577,13 @@ func (x *FileRow) GetEncryption() *Encryption {
 func (x *FileRow) GetOrigin() []byte {
 	if x != nil {
 		return x.Origin
+	}
+	return nil
+}
+
+func (x *FileRow) GetDate() *NameDate {
+	if x != nil {
+		return x.Date
 	}
 	return nil
 }
@@ -6318,7 +6326,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
 	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\x120\n" +
 	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12\x1a\n" +
-	"\bindirect\x18\b \x01(\bR\bindirect\"\xdf\b\n" +
+	"\bindirect\x18\b \x01(\bR\bindirect\"\x89\t\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1b\n" +
 	"\tlogged_at\x18\x19 \x01(\x04R\bloggedAt\x12\x1d\n" +
@@ -6355,7 +6363,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"encryption\x18\x17 \x01(\v2\x16.tiercel.v1.EncryptionR\n" +
 	"encryption\x12\x16\n" +
-	"\x06origin\x18\x18 \x01(\fR\x06origin\x1a7\n" +
+	"\x06origin\x18\x18 \x01(\fR\x06origin\x12(\n" +
+	"\x04date\x18\x1a \x01(\v2\x14.tiercel.v1.NameDateR\x04date\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x01\n" +
@@ -7052,15 +7061,16 @@ var file_messages_rows_proto_goTypes = []any{
 	nil,                           // 70: tiercel.v1.CommandResult.Refusal.DetailsEntry
 	(*Encoding)(nil),              // 71: tiercel.v1.Encoding
 	(*Encryption)(nil),            // 72: tiercel.v1.Encryption
-	(*Release)(nil),               // 73: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),   // 74: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),          // 75: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),       // 76: tiercel.v1.LifecycleTotals
-	(*KeyVersion)(nil),            // 77: tiercel.v1.KeyVersion
-	(*BackupPin)(nil),             // 78: tiercel.v1.BackupPin
-	(*SavedBackup)(nil),           // 79: tiercel.v1.SavedBackup
-	(*AuditAuthor)(nil),           // 80: tiercel.v1.AuditAuthor
-	(*ChangeRelease)(nil),         // 81: tiercel.v1.ChangeRelease
+	(*NameDate)(nil),              // 73: tiercel.v1.NameDate
+	(*Release)(nil),               // 74: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),   // 75: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),          // 76: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),       // 77: tiercel.v1.LifecycleTotals
+	(*KeyVersion)(nil),            // 78: tiercel.v1.KeyVersion
+	(*BackupPin)(nil),             // 79: tiercel.v1.BackupPin
+	(*SavedBackup)(nil),           // 80: tiercel.v1.SavedBackup
+	(*AuditAuthor)(nil),           // 81: tiercel.v1.AuditAuthor
+	(*ChangeRelease)(nil),         // 82: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	9,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -7075,76 +7085,77 @@ var file_messages_rows_proto_depIdxs = []int32{
 	24, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	22, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
 	72, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
-	19, // 12: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	64, // 13: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	24, // 14: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	73, // 15: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
-	24, // 16: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	25, // 17: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	74, // 18: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
-	18, // 19: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 20: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	28, // 21: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	29, // 22: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	75, // 23: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
-	50, // 24: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	50, // 25: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	65, // 26: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
-	33, // 27: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	32, // 28: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	34, // 29: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 30: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	23, // 31: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	66, // 32: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	34, // 33: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	76, // 34: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	76, // 35: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	39, // 36: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	57, // 37: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	67, // 38: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	3,  // 39: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	44, // 40: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	43, // 41: tiercel.v1.WorkerRow.disks:type_name -> tiercel.v1.DiskRow
-	2,  // 42: tiercel.v1.DiskRow.state:type_name -> tiercel.v1.DiskState
-	3,  // 43: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	3,  // 44: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	56, // 45: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	55, // 46: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	51, // 47: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	49, // 48: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	50, // 49: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	48, // 50: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	50, // 51: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	50, // 52: tiercel.v1.ClusterRow.skipped_volumes:type_name -> tiercel.v1.VolumeRange
-	77, // 53: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
-	78, // 54: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	47, // 55: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	46, // 56: tiercel.v1.ClusterRow.paused:type_name -> tiercel.v1.PausedRules
-	79, // 57: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
-	4,  // 58: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	5,  // 59: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	54, // 60: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	53, // 61: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
-	68, // 62: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	73, // 63: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	69, // 64: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult.Refusal
-	6,  // 65: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	80, // 66: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
-	81, // 67: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	73, // 68: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	7,  // 69: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	8,  // 70: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	24, // 71: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	24, // 72: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	24, // 73: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	73, // 74: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	60, // 75: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
-	70, // 76: tiercel.v1.CommandResult.Refusal.details:type_name -> tiercel.v1.CommandResult.Refusal.DetailsEntry
-	77, // [77:77] is the sub-list for method output_type
-	77, // [77:77] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	73, // 12: tiercel.v1.FileRow.date:type_name -> tiercel.v1.NameDate
+	19, // 13: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	64, // 14: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	24, // 15: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	74, // 16: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	24, // 17: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	25, // 18: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
+	75, // 19: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	18, // 20: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 21: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	28, // 22: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	29, // 23: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	76, // 24: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	50, // 25: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	50, // 26: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	65, // 27: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	33, // 28: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	32, // 29: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	34, // 30: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 31: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	23, // 32: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	66, // 33: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	34, // 34: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	77, // 35: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	77, // 36: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	39, // 37: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	57, // 38: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	67, // 39: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	3,  // 40: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	44, // 41: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	43, // 42: tiercel.v1.WorkerRow.disks:type_name -> tiercel.v1.DiskRow
+	2,  // 43: tiercel.v1.DiskRow.state:type_name -> tiercel.v1.DiskState
+	3,  // 44: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	3,  // 45: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	56, // 46: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	55, // 47: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	51, // 48: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	49, // 49: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	50, // 50: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	48, // 51: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	50, // 52: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	50, // 53: tiercel.v1.ClusterRow.skipped_volumes:type_name -> tiercel.v1.VolumeRange
+	78, // 54: tiercel.v1.ClusterRow.keys:type_name -> tiercel.v1.KeyVersion
+	79, // 55: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	47, // 56: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	46, // 57: tiercel.v1.ClusterRow.paused:type_name -> tiercel.v1.PausedRules
+	80, // 58: tiercel.v1.ClusterRow.last_backup:type_name -> tiercel.v1.SavedBackup
+	4,  // 59: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	5,  // 60: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	54, // 61: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	53, // 62: tiercel.v1.JobRow.walk:type_name -> tiercel.v1.JobWalk
+	68, // 63: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	74, // 64: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	69, // 65: tiercel.v1.CommandResult.refusal:type_name -> tiercel.v1.CommandResult.Refusal
+	6,  // 66: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	81, // 67: tiercel.v1.ActivationRow.author:type_name -> tiercel.v1.AuditAuthor
+	82, // 68: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	74, // 69: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	7,  // 70: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	8,  // 71: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	24, // 72: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	24, // 73: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	24, // 74: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	74, // 75: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	60, // 76: tiercel.v1.Faults.log:type_name -> tiercel.v1.Survival
+	70, // 77: tiercel.v1.CommandResult.Refusal.details:type_name -> tiercel.v1.CommandResult.Refusal.DetailsEntry
+	78, // [78:78] is the sub-list for method output_type
+	78, // [78:78] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }

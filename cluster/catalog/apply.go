@@ -50,6 +50,7 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 	}
 	c.state.Principal = cmd.Principal
 	c.state.Cause = feed.CauseOf(cmd)
+	c.state.ProposedUnixMs = cmd.ProposedUnixMs
 	c.state.Tick(cmd)
 	// The master sets NoRoom while the disks have no room for metadata. CheckQuota then rejects more rows, and more
 	// bytes unless the command also removes rows.
@@ -197,6 +198,7 @@ func (c *Catalog) derive(key, before, after string) {
 		// A delete marker may have waited for this row's removal. A write to a staging area restarts its idle time.
 		if after == "" {
 			c.state.ScheduleWaiting(key)
+			c.state.NoteVacated(key, before)
 		} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); model.StagingOf(path) != "" {
 			c.state.RenewStaging(tenant, path, c.state.DecodeFile(key, after).GetAgesFromMs())
 		}

@@ -54,7 +54,8 @@
 // cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
 // cluster/settings (which settings are shares), cluster/upgrade (cluster versions), messages and store/kv.
 // It also imports cluster/keys (which version of a key is active), cluster/health (limit of disks), cluster/encoding,
-// cluster/feed (what counts as a change), and cluster/mirroring (the tag of main).
+// cluster/feed (what counts as a change), cluster/dates (the dates of names), and cluster/mirroring
+// (the tag of main).
 // Its tests also import cluster/affected, and cluster/proposal to fuzz what the master admits.
 //
 // It takes what members survive from cluster/durability.

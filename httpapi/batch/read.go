@@ -376,7 +376,7 @@ func (st *tarStream) entry(f foundRow) error {
 	}
 	row := st.src.Row
 	h.Size = st.end - st.at
-	h.ModTime = files.LastModified(row)
+	h.ModTime = time.Unix(row.ModifiedUnixMs/1000, 0).UTC()
 	if err := st.tar.WriteHeader(h); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
@@ -74,7 +75,7 @@ func (w *WriteConditions) ResolveDate(ctx context.Context, gw backend.Gateway, t
 		w.mustNotExist = true
 	case err != nil:
 		return err
-	case LastModified(stat.Row).After(w.unmodified):
+	case !dates.Of(stat.Row).UnchangedSince(w.unmodified):
 		return model.Errorf(model.CodePreconditionFailed, "read conditions",
 			"the file was modified after the date in If-Unmodified-Since")
 	default:
@@ -157,18 +158,17 @@ const (
 )
 
 // evaluate evaluates the conditions against a row in the order of RFC 9110, 13.2.2.
-// Dates are compared in whole seconds, as Last-Modified is sent.
 func (c *readConditions) evaluate(row *messages.FileRow) verdict {
-	modified := LastModified(row)
+	date := dates.Of(row)
 	switch {
 	// The flag of Matches allows weak tags. Only If-None-Match accepts them.
 	case c.match.Given && !c.match.Matches(row, false):
 		return failed
-	case !c.match.Given && !c.unmodified.IsZero() && modified.After(c.unmodified):
+	case !c.match.Given && !c.unmodified.IsZero() && !date.UnchangedSince(c.unmodified):
 		return failed
 	case c.noneMatch.Given && c.noneMatch.Matches(row, true):
 		return notModified
-	case !c.noneMatch.Given && !c.modified.IsZero() && !modified.After(c.modified):
+	case !c.noneMatch.Given && !c.modified.IsZero() && date.UnchangedSince(c.modified):
 		return notModified
 	}
 	return proceed
@@ -181,14 +181,9 @@ func (c *readConditions) rangeHolds(row *messages.FileRow) bool {
 	case c.ifRange.Given:
 		return c.ifRange.Matches(row, false)
 	case !c.ifRangeDate.IsZero():
-		return LastModified(row).Equal(c.ifRangeDate)
+		return dates.Of(row).Matches(c.ifRangeDate)
 	}
 	return true
-}
-
-// LastModified is the time of a file's last write, in whole seconds.
-func LastModified(row *messages.FileRow) time.Time {
-	return time.Unix(row.ModifiedUnixMs/1000, 0).UTC()
 }
 
 // parseDate returns the date in a conditional header. It returns zero, which is no

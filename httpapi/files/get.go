@@ -6,10 +6,12 @@ import (
 	"encoding/hex"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -40,6 +42,7 @@ type fileRead struct {
 	receipt bool
 	locate  bool // large content is answered with its holders
 	permit  permit.Permit
+	refDate *messages.NameDate // of the ref through which a release is read; nil: the file's own date applies
 }
 
 // sendFile answers with a file as the headers and the query ask.
@@ -91,7 +94,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 			return err
 		}
 		c.SetConsistencyHeader(stat.Unchecked)
-		src, err := read.permit.Source(c.Env.Gateway, path, stat.Row)
+		src, err := read.permit.Source(c.Env.Gateway, path, dates.Through(read.refDate, stat.Row))
 		if err != nil {
 			return err
 		}
@@ -203,7 +206,7 @@ func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 	versionHeaders(c, row)
 	h.SetContentType(contentTypeOf(row))
 	var buf [64]byte
-	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], LastModified(row)))
+	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], dates.Of(row).Shown(time.Now())))
 	h.SetCanonical(headerTier, strconv.AppendUint(buf[:0], uint64(row.Tier), 10))
 	h.SetCanonical(headerAcceptRanges, valueBytes)
 	// If a file is encrypted with a client's own key (SSE-C), its checksum would confirm a guess of the content.

@@ -82,6 +82,7 @@ func isOnlyAFile(c *request.Call, path string) (bool, error) {
 // sendReleased answers with a file of a release. ref is a name, an id or model.LatestRelease.
 func sendReleased(c *request.Call, read fileRead, ref string) error {
 	return Releases(c).Read(c.Context(), read.path, ref, func(r *messages.Release, stored string) error {
+		read.refDate = r.RefDate
 		err := sendStored(c, read, stored)
 		if err == nil {
 			NameRelease(c, r)

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/hex"
+	"math"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
 
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/files"
 	"tiercel/internal/data/releases"
@@ -29,7 +31,9 @@ func (c call) sendFile(r *messages.Release) error {
 	// Clients read the hash and the size from these two headers, also in a redirect.
 	h.Set("X-Linked-Etag", etag)
 	h.Set("X-Linked-Size", strconv.FormatUint(row.SizeBytes, 10))
-	if c.probes() && c.revision != r.Id {
+	// A date condition concerns the revision, and would be compared with another date after a redirect.
+	hasDate := c.Headers.IfModifiedSince != nil || c.Headers.IfUnmodifiedSince != nil
+	if c.probes() && c.revision != r.Id && !hasDate {
 		// A client stores the body of its next GET under this ETag, so that GET must name the release by its id.
 		h.Set("Location", c.filesURL()+r.Id+"/"+escape(c.path))
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
@@ -41,7 +45,14 @@ func (c call) sendFile(r *messages.Release) error {
 			return err
 		}
 	}
-	source, err := c.permit.Source(c.Env.Gateway, releases.StoredPath(r, path), row)
+	// If a load's cookie or the upstream has chosen the release, the catalog does not know since when the revision
+	// means it. It then counts as changed for every date that a client can have, and the response has no date.
+	date := r.RefDate
+	undated := c.step.release != "" || c.expanded != ""
+	if undated {
+		date = &messages.NameDate{UnixSeconds: math.MaxInt64, Early: true}
+	}
+	source, err := c.permit.Source(c.Env.Gateway, releases.StoredPath(r, path), dates.Through(date, row))
 	if err != nil {
 		return err
 	}
@@ -54,6 +65,9 @@ func (c call) sendFile(r *messages.Release) error {
 		return err
 	}
 	h.SetCanonical([]byte("ETag"), []byte(etag)) // replaces that of package files, which Set would not find
+	if undated {
+		h.Del("Last-Modified")
+	}
 	c.setCacheControl(r)
 	c.adaptDownload(row.SizeBytes == 0)
 	h.Del("Content-Encoding") // a client must save the stored bytes

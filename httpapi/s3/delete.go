@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/env"
@@ -111,7 +112,7 @@ func (d deletion) matches(row *messages.FileRow) bool {
 	at, _ := parseDate(d.LastModifiedTime)
 	return (d.ETag == "" || matchesETag(d.ETag, row)) &&
 		(d.Size == "" || d.Size == strconv.FormatUint(row.SizeBytes, 10)) &&
-		(d.LastModifiedTime == "" || at.Equal(modified(row)))
+		(d.LastModifiedTime == "" || dates.Of(row).Matches(at))
 }
 
 // mayDelete checks one key of DeleteObjects.

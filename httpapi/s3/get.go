@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
@@ -115,7 +116,7 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 		// sent.
 		current := r.field("if-range")
 		at, isDate := parseDate(current)
-		if current == "" || current == etagOf(row) || (isDate && at.Equal(modified(row))) {
+		if current == "" || current == etagOf(row) || (isDate && dates.Of(row).Matches(at)) {
 			if s, partial, err = parseRange(header, row.SizeBytes); partial || err != nil {
 				// The stored checksum is that of the whole object, and would not match a range.
 				return s, partial, sum{}, err

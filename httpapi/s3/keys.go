@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/s3/s3err"
@@ -218,7 +219,8 @@ func (r *request) statReleased(o *object) (*messages.FileRow, error) {
 	if release := o.address.Release; release != nil {
 		o.path = releases.StoredPath(release, o.path)
 		if len(o.path) <= model.MaxStoredPathBytes {
-			return r.statPath(o.path, o.version)
+			row, err := r.statPath(o.path, o.version)
+			return dates.Through(release.RefDate, row), err
 		}
 	}
 	return nil, model.Errorf(model.CodeNotFound, "stat", "the release has no such file")

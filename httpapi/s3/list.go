@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/storageclass"
@@ -201,6 +202,9 @@ func (r *request) isVisible(path string) bool {
 
 func (r *request) entryOf(key string, file *messages.ListedFile, of messages.List_Of, withOwner bool) objectEntry {
 	row := file.Row
+	if r.address != nil {
+		row = dates.Through(r.address.Release.GetRefDate(), row)
+	}
 	e := objectEntry{XMLName: xml.Name{Local: "Contents"}, Key: key, LastModified: timestamp(modified(row))}
 	if withOwner {
 		e.Owner = r.owner()

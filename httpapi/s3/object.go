@@ -9,6 +9,7 @@ import (
 	"time"
 	"unicode"
 
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/data/releases"
@@ -259,18 +260,19 @@ func parseDate(text string) (at time.Time, ok bool) {
 // checkRead evaluates the conditions of a read as RFC 9110, 13.2.2 does. prefix begins the names of their headers.
 // fresh reports that the client already has this version.
 func (r *request) checkRead(prefix string, row *messages.FileRow) (fresh bool, err error) {
+	date := dates.Of(row)
 	if match := r.field(prefix + "if-match"); match != "" {
 		if !matchesETag(match, row) {
 			return false, errCondition("If-Match")
 		}
-	} else if at, ok := parseDate(r.field(prefix + "if-unmodified-since")); ok && modified(row).After(at) {
+	} else if at, ok := parseDate(r.field(prefix + "if-unmodified-since")); ok && !date.UnchangedSince(at) {
 		return false, errCondition("If-Unmodified-Since")
 	}
 	if noneMatch := r.field(prefix + "if-none-match"); noneMatch != "" {
 		return matchesETag(strings.ReplaceAll(noneMatch, "W/", ""), row), nil
 	}
 	at, ok := parseDate(r.field(prefix + "if-modified-since"))
-	return ok && !modified(row).After(at), nil
+	return ok && date.UnchangedSince(at), nil
 }
 
 // addConditions adds If-Match and If-None-Match to a write, for the catalog to check. An ETag is resolved to the

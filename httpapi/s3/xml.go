@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"tiercel/cluster/dates"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 	"tiercel/messages/decode"
@@ -85,10 +86,8 @@ type owner struct{ ID, DisplayName string }
 
 func (r *request) owner() *owner { return &owner{r.Tenant, r.Tenant} }
 
-// modified returns the time of a row, in whole seconds like an HTTP date.
-func modified(row *messages.FileRow) time.Time {
-	return time.UnixMilli(row.ModifiedUnixMs).UTC().Truncate(time.Second)
-}
+// modified returns the date that responses show for a row. Conditions must be evaluated by package dates instead.
+func modified(row *messages.FileRow) time.Time { return dates.Of(row).Shown(time.Now()) }
 
 // timestamp formats a time for XML.
 func timestamp(at time.Time) string { return at.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -173,10 +173,11 @@ func anyPlain(extents []*messages.Extent) bool {
 }
 
 // StoreVersion stores an admitted row as the current file or as an old version, as the row says. It changes neither
-// the other versions nor the quota.
-func (c *State) StoreVersion(a Admission, row *messages.FileRow) {
+// the other versions nor the quota. replaced is the file that has been current at the path until now, or nil.
+func (c *State) StoreVersion(a Admission, row, replaced *messages.FileRow) {
 	row.Public = a.public
 	row.Lock = a.lock
+	c.assignDate(a.tenant, a.path, row, replaced)
 	c.putVersion(a.tenant, a.path, row)
 }
 

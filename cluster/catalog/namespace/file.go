@@ -159,7 +159,7 @@ func (c *State) NoteRemoval(e core.Entry, tenant string) {
 	}
 }
 
-// MoveFile changes the path of a file. It keeps its content, tier and times, and gets a new version.
+// MoveFile changes the path of a file. It keeps its content, tier and time of writing, and gets a new version and date.
 func (c *State) MoveFile(e core.Entry, move *messages.MoveFile) *messages.CommandResult {
 	if refused := c.CheckName(move.GetTenant(), move.GetFrom()); refused != nil {
 		return refused
@@ -206,7 +206,7 @@ func (c *State) Relocate(
 	row.Origin = origin
 	c.Remove(FileKey(move.Tenant, move.From))
 	c.NoteRemoval(e, move.Tenant)
-	c.StoreVersion(a, row)
+	c.StoreVersion(a, row, old)
 	if old != nil {
 		c.ReleaseFile(old)
 		c.Charge(move.Tenant, nil, old)
@@ -305,7 +305,7 @@ func (c *State) ReplaceFile(
 	if old != nil {
 		c.ReleaseFile(old)
 	}
-	c.StoreVersion(a, row)
+	c.StoreVersion(a, row, old)
 	c.Charge(file.Tenant, row, old)
 	res := FileResult(row, old)
 	c.remember(e, file, res)

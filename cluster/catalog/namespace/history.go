@@ -132,7 +132,7 @@ func (c *State) AddVersion(e core.Entry, a Admission, current, row *messages.Fil
 		current.ReplacedStamp = row.StoredStamp
 		c.putVersion(tenant, path, current)
 	}
-	c.StoreVersion(a, row)
+	c.StoreVersion(a, row, current)
 	return FileResult(row, current)
 }
 

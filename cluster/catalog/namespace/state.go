@@ -31,6 +31,8 @@ type State struct {
 	// LastRemoval is the index of the newest command that deleted or renamed a client's file, or the index at which
 	// this catalog was loaded. It is not part of the state.
 	LastRemoval uint64
+	// ProposedUnixMs is the master's time in the command that is being applied. It is not part of the state.
+	ProposedUnixMs int64
 	// UnreadableManifests has the results of Unreadable since this entry began. It is not part of the state.
 	UnreadableManifests map[uint64]bool
 

@@ -103,14 +103,15 @@ var refKinds = map[messages.AuditEffect_Kind]messages.RefChange_Kind{
 	messages.AuditEffect_BRANCH:  messages.RefChange_BRANCH,
 }
 
-// RecordObserved adds the observed changes to the audit outbox, and passes them on to the change feeds. It must be
-// called at the end of each entry.
+// RecordObserved adds the observed changes to the audit outbox, passes them on to the change feeds, and dates their
+// refs. It must be called at the end of each entry.
 func (c *State) RecordObserved() {
 	o := c.observed
 	if o.row == nil {
 		return
 	}
 	c.observed = observed{}
+	c.dateRefs(o)
 	for _, n := range o.names {
 		before := o.before[n]
 		after := c.meaning(o.row.Tenant, o.row.Directory, n)

@@ -28,8 +28,10 @@ func (c *State) bindOrigin(tenant string, r *messages.Release) {
 	if r.Mirrored() {
 		origin = messages.Origin_ORIGIN_MIRROR
 	}
-	if old := c.Origin(tenant, r.Directory); old != origin && old != messages.Origin_ORIGIN_LOCAL {
-		table.Bindings.Put(c, bindingName(tenant, r.Directory, originRef), &messages.BindingRow{Origin: origin})
+	old := c.Binding(tenant, r.Directory, originRef)
+	if old.GetOrigin() != origin && old.GetOrigin() != messages.Origin_ORIGIN_LOCAL {
+		table.Bindings.Put(c, bindingName(tenant, r.Directory, originRef),
+			&messages.BindingRow{Origin: origin, Date: old.GetDate()})
 	}
 }
 

@@ -51,6 +51,7 @@ func (c *State) QueryRelease(tenant string, m *messages.ReleaseQuery) (r *messag
 		return nil, refused.Err("find release")
 	}
 	c.hideLostRefs(tenant, r.Directory, r)
+	r.RefDate = c.refDate(tenant, m, r)
 	// ForwardSince is the log index at which a current release was last withdrawn, for example by a rollback.
 	if m.Ref == model.LatestRelease {
 		r.ForwardSince = c.DirRow(tenant, r.Directory).GetForwardSince()

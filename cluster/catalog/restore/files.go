@@ -378,5 +378,5 @@ func (s step) store(a namespace.Admission, tenant string, row, current, newest *
 		s.StoreMarker(s.e, a, row.Tier, row.ReplacedStamp)
 	}
 	s.Charge(tenant, row, nil)
-	s.StoreVersion(a, row)
+	s.StoreVersion(a, row, nil)
 }

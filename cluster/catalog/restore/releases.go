@@ -31,6 +31,7 @@ func (s step) binding(in *messages.BackupEntry) (verdict, *result) {
 	}
 	// The keys name releases of the saved cluster. A restored release gets a new key, and adds it when it is stored.
 	row.Keys = nil
+	row.Date = nil // the ref gets one when its release is stored
 	table.Bindings.Put(s, name, row)
 	return done, nil
 }

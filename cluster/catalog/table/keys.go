@@ -47,6 +47,7 @@ const (
 	PrefixScan         = "z/"
 	PrefixEvent        = "y/"
 	PrefixRecovered    = "q/" // dropped volumes of which a recovery may still find a copy
+	PrefixVacated      = "@/" // the dates of recently deleted paths; see dates.Bucket
 )
 
 // IDKey returns the key of a row with a number as its name.

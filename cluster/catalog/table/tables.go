@@ -62,7 +62,7 @@ var (
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
 	_ = declareUntyped(large, PrefixOwner, PrefixOrigin, PrefixReview, PrefixConvert, PrefixAccessIndex)
-	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts)
+	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts, PrefixVacated)
 	_ = declareUntyped(largeUncounted, PrefixHolding, PrefixHolder) // at most a few for each row that is counted
 )
 

@@ -85,7 +85,7 @@ func (c *State) deleteVersion(e core.Entry, tenant, path string, row *messages.F
 		in.Public = next.Public
 		in.Lock = next.Lock
 		// The deletion has already happened, so this must not fail. No guard may reject an Undelete or a Rollback.
-		c.StoreVersion(c.MustAdmitFile(e, in), next)
+		c.StoreVersion(c.MustAdmitFile(e, in), next, nil)
 	}
 	return &messages.CommandResult{
 		Version: c.VersionAt(e.Index), Tier: row.Tier, Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -127,7 +128,7 @@ func (f *Source) switchTo(ctx context.Context, found *messages.ListedFile, from,
 	f.at = 0
 	f.start = w.from
 	if found.Row.VersionID() == f.Row.VersionID() { // otherwise it was renamed, and callers keep what they asked for
-		f.Row = found.Row
+		f.Row = dates.Through(f.Row.Date, found.Row) // the date may be that of a ref
 	}
 	return nil
 }

@@ -99,6 +99,7 @@ func (x *export) addRow(key string, m proto.Message) {
 		binding.Ref, e.Path, _ = strings.Cut(name, "\x00")
 		// These keys say where this cluster stores the releases, which a backup does not record.
 		row.Keys = nil
+		row.Date = nil // a restore gives a ref a new date
 		e.Kind = &messages.BackupEntry_Binding{Binding: binding}
 	case *messages.ReleaseRow:
 		place, _ := release.Parse(name)
