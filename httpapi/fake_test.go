@@ -269,7 +269,10 @@ func (g *fakeGateway) Query(ctx context.Context, q *messages.Query) (*messages.Q
 	case q.GetRelease() != nil:
 		return nil, model.Errorf(model.CodeNotFound, "query", "none").With(model.DetailReason, model.ReasonNoRelease)
 	}
-	return &messages.QueryReply{Unchecked: g.unchecked, Releases: &messages.ReleasesPage{}}, nil
+	return &messages.QueryReply{
+		Unchecked: g.unchecked, Releases: &messages.ReleasesPage{}, Feeds: &messages.FeedsPage{},
+		Changes: &messages.ChangesPage{Cursor: &messages.ChangeCursor{}},
+	}, nil
 }
 
 func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {

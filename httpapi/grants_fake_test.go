@@ -50,6 +50,8 @@ func (g *tripwire) Query(_ context.Context, q *messages.Query) (*messages.QueryR
 	switch k := q.Kind.(type) {
 	case *messages.Query_Versioning:
 		reply.Versioning = &messages.VersioningRules{Rules: []*messages.VersioningRow{{Prefix: modelDir}}}
+	case *messages.Query_Feeds:
+		reply.Feeds = &messages.FeedsPage{Feeds: []*messages.Feed{{Row: &messages.FeedRow{Prefix: modelDir}}}}
 	case *messages.Query_Buckets:
 		reply.Buckets = &messages.BucketsPage{}
 	case *messages.Query_Stagings:
@@ -134,6 +136,10 @@ func (g *tripwire) LifecycleEffect(context.Context, *messages.SetLifecycle) (*me
 }
 
 func (g *tripwire) EstimateEncoding(context.Context, *messages.SetEncoding) (*messages.EncodingEstimate, error) {
+	return nil, g.trip()
+}
+
+func (g *tripwire) SetFeed(context.Context, *messages.SetFeed) (*messages.CommandResult, error) {
 	return nil, g.trip()
 }
 

@@ -156,6 +156,10 @@ var fileOperations = map[string]string{
 
 	`GET /lifecycle`: "$D? read", `GET /encoding`: "$D? read", `GET /versioning`: "$D? read",
 
+	`GET /feeds`: "$D? read", `GET /changes?prefix=$D`: "$D? read ListBucket",
+	`PUT /feeds {$P}`:         "$D* configure PutBucketNotification",
+	`DELETE /feeds?prefix=$D`: "$D* configure PutBucketNotification",
+
 	`PUT /lifecycle {$P,"evict":true}`:         "$D* configure PutLifecycleConfiguration; $X",
 	`PUT /lifecycle?dry_run {$P,"evict":true}`: "$D* configure,read PutLifecycleConfiguration ListBucket; $X",
 	`DELETE /lifecycle?prefix=$D`:              "$D* configure PutLifecycleConfiguration; $X",

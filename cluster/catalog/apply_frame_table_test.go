@@ -102,6 +102,7 @@ var frames = map[string]func(*frame){
 		}
 	}),
 	"set_encoding": treeFrame(func(t tree, m *messages.SetEncoding) { t.may("C/"+m.Tenant, "*") }),
+	"set_feed":     frameFor((*frame).setFeed),
 	"expire":       (*frame).expire,
 	"evict":        frameFor((*frame).evict),
 

@@ -56,10 +56,15 @@ func (r *rig) applyInFrame(cmd *messages.Command) *frame {
 	if allow := frames[kindOf(cmd)]; allow != nil && res.Code == "" && !f.repeatsSequence() {
 		f.mayBelow("y/", "+ -") // events
 		f.recordEffects()
+		f.recordChanges()
 		allow(f)
 	}
 	if found := f.guardViolations(); len(found) > 0 {
 		r.t.Fatalf("entry %d (%s) has bypassed a guard:\n%s\ncommand: %.1000v", r.index, kindOf(cmd),
+			strings.Join(found, "\n"), cmd)
+	}
+	if found := f.feedViolations(); len(found) > 0 {
+		r.t.Fatalf("entry %d (%s) and its feeds disagree:\n%s\ncommand: %.1000v", r.index, kindOf(cmd),
 			strings.Join(found, "\n"), cmd)
 	}
 	if found := f.violations(); len(found) > 0 {

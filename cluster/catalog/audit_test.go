@@ -20,7 +20,7 @@ func (f *frame) recordEffects() {
 	if slices.Contains([]string{"change_release", "change_link", "expire", "evict", "restore"}, kind) ||
 		(f.cmd.Author != nil && slices.Contains([]string{
 			"change_access", "change_bucket", "change_key", "set_versioning", "set_lifecycle", "set_encoding",
-			"set_settings", "set_tier", "set_license", "set_quota", "remove_quota", "set_file_limit",
+			"set_settings", "set_tier", "set_license", "set_quota", "remove_quota", "set_file_limit", "set_feed",
 		}, kind)) {
 		f.mayBelow("4/", "+")
 		f.may("5/", "*")

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/feeds"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/catalog/table"
@@ -37,6 +38,7 @@ func (c *Catalog) Verify() []string {
 	a.tenants()
 	a.uploads()
 	a.sessions()
+	a.feeds()
 	c.state.VerifyQueues(a.problem)
 	c.state.Access().Verify(a.problem)
 	a.caches()
@@ -57,6 +59,7 @@ type audit struct {
 	records  map[uint64]int64               // their number
 	contents map[uint64]*messages.VolumeRow // their content, by volume
 	usage    map[string]*messages.TenantRow // recomputed
+	journals map[uint64]journalSum          // by feed
 
 	events   uint64         // rows seen
 	record   storage.Record // of the previous reference row
@@ -66,7 +69,7 @@ type audit struct {
 func (c *Catalog) auditRows(t tally) *audit {
 	a := &audit{
 		c: c, tally: t, live: map[uint64]int64{}, records: map[uint64]int64{}, usage: map[string]*messages.TenantRow{},
-		contents: map[uint64]*messages.VolumeRow{},
+		contents: map[uint64]*messages.VolumeRow{}, journals: map[uint64]journalSum{},
 	}
 	if c.state.Halted != nil {
 		a.problem("the catalog has stopped: %v", c.state.Halted)
@@ -294,6 +297,10 @@ func (a *audit) caches() {
 	sameLifecycle := func(x, y lifecycle.Rules) bool { return slices.EqualFunc(x, y, table.SameRow) }
 	if !maps.EqualFunc(c.state.Lifecycle, fresh.state.Lifecycle, sameLifecycle) || c.state.Scans != fresh.state.Scans {
 		a.problem("the lifecycle rules or the count of scans differ from their rows")
+	}
+	sameFeed := func(x, y *feeds.Feed) bool { return x.Tenant == y.Tenant && proto.Equal(x.Row, y.Row) }
+	if !slices.EqualFunc(c.state.ChangeFeeds, fresh.state.ChangeFeeds, sameFeed) {
+		a.problem("the change feeds differ from their rows")
 	}
 	if !maps.EqualFunc(c.state.Encodings, fresh.state.Encodings, table.SameRow) {
 		a.problem("the encoding rules differ from their rows")

@@ -71,6 +71,8 @@ func (a *audit) tableRow(key, value string) {
 		a.bindingRow(key, value)
 	case table.CommitDeletions.Prefix:
 		a.deletionsRow(key, value)
+	case table.Changes.Prefix:
+		a.changeRow(key, rest, value)
 	case table.PrefixEvent:
 		a.eventRow(key, value)
 	case table.PrefixGarbage:

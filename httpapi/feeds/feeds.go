@@ -25,7 +25,7 @@ func answerFeeds(c *request.Call, prefix string) error {
 	out := api.Feeds{Tenant: c.Tenant(), Feeds: []api.Feed{}}
 	for _, f := range page.Feeds {
 		row := f.Row
-		if !c.May(access.Inspect, access.Somewhere, row.Prefix) && !c.May(access.SetFeed, access.Tree, row.Prefix) {
+		if !c.May(access.Inspect, access.Somewhere, row.Prefix) {
 			continue
 		}
 		shown := api.Feed{

@@ -75,6 +75,7 @@ var prepare = map[string]func(*contract) []string{
 		w.must("PUT", "/encoding", `{"prefix":"/datasets/","compress":true}`)
 		return nil
 	},
+	"removeFeed": (*contract).feed, "readChanges": (*contract).feed,
 	"removeLifecycle": func(w *contract) []string {
 		w.must("PUT", "/lifecycle", `{"prefix":"/cache/","evict":true}`)
 		return nil
@@ -396,4 +397,9 @@ func (w *contract) record(o *operation, resp *http.Response, body []byte) {
 	}
 	require.NoError(w.t,
 		os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.json", o.OperationID, resp.StatusCode)), body, 0o644))
+}
+
+func (w *contract) feed() []string {
+	w.must("PUT", "/feeds", `{"prefix":"/docs/"}`)
+	return nil
 }
