@@ -149,7 +149,7 @@ func (t tree) displace(path string) {
 // store allows a row at a path that equals want, except in some fields. It renews the path's upload or staging record.
 func (t tree) store(path string, want *messages.FileRow, except ...string) {
 	key := t.key("f/", path)
-	t.copies[key] = append(t.copies[key], rowCopy{want, splitFields(except)})
+	t.copies[key] = append(t.copies[key], rowCopy{want, append(splitFields(except), "date")}) // see dateViolations
 	t.renewStaging(path)
 }
 
@@ -201,7 +201,7 @@ func (t tree) deleteVersion(m *messages.ChangeVersion) {
 	if row.Version == all[0].Version {
 		t.replicate(m.Path)
 		if len(all) > 1 && !all[1].DeleteMarker {
-			t.editVersion(m.Path, all[1], "version logged_at first_version replaced_stamp ages_from_ms",
+			t.editVersion(m.Path, all[1], "version logged_at first_version replaced_stamp ages_from_ms date",
 				restamped(all[1]))
 			if t.dropsACL(m.Path) {
 				t.editVersion(m.Path, all[1], "public")

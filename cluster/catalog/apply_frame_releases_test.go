@@ -76,6 +76,7 @@ func (t tree) indexRecord(r *messages.Release) {
 	t.may(t.key("N/", r.Directory), "releases last_order")
 	t.may(t.bindingKey(r.Directory, r.Id), "+ keys")
 	t.may(t.bindingKey(r.Directory, r.Name), "+")
+	t.dateRefs(r.Directory, append(release.Refs(r), r.Name, "/")...)
 	t.may(t.bindingKey(r.Directory, "/"), "+")
 	t.mayIf(!r.Mirrored(), t.bindingKey(r.Directory, "/"), "origin")
 	if commit := t.bindingKey(r.Directory, r.Name); r.Mirrored() {
@@ -95,7 +96,16 @@ func (t tree) hashFiles(m *messages.ChangeRelease) {
 	}
 }
 
+// dateRefs may give some refs a new date. "/" stands for the current release.
+func (t tree) dateRefs(dir string, refs ...string) {
+	for _, ref := range refs {
+		t.may(t.bindingKey(dir, ref), "date")
+		t.may(t.bindingKey(dir, "/branch/"+ref), "date")
+	}
+}
+
 func (t tree) indexTags(dir string, tags ...string) {
+	t.dateRefs(dir, tags...)
 	for _, tag := range tags {
 		t.may(t.key("K/", dir+"\x00"+tag), "+ - value")
 		t.may(t.bindingKey(dir, tag), "+")
@@ -118,6 +128,7 @@ func (t tree) changeTags(m *messages.ChangeRelease, tags ...string) {
 }
 
 func (t tree) switchCurrent(dir string) {
+	t.dateRefs(dir, "/")
 	t.may(t.key("N/", dir), "+ current version since_unix_ms forward_since served_order")
 }
 

@@ -67,6 +67,10 @@ func (r *rig) applyInFrame(cmd *messages.Command) *frame {
 		r.t.Fatalf("entry %d (%s) and its feeds disagree:\n%s\ncommand: %.1000v", r.index, kindOf(cmd),
 			strings.Join(found, "\n"), cmd)
 	}
+	if found := r.dateViolations(f); len(found) > 0 {
+		r.t.Fatalf("entry %d (%s) has left a wrong date:\n%s\ncommand: %.1000v", r.index, kindOf(cmd),
+			strings.Join(found, "\n"), cmd)
+	}
 	if found := f.violations(); len(found) > 0 {
 		r.t.Fatalf("entry %d (%s) made changes outside of its frame:\n%s\ncommand: %.1000v\nresult: %v",
 			r.index, kindOf(cmd), strings.Join(found[:min(len(found), 4)], "\n"), cmd, res)
@@ -153,7 +157,8 @@ func rowName(key string, row proto.Message) string {
 	return pathKey(tenant, path) + "\x01" + decimal(row.(*messages.FileRow).VersionID())
 }
 
-// collect decodes the rows that the command has changed. Verify checks references, owners and holdings exactly.
+// collect decodes the rows that the command has changed. Verify checks references, owners and holdings exactly, and
+// dateViolations checks the effect of the dates of deleted paths.
 func (f *frame) collect() {
 	change := func(key string, row proto.Message) *rowChange {
 		name := rowName(key, row)
@@ -164,7 +169,7 @@ func (f *frame) collect() {
 	}
 	for key, old := range f.ix.undo {
 		value, exists := f.ix.rows[key]
-		if old == (storedValue{value, exists}) || strings.Contains("rOj67", key[:1]) {
+		if old == (storedValue{value, exists}) || strings.Contains("rOj67@", key[:1]) {
 			continue
 		}
 		emptyIfMissing := strings.Contains("thx", key[:1])

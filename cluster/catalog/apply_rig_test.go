@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -111,6 +112,8 @@ type rig struct {
 	session uint64
 	seq     uint64
 	ends    map[uint64]uint64 // next offset by volume, as the primary would give it
+
+	deletedDates map[string]dates.Date // by the key of a deleted file; see dateViolations
 }
 
 func newRig(t *testing.T) *rig { return newRigAt(t, upgrade.Newest) }

@@ -117,6 +117,7 @@ func TestMirror(t *testing.T) {
 		"every-read-can-be-the-first": (*mirrorShell).firstReads,
 		"a-branch-is-never-a-tag":     (*mirrorShell).branchIsNoTag,
 		"conditions-precede-a-fetch":  (*mirrorShell).conditions,
+		"main-is-dated-by-a-rollback": (*mirrorShell).dated,
 		"loops-end":                   (*mirrorShell).loop,
 	})
 	runOnHub(t, hub, node, map[string]func(*mirrorShell){"reports-a-gated-model": (*mirrorShell).gated})
