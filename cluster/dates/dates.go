@@ -14,7 +14,7 @@ const (
 	// nearSeconds allows for a command that reaches the log just after one from the next second.
 	nearSeconds = MaxLeadSeconds + 1
 	// MaxSteps limits how often a date rises while the master's clock is behind it. Without a limit, the date of a name
-	// that changes more than once a second would outrun the clock for good.
+	// that changes more than once a second would stay ahead of the clock.
 	MaxSteps = 60
 )
 
