@@ -30,7 +30,7 @@ type Info struct {
 	SHA256         string // of a file of a release, as in api.HeaderSHA256; Get verifies it
 	Tier           string
 	Version        string
-	ModifiedAt     time.Time
+	ModifiedAt     time.Time // Last-Modified: when the path or the ref last got other content
 	ContentType    string
 	Meta           map[string]string // X-Meta-*, names in lower case and without the prefix
 	Lock           api.Lock

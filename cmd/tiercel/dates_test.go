@@ -20,10 +20,10 @@ import (
 // datedShell reads the file "w" of a directory that is also a repository of the hub.
 type datedShell struct{ releaseShell }
 
-// datedReply is a response with its content and its Last-Modified.
+// datedReply is a response with its content and its two dates.
 type datedReply struct {
-	status        int
-	content, date string
+	status                 int
+	content, date, written string
 }
 
 // send makes a request. header has names and values in turn.
@@ -38,7 +38,8 @@ func (c *datedShell) send(method, url, body string, header ...string) datedReply
 	defer resp.Body.Close()
 	content, err := io.ReadAll(resp.Body)
 	require.NoError(c.t, err)
-	return datedReply{resp.StatusCode, string(content), resp.Header.Get("Last-Modified")}
+	h := resp.Header
+	return datedReply{resp.StatusCode, string(content), h.Get("Last-Modified"), h.Get("X-Storage-Written-At")}
 }
 
 func (c *datedShell) apiURL(path string) string { return "http://" + c.node + request.BasePath + path }
@@ -223,6 +224,20 @@ func TestDates_ShowEveryChangeOnEveryRoute(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+func TestDates_AHeadStillHasTheTimeOfTheListing(t *testing.T) {
+	t.Parallel()
+	c := &datedShell{releaseShell{shell: shell{t: t}, node: startNode(t)}}
+	c.put("/a", "1")
+	c.put("/b", "2")
+	c.call("POST", "/move", `{"from":"/a","to":"/b","overwrite":true}`) // its date is later than that of "2"
+	listed := decoded[struct {
+		Files []struct {
+			At time.Time `json:"modified_at"`
+		}
+	}](t, c.call("GET", "/files?prefix=/b", ""))
+	assert.Equal(t, listed.Files[0].At.UTC().Format(http.TimeFormat), c.send("HEAD", c.apiURL("/files/b"), "").written)
 }
 
 // dated checks that a mirrored main shows a rollback to a commit that was fetched earlier.

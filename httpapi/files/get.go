@@ -207,6 +207,9 @@ func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 	h.SetContentType(contentTypeOf(row))
 	var buf [64]byte
 	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], dates.Of(row).Shown(time.Now())))
+	if row.Date != nil { // clients that compare a HEAD with a listing need the time that the listing has
+		h.SetCanonical(headerWrittenAt, fasthttp.AppendHTTPDate(buf[:0], time.UnixMilli(row.ModifiedUnixMs)))
+	}
 	h.SetCanonical(headerTier, strconv.AppendUint(buf[:0], uint64(row.Tier), 10))
 	h.SetCanonical(headerAcceptRanges, valueBytes)
 	// If a file is encrypted with a client's own key (SSE-C), its checksum would confirm a guess of the content.
@@ -235,6 +238,7 @@ func contentTypeOf(row *messages.FileRow) string {
 
 var (
 	headerLastModified = []byte("Last-Modified")
+	headerWrittenAt    = []byte("X-Storage-Written-At")
 	headerTier         = []byte("X-Storage-Tier")
 	headerAcceptRanges = []byte("Accept-Ranges")
 	headerChecksum     = []byte("X-Checksum-Crc32c")

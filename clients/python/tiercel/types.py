@@ -114,7 +114,7 @@ class FileInfo:
             int(headers["X-Storage-Tier"]),
             int(headers["X-Storage-Version"]),
             headers["ETag"],
-            parsedate_to_datetime(str(headers["Last-Modified"])),
+            parsedate_to_datetime(str(headers["X-Storage-Written-At"] or headers["Last-Modified"])),
             headers.get("X-Checksum-Crc32c", ""),
             headers.get("Content-Type", ""),
             meta,
