@@ -146,6 +146,7 @@ func TestMoveFile_KeepsAllButTheVersion(t *testing.T) {
 			after, _ := r.c.Stat("default", "/b/c")
 			assert.Equal(t, r.index, after.Version)
 			after.Version, before.Origin = before.Version, before.OriginAt("/a")
+			after.Date = before.Date // it belongs to the path
 			assert.Equal(t, encode(t, before), encode(t, after))
 			bytesAfter, filesAfter := r.used()
 			assert.Equal(t, []int64{bytes, files, live}, []int64{bytesAfter, filesAfter, r.volume(1).LiveBytes})

@@ -117,14 +117,12 @@ func (c *datedShell) showsChange(ref string, change func()) {
 }
 
 // confirmedDate waits until a URL answers its own date with 304. That takes a moment after changes in one second.
-func (c *datedShell) confirmedDate(url string) string {
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		date := c.send("GET", url, "").date
-		if c.send("GET", url, "", "If-Modified-Since", date).status == http.StatusNotModified {
-			return date
-		}
-		require.True(c.t, time.Now().Before(deadline), "%s never confirms its date", url)
-	}
+func (c *datedShell) confirmedDate(url string) (date string) {
+	require.Eventually(c.t, func() bool {
+		date = c.send("GET", url, "").date
+		return c.send("GET", url, "", "If-Modified-Since", date).status == http.StatusNotModified
+	}, time.Minute, 100*time.Millisecond, "%s never confirms its date", url)
+	return date
 }
 
 func (c *datedShell) parse(date string) time.Time {
