@@ -31,6 +31,7 @@ const usage = `usage: bench <command> [flags]
   releases   the time to publish a release, and to load a model compared with curl
   hub        a push by huggingface_hub, compared with 'put --release'; a dataset of 100,000 files
   backup     backup and restore with MinIO as the target, compared with restic
+  changes    change feeds: their cost for writes, latency, catching up, idle consumers
 
 bench <command> -h lists the flags.
 `
@@ -96,6 +97,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return hubCommand(ctx, w, rest)
 	case "backup":
 		return backupCommand(ctx, w, rest)
+	case "changes":
+		return changesCommand(ctx, w, rest)
 	case "echo": // the baseline's child
 		return serveBare(echo, func(address string) { fmt.Fprintf(w, "ready http=%s\n", address) })
 	case "floor": // the child of compare --floor

@@ -144,29 +144,33 @@ func TestFeed_AReleaseFollowsItsFilesAndStagedOnesDoNotAppear(t *testing.T) {
 	}, c.next())
 }
 
+// writeMany stores files without the checks of rig.do, which would take too long.
+func (r *rig) writeMany(dir string, n int) {
+	r.load(n, func(i int) *messages.Command { return r.put(fmt.Sprintf("%s%05d", dir, i), 1) })
+}
+
 func TestFeed_APublishThatExpireFinishesKeepsItsCause(t *testing.T) {
-	const files = 3_000
-	r := largeRig(t)
-	r.mustDo(setFeed("/m/", 0, 0))
-	c := r.consume("/m/")
-	from := r.staging("/m/")
-	r.fill(from, 0, files, 1)
-	r.stepTo(messages.ActivationRow_WRITE, publishFrom(from, "/m/", "v1"))
+	const files = 1_200
+	r := newRig(t)
+	r.mustDo(setFeed(llm, 0, 0))
+	c := r.consume(llm)
+	r.fill("/s/", 0, files, 1)
+	r.stepTo(messages.ActivationRow_WRITE, publishFrom("/s/", llm, "v1"))
 	r.finishInBackground()
 	all := c.next()
 	require.Len(t, all, files+2)
 	for _, change := range all[:files] {
 		require.True(t, strings.HasPrefix(change, "PUT ") && strings.HasSuffix(change, " PUBLISH"), change)
 	}
-	assert.Equal(t, "RELEASE /m/ PUBLISH MAIN main=v1", all[files+1])
+	assert.Equal(t, "RELEASE "+llm+" PUBLISH MAIN main=v1", all[files+1])
 }
 
 func TestFeed_PagesSkipOtherPrefixesWithinTheBudget(t *testing.T) {
 	r := largeRig(t)
-	r.mustDo(setFeed("/", 0, 0))
+	r.inBudget(setFeed("/", 0, 0))
 	c := r.consume("/quiet/")
-	r.fill("/busy/", 0, table.BudgetRows+1, 1)
-	r.fill("/quiet/", 0, 3, 1)
+	r.writeMany("/busy/", table.BudgetRows+1)
+	r.writeMany("/quiet/", 3)
 	page, err := c.page(2)
 	require.NoError(t, err)
 	assert.Empty(t, page.Changes)
@@ -205,12 +209,12 @@ func TestFeed_ACursorExpiresOnlyIfAChangeAfterItIsGone(t *testing.T) {
 }
 
 func TestFeed_ALowerLimitAndARemovalFreeTheRowsInSteps(t *testing.T) {
-	r := largeRig(t)
+	r := newRig(t)
 	r.mustDo(setFeed("/a/", 0, 0))
 	r.mustDo(setFeed("/b/", 0, 0))
 	c := r.consume("/b/")
-	r.fill("/a/", 0, 1_500, 1)
-	r.fill("/b/", 0, 1_500, 1)
+	r.writeMany("/a/", 1_100)
+	r.writeMany("/b/", 1_100)
 	c.next()
 	r.mustDo(setFeed("/a/", 0, feed.MinBytes))
 	r.mustDo(removeFeed("/b/"))

@@ -16,6 +16,7 @@ const Newest = model.ClusterVersion
 var Added = Additions{
 	{Name: "tiercel.v1.AccessRow.personal", Since: model.Version02},
 	{Name: "tiercel.v1.AwaitChanges", Since: model.Version02},
+	{Name: "tiercel.v1.ChangeRow", Since: model.Version02},
 	{Name: "tiercel.v1.ClaimMapping.trusted_since", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.ClusterRow.finalized_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.ClusterRow.single_host", Since: model.Version02, Optional: true},
@@ -24,6 +25,7 @@ var Added = Additions{
 	{Name: "tiercel.v1.CreateVolume.archive", Since: model.Version02},
 	{Name: "tiercel.v1.CreateVolume.shares_hosts", Since: model.Version02},
 	{Name: "tiercel.v1.Extent.indirect", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.FeedRow", Since: model.Version02},
 	{Name: "tiercel.v1.LifecycleRule.keep_newest_versions", Since: model.Version02},
 	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.Query.changes", Since: model.Version02},

@@ -89,7 +89,8 @@ func gatedSchema(added upgrade.Additions, version uint32) schema {
 	s.add(new(messages.ClusterRow).ProtoReflect().Descriptor(), later)
 	s.add(new(messages.ExpiryRow).ProtoReflect().Descriptor(), later)
 	for first := range 256 {
-		if row := table.NewRow(string([]byte{byte(first), '/'})); row != nil {
+		row := table.NewRow(string([]byte{byte(first), '/'}))
+		if row != nil && !later(row.ProtoReflect().Descriptor().FullName()) {
 			s.add(row.ProtoReflect().Descriptor(), later)
 		}
 	}
