@@ -222,7 +222,7 @@ func TestFeed_ALowerLimitAndARemovalFreeTheRowsInSteps(t *testing.T) {
 	c.expired("cursor_of_other_feed")
 	assert.NotZero(t, r.mustDo(expireAtMs(1_000)).Id, "work is left")
 	r.mustDo(expireAtMs(1_001))
-	assert.Less(t, r.ix.count("3/"), 50)
+	assert.Less(t, r.ix.count("3/"), feed.MinBytes/50)
 	assert.Zero(t, r.ix.count("1/"))
 	r.refusesFor(model.ReasonNoFeed, removeFeed("/c/"))
 }

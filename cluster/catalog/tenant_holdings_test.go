@@ -30,6 +30,7 @@ func TestResources_EachIsLimitedForAPrincipalBelowItsTenant(t *testing.T) {
 					"U/": beginUpload(partOf(name, ""), dir+"g"),
 					"Z/": setXetEntry("default", name, &messages.XetEntryRow{ListArea: listArea}),
 					"B/": changeBucket(name, &messages.BucketRow{}, nil),
+					"2/": setFeed(dir, 0, 0),
 					"o/": setRule(&messages.LifecycleRule{Prefix: dir, AbortUploadsAfterSeconds: 1}),
 					"p/": {Kind: &messages.Command_SetVersioning{SetVersioning: &messages.SetVersioning{
 						Tenant: "default", Prefix: dir, State: messages.VersioningState_VERSIONING_ENABLED,
