@@ -140,6 +140,7 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
 		"/releases/staging": "it sets CheckedOnly", "/buckets": "it sets CheckedOnly",
+		"/feeds": "it sets CheckedOnly", "/changes": "it sets CheckedOnly",
 		"/audit": "it reads the nodes' files", "/audit/rules": "Access.Refresh is quorum-checked",
 		"/cluster/join-tokens": "Access.Refresh is quorum-checked",
 		"/cluster/authorities": "Access.Refresh is quorum-checked",

@@ -25,7 +25,7 @@ func TestErrors_EachCodeHasItsStatusAndForm(t *testing.T) {
 		"overloaded":            429, "internal": 500, "corrupt": 500, "no_master": 503, "stale_epoch": 503,
 		"insufficient_replicas": 503,
 		"unavailable":           503, "outcome_unknown": 503, "deadline_exceeded": 504, "quota_exceeded": 507,
-		"cluster_full": 507,
+		"cluster_full": 507, "cursor_expired": 410,
 	}
 	require.Len(t, want, len(model.Codes))
 	require.Len(t, render.Statuses, len(model.Codes))
