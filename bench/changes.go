@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"tiercel/httpapi/api"
 	"tiercel/tools/procs"
 )
 
@@ -63,8 +62,15 @@ func (r *changesRun) smallFiles(dir string) *fileSet {
 	return newFileSet(fmt.Sprint(dir, r.sets, "/"), 4<<10, 0, 64)
 }
 
+// changesPage is what the benchmark reads of a response.
+type changesPage struct {
+	Changes []struct{ Path string }
+	Cursor  string
+	More    bool
+}
+
 // readChanges sends one request. query begins with "&", or is empty.
-func readChanges(c *conn, prefix, query string) (page api.Changes, _ error) {
+func readChanges(c *conn, prefix, query string) (page changesPage, _ error) {
 	a, err := c.do(request{method: "GET", path: "/api/v1/storage/changes?prefix=" + prefix + query})
 	if code := failure(a, err, 200); code != "" {
 		return page, fmt.Errorf("read the changes of %s: %s", prefix, code)
@@ -156,7 +162,7 @@ func (r *changesRun) catchUp(w io.Writer) error {
 	}{{"catching up", set.prefix, written}, {"passing another prefix's changes", "/fed/quiet/", 0}} {
 		began := time.Now()
 		got := 0
-		for page := (api.Changes{Cursor: start.Cursor, More: true}); page.More; got += len(page.Changes) {
+		for page := (changesPage{Cursor: start.Cursor, More: true}); page.More; got += len(page.Changes) {
 			if page, err = readChanges(c, consumer.prefix, "&after="+page.Cursor); err != nil {
 				return err
 			}

@@ -57,7 +57,8 @@ func aChangeShowsWhatAListingDoes(t *testing.T, owner pusher) {
 	require.Len(t, page.Changes, 1)
 	c := page.Changes[0]
 	assert.Contains(t, owner.succeed("GET", "/files", ""), fmt.Sprintf(
-		`{"path":%q,"size_bytes":%d,"tier":%d,"version":%d,"etag":%q,`, c.Path, *c.SizeBytes, c.Tier, c.Version, c.ETag))
+		`{"path":%q,"size_bytes":%d,"tier":%d,"version":%d,"etag":%q,`,
+		c.Path, *c.SizeBytes, c.Tier, c.Version, c.ETag))
 
 	owner.succeed("POST", "/copy", `{"from":"/models/empty","to":"/models/copy"}`)
 	owner.succeed("POST", "/retier", `{"path":"/models/copy","tier":3}`)

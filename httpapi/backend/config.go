@@ -81,8 +81,8 @@ type Config struct {
 	Links Links
 	// Backups serves the calls of backups and restores; nil: their routes answer not_found.
 	Backups func(context.Context, *messages.BackupCall) (*messages.BackupAnswer, error)
-	// Changes reads change feeds. Its Run must be running, or consumers get a change only when their wait ends. Default:
-	// a reader of the gateway.
+	// Changes reads change feeds. Its Run must be running, or consumers get a change only when their wait ends.
+	// Default: a reader of the gateway.
 	Changes *changes.Reader
 	// Mirror fetches the repositories that the hub lacks; nil: off.
 	Mirror *mirror.Mirror

@@ -76,7 +76,8 @@ func (f *oneFeed) Ask(ctx context.Context, request messages.Headed) (messages.An
 		env.Live{}.WaitFor(ctx, time.Second, changed)
 		f.mu.Lock()
 	}
-	reply := &messages.AwaitChangesReply{Position: &messages.LogPosition{Index: uint64(len(f.paths))}, All: since == nil}
+	now := &messages.LogPosition{Index: uint64(len(f.paths))}
+	reply := &messages.AwaitChangesReply{Position: now, All: since == nil}
 	if int(since.GetIndex()) < len(f.paths) {
 		reply.Feeds = []uint64{1}
 	}
