@@ -48,6 +48,17 @@ type Request interface {
 	// Send makes length bytes of content the body of the response, and closes content after them or after an error. It
 	// reads the first piece immediately, while it can still respond with an error.
 	Send(content io.ReadCloser, length int64) error
+	// Subscribe makes the output of run the body of a response that waits for events, or returns overloaded. The
+	// request then no longer takes a slot from others. run is called after the handler has returned, while the
+	// fasthttp.RequestCtx is still valid. Its error cuts the response.
+	Subscribe(run func(Stream) error) error
+}
+
+// Stream is the body of a response that waits for events. Each write is sent immediately.
+type Stream interface {
+	io.Writer
+	// Check returns an error once the caller's credentials are no longer valid, or the node shuts down.
+	Check() error
 }
 
 // Protocol answers the requests of one listener.

@@ -139,6 +139,8 @@ func (r *request) authorizeAction() error {
 	switch {
 	case r.bucket == "": // the handler omits the buckets in which the caller has no grant
 		n = need{action: "ListAllMyBuckets"}
+	case n.action == listenBucket:
+		return r.asListing(r.bucket).mayListen()
 	case r.op.access == managesPolicy && !reads(r.method):
 		return r.mayChangePolicy(r.record)
 	case r.op.access == managesPolicy:

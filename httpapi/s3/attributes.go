@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/sse"
 	"tiercel/httpapi/s3/storageclass"
+	"tiercel/internal/data/changes/s3event"
 	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
@@ -161,12 +161,5 @@ func plainEncoding(value string) string {
 	return strings.Join(kept, ",")
 }
 
-// etagOf returns the ETag of a file, in quotes. A file that was not stored through S3 has no MD5; the "-" tells clients
-// not to compare it with one. That ETag is made of the version and the CRC, in the form of a multipart ETag: 32 hex
-// digits and a count of parts.
-func etagOf(row *messages.FileRow) string {
-	if etag := row.Digests.ETag(); etag != "" {
-		return `"` + etag + `"`
-	}
-	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.VisibleCRC())
-}
+// etagOf returns the ETag of a file, in quotes.
+func etagOf(row *messages.FileRow) string { return `"` + s3event.ETag(row) + `"` }

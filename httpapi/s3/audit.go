@@ -136,9 +136,21 @@ func (r *request) issuePermits(o *object, allowed bool) (err error) {
 	return err
 }
 
+func (r *request) permitLog() permit.Log {
+	return permit.Log{Watched: r.Watched, Admit: r.admitAudit, Write: func(a api.AuditRecord) { r.Audit(r.Who, a) }}
+}
+
+// auditListen records the beginning of a stream of events like a listing of its prefix, if an audit rule covers that.
+func (r *request) auditListen(prefix string) error {
+	use := permit.Use{Tenant: r.Tenant, Path: prefix, Tree: true, Actions: model.ActionRead, Allowed: true}
+	log := r.permitLog()
+	_, err := log.Issue(use, func() api.AuditRecord { return r.auditRecord(r.object, nil) })
+	return err
+}
+
 // issuePermit is issuePermits for one action on one object, or on the request's listing.
 func (r *request) issuePermit(o *object, action model.Actions, allowed bool) (err error) {
-	log := permit.Log{Watched: r.Watched, Admit: r.admitAudit, Write: func(a api.AuditRecord) { r.Audit(r.Who, a) }}
+	log := r.permitLog()
 	o.permit, err = log.Issue(permit.Use{
 		Tenant: r.Tenant, Path: prefixOf(o.bucket, cmp.Or(o.key, r.prefix)), Tree: o.key == "", Actions: action,
 		Content: o.mayGet, Allowed: allowed,

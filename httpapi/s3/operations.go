@@ -86,6 +86,7 @@ func bucketOperations() []operation {
 	type r = *request
 	return []operation{
 		{"ListBuckets", "GET service", "", "", anyBucket, bodyNone, r.listBuckets},
+		{"ListenNotification", "GET service?events", "", "", anyBucket, bodyNone, r.listen},
 		{"Preflight", "OPTIONS bucket", "", "", preflight, bodyNone, r.preflight},
 		{"Preflight", "OPTIONS object", "", "", preflight, bodyNone, r.preflight},
 
@@ -95,6 +96,7 @@ func bucketOperations() []operation {
 		{"GetBucketLocation", "GET bucket?location", "GetBucketLocation", "", standard, bodyNone, r.getLocation},
 		{"ListObjects", "GET bucket", listBucket, "", standard, bodyNone, r.listObjects},
 		{"ListObjectVersions", "GET bucket?versions", listVersions, "", standard, bodyNone, r.listVersions},
+		{"ListenBucketNotification", "GET bucket?events", listenBucket, "", signed, bodyNone, r.listen},
 		{"DeleteObjects", "POST bucket?delete", deleteObject, deleteVersion, eachKey, longDocument, r.deleteObjects},
 		{"PostObject", "POST bucket", putObject, "", writesObject, bodyForm, r.postObject},
 
@@ -193,6 +195,8 @@ const (
 	getAttributes               = "GetObjectAttributes"
 	putObject                   = "PutObject"
 	putObjectACL, putObjectTags = "PutObjectAcl", "PutObjectTagging"
+	listenBucket                = "ListenBucketNotification"
+	putNotification             = "PutBucketNotification"
 )
 
 // grantsFor returns the grants that an action of a policy needs.

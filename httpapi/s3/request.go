@@ -24,6 +24,7 @@ import (
 const (
 	// paramTenant names the tenant of a request that has no key.
 	paramTenant     = "tenant"
+	paramEvents     = "events"
 	fieldCopySource = "x-amz-copy-source"
 )
 

@@ -113,7 +113,7 @@ func (r *request) route() error {
 // listParams are the parameters of listings. Clients also send them without a value.
 var listParams = []string{
 	"prefix", "delimiter", "marker", "start-after", "continuation-token", "encoding-type", "fetch-owner", "list-type",
-	"max-keys", "max-uploads", "key-marker", "upload-id-marker", "version-id-marker",
+	"max-keys", "max-uploads", "key-marker", "upload-id-marker", "version-id-marker", "suffix",
 }
 
 // checkParams rejects a parameter that may select an operation that does not exist here: DELETE /bucket?unknown must

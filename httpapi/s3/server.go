@@ -17,6 +17,7 @@ import (
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
 	"tiercel/httpapi/s3/sts"
+	"tiercel/internal/data/changes"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
@@ -57,6 +58,8 @@ type Store interface {
 	SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error)
 	EncodingRules(ctx context.Context, tenant string) ([]*messages.EncodingRule, error)
 	SetEncoding(ctx context.Context, set *messages.SetEncoding) (existed bool, err error)
+	// SetFeed creates the change feed from which a listener gets its events.
+	SetFeed(ctx context.Context, set *messages.SetFeed) (*messages.CommandResult, error)
 	// CheckKey returns an error unless a tenant can encrypt with a key. "" is the default key.
 	CheckKey(ctx context.Context, tenant, name string) error
 
@@ -66,6 +69,11 @@ type Store interface {
 	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 	// PlaceClass returns the Tier and the Placed of a model.PutRequest for an object that names a storage class.
 	PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error)
+}
+
+// Changes reads change feeds. It is the node's *changes.Reader.
+type Changes interface {
+	Read(ctx context.Context, req changes.Request) (*messages.ChangesPage, error)
 }
 
 // Keys looks up credentials and principals.
@@ -79,6 +87,7 @@ type Keys interface {
 // Config connects a Server to its node.
 type Config struct {
 	Store    Store
+	Changes  Changes
 	Keys     Keys
 	Sessions *sts.Sessions // issues and resolves the temporary credentials of STS
 	Domain   string        // a request may name its bucket as a subdomain of this; empty: only in its path

@@ -77,7 +77,7 @@ func (s *serving) serveS3() error {
 	stsSessions.Keys = keys.Key
 
 	server := s3.New(s3.Config{
-		Store: s.client, Domain: s.cfg.S3Domain, Log: s.log, Keys: keys, Sessions: stsSessions,
+		Store: s.client, Domain: s.cfg.S3Domain, Log: s.log, Keys: keys, Sessions: stsSessions, Changes: s.changes,
 
 		// The node's other interfaces use the same bucket policies, release leases and mirror.
 		Buckets: s.policies, Leases: s.http.Leases(), Mirror: s.mirror,

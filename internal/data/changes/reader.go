@@ -66,7 +66,7 @@ func (r *Reader) Read(ctx context.Context, req Request) (*messages.ChangesPage, 
 		if page.More && left(max(req.Wait, minSearch)) > 0 {
 			continue
 		}
-		if left(req.Wait) <= 0 || r.waitsEnded() {
+		if left(req.Wait) <= 0 || r.WaitsEnded() {
 			return page, nil
 		}
 		if w == nil {
@@ -122,7 +122,8 @@ func (r *Reader) hintCount() uint64 {
 	return r.hints
 }
 
-func (r *Reader) waitsEnded() bool {
+// WaitsEnded reports whether EndWaits has been called.
+func (r *Reader) WaitsEnded() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ended

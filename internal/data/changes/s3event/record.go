@@ -1,0 +1,95 @@
+package s3event
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// record is an event in JSON. See "Event message structure" in the user guide of Amazon S3.
+type record struct {
+	EventVersion string `json:"eventVersion"`
+	EventSource  string `json:"eventSource"`
+	Region       string `json:"awsRegion"` // empty, as in a MinIO without a region
+	EventTime    string `json:"eventTime"`
+	EventName    string `json:"eventName"`
+	S3           entity `json:"s3"`
+}
+
+type entity struct {
+	SchemaVersion   string `json:"s3SchemaVersion"`
+	ConfigurationID string `json:"configurationId"`
+	Bucket          bucket `json:"bucket"`
+	Object          object `json:"object"`
+}
+
+type bucket struct {
+	Name  string   `json:"name"`
+	Owner identity `json:"ownerIdentity"`
+	ARN   string   `json:"arn"`
+}
+
+type identity struct {
+	PrincipalID string `json:"principalId"`
+}
+
+type object struct {
+	Key       string  `json:"key"`
+	Size      *uint64 `json:"size,omitempty"`
+	ETag      string  `json:"eTag,omitempty"`
+	VersionID string  `json:"versionId,omitempty"`
+	Sequencer string  `json:"sequencer"`
+}
+
+// defaultConfiguration is the configurationId that MinIO gives all events.
+const defaultConfiguration = "Config"
+
+// Body returns the body of a webhook's request. ruleID names the rule that has selected the event, and may be empty.
+// The key of the record is URL-encoded, as by Amazon S3 and MinIO.
+func (e Event) Body(tenant, ruleID string) []byte {
+	r := e.record(tenant, url.QueryEscape(e.Key))
+	r.S3.ConfigurationID = cmp.Or(ruleID, defaultConfiguration)
+	return encode(struct {
+		EventName, Key string
+		Records        []record
+	}{e.Name, e.Bucket + "/" + e.Key, []record{r}})
+}
+
+// Line returns a line of ListenBucketNotification. MinIO does not encode the key there, and its clients rely on that.
+func (e Event) Line(tenant string) []byte {
+	return append(encode(struct{ Records []record }{[]record{e.record(tenant, e.Key)}}), '\n')
+}
+
+func encode(value any) []byte {
+	text, _ := json.Marshal(value) // strings and integers cannot fail
+	return text
+}
+
+func (e Event) record(tenant, key string) record {
+	row := e.change.Row
+	// The number rises with each change of a feed. The cluster's running time precedes it, so that the sequencer does
+	// not begin again when the feed is replaced. Unlike the master's clock, that time does not step back at a failover.
+	o := object{Key: key, Sequencer: fmt.Sprintf("%016X%016X", row.RunningMs, e.change.Cursor.GetNumber())}
+	file := row.File
+	if file != nil && !file.DeleteMarker {
+		o.Size = new(file.SizeBytes)
+		o.ETag = ETag(file)
+	}
+	switch {
+	case file.GetVersioned():
+		o.VersionID = strconv.FormatUint(file.VersionID(), 10)
+	case file.GetDeleteMarker(): // versioning is suspended
+		o.VersionID = "null"
+	}
+	return record{
+		EventVersion: "2.0", EventSource: "minio:s3", EventName: e.Name,
+		EventTime: time.UnixMilli(row.AtUnixMs).UTC().Format("2006-01-02T15:04:05.000Z"),
+		S3: entity{
+			SchemaVersion: "1.0", ConfigurationID: defaultConfiguration, Object: o,
+			Bucket: bucket{Name: e.Bucket, Owner: identity{tenant}, ARN: "arn:aws:s3:::" + e.Bucket},
+		},
+	}
+}
