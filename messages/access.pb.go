@@ -37,6 +37,7 @@ const (
 	AccessKind_ACCESS_SEALING_KEY AccessKind = 16
 	AccessKind_ACCESS_AUDIT_RULE  AccessKind = 17
 	AccessKind_ACCESS_REVOCATIONS AccessKind = 18
+	AccessKind_ACCESS_WEBHOOK     AccessKind = 19
 )
 
 // Enum value maps for AccessKind.
@@ -52,6 +53,7 @@ var (
 		16: "ACCESS_SEALING_KEY",
 		17: "ACCESS_AUDIT_RULE",
 		18: "ACCESS_REVOCATIONS",
+		19: "ACCESS_WEBHOOK",
 	}
 	AccessKind_value = map[string]int32{
 		"ACCESS_NONE":        0,
@@ -64,6 +66,7 @@ var (
 		"ACCESS_SEALING_KEY": 16,
 		"ACCESS_AUDIT_RULE":  17,
 		"ACCESS_REVOCATIONS": 18,
+		"ACCESS_WEBHOOK":     19,
 	}
 )
 
@@ -120,6 +123,7 @@ type AccessRow struct {
 	//	*AccessRow_SealingKey
 	//	*AccessRow_AuditRule
 	//	*AccessRow_Revocations
+	//	*AccessRow_Webhook
 	Kind          isAccessRow_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -313,6 +317,15 @@ func (x *AccessRow) GetRevocations() *RevocationsRow {
 	return nil
 }
 
+func (x *AccessRow) GetWebhook() *WebhookRow {
+	if x != nil {
+		if x, ok := x.Kind.(*AccessRow_Webhook); ok {
+			return x.Webhook
+		}
+	}
+	return nil
+}
+
 type isAccessRow_Kind interface {
 	isAccessRow_Kind()
 }
@@ -353,6 +366,10 @@ type AccessRow_Revocations struct {
 	Revocations *RevocationsRow `protobuf:"bytes,18,opt,name=revocations,proto3,oneof"`
 }
 
+type AccessRow_Webhook struct {
+	Webhook *WebhookRow `protobuf:"bytes,19,opt,name=webhook,proto3,oneof"`
+}
+
 func (*AccessRow_Principal) isAccessRow_Kind() {}
 
 func (*AccessRow_Token) isAccessRow_Kind() {}
@@ -370,6 +387,8 @@ func (*AccessRow_SealingKey) isAccessRow_Kind() {}
 func (*AccessRow_AuditRule) isAccessRow_Kind() {}
 
 func (*AccessRow_Revocations) isAccessRow_Kind() {}
+
+func (*AccessRow_Webhook) isAccessRow_Kind() {}
 
 type AccessRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1207,6 +1226,67 @@ func (x *SealingKeyRow) GetWrapped() []byte {
 	return nil
 }
 
+// A target of webhooks (webhooks.proto). Only ChangeWebhooks creates and deletes it.
+type WebhookRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`                  // for display: without user, password and query
+	Sealed        []byte                 `protobuf:"bytes,2,opt,name=sealed,proto3" json:"sealed,omitempty"`            // a WebhookSecret
+	CaPem         string                 `protobuf:"bytes,3,opt,name=ca_pem,json=caPem,proto3" json:"ca_pem,omitempty"` // empty: the system's roots
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WebhookRow) Reset() {
+	*x = WebhookRow{}
+	mi := &file_messages_access_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookRow) ProtoMessage() {}
+
+func (x *WebhookRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_access_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookRow.ProtoReflect.Descriptor instead.
+func (*WebhookRow) Descriptor() ([]byte, []int) {
+	return file_messages_access_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *WebhookRow) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *WebhookRow) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
+func (x *WebhookRow) GetCaPem() string {
+	if x != nil {
+		return x.CaPem
+	}
+	return ""
+}
+
 // The prefixes of a tenant on which access to data is audited.
 type AuditRuleRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1217,7 +1297,7 @@ type AuditRuleRow struct {
 
 func (x *AuditRuleRow) Reset() {
 	*x = AuditRuleRow{}
-	mi := &file_messages_access_proto_msgTypes[14]
+	mi := &file_messages_access_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1309,7 @@ func (x *AuditRuleRow) String() string {
 func (*AuditRuleRow) ProtoMessage() {}
 
 func (x *AuditRuleRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[14]
+	mi := &file_messages_access_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1322,7 @@ func (x *AuditRuleRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRuleRow.ProtoReflect.Descriptor instead.
 func (*AuditRuleRow) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{14}
+	return file_messages_access_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AuditRuleRow) GetWatched() []*AccessGrant {
@@ -1262,7 +1342,7 @@ type RevocationsRow struct {
 
 func (x *RevocationsRow) Reset() {
 	*x = RevocationsRow{}
-	mi := &file_messages_access_proto_msgTypes[15]
+	mi := &file_messages_access_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1274,7 +1354,7 @@ func (x *RevocationsRow) String() string {
 func (*RevocationsRow) ProtoMessage() {}
 
 func (x *RevocationsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[15]
+	mi := &file_messages_access_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1287,7 +1367,7 @@ func (x *RevocationsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevocationsRow.ProtoReflect.Descriptor instead.
 func (*RevocationsRow) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{15}
+	return file_messages_access_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RevocationsRow) GetEntries() []*Revocation {
@@ -1307,7 +1387,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_messages_access_proto_msgTypes[16]
+	mi := &file_messages_access_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1319,7 +1399,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[16]
+	mi := &file_messages_access_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1332,7 +1412,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{16}
+	return file_messages_access_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Revocation) GetPerson() string {
@@ -1362,7 +1442,7 @@ type ChangeAccess struct {
 
 func (x *ChangeAccess) Reset() {
 	*x = ChangeAccess{}
-	mi := &file_messages_access_proto_msgTypes[17]
+	mi := &file_messages_access_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1374,7 +1454,7 @@ func (x *ChangeAccess) String() string {
 func (*ChangeAccess) ProtoMessage() {}
 
 func (x *ChangeAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[17]
+	mi := &file_messages_access_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1387,7 +1467,7 @@ func (x *ChangeAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeAccess.ProtoReflect.Descriptor instead.
 func (*ChangeAccess) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{17}
+	return file_messages_access_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChangeAccess) GetPut() []*AccessRow {
@@ -1431,7 +1511,7 @@ type AccessTotals struct {
 
 func (x *AccessTotals) Reset() {
 	*x = AccessTotals{}
-	mi := &file_messages_access_proto_msgTypes[18]
+	mi := &file_messages_access_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1523,7 @@ func (x *AccessTotals) String() string {
 func (*AccessTotals) ProtoMessage() {}
 
 func (x *AccessTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[18]
+	mi := &file_messages_access_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1536,7 @@ func (x *AccessTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessTotals.ProtoReflect.Descriptor instead.
 func (*AccessTotals) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{18}
+	return file_messages_access_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AccessTotals) GetVersion() uint64 {
@@ -1497,7 +1577,7 @@ type AccessUsage struct {
 
 func (x *AccessUsage) Reset() {
 	*x = AccessUsage{}
-	mi := &file_messages_access_proto_msgTypes[19]
+	mi := &file_messages_access_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1589,7 @@ func (x *AccessUsage) String() string {
 func (*AccessUsage) ProtoMessage() {}
 
 func (x *AccessUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[19]
+	mi := &file_messages_access_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1602,7 @@ func (x *AccessUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessUsage.ProtoReflect.Descriptor instead.
 func (*AccessUsage) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{19}
+	return file_messages_access_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AccessUsage) GetRows() int64 {
@@ -1555,7 +1635,7 @@ type AccessPage struct {
 
 func (x *AccessPage) Reset() {
 	*x = AccessPage{}
-	mi := &file_messages_access_proto_msgTypes[20]
+	mi := &file_messages_access_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1647,7 @@ func (x *AccessPage) String() string {
 func (*AccessPage) ProtoMessage() {}
 
 func (x *AccessPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[20]
+	mi := &file_messages_access_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1660,7 @@ func (x *AccessPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessPage.ProtoReflect.Descriptor instead.
 func (*AccessPage) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{20}
+	return file_messages_access_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AccessPage) GetRows() []*AccessRow {
@@ -1644,7 +1724,7 @@ type CallNode struct {
 
 func (x *CallNode) Reset() {
 	*x = CallNode{}
-	mi := &file_messages_access_proto_msgTypes[21]
+	mi := &file_messages_access_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1736,7 @@ func (x *CallNode) String() string {
 func (*CallNode) ProtoMessage() {}
 
 func (x *CallNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[21]
+	mi := &file_messages_access_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1749,7 @@ func (x *CallNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNode.ProtoReflect.Descriptor instead.
 func (*CallNode) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{21}
+	return file_messages_access_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CallNode) GetHeader() *Header {
@@ -1704,7 +1784,7 @@ type CallNodeReply struct {
 
 func (x *CallNodeReply) Reset() {
 	*x = CallNodeReply{}
-	mi := &file_messages_access_proto_msgTypes[22]
+	mi := &file_messages_access_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1716,7 +1796,7 @@ func (x *CallNodeReply) String() string {
 func (*CallNodeReply) ProtoMessage() {}
 
 func (x *CallNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_access_proto_msgTypes[22]
+	mi := &file_messages_access_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1729,7 +1809,7 @@ func (x *CallNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNodeReply.ProtoReflect.Descriptor instead.
 func (*CallNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_access_proto_rawDescGZIP(), []int{22}
+	return file_messages_access_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CallNodeReply) GetHeader() *Header {
@@ -1758,7 +1838,7 @@ var File_messages_access_proto protoreflect.FileDescriptor
 const file_messages_access_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/access.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\"\xbc\x06\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\"\xf0\x06\n" +
 	"\tAccessRow\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1784,7 +1864,8 @@ const file_messages_access_proto_rawDesc = "" +
 	"sealingKey\x129\n" +
 	"\n" +
 	"audit_rule\x18\x11 \x01(\v2\x18.tiercel.v1.AuditRuleRowH\x00R\tauditRule\x12>\n" +
-	"\vrevocations\x18\x12 \x01(\v2\x1a.tiercel.v1.RevocationsRowH\x00R\vrevocationsB\x06\n" +
+	"\vrevocations\x18\x12 \x01(\v2\x1a.tiercel.v1.RevocationsRowH\x00R\vrevocations\x122\n" +
+	"\awebhook\x18\x13 \x01(\v2\x16.tiercel.v1.WebhookRowH\x00R\awebhookB\x06\n" +
 	"\x04kind\"c\n" +
 	"\tAccessRef\x12*\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x16.tiercel.v1.AccessKindR\x04kind\x12\x16\n" +
@@ -1849,7 +1930,12 @@ const file_messages_access_proto_rawDesc = "" +
 	"\vfingerprint\x18\x01 \x01(\fR\vfingerprint\x12\x1f\n" +
 	"\vkeyring_key\x18\x02 \x01(\x06R\n" +
 	"keyringKey\x12\x18\n" +
-	"\awrapped\x18\x03 \x01(\fR\awrapped\"A\n" +
+	"\awrapped\x18\x03 \x01(\fR\awrapped\"M\n" +
+	"\n" +
+	"WebhookRow\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x16\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\x12\x15\n" +
+	"\x06ca_pem\x18\x03 \x01(\tR\x05caPem\"A\n" +
 	"\fAuditRuleRow\x121\n" +
 	"\awatched\x18\x01 \x03(\v2\x17.tiercel.v1.AccessGrantR\awatched\"B\n" +
 	"\x0eRevocationsRow\x120\n" +
@@ -1888,7 +1974,7 @@ const file_messages_access_proto_rawDesc = "" +
 	"\rCallNodeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x1a\n" +
-	"\bresponse\x18\x03 \x01(\fR\bresponse*\xdc\x01\n" +
+	"\bresponse\x18\x03 \x01(\fR\bresponse*\xf0\x01\n" +
 	"\n" +
 	"AccessKind\x12\x0f\n" +
 	"\vACCESS_NONE\x10\x00\x12\x14\n" +
@@ -1902,7 +1988,8 @@ const file_messages_access_proto_rawDesc = "" +
 	"\x10ACCESS_AUTHORITY\x10\x0f\x12\x16\n" +
 	"\x12ACCESS_SEALING_KEY\x10\x10\x12\x15\n" +
 	"\x11ACCESS_AUDIT_RULE\x10\x11\x12\x16\n" +
-	"\x12ACCESS_REVOCATIONS\x10\x12B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x12ACCESS_REVOCATIONS\x10\x12\x12\x12\n" +
+	"\x0eACCESS_WEBHOOK\x10\x13B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_access_proto_rawDescOnce sync.Once
@@ -1917,7 +2004,7 @@ func file_messages_access_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_access_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_access_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_messages_access_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_messages_access_proto_goTypes = []any{
 	(AccessKind)(0),        // 0: tiercel.v1.AccessKind
 	(*AccessRow)(nil),      // 1: tiercel.v1.AccessRow
@@ -1934,17 +2021,18 @@ var file_messages_access_proto_goTypes = []any{
 	(*JoinTokenRow)(nil),   // 12: tiercel.v1.JoinTokenRow
 	(*AuthorityRow)(nil),   // 13: tiercel.v1.AuthorityRow
 	(*SealingKeyRow)(nil),  // 14: tiercel.v1.SealingKeyRow
-	(*AuditRuleRow)(nil),   // 15: tiercel.v1.AuditRuleRow
-	(*RevocationsRow)(nil), // 16: tiercel.v1.RevocationsRow
-	(*Revocation)(nil),     // 17: tiercel.v1.Revocation
-	(*ChangeAccess)(nil),   // 18: tiercel.v1.ChangeAccess
-	(*AccessTotals)(nil),   // 19: tiercel.v1.AccessTotals
-	(*AccessUsage)(nil),    // 20: tiercel.v1.AccessUsage
-	(*AccessPage)(nil),     // 21: tiercel.v1.AccessPage
-	(*CallNode)(nil),       // 22: tiercel.v1.CallNode
-	(*CallNodeReply)(nil),  // 23: tiercel.v1.CallNodeReply
-	(*Header)(nil),         // 24: tiercel.v1.Header
-	(*Error)(nil),          // 25: tiercel.v1.Error
+	(*WebhookRow)(nil),     // 15: tiercel.v1.WebhookRow
+	(*AuditRuleRow)(nil),   // 16: tiercel.v1.AuditRuleRow
+	(*RevocationsRow)(nil), // 17: tiercel.v1.RevocationsRow
+	(*Revocation)(nil),     // 18: tiercel.v1.Revocation
+	(*ChangeAccess)(nil),   // 19: tiercel.v1.ChangeAccess
+	(*AccessTotals)(nil),   // 20: tiercel.v1.AccessTotals
+	(*AccessUsage)(nil),    // 21: tiercel.v1.AccessUsage
+	(*AccessPage)(nil),     // 22: tiercel.v1.AccessPage
+	(*CallNode)(nil),       // 23: tiercel.v1.CallNode
+	(*CallNodeReply)(nil),  // 24: tiercel.v1.CallNodeReply
+	(*Header)(nil),         // 25: tiercel.v1.Header
+	(*Error)(nil),          // 26: tiercel.v1.Error
 }
 var file_messages_access_proto_depIdxs = []int32{
 	7,  // 0: tiercel.v1.AccessRow.personal:type_name -> tiercel.v1.Personal
@@ -1955,29 +2043,30 @@ var file_messages_access_proto_depIdxs = []int32{
 	12, // 5: tiercel.v1.AccessRow.join_token:type_name -> tiercel.v1.JoinTokenRow
 	13, // 6: tiercel.v1.AccessRow.authority:type_name -> tiercel.v1.AuthorityRow
 	14, // 7: tiercel.v1.AccessRow.sealing_key:type_name -> tiercel.v1.SealingKeyRow
-	15, // 8: tiercel.v1.AccessRow.audit_rule:type_name -> tiercel.v1.AuditRuleRow
-	16, // 9: tiercel.v1.AccessRow.revocations:type_name -> tiercel.v1.RevocationsRow
-	0,  // 10: tiercel.v1.AccessRef.kind:type_name -> tiercel.v1.AccessKind
-	3,  // 11: tiercel.v1.PrincipalRow.grants:type_name -> tiercel.v1.AccessGrant
-	8,  // 12: tiercel.v1.Personal.origin:type_name -> tiercel.v1.AccessOrigin
-	3,  // 13: tiercel.v1.Personal.limit:type_name -> tiercel.v1.AccessGrant
-	10, // 14: tiercel.v1.IssuerRow.mappings:type_name -> tiercel.v1.ClaimMapping
-	11, // 15: tiercel.v1.ClaimMapping.claims:type_name -> tiercel.v1.ClaimMatch
-	3,  // 16: tiercel.v1.AuditRuleRow.watched:type_name -> tiercel.v1.AccessGrant
-	17, // 17: tiercel.v1.RevocationsRow.entries:type_name -> tiercel.v1.Revocation
-	1,  // 18: tiercel.v1.ChangeAccess.put:type_name -> tiercel.v1.AccessRow
-	1,  // 19: tiercel.v1.ChangeAccess.delete:type_name -> tiercel.v1.AccessRow
-	1,  // 20: tiercel.v1.ChangeAccess.require:type_name -> tiercel.v1.AccessRow
-	1,  // 21: tiercel.v1.AccessPage.rows:type_name -> tiercel.v1.AccessRow
-	19, // 22: tiercel.v1.AccessPage.totals:type_name -> tiercel.v1.AccessTotals
-	24, // 23: tiercel.v1.CallNode.header:type_name -> tiercel.v1.Header
-	24, // 24: tiercel.v1.CallNodeReply.header:type_name -> tiercel.v1.Header
-	25, // 25: tiercel.v1.CallNodeReply.error:type_name -> tiercel.v1.Error
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	16, // 8: tiercel.v1.AccessRow.audit_rule:type_name -> tiercel.v1.AuditRuleRow
+	17, // 9: tiercel.v1.AccessRow.revocations:type_name -> tiercel.v1.RevocationsRow
+	15, // 10: tiercel.v1.AccessRow.webhook:type_name -> tiercel.v1.WebhookRow
+	0,  // 11: tiercel.v1.AccessRef.kind:type_name -> tiercel.v1.AccessKind
+	3,  // 12: tiercel.v1.PrincipalRow.grants:type_name -> tiercel.v1.AccessGrant
+	8,  // 13: tiercel.v1.Personal.origin:type_name -> tiercel.v1.AccessOrigin
+	3,  // 14: tiercel.v1.Personal.limit:type_name -> tiercel.v1.AccessGrant
+	10, // 15: tiercel.v1.IssuerRow.mappings:type_name -> tiercel.v1.ClaimMapping
+	11, // 16: tiercel.v1.ClaimMapping.claims:type_name -> tiercel.v1.ClaimMatch
+	3,  // 17: tiercel.v1.AuditRuleRow.watched:type_name -> tiercel.v1.AccessGrant
+	18, // 18: tiercel.v1.RevocationsRow.entries:type_name -> tiercel.v1.Revocation
+	1,  // 19: tiercel.v1.ChangeAccess.put:type_name -> tiercel.v1.AccessRow
+	1,  // 20: tiercel.v1.ChangeAccess.delete:type_name -> tiercel.v1.AccessRow
+	1,  // 21: tiercel.v1.ChangeAccess.require:type_name -> tiercel.v1.AccessRow
+	1,  // 22: tiercel.v1.AccessPage.rows:type_name -> tiercel.v1.AccessRow
+	20, // 23: tiercel.v1.AccessPage.totals:type_name -> tiercel.v1.AccessTotals
+	25, // 24: tiercel.v1.CallNode.header:type_name -> tiercel.v1.Header
+	25, // 25: tiercel.v1.CallNodeReply.header:type_name -> tiercel.v1.Header
+	26, // 26: tiercel.v1.CallNodeReply.error:type_name -> tiercel.v1.Error
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_messages_access_proto_init() }
@@ -1996,6 +2085,7 @@ func file_messages_access_proto_init() {
 		(*AccessRow_SealingKey)(nil),
 		(*AccessRow_AuditRule)(nil),
 		(*AccessRow_Revocations)(nil),
+		(*AccessRow_Webhook)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2003,7 +2093,7 @@ func file_messages_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_access_proto_rawDesc), len(file_messages_access_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -232,6 +232,7 @@ type Command struct {
 	//	*Command_Restore
 	//	*Command_Barrier
 	//	*Command_SetFeed
+	//	*Command_ChangeWebhooks
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -961,6 +962,15 @@ func (x *Command) GetSetFeed() *SetFeed {
 	return nil
 }
 
+func (x *Command) GetChangeWebhooks() *ChangeWebhooks {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeWebhooks); ok {
+			return x.ChangeWebhooks
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1233,6 +1243,10 @@ type Command_SetFeed struct {
 	SetFeed *SetFeed `protobuf:"bytes,330,opt,name=set_feed,json=setFeed,proto3,oneof"`
 }
 
+type Command_ChangeWebhooks struct {
+	ChangeWebhooks *ChangeWebhooks `protobuf:"bytes,331,opt,name=change_webhooks,json=changeWebhooks,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1366,6 +1380,8 @@ func (*Command_Restore) isCommand_Kind() {}
 func (*Command_Barrier) isCommand_Kind() {}
 
 func (*Command_SetFeed) isCommand_Kind() {}
+
+func (*Command_ChangeWebhooks) isCommand_Kind() {}
 
 // Changes nothing. Its success shows that all earlier entries are as durable as the commit of a file in a tier.
 type Barrier struct {
@@ -6059,7 +6075,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xe8#\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/encoding.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x17messages/webhooks.proto\"\xb0$\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -6151,7 +6167,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tack_audit\x18\xa6\x02 \x01(\v2\x14.tiercel.v1.AckAuditH\x00R\backAudit\x120\n" +
 	"\arestore\x18\xac\x02 \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestore\x120\n" +
 	"\abarrier\x18\xad\x02 \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrier\x121\n" +
-	"\bset_feed\x18\xca\x02 \x01(\v2\x13.tiercel.v1.SetFeedH\x00R\asetFeedB\x06\n" +
+	"\bset_feed\x18\xca\x02 \x01(\v2\x13.tiercel.v1.SetFeedH\x00R\asetFeed\x12F\n" +
+	"\x0fchange_webhooks\x18\xcb\x02 \x01(\v2\x1a.tiercel.v1.ChangeWebhooksH\x00R\x0echangeWebhooksB\x06\n" +
 	"\x04kind\"I\n" +
 	"\aBarrier\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -6699,29 +6716,30 @@ var file_messages_commands_proto_goTypes = []any{
 	(*AckAudit)(nil),            // 79: tiercel.v1.AckAudit
 	(*Restore)(nil),             // 80: tiercel.v1.Restore
 	(*SetFeed)(nil),             // 81: tiercel.v1.SetFeed
-	(*TierRow)(nil),             // 82: tiercel.v1.TierRow
-	(*Settings)(nil),            // 83: tiercel.v1.Settings
-	(*Survival)(nil),            // 84: tiercel.v1.Survival
-	(*MultipartRef)(nil),        // 85: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 86: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 87: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 88: tiercel.v1.Digests
-	(*Encryption)(nil),          // 89: tiercel.v1.Encryption
-	(*Extent)(nil),              // 90: tiercel.v1.Extent
-	(*XetEntryRow)(nil),         // 91: tiercel.v1.XetEntryRow
-	(*BucketRow)(nil),           // 92: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 93: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 94: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 95: tiercel.v1.WorkerRow
-	(*DiskRow)(nil),             // 96: tiercel.v1.DiskRow
-	(*Election)(nil),            // 97: tiercel.v1.Election
-	(WorkerState)(0),            // 98: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 99: tiercel.v1.StormBrake
-	(JobKind)(0),                // 100: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 101: tiercel.v1.JobQuarantine
-	(*JobWalk)(nil),             // 102: tiercel.v1.JobWalk
-	(JobState)(0),               // 103: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 104: tiercel.v1.LicenseRow
+	(*ChangeWebhooks)(nil),      // 82: tiercel.v1.ChangeWebhooks
+	(*TierRow)(nil),             // 83: tiercel.v1.TierRow
+	(*Settings)(nil),            // 84: tiercel.v1.Settings
+	(*Survival)(nil),            // 85: tiercel.v1.Survival
+	(*MultipartRef)(nil),        // 86: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 87: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 88: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 89: tiercel.v1.Digests
+	(*Encryption)(nil),          // 90: tiercel.v1.Encryption
+	(*Extent)(nil),              // 91: tiercel.v1.Extent
+	(*XetEntryRow)(nil),         // 92: tiercel.v1.XetEntryRow
+	(*BucketRow)(nil),           // 93: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 94: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 95: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 96: tiercel.v1.WorkerRow
+	(*DiskRow)(nil),             // 97: tiercel.v1.DiskRow
+	(*Election)(nil),            // 98: tiercel.v1.Election
+	(WorkerState)(0),            // 99: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 100: tiercel.v1.StormBrake
+	(JobKind)(0),                // 101: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 102: tiercel.v1.JobQuarantine
+	(*JobWalk)(nil),             // 103: tiercel.v1.JobWalk
+	(JobState)(0),               // 104: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 105: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	69,  // 0: tiercel.v1.Command.author:type_name -> tiercel.v1.AuditAuthor
@@ -6792,68 +6810,69 @@ var file_messages_commands_proto_depIdxs = []int32{
 	80,  // 65: tiercel.v1.Command.restore:type_name -> tiercel.v1.Restore
 	3,   // 66: tiercel.v1.Command.barrier:type_name -> tiercel.v1.Barrier
 	81,  // 67: tiercel.v1.Command.set_feed:type_name -> tiercel.v1.SetFeed
-	82,  // 68: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	83,  // 69: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	57,  // 70: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	84,  // 71: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
-	85,  // 72: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	66,  // 73: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	6,   // 74: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	86,  // 75: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	87,  // 76: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	88,  // 77: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	89,  // 78: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	7,   // 79: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	90,  // 80: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	9,   // 81: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	90,  // 82: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
-	7,   // 83: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	6,   // 84: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	7,   // 85: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	85,  // 86: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	18,  // 87: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	85,  // 88: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 89: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	7,   // 90: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	18,  // 91: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	17,  // 92: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
-	15,  // 93: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
-	91,  // 94: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	9,   // 95: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
-	92,  // 96: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	93,  // 97: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	94,  // 98: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 99: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	67,  // 100: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	87,  // 101: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	68,  // 102: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	90,  // 103: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	28,  // 104: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	95,  // 105: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	96,  // 106: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
-	97,  // 107: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	98,  // 108: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	98,  // 109: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	99,  // 110: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	41,  // 111: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	41,  // 112: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	90,  // 113: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	90,  // 114: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	90,  // 115: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
-	90,  // 116: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
-	100, // 117: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	101, // 118: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	102, // 119: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
-	103, // 120: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	83,  // 121: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	82,  // 122: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	104, // 123: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	41,  // 124: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	125, // [125:125] is the sub-list for method output_type
-	125, // [125:125] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	82,  // 68: tiercel.v1.Command.change_webhooks:type_name -> tiercel.v1.ChangeWebhooks
+	83,  // 69: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	84,  // 70: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	57,  // 71: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	85,  // 72: tiercel.v1.Conditions.keeps:type_name -> tiercel.v1.Survival
+	86,  // 73: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	66,  // 74: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	6,   // 75: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	87,  // 76: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	88,  // 77: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	89,  // 78: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	90,  // 79: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	7,   // 80: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	91,  // 81: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	9,   // 82: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	91,  // 83: tiercel.v1.PutFile.found_copy_of:type_name -> tiercel.v1.Extent
+	7,   // 84: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	6,   // 85: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	7,   // 86: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	86,  // 87: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	18,  // 88: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	86,  // 89: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 90: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	7,   // 91: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	18,  // 92: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	17,  // 93: tiercel.v1.ChangeMultipart.shared:type_name -> tiercel.v1.SharedPart
+	15,  // 94: tiercel.v1.ChangeMultipart.lease:type_name -> tiercel.v1.UploadLease
+	92,  // 95: tiercel.v1.SetXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	9,   // 96: tiercel.v1.SharedPart.source:type_name -> tiercel.v1.SharedContent
+	93,  // 97: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	94,  // 98: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	95,  // 99: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 100: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	67,  // 101: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	88,  // 102: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	68,  // 103: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	91,  // 104: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	28,  // 105: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	96,  // 106: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	97,  // 107: tiercel.v1.ChangeDisks.disks:type_name -> tiercel.v1.DiskRow
+	98,  // 108: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	99,  // 109: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	99,  // 110: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	100, // 111: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	41,  // 112: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	41,  // 113: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	91,  // 114: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	91,  // 115: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	91,  // 116: tiercel.v1.ReplaceRecord.from:type_name -> tiercel.v1.Extent
+	91,  // 117: tiercel.v1.ReplaceRecord.to:type_name -> tiercel.v1.Extent
+	101, // 118: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	102, // 119: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	103, // 120: tiercel.v1.UpdateJob.walk:type_name -> tiercel.v1.JobWalk
+	104, // 121: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	84,  // 122: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	83,  // 123: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	105, // 124: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	41,  // 125: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	126, // [126:126] is the sub-list for method output_type
+	126, // [126:126] is the sub-list for method input_type
+	126, // [126:126] is the sub-list for extension type_name
+	126, // [126:126] is the sub-list for extension extendee
+	0,   // [0:126] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6874,6 +6893,7 @@ func file_messages_commands_proto_init() {
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
+	file_messages_webhooks_proto_init()
 	file_messages_commands_proto_msgTypes[0].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_OpenSession)(nil),
@@ -6942,6 +6962,7 @@ func file_messages_commands_proto_init() {
 		(*Command_Restore)(nil),
 		(*Command_Barrier)(nil),
 		(*Command_SetFeed)(nil),
+		(*Command_ChangeWebhooks)(nil),
 	}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[6].OneofWrappers = []any{}

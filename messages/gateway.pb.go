@@ -1012,6 +1012,7 @@ type EditVersions struct {
 	//	*EditVersions_Restore
 	//	*EditVersions_Barrier
 	//	*EditVersions_Feed
+	//	*EditVersions_Webhooks
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1178,6 +1179,15 @@ func (x *EditVersions) GetFeed() *SetFeed {
 	return nil
 }
 
+func (x *EditVersions) GetWebhooks() *ChangeWebhooks {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Webhooks); ok {
+			return x.Webhooks
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1234,6 +1244,10 @@ type EditVersions_Feed struct {
 	Feed *SetFeed `protobuf:"bytes,9,opt,name=feed,proto3,oneof"`
 }
 
+type EditVersions_Webhooks struct {
+	Webhooks *ChangeWebhooks `protobuf:"bytes,10,opt,name=webhooks,proto3,oneof"`
+}
+
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
 
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
@@ -1259,6 +1273,8 @@ func (*EditVersions_Restore) isEditVersions_Kind() {}
 func (*EditVersions_Barrier) isEditVersions_Kind() {}
 
 func (*EditVersions_Feed) isEditVersions_Kind() {}
+
+func (*EditVersions_Webhooks) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -1889,7 +1905,7 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x17messages/webhooks.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
@@ -1971,7 +1987,7 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\x82\x06\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xbc\x06\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
@@ -1986,7 +2002,9 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\bencoding\x12/\n" +
 	"\arestore\x18\a \x01(\v2\x13.tiercel.v1.RestoreH\x00R\arestore\x12/\n" +
 	"\abarrier\x18\b \x01(\v2\x13.tiercel.v1.BarrierH\x00R\abarrier\x12)\n" +
-	"\x04feed\x18\t \x01(\v2\x13.tiercel.v1.SetFeedH\x00R\x04feedB\x06\n" +
+	"\x04feed\x18\t \x01(\v2\x13.tiercel.v1.SetFeedH\x00R\x04feed\x128\n" +
+	"\bwebhooks\x18\n" +
+	" \x01(\v2\x1a.tiercel.v1.ChangeWebhooksH\x00R\bwebhooksB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -2096,13 +2114,14 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*Restore)(nil),         // 45: tiercel.v1.Restore
 	(*Barrier)(nil),         // 46: tiercel.v1.Barrier
 	(*SetFeed)(nil),         // 47: tiercel.v1.SetFeed
-	(*ChangeLink)(nil),      // 48: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 49: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 50: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 51: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 52: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 53: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 54: tiercel.v1.Extent
+	(*ChangeWebhooks)(nil),  // 48: tiercel.v1.ChangeWebhooks
+	(*ChangeLink)(nil),      // 49: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 50: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 51: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 52: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 53: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 54: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 55: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -2150,33 +2169,34 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	45, // 42: tiercel.v1.EditVersions.restore:type_name -> tiercel.v1.Restore
 	46, // 43: tiercel.v1.EditVersions.barrier:type_name -> tiercel.v1.Barrier
 	47, // 44: tiercel.v1.EditVersions.feed:type_name -> tiercel.v1.SetFeed
-	24, // 45: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	48, // 46: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 47: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 48: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 49: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 50: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	49, // 51: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 52: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 53: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 54: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	49, // 55: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 56: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 57: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	50, // 58: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 59: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	51, // 60: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	52, // 61: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	53, // 62: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 63: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	54, // 64: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 65: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 66: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	48, // 45: tiercel.v1.EditVersions.webhooks:type_name -> tiercel.v1.ChangeWebhooks
+	24, // 46: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	49, // 47: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	24, // 48: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	28, // 49: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	29, // 50: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	24, // 51: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	50, // 52: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	24, // 53: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	23, // 54: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	24, // 55: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	50, // 56: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	24, // 57: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	24, // 58: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	51, // 59: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	24, // 60: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	52, // 61: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	53, // 62: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	54, // 63: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	24, // 64: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	55, // 65: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	25, // 66: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	27, // 67: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2197,6 +2217,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_restore_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
+	file_messages_webhooks_proto_init()
 	file_messages_gateway_proto_msgTypes[13].OneofWrappers = []any{
 		(*EditVersions_Bucket)(nil),
 		(*EditVersions_Multipart)(nil),
@@ -2211,6 +2232,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_Restore)(nil),
 		(*EditVersions_Barrier)(nil),
 		(*EditVersions_Feed)(nil),
+		(*EditVersions_Webhooks)(nil),
 	}
 	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
 		(*EditKeys_Key)(nil),

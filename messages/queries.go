@@ -39,6 +39,9 @@ func (*AuditOutboxQuery) resultOf(r *QueryReply) *AuditOutboxPage   { return r.A
 func (*RenamedQuery) resultOf(r *QueryReply) *ListedFile            { return r.Renamed }
 func (*ChangesQuery) resultOf(r *QueryReply) *ChangesPage           { return r.Changes }
 func (*FeedsQuery) resultOf(r *QueryReply) *FeedsPage               { return r.Feeds }
+func (*SubscriptionsQuery) resultOf(r *QueryReply) *SubscriptionsPage {
+	return r.Subscriptions
+}
 func (*ReleaseDirectoriesQuery) resultOf(r *QueryReply) *ReleaseDirectories {
 	return r.ReleaseDirectories
 }

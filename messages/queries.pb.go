@@ -57,6 +57,7 @@ type Query struct {
 	//	*Query_HeldFiles
 	//	*Query_Changes
 	//	*Query_Feeds
+	//	*Query_Subscriptions
 	Kind          isQuery_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -329,6 +330,15 @@ func (x *Query) GetFeeds() *FeedsQuery {
 	return nil
 }
 
+func (x *Query) GetSubscriptions() *SubscriptionsQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_Subscriptions); ok {
+			return x.Subscriptions
+		}
+	}
+	return nil
+}
+
 type isQuery_Kind interface {
 	isQuery_Kind()
 }
@@ -429,6 +439,10 @@ type Query_Feeds struct {
 	Feeds *FeedsQuery `protobuf:"bytes,32,opt,name=feeds,proto3,oneof"`
 }
 
+type Query_Subscriptions struct {
+	Subscriptions *SubscriptionsQuery `protobuf:"bytes,33,opt,name=subscriptions,proto3,oneof"`
+}
+
 func (*Query_Versioning) isQuery_Kind() {}
 
 func (*Query_Lifecycle) isQuery_Kind() {}
@@ -477,6 +491,8 @@ func (*Query_Changes) isQuery_Kind() {}
 
 func (*Query_Feeds) isQuery_Kind() {}
 
+func (*Query_Subscriptions) isQuery_Kind() {}
+
 // Has an error, or the result of the query's kind (resultOf in queries.go).
 type QueryReply struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
@@ -505,6 +521,7 @@ type QueryReply struct {
 	AuditOutbox        *AuditOutboxPage       `protobuf:"bytes,94,opt,name=audit_outbox,json=auditOutbox,proto3" json:"audit_outbox,omitempty"`
 	Changes            *ChangesPage           `protobuf:"bytes,31,opt,name=changes,proto3" json:"changes,omitempty"`
 	Feeds              *FeedsPage             `protobuf:"bytes,32,opt,name=feeds,proto3" json:"feeds,omitempty"`
+	Subscriptions      *SubscriptionsPage     `protobuf:"bytes,33,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -710,6 +727,13 @@ func (x *QueryReply) GetChanges() *ChangesPage {
 func (x *QueryReply) GetFeeds() *FeedsPage {
 	if x != nil {
 		return x.Feeds
+	}
+	return nil
+}
+
+func (x *QueryReply) GetSubscriptions() *SubscriptionsPage {
+	if x != nil {
+		return x.Subscriptions
 	}
 	return nil
 }
@@ -2745,7 +2769,7 @@ var File_messages_queries_proto protoreflect.FileDescriptor
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xcd\f\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x17messages/webhooks.proto\"\x9d\r\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12E\n" +
@@ -2777,9 +2801,9 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"held_files\x18\x1e \x01(\v2\x1a.tiercel.v1.HeldFilesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\theldFiles\x124\n" +
 	"\achanges\x18\x1f \x01(\v2\x18.tiercel.v1.ChangesQueryH\x00R\achanges\x12.\n" +
-	"\x05feeds\x18  \x01(\v2\x16.tiercel.v1.FeedsQueryH\x00R\x05feedsB\x06\n" +
-	"\x04kind\"\xbd\n" +
-	"\n" +
+	"\x05feeds\x18  \x01(\v2\x16.tiercel.v1.FeedsQueryH\x00R\x05feeds\x12N\n" +
+	"\rsubscriptions\x18! \x01(\v2\x1e.tiercel.v1.SubscriptionsQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\rsubscriptionsB\x06\n" +
+	"\x04kind\"\x82\v\n" +
 	"\n" +
 	"QueryReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -2811,7 +2835,8 @@ const file_messages_queries_proto_rawDesc = "" +
 	"held_files\x18\x1e \x01(\v2\x19.tiercel.v1.HeldFilesPageR\theldFiles\x12>\n" +
 	"\faudit_outbox\x18^ \x01(\v2\x1b.tiercel.v1.AuditOutboxPageR\vauditOutbox\x121\n" +
 	"\achanges\x18\x1f \x01(\v2\x17.tiercel.v1.ChangesPageR\achanges\x12+\n" +
-	"\x05feeds\x18  \x01(\v2\x15.tiercel.v1.FeedsPageR\x05feeds\"&\n" +
+	"\x05feeds\x18  \x01(\v2\x15.tiercel.v1.FeedsPageR\x05feeds\x12C\n" +
+	"\rsubscriptions\x18! \x01(\v2\x1d.tiercel.v1.SubscriptionsPageR\rsubscriptions\"&\n" +
 	"\fRenamedQuery\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\")\n" +
 	"\x0fVersioningQuery\x12\x16\n" +
@@ -3000,30 +3025,32 @@ var file_messages_queries_proto_goTypes = []any{
 	(*AuditOutboxQuery)(nil),        // 40: tiercel.v1.AuditOutboxQuery
 	(*ChangesQuery)(nil),            // 41: tiercel.v1.ChangesQuery
 	(*FeedsQuery)(nil),              // 42: tiercel.v1.FeedsQuery
-	(*Error)(nil),                   // 43: tiercel.v1.Error
-	(*EncodingRules)(nil),           // 44: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),              // 45: tiercel.v1.AccessPage
-	(*Release)(nil),                 // 46: tiercel.v1.Release
-	(*UploadLeaseRow)(nil),          // 47: tiercel.v1.UploadLeaseRow
-	(*ListedFile)(nil),              // 48: tiercel.v1.ListedFile
-	(*AuditOutboxPage)(nil),         // 49: tiercel.v1.AuditOutboxPage
-	(*ChangesPage)(nil),             // 50: tiercel.v1.ChangesPage
-	(*FeedsPage)(nil),               // 51: tiercel.v1.FeedsPage
-	(*VersioningRow)(nil),           // 52: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),           // 53: tiercel.v1.LifecycleRule
-	(*SetLifecycle)(nil),            // 54: tiercel.v1.SetLifecycle
-	(*LifecycleEffect)(nil),         // 55: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                 // 56: tiercel.v1.DueMove
-	(*SetEncoding)(nil),             // 57: tiercel.v1.SetEncoding
-	(*EncodingRule)(nil),            // 58: tiercel.v1.EncodingRule
-	(*Extent)(nil),                  // 59: tiercel.v1.Extent
-	(*NamedBucket)(nil),             // 60: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),            // 61: tiercel.v1.ListedUpload
-	(*MultipartRef)(nil),            // 62: tiercel.v1.MultipartRef
-	(Origin)(0),                     // 63: tiercel.v1.Origin
-	(*ListedRelease)(nil),           // 64: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 65: tiercel.v1.XetEntryRow
-	(*HeldFile)(nil),                // 66: tiercel.v1.HeldFile
+	(*SubscriptionsQuery)(nil),      // 43: tiercel.v1.SubscriptionsQuery
+	(*Error)(nil),                   // 44: tiercel.v1.Error
+	(*EncodingRules)(nil),           // 45: tiercel.v1.EncodingRules
+	(*AccessPage)(nil),              // 46: tiercel.v1.AccessPage
+	(*Release)(nil),                 // 47: tiercel.v1.Release
+	(*UploadLeaseRow)(nil),          // 48: tiercel.v1.UploadLeaseRow
+	(*ListedFile)(nil),              // 49: tiercel.v1.ListedFile
+	(*AuditOutboxPage)(nil),         // 50: tiercel.v1.AuditOutboxPage
+	(*ChangesPage)(nil),             // 51: tiercel.v1.ChangesPage
+	(*FeedsPage)(nil),               // 52: tiercel.v1.FeedsPage
+	(*SubscriptionsPage)(nil),       // 53: tiercel.v1.SubscriptionsPage
+	(*VersioningRow)(nil),           // 54: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),           // 55: tiercel.v1.LifecycleRule
+	(*SetLifecycle)(nil),            // 56: tiercel.v1.SetLifecycle
+	(*LifecycleEffect)(nil),         // 57: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                 // 58: tiercel.v1.DueMove
+	(*SetEncoding)(nil),             // 59: tiercel.v1.SetEncoding
+	(*EncodingRule)(nil),            // 60: tiercel.v1.EncodingRule
+	(*Extent)(nil),                  // 61: tiercel.v1.Extent
+	(*NamedBucket)(nil),             // 62: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),            // 63: tiercel.v1.ListedUpload
+	(*MultipartRef)(nil),            // 64: tiercel.v1.MultipartRef
+	(Origin)(0),                     // 65: tiercel.v1.Origin
+	(*ListedRelease)(nil),           // 66: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 67: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 68: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
 	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
@@ -3051,55 +3078,57 @@ var file_messages_queries_proto_depIdxs = []int32{
 	37, // 22: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
 	41, // 23: tiercel.v1.Query.changes:type_name -> tiercel.v1.ChangesQuery
 	42, // 24: tiercel.v1.Query.feeds:type_name -> tiercel.v1.FeedsQuery
-	39, // 25: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
-	43, // 26: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
-	4,  // 27: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
-	6,  // 28: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
-	8,  // 29: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
-	10, // 30: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
-	44, // 31: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
-	14, // 32: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
-	45, // 33: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
-	18, // 34: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
-	20, // 35: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
-	22, // 36: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
-	25, // 37: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
-	46, // 38: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
-	29, // 39: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
-	31, // 40: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
-	33, // 41: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
-	47, // 42: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
-	35, // 43: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
-	48, // 44: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
-	38, // 45: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
-	49, // 46: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
-	50, // 47: tiercel.v1.QueryReply.changes:type_name -> tiercel.v1.ChangesPage
-	51, // 48: tiercel.v1.QueryReply.feeds:type_name -> tiercel.v1.FeedsPage
-	52, // 49: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
-	53, // 50: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
-	54, // 51: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
-	55, // 52: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
-	56, // 53: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
-	57, // 54: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
-	15, // 55: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
-	58, // 56: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	59, // 57: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	60, // 58: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
-	61, // 59: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
-	62, // 60: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
-	48, // 61: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	62, // 62: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	46, // 63: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	63, // 64: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
-	64, // 65: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 66: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	65, // 67: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	66, // 68: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	43, // 25: tiercel.v1.Query.subscriptions:type_name -> tiercel.v1.SubscriptionsQuery
+	39, // 26: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
+	44, // 27: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
+	4,  // 28: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
+	6,  // 29: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
+	8,  // 30: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
+	10, // 31: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
+	45, // 32: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
+	14, // 33: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
+	46, // 34: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
+	18, // 35: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
+	20, // 36: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
+	22, // 37: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
+	25, // 38: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
+	47, // 39: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
+	29, // 40: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
+	31, // 41: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
+	33, // 42: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
+	48, // 43: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
+	35, // 44: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
+	49, // 45: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
+	38, // 46: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
+	50, // 47: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
+	51, // 48: tiercel.v1.QueryReply.changes:type_name -> tiercel.v1.ChangesPage
+	52, // 49: tiercel.v1.QueryReply.feeds:type_name -> tiercel.v1.FeedsPage
+	53, // 50: tiercel.v1.QueryReply.subscriptions:type_name -> tiercel.v1.SubscriptionsPage
+	54, // 51: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
+	55, // 52: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
+	56, // 53: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
+	57, // 54: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
+	58, // 55: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
+	59, // 56: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
+	15, // 57: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
+	60, // 58: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	61, // 59: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	62, // 60: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
+	63, // 61: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
+	64, // 62: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
+	49, // 63: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
+	64, // 64: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	47, // 65: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	65, // 66: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
+	66, // 67: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 68: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	67, // 69: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	68, // 70: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }
@@ -3117,6 +3146,7 @@ func file_messages_queries_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_webhooks_proto_init()
 	file_messages_queries_proto_msgTypes[0].OneofWrappers = []any{
 		(*Query_Versioning)(nil),
 		(*Query_Lifecycle)(nil),
@@ -3142,6 +3172,7 @@ func file_messages_queries_proto_init() {
 		(*Query_HeldFiles)(nil),
 		(*Query_Changes)(nil),
 		(*Query_Feeds)(nil),
+		(*Query_Subscriptions)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -15,11 +15,13 @@ const Newest = model.ClusterVersion
 // commands can carry rows, as in a restore. A test compares the list with the recorded schema of each version.
 var Added = Additions{
 	{Name: "tiercel.v1.AccessRow.personal", Since: model.Version02},
+	{Name: "tiercel.v1.AccessRow.webhook", Since: model.Version02},
 	{Name: "tiercel.v1.AwaitChanges", Since: model.Version02},
 	{Name: "tiercel.v1.ClaimMapping.trusted_since", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.ClusterRow.finalized_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.ClusterRow.single_host", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.ClusterRow.skipped_volumes", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.Command.change_webhooks", Since: model.Version02},
 	{Name: "tiercel.v1.Command.set_feed", Since: model.Version02},
 	{Name: "tiercel.v1.CreateVolume.archive", Since: model.Version02},
 	{Name: "tiercel.v1.CreateVolume.shares_hosts", Since: model.Version02},
@@ -28,6 +30,7 @@ var Added = Additions{
 	{Name: "tiercel.v1.LinkEntry.hidden_at", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.Query.changes", Since: model.Version02},
 	{Name: "tiercel.v1.Query.feeds", Since: model.Version02},
+	{Name: "tiercel.v1.Query.subscriptions", Since: model.Version02},
 	{Name: "tiercel.v1.RegisterWorker.predecessor", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RemoveNode.risk_quorum", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.Settings.access_self_service_seconds", Since: model.Version02, Optional: true, ByOperator: true},
