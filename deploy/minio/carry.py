@@ -231,9 +231,10 @@ class Move:
             Bucket=self.bucket, PublicAccessBlockConfiguration={**block, "IgnorePublicAcls": True})
 
     def warn_of_settings(self):
-        for name in ("notification", "replication"):
-            if re.search(rb"<(Rule|Queue|Topic|CloudFunction)>", self.old.setting("GET", self.bucket, name)):
-                print(f"WARNING: Tiercel has no bucket {name}; that setting stays behind")
+        if re.search(rb"<(Queue|Topic|CloudFunction)>", self.old.setting("GET", self.bucket, "notification")):
+            print("WARNING: the bucket notification stays behind; after the cutover, add its webhooks with 'mc event'")
+        if b"<Rule>" in self.old.setting("GET", self.bucket, "replication"):
+            print("WARNING: Tiercel has no bucket replication; that setting stays behind")
         if b"<Exclude" in self.old.setting("GET", self.bucket, "versioning"):
             print("WARNING: Tiercel versions the whole bucket; the excluded prefixes and folders stay behind")
         response = self.old.send("GET", f"minio/admin/v3/get-bucket-quota?bucket={self.bucket}")

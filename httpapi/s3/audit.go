@@ -24,8 +24,8 @@ var auditKinds = map[string]string{
 	"PutBucketCORS": api.AuditChange, "PutBucketOwnershipControls": api.AuditChange,
 	"PutEncryptionConfiguration": api.AuditChange, "PutLifecycleConfiguration": api.AuditChange,
 	"PutBucketVersioning": api.AuditChange, "PutBucketObjectLockConfiguration": api.AuditChange,
-	"PutBucketTagging": api.AuditChange,
-	putObjectACL:       api.AuditChange, putRetention: api.AuditChange, putLegalHold: api.AuditChange,
+	"PutBucketTagging": api.AuditChange, putNotification: api.AuditChange,
+	putObjectACL: api.AuditChange, putRetention: api.AuditChange, putLegalHold: api.AuditChange,
 
 	putObjectTags: api.AuditRoutine, "DeleteObjectTagging": api.AuditRoutine, // policies can depend on tags
 

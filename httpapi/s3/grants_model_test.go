@@ -37,11 +37,11 @@ func modelGrants(op *operation, g model.Grant) bool {
 	has, whole := g.Actions&needs == needs, g.Prefix == "/" || g.Prefix == "/pail"
 	inside := whole || strings.HasPrefix(g.Prefix, "/pail/")
 	switch op.name {
-	case "ListBuckets":
+	case "ListBuckets", "ListenNotification":
 		return true
 	case "HeadBucket", "GetBucketLocation":
 		return inside
-	case "ListObjects", "ListObjectVersions", "ListMultipartUploads", "CreateBucket":
+	case "ListObjects", "ListObjectVersions", "ListMultipartUploads", "ListenBucketNotification", "CreateBucket":
 		return has && inside
 	case "CopyObject", "UploadPartCopy":
 		return has && whole && g.Actions&model.ActionRead != 0
@@ -116,7 +116,7 @@ type policyCase struct{ granted, session, denies, holds bool }
 // allowed is the reference model for policies.
 func (c policyCase) allowed(op *operation) bool {
 	switch {
-	case op.name == "ListBuckets":
+	case op.name == "ListBuckets" || op.name == "ListenNotification":
 		return !c.session || c.holds != c.denies
 	case op.name == "PutBucketPolicy" || op.name == "DeleteBucketPolicy":
 		return c.granted && !c.session && !c.denies

@@ -159,6 +159,9 @@ func TestOperations_HaveTheActionsThatS3Documents(t *testing.T) {
 		"ListParts": "ListMultipartUploadParts", "HeadObject": "GetObject", "DeleteObjects": "DeleteObject",
 		"PostObject": "PutObject", "CopyObject": "PutObject", "CreateMultipartUpload": "PutObject",
 		"UploadPart": "PutObject", "UploadPartCopy": "PutObject", "CompleteMultipartUpload": "PutObject",
+		"ListenNotification": "", "GetBucketNotificationConfiguration": "GetBucketNotification",
+		"PutBucketNotificationConfiguration": "PutBucketNotification",
+
 		"GetBucketCors": "GetBucketCORS", "PutBucketCors": "PutBucketCORS", "DeleteBucketCors": "PutBucketCORS",
 		"DeleteBucketTagging": "PutBucketTagging", "DeleteBucketOwnershipControls": "PutBucketOwnershipControls",
 		"GetBucketLifecycleConfiguration": "GetLifecycleConfiguration",
@@ -190,7 +193,7 @@ func TestOperations_HaveTheActionsThatS3Documents(t *testing.T) {
 // The tests above also take from the table which operations need a key. This one has the list of the documentation.
 func TestOperations_ThatAlwaysNeedAKey(t *testing.T) {
 	needsKey := regexp.MustCompile("Copy|DeleteObjects|Create|ListBuckets|Policy|Ownership|PublicAccess|" +
-		"PutObjectLock|(Put|Delete)BucketEncryption")
+		"PutObjectLock|(Put|Delete)BucketEncryption|Listen|PutBucketNotification")
 	eachOperation(t, func(s *site, op *operation) {
 		if needsKey.MatchString(op.name) {
 			s.setPolicy(everywhere("Allow", "*", "s3:*"))

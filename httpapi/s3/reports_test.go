@@ -77,12 +77,12 @@ func TestTheStorageClassFollowsTheRealTierAndStandardLeavesTier3(t *testing.T) {
 	shows("STANDARD")
 }
 
-func TestOnlyAnEmptyNotificationConfigurationIsAccepted(t *testing.T) {
+func TestOnlyAnEmptyLoggingConfigurationIsAccepted(t *testing.T) {
 	s := newSite(t)
-	const line, root = "PUT /pail?notification", "NotificationConfiguration"
+	const line, root = "PUT /pail?logging", "BucketLoggingStatus"
 	s.want("", "writer", line, "<"+root+"/>")
 	s.want("", "writer", line, "<"+root+` xmlns="`+namespace+`">`+"\n</"+root+">")
-	s.want("NotImplemented", "writer", line, "<"+root+"><EventBridgeConfiguration/></"+root+">")
+	s.want("NotImplemented", "writer", line, "<"+root+"><LoggingEnabled/></"+root+">")
 	s.want("NotImplemented", "writer", "PUT /pail?requestPayment", "<RequestPaymentConfiguration/>")
 }
 

@@ -58,6 +58,8 @@ type Store interface {
 	SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error)
 	EncodingRules(ctx context.Context, tenant string) ([]*messages.EncodingRule, error)
 	SetEncoding(ctx context.Context, set *messages.SetEncoding) (existed bool, err error)
+	// ChangeWebhooks replaces the notification rules of a bucket.
+	ChangeWebhooks(ctx context.Context, change *messages.ChangeWebhooks) (*messages.CommandResult, error)
 	// SetFeed creates the change feed from which a listener gets its events.
 	SetFeed(ctx context.Context, set *messages.SetFeed) (*messages.CommandResult, error)
 	// CheckKey returns an error unless a tenant can encrypt with a key. "" is the default key.

@@ -135,7 +135,11 @@ func (s *site) sign(req *http.Request, key, region string, at time.Time) *http.R
 
 // presigned returns a line with the signature in its query.
 func (s *site) presigned(key, line string) string {
-	req, keys := s.request("", line+"?X-Amz-Expires=3600", ""), aws.Credentials{
+	joint := "?"
+	if strings.Contains(line, "?") {
+		joint = "&"
+	}
+	req, keys := s.request("", line+joint+"X-Amz-Expires=3600", ""), aws.Credentials{
 		AccessKeyID: key, SecretAccessKey: "secret",
 	}
 	url, _, err := signer().PresignHTTP(s.t.Context(), keys, req, unsignedPayload, "s3", Region, time.Now())
@@ -149,6 +153,7 @@ type front struct {
 	caller   pipeline.Caller
 	reserved int64
 	response *fasthttp.Response
+	run      func(pipeline.Stream) error // of Subscribe
 }
 
 func (*front) ID() string               { return "id-1" }
@@ -169,6 +174,11 @@ func (f *front) Send(content io.ReadCloser, length int64) error {
 	body, err := io.ReadAll(io.LimitReader(content, length))
 	f.response.SetBody(body)
 	return cmp.Or(err, content.Close())
+}
+
+func (f *front) Subscribe(run func(pipeline.Stream) error) error {
+	f.run = run
+	return nil
 }
 
 // send returns the response to a request, and the code of its error or "".

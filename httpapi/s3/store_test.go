@@ -35,9 +35,12 @@ type rowStore struct {
 	versioning    []*messages.VersioningRow // the last one that was set
 	unavailable   string                    // a path whose stat fails
 	beforePut     func(*model.PutRequest) error
-	used          []string                                 // the paths whose content was opened
-	open          int                                      // readers of content that have not been closed
-	afterList     func()                                   // called once, between the next list and its reply
+	used          []string // the paths whose content was opened
+	open          int      // readers of content that have not been closed
+	afterList     func()   // called once, between the next list and its reply
+	feeds         []*messages.SetFeed
+	subscriptions []*messages.BucketTarget                 // of any bucket
+	oldVersion    bool                                     // the cluster's version has no webhooks
 	list          func(*messages.List) *messages.ListReply // answers instead of the rows, if it is not nil
 }
 
@@ -131,6 +134,11 @@ func (s *rowStore) Query(ctx context.Context, q *messages.Query) (*messages.Quer
 	switch k := q.Kind.(type) {
 	case *messages.Query_Versioning:
 		reply.Versioning = &messages.VersioningRules{Rules: s.versioning}
+	case *messages.Query_Subscriptions:
+		if s.oldVersion {
+			return nil, model.Errorf(model.CodeConflict, "upgrade", "this needs another cluster version")
+		}
+		reply.Subscriptions = s.subscriptionAfter(k.Subscriptions.After)
 	case *messages.Query_Release:
 		return nil, model.Errorf(model.CodeNotFound, "query", "none").With(model.DetailReason, model.ReasonNoRelease)
 	case *messages.Query_Stagings:

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // selected has, for each name that a filter may list, the events that it selects.
@@ -52,6 +53,11 @@ type Filter struct {
 	Events []string // such as "s3:ObjectCreated:*"
 	// The key must begin and end with these. As in MinIO, "*" stands for any text.
 	Prefix, Suffix string
+}
+
+// FilterOf returns the filter of a bucket's rule.
+func FilterOf(rule *messages.NotificationRule) Filter {
+	return Filter{Events: rule.Events, Prefix: rule.KeyPrefix, Suffix: rule.KeySuffix}
 }
 
 // Check returns invalid_argument if a filter is malformed, or can never select an event.

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
+
+	"tiercel/messages"
 )
 
 // record is an event in JSON. See "Event message structure" in the user guide of Amazon S3.
@@ -47,11 +50,17 @@ type object struct {
 // defaultConfiguration is the configurationId that MinIO gives all events.
 const defaultConfiguration = "Config"
 
-// Body returns the body of a webhook's request. ruleID names the rule that has selected the event, and may be empty.
-// The key of the record is URL-encoded, as by Amazon S3 and MinIO.
-func (e Event) Body(tenant, ruleID string) []byte {
+// Notification returns the body of the request that a change causes to a webhook, or nil if none of the webhook's rules
+// selects it. The first rule that does names the configuration. The key of the record is URL-encoded, as by Amazon S3
+// and MinIO.
+func Notification(tenant string, rules []*messages.NotificationRule, c *messages.Change) []byte {
+	e, ok := Of(c)
+	at := slices.IndexFunc(rules, func(rule *messages.NotificationRule) bool { return ok && FilterOf(rule).Selects(e) })
+	if at < 0 {
+		return nil
+	}
 	r := e.record(tenant, url.QueryEscape(e.Key))
-	r.S3.ConfigurationID = cmp.Or(ruleID, defaultConfiguration)
+	r.S3.ConfigurationID = cmp.Or(rules[at].Id, defaultConfiguration)
 	return encode(struct {
 		EventName, Key string
 		Records        []record

@@ -37,6 +37,9 @@ var s3Documents = map[string]string{
 		`</ServerSideEncryptionConfiguration>`,
 	"PutBucketLifecycleConfiguration": `<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>old/` +
 		`</Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>`,
+	"PutBucketNotificationConfiguration": `<NotificationConfiguration><QueueConfiguration>` +
+		`<Queue>arn:minio:sqs::no-such-hook:webhook</Queue><Event>s3:ObjectCreated:*</Event></QueueConfiguration>` +
+		`</NotificationConfiguration>`,
 	"PutBucketOwnershipControls": `<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>` +
 		`</OwnershipControls>`,
 	"PutBucketPolicy": `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":"*",` +
@@ -107,6 +110,8 @@ func (r *rig) s3Variants(route s3.Route, q request) []example {
 			e.make = fixed(document("PUT /other", text).to("s3"))
 		case "PutBucketPolicy": // its white space counts against its size
 			e.make = fixed(records(q.line, text, " ").to("s3"))
+		case "PutBucketNotificationConfiguration": // the catalog gets the command, and rejects its target
+			e.status = 400
 		case "PutBucketEncryption": // the node has no keyring
 			e.status, e.readOnly = 400, true
 		}

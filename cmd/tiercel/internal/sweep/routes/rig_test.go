@@ -32,6 +32,7 @@ import (
 	"tiercel/httpapi/s3"
 	"tiercel/httpapi/s3/sts"
 	"tiercel/internal/data/backups"
+	changefeeds "tiercel/internal/data/changes"
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/links"
 	"tiercel/internal/env"
@@ -108,18 +109,19 @@ func newRig(t *testing.T, o options) *rig {
 	r.edge = connect(r.calls)
 	directory := r.newDirectory(accessTable{connect(node.Edge()), r.edge})
 	buckets := s3.NewBucketCache(r.edge)
+	feeds := changefeeds.NewReader(r.edge, e)
 	cfg := httpapi.Config{
 		Logger: quiet, Env: e, Policies: buckets, BatchMemory: o.batchMemory, SpoolDir: t.TempDir(),
 		Tokens: directory, Access: unsealed{directory}, Issuers: issuers.New(e, directory), Authority: authority{},
 		Links: &loneLinks{links.New(links.Config{Cluster: r.edge, Env: e, Log: quiet}), r.calls},
-		Node:  keyless{}, Backups: (&backups.Service{Cluster: r.edge, Env: e}).Serve,
+		Node:  keyless{}, Backups: (&backups.Service{Cluster: r.edge, Env: e}).Serve, Changes: feeds,
 	}
 	if o.tls {
 		cfg.TLS, r.tls = newCertificate(t)
 	}
 	r.server = httpapi.New(cfg, r.edge)
 	protocol := s3.New(s3.Config{
-		Store: r.edge, Buckets: buckets, Keys: directory, Log: quiet, Leases: r.server.Leases(),
+		Store: r.edge, Buckets: buckets, Keys: directory, Log: quiet, Leases: r.server.Leases(), Changes: feeds,
 		Sessions: &sts.Sessions{
 			Sealer: unsealed{}, Rows: directory, Keys: directory.Key, WebIdentity: webIdentity(directory),
 		},
@@ -133,6 +135,7 @@ func newRig(t *testing.T, o options) *rig {
 		return ln.Addr().String()
 	}
 	running.Go(func() { _ = directory.Run(ctx, e) })
+	running.Go(func() { _ = feeds.Run(ctx, e) })
 	r.rest = serve(r.server.Serve)
 	r.s3 = serve(func(ln net.Listener) error { return r.server.ServeProtocol(ln, "s3", protocol) })
 	t.Cleanup(func() {

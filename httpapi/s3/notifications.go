@@ -1,0 +1,194 @@
+package s3
+
+import (
+	"encoding/xml"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/feed"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/data/changes/s3event"
+	"tiercel/messages"
+)
+
+const (
+	rootNotification = "NotificationConfiguration"
+	maxRuleIDBytes   = 255
+)
+
+// notifications is the notification configuration of a bucket. Its queues are webhooks, as in MinIO.
+type notifications struct {
+	QueueConfiguration []queueRule
+	Others             []struct{ XMLName xml.Name } `xml:",any"`
+}
+
+type queueRule struct {
+	Id     string `xml:",omitempty"`
+	Queue  string
+	Event  []string
+	Filter *keyFilter
+	Others []struct{ XMLName xml.Name } `xml:",any"`
+}
+
+type keyFilter struct {
+	Rules []filterRule `xml:"S3Key>FilterRule"`
+}
+
+type filterRule struct{ Name, Value string }
+
+// subscriptions returns the rules of the bucket, with one row for each webhook.
+func (r *request) subscriptions() (rows []*messages.SubscriptionRow, _ error) {
+	for after, more := "", true; more; more = after != "" {
+		page, err := messages.Ask(r.ctx, r.Store, r.Tenant,
+			&messages.SubscriptionsQuery{Tenant: r.Tenant, Bucket: r.bucket, After: after})
+		// The cluster's version has no webhooks yet. Tools such as Terraform must still be able to read the bucket.
+		if model.CodeOf(err) == model.CodeConflict {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range page.GetSubscriptions() {
+			rows = append(rows, s.Row)
+		}
+		after = page.GetNext()
+	}
+	return rows, nil
+}
+
+func (r *request) getNotifications() error {
+	rows, err := r.subscriptions()
+	if err != nil {
+		return err
+	}
+	var out notifications
+	for _, row := range rows {
+		for _, rule := range row.Rules {
+			shown := queueRule{Id: rule.Id, Queue: rule.Arn, Event: rule.Events}
+			set := slices.DeleteFunc([]filterRule{{"prefix", rule.KeyPrefix}, {"suffix", rule.KeySuffix}},
+				func(f filterRule) bool { return f.Value == "" })
+			if len(set) > 0 {
+				shown.Filter = &keyFilter{set}
+			}
+			out.QueueConfiguration = append(out.QueueConfiguration, shown)
+		}
+	}
+	return r.reply(rootNotification, out)
+}
+
+// putNotifications replaces the rules of a bucket. A webhook that stays keeps its place in the feed.
+func (r *request) putNotifications() error {
+	var in notifications
+	if err := r.decode(rootNotification, &in); err != nil {
+		return err
+	}
+	targets, err := in.targets()
+	if err != nil {
+		return err
+	}
+	if len(targets) == 0 {
+		// Without rules to remove, this must also work for a plain directory, and before an upgrade is finalized.
+		if rows, err := r.subscriptions(); len(rows) == 0 {
+			return err
+		}
+	} else if err := r.prepareNotifications(); err != nil {
+		return err
+	}
+	_, err = r.Store.ChangeWebhooks(r.ctx, &messages.ChangeWebhooks{Action: &messages.ChangeWebhooks_Notifications{
+		Notifications: &messages.SetNotifications{Tenant: r.Tenant, Bucket: r.bucket, Targets: targets},
+	}})
+	switch {
+	case detail(err, model.DetailReason) == model.ReasonNoBucket:
+		return errNoBucket(r.bucket)
+	case isNotFound(err):
+		return s3err.InvalidArgument("Queue", detail(err, "name"), "A specified destination ARN does not exist. "+
+			"An admin creates its webhook with 'tiercel webhook set'.")
+	}
+	return err
+}
+
+// prepareNotifications precedes a configuration that has rules.
+func (r *request) prepareNotifications() error {
+	// The receiver learns what a listing shows, and may be the caller's own.
+	listing := r.asListing(r.bucket)
+	if err := listing.may(listBucket, "", listing.object); err != nil {
+		return err
+	}
+	// The rules belong to the bucket's row, which a plain directory does not have yet.
+	b, err := r.readRecord(r.bucket)
+	if err != nil || b.row != nil {
+		return err
+	}
+	err = r.writeBucket(&bucketRow{CreatedUnixMs: 1}, new(uint64(0))) // it stays listed with the date 1970
+	if model.CodeOf(err) == model.CodePreconditionFailed {            // another request has created the row
+		return nil
+	}
+	return err
+}
+
+// targets returns the rules of a configuration, grouped by their webhooks.
+func (n notifications) targets() (targets []*messages.BucketTarget, _ error) {
+	if len(n.Others) > 0 {
+		return nil, s3err.Unsupported("%.64s is not supported; name a webhook in a QueueConfiguration",
+			n.Others[0].XMLName.Local)
+	}
+	if len(n.QueueConfiguration) > feed.MaxNotificationRules {
+		return nil, s3err.InvalidRequest("a bucket can have at most %d notification rules", feed.MaxNotificationRules)
+	}
+	for i, q := range n.QueueConfiguration {
+		sameID := func(other queueRule) bool { return other.Id == q.Id }
+		if len(q.Id) > maxRuleIDBytes || (q.Id != "" && slices.ContainsFunc(n.QueueConfiguration[:i], sameID)) {
+			return nil, s3err.InvalidArgument("Id", q.Id, "an Id must be unique, and have at most %d bytes",
+				maxRuleIDBytes)
+		}
+		name, err := webhookOf(q.Queue)
+		if err != nil {
+			return nil, err
+		}
+		rule, err := q.rule()
+		if err != nil {
+			return nil, err
+		}
+		at := slices.IndexFunc(targets, func(t *messages.BucketTarget) bool { return t.Target == name })
+		if at < 0 {
+			at = len(targets)
+			targets = append(targets, &messages.BucketTarget{Target: name})
+		}
+		targets[at].Rules = append(targets[at].Rules, rule)
+	}
+	return targets, nil
+}
+
+// webhookOf returns the name in arn:minio:sqs:REGION:NAME:webhook. The region is ignored.
+func webhookOf(arn string) (string, error) {
+	rest, ours := strings.CutPrefix(arn, "arn:minio:sqs:")
+	parts := strings.SplitN(rest, ":", 3)
+	if !ours || len(parts) != 3 || parts[2] != "webhook" || feed.CheckWebhookName(parts[1]) != nil {
+		return "", s3err.InvalidArgument("Queue", arn,
+			"A destination ARN must be arn:minio:sqs::NAME:webhook, with the name of a webhook.")
+	}
+	return parts[1], nil
+}
+
+func (q queueRule) rule() (*messages.NotificationRule, error) {
+	// An unknown element may be a misspelled filter, without which the receiver would get more than was meant.
+	if len(q.Others) > 0 || len(q.Event) == 0 {
+		return nil, s3err.MalformedXML
+	}
+	values := map[string]string{}
+	if q.Filter != nil {
+		for _, f := range q.Filter.Rules {
+			name := strings.ToLower(f.Name) // Amazon S3 returns "Prefix", and accepts both
+			if _, repeated := values[name]; repeated || (name != "prefix" && name != "suffix") {
+				return nil, s3err.InvalidArgument("FilterRule.Name", f.Name,
+					"A filter can have one rule with the name prefix, and one with the name suffix.")
+			}
+			values[name] = f.Value
+		}
+	}
+	rule := &messages.NotificationRule{
+		Id: q.Id, Arn: q.Queue, Events: q.Event, KeyPrefix: values["prefix"], KeySuffix: values["suffix"],
+	}
+	return rule, s3event.FilterOf(rule).Check()
+}
