@@ -77,7 +77,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		r.item.Kind = &messages.LookupItem_Query{Query: m}
 		err = m.Check()
 		if err == nil {
-			err = g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster())
+			err = g.checkMaster(ctx, m.GetAuditOutbox().GetAsMaster() || m.GetSubscriptions().GetAsMaster())
 		}
 		// An older catalog would not know the kind. The version is 0 until a master has announced it.
 		if version := g.clusterVersion(); err == nil && version != 0 {

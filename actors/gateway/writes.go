@@ -243,6 +243,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix), feed.Check(set))
 		return
 	}
+	if change := m.GetWebhooks(); change != nil {
+		cmd := &messages.Command{Kind: &messages.Command_ChangeWebhooks{ChangeWebhooks: change}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, ""), feed.CheckWebhooks(change))
+		return
+	}
 	if set := m.GetEncoding(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetEncoding{SetEncoding: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Rule.GetPrefix()), encoding.Check(set))

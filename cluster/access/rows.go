@@ -81,6 +81,12 @@ func NewID(random io.Reader) (uint64, error) {
 // KeyPurpose returns the purpose with which the secret of an S3 key is sealed.
 func KeyPurpose(accessKey string) string { return "s3 key " + accessKey }
 
+// WebhookPurpose returns the purpose with which the secret of a webhook is sealed.
+func WebhookPurpose(tenant, name string) string { return WebhookPurposes + tenant + "/" + name }
+
+// WebhookPurposes begins each result of WebhookPurpose.
+const WebhookPurposes = "webhook "
+
 // GrantsOf converts stored grants.
 func GrantsOf(rows []*messages.AccessGrant) (grants []model.Grant) {
 	for _, g := range rows {

@@ -46,6 +46,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetSetLifecycle, s.SetLifecycle),
 		on((*command).GetSetEncoding, s.SetEncoding),
 		on((*command).GetSetFeed, s.SetFeed),
+		on((*command).GetChangeWebhooks, s.ChangeWebhooks),
 		on((*command).GetChangeLink, s.ChangeLink),
 		on((*command).GetAckAudit, anyEntry(s.AckAudit)),
 		on((*command).GetBarrier, func(core.Entry, *messages.Barrier) *result { return &result{} }),

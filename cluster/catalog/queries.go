@@ -51,6 +51,8 @@ func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
 		r.Changes, err = s.ChangesPage(q.Tenant, k.Changes)
 	case *messages.Query_Feeds:
 		r.Feeds = s.FeedsPage(q.Tenant, k.Feeds)
+	case *messages.Query_Subscriptions:
+		r.Subscriptions = s.SubscriptionsPage(k.Subscriptions)
 	case *messages.Query_Buckets:
 		r.Buckets = s.BucketsPage(q.Tenant, k.Buckets)
 	case *messages.Query_Uploads:

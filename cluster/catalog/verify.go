@@ -39,6 +39,7 @@ func (c *Catalog) Verify() []string {
 	a.sessions()
 	c.state.VerifyQueues(a.problem)
 	c.state.Access().Verify(a.problem)
+	c.state.VerifySubscriptions(a.problem)
 	a.caches()
 	if ours, again := c.StateHash(), a.hash.Bytes(); !bytes.Equal(ours, again) {
 		a.problem("the state hash is %x, and of the rows it is %x", ours, again)

@@ -47,6 +47,8 @@ var (
 	KeyReadable         = declare("key_readable", Warning, "chmod o-r FILE")
 	KeyMissing          = declare("key_missing", Critical, "tiercel security keyring ls")
 	SealingKeyMissing   = declare("sealing_key_missing", Critical, "tiercel access key --help")
+	WebhookLagging      = declare("webhook_lagging", Warning, "tiercel webhook ls")
+	WebhookGap          = declare("webhook_gap", Warning, "tiercel webhook ls")
 	KeyPending          = declare("key_pending", Warning, "tiercel security keyring ls FILE")
 	IssuerUnreachable   = declare("issuer_unreachable", Warning, "tiercel access issuer ls")
 	AccessSuspended     = declare("access_suspended", Warning, "tiercel access resume --help")

@@ -50,6 +50,7 @@ type Gateway interface {
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
 	SetFeed(ctx context.Context, set *messages.SetFeed) (*messages.CommandResult, error)
+	ChangeWebhooks(ctx context.Context, change *messages.ChangeWebhooks) (*messages.CommandResult, error)
 	SetXetEntry(ctx context.Context, set *messages.SetXetEntry) error
 	// ManifestRange is Extents for the bytes [from, to) of a file with a manifest.
 	ManifestRange(

@@ -46,6 +46,12 @@ func waitsFor(cmd *messages.Command, tiers []*messages.TierRow) waits {
 		*messages.Command_RemoveQuota, *messages.Command_SetFileLimit, *messages.Command_RaiseVersion,
 		*messages.Command_SetFeed:
 		return waitsIfHere
+	// If a takeover undoes the progress of a webhook, its changes are only sent again.
+	case *messages.Command_ChangeWebhooks:
+		if k.ChangeWebhooks.GetAck() != nil {
+			return waitsNot
+		}
+		return waitsIfHere
 
 	// These are preparations and housekeeping, which can be repeated, and barriers of tiers 2 and 3. A later command
 	// that waits also waits for them, because the standby stores entries in order.

@@ -23,6 +23,7 @@ var configTables = map[string]struct {
 	table.LifecycleRules.Prefix:  {kind: "lifecycle"},
 	table.Encodings.Prefix:       {kind: "encoding"},
 	table.Feeds.Prefix:           {"feed", []string{"keep_seconds", "max_bytes"}},
+	table.Subscriptions.Prefix:   {"subscription", []string{"prefix", "rules"}},
 	table.Tenants.Prefix:         {"quota", []string{"limited", "limit_bytes", "file_limit"}},
 	table.Links.Prefix:           {"link", []string{"scope", "terms", "peer", "dial"}},
 	table.KeyCluster:             {"cluster", []string{"settings", "tiers", "license", "keys"}},
@@ -59,6 +60,9 @@ func configures(cmd *messages.Command) (can, checked bool) {
 		*messages.Command_SetTier, *messages.Command_SetLicense, *messages.Command_SetQuota,
 		*messages.Command_RemoveQuota, *messages.Command_SetFileLimit:
 		return true, false
+	case *messages.Command_ChangeWebhooks:
+		m := k.ChangeWebhooks
+		return m.GetAck() == nil, m.GetRemove() == nil // a removal ends an export
 	case *messages.Command_ChangeLink:
 		m := k.ChangeLink
 		// These four are the traffic of a running link, and change no configuration.

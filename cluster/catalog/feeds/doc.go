@@ -8,5 +8,7 @@
 // Feeds exist only from cluster version 31. Their rows are outside of the work budget, so a feed does not lower the
 // limit of a rename or a rollback, and never makes a write fail.
 //
-// It imports cluster/feed.
+// It also has the subscriptions of webhooks, which are durable positions in feeds (webhooks.go, progress.go).
+//
+// It imports cluster/feed, and cluster/access for the keys of the targets of webhooks.
 package feeds

@@ -23,6 +23,9 @@ func (c *State) SetFeed(e core.Entry, set *messages.SetFeed) *messages.CommandRe
 		if f == nil {
 			return refusal.New(model.ReasonNoFeed, "prefix", set.Prefix)
 		}
+		if refused := c.checkUnsubscribed(f); refused != nil {
+			return refused
+		}
 		c.removeFeed(e, f)
 		return &messages.CommandResult{Version: e.Index}
 	}

@@ -33,6 +33,8 @@ var Resources = []Resource{
 	{table.VersioningRules.Prefix, "versioning rules", 750, core.MaxRulesPerTenant, "held_rows"},
 	{table.LifecycleRules.Prefix, "lifecycle rules", 750, model.MaxLifecycleRules, "held_rows"},
 	{table.Feeds.Prefix, "feeds", feed.MaxPerTenant * 3 / 4, feed.MaxPerTenant, "held_rows"},
+	{table.Subscriptions.Prefix, "subscriptions of webhooks", feed.MaxSubscriptionsPerTenant * 3 / 4,
+		feed.MaxSubscriptionsPerTenant, "held_rows"},
 	{table.Activations.Prefix, "unfinished publishes", 6, core.MaxActivations, "held_briefly"},
 	{table.Bindings.Prefix, "ids, names and tags of releases", 2_000_000, 20_000_000, "held_for_good"},
 }

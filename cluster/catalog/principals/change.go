@@ -70,6 +70,11 @@ func (t Table) Change(e core.Entry, m *messages.ChangeAccess) *result {
 			if access.CheckName(row.GetName()) != nil {
 				return refusal.BadField("name")
 			}
+			// The target of a webhook comes and goes together with its subscriptions. Other commands only reseal it.
+			if row.GetWebhook() != nil && e.Cmd.GetChangeWebhooks() == nil &&
+				(row.Version == 0 || slices.Contains(m.Delete, row)) {
+				return refusal.BadField("webhook")
+			}
 			if refused := step.do(row); refused != nil {
 				return refused
 			}

@@ -71,6 +71,14 @@ var refusals = map[Reason]refusal{
 	"cursor_replaced": {model.CodeCursorExpired,
 		"the cluster has been recovered, and may have lost changes since the cursor was issued; " + listAgain},
 
+	// Webhooks.
+	"no_webhook":    {model.CodeNotFound, "there is no webhook {name}; an admin creates one with 'tiercel webhook set'"},
+	"webhooks_full": {model.CodeConflict, "a {scope} can have at most {limit} {what}; remove one first"},
+	"feed_of_webhook": {model.CodeConflict,
+		"the webhook {name} reads this feed; remove it first with 'tiercel webhook rm', or change its prefix"},
+	"feed_of_bucket": {model.CodeConflict,
+		"the notifications of the bucket {bucket} read this feed; remove its notification configuration first"},
+
 	// Fencing: the command comes from a master or a process that has been superseded. The cluster generation grows with
 	// a takeover or a recovery, the term with each election, and a node's incarnation with each start.
 	"stale_generation_of_cluster": {model.CodeStaleEpoch, "the cluster is at generation {generation}"},

@@ -58,6 +58,8 @@ var (
 	RemovedFeeds = declare[messages.FeedRow]("1/", small)
 	Changes      = declare[messages.ChangeRow]("3/", largeUncounted) // at most feed.MaxNested for each row of a file
 
+	Subscriptions = declare[messages.SubscriptionRow]("0/", small)
+
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)

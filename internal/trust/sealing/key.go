@@ -156,7 +156,8 @@ func newest(t *access.Table) (last *messages.AccessRow) {
 
 // sealedRows returns the rows that have a secret.
 func sealedRows(t *access.Table) []*messages.AccessRow {
-	return slices.Concat(t.Rows(messages.AccessKind_ACCESS_AUTHORITY), t.Rows(messages.AccessKind_ACCESS_KEY))
+	return slices.Concat(t.Rows(messages.AccessKind_ACCESS_AUTHORITY), t.Rows(messages.AccessKind_ACCESS_KEY),
+		t.Rows(messages.AccessKind_ACCESS_WEBHOOK))
 }
 
 // secretOf returns the purpose and the sealed field of one of sealedRows.
@@ -164,13 +165,18 @@ func secretOf(row *messages.AccessRow) (purpose string, sealed *[]byte) {
 	if k := row.GetKey(); k != nil {
 		return access.KeyPurpose(k.AccessKey), &k.SealedSecret
 	}
+	if w := row.GetWebhook(); w != nil {
+		return access.WebhookPurpose(row.Tenant, row.Name), &w.Sealed
+	}
 	return AuthorityPurpose, &row.GetAuthority().SealedKey
 }
 
 // stored reports whether the values of a purpose are in rows. All others come from clients. A stored value, the secret
-// of an authority or an S3 key, is resealed by a rotation. The others, such as session tokens, become invalid.
+// of an authority, an S3 key or a webhook, is resealed by a rotation. The others, such as session tokens, become
+// invalid.
 func stored(purpose string) bool {
-	return purpose == AuthorityPurpose || strings.HasPrefix(purpose, access.KeyPurpose(""))
+	return purpose == AuthorityPurpose || strings.HasPrefix(purpose, access.KeyPurpose("")) ||
+		strings.HasPrefix(purpose, access.WebhookPurposes)
 }
 
 // sealedBy returns the rows whose secret needs a key.

@@ -90,7 +90,7 @@ func (s *Sealer) Open(purpose string, sealed []byte) ([]byte, error) {
 	return s.open(table, purpose, sealed)
 }
 
-// Unseal returns the secret of an S3 key or an authority.
+// Unseal returns the secret of an S3 key, an authority or a webhook.
 func (s *Sealer) Unseal(row *messages.AccessRow) ([]byte, error) {
 	purpose, sealed := secretOf(row)
 	return s.Open(purpose, *sealed)

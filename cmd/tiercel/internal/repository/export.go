@@ -75,8 +75,9 @@ func (x *export) addRow(key string, m proto.Message) {
 		// A sealing key encrypts the secrets of S3 keys. Without a keyring key, the row has only its fingerprint, and
 		// the key itself is in the file sealing.keys on the nodes.
 		x.needsFile = x.needsFile || (row.GetSealingKey() != nil && row.GetSealingKey().KeyringKey == 0)
-		// The certificate authority and the join tokens are not saved.
-		if row.GetAuthority() == nil && row.GetJoinToken() == nil { // they admit nodes of the old cluster
+		// The certificate authority and the join tokens are not saved, because they admit nodes of the old cluster.
+		// Neither are webhooks, whose positions are in feeds.
+		if row.GetAuthority() == nil && row.GetJoinToken() == nil && row.GetWebhook() == nil {
 			e.Tenant = row.Tenant
 			e.Path = ""
 			e.Kind = &messages.BackupEntry_Access{Access: row}
