@@ -67,6 +67,8 @@ var allowed = map[string]string{
 	"POST /api/v1/storage/cluster/hosts/{id}/maintenance": "A", "GET /api/v1/storage/cluster/maintenance": "RWA",
 	"DELETE /api/v1/storage/cluster/hosts/{id}/maintenance": "A",
 
+	"GET /api/v1/storage/webhooks": "A", "PUT /api/v1/storage/webhooks": "A", "DELETE /api/v1/storage/webhooks": "A",
+
 	"POST /api/v1/storage/cluster/init": "A", "GET /startedz": "-rwaRWA", "HEAD /startedz": "-rwaRWA",
 	"POST /api/v1/storage/cluster/upgrade/finalize":    "A",
 	"POST /api/v1/storage/cluster/storm-brake/release": "A", "POST /api/v1/storage/cluster/rebalance": "A",

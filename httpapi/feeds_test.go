@@ -42,3 +42,7 @@ func TestFeeds_EveryWayToAskWrongly(t *testing.T) {
 		assert.Contains(t, string(response.body), reason, request)
 	}
 }
+
+func (g *fakeGateway) ChangeWebhooks(context.Context, *messages.ChangeWebhooks) (*messages.CommandResult, error) {
+	return &messages.CommandResult{}, nil
+}

@@ -141,6 +141,7 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
 		"/releases/staging": "it sets CheckedOnly", "/buckets": "it sets CheckedOnly",
 		"/audit": "it reads the nodes' files", "/audit/rules": "Access.Refresh is quorum-checked",
+		"/webhooks":            "Access.Refresh is quorum-checked",
 		"/cluster/join-tokens": "Access.Refresh is quorum-checked",
 		"/cluster/authorities": "Access.Refresh is quorum-checked",
 	}

@@ -47,6 +47,7 @@ var (
 		api.ClaimMapping{}, api.Issuer{}, api.IssuerList{}, api.SignInIssuer{}, api.SignIn{},
 		api.VersionListing{}, api.VersioningRules{}, api.InitResult{}, api.FinalizedUpgrade{},
 		api.Feed{}, api.Feeds{}, api.FeedRequest{}, api.Change{}, api.Changes{},
+		api.Webhook{}, api.Webhooks{}, api.WebhookSubscription{}, api.WebhookRequest{},
 		api.LifecycleRule{}, api.LifecycleRules{}, api.LifecycleEffect{}, api.FileCount{}, api.BackupList{},
 		api.EncodingRule{}, api.EncodingRules{}, api.EncodingEstimate{}, api.FileEncoding{}, api.StatusEncoding{},
 		api.Upload{}, api.UploadPart{}, api.UploadList{}, api.FileDetails{}, api.FileDetailsList{},

@@ -30,7 +30,7 @@ type Table struct {
 	ids       btree.Map[uint64, *item]
 	suspended int
 	unseal    func(*messages.AccessRow) ([]byte, error)
-	lists     [messages.AccessKind_ACCESS_REVOCATIONS + 1]atomic.Pointer[[]*messages.AccessRow] // caches Rows
+	lists     [messages.AccessKind_ACCESS_WEBHOOK + 1]atomic.Pointer[[]*messages.AccessRow] // caches Rows
 
 	selfService time.Duration // the setting access.self_service_seconds
 

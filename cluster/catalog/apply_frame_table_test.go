@@ -59,6 +59,8 @@ var frames = map[string]func(*frame){
 	"barrier":       func(*frame) {},
 	"open_session":  frameFor((*frame).openSession),
 
+	"change_webhooks": frameFor((*frame).changeWebhooks),
+
 	"change_multipart/BEGIN":        treeFrame(tree.changeMultipart),
 	"change_multipart/LEASE":        treeFrame(tree.changeMultipart),
 	"change_multipart/ABORT":        treeFrame(tree.changeMultipart),

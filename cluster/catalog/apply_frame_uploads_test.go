@@ -150,6 +150,7 @@ func (s *randomSite) changeTerms(rng *rand.Rand) {
 	}
 	s.send(&messages.AckAudit{Through: s.some(20), Throttled: []string{"nobody"}})
 	s.send(&messages.Barrier{Tenant: s.tenant})
+	s.changeWebhooks()
 	s.changeFeeds()
 }
 

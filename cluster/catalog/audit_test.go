@@ -21,6 +21,7 @@ func (f *frame) recordEffects() {
 		(f.cmd.Author != nil && slices.Contains([]string{
 			"change_access", "change_bucket", "change_key", "set_versioning", "set_lifecycle", "set_encoding",
 			"set_settings", "set_tier", "set_license", "set_quota", "remove_quota", "set_file_limit", "set_feed",
+			"change_webhooks",
 		}, kind)) {
 		f.mayBelow("4/", "+")
 		f.may("5/", "*")

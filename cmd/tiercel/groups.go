@@ -13,6 +13,7 @@ var movedCommands = []struct{ former, to string }{
 	{"lifecycle", "storage lifecycle"},
 	{"quota", "storage quota"},
 	{"uploads", "storage uploads"},
+	{"webhook", "storage webhook"},
 
 	{"events", "inspect events"},
 	{"explain", "inspect explain"},

@@ -30,6 +30,7 @@ import (
 	"tiercel/internal/data/edge"
 	"tiercel/internal/data/mirror"
 	"tiercel/internal/data/recovery"
+	"tiercel/internal/data/webhooks"
 	"tiercel/internal/env"
 	"tiercel/internal/services"
 	"tiercel/internal/trust/certs"
@@ -81,6 +82,7 @@ type serving struct {
 	replayer *recovery.Replayer // repeats the changes that this node knew and the cluster has lost
 	links    *nodeLinks         // replication to other clusters
 	changes  *changes.Reader    // reads change feeds, for clients and webhooks
+	webhooks *webhooks.Service  // delivers them, on the master
 	mirror   *mirror.Mirror     // fetches models from an upstream hub
 
 	// Access control.
@@ -364,6 +366,7 @@ func (s *serving) startNode(ctx context.Context) error {
 	s.policies = s3.NewBucketCache(s.client)
 	s.links = s.newLinks()
 	s.changes = changes.NewReader(s.client, s.env)
+	s.webhooks = s.newWebhooks()
 	s.mirror = mirror.New(env.Live{}, s.cfg.Hub, s.client, s.log, s.secrets.audit.Write)
 	s.replayer = &recovery.Replayer{Cluster: s.client, FS: s.data.Dir.FS, Log: s.log}
 	s.lastFileWarnings.Store(new(s.fileWarnings())) // the worker may read them before their task has run

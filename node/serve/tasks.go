@@ -28,6 +28,7 @@ func (s *serving) tasks() []task.Task {
 		{Name: "replay", Run: s.replayer.Run, After: s.printedReady},
 		{Name: "revocations", Run: s.http.Recheck},
 		{Name: "sealing-keys", Run: s.sealer.Run, After: s.identity.Changed()},
+		{Name: "webhooks", Run: s.webhooks.Run, After: s.printedReady},
 	}
 	addIf := func(needed bool, t task.Task) {
 		if needed {

@@ -64,5 +64,5 @@ func (s *serving) watchFileWarnings(ctx context.Context, e env.Env) error {
 func (s *serving) reportedWarnings() []*messages.Warning {
 	return slices.Concat(*s.lastFileWarnings.Load(), s.sealer.Warnings(),
 		warning.PeerUnreachable.Each(s.node.OneWay()...), s.issuers.Warnings(), s.mirror.Warnings(),
-		s.replayer.Warnings(), warning.FormatMismatch.Each(s.node.FormatMismatches()...))
+		s.replayer.Warnings(), s.webhooks.Warnings(), warning.FormatMismatch.Each(s.node.FormatMismatches()...))
 }

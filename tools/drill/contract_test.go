@@ -67,6 +67,10 @@ var prepare = map[string]func(*contract) []string{
 		w.must("PUT", "/files/locked/2026.log", "x")
 		return nil
 	},
+	"removeWebhook": func(w *contract) []string {
+		w.must("PUT", "/webhooks", `{"name":"indexer","url":"http://127.0.0.1:1/"}`)
+		return nil
+	},
 	"removeAuditRule": func(w *contract) []string {
 		w.must("PUT", "/audit/rules", `{"prefix":"/audited/","actions":["read"]}`)
 		return nil

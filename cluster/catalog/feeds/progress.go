@@ -82,7 +82,8 @@ func (c *State) SubscriptionsPage(m *messages.SubscriptionsQuery) *messages.Subs
 	// A scan must not read other rows, so each row is found with a scan of its own.
 	next := func(after string) (name string, row *messages.SubscriptionRow) {
 		table.Subscriptions.Scan(c, prefix, after+"\x00", func(n string, r *messages.SubscriptionRow) bool {
-			name, row = n, r
+			name = n
+			row = r
 			return false
 		})
 		return name, row

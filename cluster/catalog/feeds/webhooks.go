@@ -206,12 +206,15 @@ func (c *State) checkUnsubscribed(f *Feed) *messages.CommandResult {
 
 // VerifySubscriptions reports each subscription that lacks its target, its bucket or its place in a feed.
 func (c *State) VerifySubscriptions(problem func(format string, args ...any)) {
-	rows := map[string]*messages.SubscriptionRow{}
+	var names []string
+	var rows []*messages.SubscriptionRow
 	table.Subscriptions.Scan(c, "", "", func(name string, row *messages.SubscriptionRow) bool {
-		rows[name] = row
+		names = append(names, name)
+		rows = append(rows, row)
 		return true
 	})
-	for name, row := range rows { // the caller sorts the problems
+	for i, row := range rows {
+		name := names[i]
 		tenant, _, _ := strings.Cut(name, "\x00")
 		switch f := c.feedOf(tenant, row); {
 		case name != subscriptionName(tenant, row.Bucket, row.Target):

@@ -72,10 +72,11 @@ var refusals = map[Reason]refusal{
 		"the cluster has been recovered, and may have lost changes since the cursor was issued; " + listAgain},
 
 	// Webhooks.
-	"no_webhook":    {model.CodeNotFound, "there is no webhook {name}; an admin creates one with 'tiercel webhook set'"},
+	"no_webhook": {model.CodeNotFound,
+		"there is no webhook {name}; an admin creates one with 'tiercel storage webhook set'"},
 	"webhooks_full": {model.CodeConflict, "a {scope} can have at most {limit} {what}; remove one first"},
 	"feed_of_webhook": {model.CodeConflict,
-		"the webhook {name} reads this feed; remove it first with 'tiercel webhook rm', or change its prefix"},
+		"the webhook {name} reads this feed; remove it first with 'tiercel storage webhook rm', or change its prefix"},
 	"feed_of_bucket": {model.CodeConflict,
 		"the notifications of the bucket {bucket} read this feed; remove its notification configuration first"},
 

@@ -7,5 +7,6 @@ func Commands() []*cli.Command {
 	return []*cli.Command{
 		rebalanceCommand(), drainCommand(), scrubCommand(), configCommand(), cli.Listing(tierCommand()),
 		quotaCommand(), maintenanceCommand(), linkCommand(), licenseCommand(), upgradeCommand(),
+		cli.Listing(webhookCommand()),
 	}
 }
