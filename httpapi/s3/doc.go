@@ -4,7 +4,7 @@
 // Every request takes the steps in server.go: it is parsed once (request.go) and matched to a row of the table in
 // operations.go, which says how it is authorized (access.go), what body it may have (content.go) and which handler
 // answers it. Handlers read only the parsed request. The packages below this one know nothing of the store: signature,
-// form, policy, cors, checksum, lifecyclexml, sse, storageclass, sts and s3err.
+// form, policy, cors, checksum, lifecyclexml, notificationxml, sse, storageclass, sts and s3err.
 //
 // A release is a named, immutable state of a directory. A key such as acme/llm@v2/config.json may be a file of the
 // release v2 of acme/llm/ (decision 81). The part acme/llm@v2/ is called the address of the release.

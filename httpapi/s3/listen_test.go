@@ -138,7 +138,9 @@ func TestListen_ShowsOnlyWhatTheCallerMayList(t *testing.T) {
 	s, f := listeningSite(t)
 	all := writes("/pail/open/a", "/pail/open-not", "/pail/shut/a", "/other/a")
 	s.grant("/pail/open/", model.ActionRead)
-	for _, target := range []string{"/?", "/pail?", "/pail?prefix=open&", "/pail?prefix=open%2F&", "/pail?prefix=%2A&"} {
+	for _, target := range []string{
+		"/?", "/pail?", "/pail?prefix=open&", "/pail?prefix=open%2F&", "/pail?prefix=%2A&",
+	} {
 		assert.Equal(t, []string{"pail/open/a", shutDown}, f.listen("app", target, all), target)
 	}
 	s.want(forbidden, "app", "GET /pail?prefix=shut%2F&"+creations, "")

@@ -1,4 +1,4 @@
-package s3
+package notificationxml
 
 import (
 	"encoding/xml"
@@ -6,19 +6,18 @@ import (
 	"strings"
 
 	"tiercel/cluster/feed"
-	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/data/changes/s3event"
 	"tiercel/messages"
 )
 
-const (
-	rootNotification = "NotificationConfiguration"
-	maxRuleIDBytes   = 255
-)
+// Root is the name of the document's root element.
+const Root = "NotificationConfiguration"
 
-// notifications is the notification configuration of a bucket. Its queues are webhooks, as in MinIO.
-type notifications struct {
+const maxRuleIDBytes = 255
+
+// Config is the notification configuration of a bucket. Its queues are webhooks, as in MinIO.
+type Config struct {
 	QueueConfiguration []queueRule
 	Others             []struct{ XMLName xml.Name } `xml:",any"`
 }
@@ -37,32 +36,8 @@ type keyFilter struct {
 
 type filterRule struct{ Name, Value string }
 
-// subscriptions returns the rules of the bucket, with one row for each webhook.
-func (r *request) subscriptions() (rows []*messages.SubscriptionRow, _ error) {
-	for after, more := "", true; more; more = after != "" {
-		page, err := messages.Ask(r.ctx, r.Store, r.Tenant,
-			&messages.SubscriptionsQuery{Tenant: r.Tenant, Bucket: r.bucket, After: after})
-		// The cluster's version has no webhooks yet. Tools such as Terraform must still be able to read the bucket.
-		if model.CodeOf(err) == model.CodeConflict {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, s := range page.GetSubscriptions() {
-			rows = append(rows, s.Row)
-		}
-		after = page.GetNext()
-	}
-	return rows, nil
-}
-
-func (r *request) getNotifications() error {
-	rows, err := r.subscriptions()
-	if err != nil {
-		return err
-	}
-	var out notifications
+// Of returns the configuration of a bucket with these subscriptions.
+func Of(rows []*messages.SubscriptionRow) (out Config) {
 	for _, row := range rows {
 		for _, rule := range row.Rules {
 			shown := queueRule{Id: rule.Id, Queue: rule.Arn, Event: rule.Events}
@@ -74,61 +49,11 @@ func (r *request) getNotifications() error {
 			out.QueueConfiguration = append(out.QueueConfiguration, shown)
 		}
 	}
-	return r.reply(rootNotification, out)
+	return out
 }
 
-// putNotifications replaces the rules of a bucket. A webhook that stays keeps its place in the feed.
-func (r *request) putNotifications() error {
-	var in notifications
-	if err := r.decode(rootNotification, &in); err != nil {
-		return err
-	}
-	targets, err := in.targets()
-	if err != nil {
-		return err
-	}
-	if len(targets) == 0 {
-		// Without rules to remove, this must also work for a plain directory, and before an upgrade is finalized.
-		if rows, err := r.subscriptions(); len(rows) == 0 {
-			return err
-		}
-	} else if err := r.prepareNotifications(); err != nil {
-		return err
-	}
-	_, err = r.Store.ChangeWebhooks(r.ctx, &messages.ChangeWebhooks{Action: &messages.ChangeWebhooks_Notifications{
-		Notifications: &messages.SetNotifications{Tenant: r.Tenant, Bucket: r.bucket, Targets: targets},
-	}})
-	switch {
-	case detail(err, model.DetailReason) == model.ReasonNoBucket:
-		return errNoBucket(r.bucket)
-	case isNotFound(err):
-		return s3err.InvalidArgument("Queue", detail(err, "name"), "A specified destination ARN does not exist. "+
-			"An admin creates its webhook with 'tiercel webhook set'.")
-	}
-	return err
-}
-
-// prepareNotifications precedes a configuration that has rules.
-func (r *request) prepareNotifications() error {
-	// The receiver learns what a listing shows, and may be the caller's own.
-	listing := r.asListing(r.bucket)
-	if err := listing.may(listBucket, "", listing.object); err != nil {
-		return err
-	}
-	// The rules belong to the bucket's row, which a plain directory does not have yet.
-	b, err := r.readRecord(r.bucket)
-	if err != nil || b.row != nil {
-		return err
-	}
-	err = r.writeBucket(&bucketRow{CreatedUnixMs: 1}, new(uint64(0))) // it stays listed with the date 1970
-	if model.CodeOf(err) == model.CodePreconditionFailed {            // another request has created the row
-		return nil
-	}
-	return err
-}
-
-// targets returns the rules of a configuration, grouped by their webhooks.
-func (n notifications) targets() (targets []*messages.BucketTarget, _ error) {
+// Targets returns the rules of a configuration, grouped by their webhooks.
+func (n Config) Targets() (targets []*messages.BucketTarget, _ error) {
 	if len(n.Others) > 0 {
 		return nil, s3err.Unsupported("%.64s is not supported; name a webhook in a QueueConfiguration",
 			n.Others[0].XMLName.Local)

@@ -10,11 +10,92 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/s3/notificationxml"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/data/changes"
 	"tiercel/internal/data/changes/s3event"
 	"tiercel/messages"
 )
+
+// subscriptions returns the rules of the bucket, with one row for each webhook.
+func (r *request) subscriptions() (rows []*messages.SubscriptionRow, _ error) {
+	for after, more := "", true; more; more = after != "" {
+		page, err := messages.Ask(r.ctx, r.Store, r.Tenant,
+			&messages.SubscriptionsQuery{Tenant: r.Tenant, Bucket: r.bucket, After: after})
+		// The cluster's version has no webhooks yet. Tools such as Terraform must still be able to read the bucket.
+		if model.CodeOf(err) == model.CodeConflict {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range page.GetSubscriptions() {
+			rows = append(rows, s.Row)
+		}
+		after = page.GetNext()
+	}
+	return rows, nil
+}
+
+func (r *request) getNotifications() error {
+	rows, err := r.subscriptions()
+	if err != nil {
+		return err
+	}
+	return r.reply(notificationxml.Root, notificationxml.Of(rows))
+}
+
+// putNotifications replaces the rules of a bucket. A webhook that stays keeps its place in the feed.
+func (r *request) putNotifications() error {
+	var in notificationxml.Config
+	if err := r.decode(notificationxml.Root, &in); err != nil {
+		return err
+	}
+	targets, err := in.Targets()
+	if err != nil {
+		return err
+	}
+	if len(targets) == 0 {
+		// Without rules to remove, this must also work for a plain directory, and before an upgrade is finalized.
+		if rows, err := r.subscriptions(); len(rows) == 0 {
+			return err
+		}
+	} else if err := r.prepareNotifications(); err != nil {
+		return err
+	}
+	_, err = r.Store.ChangeWebhooks(r.ctx, &messages.ChangeWebhooks{Action: &messages.ChangeWebhooks_Notifications{
+		Notifications: &messages.SetNotifications{Tenant: r.Tenant, Bucket: r.bucket, Targets: targets},
+	}})
+	switch {
+	case detail(err, model.DetailReason) == model.ReasonNoBucket:
+		return errNoBucket(r.bucket)
+	case isNotFound(err):
+		return s3err.InvalidArgument("Queue", detail(err, "name"), "A specified destination ARN does not exist. "+
+			"An admin creates its webhook with 'tiercel webhook set'.")
+	}
+	return err
+}
+
+// prepareNotifications precedes a configuration that has rules.
+func (r *request) prepareNotifications() error {
+	// The receiver learns what a listing shows, and may be the caller's own.
+	listing := r.asListing(r.bucket)
+	if err := listing.may(listBucket, "", listing.object); err != nil {
+		return err
+	}
+	// The rules belong to the bucket's row, which a plain directory does not have yet.
+	b, err := r.readRecord(r.bucket)
+	if err != nil || b.row != nil {
+		return err
+	}
+	err = r.writeBucket(&bucketRow{CreatedUnixMs: 1}, new(uint64(0))) // it stays listed with the date 1970
+	if model.CodeOf(err) == model.CodePreconditionFailed {            // another request has created the row
+		return nil
+	}
+	return err
+}
+
+// The rest of this file has the streams of clients that listen.
 
 const (
 	// The interval of keep-alives, in seconds. Only a write shows that the client has left.
