@@ -26,7 +26,8 @@ func (f *frame) changeWebhooks(m *messages.ChangeWebhooks) {
 		tenant := action.Remove.Tenant
 		f.changeAccess(&messages.ChangeAccess{Delete: []*messages.AccessRow{webhookRow(tenant, action.Remove.Name)}})
 		for key := range f.changes {
-			f.mayIf(strings.HasPrefix(key, "0/"+tenant+"\x00") && strings.HasSuffix(key, "/"+action.Remove.Name), key, "-")
+			ofTarget := strings.HasSuffix(key, "/"+action.Remove.Name)
+			f.mayIf(ofTarget && strings.HasPrefix(key, "0/"+tenant+"\x00"), key, "-")
 		}
 	case *messages.ChangeWebhooks_Notifications:
 		set := action.Notifications

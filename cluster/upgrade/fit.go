@@ -35,6 +35,7 @@ var Added = Additions{
 	{Name: "tiercel.v1.Query.subscriptions", Since: model.Version02},
 	{Name: "tiercel.v1.RegisterWorker.predecessor", Since: model.Version02, Optional: true},
 	{Name: "tiercel.v1.RemoveNode.risk_quorum", Since: model.Version02, Optional: true},
+	{Name: "tiercel.v1.SubscriptionRow", Since: model.Version02},
 	{Name: "tiercel.v1.Settings.access_self_service_seconds", Since: model.Version02, Optional: true, ByOperator: true},
 	{Name: "tiercel.v1.S3KeyRow.adopted", Since: model.Version02},
 	{Name: "tiercel.v1.Settings.across_disks", Since: model.Version02, Optional: true, ByOperator: true},

@@ -145,8 +145,9 @@ func RemoveWebhook(c *request.Call) error {
 	if err := c.ResolveTenant(); err != nil {
 		return err
 	}
+	remove := &messages.RemoveWebhook{Tenant: c.Tenant(), Name: c.Params["name"]}
 	_, err := c.Env.Gateway.ChangeWebhooks(c.Context(), &messages.ChangeWebhooks{
-		Action: &messages.ChangeWebhooks_Remove{Remove: &messages.RemoveWebhook{Tenant: c.Tenant(), Name: c.Params["name"]}},
+		Action: &messages.ChangeWebhooks_Remove{Remove: remove},
 	})
 	return c.AnswerEmpty(err)
 }

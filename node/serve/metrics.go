@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime/live"
 	"tiercel/internal/data/edge/fetch"
+	"tiercel/internal/data/webhooks"
 	"tiercel/internal/metrics"
 	"tiercel/internal/version"
 )
@@ -19,6 +20,7 @@ func (s *serving) registerMetrics() {
 		metrics.Table(func() *serving { return s }, nodeFamilies),
 		metrics.Table(func() *fetch.Stats { return new(s.client.ReadStats()) }, readFamilies),
 		metrics.Table(func() *live.Stats { return new(s.node.Stats()) }, runtimeFamilies),
+		webhooks.Metrics(func() *webhooks.Service { return s.webhooks }),
 	)
 }
 

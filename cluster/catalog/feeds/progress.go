@@ -79,7 +79,7 @@ func (c *State) SubscriptionsPage(m *messages.SubscriptionsQuery) *messages.Subs
 	case m.GetTenant() != "":
 		prefix = m.Tenant + "\x00"
 	}
-	// A scan must not read other rows, so each row is found with a scan of its own.
+	// A scan must not read other rows, so each row is found with a separate scan.
 	next := func(after string) (name string, row *messages.SubscriptionRow) {
 		table.Subscriptions.Scan(c, prefix, after+"\x00", func(n string, r *messages.SubscriptionRow) bool {
 			name = n

@@ -171,7 +171,8 @@ func (c *State) checkSubscriptions(tenant, prefix string, more int) *messages.Co
 	case c.countRows(table.Subscriptions.Prefix)+more > feed.MaxSubscriptionsPerCluster:
 		return webhooksFull(what, "cluster", feed.MaxSubscriptionsPerCluster)
 	}
-	if refused := c.CheckHolding(tenant, table.Subscriptions.Prefix, more); refused != nil || c.hasFeed(tenant, prefix) {
+	refused := c.CheckHolding(tenant, table.Subscriptions.Prefix, more)
+	if refused != nil || c.hasFeed(tenant, prefix) {
 		return refused
 	}
 	return c.checkRoom(&messages.SetFeed{Tenant: tenant, Prefix: prefix}, feed.DefaultBytes)

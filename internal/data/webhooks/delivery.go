@@ -98,7 +98,7 @@ func (d *delivery) run(ctx context.Context) {
 }
 
 // backoff returns the pause after a failure that follows n others. Half of it is random, so that the subscriptions of
-// a receiver that was down do not return all at once.
+// a receiver that was down do not all retry together.
 func backoff(n int, random uint64) time.Duration {
 	half := min(firstBackoff<<min(n, 16), lastBackoff) / 2
 	return half + time.Duration(random%uint64(half))

@@ -52,7 +52,9 @@ func statusOf(all []*messages.Subscription, now time.Time) *snapshot {
 		lag := Lag(s, now)
 		key := [2]string{s.Tenant, row.Target}
 		t := status.targets[key]
-		status.targets[key] = targetStatus{max(t.lagChanges, s.LagChanges), max(t.lag, lag), t.failing || row.Error != ""}
+		status.targets[key] = targetStatus{
+			lagChanges: max(t.lagChanges, s.LagChanges), lag: max(t.lag, lag), failing: t.failing || row.Error != "",
+		}
 
 		name := fmt.Sprintf("%s of tenant %s", row.Target, s.Tenant)
 		if row.Bucket != "" {
@@ -80,10 +82,8 @@ func statusOf(all []*messages.Subscription, now time.Time) *snapshot {
 // Warnings returns the warnings for the cluster's status. It does not block.
 func (s *Service) Warnings() []*messages.Warning { return s.status.Load().warnings }
 
-// Metrics returns the collector of the service's metrics.
-func (s *Service) Metrics() prometheus.Collector {
-	return metrics.Table(func() *Service { return s }, families)
-}
+// Metrics returns the collector of a service, which may be created later.
+func Metrics(service func() *Service) prometheus.Collector { return metrics.Table(service, families) }
 
 var families = []metrics.Family[*Service]{
 	metrics.Many("tiercel_webhook_requests_total", "result", "Requests to the receivers of webhooks: accepted, failed.",
@@ -93,7 +93,8 @@ var families = []metrics.Family[*Service]{
 		}),
 	ofTargets("tiercel_webhook_lag_changes", "Changes of its feed that a webhook has not passed. Only on the master.",
 		func(t targetStatus) float64 { return float64(t.lagChanges) }),
-	ofTargets("tiercel_webhook_lag_seconds", "Age of the oldest change that a webhook has not passed. Only on the master.",
+	ofTargets("tiercel_webhook_lag_seconds",
+		"Age of the oldest change that a webhook has not passed. Only on the master.",
 		func(t targetStatus) float64 { return t.lag.Seconds() }),
 	ofTargets("tiercel_webhook_failing", "1 while the last attempt of a webhook has failed. Only on the master.",
 		func(t targetStatus) float64 { return metrics.Bool(t.failing) }),

@@ -11,7 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 func TestSeal_ConcurrentFirstUsesAgreeOnOneKey(t *testing.T) {
@@ -122,6 +124,22 @@ func TestLostKey_IsReportedAndReplacedAndMayComeBack(t *testing.T) {
 	r.maintain(0)
 	r.allOpen(1)
 	assert.Empty(t, r.at(0).Warnings())
+}
+
+func TestRotate_ResealsTheSecretOfAWebhook(t *testing.T) {
+	r := newRig(t)
+	sealed, err := r.at(0).Seal(t.Context(), access.WebhookPurpose("t", "w"), []byte("secret"))
+	require.NoError(t, err)
+	r.put(&messages.AccessRow{
+		Tenant: "t", Name: "w", Id: 1, Kind: &messages.AccessRow_Webhook{Webhook: &messages.WebhookRow{Sealed: sealed}},
+	})
+	_, err = r.at(1).Rotate(t.Context())
+	require.NoError(t, err)
+	for i := range 3 {
+		r.maintain(time.Duration(i) * keepUnused)
+	}
+	require.Len(t, keyRows(r.Last()), 1)
+	r.allOpen(1)
 }
 
 func TestRotate_EndsSessionsAndResealsEvenALateRow(t *testing.T) {
