@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -27,10 +26,6 @@ func paths(from, to int) (all []string) {
 		all = append(all, fmt.Sprint("/d/", i))
 	}
 	return all
-}
-
-func withRig(t *testing.T, test func(t *testing.T, r *rig)) {
-	synctest.Test(t, func(t *testing.T) { test(t, newRig(t)) })
 }
 
 func TestDelivery_SendsItsPrefixInOrderInFewRequestsAndLogEntries(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -50,9 +51,13 @@ type node struct {
 	frozen *messages.QueryReply // not nil: it is cut off, and still takes itself for the master
 }
 
-func newRig(t *testing.T) *rig {
-	index := kv.NewIndex()
-	t.Cleanup(func() { index.Close() })
+func withRig(t *testing.T, test func(t *testing.T, r *rig)) {
+	index := kv.NewIndex() // its goroutine outlives Close, and so must begin outside of synctest
+	defer index.Close()
+	synctest.Test(t, func(t *testing.T) { test(t, newRig(t, index)) })
+}
+
+func newRig(t *testing.T, index kv.Index) *rig {
 	r := &rig{
 		t: t, catalog: catalog.New(index), attempts: map[string][]attempt{},
 		behavior: map[string]func(context.Context) error{},
@@ -74,6 +79,7 @@ func newRig(t *testing.T) *rig {
 		go func() { _ = reader.Run(t.Context(), env.Live{}) }()
 		go func() { _ = n.Run(t.Context(), env.Live{}) }()
 	}
+	time.Sleep(pollEvery / 2) // the first poll must not run concurrently with the first steps of a test
 	return r
 }
 
