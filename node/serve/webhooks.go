@@ -8,12 +8,10 @@ import (
 
 // newWebhooks returns the delivery of webhooks. It needs the sealer and the reader of changes.
 func (s *serving) newWebhooks() *webhooks.Service {
-	service := webhooks.New(webhooks.Config{
+	return webhooks.New(webhooks.Config{
 		Catalog: s.client, Feeds: s.changes, Sealer: s.sealer, Log: s.log, Connect: webhooks.NewHTTPSender,
 		BucketEvents: bucketEvents,
 	})
-	s.registry.MustRegister(service.Metrics())
-	return service
 }
 
 // bucketEvents returns at most one body, however many of a subscription's rules select the change.
