@@ -71,7 +71,7 @@ func (r *request) putNotifications() error {
 		return errNoBucket(r.bucket)
 	case isNotFound(err):
 		return s3err.InvalidArgument("Queue", detail(err, "name"), "A specified destination ARN does not exist. "+
-			"An admin creates its webhook with 'tiercel webhook set'.")
+			"An admin creates its webhook with 'tiercel storage webhook set'.")
 	}
 	return err
 }

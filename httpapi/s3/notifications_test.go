@@ -86,7 +86,7 @@ func TestNotifications_AreReadAsWrittenAndGroupedByWebhook(t *testing.T) {
 func TestNotifications_AreRejectedWithTheirFault(t *testing.T) {
 	valid := queueOf("a", "index", onCreation)
 	for _, c := range []struct{ rules, code, says string }{
-		{queueOf("", "unknown", onCreation), "InvalidArgument", "tiercel webhook set"},
+		{queueOf("", "unknown", onCreation), "InvalidArgument", "storage webhook set"},
 		{strings.Replace(valid, ":webhook", ":kafka", 1), "InvalidArgument", "arn:minio:sqs::NAME:webhook"},
 		{strings.Replace(valid, "minio", "aws", 1), "InvalidArgument", "arn:minio:sqs::NAME:webhook"},
 		{queueOf("", "", onCreation), "InvalidArgument", "arn:minio:sqs::NAME:webhook"},

@@ -60,7 +60,7 @@ func TestFromMinIO_EventsAreThoseOfMinIOExceptAsDocumented(t *testing.T) {
 		t: t, base: s3Of(c.Nodes[0]).url(), via: a.Anonymous(),
 		who: api.Credential{AccessKey: a.AccessKey, SecretKey: a.SecretKey},
 	}}
-	tiercel(t, c.Nodes[0], "webhook", "set", "index", "--url", ours.receive(t))
+	tiercel(t, c.Nodes[0], "storage", "webhook", "set", "index", "--url", ours.receive(t))
 
 	oldBodies, oldWatched := old.run()
 	bodies, watched := ours.run()
