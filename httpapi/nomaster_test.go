@@ -142,6 +142,7 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/releases/staging": "it sets CheckedOnly", "/buckets": "it sets CheckedOnly",
 		"/feeds": "it sets CheckedOnly", "/changes": "it sets CheckedOnly",
 		"/audit": "it reads the nodes' files", "/audit/rules": "Access.Refresh is quorum-checked",
+		"/webhooks":            "Access.Refresh is quorum-checked",
 		"/cluster/join-tokens": "Access.Refresh is quorum-checked",
 		"/cluster/authorities": "Access.Refresh is quorum-checked",
 	}
