@@ -201,7 +201,7 @@ race:
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
 SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases sim-access
-SIMS += sim-uploads sim-reads sim-hub sim-disks sim-durability sim-operator sim-single-host
+SIMS += sim-uploads sim-reads sim-hub sim-disks sim-durability sim-operator sim-single-host sim-feeds
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
@@ -220,6 +220,7 @@ sim-releases: SUITES := Release|SteppedRelease|Commit
 sim-durability: SUITES := Durability
 sim-operator: SUITES := Operator
 sim-single-host: SUITES := SingleHost
+sim-feeds:    SUITES := Feed
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'
@@ -236,7 +237,7 @@ sim-coverage:
 RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 sim-durability SEEDS=100 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40 \
-	sim-operator SEEDS=100 sim-single-host SEEDS=30
+	sim-operator SEEDS=100 sim-single-host SEEDS=30 sim-feeds SEEDS=26
 sim-random: export COMMAND_LOGS := $(CURDIR)/bin/commands-random
 sim-random:
 	@rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"

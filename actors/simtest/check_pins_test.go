@@ -242,6 +242,8 @@ func (w *spaceWorld) restore(b *takenBackup) {
 	_, err = recovery.AsWorker(workers)
 	require.NoError(w.t, err)
 	s.params.Nodes++
+	s.recoveries++
+	s.troubled = true
 	w.addHost(s, disk, largeDisk, false)
 	w.until("the restored node serves", s.serving)
 	for _, h := range old {

@@ -82,6 +82,9 @@ type site struct {
 	due      map[*edit]string    // the edits that it must have, and why
 	keyring  siteKeys
 	policies map[string]*policy.Policy
+
+	recoveries int // how often it has begun a new generation
+	rollbacks  int // how often all of its disks were restored without one
 }
 
 // siteNode holds the components that a process runs in addition to its actors.
@@ -327,6 +330,9 @@ func (s *site) restore(backup siteBackup, recovered bool) {
 		s.loseTheLog(w.t, false)
 		_, err := recovery.Recover(s.recoverOptions(s.hosts[0], true))
 		require.NoError(w.t, err)
+		s.recoveries++
+	} else {
+		s.rollbacks++
 	}
 	for _, h := range s.hosts {
 		h.turnOn()

@@ -66,13 +66,23 @@ func (w *twoSites) suffer() {
 
 // playLink plays one seed to its end and checks it.
 func playLink(t *testing.T, seed uint64) *twoSites {
+	w := newLinkSeed(t, seed)
+	w.playLink()
+	return w
+}
+
+func newLinkSeed(t *testing.T, seed uint64) *twoSites {
 	p := linkParams{seed: seed, twoWay: seed%2 == 0, nodes: [...][2]int{{1, 1}, {3, 1}, {1, 3}, {1, 1}, {3, 3}}[seed%5]}
 	p.releases, p.faulty, p.storedIndex = seed%11 > 3, true, usesStoredIndex(seed)
 	p.knobs, p.encoding = seedKnobs(), drawEncoding(seed)
 	if seed%7 < 2 {
 		p.limit = 8 * pieceBytes
 	}
-	w := newTwoSites(t, p)
+	return newTwoSites(t, p)
+}
+
+func (w *twoSites) playLink() {
+	p := w.params
 	random := w.world.Rand()
 	w.wan.delay = w.a.duration(time.Millisecond, 80*time.Millisecond)
 	if i := random.IntN(3); i < 2 {
@@ -102,7 +112,7 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 	w.a.keepWriting()
 	w.b.keepWriting()
 	w.suffer()
-	if seed%3 == 0 {
+	if p.seed%3 == 0 {
 		s := w.sites()[random.IntN(2)]
 		backup := s.backUp()
 		w.suffer()
@@ -119,7 +129,6 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 	w.a.fired["conflict"] = len(conflicts)
 	w.a.countDropped()
 	w.b.countDropped()
-	return w
 }
 
 // Every fourth seed is played twice and must give the same trace.

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/feed"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
@@ -15,6 +16,7 @@ import (
 var markWriters = []func(n *siteNode, mark string) ([]messages.Headed, error){
 	markFile, markLinkedFile, markVersioning, markLifecycle, markEncoding, markAccess, markKey, markBucket, markUpload,
 	markPart, markUploadLease, markStaging, markRelease, markXetEntry, markDueMove, markDueRecord, markRename,
+	markFeed, markChange,
 }
 
 func markedDir(mark string) string { return "/models/" + mark + "/" }
@@ -196,6 +198,26 @@ func markDueRecord(n *siteNode, mark string) ([]messages.Headed, error) {
 	_, err := markEncoding(n, mark)
 	query := &messages.RecordsQuery{After: namespace.FileKey(clientTenant, dir)}
 	return []messages.Headed{messages.NewQuery("", query)}, err
+}
+
+func markFeed(n *siteNode, mark string) ([]messages.Headed, error) {
+	_, err := n.edge.SetFeed(n.ctx,
+		&messages.SetFeed{Tenant: clientTenant, Prefix: markedDir(mark), MaxBytes: feed.MinBytes})
+	return []messages.Headed{tenantQuery(&messages.FeedsQuery{Prefix: markedDir(mark)})}, err
+}
+
+// markChange uses a feed without the mark in its prefix, because even an empty page names its feed.
+func markChange(n *siteNode, mark string) ([]messages.Headed, error) {
+	dir := markedDir(mark)
+	if _, err := n.edge.SetFeed(n.ctx, &messages.SetFeed{Tenant: clientTenant, Prefix: "/models/"}); err != nil {
+		return nil, err
+	}
+	end, err := messages.Ask(n.ctx, n.edge, clientTenant, &messages.ChangesQuery{Prefix: dir})
+	if err != nil {
+		return nil, err
+	}
+	_, err = n.putBytes(model.PutRequest{Path: dir + "file"}, []byte(mark))
+	return []messages.Headed{tenantQuery(&messages.ChangesQuery{Prefix: dir, After: end.Cursor})}, err
 }
 
 // markLostFile renames a file whose content is lost.

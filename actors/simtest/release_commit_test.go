@@ -95,13 +95,19 @@ func (l commitLedger) check(t *testing.T, all []*messages.Release, files map[str
 	}
 }
 
+func playCommits(t *testing.T, seed uint64) map[string]int {
+	w := newSteppedSeed(t, seed)
+	w.playCommits()
+	return w.a.fired
+}
+
 // playCommits races commits through all nodes while masters lose power. With even seeds, each commit takes many steps.
 // A third of the seeds commit to a branch.
-func playCommits(t *testing.T, seed uint64) map[string]int {
-	w, ledger := newSteppedSeed(t, seed), commitLedger{}
-	branch := []string{"dev", "", ""}[seed%3]
+func (w *releaseSeed) playCommits() {
+	ledger := commitLedger{}
+	branch := []string{"dev", "", ""}[w.seed%3]
 	meta := map[string]string{"k": strings.Repeat("v", 4000)}
-	for i := range []int{steppedFiles / 2, 1}[seed%2] {
+	for i := range []int{steppedFiles / 2, 1}[w.seed%2] {
 		w.insist(func(c releaseClient) error {
 			_, err := c.n.putBytes(model.PutRequest{Path: fmt.Sprint(w.dir, i), Meta: meta}, nil)
 			return err
@@ -143,16 +149,15 @@ func playCommits(t *testing.T, seed uint64) map[string]int {
 		}
 		return nil
 	})
-	ledger.check(t, all, files)
+	ledger.check(w.t, all, files)
 	current := all[0]
 	if branch != "" {
 		current = all[len(all)-1]
 	}
-	assert.Equal(t, files[current.Id], files[""], "the plain directory")
-	assert.Empty(t, w.a.newestCatalog().Verify())
+	assert.Equal(w.t, files[current.Id], files[""], "the plain directory")
+	assert.Empty(w.t, w.a.newestCatalog().Verify())
 	w.a.checkAgreement()
 	w.run(time.Second) // reports the violations of the last check
-	return w.a.fired
 }
 
 func TestCommitSeeds(t *testing.T) {

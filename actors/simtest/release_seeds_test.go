@@ -101,6 +101,11 @@ func (w *releaseSeed) startClients() {
 
 func playReleases(t *testing.T, seed uint64) *releaseSeed {
 	w := newReleaseSeed(t, seed, drawEncoding(seed))
+	w.playReleases()
+	return w
+}
+
+func (w *releaseSeed) playReleases() {
 	w.insist(func(c releaseClient) error { return c.n.setQuota(w.quota) })
 	w.startClients()
 	w.startRewrites()
@@ -144,7 +149,6 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 	w.a.crashAll(true)
 	w.checkAtRest()
 	w.checkAllIsFreed()
-	return w
 }
 
 // checkAtRest reads everything once more, and checks the history, the retention and the quota.

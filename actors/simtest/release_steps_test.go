@@ -75,9 +75,14 @@ func newSteppedSeed(t *testing.T, seed uint64) *releaseSeed {
 	return w
 }
 
-// playSteppedReleases publishes and activates large releases, and crashes nodes between the steps.
 func playSteppedReleases(t *testing.T, seed uint64) map[string]int {
 	w := newSteppedSeed(t, seed)
+	w.playSteps()
+	return w.a.fired
+}
+
+// playSteps publishes and activates large releases, and crashes nodes between the steps.
+func (w *releaseSeed) playSteps() {
 	meta := map[string]string{"k": strings.Repeat("v", 4000)}
 	for _, file := range slices.Concat(steppedContent("a"), steppedContent("b")) {
 		path, name, _ := strings.Cut(file, " ")
@@ -113,10 +118,9 @@ func playSteppedReleases(t *testing.T, seed uint64) map[string]int {
 	}
 	w.stopped = true
 	w.until("all requests have ended", func() bool { return len(w.calls) == 0 && w.a.serving() })
-	assert.Empty(t, w.a.newestCatalog().Verify())
+	assert.Empty(w.t, w.a.newestCatalog().Verify())
 	w.a.checkAgreement()
 	w.run(time.Second) // reports the violations of the last check
-	return w.a.fired
 }
 
 // interrupt makes some steps of a change. Then the master, or every node, loses power.

@@ -118,6 +118,12 @@ func problemOf(err error) string {
 // playSpace plays one seed to its end and checks it.
 func playSpace(t *testing.T, on combination) *spaceWorld {
 	s := &spaceSeed{spaceWorld: newSpaceWorld(t, on.spaceParams), on: on}
+	s.play()
+	return s.spaceWorld
+}
+
+func (s *spaceSeed) play() {
+	on := s.on
 	s.setRules()
 	if on.filler != nil {
 		if s.fillers = s.fill(on.filler.prefix); on.filler.tier == model.TierRebuildable {
@@ -141,7 +147,7 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	s.a.pruneKeyring()
 	if on.restore && len(s.backups) > 0 {
 		s.restore(s.backups[s.world.Rand().IntN(len(s.backups))])
-		return s.spaceWorld
+		return
 	}
 	for i := range s.fillers {
 		if r := s.removeFiller(i); r != nil && i%3 != 0 {
@@ -150,7 +156,6 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	}
 	s.finishRewrites()
 	s.settle()
-	return s.spaceWorld
 }
 
 func (c combination) String() string {
