@@ -177,7 +177,7 @@ func (w *editWorld) editRelease(n *siteNode) error {
 
 // editInBurst makes a few edits without a pause. The later ones race with the consumers that the first one wakes. The
 // silence after a burst exposes a lost wake-up, which any further change would repair.
-func (w *editWorld) editInBurst(n *siteNode) error {
+func (w *editWorld) editInBurst(n *siteNode) {
 	for range 1 + w.world.Rand().IntN(6) {
 		switch err := oneOf(w.a, w.editFile, w.editFile, w.editFile, w.editRelease)(n); model.CodeOf(err) {
 		case model.CodeNotFound, model.CodeConflict, model.CodePreconditionFailed, model.CodeInvalidArgument:
@@ -188,7 +188,25 @@ func (w *editWorld) editInBurst(n *siteNode) error {
 			}
 		}
 	}
-	return nil
+}
+
+// disturbHints injects a fault that loses or delays the master's hints to the nodes with waiting consumers.
+func (w *editWorld) disturbHints(then func(error)) {
+	s := w.a
+	s.troubled = true
+	switch master := s.masterOrAny(); w.world.Rand().IntN(4) {
+	case 0:
+		s.crash(master, true)
+	case 1:
+		s.cutOneWay()
+	case 2:
+		master.node.Stall(messages.CatalogPath, s.duration(time.Second, 5*time.Second))
+	default:
+		if master.node.Up() {
+			master.node.Fail(messages.CatalogPath)
+		}
+	}
+	then(nil)
 }
 
 // takeOver destroys the master of two nodes, and makes its standby the master.
@@ -246,14 +264,17 @@ func (plot editPlot) feedsOfEdits(t *testing.T, seed uint64) *site {
 	})
 	watch := w.a.watchFeeds(editedDir, oneOf(w.a, publishedDir, editedDir+"b"), publishedDir)
 	for range 2 {
-		w.repeat(2*time.Second, func(then func(error)) { w.call(w.editInBurst, then) })
+		w.repeat(2*time.Second, func(then func(error)) {
+			w.a.start(w.editInBurst) // unlike call, this works while all nodes are turned off
+			then(nil)
+		})
 	}
 	w.run(w.a.duration(5*time.Second, spaceHorizon))
 	switch plot {
 	case withoutFaults:
 	case withFaults:
 		w.startFaults()
-		w.startFaults()
+		w.repeat(8*time.Second, w.disturbHints)
 	case withTakeover:
 		w.takeOver()
 	case withRecovery:
