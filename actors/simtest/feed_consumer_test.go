@@ -172,7 +172,17 @@ func (c *consumer) takeCursor(n *siteNode) error {
 	if err != nil {
 		return err
 	}
-	c.copyOfPrefix = copyOfPrefix{cursor: page.Cursor, cursorOf: page.FeedPrefix, entries: map[string]string{}}
+	cursor := page.Cursor
+	// Any cursor from before the listing must work. The oldest one also leads through the changes of the recovery
+	// itself, which are often made before a consumer has noticed it.
+	if c.prefix == "/" && c.recoveries > 0 {
+		all, err := messages.Ask(n.ctx, n.edge, clientTenant, &messages.FeedsQuery{})
+		if err != nil {
+			return err
+		}
+		cursor = all.Feeds[0].Oldest // they are sorted by prefix
+	}
+	c.copyOfPrefix = copyOfPrefix{cursor: cursor, cursorOf: page.FeedPrefix, entries: map[string]string{}}
 	c.checked = c.newChecks()
 	return nil
 }
