@@ -166,10 +166,9 @@ func clusterRoutes() []declaration {
 		{"GET", "/audit/rules?tenant", audit.NeedRules, audit.ListRules, nil},
 		{"PUT", "/audit/rules?tenant", audit.NeedRules, audit.SetRule, json},
 		{"DELETE", "/audit/rules?tenant&prefix", audit.NeedRules, audit.RemoveRule, nil},
-		// A URL can reach the nodes' own network, and a webhook takes changes out of the cluster.
-		{"PUT", "/webhooks", request.NeedExport, feeds.SetWebhook, json},
-		{"GET", "/webhooks", request.NeedManage, feeds.ListWebhooks, nil},
-		{"DELETE", "/webhooks?name", request.NeedManage, feeds.RemoveWebhook, nil},
+		{"PUT", "/webhooks", feeds.NeedSetWebhook, feeds.SetWebhook, json},
+		{"GET", "/webhooks", feeds.NeedWebhooks, feeds.ListWebhooks, nil},
+		{"DELETE", "/webhooks?name", feeds.NeedWebhooks, feeds.RemoveWebhook, nil},
 		{"GET", "/license", request.NeedWatch, admin.ShowLicense, nil},
 		{"PUT", "/license", request.NeedManage, admin.InstallLicense, json},
 		{"GET", "/quotas?tenant&limit&cursor", request.NeedToken, admin.ListQuotas, nil},

@@ -108,6 +108,10 @@ func TestWebhook_DeliversSignedChangesAcrossRotations(t *testing.T) {
 	} {
 		assert.Contains(t, c.run(append([]string{"storage", "webhook", "set"}, args...)...).stderr, reason)
 	}
+	audit := func() string { return c.must("security", "audit", "-o", "json") }
+	await(audit, "subscription /indexer")
+	assert.Contains(t, audit(), "/webhooks")
+	assert.NotRegexp(t, "whsec_|private", audit())
 	assert.NotContains(t, webhook("ls", "--tenant", "other"), "indexer")
 	webhook("rm", "indexer")
 	assert.NotContains(t, list(), "indexer")

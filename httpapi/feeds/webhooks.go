@@ -13,20 +13,27 @@ import (
 	"tiercel/messages"
 )
 
+// What the routes of webhooks need: rights on the cluster, although each concerns one tenant.
+var (
+	// A URL can reach the nodes' own network, and a webhook takes changes out of the cluster.
+	NeedSetWebhook = ofTenant(request.NeedExport)
+	NeedWebhooks   = ofTenant(request.NeedManage)
+)
+
+func ofTenant(need request.Need) request.Need {
+	need.Tenant = true
+	return need
+}
+
 // webhookState is the tenant's targets and subscriptions.
 type webhookState struct {
 	table         *access.Table
 	subscriptions []*messages.Subscription
 }
 
-// readWebhooks sets the tenant of a call, and reads its webhooks. The routes need rights on the cluster, and so do not
-// resolve the tenant themselves.
 func readWebhooks(c *request.Call) (state webhookState, err error) {
 	if c.Env.Config.Access == nil {
 		return state, request.NoRoute(c)
-	}
-	if err := c.ResolveTenant(); err != nil {
-		return state, err
 	}
 	page, err := messages.AskAll(c.Context(), c.Env.Gateway, "", &messages.SubscriptionsQuery{Tenant: c.Tenant()})
 	if err != nil {
@@ -79,6 +86,9 @@ func timeOrZero(unixMs int64) time.Time {
 // SetWebhook answers PUT /webhooks with the webhook, and with its secret if the request has generated one.
 func SetWebhook(c *request.Call) error {
 	f := c.ReadObject("name", "url", "prefix", "ca_pem", "secret", "rotate_secret")
+	// The secret and the URL must stay out of the audit log. The catalog records the other changes.
+	c.OmitAuditBody()
+	c.AuditTenant = c.Tenant()
 	name := f.Text("name")
 	prefix := f.Text("prefix")
 	edit := webhooks.Edit{URL: f.Text("url"), Secret: f.Text("secret")}
@@ -91,6 +101,7 @@ func SetWebhook(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
+	c.AuditDetail = "webhook " + name
 	state, err := readWebhooks(c)
 	if err != nil {
 		return err
@@ -142,9 +153,7 @@ func (s webhookState) ownPrefix(name string) string {
 
 // RemoveWebhook answers DELETE /webhooks?name= with 204.
 func RemoveWebhook(c *request.Call) error {
-	if err := c.ResolveTenant(); err != nil {
-		return err
-	}
+	c.AuditTenant = c.Tenant()
 	remove := &messages.RemoveWebhook{Tenant: c.Tenant(), Name: c.Params["name"]}
 	_, err := c.Env.Gateway.ChangeWebhooks(c.Context(), &messages.ChangeWebhooks{
 		Action: &messages.ChangeWebhooks_Remove{Remove: remove},
