@@ -238,14 +238,8 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)))
 		return
 	}
-	if set := m.GetFeed(); set != nil {
-		cmd := &messages.Command{Kind: &messages.Command_SetFeed{SetFeed: set}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix), feed.Check(set))
-		return
-	}
-	if change := m.GetWebhooks(); change != nil {
-		cmd := &messages.Command{Kind: &messages.Command_ChangeWebhooks{ChangeWebhooks: change}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, ""), feed.CheckWebhooks(change))
+	if m.GetFeed() != nil || m.GetWebhooks() != nil {
+		g.onEditFeeds(ctx, m)
 		return
 	}
 	if set := m.GetEncoding(); set != nil {
@@ -275,6 +269,18 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	}
 	cmd := &messages.Command{Kind: &messages.Command_ChangeVersion{ChangeVersion: change}}
 	g.admitChecked(ctx, m.Header, mutation(cmd, change.GetTenant(), paths...), problems...)
+}
+
+// onEditFeeds changes a feed, or webhooks.
+func (g *Gateway) onEditFeeds(ctx *runtime.Context, m *messages.EditVersions) {
+	if set := m.GetFeed(); set != nil {
+		cmd := &messages.Command{Kind: &messages.Command_SetFeed{SetFeed: set}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix), feed.Check(set))
+		return
+	}
+	change := m.GetWebhooks()
+	cmd := &messages.Command{Kind: &messages.Command_ChangeWebhooks{ChangeWebhooks: change}}
+	g.admitChecked(ctx, m.Header, mutation(cmd, ""), feed.CheckWebhooks(change))
 }
 
 // onEditLink changes a link. Stamps decide between changes of a path, so it waits for no other write.

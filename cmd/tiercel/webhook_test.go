@@ -90,10 +90,10 @@ func TestWebhook_DeliversSignedChangesAcrossRotations(t *testing.T) {
 	c.must("put", ca, "/docs/a")
 	await(r.changes, "put /docs/a")
 
-	// The receiver does not know the new secret yet, so the change waits.
+	// The receiver has dropped the old secret, and lacks the new one, so the change waits.
 	rotated := webhook("set", "indexer", "--rotate-secret")
 	c.must("access", "rotate-sealing-key")
-	time.Sleep(2 * time.Second) // lets the delivery with the old secret end
+	r.trust("")
 	c.must("rm", "/docs/a")
 	await(list, "status 401")
 	await(metrics, `tiercel_webhook_lag_changes{tenant="acme",webhook="indexer"} 1`)
@@ -108,7 +108,7 @@ func TestWebhook_DeliversSignedChangesAcrossRotations(t *testing.T) {
 	} {
 		assert.Contains(t, c.run(append([]string{"storage", "webhook", "set"}, args...)...).stderr, reason)
 	}
-	audit := func() string { return c.must("security", "audit", "-o", "json") }
+	audit := func() string { return c.must("security", "audit", "--limit", "0", "-o", "json") }
 	await(audit, "subscription /indexer")
 	assert.Contains(t, audit(), "/webhooks")
 	assert.NotRegexp(t, "whsec_|private", audit())

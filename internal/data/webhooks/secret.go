@@ -77,7 +77,7 @@ func openSecret(sealer Sealer, target *messages.AccessRow) (*messages.WebhookSec
 		return nil, err
 	}
 	secret := &messages.WebhookSecret{}
-	return secret, proto.Unmarshal(plain, secret)
+	return secret, messages.DecodeStored(plain, secret)
 }
 
 // Edit is a change of a target. An empty URL or Secret stays as it is, and so does a nil CA.
