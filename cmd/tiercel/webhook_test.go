@@ -109,7 +109,7 @@ func TestWebhook_DeliversSignedChangesAcrossRotations(t *testing.T) {
 		assert.Contains(t, c.run(append([]string{"storage", "webhook", "set"}, args...)...).stderr, reason)
 	}
 	audit := func() string { return c.must("security", "audit", "--limit", "0", "-o", "json") }
-	await(audit, "subscription /indexer")
+	await(audit, `"kind":"subscription"`)
 	assert.Contains(t, audit(), "/webhooks")
 	assert.NotRegexp(t, "whsec_|private", audit())
 	assert.NotContains(t, webhook("ls", "--tenant", "other"), "indexer")
