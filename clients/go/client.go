@@ -93,6 +93,8 @@ type Client struct {
 	tenant   string   // empty: the tenant of the token
 	release  string   // if it is not empty, all reads are from this release; InRelease sets it
 	manifest Manifest // the files of that release, if Verified has checked them against its id
+	// neverStale overrides Options.AllowStale; withoutStale sets it.
+	neverStale bool
 }
 
 // core is the state that a Client shares with the clients that InTenant and InRelease derive from it.
@@ -301,7 +303,7 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	peer := c.peers.pick(k.route)
 	if peer == nil {
 		inUse := c.servers.now()
-		return c.sendTo(ctx, k, inUse.url, cmp.Or(inUse.http, c.http), c.allowStale)
+		return c.sendTo(ctx, k, inUse.url, cmp.Or(inUse.http, c.http), c.allowStale && !c.neverStale)
 	}
 
 	// Never accept stale data from a peer: the server in use may still have a master, and a retry can go there.

@@ -22,6 +22,10 @@
 // Stage and Publish replace a directory atomically with a named release. HoldRelease and InRelease read one release,
 // whatever is published or deleted meanwhile.
 //
+// SetFeed makes the cluster record the changes of a directory. Watch yields them in order, resumes after failures, and
+// lists the files whenever the feed cannot continue, so that an index stays equal to the directory. Changes returns a
+// single page.
+//
 // Answers are types of tiercel/httpapi/api; KeepRaw gives their JSON, too. Errors are a
 // *model.Error of tiercel/cluster/model, and model.CodeOf returns their code, such as
 // model.CodeNotFound.

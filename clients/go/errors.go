@@ -324,6 +324,7 @@ var statusCodes = map[int]model.Code{
 	http.StatusUnauthorized:                 model.CodeUnauthenticated,
 	http.StatusForbidden:                    model.CodePermissionDenied,
 	http.StatusConflict:                     model.CodeConflict,
+	http.StatusGone:                         model.CodeCursorExpired,
 	http.StatusPreconditionFailed:           model.CodePreconditionFailed,
 	http.StatusRequestEntityTooLarge:        model.CodeTooLarge,
 	http.StatusRequestedRangeNotSatisfiable: model.CodeRangeNotSatisfiable,

@@ -211,7 +211,9 @@ func (c *Client) checkStale(k *call, allowed bool) error {
 		}
 		return nil
 	}
-	err := c.errorf(model.CodeNoMaster, k.op, "%s; use another node, or accept stale data with Options.AllowStale",
-		problem).With(model.DetailConsistency, model.ConsistencyUnchecked)
+	if !c.neverStale {
+		problem += "; use another node, or accept stale data with Options.AllowStale"
+	}
+	err := c.errorf(model.CodeNoMaster, k.op, "%s", problem).With(model.DetailConsistency, model.ConsistencyUnchecked)
 	return &failure{err: err, retryable: true, stale: true, server: k.server}
 }

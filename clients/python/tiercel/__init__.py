@@ -9,6 +9,7 @@ from .errors import (
     ClusterFull,
     Conflict,
     Corrupt,
+    CursorExpired,
     DeadlineExceeded,
     InvalidArgument,
     LicenseDenied,
@@ -27,6 +28,7 @@ from .errors import (
     Unavailable,
     WriteFailed,
 )
+from .feeds import ChangePage, Feed, WatchEvent
 from .releases import Staging
 from .types import Change, FileInfo, Receipt, Release, Replica, Tier, TierState
 from .upload import Upload
@@ -50,11 +52,14 @@ __all__ = [
     "ArrayFile",
     "AsyncClient",
     "Change",
+    "ChangePage",
     "Client",
     "ClusterFull",
     "Conflict",
     "Corrupt",
+    "CursorExpired",
     "DeadlineExceeded",
+    "Feed",
     "FileInfo",
     "InvalidArgument",
     "LicenseDenied",
@@ -78,6 +83,7 @@ __all__ = [
     "Unauthenticated",
     "Unavailable",
     "Upload",
+    "WatchEvent",
     "WriteFailed",
     "Writer",
     "release_digest",

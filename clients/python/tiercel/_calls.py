@@ -161,12 +161,13 @@ class Calls:
         timeout: Optional[float] = None,
         whole: bool = False,
         route: Optional[Route] = None,
+        strict: bool = False,
     ) -> Answer:
         """Returns the answer to a request, or raises what the server said against it.
 
         With `whole` its body is read into `data`, and an answer that breaks off is asked for again. Otherwise the
         caller reads the body, and closes the answer. Values of `query` that are None are left out. A call with a
-        `route`, or with large content, may go to a peer.
+        `route`, or with large content, may go to a peer. `strict` rejects a stale read even with allow_stale.
         """
         query = {name: value for name, value in (query or {}).items() if value is not None}
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
@@ -182,7 +183,7 @@ class Calls:
                 servers = self._servers()
                 index = self._now % len(servers)
                 all_headers = self._headers(headers or {})
-                result = self._routed(route, servers[index], method, target, all_headers, body, timeout, whole)
+                result = self._routed(route, servers[index], strict, method, target, all_headers, body, timeout, whole)
                 if not isinstance(result, _Failed):
                     return result
                 error = result.error
@@ -217,7 +218,9 @@ class Calls:
     def check_stale(self, server: str, strict: bool = False) -> Optional[StaleRead]:
         """Returns the error for an unchecked read. With allow_stale it warns and returns None."""
         problem = f"{server} has no master, so its data may be out of date"
-        if self.settings.allow_stale and not strict:
+        if strict:
+            return StaleRead(problem)
+        if self.settings.allow_stale:
             warnings.warn(problem, StaleReadWarning, stacklevel=2)
             return None
         return StaleRead(f"{problem}; use another node, or accept stale data with allow_stale=True")
@@ -247,11 +250,13 @@ class Calls:
         found.update(headers)
         return found
 
-    def _routed(self, route: Optional[Route], server: Tuple[str, Connections], *request: Any) -> Union[Answer, _Failed]:
+    def _routed(
+        self, route: Optional[Route], server: Tuple[str, Connections], strict: bool, *request: Any
+    ) -> Union[Answer, _Failed]:
         """Makes one attempt at a peer, or else at the server."""
         peer = self.peers.pick(route) if route else None
         if not peer:
-            return self._attempt(server, *request)
+            return self._attempt(server, *request, strict=strict)
         with contextlib.ExitStack() as load:
             load.callback(self.peers.release, peer)
             result = self._attempt((peer.url, peer.connections), *request, strict=True)  # the server may have a master

@@ -22,6 +22,7 @@ from typing import (
 )
 
 from .client import Client
+from .feeds import ChangePage, Feed, WatchEvent
 from .releases import Staging
 from .types import Change, FileInfo, Receipt, Release
 from .upload import Upload
@@ -186,6 +187,28 @@ class AsyncClient:
 
     async def download_release(self, directory: str, local: Any, release: str = "latest", **options: Any) -> Release:
         return await self._run(self.sync.download_release, directory, local, release, **options)
+
+    async def set_feed(self, prefix: str, **options: Any) -> Feed:
+        return await self._run(self.sync.set_feed, prefix, **options)
+
+    async def feeds(self, prefix: str = "/") -> List[Feed]:
+        return await self._run(self.sync.feeds, prefix)
+
+    async def remove_feed(self, prefix: str, **options: Any) -> None:
+        await self._run(self.sync.remove_feed, prefix, **options)
+
+    async def changes(self, prefix: str, after: Optional[str] = None, **options: Any) -> ChangePage:
+        return await self._run(self.sync.changes, prefix, after, **options)
+
+    async def watch(
+        self, prefix: str, *, after: Optional[str] = None, changes_only: bool = False, wait: float = 5.0
+    ) -> AsyncIterator[WatchEvent]:
+        """Occupies one thread. `wait` is shorter than in Client, because `close` waits for the request in flight."""
+        # _each would hold events back until it has collected AHEAD of them.
+        pages = self.sync._watch(prefix, after, changes_only, wait)
+        while True:
+            for event in await self._run(pages.__next__):
+                yield event
 
 
 class AsyncWriter:

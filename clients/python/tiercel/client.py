@@ -28,6 +28,7 @@ from ._http import parse_servers
 from ._manifest import Manifests
 from .arrays import ArrayFile
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
+from .feeds import Feeds
 from .releases import Releases
 from .types import FileInfo, Receipt, Tier
 from .upload import Upload, put_in_parts, upload_file
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
 COPY_BYTES_PER_SECOND = 4 << 20  # the slowest copy on the server that is waited for
 
 
-class Client(Releases):
+class Client(Releases, Feeds):
     """Talks to a Tiercel cluster. Safe for threads, after a fork, and can be pickled.
 
     servers   addresses such as "http://127.0.0.1:8880"; several nodes of one cluster as a list or with commas.

@@ -98,6 +98,12 @@ class Conflict(TiercelError):
     code = "conflict"
 
 
+class CursorExpired(TiercelError):
+    """Changes after the cursor may be missing from the feed: take a new cursor, and then list the files again."""
+
+    code = "cursor_expired"
+
+
 class PreconditionFailed(TiercelError):
     """`if_match` or `if_none_match` does not hold; nothing was written."""
 
@@ -194,6 +200,7 @@ _BY_CODE: Dict[str, Type[TiercelError]] = {
         LicenseDenied,
         NotFound,
         Conflict,
+        CursorExpired,
         PreconditionFailed,
         TooLarge,
         RangeNotSatisfiable,
@@ -220,6 +227,7 @@ _CODE_OF_STATUS = {
     403: "permission_denied",
     404: "not_found",
     409: "conflict",
+    410: "cursor_expired",
     412: "precondition_failed",
     413: "too_large",
     416: "range_not_satisfiable",
