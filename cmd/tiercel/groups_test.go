@@ -17,7 +17,7 @@ import (
 	"tiercel/node/config"
 )
 
-func TestHelp_BeginsWithS3AndTheHubAndListsAtMost35Commands(t *testing.T) {
+func TestHelp_BeginsWithS3AndTheHubAndListsAtMost37Commands(t *testing.T) {
 	about, usage, _ := strings.Cut(newShell(t).must("--help"), "\nUsage:\n")
 	first, _, _ := strings.Cut(about, "\n")
 	assert.Regexp(t, "S3.*Hugging Face", first)
@@ -28,7 +28,7 @@ func TestHelp_BeginsWithS3AndTheHubAndListsAtMost35Commands(t *testing.T) {
 	for _, row := range regexp.MustCompile(`(?m)^  ([a-z-]+) +[A-Z]`).FindAllStringSubmatch(usage, -1) {
 		listed = append(listed, row[1])
 	}
-	assert.LessOrEqual(t, len(listed), 35, listed)
+	assert.LessOrEqual(t, len(listed), 37, listed)
 	assert.Subset(t, listed, []string{"put", "hub", "access", "login", "doctor", "help"})
 	offered := newShell(t).must("__complete", "")
 	for _, m := range movedCommands {

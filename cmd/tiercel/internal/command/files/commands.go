@@ -7,6 +7,6 @@ func Commands() []*cli.Command {
 	return []*cli.Command{
 		putCommand(), getCommand(), lsCommand(), rmCommand(), relocateCommand(false), relocateCommand(true),
 		releaseCommand(), versioningCommand(), rollbackCommand(), lockCommand(), lifecycleCommand(), encodingCommand(),
-		cli.Listing(uploadsCommand()), hubCommand(),
+		cli.Listing(uploadsCommand()), hubCommand(), feedCommand(), watchCommand(),
 	}
 }

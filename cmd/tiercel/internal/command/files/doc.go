@@ -1,5 +1,5 @@
-// Package files holds the commands that work with a tenant's files: transfers, listings, versions, locks and
-// lifecycle rules.
+// Package files holds the commands that work with a tenant's files: transfers, listings, versions, locks,
+// lifecycle rules and change feeds.
 //
 // A release is a named, immutable state of a directory. The plain files of a directory are those outside of any
 // release; activating a release makes them a copy of it. An address is a path that names a release, such as
