@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"maps"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/clients/go/clienttest"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 )
 
 // address is that of a node, such as http://127.0.0.1:8880.
@@ -123,6 +125,40 @@ func ExampleKeepRaw() {
 	fmt.Printf("%s\n", newer.Future)
 	// Output:
 	// {"field":true}
+}
+
+func ExampleClient_Watch() {
+	c, err := tiercel.New(tiercel.Options{Server: address})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+
+	// A real service keeps the index and the cursor on disk, and passes the cursor as WatchOptions.After.
+	etags := map[string]string{}
+	var unlisted map[string]string
+	for event, err := range c.Watch(context.Background(), "/docs/", tiercel.WatchOptions{}) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		switch event.Type {
+		case tiercel.WatchListingBegins:
+			unlisted = maps.Clone(etags)
+		case tiercel.WatchListed:
+			delete(unlisted, event.Path)
+			etags[event.Path] = event.ETag
+		case tiercel.WatchListingEnds:
+			for path := range unlisted {
+				delete(etags, path)
+			}
+		case api.ChangePut, api.ChangeAttributes:
+			etags[event.Path] = event.ETag
+		case api.ChangeDelete:
+			delete(etags, event.Path)
+		case tiercel.WatchCheckpoint:
+			fmt.Println(len(etags), "files at", event.Cursor)
+		}
+	}
 }
 
 func ExampleClient_Writer() {

@@ -125,12 +125,12 @@ class Cluster(_Access):
 
     def __init__(self, *flags: str, plain: str = "") -> None:
         self.nodes = []
+        self._licence = tempfile.NamedTemporaryFile()  # the first node reads it at each start
         try:
-            with tempfile.NamedTemporaryFile() as licence:
-                issue = [BINARY, "license", "issue", "--level=enterprise"]
-                subprocess.run(issue, stdout=licence, stderr=subprocess.DEVNULL, check=True)
-                flags = (*flags, "--heartbeat-interval=500ms")
-                first = Node(*flags, "--host=node-1", "--license", licence.name, plain=plain)
+            issue = [BINARY, "license", "issue", "--level=enterprise"]
+            subprocess.run(issue, stdout=self._licence, stderr=subprocess.DEVNULL, check=True)
+            flags = (*flags, "--heartbeat-interval=500ms")
+            first = Node(*flags, "--host=node-1", "--license", self._licence.name, plain=plain)
             self.nodes.append(first)
             self.url, self.ca, self.token = first.url, first.ca, first.token
             for number in (2, 3):
@@ -158,6 +158,7 @@ class Cluster(_Access):
     def close(self) -> None:
         for node in self.nodes:
             node.close()
+        self._licence.close()
 
 
 _shared = []
