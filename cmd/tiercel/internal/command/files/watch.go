@@ -70,7 +70,7 @@ func (w *watchRun) run(c *cli.Call) error {
 		if resumeAt == "" && event.Type == tiercel.WatchCheckpoint && !c.JSON && !c.Quiet {
 			c.Notef("watching %s; Ctrl-C ends it", prefixArgument(prefix))
 		}
-		// Each line is written at once, because a program at the other end of a pipe is waiting for it.
+		// The output is not buffered, because a program at the other end of a pipe is waiting for each line.
 		if c.JSON {
 			err = c.PrintJSON(watchJSON{
 				WatchEvent: event, Cursor: event.Cursor, Path: event.Path, Cause: event.Cause, At: event.At,

@@ -133,7 +133,8 @@ func TestWatch_RejectsAStaleListingEvenWithAllowStale(t *testing.T) {
 	s.Say("GET /files", clienttest.Answer{Body: `{"files":[{"path":"/d/stale"}]}`},
 		clienttest.Answer{Body: `{"files":[{"path":"/d/current"}]}`})
 	s.Fault = func(*http.Request) clienttest.Fault { return clienttest.Fault{Unchecked: len(s.Requests) == 2} }
-	assert.Equal(t, []string{"listing_begins", "listed /d/current", "listing_ends", "checkpoint 1", "permission_denied"},
+	assert.Equal(t,
+		[]string{"listing_begins", "listed /d/current", "listing_ends", "checkpoint 1", "permission_denied"},
 		watchAll(t, staleClient(t, Options{Server: s.URL, AllowStale: true}), WatchOptions{}))
 }
 
