@@ -212,8 +212,8 @@ func (c *Client) checkStale(k *call, allowed bool) error {
 		return nil
 	}
 	if !c.neverStale {
-		problem += "; use another node, or accept stale data with Options.AllowStale"
+		problem += c.words.Replace("; use another node, or accept stale data with Options.AllowStale")
 	}
-	err := c.errorf(model.CodeNoMaster, k.op, "%s", problem).With(model.DetailConsistency, model.ConsistencyUnchecked)
+	err := model.Errorf(model.CodeNoMaster, k.op, "%s", problem).With(model.DetailConsistency, model.ConsistencyUnchecked)
 	return &failure{err: err, retryable: true, stale: true, server: k.server}
 }
