@@ -214,6 +214,7 @@ func (c *Client) checkStale(k *call, allowed bool) error {
 	if !c.neverStale {
 		problem += c.words.Replace("; use another node, or accept stale data with Options.AllowStale")
 	}
-	err := model.Errorf(model.CodeNoMaster, k.op, "%s", problem).With(model.DetailConsistency, model.ConsistencyUnchecked)
+	err := model.Errorf(model.CodeNoMaster, k.op, "%s", problem).
+		With(model.DetailConsistency, model.ConsistencyUnchecked)
 	return &failure{err: err, retryable: true, stale: true, server: k.server}
 }
