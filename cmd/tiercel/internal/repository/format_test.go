@@ -36,6 +36,9 @@ func TestExport_HasADecisionOnEveryTable(t *testing.T) {
 		"its nodes and disks":                    {table.PrefixWorker, table.PrefixVolume, table.PrefixRecovered},
 		"its logs":                               {table.PrefixEvent, table.AuditRows.Prefix, table.AuditOutbox.Prefix},
 		"a restore gives new dates":              {table.PrefixVacated},
+		"its feeds, whose consumers list again": {
+			table.Feeds.Prefix, table.RemovedFeeds.Prefix, table.Changes.Prefix, table.Subscriptions.Prefix,
+		},
 		"its background work": {
 			table.PrefixJob, table.DroppedReleases.Prefix, table.PrefixGarbage, table.PrefixScan,
 			table.PrefixEndedParts, table.PrefixLinked, table.PrefixReview, table.PrefixConvert,
