@@ -144,6 +144,7 @@ func TestAdmit_LetsGatewaysLogOnlyTheChangesOfClients(t *testing.T) {
 		"change_release", "change_version", "commit_upload", "compose_file", "delete_file", "mark_encrypted",
 		"move_directory", "move_file", "open_session", "put_file", "replace_record", "restore", "set_encoding",
 		"set_lifecycle", "set_versioning", "set_xet_entry", "stage_extents",
+		"set_feed", "change_webhooks",
 	}, allowed)
 }
 
