@@ -36,7 +36,7 @@ func TestResources_EachIsLimitedForAPrincipalBelowItsTenant(t *testing.T) {
 						Tenant: "default", Prefix: dir, State: messages.VersioningState_VERSIONING_ENABLED,
 					}}},
 					"Q/": publishFrom("", dir, "v1"), "8/": publishFrom("", dir, "v1"),
-					"2/": setFeed(dir, 0, 0), "0/": r.hook(name, "/"),
+					"0/": r.hook(name, "/"),
 				}[resource.Prefix]
 				require.NotNil(t, cmd, "add a command that creates such a row")
 				return r.applyInFrame(sentBy(principal, cmd)).res.Details
