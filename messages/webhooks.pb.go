@@ -144,8 +144,10 @@ type SubscriptionRow struct {
 	Error              string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`                                                          // of the last attempt; empty: it has succeeded
 	FailingSinceUnixMs int64  `protobuf:"varint,9,opt,name=failing_since_unix_ms,json=failingSinceUnixMs,proto3" json:"failing_since_unix_ms,omitempty"` // 0 without an error
 	GapUnixMs          int64  `protobuf:"varint,10,opt,name=gap_unix_ms,json=gapUnixMs,proto3" json:"gap_unix_ms,omitempty"`                             // when the position last passed changes that the feed had lost; 0: never
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Set when the bucket is deleted: the number of the last change to send, after which the row is removed.
+	EndsAfter     uint64 `protobuf:"varint,11,opt,name=ends_after,json=endsAfter,proto3" json:"ends_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubscriptionRow) Reset() {
@@ -244,6 +246,13 @@ func (x *SubscriptionRow) GetFailingSinceUnixMs() int64 {
 func (x *SubscriptionRow) GetGapUnixMs() int64 {
 	if x != nil {
 		return x.GapUnixMs
+	}
+	return 0
+}
+
+func (x *SubscriptionRow) GetEndsAfter() uint64 {
+	if x != nil {
+		return x.EndsAfter
 	}
 	return 0
 }
@@ -1053,7 +1062,7 @@ const file_messages_webhooks_proto_rawDesc = "" +
 	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/feeds.proto\"3\n" +
 	"\rWebhookSecret\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
-	"\x03url\x18\x02 \x01(\tR\x03url\"\xd6\x02\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\"\xf5\x02\n" +
 	"\x0fSubscriptionRow\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -1065,7 +1074,9 @@ const file_messages_webhooks_proto_rawDesc = "" +
 	"\x05error\x18\b \x01(\tR\x05error\x121\n" +
 	"\x15failing_since_unix_ms\x18\t \x01(\x03R\x12failingSinceUnixMs\x12\x1e\n" +
 	"\vgap_unix_ms\x18\n" +
-	" \x01(\x03R\tgapUnixMs\"\xed\x01\n" +
+	" \x01(\x03R\tgapUnixMs\x12\x1d\n" +
+	"\n" +
+	"ends_after\x18\v \x01(\x04R\tendsAfter\"\xed\x01\n" +
 	"\x10NotificationRule\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\tR\x06events\x12\x1d\n" +

@@ -23,6 +23,7 @@ import (
 var unsetFields = []string{
 	"VersioningRow.keep_seconds", // never stored
 	"ExpiryRow.cursor",           // needs more rows than one Expire reads
+	"SubscriptionRow.ends_after", // needs the deletion of a bucket with undelivered events
 	"LinkRow.removing_until_ms",  // needs an activation of several entries
 }
 

@@ -31,12 +31,12 @@ func (f *frame) changeWebhooks(m *messages.ChangeWebhooks) {
 		}
 	case *messages.ChangeWebhooks_Notifications:
 		set := action.Notifications
-		f.mayBelow("0/"+set.Tenant+"\x00"+set.Bucket+"/", "+ - rules")
+		f.mayBelow("0/"+set.Tenant+"\x00"+set.Bucket+"/", "+ - rules ends_after")
 		f.may("2/"+set.Tenant+"\x00/"+set.Bucket+"/", "+")
 	case *messages.ChangeWebhooks_Ack:
 		for _, p := range action.Ack.GetProgress() {
 			f.may("0/"+p.GetTenant()+"\x00"+p.GetBucket()+"/"+p.GetTarget(),
-				"position sending error failing_since_unix_ms gap_unix_ms")
+				"position sending error failing_since_unix_ms gap_unix_ms -")
 		}
 	}
 }
@@ -189,6 +189,29 @@ func TestWebhook_NotificationsAreReplacedTogetherAndEndWithTheirBucketOrTarget(t
 	assert.Equal(t, []string{"c /pail/ 0"}, r.lags())
 	r.mustDo(changeBucket("pail", nil, nil))
 	assert.Empty(t, r.lags())
+}
+
+func TestWebhook_ADeletedBucketKeepsItsSubscriptionsUntilTheyHaveCaughtUp(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.hook("a", ""))
+	r.mustDo(r.hook("b", ""))
+	r.mustDo(changeBucket("pail", &messages.BucketRow{}, nil))
+	r.mustDo(notify("pail", "a", "b"))
+	r.mustDo(r.put("/pail/1", 1))
+	r.mustDo(deleteFile("/pail/1", nil))
+	r.mustDo(changeBucket("pail", nil, nil))
+	page := ask(r, &messages.SubscriptionsQuery{})
+	a := page.Subscriptions[0]
+
+	r.mustDo(changeBucket("pail", &messages.BucketRow{}, nil))
+	r.mustDo(notify("pail", "b"))
+	r.mustDo(r.put("/pail/2", 1))
+	assert.Equal(t, []string{"a /pail/ 3", "b /pail/ 3"}, r.lags())
+	tooFar := progressOf(a, a.Row.Position)
+	tooFar.Sending = 3
+	assert.Equal(t, []byte{0}, r.mustDo(ackWebhooks(page.Term, tooFar)).Verdicts)
+	r.mustDo(ackWebhooks(page.Term, progressOf(a, a.Newest), progressOf(page.Subscriptions[1], a.Newest)))
+	assert.Equal(t, []string{"b /pail/ 1"}, r.lags(), "only the target that was selected again continues")
 }
 
 func TestWebhook_ProgressOnlyAdvancesAndOnlyForTheCurrentMaster(t *testing.T) {

@@ -30,7 +30,9 @@ func (r *request) subscriptions() (rows []*messages.SubscriptionRow, _ error) {
 			return nil, err
 		}
 		for _, s := range page.GetSubscriptions() {
-			rows = append(rows, s.Row)
+			if s.Row.EndsAfter == 0 { // the others only finish the events of a deleted bucket
+				rows = append(rows, s.Row)
+			}
 		}
 		after = page.GetNext()
 	}

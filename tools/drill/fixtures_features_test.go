@@ -383,3 +383,21 @@ func (w *fixtureWriter) afterBackup() {
 		return status.Archive.CheckpointIndex > 0 && status.Archive.JournalIndex >= receipt.Version
 	})
 }
+
+// feeds comes before the other writes, so that the feed of /models/ has changes of many kinds.
+func (w *fixtureWriter) feeds() {
+	w.must("owner PUT /feeds", `{"prefix":"/models/","keep_seconds":31536000}`)
+	var start api.Changes
+	w.must("owner GET /changes?prefix=/models/", "").into(w.t, &start)
+	w.expect(fact{
+		Request:  "owner GET /changes?prefix=/models/&after=" + start.Cursor,
+		Contains: []string{`"type":"put","path":"/models/text"`, `"type":"release"`}, NotInBackup: true,
+	})
+	w.must("owner PUT /feeds", `{"prefix":"/removed/"}`)
+	w.must("owner PUT /files/removed/a", "a")
+	w.must("owner DELETE /files/removed/a", "")
+	w.must("owner DELETE /feeds?prefix=/removed/", "")
+	// Its prefix has no changes, so no request is sent.
+	w.must("admin PUT /webhooks", `{"name":"indexer","url":"http://127.0.0.1:9/","prefix":"/quiet/"}`)
+	w.expect(fact{Request: "admin GET /webhooks", Contains: []string{`"indexer"`, `"/quiet/"`}, NotInBackup: true})
+}

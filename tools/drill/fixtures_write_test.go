@@ -62,7 +62,7 @@ func writeFixture(t *testing.T, to string) {
 	}
 	w := &fixtureWriter{fixture: &fixture{t: t, dir: t.TempDir()}, listings: map[string][]string{}}
 	for _, step := range []func(){
-		w.create, w.access, w.files, w.encodings, w.versions, w.releases, w.hub, w.buckets, w.operate,
+		w.create, w.access, w.feeds, w.files, w.encodings, w.versions, w.releases, w.hub, w.buckets, w.operate,
 		w.unfinished, w.link, w.backUp, w.afterBackup, w.stop,
 	} {
 		step()

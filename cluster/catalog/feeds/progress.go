@@ -34,6 +34,11 @@ func (c *State) ackWebhooks(e core.Entry, ack *messages.AckWebhooks) *messages.C
 		if row == nil || row.Id != p.Id || len(p.Error) > feed.MaxErrorBytes || !c.continues(row, p) {
 			continue
 		}
+		if row.EndsAfter != 0 && p.Position.Number >= row.EndsAfter {
+			// The verdict stays 0, which ends the delivery before it sends the changes of a later bucket.
+			table.Subscriptions.Delete(c, name)
+			continue
+		}
 		switch {
 		case p.Error == "":
 			row.FailingSinceUnixMs = 0
@@ -60,6 +65,9 @@ func (c *State) continues(row *messages.SubscriptionRow, p *messages.WebhookProg
 	case f == nil || at.GetFeed() != f.Id || at.Number < row.Position.Number || max(at.Number, p.Sending) > f.Last:
 		return false
 	case p.Sending != 0 && p.Sending <= at.Number:
+		return false
+	// The delivery does not know yet that its bucket was deleted. The next one ends its batch in time.
+	case row.EndsAfter != 0 && at.Number < row.EndsAfter && p.Sending > row.EndsAfter:
 		return false
 	// A batch in flight keeps its end, which its id depends on.
 	case at.Number == row.Position.Number && row.Sending != 0 && p.Sending != row.Sending && !p.Gap:

@@ -125,13 +125,18 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 	}
 	prefix := "/" + set.Bucket + "/"
 	old := c.subscriptions(subscriptionName(set.Tenant, set.Bucket, ""))
+	stays := func(row *messages.SubscriptionRow) bool {
+		return slices.ContainsFunc(set.Targets, func(t *messages.BucketTarget) bool { return t.Target == row.Target })
+	}
+	// A subscription of an earlier bucket with this name is not replaced, unless its target is selected again.
+	old = slices.DeleteFunc(old, func(row *messages.SubscriptionRow) bool { return row.EndsAfter != 0 && !stays(row) })
 	if len(set.Targets) > 0 {
 		if refused := c.checkSubscriptions(set.Tenant, prefix, len(set.Targets)-len(old)); refused != nil {
 			return refused
 		}
 	}
 	for _, row := range old {
-		if !slices.ContainsFunc(set.Targets, func(t *messages.BucketTarget) bool { return t.Target == row.Target }) {
+		if !stays(row) {
 			table.Subscriptions.Delete(c, subscriptionName(set.Tenant, set.Bucket, row.Target))
 		}
 	}
@@ -139,6 +144,7 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 		name := subscriptionName(set.Tenant, set.Bucket, t.Target)
 		if row := table.Subscriptions.Get(c, name); row != nil {
 			row.Rules = t.Rules
+			row.EndsAfter = 0
 			table.Subscriptions.Put(c, name, row)
 			continue
 		}
@@ -148,10 +154,17 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 	return &messages.CommandResult{Version: e.Index}
 }
 
-// RemoveNotifications removes the subscriptions of a bucket that is being deleted.
-func (c *State) RemoveNotifications(tenant, bucket string) {
+// EndNotifications ends the subscriptions of a bucket that is being deleted. Clients delete a bucket right after its
+// last objects, so each subscription stays until it has delivered the changes so far.
+func (c *State) EndNotifications(tenant, bucket string) {
 	for _, row := range c.subscriptions(subscriptionName(tenant, bucket, "")) {
-		table.Subscriptions.Delete(c, subscriptionName(tenant, bucket, row.Target))
+		name := subscriptionName(tenant, bucket, row.Target)
+		if last := c.feedOf(tenant, row).GetLast(); row.Position.Number >= last {
+			table.Subscriptions.Delete(c, name)
+		} else if row.EndsAfter == 0 { // otherwise it belongs to an earlier bucket with this name
+			row.EndsAfter = last
+			table.Subscriptions.Put(c, name, row)
+		}
 	}
 }
 
@@ -222,7 +235,7 @@ func (c *State) VerifySubscriptions(problem func(format string, args ...any)) {
 			problem("subscription %q is stored under another name", name)
 		case c.target(tenant, row.Target) == nil:
 			problem("subscription %q has no target", name)
-		case row.Bucket != "" && table.Buckets.Get(c, tenant+"\x00"+row.Bucket) == nil:
+		case row.Bucket != "" && row.EndsAfter == 0 && table.Buckets.Get(c, tenant+"\x00"+row.Bucket) == nil:
 			problem("subscription %q has no bucket", name)
 		case f == nil:
 			problem("subscription %q has no feed", name)

@@ -60,7 +60,7 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 		return &messages.CommandResult{Version: e.Index, Id: 1}
 	default:
 		table.Buckets.Delete(c, name)
-		c.RemoveNotifications(m.Tenant, m.Name)
+		c.EndNotifications(m.Tenant, m.Name)
 		c.NoteRemoval(e, m.Tenant)
 	}
 	c.AddUsage(m.Tenant, more)

@@ -178,6 +178,9 @@ func (d *delivery) read(ctx context.Context) (found []*messages.Change, end *mes
 	if repeats {
 		found = slices.DeleteFunc(found, func(c *messages.Change) bool { return c.Cursor.Number > d.stored.Sending })
 	}
+	if last := d.sub.Row.EndsAfter; last != 0 { // later ones are of another bucket
+		found = slices.DeleteFunc(found, func(c *messages.Change) bool { return c.Cursor.Number > last })
+	}
 	if len(found) == 0 {
 		return nil, req.After, nil
 	}

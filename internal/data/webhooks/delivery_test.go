@@ -173,17 +173,46 @@ func TestDelivery_CatchesUpWithAFeedWhoseBeginningKeepsExpiring(t *testing.T) {
 	})
 }
 
+// notifyBucket creates the bucket d, and sends its events to the webhook a.
+func (r *rig) notifyBucket() {
+	r.hook("a", "")
+	r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
+		ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d", Row: &messages.BucketRow{}},
+	}})
+	r.change(&messages.ChangeWebhooks{Action: &messages.ChangeWebhooks_Notifications{
+		Notifications: &messages.SetNotifications{Tenant: "t", Bucket: "d", Targets: []*messages.BucketTarget{
+			{Target: "a", Rules: []*messages.NotificationRule{{Id: "all"}}},
+		}},
+	}})
+}
+
+func TestDelivery_FinishesTheEventsOfADeletedBucketAndSendsNoneOfItsSuccessor(t *testing.T) {
+	// The delivery may be idle, or in the middle of a batch, when the bucket is deleted.
+	for _, pause := range []time.Duration{0, 5 * time.Second} {
+		withRig(t, func(t *testing.T, r *rig) {
+			r.notifyBucket()
+			time.Sleep(time.Minute)
+			r.behave("a", refuse)
+			r.put("/d/0")
+			time.Sleep(pause)
+			r.must(&messages.Command{Kind: &messages.Command_DeleteFile{
+				DeleteFile: &messages.DeleteFile{Tenant: "t", Path: "/d/0"},
+			}})
+			r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
+				ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d"},
+			}})
+			r.put("/d/later")
+			r.behave("a", func(context.Context) error { return nil })
+			time.Sleep(time.Minute)
+			assert.Equal(t, []string{"/d/0 1", "/d/0 2", "/d/0 1", "/d/0 2"}, r.received("a"))
+			assert.Empty(t, r.subscriptions().Subscriptions.Subscriptions)
+		})
+	}
+}
+
 func TestDelivery_SendsTheEventsOfABucketOneByOneUntilItsTargetIsRemoved(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		r.hook("a", "")
-		r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
-			ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d", Row: &messages.BucketRow{}},
-		}})
-		r.change(&messages.ChangeWebhooks{Action: &messages.ChangeWebhooks_Notifications{
-			Notifications: &messages.SetNotifications{Tenant: "t", Bucket: "d", Targets: []*messages.BucketTarget{
-				{Target: "a", Rules: []*messages.NotificationRule{{Id: "all"}}},
-			}},
-		}})
+		r.notifyBucket()
 		r.put(paths(0, 2)...)
 		time.Sleep(time.Minute)
 		assert.Equal(t, []string{"/d/0 1", "/d/0 2", "/d/1 1", "/d/1 2"}, r.received("a"))
