@@ -1,4 +1,4 @@
-"""The drill of change feeds: examples/index ends up right although it and the master are killed under load."""
+"""The drill of change feeds: examples/index and a webhook's receiver end up equal to the store under load and kills."""
 
 import concurrent.futures
 import contextlib
@@ -6,7 +6,9 @@ import json
 import os
 import pathlib
 import random
+import sqlite3
 import subprocess
+import sys
 import threading
 
 import rig
@@ -98,8 +100,15 @@ class Load:
 class Process:
     """A program that can be killed and started again. All its runs write to one log."""
 
-    def __init__(self, command, env, log):
-        self.command, self.env, self.log = command, env, log
+    def __init__(self, cluster, command, log, **variables):
+        self.command, self.log = command, log
+        self.env = {
+            **os.environ,
+            **cluster.env(),
+            "TIERCEL_SERVER": ",".join(cluster.servers),
+            "PYTHONPATH": f"{ROOT}/clients/python:{ROOT}/examples/index",
+            **variables,
+        }
         self.start()
 
     def start(self):
@@ -114,19 +123,18 @@ class Process:
         wait_for(lambda: condition() or self.process.poll() is not None)
         assert self.process.poll() is None, self.log.read_text()[-3000:]
 
+    def advance(self):
+        """Waits until the program has saved another cursor."""
+        before = self.cursor()
+        self.wait_for(lambda: self.cursor() != before)
+
 
 class Consumer(Process):
     """examples/index. It prefers the first master, so it must fail over when that is killed."""
 
     def __init__(self, cluster, tmp_path):
         self.folder = tmp_path / "index"
-        env = {
-            **os.environ,
-            **cluster.env(),
-            "TIERCEL_SERVER": ",".join(cluster.servers),
-            "PYTHONPATH": f"{ROOT}/clients/python:{ROOT}/examples/index",
-        }
-        super().__init__([PYTHON, ROOT / "examples/index/index.py", DOCS, self.folder], env, tmp_path / "index.log")
+        super().__init__(cluster, [PYTHON, ROOT / "examples/index/index.py", DOCS, self.folder], tmp_path / "index.log")
 
     def cursor(self):
         file = self.folder / "cursor"
@@ -135,24 +143,46 @@ class Consumer(Process):
     def listings(self):
         return self.log.read_text().count(f"listing {DOCS}\n")
 
-    def advance(self):
-        before = self.cursor()
-        self.wait_for(lambda: self.cursor() != before)
-
     def rows(self):
         command = [PYTHON, HERE / "programs/lancedb_rows.py", self.folder]
         return sorted(json.loads(subprocess.check_output(command, env=self.env, timeout=rig.PATIENCE_SECONDS)))
 
 
-def check(client, consumer):
-    """Compares the index with the store as soon as the consumer has saved the current cursor."""
+class Receiver(Process):
+    """Creates a webhook for the changes from now on, and receives them."""
+
+    def __init__(self, cluster, tmp_path):
+        self.database, port = tmp_path / "receiver.db", str(rig.free_port())
+        flags = "--url", f"http://127.0.0.1:{port}/", "--prefix", DOCS, "-o", "json"
+        secret = json.loads(cluster.run("storage", "webhook", "set", "drill", *flags))["secret"]
+        command = [sys.executable, HERE / "programs/webhook_receiver.py", port, self.database]
+        super().__init__(cluster, command, tmp_path / "receiver.log", WEBHOOK_SECRET=secret)
+        self.wait_for(lambda: ("events",) in self.query("SELECT name FROM sqlite_master"))
+
+    def query(self, sql):
+        with contextlib.closing(sqlite3.connect(self.database, timeout=rig.PATIENCE_SECONDS)) as db:
+            return db.execute(sql).fetchall()
+
+    def cursor(self):
+        return self.query("SELECT coalesce(max(cursor), '') FROM events")[0][0]
+
+    def listings(self):
+        return len(self.query("SELECT * FROM events WHERE type = 'tiercel.cursor_expired'"))
+
+
+def check(client, consumer, receiver):
+    """Compares both with the store as soon as they have saved the current cursor."""
     cursor = None
     while cursor != client.changes(DOCS).cursor:  # a write with an unknown outcome may take effect late
         consumer.wait_for(lambda: consumer.cursor() == client.changes(DOCS).cursor)
         cursor = consumer.cursor()
+        receiver.wait_for(lambda: receiver.cursor() == client.changes(DOCS).cursor)
         rows = consumer.rows()
-        files = [[path, content.decode()] for path, content in client.read_many(f.path for f in client.list(DOCS))]
+        received = dict(receiver.query("SELECT path, etag FROM files"))
+        etags = {file.path: file.etag for file in client.list(DOCS)}
+        files = [[path, content.decode()] for path, content in client.read_many(etags)]
     assert rows == sorted(files)
+    assert received == etags
 
 
 def master_of(cluster):
@@ -169,15 +199,17 @@ def is_expired(client, cursor):
     return False
 
 
-def test_the_index_ends_up_right_although_the_master_and_the_consumer_are_killed(tmp_path):
+def test_the_index_ends_up_right_although_the_master_the_consumer_and_a_receiver_are_killed(tmp_path):
     with contextlib.ExitStack() as stack:
         cluster = rig.Cluster()
         stack.callback(cluster.close)
         client = cluster.client(cluster.servers)
+        client.set_feed(DOCS)
+        receiver = Receiver(cluster, tmp_path)
+        stack.callback(receiver.kill)
         with client.writer(DOCS + "before/") as w:
             for i in range(1100):  # more than a page of a listing, and several batches of the example
                 w.add(str(i), b"document %d" % i)
-        client.set_feed(DOCS)
         load = Load(cluster)
         consumer = Consumer(cluster, tmp_path)
         stack.callback(consumer.kill)
@@ -189,27 +221,37 @@ def test_the_index_ends_up_right_although_the_master_and_the_consumer_are_killed
             master.kill()
             load.advance()
             consumer.advance()
+            receiver.advance()
             master.start()
             for _ in range(2):
                 consumer.kill()
+                receiver.kill()
                 load.advance()
+                receiver.start()
                 consumer.start()
+                receiver.advance()
                 consumer.advance()
-        check(client, consumer)
-        assert consumer.listings() == 1, "a listing would have hidden any changes that were lost"
+        check(client, consumer, receiver)
+        assert (consumer.listings(), receiver.listings()) == (1, 0), "a further listing would hide lost changes"
 
-        # The cursor expires. Only the end of the next listing can tell the consumer of these deletions.
+        # The cursors expire. Only a listing can then reveal these deletions.
         consumer.kill()
+        receiver.kill()
         for i in range(10):
             client.delete(f"{DOCS}before/{i}")
         client.put(DOCS + "before/10", b"other content")
         with load.on():
             client.set_feed(DOCS, max_bytes=4096)
-            wait_for(lambda: is_expired(client, consumer.cursor()))
+            # The master repeats the batch that it has in memory, so the feed must also lose the changes after that.
+            load.advance()
+            recent = client.changes(DOCS).cursor
+            wait_for(lambda: is_expired(client, recent))
             client.set_feed(DOCS, max_bytes=64 << 20)
+            receiver.start()
             consumer.start()
             consumer.wait_for(lambda: consumer.listings() == 2)
             consumer.kill()  # usually in the middle of the listing
             consumer.start()
             consumer.advance()
-        check(client, consumer)
+        check(client, consumer, receiver)
+        assert receiver.listings() > 0
