@@ -391,7 +391,7 @@ func (w *fixtureWriter) feeds() {
 	w.must("owner GET /changes?prefix=/models/", "").into(w.t, &start)
 	w.expect(fact{
 		Request:  "owner GET /changes?prefix=/models/&after=" + start.Cursor,
-		Contains: []string{`"type":"put","path":"/models/text"`, `"type":"release"`}, NotInBackup: true,
+		Contains: []string{`"type":"put","path":"/models/text"`, `"type":"release"`}, NotInBackup: true, Cursor: true,
 	})
 	w.must("owner PUT /feeds", `{"prefix":"/removed/"}`)
 	w.must("owner PUT /files/removed/a", "a")

@@ -55,6 +55,7 @@ type fact struct {
 
 	NotInBackup bool `json:",omitempty"`
 	Coded       bool `json:",omitempty"` // it also holds while a host is down
+	Cursor      bool `json:",omitempty"` // it reads a change feed, and gets 410 after a recovery
 }
 
 // fixture has the files of a fixture in dir, and the cluster that runs on them.
@@ -93,6 +94,11 @@ func TestFixtures_TheArchiveInTheVolumesRecoversTheCluster(t *testing.T) {
 		f.run("recover --yes", args...)
 		f.reopen()
 		f.resume()
+		for i, want := range f.Facts {
+			if want.Cursor {
+				f.Facts[i] = fact{Request: want.Request, Status: 410}
+			}
+		}
 		f.check(func(fact) bool { return true })
 		f.checkWithout(f.c.Nodes[2]) // one of the two hosts has data fragments, so the parity is read
 	})

@@ -216,8 +216,23 @@ func (w *fixtureWriter) backUp() {
 	identity, err := age.GenerateHybridIdentity()
 	require.NoError(w.t, err)
 	require.NoError(w.t, os.WriteFile(w.path("identity"), []byte(identity.String()), 0o600))
+	held := w.openVolumes()
 	w.run("backup create --include-tier3 --to backup --recipient " + identity.Recipient().String())
 	w.run("backup catalog.backup")
+	// The master seals these one after the other. A later write must go to a volume that stays open.
+	w.until("the seals of the backup", func() bool {
+		return !slices.ContainsFunc(w.openVolumes(), func(id uint64) bool { return slices.Contains(held, id) })
+	})
+}
+
+// openVolumes returns the open volumes of tier 1.
+func (w *fixtureWriter) openVolumes() (ids []uint64) {
+	var explained api.Explanation
+	w.must("admin GET /cluster/placement/explain?path=/models/coded/new", "").into(w.t, &explained)
+	for _, v := range explained.OpenVolumes {
+		ids = append(ids, v.VolumeID)
+	}
+	return ids
 }
 
 // stop kills the cluster, because a shutdown would seal all volumes. It records the states of the log.
