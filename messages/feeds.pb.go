@@ -243,9 +243,10 @@ type FeedRow struct {
 	CreatedUnixMs int64                  `protobuf:"varint,5,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	Trimmed       uint64                 `protobuf:"varint,6,opt,name=trimmed,proto3" json:"trimmed,omitempty"`
 	Last          uint64                 `protobuf:"varint,7,opt,name=last,proto3" json:"last,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`                                    // of the keys and values of its change rows
-	TrimmedEntry  uint64                 `protobuf:"fixed64,9,opt,name=trimmed_entry,json=trimmedEntry,proto3" json:"trimmed_entry,omitempty"` // ChangeRow.entry of the change `trimmed`
-	OldestMs      uint64                 `protobuf:"varint,10,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`             // ChangeRow.running_ms of the change after it; 0: there is none
+	Bytes         uint64                 `protobuf:"varint,8,opt,name=bytes,proto3" json:"bytes,omitempty"`                                      // of the keys and values of its change rows
+	TrimmedEntry  uint64                 `protobuf:"fixed64,9,opt,name=trimmed_entry,json=trimmedEntry,proto3" json:"trimmed_entry,omitempty"`   // ChangeRow.entry of the change `trimmed`
+	OldestMs      uint64                 `protobuf:"varint,10,opt,name=oldest_ms,json=oldestMs,proto3" json:"oldest_ms,omitempty"`               // ChangeRow.running_ms of the change after it; 0: there is none
+	NewestUnixMs  int64                  `protobuf:"varint,11,opt,name=newest_unix_ms,json=newestUnixMs,proto3" json:"newest_unix_ms,omitempty"` // the latest time of any change so far
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +351,13 @@ func (x *FeedRow) GetOldestMs() uint64 {
 	return 0
 }
 
+func (x *FeedRow) GetNewestUnixMs() int64 {
+	if x != nil {
+		return x.NewestUnixMs
+	}
+	return 0
+}
+
 // change row: 3/<feed id 16 hex><number 16 hex>. The row 1/<feed id 16 hex> marks those of a removed feed as garbage.
 type ChangeRow struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -360,8 +368,10 @@ type ChangeRow struct {
 	RunningMs uint64                 `protobuf:"varint,5,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
 	Entry     uint64                 `protobuf:"fixed64,6,opt,name=entry,proto3" json:"entry,omitempty"` // tells its log entry from one with the same index in a history that has diverged
 	// What listings show of the new row (feed.Listed). A DELETE has a row only if it has left a delete marker.
-	File          *FileRow   `protobuf:"bytes,7,opt,name=file,proto3" json:"file,omitempty"`
-	Ref           *RefChange `protobuf:"bytes,8,opt,name=ref,proto3" json:"ref,omitempty"` // of a RELEASE
+	File *FileRow   `protobuf:"bytes,7,opt,name=file,proto3" json:"file,omitempty"`
+	Ref  *RefChange `protobuf:"bytes,8,opt,name=ref,proto3" json:"ref,omitempty"` // of a RELEASE
+	// By how much an earlier change of the feed has a later time, because the master's clock has stepped back.
+	BehindMs      uint64 `protobuf:"varint,9,opt,name=behind_ms,json=behindMs,proto3" json:"behind_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -450,6 +460,13 @@ func (x *ChangeRow) GetRef() *RefChange {
 		return x.Ref
 	}
 	return nil
+}
+
+func (x *ChangeRow) GetBehindMs() uint64 {
+	if x != nil {
+		return x.BehindMs
+	}
+	return 0
 }
 
 type RefChange struct {
@@ -1193,7 +1210,7 @@ var File_messages_feeds_proto protoreflect.FileDescriptor
 const file_messages_feeds_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/feeds.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\x9f\x02\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xc5\x02\n" +
 	"\aFeedRow\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12!\n" +
@@ -1205,7 +1222,8 @@ const file_messages_feeds_proto_rawDesc = "" +
 	"\x05bytes\x18\b \x01(\x04R\x05bytes\x12#\n" +
 	"\rtrimmed_entry\x18\t \x01(\x06R\ftrimmedEntry\x12\x1b\n" +
 	"\toldest_ms\x18\n" +
-	" \x01(\x04R\boldestMs\"\xee\x04\n" +
+	" \x01(\x04R\boldestMs\x12$\n" +
+	"\x0enewest_unix_ms\x18\v \x01(\x03R\fnewestUnixMs\"\x8b\x05\n" +
 	"\tChangeRow\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12.\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x1a.tiercel.v1.ChangeRow.TypeR\x04type\x121\n" +
@@ -1216,7 +1234,8 @@ const file_messages_feeds_proto_rawDesc = "" +
 	"running_ms\x18\x05 \x01(\x04R\trunningMs\x12\x14\n" +
 	"\x05entry\x18\x06 \x01(\x06R\x05entry\x12'\n" +
 	"\x04file\x18\a \x01(\v2\x13.tiercel.v1.FileRowR\x04file\x12'\n" +
-	"\x03ref\x18\b \x01(\v2\x15.tiercel.v1.RefChangeR\x03ref\"N\n" +
+	"\x03ref\x18\b \x01(\v2\x15.tiercel.v1.RefChangeR\x03ref\x12\x1b\n" +
+	"\tbehind_ms\x18\t \x01(\x04R\bbehindMs\"N\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\a\n" +
 	"\x03PUT\x10\x01\x12\n" +

@@ -146,6 +146,7 @@ type SubscriptionRow struct {
 	GapUnixMs          int64  `protobuf:"varint,10,opt,name=gap_unix_ms,json=gapUnixMs,proto3" json:"gap_unix_ms,omitempty"`                             // when the position last passed changes that the feed had lost; 0: never
 	// Set when the bucket is deleted: the number of the last change to send, after which the row is removed.
 	EndsAfter     uint64 `protobuf:"varint,11,opt,name=ends_after,json=endsAfter,proto3" json:"ends_after,omitempty"`
+	RulesVersion  uint64 `protobuf:"varint,12,opt,name=rules_version,json=rulesVersion,proto3" json:"rules_version,omitempty"` // log index of the last change of `rules`; 0: they are the first ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +254,13 @@ func (x *SubscriptionRow) GetGapUnixMs() int64 {
 func (x *SubscriptionRow) GetEndsAfter() uint64 {
 	if x != nil {
 		return x.EndsAfter
+	}
+	return 0
+}
+
+func (x *SubscriptionRow) GetRulesVersion() uint64 {
+	if x != nil {
+		return x.RulesVersion
 	}
 	return 0
 }
@@ -739,8 +747,9 @@ type WebhookProgress struct {
 	Id            uint64                 `protobuf:"fixed64,4,opt,name=id,proto3" json:"id,omitempty"` // of the subscription
 	Position      *ChangeCursor          `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
 	Sending       uint64                 `protobuf:"varint,6,opt,name=sending,proto3" json:"sending,omitempty"`
-	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"` // as in SubscriptionRow
-	Gap           bool                   `protobuf:"varint,8,opt,name=gap,proto3" json:"gap,omitempty"`    // the receiver has been told that changes before the position are missing
+	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`                                    // as in SubscriptionRow
+	Gap           bool                   `protobuf:"varint,8,opt,name=gap,proto3" json:"gap,omitempty"`                                       // the receiver has been told that changes before the position are missing
+	RulesVersion  uint64                 `protobuf:"varint,9,opt,name=rules_version,json=rulesVersion,proto3" json:"rules_version,omitempty"` // of the rules by which the changes before the position were selected
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +838,13 @@ func (x *WebhookProgress) GetGap() bool {
 		return x.Gap
 	}
 	return false
+}
+
+func (x *WebhookProgress) GetRulesVersion() uint64 {
+	if x != nil {
+		return x.RulesVersion
+	}
+	return 0
 }
 
 // Subscriptions, ordered by tenant, bucket and target.
@@ -1062,7 +1078,7 @@ const file_messages_webhooks_proto_rawDesc = "" +
 	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/feeds.proto\"3\n" +
 	"\rWebhookSecret\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
-	"\x03url\x18\x02 \x01(\tR\x03url\"\xf5\x02\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url\"\x9a\x03\n" +
 	"\x0fSubscriptionRow\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -1076,7 +1092,8 @@ const file_messages_webhooks_proto_rawDesc = "" +
 	"\vgap_unix_ms\x18\n" +
 	" \x01(\x03R\tgapUnixMs\x12\x1d\n" +
 	"\n" +
-	"ends_after\x18\v \x01(\x04R\tendsAfter\"\xed\x01\n" +
+	"ends_after\x18\v \x01(\x04R\tendsAfter\x12#\n" +
+	"\rrules_version\x18\f \x01(\x04R\frulesVersion\"\xed\x01\n" +
 	"\x10NotificationRule\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\tR\x06events\x12\x1d\n" +
@@ -1112,7 +1129,7 @@ const file_messages_webhooks_proto_rawDesc = "" +
 	"\x05rules\x18\x02 \x03(\v2\x1c.tiercel.v1.NotificationRuleR\x05rules\"Z\n" +
 	"\vAckWebhooks\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x127\n" +
-	"\bprogress\x18\x02 \x03(\v2\x1b.tiercel.v1.WebhookProgressR\bprogress\"\xe1\x01\n" +
+	"\bprogress\x18\x02 \x03(\v2\x1b.tiercel.v1.WebhookProgressR\bprogress\"\x86\x02\n" +
 	"\x0fWebhookProgress\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x16\n" +
@@ -1121,7 +1138,8 @@ const file_messages_webhooks_proto_rawDesc = "" +
 	"\bposition\x18\x05 \x01(\v2\x18.tiercel.v1.ChangeCursorR\bposition\x12\x18\n" +
 	"\asending\x18\x06 \x01(\x04R\asending\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x10\n" +
-	"\x03gap\x18\b \x01(\bR\x03gap\"w\n" +
+	"\x03gap\x18\b \x01(\bR\x03gap\x12#\n" +
+	"\rrules_version\x18\t \x01(\x04R\frulesVersion\"w\n" +
 	"\x12SubscriptionsQuery\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06bucket\x18\x02 \x01(\tR\x06bucket\x12\x14\n" +

@@ -310,9 +310,14 @@ func TestApply_NoAdmittedCommandHarmsAVoter(t *testing.T) {
 	const subjects, stride = 8, 7 // of playSites; between the checkpoints that are played
 	for version := uint32(model.FirstVersion); version <= upgrade.Newest; version++ {
 		mutated, accepted := map[string]bool{}, map[string]bool{}
+		kinds := slices.DeleteFunc(slices.Clone(commandKinds), func(kind string) bool {
+			name, _, _ := strings.Cut(kind, "/")
+			field := new(messages.Command).ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name))
+			return !upgrade.Added.Has(field, version)
+		})
 		missing := func(kind string) bool { return !mutated[kind] || !accepted[kind] }
 		for seed := range uint64(fuzzHistories) {
-			if seed >= subjects && !slices.ContainsFunc(commandKinds, missing) {
+			if seed >= subjects && !slices.ContainsFunc(kinds, missing) {
 				break
 			}
 			h := historyOf(t, seed, version)
@@ -328,7 +333,7 @@ func TestApply_NoAdmittedCommandHarmsAVoter(t *testing.T) {
 				}
 			}
 		}
-		for _, kind := range commandKinds {
+		for _, kind := range kinds {
 			assert.True(t, mutated[kind], "version %d: no mutant of %s was applied", version, kind)
 			assert.True(t, accepted[kind], "version %d: every %s was rejected; add it to playSites", version, kind)
 		}

@@ -12,7 +12,7 @@ import (
 
 // recordChanges lets any accepted command append to the feeds. feedViolations checks what it has appended.
 func (f *frame) recordChanges() {
-	f.mayBelow("2/", "trimmed last bytes trimmed_entry oldest_ms")
+	f.mayBelow("2/", "trimmed last bytes trimmed_entry oldest_ms newest_unix_ms")
 	f.mayBelow("3/", "+ -")
 	if f.cmd.GetExpire() != nil {
 		f.mayBelow("1/", "*")

@@ -249,6 +249,20 @@ func TestFeed_AReplacedHistoryEndsTheCursors(t *testing.T) {
 	c.expired("cursor_replaced")
 }
 
+func TestFeed_NotesHowFarTheClockHasSteppedBack(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(setFeed("/", 0, 0))
+	c := r.consume("/")
+	for _, unixMs := range []int64{9_000, 4_000, 9_500} {
+		r.mustDo(dated(unixMs, r.put("/a", 1)))
+	}
+	page, err := c.page(0)
+	require.NoError(t, err)
+	for i, behindMs := range []uint64{0, 5_000, 0} {
+		assert.Equal(t, behindMs, page.Changes[i].Row.BehindMs)
+	}
+}
+
 func TestFeed_ANestedFeedHasItsOwnChangesAndOlderCursorsStay(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(setFeed("/", 0, 0))

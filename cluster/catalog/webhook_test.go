@@ -31,7 +31,7 @@ func (f *frame) changeWebhooks(m *messages.ChangeWebhooks) {
 		}
 	case *messages.ChangeWebhooks_Notifications:
 		set := action.Notifications
-		f.mayBelow("0/"+set.Tenant+"\x00"+set.Bucket+"/", "+ - rules ends_after")
+		f.mayBelow("0/"+set.Tenant+"\x00"+set.Bucket+"/", "+ - rules rules_version ends_after")
 		f.may("2/"+set.Tenant+"\x00/"+set.Bucket+"/", "+")
 	case *messages.ChangeWebhooks_Ack:
 		for _, p := range action.Ack.GetProgress() {
@@ -50,6 +50,7 @@ func (s *randomSite) changeWebhooks() {
 	s.send(setWebhook(target, oneOf(s, "", "/", "/w/")).GetChangeWebhooks())
 	set := notify("m", oneOf(s, "a", "b")).GetChangeWebhooks()
 	set.GetNotifications().Tenant = s.tenant
+	set.GetNotifications().Targets[0].Rules[0].KeySuffix = fmt.Sprint(s.index % 2)
 	s.send(set)
 	page := s.c.Query(messages.NewQuery("", &messages.SubscriptionsQuery{})).Subscriptions
 	for _, sub := range page.Subscriptions {
@@ -114,6 +115,7 @@ func ackWebhooks(term uint64, progress ...*messages.WebhookProgress) *messages.C
 func progressOf(s *messages.Subscription, at *messages.ChangeCursor) *messages.WebhookProgress {
 	return &messages.WebhookProgress{
 		Tenant: s.Tenant, Bucket: s.Row.Bucket, Target: s.Row.Target, Id: s.Row.Id, Position: at,
+		RulesVersion: s.Row.RulesVersion,
 	}
 }
 

@@ -93,11 +93,22 @@ func Next(previous Date, nowUnixMs int64) Date {
 // shared reports whether earlier content of the name may have been shown with the same date.
 func (d Date) shared() bool { return d.Steps > MaxSteps }
 
-// Shown returns the time for Last-Modified and for S3's listings. An early date is shown as the present second until it
-// has come (RFC 9110, 8.8.2.1). A client that returns that second in a condition is told that the content has changed.
+// Shown returns the time for Last-Modified. An early date is shown as the present second until it has come (RFC 9110,
+// 8.8.2.1). A client that returns that second in a condition is told that the content has changed.
 func (d Date) Shown(now time.Time) time.Time {
 	if d.Early {
 		return time.Unix(min(d.Seconds, now.Unix()), 0).UTC()
+	}
+	return time.Unix(d.Seconds, 0).UTC()
+}
+
+// Listed returns the time for S3's listings. `aws s3 sync` compares it with the time of a local file, and would never
+// upload a file that was edited between a write and its early date. So this is not later than the content's arrival.
+func Listed(row *messages.FileRow) time.Time {
+	d := Of(row)
+	if d.Early {
+		// Content that has arrived by another operation than its write may be listed up to a second too early.
+		d.Seconds = min(d.Seconds, max(At(row.ModifiedUnixMs).Seconds, d.Seconds-MaxLeadSeconds))
 	}
 	return time.Unix(d.Seconds, 0).UTC()
 }

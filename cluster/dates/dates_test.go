@@ -31,6 +31,24 @@ func TestNext_RisesUnlessNoClientHasSeenThePreviousDate(t *testing.T) {
 	}
 }
 
+func TestListed_IsNotAfterTheArrivalOfTheContent(t *testing.T) {
+	for name, c := range map[string]struct {
+		writtenMs int64
+		date      Date
+		want      int64
+	}{
+		"a write":                        {100_900, Date{Seconds: 100}, 100},
+		"a second write in one second":   {100_900, early(101), 100},
+		"a third":                        {100_900, early(102), 100},
+		"a move":                         {5_000, Date{Seconds: 100}, 100},
+		"a third move in the second 100": {5_000, early(102), 100},
+	} {
+		row := &messages.FileRow{ModifiedUnixMs: c.writtenMs}
+		Set(row, c.date)
+		assert.Equal(t, c.want, Listed(row).Unix(), name)
+	}
+}
+
 func TestDate_DecidesConditions(t *testing.T) {
 	shared := Date{Seconds: 100, Steps: MaxSteps + 1}
 	for _, c := range []struct {

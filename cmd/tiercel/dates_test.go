@@ -136,7 +136,8 @@ func (c *datedShell) agreesInS3(key string, date time.Time) {
 	b := c.bucket()
 	page, err := b.pages(key, "", "").NextPage(c.t.Context())
 	require.NoError(c.t, err)
-	assert.Equal(c.t, date, page.Contents[0].LastModified.UTC())
+	// A listing does not show the lead of a name that has changed twice in a second.
+	assert.WithinRange(c.t, *page.Contents[0].LastModified, date.Add(-2*time.Second), date)
 	in := &s3.CopyObjectInput{
 		Bucket: b.name, Key: new("copies/" + strings.ReplaceAll(key, "@", "-")), CopySource: new(*b.name + "/" + key),
 		CopySourceIfModifiedSince: &date,

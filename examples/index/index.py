@@ -39,6 +39,21 @@ def sha256(text):
     return hashlib.sha256(text.encode()).hexdigest()
 
 
+def read(client, paths):
+    """Yields each path with its content, or with None if the file is gone or cannot be indexed."""
+    done = 0
+    while done < len(paths):
+        try:
+            for path, content in client.read_many(paths[done:], missing_ok=True, end=DOCUMENT_BYTES):
+                yield path, content
+                done += 1
+        # One file, such as one with a customer's key (SSE-C), must not block all later changes.
+        except tiercel.InvalidArgument as error:
+            print("skipping", error, flush=True)
+            yield paths[done], None
+            done += 1
+
+
 class Index:
     """A table with one row for each document. Its key is a hash, because a path could break the SQL of a filter."""
 
@@ -51,7 +66,7 @@ class Index:
         """Makes the rows of these paths equal to the files as they are now. It is harmless to repeat this."""
         rows, gone = [], []
         # A file may have changed again since its event, or be gone, so the type of the event does not matter.
-        for path, content in client.read_many(sorted(paths), missing_ok=True, end=DOCUMENT_BYTES):
+        for path, content in read(client, sorted(paths)):
             if content is None:
                 gone.append(path)
                 continue

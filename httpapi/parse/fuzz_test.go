@@ -83,7 +83,7 @@ func FuzzTagList(f *testing.F) {
 		require.True(t, list.Any != (len(list.Tags) > 0))
 		for _, tag := range list.Tags {
 			if tag.Ours { // was written as we write it
-				require.Contains(t, string(raw), string(AppendETag(nil, tag.Version, tag.crc32c)))
+				require.Contains(t, string(raw), string(model.AppendETag(nil, tag.Version, tag.crc32c)))
 			}
 		}
 	})
@@ -95,7 +95,7 @@ func FuzzETagRoundTrip(f *testing.F) {
 		if version == 0 {
 			return // no file has it
 		}
-		list, err := ReadTagList("If-Match", AppendETag(nil, version, sum))
+		list, err := ReadTagList("If-Match", model.AppendETag(nil, version, sum))
 		require.NoError(t, err)
 		require.Equal(t, []EntityTag{{Ours: true, Version: version, crc32c: sum}}, list.Tags)
 		require.True(t, list.Matches(&messages.FileRow{Version: version, Crc32C: sum}, false))

@@ -205,7 +205,7 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 	if r.address != nil {
 		row = dates.Through(r.address.Release.GetRefDate(), row)
 	}
-	e := objectEntry{XMLName: xml.Name{Local: "Contents"}, Key: key, LastModified: timestamp(modified(row))}
+	e := objectEntry{XMLName: xml.Name{Local: "Contents"}, Key: key, LastModified: timestamp(dates.Listed(row))}
 	if withOwner {
 		e.Owner = r.owner()
 	}

@@ -74,7 +74,7 @@ func TestNotifications_AreReadAsWrittenAndGroupedByWebhook(t *testing.T) {
 	images := queueOf("images", "index", onCreation+keyRules("prefix=a b+", "suffix=.jpg"))
 	all := queueOf("", "log", onCreation+"<Event>s3:ObjectAccessed:*</Event>")
 	removals := queueOf("", "index", "<Event>s3:ObjectRemoved:Delete</Event>"+keyRules("suffix=x"))
-	s.want("", "writer", putRules, rulesOf(images, all, strings.Replace(removals, "suffix", "Suffix", 1)))
+	s.want("", "writer", putRules, rulesOf(images, all, strings.Replace(removals, "suffix", "Suffix", 1), all))
 	require.Len(t, s.store.subscriptions, 2)
 	assert.Contains(t, s.want("", "reader", getRules, ""), `">`+images+removals+all+"</Notif")
 	assert.Len(t, s.takeRecords("PutBucketNotification"), 1)

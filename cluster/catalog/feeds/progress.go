@@ -64,6 +64,9 @@ func (c *State) continues(row *messages.SubscriptionRow, p *messages.WebhookProg
 	switch {
 	case f == nil || at.GetFeed() != f.Id || at.Number < row.Position.Number || max(at.Number, p.Sending) > f.Last:
 		return false
+	// The delivery may have passed changes that the present rules select.
+	case p.RulesVersion != row.RulesVersion:
+		return false
 	case p.Sending != 0 && p.Sending <= at.Number:
 		return false
 	// The delivery does not know yet that its bucket was deleted. The next one ends its batch in time.

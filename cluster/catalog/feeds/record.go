@@ -128,6 +128,8 @@ func (c *State) record(e core.Entry, tenant string, change *messages.ChangeRow) 
 		if row.Trimmed == row.Last {
 			row.OldestMs = change.RunningMs
 		}
+		row.NewestUnixMs = max(row.NewestUnixMs, change.AtUnixMs)
+		change.BehindMs = uint64(row.NewestUnixMs - change.AtUnixMs)
 		added := uint64(journalOf(row).Append(c, change))
 		// The oldest changes make room, so a consumer that is behind never delays a write. If the limit was lowered, a
 		// change removes only as much as it adds, and leaves the rest to Expire.

@@ -143,6 +143,9 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 	for i, t := range set.Targets {
 		name := subscriptionName(set.Tenant, set.Bucket, t.Target)
 		if row := table.Subscriptions.Get(c, name); row != nil {
+			if !slices.EqualFunc(row.Rules, t.Rules, table.SameRow) {
+				row.RulesVersion = e.Index
+			}
 			row.Rules = t.Rules
 			row.EndsAfter = 0
 			table.Subscriptions.Put(c, name, row)

@@ -60,7 +60,8 @@ var refusals = map[Reason]refusal{
 
 	// Change feeds.
 	model.ReasonNoFeed: {model.CodeNotFound,
-		"no feed records the changes of {prefix}; 'tiercel feed set' or PUT /feeds creates one"},
+		"there is no feed for the prefix {prefix}; end a directory with a slash, or create its feed with " +
+			"'tiercel feed set' or PUT /feeds"},
 	"feeds_full":   {model.CodeConflict, "a {scope} can have at most {limit} feeds; remove one first"},
 	"feeds_nested": {model.CodeConflict, "at most {limit} feeds can contain one path; read from an outer feed instead"},
 	"feeds_too_large": {model.CodeConflict,

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/feed"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/data/changes/s3event"
@@ -80,7 +82,11 @@ func (n Config) Targets() (targets []*messages.BucketTarget, _ error) {
 			at = len(targets)
 			targets = append(targets, &messages.BucketTarget{Target: name})
 		}
-		targets[at].Rules = append(targets[at].Rules, rule)
+		// `mc event add --ignore-existing` sends the old rules and a copy of one, and `mc event rm` removes only one.
+		same := func(other *messages.NotificationRule) bool { return proto.Equal(other, rule) }
+		if !slices.ContainsFunc(targets[at].Rules, same) {
+			targets[at].Rules = append(targets[at].Rules, rule)
+		}
 	}
 	return targets, nil
 }

@@ -255,6 +255,7 @@ func (d *delivery) store(ctx context.Context, p *messages.WebhookProgress) error
 	p.Bucket = d.sub.Row.Bucket
 	p.Target = d.sub.Row.Target
 	p.Id = d.sub.Row.Id
+	p.RulesVersion = d.sub.Row.RulesVersion
 	if !d.log.store(ctx, d.term, p) {
 		return errOutdated
 	}

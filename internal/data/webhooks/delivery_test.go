@@ -179,11 +179,27 @@ func (r *rig) notifyBucket() {
 	r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
 		ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d", Row: &messages.BucketRow{}},
 	}})
+	r.selectSuffix("")
+}
+
+func (r *rig) selectSuffix(suffix string) {
 	r.change(&messages.ChangeWebhooks{Action: &messages.ChangeWebhooks_Notifications{
 		Notifications: &messages.SetNotifications{Tenant: "t", Bucket: "d", Targets: []*messages.BucketTarget{
-			{Target: "a", Rules: []*messages.NotificationRule{{Id: "all"}}},
+			{Target: "a", Rules: []*messages.NotificationRule{{Id: "rule", KeySuffix: suffix}}},
 		}},
 	}})
+}
+
+func TestDelivery_AppliesNewRulesToTheVeryNextChange(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.notifyBucket()
+		r.selectSuffix(".old")
+		time.Sleep(time.Minute + pollEvery/10)
+		r.selectSuffix(".new")
+		r.put("/d/a.new")
+		time.Sleep(time.Minute)
+		assert.Equal(t, []string{"/d/a.new 1", "/d/a.new 2"}, r.received("a"))
+	})
 }
 
 func TestDelivery_FinishesTheEventsOfADeletedBucketAndSendsNoneOfItsSuccessor(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -83,7 +84,10 @@ func newRig(t *testing.T, index kv.Index) *rig {
 	return r
 }
 
-func twoEvents(_ *messages.Subscription, c *messages.Change) [][]byte {
+func twoEvents(sub *messages.Subscription, c *messages.Change) [][]byte {
+	if !strings.HasSuffix(c.Row.Path, sub.Row.Rules[0].KeySuffix) {
+		return nil
+	}
 	return [][]byte{[]byte(c.Row.Path + " 1"), []byte(c.Row.Path + " 2")}
 }
 

@@ -66,8 +66,7 @@ type running struct {
 
 // deliveryKey has all that a delivery depends on. It is restarted if any of that changes, which also ends its backoff.
 type deliveryKey struct {
-	subscription, term, targetVersion, endsAfter uint64
-	rules                                        string
+	subscription, term, targetVersion, rulesVersion, endsAfter uint64
 }
 
 // Run delivers until ctx ends.
@@ -111,8 +110,7 @@ func (s *Service) reconcile(
 	wanted := map[deliveryKey]bool{}
 	for _, sub := range page.GetSubscriptions() {
 		target := targets[[2]string{sub.Tenant, sub.Row.Target}]
-		rules, _ := messages.AppendCanonical(nil, &messages.BucketTarget{Rules: sub.Row.Rules}) // they were decoded
-		key := deliveryKey{sub.Row.Id, page.Term, target.GetVersion(), sub.Row.EndsAfter, string(rules)}
+		key := deliveryKey{sub.Row.Id, page.Term, target.GetVersion(), sub.Row.RulesVersion, sub.Row.EndsAfter}
 		wanted[key] = true
 		if busy[key.subscription] || target == nil {
 			continue

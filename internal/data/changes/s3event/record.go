@@ -79,9 +79,10 @@ func encode(value any) []byte {
 
 func (e Event) record(tenant, key string) record {
 	row := e.change.Row
-	// The number rises with each change of a feed. The cluster's running time precedes it, so that the sequencer does
-	// not begin again when the feed is replaced. Unlike the master's clock, that time does not step back at a failover.
-	o := object{Key: key, Sequencer: fmt.Sprintf("%016X%016X", row.RunningMs, e.change.Cursor.GetNumber())}
+	// The number rises with each change of a feed, but begins again in a new feed and falls in a recovery. So the time
+	// precedes it. BehindMs keeps that from falling within a feed if the next master's clock is behind.
+	unixMs := uint64(row.AtUnixMs) + row.BehindMs
+	o := object{Key: key, Sequencer: fmt.Sprintf("%016X%016X", unixMs, e.change.Cursor.GetNumber())}
 	file := row.File
 	if file != nil && !file.DeleteMarker {
 		o.Size = new(file.SizeBytes)

@@ -45,13 +45,12 @@ func objectIn(t *testing.T, text []byte) object {
 func TestNotification_IsMinIOsWithoutTheFactsOfTheRequest(t *testing.T) {
 	c := written("/pail/plain")
 	c.Row.AtUnixMs = 1799161416169
-	c.Row.RunningMs = 255
 	assert.JSONEq(t, `{"EventName":"s3:ObjectCreated:Put","Key":"pail/plain","Records":[{"eventVersion":"2.0",
 		"eventSource":"minio:s3","awsRegion":"","eventTime":"2027-01-05T15:03:36.169Z",
 		"eventName":"s3:ObjectCreated:Put","s3":{"s3SchemaVersion":"1.0","configurationId":"Config",
 		"bucket":{"name":"pail","ownerIdentity":{"principalId":"acme"},"arn":"arn:aws:s3:::pail"},
 		"object":{"key":"plain","size":5,"eTag":"5d41402abc4b2a76b9719d911017c592",
-		"sequencer":"00000000000000FF000000000000001A"}}}]}`, string(Notification("acme", everything, c)))
+		"sequencer":"000001A2E66089E9000000000000001A"}}}]}`, string(Notification("acme", everything, c)))
 }
 
 func TestKeys_AreEncodedForWebhooksButNotInStreams(t *testing.T) {
@@ -141,9 +140,10 @@ func TestRecord_DescribesTheFileAsAListingDoes(t *testing.T) {
 
 func TestSequencer_RisesWithinAFeedAndWhenItIsReplaced(t *testing.T) {
 	last := ""
-	for _, at := range [][2]uint64{{9, 15}, {9, 16}, {16, 17}, {17, 1}} {
+	for _, at := range [][3]uint64{{9, 15}, {9, 16}, {16, 17}, {4, 18, 12}, {17, 1}} {
 		c := written("/pail/a")
-		c.Row.RunningMs = at[0]
+		c.Row.AtUnixMs = int64(at[0])
+		c.Row.BehindMs = at[2]
 		c.Cursor.Number = at[1]
 		next := objectIn(t, Notification("acme", everything, c)).Sequencer
 		assert.Greater(t, next, last)
