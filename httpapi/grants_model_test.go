@@ -156,7 +156,7 @@ var fileOperations = map[string]string{
 
 	`GET /lifecycle`: "$D? read", `GET /encoding`: "$D? read", `GET /versioning`: "$D? read",
 
-	`GET /feeds`: "$D? read", `GET /changes?prefix=$D`: "$D? read ListBucket",
+	`GET /feeds`: "$D? read", `GET /changes?prefix=$D`: "$D? read ListBucket ListenBucketNotification",
 	`PUT /feeds {$P}`:         "$D* configure PutBucketNotification",
 	`DELETE /feeds?prefix=$D`: "$D* configure PutBucketNotification",
 

@@ -49,6 +49,7 @@ var (
 	Describe     = onObjects(model.ActionRead, s3Get) // attributes and hashes, but no content
 	ReadVersion  = onObjects(model.ActionRead, s3Get, s3GetVersion)
 	List         = onBucket(model.ActionRead, "s3:ListBucket")
+	Listen       = onBucket(model.ActionRead, "s3:ListenBucketNotification") // with List: read the changes of a feed
 	ListVersions = onBucket(model.ActionRead, "s3:ListBucketVersions")
 	ListUploads  = onBucket(model.ActionRead, "s3:ListBucketMultipartUploads")
 	ListParts    = onObjects(model.ActionRead, "s3:ListMultipartUploadParts")

@@ -282,9 +282,11 @@ func TestSetFeed_IsLimited(t *testing.T) {
 		return cmd
 	}
 	r := newRig(t)
-	for _, prefix := range []string{"/a/b/c/d/", "/a/b/c/", "/a/b/", "/"} {
-		r.mustDo(setFeed(prefix, 0, feed.MinBytes))
+	for _, prefix := range []string{"/a/b/c/d/", "/a/b/c/", "/a/b/"} {
+		r.mustDo(by("eve", setFeed(prefix, 0, feed.MinBytes)))
 	}
+	r.refusesFor("feeds_nested", by("eve", setFeed("/a/", 0, 0)))
+	r.mustDo(setFeed("/", 0, feed.MinBytes))
 	r.refusesFor("feeds_nested", setFeed("/a/", 0, 0))
 	for _, prefix := range []string{"/x/", "/y/", "/z/"} {
 		r.mustDo(by("ann", setFeed(prefix, 0, feed.MaxBytes)))

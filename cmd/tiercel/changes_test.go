@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ func TestChanges_FollowTheRightsOfTheirConsumer(t *testing.T) {
 	environ := []string{"TIERCEL_SERVER=" + node, "TIERCEL_TOKEN=" + strings.TrimSpace(token)}
 	for name, test := range map[string]func(*testing.T, pusher){
 		"listing": aChangeShowsWhatAListingDoes, "parts": aConsumerSeesOnlyWhatItMayList,
-		"revocation": aRevocationEndsAWait, "removal": aRemovedFeedEndsAWait,
+		"revocation": aRevocationEndsAWait, "removal": aRemovedFeedEndsAWait, "dates": aDateNeedsTheRightToRead,
 	} {
 		t.Run(name, func(t *testing.T) {
 			owner := pusher{t: t, admin: &shell{t: t, environ: environ}, node: node, name: name}.
@@ -100,4 +101,20 @@ func aRemovedFeedEndsAWait(t *testing.T, owner pusher) {
 	response := owner.awaitChanges()
 	owner.succeed("DELETE", "/feeds?prefix=/models/", "")
 	assert.Contains(t, <-response, "cursor_expired")
+}
+
+func aDateNeedsTheRightToRead(t *testing.T, owner pusher) {
+	owner.succeed("PUT", "/files/models/a", "a")
+	for status, p := range map[int]pusher{412: owner, 403: owner.as("writer", "write,delete")} {
+		for _, method := range []string{"PUT", "DELETE"} {
+			req, err := http.NewRequestWithContext(t.Context(), method, p.node+"/api/v1/storage/files/models/a", nil)
+			require.NoError(t, err)
+			req.Header.Set("Authorization", "Bearer "+p.token)
+			req.Header.Set("If-Unmodified-Since", "Sat, 01 Jan 2000 00:00:00 GMT")
+			response, err := http.DefaultClient.Do(req)
+			require.NoError(t, err)
+			require.NoError(t, response.Body.Close())
+			assert.Equal(t, status, response.StatusCode, method)
+		}
+	}
 }

@@ -6,10 +6,12 @@ import (
 	"strconv"
 	"time"
 
+	"tiercel/cluster/access"
 	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -63,12 +65,16 @@ func ReadWriteConditions(h *parse.Headers, mayCreate bool) (WriteConditions, err
 // ResolveDate replaces If-Unmodified-Since by a condition on the version that is there now,
 // so that the log judges it together with the write. It returns precondition_failed if that
 // version is newer than the date.
-func (w *WriteConditions) ResolveDate(ctx context.Context, gw backend.Gateway, tenant, path string) error {
+func (w *WriteConditions) ResolveDate(ctx context.Context, c *request.Call, path string) error {
 	// With If-None-Match: *, the write succeeds only where there is no file, and so no date to compare.
 	if w.unmodified.IsZero() || w.mustNotExist {
 		return nil
 	}
-	stat, err := Stat(ctx, gw, tenant, path, false)
+	// The result reveals the file's date, as a HEAD would.
+	if err := c.Authorize(access.Describe, access.File, path); err != nil {
+		return err
+	}
+	stat, err := Stat(ctx, c.Env.Gateway, c.Tenant(), path, false)
 	switch {
 	case model.CodeOf(err) == model.CodeNotFound:
 		// Without a file the condition holds, but only as long as nobody creates one before the commit.

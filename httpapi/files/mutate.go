@@ -34,7 +34,7 @@ func Delete(c *request.Call) error {
 	if err := c.Authorize(access.Delete, access.File, path); err != nil {
 		return err
 	}
-	if err := cond.ResolveDate(ctx, c.Env.Gateway, tenant, path); err != nil {
+	if err := cond.ResolveDate(ctx, c, path); err != nil {
 		return err
 	}
 	result, err := c.Env.Gateway.Delete(ctx, tenant, path, cond.Message())

@@ -19,7 +19,7 @@ func Put(c *request.Call) error {
 		return err
 	}
 	ctx := putContext(c, req.Size)
-	if err := cond.ResolveDate(ctx, c.Env.Gateway, req.Tenant, req.Path); err != nil {
+	if err := cond.ResolveDate(ctx, c, req.Path); err != nil {
 		return err
 	}
 	// The lookup is worthwhile only before a large body. The commit checks the conditions in any case.

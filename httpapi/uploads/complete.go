@@ -133,7 +133,7 @@ func (m *completion) choose(
 		return nil, err
 	}
 	// If-Unmodified-Since becomes a condition on the present version, which the catalog can check at the commit.
-	err := m.cond.ResolveDate(ctx, m.Env.Gateway, m.tenant, m.target)
+	err := m.cond.ResolveDate(ctx, m.Call, m.target)
 	file.Conditions = m.cond.Message()
 	file.Digests = messages.DigestsOf(m.digests(parts[:n]))
 	return parts[:n], err

@@ -67,6 +67,7 @@ func (c *State) checkRoom(set *messages.SetFeed, maxBytes uint64) *messages.Comm
 		return refused
 	}
 	prefixes := []string{set.Prefix}
+	held := []string{set.Prefix}
 	ofTenant := maxBytes
 	ofHolder := maxBytes
 	for _, other := range c.ChangeFeeds {
@@ -76,6 +77,7 @@ func (c *State) checkRoom(set *messages.SetFeed, maxBytes uint64) *messages.Comm
 		prefixes = append(prefixes, other.Row.Prefix)
 		ofTenant += other.Row.MaxBytes
 		if c.Holder(other.Key()) == holder {
+			held = append(held, other.Row.Prefix)
 			ofHolder += other.Row.MaxBytes
 		}
 	}
@@ -84,7 +86,10 @@ func (c *State) checkRoom(set *messages.SetFeed, maxBytes uint64) *messages.Comm
 	case len(prefixes) > feed.MaxPerTenant:
 		return refusal.New("feeds_full", "limit", strconv.Itoa(feed.MaxPerTenant), "scope", "tenant")
 	case feed.Depth(prefixes) > feed.MaxNested:
-		return refusal.New("feeds_nested", "limit", strconv.Itoa(feed.MaxNested))
+		return refusal.New("feeds_nested", "limit", strconv.Itoa(feed.MaxNested), "scope", "tenant")
+	// A principal with rights on one directory must not be able to prevent all feeds above it.
+	case holder != "" && feed.Depth(held) >= feed.MaxNested:
+		return refusal.New("feeds_nested", "limit", strconv.Itoa(feed.MaxNested-1), "scope", "principal")
 	case ofTenant > feed.MaxTenantBytes:
 		return refusal.New("feeds_too_large", "limit", refusal.Decimal(feed.MaxTenantBytes), "scope", "tenant")
 	case holder != "" && ofHolder > share:

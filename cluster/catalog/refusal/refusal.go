@@ -62,8 +62,9 @@ var refusals = map[Reason]refusal{
 	model.ReasonNoFeed: {model.CodeNotFound,
 		"there is no feed for the prefix {prefix}; end a directory with a slash, or create its feed with " +
 			"'tiercel feed set' or PUT /feeds"},
-	"feeds_full":   {model.CodeConflict, "a {scope} can have at most {limit} feeds; remove one first"},
-	"feeds_nested": {model.CodeConflict, "at most {limit} feeds can contain one path; read from an outer feed instead"},
+	"feeds_full": {model.CodeConflict, "a {scope} can have at most {limit} feeds; remove one first"},
+	"feeds_nested": {model.CodeConflict,
+		"at most {limit} feeds of a {scope} can contain one path; 'tiercel feed ls' shows those above and below"},
 	"feeds_too_large": {model.CodeConflict,
 		"the feeds of a {scope} can have a size of at most {limit} bytes together; choose a lower max_bytes"},
 	"cursor_of_other_feed": {model.CodeCursorExpired,

@@ -49,6 +49,7 @@ type delivery struct {
 	stored   *messages.WebhookProgress // what the catalog has
 	position *messages.ChangeCursor    // the receiver has accepted everything up to here
 	batch    *batch                    // in flight; nil: there is none
+	limit    uint32                    // of the changes of the next read; 0: a full page
 	afterGap bool                      // no read has succeeded since the last gap
 	failures int                       // consecutive
 }
@@ -56,8 +57,11 @@ type delivery struct {
 // batch is a step from the position to a later cursor.
 type batch struct {
 	messages []message // that the receiver has not accepted yet
-	end      *messages.ChangeCursor
-	gap      bool // the changes up to the end are lost
+	// later has the changes whose messages follow. S3's events are rendered one change at a time, because they can be
+	// ten times as large.
+	later []*messages.Change
+	end   *messages.ChangeCursor
+	gap   bool // the changes up to the end are lost
 }
 
 func newDelivery(
@@ -110,10 +114,13 @@ func (d *delivery) step(ctx context.Context) error {
 	if b == nil {
 		return d.begin(ctx)
 	}
+	if len(b.messages) == 0 {
+		b.messages, b.later = d.render(d.sub, b.later)
+	}
 	if err := d.send(ctx, b.messages[0]); err != nil {
 		return err
 	}
-	if b.messages = b.messages[1:]; len(b.messages) > 0 {
+	if b.messages = b.messages[1:]; len(b.messages) > 0 || len(b.later) > 0 {
 		return d.noteError(ctx, "")
 	}
 	d.batch = nil
@@ -134,11 +141,14 @@ func (d *delivery) begin(ctx context.Context) error {
 		return err
 	}
 	d.afterGap = false
-	var out []message
-	if len(found) > 0 {
-		out = d.render(d.sub, found)
+	// A batch that an earlier delivery has begun keeps its end.
+	selected, cut := d.selectBatch(d.sub, found, d.stored.Sending <= d.position.Number)
+	d.limit = 0
+	if cut {
+		end = selected[len(selected)-1].Cursor
+		d.limit = uint32(2 * (end.Number - d.position.Number)) // more would be read in vain again
 	}
-	if len(out) == 0 {
+	if len(selected) == 0 {
 		d.position = end
 		if !proto.Equal(end, d.stored.Position) || d.stored.Error != "" {
 			return d.store(ctx, &messages.WebhookProgress{Position: end})
@@ -149,14 +159,16 @@ func (d *delivery) begin(ctx context.Context) error {
 	// This is stored even if the catalog has it already, because it also proves that this node is still the master.
 	err = d.store(ctx, &messages.WebhookProgress{Position: d.position, Sending: end.Number, Error: d.stored.Error})
 	if err == nil {
-		d.batch = &batch{messages: out, end: end}
+		d.batch = &batch{later: selected, end: end}
 	}
 	return err
 }
 
 // read returns the next changes, which may be none, and the cursor after them.
 func (d *delivery) read(ctx context.Context) (found []*messages.Change, end *messages.ChangeCursor, err error) {
-	req := changes.Request{Tenant: d.sub.Tenant, Prefix: d.sub.Row.Prefix, After: d.position, Wait: idleWait}
+	req := changes.Request{
+		Tenant: d.sub.Tenant, Prefix: d.sub.Row.Prefix, After: d.position, Limit: d.limit, Wait: idleWait,
+	}
 	repeats := d.stored.Sending > d.position.Number // an earlier delivery has begun this batch
 	switch {
 	case repeats:

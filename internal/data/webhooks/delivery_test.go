@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -188,6 +189,24 @@ func (r *rig) selectSuffix(suffix string) {
 			{Target: "a", Rules: []*messages.NotificationRule{{Id: "rule", KeySuffix: suffix}}},
 		}},
 	}})
+}
+
+func TestDelivery_HoldsOnlyASmallBatchOfABucketsEvents(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.notifyBucket()
+		var want []string
+		for _, path := range paths(0, 200) {
+			path += strings.Repeat("/"+strings.Repeat("&", 200), 4)
+			r.put(path)
+			want = append(want, path+" 1", path+" 2")
+		}
+		r.behave("a", refuse)
+		time.Sleep(5 * time.Second)
+		assert.InDelta(t, maxBucketBatchBytes/850, r.subscription().Row.Sending, 3)
+		r.behave("a", func(context.Context) error { return nil })
+		time.Sleep(time.Minute)
+		assert.Equal(t, want, r.received("a"))
+	})
 }
 
 func TestDelivery_AppliesNewRulesToTheVeryNextChange(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/feed"
 	"tiercel/httpapi/api"
 	"tiercel/internal/data/changes"
@@ -18,25 +20,52 @@ type message struct {
 	body []byte
 }
 
-// render returns the messages for a batch of changes, in order. It must return the same ones on every node.
-func (s *Service) render(sub *messages.Subscription, batch []*messages.Change) (out []message) {
+// Limits on the encoded changes of a batch. The master's node holds one batch for each subscription, and the clients of
+// a tenant can create hundreds of those for buckets.
+const (
+	maxBatchBytes       = 128 << 10
+	maxBucketBatchBytes = 32 << 10
+)
+
+// selectBatch returns the changes that cause a message. If mayCut is set, it stops at the limit of a batch, and reports
+// whether it has left changes unexamined.
+func (s *Service) selectBatch(
+	sub *messages.Subscription, found []*messages.Change, mayCut bool,
+) (selected []*messages.Change, cut bool) {
+	room := maxBatchBytes
+	if sub.Row.Bucket != "" {
+		room = maxBucketBatchBytes
+	}
+	for _, c := range found {
+		if mayCut && room <= 0 {
+			return selected, true
+		}
+		if sub.Row.Bucket == "" || (s.cfg.BucketEvents != nil && len(s.cfg.BucketEvents(sub, c)) > 0) {
+			selected = append(selected, c)
+			room -= proto.Size(c.Row)
+		}
+	}
+	return selected, false
+}
+
+// render returns the next messages of some selected changes, and the changes that are left. It must return the same
+// ones on every node.
+func (s *Service) render(
+	sub *messages.Subscription, batch []*messages.Change,
+) (out []message, left []*messages.Change) {
+	first := batch[0]
+	if sub.Row.Bucket != "" {
+		for i, body := range s.cfg.BucketEvents(sub, first) {
+			out = append(out, message{messageID(sub, first.Cursor, first.Cursor, i), body})
+		}
+		return out, batch[1:]
+	}
 	last := batch[len(batch)-1]
-	if sub.Row.Bucket == "" {
-		event := eventOf(sub, api.WebhookChanges, time.UnixMilli(last.Row.AtUnixMs), last.Cursor)
-		for _, c := range batch {
-			event.Data.Changes = append(event.Data.Changes, changes.Describe(c))
-		}
-		return []message{{messageID(sub, batch[0].Cursor, last.Cursor, 0), encode(event)}}
-	}
-	if s.cfg.BucketEvents == nil {
-		return nil
-	}
+	event := eventOf(sub, api.WebhookChanges, time.UnixMilli(last.Row.AtUnixMs), last.Cursor)
 	for _, c := range batch {
-		for i, body := range s.cfg.BucketEvents(sub, c) {
-			out = append(out, message{messageID(sub, c.Cursor, c.Cursor, i), body})
-		}
+		event.Data.Changes = append(event.Data.Changes, changes.Describe(c))
 	}
-	return out
+	return []message{{messageID(sub, first.Cursor, last.Cursor, 0), encode(event)}}, nil
 }
 
 // gapMessage tells a receiver that the changes between two cursors may be missing.

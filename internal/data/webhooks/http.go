@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 )
@@ -80,10 +80,19 @@ func (s *httpSender) Send(ctx context.Context, r Request) error {
 
 func (s *httpSender) Close() { s.client.CloseIdleConnections() }
 
-// withoutURL returns the cause of an error of net/http, whose own text has the query of the URL.
+// withoutURL returns an error that cannot quote the URL's query. The errors of net/http do, and those about a malformed
+// response quote what the receiver has sent, which may be the request. So only errors of the connection keep their text.
 func withoutURL(err error) error {
-	if outer, ok := errors.AsType[*url.Error](err); ok {
-		return outer.Err
+	if cause, ok := errors.AsType[*net.OpError](err); ok {
+		return cause
 	}
-	return err
+	if cause, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return cause
+	}
+	for _, known := range []error{io.EOF, io.ErrUnexpectedEOF, http.ErrSchemeMismatch, context.Canceled} {
+		if errors.Is(err, known) {
+			return known
+		}
+	}
+	return errors.New("the receiver has not sent a valid HTTP response")
 }

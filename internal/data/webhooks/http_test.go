@@ -60,3 +60,14 @@ func TestHTTPSender_AcceptsOnlyASuccessOfItsOwnURL(t *testing.T) {
 	require.Error(t, err)
 	assert.NotContains(t, err.Error(), "private")
 }
+
+func TestHTTPSender_DoesNotQuoteAMalformedResponse(t *testing.T) {
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Location", "https://host:port"+r.RequestURI)
+		w.WriteHeader(http.StatusFound)
+	}))
+	defer receiver.Close()
+	s := NewHTTPSender(receiver.URL+"/?token=hidden", "")
+	defer s.Close()
+	assert.EqualError(t, s.Send(t.Context(), Request{}), "the receiver has not sent a valid HTTP response")
+}
