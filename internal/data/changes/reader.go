@@ -55,6 +55,16 @@ func (r *Reader) Read(ctx context.Context, req Request) (*messages.ChangesPage, 
 	left := func(of time.Duration) time.Duration { return of - r.env.Now().Sub(began) }
 	var w *waiter
 	defer func() { r.leave(w) }()
+	// An idle consumer renews its request at the end of the feed. If the node is following that already, a query would
+	// add nothing, and would be most of the consumer's cost.
+	if w = r.rejoin(req); w != nil {
+		empty := &messages.ChangesPage{Cursor: req.After, FeedPrefix: w.tail.prefix}
+		if page, err := r.wait(ctx, w, req, empty, req.Wait); page != nil || err != nil {
+			return page, err
+		}
+		r.leave(w)
+		w = nil
+	}
 	for {
 		hints := r.hintCount()
 		page, err := messages.Ask(ctx, r.catalog, req.Tenant,
@@ -85,8 +95,8 @@ func (r *Reader) Read(ctx context.Context, req Request) (*messages.ChangesPage, 
 	}
 }
 
-// wait blocks until a waiter is woken, or for d. empty is the result of the last query, which has followed the join or
-// missed nothing before it. wait returns nil if the caller must query again.
+// wait blocks until a waiter is woken, or for d. empty has the consumer's cursor, after which each change of its
+// prefix wakes the waiter. wait returns nil if the caller must query again.
 func (r *Reader) wait(
 	ctx context.Context, w *waiter, req Request, empty *messages.ChangesPage, d time.Duration,
 ) (*messages.ChangesPage, error) {

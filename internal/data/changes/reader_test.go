@@ -176,6 +176,33 @@ func TestRead_IdleConsumersShareTheirQueriesAndPassOtherChanges(t *testing.T) {
 	})
 }
 
+func TestRead_NeedsNoQueryOnlyAtTheEndOfAFeedThatTheNodeFollows(t *testing.T) {
+	withReader(t, func(t *testing.T, f *oneFeed, r *Reader) {
+		var other sync.WaitGroup
+		other.Go(func() { _, _ = r.Read(t.Context(), Request{Prefix: "/a/", After: cursor(0), Wait: time.Hour}) })
+		time.Sleep(time.Second)
+		for name, test := range map[string]struct {
+			change  func(*Request)
+			queries int
+		}{
+			"the same cursor": {func(*Request) {}, 0},
+			"a short wait":    {func(req *Request) { req.Wait = time.Second }, 1},
+			"another tenant":  {func(req *Request) { req.Tenant = "other" }, 1},
+			"another history": {func(req *Request) { req.After.History = 1 }, 1},
+			"another feed's":  {func(req *Request) { req.Prefix = "" }, 1},
+		} {
+			f.with(func() { f.queries = 0 })
+			req := waitFor("/b/")
+			test.change(&req)
+			_, err := r.Read(t.Context(), req)
+			require.NoError(t, err)
+			f.with(func() { assert.Equal(t, test.queries, f.queries, name) })
+		}
+		r.EndWaits()
+		other.Wait()
+	})
+}
+
 func TestRead_AWaitEnds(t *testing.T) {
 	noMaster := model.Errorf(model.CodeNoMaster, "test", "no master")
 	expired := model.Errorf(model.CodeCursorExpired, "test", "removed")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/feed"
 	"tiercel/internal/env"
 	"tiercel/messages"
@@ -18,6 +20,9 @@ const (
 	errorPause = 250 * time.Millisecond
 	// askTimeout exceeds the time for which the master holds a request, so it ends only one that was lost.
 	askTimeout = 3 * time.Second
+	// minRejoinWait is the shortest wait that needs no query first. Within that time, a tail either learns of the changes
+	// that were acknowledged before the request, or ends with an error.
+	minRejoinWait = 10 * time.Second
 	// tailsAtOnce limits the concurrent queries of a round.
 	tailsAtOnce = 8
 )
@@ -26,6 +31,7 @@ const (
 type tail struct {
 	tenant, prefix string // of the feed
 	cursor         *messages.ChangeCursor
+	complete       bool      // each change after the cursor sets behind, or has done so
 	behind         bool      // the feed may have changes after the cursor
 	waiters        []*waiter // the tail ends with the last one
 }
@@ -54,16 +60,32 @@ func (r *Reader) join(req Request, page *messages.ChangesPage, hints uint64) (w 
 	defer r.mu.Unlock()
 	t := r.tails[page.Cursor.Feed]
 	if t == nil {
-		t = &tail{tenant: req.Tenant, prefix: page.FeedPrefix, cursor: page.Cursor}
+		t = &tail{tenant: req.Tenant, prefix: page.FeedPrefix, cursor: page.Cursor, complete: r.hints == hints}
 		r.tails[page.Cursor.Feed] = t
 		select {
 		case r.wanted <- struct{}{}:
 		default:
 		}
 	}
-	w = &waiter{tail: t, prefix: req.Prefix, signal: make(chan struct{})}
+	return t.add(req.Prefix), r.ended || r.hints != hints || t.cursor.Number > page.Cursor.Number
+}
+
+// rejoin adds a waiter if a request's cursor is exactly that of a tail, and otherwise returns nil.
+func (r *Reader) rejoin(req Request) *waiter {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.tails[req.After.GetFeed()]
+	if t == nil || !t.complete || r.ended || req.Wait < minRejoinWait ||
+		t.tenant != req.Tenant || !strings.HasPrefix(req.Prefix, t.prefix) || !proto.Equal(t.cursor, req.After) {
+		return nil
+	}
+	return t.add(req.Prefix)
+}
+
+func (t *tail) add(prefix string) *waiter {
+	w := &waiter{tail: t, prefix: prefix, signal: make(chan struct{})}
 	t.waiters = append(t.waiters, w)
-	return w, r.ended || r.hints != hints || t.cursor.Number > page.Cursor.Number
+	return w
 }
 
 // leave removes a waiter, which may be nil.
@@ -174,6 +196,7 @@ func (r *Reader) advance(ctx context.Context, e env.Env, t *tail) {
 			return
 		}
 		t.cursor = page.Cursor
+		t.complete = true
 		for _, w := range t.waiters {
 			if slices.ContainsFunc(page.Changes, func(c *messages.Change) bool { return hasPrefix(c, w.prefix) }) {
 				w.wake(page)
