@@ -88,7 +88,7 @@ func narrowed(req changes.Request, parts []string) changes.Request {
 	return req
 }
 
-// describe returns at most limit changes of a page that lie in some parts. Without parts, all are visible.
+// describe returns at most limit changes of a page. If there are parts, it omits the paths outside of them.
 func describe(page *messages.ChangesPage, parts []string, limit int) api.Changes {
 	out := api.Changes{Changes: []api.Change{}, Cursor: feed.FormatCursor(page.Cursor), More: page.More}
 	for _, change := range page.Changes {

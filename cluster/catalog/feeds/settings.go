@@ -57,7 +57,7 @@ func (c *State) checkRoom(set *messages.SetFeed, maxBytes uint64) *messages.Comm
 	if c.NoRoom {
 		return refusal.New("no_room")
 	}
-	// A feed counts against the principal that has created it, whoever enlarges it.
+	// A feed counts against the principal that has created it, even if another one enlarges it.
 	holder := c.Principal
 	if f := c.FeedAt(set.Tenant, set.Prefix); f != nil {
 		holder = c.Holder(f.Key())
