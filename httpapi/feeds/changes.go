@@ -13,7 +13,6 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/changes"
-	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -64,7 +63,7 @@ func Changes(c *request.Call) error {
 		if len(out.Changes) > 0 || len(page.Changes) == 0 || page.More || time.Until(deadline) <= hiddenPause {
 			return c.AnswerValue(out)
 		}
-		env.Live{}.Sleep(ctx, hiddenPause) // if ctx ends, the next read fails
+		c.Env.Config.Env.Sleep(ctx, hiddenPause) // if ctx ends, the next read fails
 		req.After = page.Cursor
 		req.Wait = time.Until(deadline)
 	}

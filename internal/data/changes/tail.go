@@ -20,8 +20,8 @@ const (
 	errorPause = 250 * time.Millisecond
 	// askTimeout exceeds the time for which the master holds a request, so it ends only one that was lost.
 	askTimeout = 3 * time.Second
-	// minRejoinWait is the shortest wait that needs no query first. Within that time, a tail either learns of the changes
-	// that were acknowledged before the request, or ends with an error.
+	// minRejoinWait is the shortest wait that needs no query first. Within that time, a tail either learns of the
+	// changes that were acknowledged before the request, or ends with an error.
 	minRejoinWait = 10 * time.Second
 	// tailsAtOnce limits the concurrent queries of a round.
 	tailsAtOnce = 8

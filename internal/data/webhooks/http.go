@@ -81,7 +81,8 @@ func (s *httpSender) Send(ctx context.Context, r Request) error {
 func (s *httpSender) Close() { s.client.CloseIdleConnections() }
 
 // withoutURL returns an error that cannot quote the URL's query. The errors of net/http do, and those about a malformed
-// response quote what the receiver has sent, which may be the request. So only errors of the connection keep their text.
+// response quote what the receiver has sent, which may be the request. So only errors of the connection keep their
+// text.
 func withoutURL(err error) error {
 	if cause, ok := errors.AsType[*net.OpError](err); ok {
 		return cause
