@@ -16,7 +16,7 @@ import (
 var markWriters = []func(n *siteNode, mark string) ([]messages.Headed, error){
 	markFile, markLinkedFile, markVersioning, markLifecycle, markEncoding, markAccess, markKey, markBucket, markUpload,
 	markPart, markUploadLease, markStaging, markRelease, markXetEntry, markDueMove, markDueRecord, markRename,
-	markFeed, markChange,
+	markFeed, markWebhook, markChange,
 }
 
 func markedDir(mark string) string { return "/models/" + mark + "/" }
@@ -204,6 +204,17 @@ func markFeed(n *siteNode, mark string) ([]messages.Headed, error) {
 	_, err := n.edge.SetFeed(n.ctx,
 		&messages.SetFeed{Tenant: clientTenant, Prefix: markedDir(mark), MaxBytes: feed.MinBytes})
 	return []messages.Headed{tenantQuery(&messages.FeedsQuery{Prefix: markedDir(mark)})}, err
+}
+
+func markWebhook(n *siteNode, mark string) ([]messages.Headed, error) {
+	target := &messages.AccessRow{
+		Tenant: clientTenant, Name: mark, Id: n.Random(),
+		Kind: &messages.AccessRow_Webhook{Webhook: &messages.WebhookRow{Url: "https://receiver/", Sealed: []byte("x")}},
+	}
+	_, err := n.edge.ChangeWebhooks(n.ctx, &messages.ChangeWebhooks{
+		Action: &messages.ChangeWebhooks_Set{Set: &messages.SetWebhook{Target: target, Prefix: "/models/"}},
+	})
+	return []messages.Headed{messages.NewQuery("", &messages.SubscriptionsQuery{Tenant: clientTenant})}, err
 }
 
 // markChange uses a feed without the mark in its prefix, because even an empty page names its feed.

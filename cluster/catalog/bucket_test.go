@@ -59,7 +59,7 @@ func (t tree) changeBucket(m *messages.ChangeBucket) {
 	t.may(t.key("B/", m.Name), "*")
 	if m.Row == nil {
 		t.endUploads(m.Name + "\x00")
-		t.mayBelow(t.key("0/", m.Name+"/"), "- ends_after")
+		t.mayBelow(t.key("0/", m.Name+"/"), "+ -")
 		t.mayBelow(t.key("S/", "/"+m.Name+"/"), "state active_ms")
 	}
 }

@@ -23,6 +23,9 @@ func (f *frame) setFeed(m *messages.SetFeed) {
 	key := "2/" + m.Tenant + "\x00" + m.Prefix
 	f.mayIf(!m.Remove, key, "+ keep_seconds max_bytes")
 	f.mayIf(m.Remove, key, "-")
+	for name, row := range rowsBefore[*messages.SubscriptionRow](f, "0/"+m.Tenant+"\x00") {
+		f.mayIf(m.Remove && row.EndsAfter != 0, "0/"+m.Tenant+"\x00"+name, "-")
+	}
 	f.mayIf(m.Remove, "1/"+hex16(rowBefore[*messages.FeedRow](f, key).GetId()), "+")
 }
 

@@ -26,16 +26,16 @@ func (f *frame) changeWebhooks(m *messages.ChangeWebhooks) {
 		tenant := action.Remove.Tenant
 		f.changeAccess(&messages.ChangeAccess{Delete: []*messages.AccessRow{webhookRow(tenant, action.Remove.Name)}})
 		for key := range f.changes {
-			ofTarget := strings.HasSuffix(key, "/"+action.Remove.Name)
+			ofTarget := strings.Contains(key+"/", "/"+action.Remove.Name+"/")
 			f.mayIf(ofTarget && strings.HasPrefix(key, "0/"+tenant+"\x00"), key, "-")
 		}
 	case *messages.ChangeWebhooks_Notifications:
 		set := action.Notifications
-		f.mayBelow("0/"+set.Tenant+"\x00"+set.Bucket+"/", "+ - rules rules_version ends_after")
+		f.mayBelow("0/"+set.Tenant+"\x00"+set.Bucket+"/", "+ - rules rules_version")
 		f.may("2/"+set.Tenant+"\x00/"+set.Bucket+"/", "+")
 	case *messages.ChangeWebhooks_Ack:
 		for _, p := range action.Ack.GetProgress() {
-			f.may("0/"+p.GetTenant()+"\x00"+p.GetBucket()+"/"+p.GetTarget(),
+			f.mayBelow("0/"+p.GetTenant()+"\x00"+p.GetBucket()+"/"+p.GetTarget(),
 				"position sending error failing_since_unix_ms gap_unix_ms -")
 		}
 	}
@@ -208,12 +208,19 @@ func TestWebhook_ADeletedBucketKeepsItsSubscriptionsUntilTheyHaveCaughtUp(t *tes
 	r.mustDo(changeBucket("pail", &messages.BucketRow{}, nil))
 	r.mustDo(notify("pail", "b"))
 	r.mustDo(r.put("/pail/2", 1))
-	assert.Equal(t, []string{"a /pail/ 3", "b /pail/ 3"}, r.lags())
+	assert.Equal(t, []string{"a /pail/ 3", "b /pail/ 1", "b /pail/ 3"}, r.lags(), "each bucket has its own")
 	tooFar := progressOf(a, a.Row.Position)
 	tooFar.Sending = 3
 	assert.Equal(t, []byte{0}, r.mustDo(ackWebhooks(page.Term, tooFar)).Verdicts)
 	r.mustDo(ackWebhooks(page.Term, progressOf(a, a.Newest), progressOf(page.Subscriptions[1], a.Newest)))
-	assert.Equal(t, []string{"b /pail/ 1"}, r.lags(), "only the target that was selected again continues")
+	assert.Equal(t, []string{"b /pail/ 1"}, r.lags(), "only that of the new bucket continues")
+
+	r.mustDo(deleteFile("/pail/2", nil))
+	r.refuses(model.CodeConflict, removeFeed("/pail/"))
+	r.mustDo(changeBucket("pail", nil, nil))
+	require.Len(t, r.lags(), 1)
+	r.mustDo(removeFeed("/pail/"))
+	assert.Empty(t, r.lags())
 }
 
 func TestWebhook_ProgressOnlyAdvancesAndOnlyForTheCurrentMaster(t *testing.T) {

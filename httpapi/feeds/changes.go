@@ -63,6 +63,10 @@ func Changes(c *request.Call) error {
 		if len(out.Changes) > 0 || len(page.Changes) == 0 || page.More || time.Until(deadline) <= hiddenPause {
 			return c.AnswerValue(out)
 		}
+		// The pause is a wait, too: the next read may return at once, and the caller's rights must be checked after it.
+		if err := req.BeforeWait(); err != nil {
+			return err
+		}
 		c.Env.Config.Env.Sleep(ctx, hiddenPause) // if ctx ends, the next read fails
 		req.After = page.Cursor
 		req.Wait = time.Until(deadline)

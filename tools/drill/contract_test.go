@@ -405,5 +405,6 @@ func (w *contract) record(o *operation, resp *http.Response, body []byte) {
 
 func (w *contract) feed() []string {
 	w.must("PUT", "/feeds", `{"prefix":"/docs/"}`)
+	w.must("PUT", "/feeds", `{"prefix":"/"}`) // for a request without the optional prefix
 	return nil
 }

@@ -31,6 +31,10 @@ func (c *State) ackWebhooks(e core.Entry, ack *messages.AckWebhooks) *messages.C
 	for i, p := range ack.GetProgress() {
 		name := subscriptionName(p.GetTenant(), p.GetBucket(), p.GetTarget())
 		row := table.Subscriptions.Get(c, name)
+		if row.GetId() != p.GetId() { // its bucket may have been deleted
+			name = endingName(p.GetTenant(), p.GetBucket(), p.GetTarget(), p.GetId())
+			row = table.Subscriptions.Get(c, name)
+		}
 		if row == nil || row.Id != p.Id || len(p.Error) > feed.MaxErrorBytes || !c.continues(row, p) {
 			continue
 		}

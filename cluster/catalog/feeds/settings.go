@@ -98,8 +98,14 @@ func (c *State) checkRoom(set *messages.SetFeed, maxBytes uint64) *messages.Comm
 	return nil
 }
 
-// removeFeed ends a feed immediately. Expire removes its changes.
+// removeFeed ends a feed immediately, with the subscriptions that checkUnsubscribed has ignored. Expire removes
+// its changes.
 func (c *State) removeFeed(e core.Entry, f *Feed) {
+	for _, row := range c.subscriptions(f.Tenant + "\x00") {
+		if row.Position.GetFeed() == f.Row.Id {
+			table.Subscriptions.Delete(c, nameOf(f.Tenant, row))
+		}
+	}
 	f.Gone = true
 	c.Remove(f.Key())
 	c.ChangeFeeds = slices.DeleteFunc(c.ChangeFeeds, func(other *Feed) bool { return other == f })

@@ -37,6 +37,22 @@ func subscriptionName(tenant, bucket, target string) string {
 	return tenant + "\x00" + bucket + "/" + target
 }
 
+// endingName returns the name of a subscription whose bucket has been deleted. It has the id, so that a new bucket with
+// the same name can select the same target with its own rules and position.
+func endingName(tenant, bucket, target string, id uint64) string {
+	return subscriptionName(tenant, bucket, target) + "/" + table.Hex(id, 16)
+}
+
+// nameOf returns the name under which a subscription is stored.
+func nameOf(tenant string, row *messages.SubscriptionRow) string {
+	if isEnding(row) {
+		return endingName(tenant, row.Bucket, row.Target, row.Id)
+	}
+	return subscriptionName(tenant, row.Bucket, row.Target)
+}
+
+func isEnding(row *messages.SubscriptionRow) bool { return row.EndsAfter != 0 }
+
 func targetKey(tenant, name string) string {
 	return access.RowKey(&messages.AccessRow{Tenant: tenant, Name: name, Kind: &messages.AccessRow_Webhook{}})
 }
@@ -108,7 +124,7 @@ func (c *State) removeWebhook(e core.Entry, m *messages.RemoveWebhook) *messages
 	// The owner of a bucket must not be able to keep an admin from ending an export.
 	for _, row := range c.subscriptions(m.Tenant + "\x00") {
 		if row.Target == m.Name {
-			table.Subscriptions.Delete(c, subscriptionName(m.Tenant, row.Bucket, row.Target))
+			table.Subscriptions.Delete(c, nameOf(m.Tenant, row))
 		}
 	}
 	return res
@@ -124,19 +140,14 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 		}
 	}
 	prefix := "/" + set.Bucket + "/"
-	old := c.subscriptions(subscriptionName(set.Tenant, set.Bucket, ""))
-	stays := func(row *messages.SubscriptionRow) bool {
-		return slices.ContainsFunc(set.Targets, func(t *messages.BucketTarget) bool { return t.Target == row.Target })
-	}
-	// A subscription of an earlier bucket with this name is not replaced, unless its target is selected again.
-	old = slices.DeleteFunc(old, func(row *messages.SubscriptionRow) bool { return row.EndsAfter != 0 && !stays(row) })
+	old := slices.DeleteFunc(c.subscriptions(subscriptionName(set.Tenant, set.Bucket, "")), isEnding)
 	if len(set.Targets) > 0 {
 		if refused := c.checkSubscriptions(set.Tenant, prefix, len(set.Targets)-len(old)); refused != nil {
 			return refused
 		}
 	}
 	for _, row := range old {
-		if !stays(row) {
+		if !slices.ContainsFunc(set.Targets, func(t *messages.BucketTarget) bool { return t.Target == row.Target }) {
 			table.Subscriptions.Delete(c, subscriptionName(set.Tenant, set.Bucket, row.Target))
 		}
 	}
@@ -147,7 +158,6 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 				row.RulesVersion = e.Index
 			}
 			row.Rules = t.Rules
-			row.EndsAfter = 0
 			table.Subscriptions.Put(c, name, row)
 			continue
 		}
@@ -160,13 +170,11 @@ func (c *State) setNotifications(e core.Entry, set *messages.SetNotifications) *
 // EndNotifications ends the subscriptions of a bucket that is being deleted. Clients delete a bucket right after its
 // last objects, so each subscription stays until it has delivered the changes so far.
 func (c *State) EndNotifications(tenant, bucket string) {
-	for _, row := range c.subscriptions(subscriptionName(tenant, bucket, "")) {
-		name := subscriptionName(tenant, bucket, row.Target)
-		if last := c.feedOf(tenant, row).GetLast(); row.Position.Number >= last {
-			table.Subscriptions.Delete(c, name)
-		} else if row.EndsAfter == 0 { // otherwise it belongs to an earlier bucket with this name
+	for _, row := range slices.DeleteFunc(c.subscriptions(subscriptionName(tenant, bucket, "")), isEnding) {
+		table.Subscriptions.Delete(c, nameOf(tenant, row))
+		if last := c.feedOf(tenant, row).GetLast(); row.Position.Number < last {
 			row.EndsAfter = last
-			table.Subscriptions.Put(c, name, row)
+			table.Subscriptions.Put(c, nameOf(tenant, row), row)
 		}
 	}
 }
@@ -207,11 +215,12 @@ func (c *State) subscribe(e core.Entry, tenant string, row *messages.Subscriptio
 	table.Subscriptions.Put(c, subscriptionName(tenant, row.Bucket, row.Target), row)
 }
 
-// checkUnsubscribed rejects the removal of a feed that a subscription reads.
+// checkUnsubscribed rejects the removal of a feed that a subscription reads. That of a deleted bucket does not count,
+// because its owner has no other way to end it while the receiver fails.
 func (c *State) checkUnsubscribed(f *Feed) *messages.CommandResult {
 	for _, row := range c.subscriptions(f.Tenant + "\x00") {
 		switch {
-		case row.Position.GetFeed() != f.Row.Id:
+		case row.Position.GetFeed() != f.Row.Id || isEnding(row):
 		case row.Bucket != "":
 			return refusal.New("feed_of_bucket", "bucket", row.Bucket)
 		default:
@@ -234,11 +243,11 @@ func (c *State) VerifySubscriptions(problem func(format string, args ...any)) {
 		name := names[i]
 		tenant, _, _ := strings.Cut(name, "\x00")
 		switch f := c.feedOf(tenant, row); {
-		case name != subscriptionName(tenant, row.Bucket, row.Target):
+		case name != nameOf(tenant, row):
 			problem("subscription %q is stored under another name", name)
 		case c.target(tenant, row.Target) == nil:
 			problem("subscription %q has no target", name)
-		case row.Bucket != "" && row.EndsAfter == 0 && table.Buckets.Get(c, tenant+"\x00"+row.Bucket) == nil:
+		case row.Bucket != "" && !isEnding(row) && table.Buckets.Get(c, tenant+"\x00"+row.Bucket) == nil:
 			problem("subscription %q has no bucket", name)
 		case f == nil:
 			problem("subscription %q has no feed", name)
