@@ -6,7 +6,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/access/policy"
+	"tiercel/cluster/feed"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/fixtures"
 	"tiercel/messages"
 )
 
@@ -45,4 +50,39 @@ func TestFeeds_EveryWayToAskWrongly(t *testing.T) {
 
 func (g *fakeGateway) ChangeWebhooks(context.Context, *messages.ChangeWebhooks) (*messages.CommandResult, error) {
 	return &messages.CommandResult{}, nil
+}
+
+// busyFeed always has a change, so that a consumer never has to wait. The first is outside of its grants. Before
+// the second, a policy denies the listing.
+type busyFeed struct {
+	*tripwire
+	deny  *policy.Policy
+	reads uint64
+}
+
+func (g *busyFeed) Query(context.Context, *messages.Query) (*messages.QueryReply, error) {
+	g.reads++
+	row := &messages.ChangeRow{Path: "/docs/m/hidden"}
+	if g.reads > 1 {
+		row.Path = "/docs/a/too-late"
+		g.policies = map[string]*policy.Policy{"docs": g.deny}
+	}
+	at := &messages.ChangeCursor{Number: g.reads}
+	page := &messages.ChangesPage{Cursor: at, Changes: []*messages.Change{{Cursor: at, Row: row}}}
+	return &messages.QueryReply{Changes: page}, nil
+}
+
+func TestChanges_APolicyAlsoEndsAWaitThatOnlyHiddenChangesHaveInterrupted(t *testing.T) {
+	deny, err := policy.Parse([]byte(`{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:ListBucket",`+
+		`"Resource":"`+policy.ARNPrefix+`docs"}}`), "docs")
+	require.NoError(t, err)
+	s := newGrantedServer()
+	s.who.Grants = []model.Grant{
+		{Prefix: "/docs/a/", Actions: model.ActionRead}, {Prefix: "/docs/z/", Actions: model.ActionRead},
+	}
+	gw := &busyFeed{tripwire: s.gw, deny: deny}
+	s.Server = New(Config{Tokens: fixtures.Bearers{"job": s.who}, Policies: gw}, gw)
+	_, response := s.gets(t, "GET /changes?prefix=/docs/&wait=1m&after="+feed.FormatCursor(nil))
+	assert.EqualValues(t, 2, gw.reads)
+	assert.Contains(t, response, "permission_denied")
 }

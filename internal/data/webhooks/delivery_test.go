@@ -177,6 +177,10 @@ func TestDelivery_CatchesUpWithAFeedWhoseBeginningKeepsExpiring(t *testing.T) {
 // notifyBucket creates the bucket d, and sends its events to the webhook a.
 func (r *rig) notifyBucket() {
 	r.hook("a", "")
+	r.createBucket()
+}
+
+func (r *rig) createBucket() {
 	r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
 		ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d", Row: &messages.BucketRow{}},
 	}})
@@ -218,6 +222,27 @@ func TestDelivery_AppliesNewRulesToTheVeryNextChange(t *testing.T) {
 		r.put("/d/a.new")
 		time.Sleep(time.Minute)
 		assert.Equal(t, []string{"/d/a.new 1", "/d/a.new 2"}, r.received("a"))
+	})
+}
+
+func TestDelivery_SendsTheEventsOfARecreatedBucketAfterThoseOfTheOldOne(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.notifyBucket()
+		r.behave("a", refuse)
+		r.put("/d/old")
+		r.must(&messages.Command{Kind: &messages.Command_DeleteFile{
+			DeleteFile: &messages.DeleteFile{Tenant: "t", Path: "/d/old"},
+		}})
+		r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
+			ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d"},
+		}})
+		time.Sleep(time.Hour) // the old delivery now waits for minutes between its attempts
+		r.behave("a", func(context.Context) error { return nil })
+		r.createBucket()
+		r.put("/d/new")
+		time.Sleep(time.Hour)
+		assert.Equal(t,
+			[]string{"/d/old 1", "/d/old 2", "/d/old 1", "/d/old 2", "/d/new 1", "/d/new 2"}, r.received("a"))
 	})
 }
 

@@ -1,8 +1,10 @@
 package webhooks
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -108,7 +110,7 @@ func (s *Service) reconcile(
 		targets[[2]string{row.Tenant, row.Name}] = row
 	}
 	wanted := map[deliveryKey]bool{}
-	for _, sub := range page.GetSubscriptions() {
+	for _, sub := range firstInLine(page.GetSubscriptions()) {
 		target := targets[[2]string{sub.Tenant, sub.Row.Target}]
 		key := deliveryKey{sub.Row.Id, page.Term, target.GetVersion(), sub.Row.RulesVersion, sub.Row.EndsAfter}
 		wanted[key] = true
@@ -131,4 +133,18 @@ func (s *Service) reconcile(
 		}
 	}
 	return all
+}
+
+// firstInLine omits each subscription that follows an unfinished one of a deleted bucket with the same name and target.
+// Otherwise the deletion of an old object could arrive after the creation of a new one with its key.
+func firstInLine(all []*messages.Subscription) []*messages.Subscription {
+	lineOf := func(s *messages.Subscription) [3]string { return [3]string{s.Tenant, s.Row.Bucket, s.Row.Target} }
+	endOf := func(s *messages.Subscription) uint64 { return cmp.Or(s.Row.EndsAfter, math.MaxUint64) }
+	first := map[[3]string]*messages.Subscription{}
+	for _, s := range all {
+		if other := first[lineOf(s)]; other == nil || endOf(s) < endOf(other) {
+			first[lineOf(s)] = s
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(s *messages.Subscription) bool { return first[lineOf(s)] != s })
 }
