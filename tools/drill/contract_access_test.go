@@ -112,7 +112,11 @@ func (w *contract) hideOtherTenants(operations []*operation, token string) {
 		t.Run(o.OperationID+" of another tenant", func(t *testing.T) {
 			w.t = t
 			req, resp, body := w.exampleOf(o, token, w.base, "umbrella")
-			assert.Equal(t, http.StatusNotFound, resp.StatusCode, "%s", body)
+			want := http.StatusNotFound
+			if o.Scope == "cluster" { // a tenant's token is rejected before the named tenant is looked at
+				want = http.StatusForbidden
+			}
+			assert.Equal(t, want, resp.StatusCode, "%s", body)
 			w.hold(req, resp, body)
 		})
 	}
