@@ -180,6 +180,19 @@ func (r *rig) notifyBucket() {
 	r.createBucket()
 }
 
+// distinctEvents returns the accepted events of a bucket without repeated ids. A change of the subscription restarts
+// its delivery, which then repeats what it had not yet recorded as delivered.
+func (r *rig) distinctEvents(name string) (bodies []string) {
+	seen := map[string]bool{}
+	for _, a := range r.attemptsOf(name) {
+		if a.accepted && !seen[a.ID] {
+			seen[a.ID] = true
+			bodies = append(bodies, string(a.Body))
+		}
+	}
+	return bodies
+}
+
 func (r *rig) createBucket() {
 	r.must(&messages.Command{Kind: &messages.Command_ChangeBucket{
 		ChangeBucket: &messages.ChangeBucket{Tenant: "t", Name: "d", Row: &messages.BucketRow{}},
@@ -221,7 +234,7 @@ func TestDelivery_AppliesNewRulesToTheVeryNextChange(t *testing.T) {
 		r.selectSuffix(".new")
 		r.put("/d/a.new")
 		time.Sleep(time.Minute)
-		assert.Equal(t, []string{"/d/a.new 1", "/d/a.new 2"}, r.received("a"))
+		assert.Equal(t, []string{"/d/a.new 1", "/d/a.new 2"}, r.distinctEvents("a"))
 	})
 }
 
@@ -242,7 +255,7 @@ func TestDelivery_SendsTheEventsOfARecreatedBucketAfterThoseOfTheOldOne(t *testi
 		r.put("/d/new")
 		time.Sleep(time.Hour)
 		assert.Equal(t,
-			[]string{"/d/old 1", "/d/old 2", "/d/old 1", "/d/old 2", "/d/new 1", "/d/new 2"}, r.received("a"))
+			[]string{"/d/old 1", "/d/old 2", "/d/old 1", "/d/old 2", "/d/new 1", "/d/new 2"}, r.distinctEvents("a"))
 	})
 }
 
@@ -264,7 +277,7 @@ func TestDelivery_FinishesTheEventsOfADeletedBucketAndSendsNoneOfItsSuccessor(t 
 			r.put("/d/later")
 			r.behave("a", func(context.Context) error { return nil })
 			time.Sleep(time.Minute)
-			assert.Equal(t, []string{"/d/0 1", "/d/0 2", "/d/0 1", "/d/0 2"}, r.received("a"))
+			assert.Equal(t, []string{"/d/0 1", "/d/0 2", "/d/0 1", "/d/0 2"}, r.distinctEvents("a"))
 			assert.Empty(t, r.subscriptions().Subscriptions.Subscriptions)
 		})
 	}
