@@ -38,7 +38,8 @@ RACED    := ./actors/runtime ./actors/runtime/sim ./internal/data/edge/... ./sto
 	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3 \
 	./httpapi/s3/sts ./internal/trust/identity ./internal/trust/issuers ./internal/trust/sealing \
 	./cmd/tiercel/internal/login ./internal/env ./internal/services ./internal/trust/keyring ./internal/data/credit \
-	./httpapi/hub ./httpapi/hub/cas ./internal/data/xet ./internal/data/releases ./internal/data/upstream
+	./httpapi/hub ./httpapi/hub/cas ./internal/data/xet ./internal/data/releases ./internal/data/upstream \
+	./internal/data/changes/... ./internal/data/webhooks ./httpapi/feeds
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci soak drills-gate drills-soak drills-s3 openapi golangci planted race drill-partitions \

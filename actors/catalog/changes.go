@@ -13,7 +13,7 @@ import (
 // maxWatchers limits the waiting AwaitChanges. Each node sends one at a time, however many consumers it has.
 const maxWatchers = 4096
 
-// watcher is an AwaitChanges that waits for a change of any feed. It is also the message of its own timer.
+// watcher is an AwaitChanges that waits for a change of any feed. It is also the message that its timer sends.
 type watcher struct {
 	from  *actor.PID
 	req   *messages.AwaitChanges

@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// feedWorlds are the worlds of other suites, and one of its own, with the consumers of feeds switched on. Their number
+// feedWorlds are the worlds of other suites, and a dedicated one, with the consumers of feeds switched on. Their number
 // is a prime that no world uses to derive its own choices from the seed.
 var feedWorlds = [13]func(t *testing.T, seed uint64) *site{
 	withRecovery.feedsOfEdits, feedsOfSpace, withoutFaults.feedsOfEdits, feedsOfReleases,

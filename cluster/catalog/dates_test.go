@@ -17,7 +17,7 @@ func (r *rig) doAt(seconds int64, cmd *messages.Command) *messages.CommandResult
 	return r.mustDo(dated(seconds*1000, cmd))
 }
 
-// putAt writes a file as a client does, without a time of its own.
+// putAt writes a file as a client does, without stating a modification time.
 func (r *rig) putAt(seconds int64, path string) *messages.CommandResult {
 	cmd := r.put(path, 1)
 	cmd.GetPutFile().File.ModifiedUnixMs = 0

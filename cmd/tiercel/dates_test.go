@@ -136,7 +136,7 @@ func (c *datedShell) agreesInS3(key string, date time.Time) {
 	b := c.bucket()
 	page, err := b.pages(key, "", "").NextPage(c.t.Context())
 	require.NoError(c.t, err)
-	// A listing does not show the lead of a name that has changed twice in a second.
+	// A listing does not show the advanced date of a name that has changed twice in a second.
 	assert.WithinRange(c.t, *page.Contents[0].LastModified, date.Add(-2*time.Second), date)
 	in := &s3.CopyObjectInput{
 		Bucket: b.name, Key: new("copies/" + strings.ReplaceAll(key, "@", "-")), CopySource: new(*b.name + "/" + key),
@@ -149,7 +149,7 @@ func (c *datedShell) agreesInS3(key string, date time.Time) {
 	assert.NoError(c.t, err)
 }
 
-// pathChange returns a test in which "good" is written first, at the path and beside it, and then "bad!" replaces it.
+// pathChange returns a test in which "good" is written first, at the path and next to it, and then "bad!" replaces it.
 func pathChange(versioned bool, change func(c *datedShell, badVersion string)) func(*datedShell) {
 	return func(c *datedShell) {
 		if versioned {

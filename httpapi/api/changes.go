@@ -99,7 +99,7 @@ type Webhooks struct {
 type WebhookRequest struct {
 	Name   string  `json:"name"`
 	URL    string  `json:"url,omitempty"`    // required for a new webhook
-	Prefix *string `json:"prefix,omitempty"` // of its own subscription; empty: it has none
+	Prefix *string `json:"prefix,omitempty"` // of its direct subscription; empty: it has none
 	CAPEM  *string `json:"ca_pem,omitempty"` // empty: the system's roots
 	// Secret is "whsec_" and 24 to 64 bytes in base64. A new webhook without one gets a random one.
 	Secret       string `json:"secret,omitempty"`

@@ -63,7 +63,7 @@ func Changes(c *request.Call) error {
 		if len(out.Changes) > 0 || len(page.Changes) == 0 || page.More || time.Until(deadline) <= hiddenPause {
 			return c.AnswerValue(out)
 		}
-		// The pause is a wait, too: the next read may return at once, and the caller's rights must be checked after it.
+		// The pause is a wait, too. The next read may not wait, and the caller's rights must be checked after it.
 		if err := req.BeforeWait(); err != nil {
 			return err
 		}
