@@ -133,7 +133,7 @@ func TestExtracting_NamesAFileThatItCannotWriteIntactAndContinues(t *testing.T) 
 		e := fileAt(path, "secret")
 		e.GetFile().Records[0].Blob.Id = body
 		e.GetFile().Records[0].Encoding = &messages.Encoding{
-			ContentBytes: uint32(encoding.ContentBytes), Crc32C: encoding.CRC, Key: uint64(id),
+			ContentBytes: encoding.ContentBytes, Crc32C: encoding.CRC, Key: uint64(id),
 		}
 		return e
 	}
