@@ -22,6 +22,7 @@ var exceptions = []exception{
 	{"node/localnode/socket.go", []string{"clock"}, "the command line sets the deadline of a real socket"},
 	{"cmd/tiercel/internal/repository/scratch_test.go", []string{"sleep"}, "its time is virtual"},
 	{"cmd/tiercel/internal/sweep", []string{"sleep"}, "its time is virtual"},
+	{"cmd/tiercel/internal/trips", []string{"sleep"}, "its time is virtual"},
 	{"internal/data/webhooks", []string{"sleep"}, "its time is virtual"},
 	{"internal/data/changes", []string{"sleep"}, "its time is virtual"},
 	{

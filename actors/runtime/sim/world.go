@@ -143,6 +143,15 @@ func (w *World) Elapsed() time.Duration { return w.now }
 // Events returns the number of events executed so far.
 func (w *World) Events() int { return w.events }
 
+// UntilNext returns the virtual time until the next event is due, or false if there is none. It lets a caller keep the
+// world in step with another clock.
+func (w *World) UntilNext() (time.Duration, bool) {
+	if len(w.queue) == 0 {
+		return 0, false
+	}
+	return w.queue[0].at - w.now, true
+}
+
 // At calls fn after d, between two events of the nodes. Calls for the same instant run in the order they were
 // scheduled.
 func (w *World) At(d time.Duration, fn func()) { w.push(nil, d, fn) }
