@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/inventory"
 	"tiercel/messages"
 )
@@ -108,6 +111,27 @@ func (w *rackWorld) watchSteps(checked uint64) {
 		w.watchSteps(max(applied, checked))
 	})
 }
+
+// beforeFaults is a runtime.Tracer that calls checkNoStepDown just before the log reports a change of a disk or a
+// worker. watchSteps alone could judge a step by a fault that was detected a few milliseconds after it.
+type beforeFaults struct{ *rackWorld }
+
+func (w beforeFaults) Receiving(_, _ *actor.PID, msg any) {
+	m, _ := msg.(*messages.ApplyEntries)
+	for _, e := range m.GetEntries() {
+		if len(e.Data) == 0 || e.Kind != 0 || w.newest() == nil || e.Index <= w.newest().catalog.Applied() {
+			continue // no command, or one that another voter has applied already
+		}
+		if cmd, _ := e.Command(); cmd.GetChangeDisks() != nil || cmd.GetChangeWorkerState() != nil {
+			w.checkNoStepDown(w.takeCensus())
+			return
+		}
+	}
+}
+
+func (beforeFaults) Requesting(*actor.PID, proto.Message)     {}
+func (beforeFaults) Sending(_, _ *actor.PID, _ proto.Message) {}
+func (beforeFaults) Renumbered(_, _ *actor.PID, _, _ uint64)  {}
 
 // checkNoStepDown checks invariant 23. It compares the shares of each file and of the log with their baseline. Both are
 // judged by the present faults, so that a fault is no step down. A state with surplus shares is never a baseline.

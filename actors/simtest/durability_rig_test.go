@@ -71,7 +71,11 @@ func newRackWorld(t *testing.T, seed uint64, tune func(*actors.Options), machine
 		layouts: []layout{layoutOf(1, model.Replicated)}, stoppedAt: map[*host]time.Duration{},
 		countsFrom: map[*host]time.Duration{},
 	}
-	s.limited, s.booted = false, func(h *host, rt runtime.Runtime) error { return w.boot(s, h, rt) }
+	s.limited = false
+	s.booted = func(h *host, rt runtime.Runtime) error {
+		sim.Observe(rt, beforeFaults{w})
+		return w.boot(s, h, rt)
+	}
 	t.Cleanup(w.describeFailure)
 	w.join(machines...)
 	w.watchSteps(0)
