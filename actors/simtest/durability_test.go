@@ -225,3 +225,21 @@ func TestDurability_TheEndOfAMoveWithinAHostIsNoStepDown(t *testing.T) {
 	require.Len(t, w.a.bad, 1)
 	require.Contains(t, w.a.bad[0], "step down: /models/moved survived [1 1 0 0], and now [1 0 0 0]")
 }
+
+// This tests the checker. It blamed a move for a failed disk that was logged 9 ms after the move had ended.
+func TestDurability_StepsAreCheckedJustBeforeAFaultIsLogged(t *testing.T) {
+	w := newRackWorld(t, 6209, nil, inRacks("abc", 1)...)
+	w.watch(3 * time.Second)
+	lost := w.a.hosts[2]
+	require.NotEqual(t, lost.name, w.a.master().name)
+	w.stop(lost)
+	// The condition is evaluated after every event. A check sets the baseline, which is cleared until the last event.
+	require.True(t, w.world.RunUntil(func() bool {
+		if row, _ := w.newest().catalog.Worker(string(lost.name)); row.State != messages.WorkerState_HEALTHY {
+			return true
+		}
+		delete(w.baseline, theLog)
+		return false
+	}, time.Minute))
+	require.Contains(t, w.baseline, theLog)
+}
