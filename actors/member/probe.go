@@ -18,6 +18,8 @@ type probing struct {
 	since    time.Time // when the actor started
 	due      time.Time
 	reported bool // the last report was not empty
+	// voters are the candidates for master, as it has last named them. Only voters and learners are told.
+	voters []*messages.Candidate
 }
 
 // probeNumber returns the request number of a probe that is sent now. It counts nanoseconds, so a reply gives the round
@@ -87,4 +89,24 @@ func (m *Member) onProbeReply(ctx *runtime.Context, i *messages.IAmHere) {
 		p.lastSeen = ctx.Now()
 		m.probing.prober.Answered(i.Node, roundTrip)
 	}
+}
+
+// latencies returns the round-trip times for a heartbeat. Those to the voters decide who is near the majority, so they
+// come first, and are within the limit in a cluster of any size. A peer that has stopped answering is left out.
+func (m *Member) latencies() (all []*messages.PeerLatency) {
+	var voters, others []string
+	for _, node := range slices.Sorted(maps.Keys(m.peers)) {
+		switch {
+		case m.peers[node].latency == 0 || m.probing.prober.Unanswered(node):
+		case slices.ContainsFunc(m.probing.voters, func(c *messages.Candidate) bool { return c.Node == node }):
+			voters = append(voters, node)
+		default:
+			others = append(others, node)
+		}
+	}
+	nodes := append(voters, others...)
+	for _, node := range nodes[:min(len(nodes), maxReportedLatencies)] {
+		all = append(all, &messages.PeerLatency{Node: node, Micros: m.peers[node].latency.Microseconds()})
+	}
+	return all
 }

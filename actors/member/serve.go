@@ -203,13 +203,7 @@ func (m *Member) sendHeartbeat(ctx *runtime.Context) {
 		ClockUnixMs: ctx.WallClock().UnixMilli(),
 		Capacity:    m.report.GetDataDir(), // from the newest report of the local worker
 		Disks:       m.report.GetDisks(),
-	}
-	for _, node := range slices.Sorted(maps.Keys(m.peers)) {
-		latency := m.peers[node].latency // 0 until a probe was answered
-		if latency > 0 && len(heartbeat.Latency) < maxReportedLatencies {
-			heartbeat.Latency = append(heartbeat.Latency,
-				&messages.PeerLatency{Node: node, Micros: latency.Microseconds()})
-		}
+		Latency:     m.latencies(),
 	}
 	ctx.Request(ctx.Runtime().Master(messages.MembershipPath), heartbeat)
 }
@@ -319,6 +313,7 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, ack *messages.HeartbeatAck
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), ack)
 	}
 	if len(ack.Candidates) > 0 { // the order in which the voters campaign if this master fails
+		m.probing.voters = ack.Candidates
 		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.CandidateRanks{
 			Candidates: ack.Candidates, EpochGeneration: ack.EpochGeneration, EpochTerm: ack.EpochTerm,
 		})

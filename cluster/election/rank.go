@@ -21,6 +21,7 @@ type Candidate struct {
 	SlowDisk bool   // its disk, or its link, is much slower than the others at the moment
 	Free     uint64 // bytes
 	Total    uint64 // bytes
+	Distant  bool   // it is much farther from a majority of the voters than another voter; see MarkDistant
 
 	Maintenance bool // its host may be stopped at any moment
 	Leaving     bool // it is being drained, or its disk is failing
@@ -60,12 +61,13 @@ func (c Candidate) Refusal() string {
 func Compare(a, b Candidate) int {
 	return cmp.Or(
 		cmp.Compare(one(a.Refusal() != ""), one(b.Refusal() != "")),
-		// The states are ordered from healthy to left. In the last two terms more is better, so a and b are swapped.
+		// The states are ordered from healthy to left. For disk and capacity more is better, so a and b swap.
 		cmp.Compare(a.State, b.State),
 		cmp.Compare(one(a.Maintenance), one(b.Maintenance)),
 		cmp.Compare(one(a.SlowDisk), one(b.SlowDisk)),
 		cmp.Compare(diskWorth[b.DiskType], diskWorth[a.DiskType]),
 		cmp.Compare(FreeClass(b.Free, b.Total), FreeClass(a.Free, a.Total)),
+		cmp.Compare(one(a.Distant), one(b.Distant)),
 	)
 }
 
@@ -121,7 +123,7 @@ func Rank(candidates []Candidate) []*messages.Candidate {
 			"health": float64(messages.WorkerState_LEFT-c.State) /
 				float64(messages.WorkerState_LEFT-messages.WorkerState_HEALTHY),
 			"disk": float64(diskWorth[c.DiskType]) / 3, "free_class": float64(FreeClass(c.Free, c.Total)) / 2,
-			"disk_speed": float64(1 - one(c.SlowDisk)),
+			"disk_speed": float64(1 - one(c.SlowDisk)), "near_majority": float64(1 - one(c.Distant)),
 		}
 		out[i] = &messages.Candidate{
 			Node: c.Node, RaftId: c.RaftID, Rank: uint32(i), Refusal: c.Refusal(), Terms: terms,

@@ -104,6 +104,12 @@ func (p *Prober) Answered(node string, roundTrip time.Duration) {
 	s.roundTrip = roundTrip
 }
 
+// Unanswered reports whether a probe of a peer has got no reply for a whole round, and no later one has either.
+func (p *Prober) Unanswered(node string) bool {
+	s := p.peers[node]
+	return s != nil && s.lost > 1 // lost includes the probe in flight
+}
+
 // Problems returns the cut peers, then the slow ones, except those in skip. Recent cuts come first, so that nodes
 // that are long gone do not displace them.
 func (p *Prober) Problems(skip []string) []*messages.PeerProblem {

@@ -398,7 +398,18 @@ func (ms *Membership) asCandidates() []election.Candidate {
 			Leaving:     row.Draining || dataDir.GetFailing() != "",
 		})
 	}
+	election.MarkDistant(workers, ms.roundTrip)
 	return workers
+}
+
+// roundTrip returns the round-trip time to a peer from the newest heartbeat of a node, or 0.
+func (ms *Membership) roundTrip(node, peer string) time.Duration {
+	for _, measured := range ms.heartbeats[node].GetLatency() {
+		if measured.Node == peer {
+			return time.Duration(measured.Micros) * time.Microsecond
+		}
+	}
+	return 0
 }
 
 // adjustVoters asks the log for the next step towards the wanted voters and learners, if there is one. The log checks
