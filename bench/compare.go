@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"tiercel/bench/serial"
 )
 
 // program is a server that takes part in a comparison.
@@ -30,6 +32,7 @@ type compareOptions struct {
 	rounds   int
 	turn     time.Duration // for which one program works in one round
 	warmUp   time.Duration // of each program in each workload, not measured
+	actors   time.Duration // for which each program is profiled after the rounds; 0: not at all
 }
 
 const compareHelp = `Runs programs by turns on the same workloads and tells each figure's ratio to --old, with the
@@ -75,6 +78,8 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	flags.IntVar(&o.rounds, "rounds", 40, "in which each program gets one turn; four times as many halve the noise")
 	flags.DurationVar(&o.turn, "turn", 250*time.Millisecond, "length of a turn")
 	flags.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "of each program in each workload, not measured")
+	flags.DurationVar(&o.actors, "actors", 0,
+		"also report the serial time of each actor, from profiles of this `length` (20s gives about 5 %)")
 	flags.StringVar(&o.dataDir, "data-dir", "",
 		"`directory` on the disk that is measured (default: the system's for temporary files)")
 	flags.StringVar(&report, "json", "", "`file` for all figures, of each round too")
@@ -103,7 +108,13 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	if report != "" {
 		err = errors.Join(err, writeJSON(report, results))
 	}
-	return errors.Join(err, comparisonTable(w, results))
+	err = errors.Join(err, comparisonTable(w, results))
+	for _, c := range results {
+		if len(c.actors) > 0 {
+			err = errors.Join(err, serial.Table(w, c.Name, c.actors))
+		}
+	}
+	return err
 }
 
 func (o *compareOptions) check() error {
@@ -160,8 +171,7 @@ func (o *compareOptions) run(ctx context.Context, w work, dir string) (c compari
 		}
 	}()
 	for i, p := range o.programs {
-		// SeaweedFS runs as one process, and takes no batches.
-		if p.weed && !w.onWeed() {
+		if !w.runsOn(p) {
 			continue
 		}
 		own := w
@@ -187,7 +197,24 @@ func (o *compareOptions) run(ctx context.Context, w work, dir string) (c compari
 			}
 		}
 	}
-	return compareRounds(w, all)
+	if c, err = compareRounds(w, all); err == nil && o.actors > 0 {
+		c.actors, err = o.profileActors(ctx, all)
+	}
+	return c, err
+}
+
+// profileActors profiles the programs by turns. A profile slows a server, so these turns are not part of the rounds.
+func (o *compareOptions) profileActors(ctx context.Context, all []*contender) ([]serial.Program, error) {
+	all = slices.DeleteFunc(slices.Clone(all), func(c *contender) bool { return len(c.profilers) == 0 })
+	results := make([]serial.Program, len(all))
+	for round := range max(1, int(o.actors/profileLength)) {
+		for _, i := range turns(round, len(all)) {
+			if err := all[i].profiledTurn(ctx, o.rounds+round, &results[i]); err != nil {
+				return nil, fmt.Errorf("%s: %w", all[i].name, err)
+			}
+		}
+	}
+	return results, nil
 }
 
 // turns returns the order of n programs in a round. It is reversed in every second one (ABBA), so that neither a

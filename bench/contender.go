@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -12,7 +13,9 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"golang.org/x/sync/errgroup"
 
+	"tiercel/bench/serial"
 	"tiercel/tools/procs"
 )
 
@@ -21,6 +24,7 @@ type contender struct {
 	program
 	work      work
 	addrs     []string // host:port of each node
+	profilers []string // the same for their profiles; only Tiercel has them
 	processes []process
 	stop      func() error // all nodes
 	conns     []*conn
@@ -49,7 +53,19 @@ func startContender(p program, w work, dir string) (*contender, error) {
 	for i := range w.connections {
 		c.conns = append(c.conns, newConn(c.addrs[i%len(c.addrs)], time.Minute))
 	}
+	if w.s3 {
+		c.useS3()
+	}
 	return c, nil
+}
+
+// useS3 makes the connections sign their requests. The bucket "models" exists in every cluster, and has tier 1.
+func (c *contender) useS3() {
+	c.set = newFileSet("/models/"+c.work.key+"/", c.work.size, 0, c.set.spread)
+	c.set.route = ""
+	for _, each := range c.conns {
+		each.signer = &s3Signer{}
+	}
 }
 
 // end closes the connections and stops the nodes.
@@ -61,15 +77,27 @@ func (c *contender) end() error {
 }
 
 func (c *contender) startNodes(dir string) error {
+	ports, err := procs.FreePorts(c.work.nodes)
+	if err != nil {
+		return err
+	}
+	for _, port := range ports {
+		c.profilers = append(c.profilers, "127.0.0.1:"+strconv.Itoa(port))
+	}
 	cluster, err := startCluster(procs.Options{
 		Binary: c.path, Dir: dir, Nodes: c.work.nodes,
-		Args: []string{"--disk-type", "ssd", "--log-level", "warn"},
+		Args:   []string{"--disk-type", "ssd", "--log-level", "warn"},
+		ArgsOf: func(number int) []string { return []string{"--pprof", c.profilers[number-1]} },
 	})
 	if err != nil {
 		return err
 	}
 	for _, n := range cluster.Nodes {
-		c.addrs = append(c.addrs, n.HTTP)
+		address := n.HTTP
+		if c.work.s3 {
+			address = n.S3
+		}
+		c.addrs = append(c.addrs, address)
 		c.processes = append(c.processes, process{pid: n.PID()})
 	}
 	c.stop = cluster.Stop
@@ -162,6 +190,34 @@ func (c *contender) turn(round int, length time.Duration) error {
 	m.stored = nil
 	c.rounds = append(c.rounds, m)
 	return err
+}
+
+// profileLength is the length of one profile. The load runs for profileMargin less at each end, so that the profile has
+// all the work of its requests.
+const profileLength, profileMargin = 2 * time.Second, 150 * time.Millisecond
+
+// profiledTurn runs a turn, and adds the times of the actors of each node to sum.
+func (c *contender) profiledTurn(ctx context.Context, round int, sum *serial.Program) error {
+	sum.Name = c.name
+	var profiling errgroup.Group
+	for i, address := range c.profilers {
+		if i == len(sum.Nodes) {
+			sum.Nodes = append(sum.Nodes, serial.Times{})
+		}
+		times := sum.Nodes[i]
+		profiling.Go(func() error {
+			encoded, err := fetchProfile(ctx, address, profileLength)
+			if err != nil {
+				return err
+			}
+			return times.Add(encoded)
+		})
+	}
+	time.Sleep(profileMargin)
+	load := loop{conns: c.conns, op: c.op, duration: profileLength - 2*profileMargin, first: uint64(round+2) << 32}
+	m, err := load.runWithoutFailures()
+	sum.Files += m.Operations * uint64(c.work.files)
+	return errors.Join(err, profiling.Wait())
 }
 
 // cpu is the processor time that all nodes have used.

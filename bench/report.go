@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"tiercel/bench/serial"
 	"tiercel/internal/loadgen"
 )
 
@@ -130,6 +131,8 @@ type comparison struct {
 	Name        string     `json:"name"`
 	Connections int        `json:"connections"`
 	Programs    []compared `json:"programs"` // the first is the baseline
+
+	actors []serial.Program
 }
 
 // compared is one program in a comparison.

@@ -122,17 +122,26 @@ func freeAddress() (string, error) {
 	return fmt.Sprintf("127.0.0.1:%d", ports[0]), nil
 }
 
-// fetchProfile writes a CPU profile of the next seconds to a file.
-func fetchProfile(ctx context.Context, pprof string, length time.Duration, name string) error {
+// saveProfile writes a CPU profile of the next seconds to a file.
+func saveProfile(ctx context.Context, pprof string, length time.Duration, name string) error {
+	encoded, err := fetchProfile(ctx, pprof, length)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(name, encoded, 0o644)
+}
+
+// fetchProfile returns a CPU profile of the next seconds.
+func fetchProfile(ctx context.Context, pprof string, length time.Duration) ([]byte, error) {
 	c := newConn(pprof, length+30*time.Second)
 	defer c.close()
 	defer context.AfterFunc(ctx, c.close)()
 	seconds := max(1, int(length.Seconds()))
 	a, err := c.do(request{method: "GET", path: fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds)})
 	if err != nil || a.status != 200 {
-		return errors.Join(fmt.Errorf("fetch a CPU profile from %s: status %d: %s", pprof, a.status, a.body), err)
+		return nil, errors.Join(fmt.Errorf("fetch a CPU profile from %s: status %d: %s", pprof, a.status, a.body), err)
 	}
-	return os.WriteFile(name, a.body, 0o644)
+	return a.body, nil
 }
 
 // process reads the statistics of a running process. They are available only on Linux.
@@ -211,6 +220,7 @@ type work struct {
 	files       int    // carried by one request
 	tier        int    // 0: tier 1
 	ndjson      bool   // a batch is NDJSON, not tar
+	s3          bool   // requests use S3, with unsigned payloads
 	keyed       bool   // each request has an Idempotency-Key, as those of our clients do
 }
 
@@ -236,6 +246,9 @@ var works = []work{
 		files: 1, keyed: true},
 	{key: "clusterget4k", name: "GET 4 KiB, three nodes", connections: 64, nodes: 3, size: 4 << 10, files: 1,
 		reads: 4000},
+	{key: "s3put4k", name: "PUT 4 KiB over S3", connections: 64, nodes: 1, size: 4 << 10, files: 1, s3: true},
+	{key: "s3six4k", name: "PUT 4 KiB over S3, six nodes", connections: 64, nodes: 6, size: 4 << 10, files: 1,
+		s3: true},
 }
 
 func workKeys() []string {
@@ -259,8 +272,14 @@ func worksByKey(list string) ([]work, error) {
 	return chosen, nil
 }
 
-// onWeed reports whether SeaweedFS can run the workload.
-func (w work) onWeed() bool { return w.nodes == 1 && w.files == 1 }
+// runsOn reports whether a program can run the workload. SeaweedFS runs as one process, and takes no batches. Neither it
+// nor the floor is started with S3.
+func (w work) runsOn(p program) bool {
+	if p.weed {
+		return w.nodes == 1 && w.files == 1 && !w.s3
+	}
+	return !p.floor || !w.s3
+}
 
 // operation is one request; stored are the files that can be read.
 func (w work) operation(set *fileSet, stored []uint64) operation {

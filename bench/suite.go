@@ -185,7 +185,7 @@ func (l loop) runProfiled(ctx context.Context, pprof, profile string) (measureme
 		return l.run()
 	}
 	fetched := make(chan error, 1)
-	l.onMeasuring = func() { go func() { fetched <- fetchProfile(ctx, pprof, l.duration, profile) }() }
+	l.onMeasuring = func() { go func() { fetched <- saveProfile(ctx, pprof, l.duration, profile) }() }
 	m, err := l.run()
 	if err != nil {
 		return m, err
