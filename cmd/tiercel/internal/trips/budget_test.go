@@ -113,12 +113,17 @@ func (n *node) rest(method, path string, body []byte, headers ...string) respons
 
 // s3 sends a signed request for a path such as /bucket/key?query.
 func (n *node) s3(method, path string, body []byte, headers ...string) response {
+	return n.succeed(n.signed(method, path, body, headers...))
+}
+
+// signed builds the request that s3 sends.
+func (n *node) signed(method, path string, body []byte, headers ...string) *http.Request {
 	const payload = "UNSIGNED-PAYLOAD"
 	req := n.request(method, "http://"+s3Host+path, body, append(headers, "X-Amz-Content-Sha256", payload)...)
 	key := aws.Credentials{AccessKeyID: "key", SecretAccessKey: "key"}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	require.NoError(n.t, signer.SignHTTP(n.t.Context(), key, req, payload, "s3", s3.Region, time.Now()))
-	return n.succeed(req)
+	return req
 }
 
 // The rig must not count too little. A tier 1 write needs its copy on another node, and then a majority of the log.

@@ -87,6 +87,7 @@ type node struct {
 	edge   *edge.Client
 	client *tiercel.Client
 	http   *http.Client // reaches restHost and s3Host
+	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // withCluster calls test with a cluster that has formed. test must not call synctest.Wait or t.Run.
@@ -95,11 +96,7 @@ func withCluster(t *testing.T, o options, test func(*cluster)) {
 	c := &cluster{t: t, options: o, traffic: traffic{}}
 	// The cluster forms outside the bubble, because each index has a goroutine that would never end in it.
 	c.form()
-	_ = new(fasthttp.Response).String() // starts fasthttp's clock, which never ends, outside the bubble
-	// Two collections empty all pools, whose timers and channels may belong to an earlier bubble.
-	goruntime.GC()
-	goruntime.GC()
-	synctest.Test(t, func(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
 		c.t = t
 		c.bridge.enterBubble()
 		ctx, stop := context.WithCancel(context.Background())
@@ -116,6 +113,15 @@ func withCluster(t *testing.T, o options, test func(*cluster)) {
 		}
 		test(c)
 	})
+}
+
+// inBubble runs a test in virtual time.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	_ = new(fasthttp.Response).String() // starts fasthttp's clock, which never ends, outside the bubble
+	// Two collections empty all pools, whose timers and channels may belong to an earlier bubble.
+	goruntime.GC()
+	goruntime.GC()
+	synctest.Test(t, test)
 }
 
 // form boots the nodes, and runs the world until they have their roles.
@@ -229,10 +235,10 @@ func (n *node) serve(t *testing.T) {
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listeners[restHost]) }) // these listeners end with an error
 	serving.Go(func() { _ = server.ServeProtocol(listeners[s3Host], "s3", protocol) })
-	dial := func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial() }
-	n.http = &http.Client{Transport: &http.Transport{DialContext: dial}}
+	n.dial = func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial() }
+	n.http = &http.Client{Transport: &http.Transport{DialContext: n.dial}}
 	var err error
-	n.client, err = tiercel.New(tiercel.Options{Server: restHost, NoSpread: true, Dial: dial})
+	n.client, err = tiercel.New(tiercel.Options{Server: restHost, NoSpread: true, Dial: n.dial})
 	require.NoError(n.t, err)
 	n.t.Cleanup(func() {
 		n.client.Close()
