@@ -33,6 +33,7 @@ type compareOptions struct {
 	turn     time.Duration // for which one program works in one round
 	warmUp   time.Duration // of each program in each workload, not measured
 	actors   time.Duration // for which each program is profiled after the rounds; 0: not at all
+	profiles string        // directory for those profiles; "": none
 }
 
 const compareHelp = `Runs programs by turns on the same workloads and tells each figure's ratio to --old, with the
@@ -80,6 +81,7 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	flags.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "of each program in each workload, not measured")
 	flags.DurationVar(&o.actors, "actors", 0,
 		"also report the serial time of each actor, from profiles of this `length` (20s gives about 5 %)")
+	flags.StringVar(&o.profiles, "profile", "", "existing `directory` in which --actors keeps its CPU profiles")
 	flags.StringVar(&o.dataDir, "data-dir", "",
 		"`directory` on the disk that is measured (default: the system's for temporary files)")
 	flags.StringVar(&report, "json", "", "`file` for all figures, of each round too")
@@ -209,7 +211,7 @@ func (o *compareOptions) profileActors(ctx context.Context, all []*contender) ([
 	results := make([]serial.Program, len(all))
 	for round := range max(1, int(o.actors/profileLength)) {
 		for _, i := range turns(round, len(all)) {
-			if err := all[i].profiledTurn(ctx, o.rounds+round, &results[i]); err != nil {
+			if err := all[i].profiledTurn(ctx, o.rounds+round, o.profiles, &results[i]); err != nil {
 				return nil, fmt.Errorf("%s: %w", all[i].name, err)
 			}
 		}

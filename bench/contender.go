@@ -59,13 +59,15 @@ func startContender(p program, w work, dir string) (*contender, error) {
 	return c, nil
 }
 
-// useS3 makes the connections sign their requests. The bucket "models" exists in every cluster, and has tier 1.
+// useS3 makes the connections sign their requests. The bucket "models" has tier 1.
 func (c *contender) useS3() {
 	c.set = newFileSet("/models/"+c.work.key+"/", c.work.size, 0, c.set.spread)
 	c.set.route = ""
 	for _, each := range c.conns {
 		each.signer = &s3Signer{}
 	}
+	// Newer programs have the bucket from the start. If it is missing after this, the warm-up reports that.
+	_, _ = c.conns[0].do(request{method: "PUT", path: "/models"})
 }
 
 // end closes the connections and stops the nodes.
@@ -196,8 +198,9 @@ func (c *contender) turn(round int, length time.Duration) error {
 // all the work of its requests.
 const profileLength, profileMargin = 2 * time.Second, 150 * time.Millisecond
 
-// profiledTurn runs a turn, and adds the times of the actors of each node to sum.
-func (c *contender) profiledTurn(ctx context.Context, round int, sum *serial.Program) error {
+// profiledTurn runs a turn, and adds the times of the actors of each node to sum. It keeps the profiles in dir, unless
+// that is empty.
+func (c *contender) profiledTurn(ctx context.Context, round int, dir string, sum *serial.Program) error {
 	sum.Name = c.name
 	var profiling errgroup.Group
 	for i, address := range c.profilers {
@@ -207,6 +210,10 @@ func (c *contender) profiledTurn(ctx context.Context, round int, sum *serial.Pro
 		times := sum.Nodes[i]
 		profiling.Go(func() error {
 			encoded, err := fetchProfile(ctx, address, profileLength)
+			if err == nil && dir != "" {
+				name := fmt.Sprintf("%s-%s-node%d-%d.pprof", c.work.key, c.name, i+1, round)
+				err = os.WriteFile(filepath.Join(dir, name), encoded, 0o644)
+			}
 			if err != nil {
 				return err
 			}
