@@ -1,5 +1,5 @@
-// Package trips has only tests. They enforce the budgets for serial round trips between nodes, which are listed in
-// docs/operations/sizing.md. It is below cmd because it uses the Go client and the hub's protocol.
+// Package trips has only tests. They enforce the budgets for serial round trips between nodes, and for the work of
+// small requests (decision 127). It is below cmd because it uses the Go client and the hub's protocol.
 //
 // The actors of four nodes run in the simulator, where a message between two nodes takes half a round trip and
 // everything else takes microseconds. Each node has the real edge and the real servers for REST, the hub and S3. Those
