@@ -272,8 +272,8 @@ func worksByKey(list string) ([]work, error) {
 	return chosen, nil
 }
 
-// runsOn reports whether a program can run the workload. SeaweedFS runs as one process, and takes no batches. Neither it
-// nor the floor is started with S3.
+// runsOn reports whether a program can run the workload. SeaweedFS runs as one process, and takes no batches. Neither
+// it nor the floor is started with S3.
 func (w work) runsOn(p program) bool {
 	if p.weed {
 		return w.nodes == 1 && w.files == 1 && !w.s3

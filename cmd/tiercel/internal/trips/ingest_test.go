@@ -208,8 +208,8 @@ func TestBudget_AllocationsAndIndexOperationsOfSmallRequests(t *testing.T) {
 func TestBudget_MessagesOfSmallRequests(t *testing.T) {
 	// These are the messages between nodes, at the master, a follower and a non-voter. Each exchange has two.
 	//
-	// A PUT has 1 exchange with its primary, 2 with the other copies, and 4 in the log: each follower gets the entry, and
-	// then the commit index. Other nodes than the master add 2 with it, to begin and to commit.
+	// A PUT has 1 exchange with its primary, 2 with the other copies, and 4 in the log: each follower gets the entry,
+	// and then the commit index. Other nodes than the master add 2 with it, to begin and to commit.
 	//
 	// A GET polls the voters that it needs, and has 1 exchange for the content.
 	put, get := [...]float64{14, 18, 18}, [...]float64{6, 4, 8}
