@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -153,9 +155,9 @@ func (d *backupDrill) check(want transcript, saved savedBackup) {
 	got, bulkEqual := d.observe(), true
 	for _, request := range slices.Sorted(stdmaps.Keys(want)) { // additional items show in the listings
 		if strings.Contains(request, "/files/bulk/") { // one difference stands for all
-			bulkEqual = bulkEqual && assert.Equal(t, want[request], got[request], request)
+			bulkEqual = bulkEqual && d.isRestored(request, want[request], got[request])
 		} else {
-			assert.Equal(t, want[request], got[request], request)
+			d.isRestored(request, want[request], got[request])
 		}
 	}
 	weights := d.hub("default").must("GET /org/llm/resolve/"+d.commit+"/model.safetensors", "")
@@ -168,6 +170,52 @@ func (d *backupDrill) check(want transcript, saved savedBackup) {
 		out, err := runVerb(t, "fsck", "--data-dir", n.Dir())
 		assert.NoError(t, err, out)
 	}
+}
+
+var (
+	// dateOfName matches Last-Modified in a header, or in a listing of S3.
+	dateOfName = regexp.MustCompile(`(?:Last-Modified: |<LastModified>)([^\r<]+)`)
+	writtenAt  = regexp.MustCompile(`X-Storage-Written-At: ([^\r]+)\r\n`)
+)
+
+// isRestored asserts that a response of the restored cluster equals that of the lost one, except for the dates of
+// names. A restore gives a name other content, and so a new date (decision 121). The time of the write must be kept.
+func (d *backupDrill) isRestored(request, want, got string) bool {
+	t := d.t
+	undated := func(text string) string {
+		return dateOfName.ReplaceAllString(writtenAt.ReplaceAllString(text, ""), "date")
+	}
+	if !assert.Equal(t, undated(want), undated(got), request) {
+		return false
+	}
+	before, after := datesIn(t, dateOfName, want), datesIn(t, dateOfName, got)
+	for i := range before {
+		// An old version keeps its date, but not the two seconds by which quick changes may have advanced it.
+		kept := !after[i].After(before[i]) && before[i].Sub(after[i]) <= 2*time.Second
+		isNew := !after[i].Before(d.lostAt.Truncate(time.Second))
+		if !assert.True(t, kept || isNew, "%s had the date %v, and now has %v", request, before[i], after[i]) {
+			return false
+		}
+	}
+	if !strings.HasPrefix(request, "REST") || len(before) == 0 {
+		return true
+	}
+	// REST sends the time of the write wherever Last-Modified can differ from it.
+	return assert.Equal(t, append(datesIn(t, writtenAt, want), before...)[0],
+		append(datesIn(t, writtenAt, got), after...)[0], "the time of the write: %s", request)
+}
+
+// datesIn returns the dates that the first group of a pattern matches.
+func datesIn(t *testing.T, pattern *regexp.Regexp, text string) (dates []time.Time) {
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		date, err := http.ParseTime(match[1])
+		if err != nil {
+			date, err = time.Parse(time.RFC3339, match[1])
+		}
+		assert.NoError(t, err)
+		dates = append(dates, date)
+	}
+	return dates
 }
 
 func (d *backupDrill) checkLoad(saved savedBackup) {

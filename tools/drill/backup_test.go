@@ -27,6 +27,8 @@ const backupTarget, loadSlots = "s3://backups/drill", 8
 
 // backupDrill has the current cluster, and all that survives its loss.
 type backupDrill struct {
+	lostAt time.Time // when the first cluster was destroyed
+
 	t       *testing.T
 	c       *procs.Cluster
 	minio   *backupBucket
@@ -57,6 +59,7 @@ func TestBackup_EverythingComesBackAfterTheClusterIsGone(t *testing.T) {
 	first, second := d.backUp("backup create -o json --to " + backupTarget + " --recipient " +
 		identity.Recipient().String())
 	want := d.observe()
+	d.lostAt = time.Now()
 	d.c.Kill()
 	for _, n := range d.c.Nodes {
 		require.NoError(t, n.Erase())
