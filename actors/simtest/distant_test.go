@@ -23,7 +23,7 @@ func withDistantVoter(t *testing.T, index int) (*probe, *host) {
 	return p, far
 }
 
-// Ties were broken by the node id, so a restart of the master could move it away from the majority for good.
+// Ties were broken by the node id, so a restart of the master could move it away from the majority permanently.
 func TestStory_AVoterNearTheMajoritySucceedsTheMaster(t *testing.T) {
 	p, _ := withDistantVoter(t, 1)
 	s := p.story

@@ -18,7 +18,7 @@ func TestMarkDistant_MarksTheVotersThatAreFarFromAMajority(t *testing.T) {
 		distant      string
 	}{
 		{"one network", "abc", trips{"ab": 0.1, "ac": 0.3, "bc": 4}, ""},
-		{"one of three is away", "abc", trips{"ab": 0.1, "ac": 40, "bc": 40}, "c"},
+		{"one of three is far", "abc", trips{"ab": 0.1, "ac": 40, "bc": 40}, "c"},
 		{"only the distant voter has measured its links", "abc", trips{"ab": 0.1, "ca": 40, "cb": 40}, "c"},
 		{"three sites", "abc", trips{"ab": 30, "ac": 40, "bc": 50}, ""},
 		{"two continents", "abc", trips{"ab": 30, "ac": 140, "bc": 150}, "c"},
