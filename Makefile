@@ -143,9 +143,9 @@ ci:
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and WITHOUT leaves some out. SOAK_SEED repeats
 # a run's random seeds.
-PARTS := fuzz sim-random sweeps lint golangci openapi applications drill-minio monitoring s3-conformance ml \
+PARTS := fuzz sim-random planted sweeps lint golangci openapi applications drill-minio monitoring s3-conformance ml \
 	packages-test drills-soak drills-s3 drill-partitions drill-disks drill-upgrade drill-oidc drill-backup \
-	kubernetes dashboard-test docs drill-platforms drill-arm64 drill-windows race planted
+	kubernetes dashboard-test docs drill-platforms drill-arm64 drill-windows race
 soak:
 	@.ci/soak $(filter-out $(WITHOUT),$(PARTS))
 
