@@ -453,6 +453,7 @@ func (g *Gateway) onCommitted(ctx *runtime.Context, reply *messages.CommitReply)
 			continue
 		}
 		o.index = outcome.Index
+		g.reads.known.raise(outcome.Index)
 		// The pause after a bulk command must begin before finish commits the next one in that queue.
 		g.pauseQueue(ctx, o.bulkQueue, time.Duration(outcome.PauseUs)*time.Microsecond)
 		g.finishOrRetry(ctx, o, outcome.Result)

@@ -160,6 +160,10 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onPolled(ctx, m)
 	case pollDue:
 		g.onPollDue(ctx, m.batch)
+	case gapEnded:
+		g.onGapEnded(ctx)
+	case reuseDue:
+		g.onReuseDue(ctx)
 	case followerDue:
 		g.onFollowerFailed(ctx, m.batch)
 	case *messages.MasterReady:

@@ -32,7 +32,10 @@ var (
 	maxReadsBatch = runtime.NewKnob("gateway.maxReadsBatch", 512, 1)
 	// uncheckedAfter is how long the master must be missing before reads are served without confirmation by a quorum.
 	uncheckedAfter = runtime.NewKnob("gateway.uncheckedAfter", time.Second, 10*time.Millisecond)
-	// pollTimeout is how long a poll waits for a majority after the master's reply, before the master is asked for one.
+	// maxPolls limits the polls in flight, and pollGap is the least time after which another one joins them.
+	maxPolls = runtime.NewKnob("gateway.maxPolls", 32, 1)
+	pollGap  = runtime.NewKnob("gateway.pollGap", time.Millisecond, time.Microsecond)
+	// pollTimeout is how long a poll waits for a majority that is overdue, before the master is asked for one.
 	pollTimeout = runtime.NewKnob("gateway.pollTimeout", 50*time.Millisecond, time.Microsecond)
 	// followerTimeout is how long reads wait for a follower's catalog before the master's is asked.
 	followerTimeout = runtime.NewKnob("gateway.followerTimeout", 50*time.Millisecond, time.Microsecond)

@@ -143,11 +143,11 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 	stat()
 	for range 100 {
 		r.world.Run(200 * time.Millisecond)
-		if len(asked) == 2 {
+		if len(asked) == 4 {
 			break
 		}
 	}
-	require.Len(t, asked, 2, "the first answer is late, so it is asked again")
+	require.Len(t, asked, 4, "each read has its poll, whose answer is late, so both are asked again")
 	index := func(of int, at uint64) {
 		r.inject(&messages.ReadIndexReply{Header: messages.ReplyHeader(asked[of].GetHeader()), Index: at})
 		r.world.Run(100 * time.Millisecond)
@@ -156,9 +156,9 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 	require.Len(t, looked, 1, "the late answer counts")
 	require.Len(t, looked[0].Items, 1, "but not for a read that arrived after the question")
 	looked = nil
-	index(1, 5)
+	index(2, 5)
 	assert.Empty(t, looked)
-	index(2, 9)
+	index(3, 9)
 	require.Len(t, looked, 1)
 	assert.EqualValues(t, 9, looked[0].MinApplied)
 

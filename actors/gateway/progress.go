@@ -69,7 +69,7 @@ func (g *Gateway) onProgress(ctx *runtime.Context, m *messages.Progress) {
 			t.progressAt = g.now
 		} else if o := g.ops[request]; o != nil {
 			g.extendAtMaster(ctx, o)
-		} else if b := g.reads.batch; b != nil && b.id == request {
+		} else if b := g.polled(request); b != nil {
 			g.extendReads(ctx, b.items)
 			g.extendReads(ctx, g.reads.waiting)
 		}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -16,10 +15,16 @@ import (
 
 const maxReads = 1 << 15
 
-// reads batches lookups. One poll covers all reads that arrived before it began; later reads wait for the next.
+// reads batches lookups. A poll covers only reads that arrived before it began; later reads wait for the next.
 type reads struct {
-	waiting []*read
-	batch   *readBatch            // waits for its index
+	waiting   []*read       // for a poll
+	polls     []*readBatch  // wait for their index; oldest first
+	pollTimer runtime.Timer // nil unless the next poll is scheduled
+	roundTrip time.Duration // how long the last poll took to reach a majority
+
+	reusing []*read // need no poll
+	known   knownIndex
+
 	lookups map[uint64]*readBatch // wait for the catalog
 	voters  []*messages.Peer      // as the master last reported them
 	count   int
@@ -38,6 +43,8 @@ type read struct {
 	arrived  time.Time
 	budget   time.Duration // time allowed without progress
 	deadline time.Time
+
+	confirmedIn *readBatch // nil unless a catalog has answered it at a confirmed index
 }
 
 type readBatch struct {
@@ -45,8 +52,10 @@ type readBatch struct {
 	items     []*read
 	since     time.Time
 	unchecked bool
+	reuses    bool // it has the known index, and had no poll
 	poll      poll
 	master    model.NodeID  // the master that was asked for the index
+	epoch     model.Epoch   // in which the index was confirmed
 	index     uint64        // that a catalog must have applied to answer
 	follower  model.NodeID  // whose catalog is asked in place of the master's, or empty
 	due       runtime.Timer // set with follower
@@ -123,9 +132,13 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 	r.arrived = g.now
 	r.budget = timeout
 	r.deadline = g.now.Add(timeout)
-	if r.urgent() {
+	switch {
+	case g.mayReuse(h):
+		g.queueReuse(ctx, r)
+		return
+	case r.urgent():
 		g.reads.waiting = append([]*read{r}, g.reads.waiting...)
-	} else {
+	default:
 		g.reads.waiting = append(g.reads.waiting, r)
 	}
 	g.flushReads(ctx)
@@ -154,7 +167,9 @@ func batchSize(ctx *runtime.Context, waiting []*read) int {
 	waiting = waiting[:min(len(waiting), maxReadsBatch.Get(ctx))]
 	// A read whose answer may be large gets its own batch, so the batch ends before the first such read.
 	at := slices.IndexFunc(waiting, func(r *read) bool {
-		return r.item.GetLink() != nil || r.item.GetList().GetOf() == messages.List_RELEASE_FILES ||
+		list := r.item.GetList()
+		return r.item.GetLink() != nil ||
+			(list.GetOf() == messages.List_RELEASE_FILES && list.Limit != 1) ||
 			(r.item.GetQuery() != nil && !r.item.GetQuery().Traits().GetSmall())
 	})
 	if at < 0 {
@@ -163,27 +178,39 @@ func batchSize(ctx *runtime.Context, waiting []*read) int {
 	return max(at, 1)
 }
 
-// flushReads requests a read index for the waiting reads, one batch at a time.
+// takeBatch removes the next batch from a queue of reads.
+func (g *Gateway) takeBatch(ctx *runtime.Context, queue *[]*read) *readBatch {
+	n := batchSize(ctx, *queue)
+	g.nextID++
+	b := &readBatch{
+		id: g.nextID, items: slices.Clone((*queue)[:n]), since: ctx.Now(), master: model.NodeID(g.master.Node),
+		epoch: model.Epoch{Generation: g.master.EpochGeneration},
+	}
+	clear((*queue)[:n]) // the rest of the queue must not keep these reads in memory
+	*queue = (*queue)[n:]
+	return b
+}
+
+// flushReads requests read indexes for the waiting reads, if the next poll may begin.
 func (g *Gateway) flushReads(ctx *runtime.Context) {
 	if g.serving() {
 		g.reads.lostAt = time.Time{}
 	} else if g.reads.lostAt.IsZero() {
 		g.reads.lostAt = ctx.Now()
 	}
-	if g.reads.batch != nil || len(g.reads.waiting) == 0 {
+	if len(g.reads.waiting) == 0 {
 		return
 	}
 	if !g.serving() {
 		g.flushUnchecked(ctx)
 		return
 	}
-	n := batchSize(ctx, g.reads.waiting)
-	g.nextID++
-	b := &readBatch{id: g.nextID, items: g.reads.waiting[:n:n], since: ctx.Now(), master: model.NodeID(g.master.Node)}
-	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
-	g.reads.batch = b
-	b.trace(ctx)
-	g.startPoll(ctx, b)
+	if g.awaitsGap(ctx) {
+		return
+	}
+	for len(g.reads.waiting) > 0 && len(g.reads.polls) < maxPolls.Get(ctx) {
+		g.startPoll(ctx, g.takeBatch(ctx, &g.reads.waiting))
+	}
 }
 
 func (g *Gateway) requestReadIndex(ctx *runtime.Context, b *readBatch) {
@@ -221,13 +248,23 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 
 // requeueReads requeues the reads that were sent to a master that is gone. The next master answers them, or the local
 // catalog while there is none.
-func (g *Gateway) requeueReads() { g.requeueIf(func(b *readBatch) bool { return !b.unchecked }) }
+//
+// It also forgets the known index, because the next master may have another log. That is safe only because no earlier
+// poll is left, which could set it to a lower value.
+func (g *Gateway) requeueReads() {
+	g.requeueIf(func(b *readBatch) bool { return !b.unchecked })
+	g.reads.waiting = append(g.reads.waiting, g.reads.reusing...)
+	g.reads.reusing = nil
+	g.reads.known = knownIndex{}
+}
 
 // requeueIf puts the reads of the batches in flight for which lost returns true back at the front of the queue.
 func (g *Gateway) requeueIf(lost func(*readBatch) bool) {
-	if b := g.reads.batch; b != nil && lost(b) {
-		g.reads.waiting = append(b.items, g.reads.waiting...)
-		g.reads.batch = nil
+	for _, b := range slices.Backward(slices.Clone(g.reads.polls)) {
+		if lost(b) {
+			g.endPoll(b)
+			g.reads.waiting = append(b.items, g.reads.waiting...)
+		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.reads.lookups)) {
 		if b := g.reads.lookups[id]; lost(b) {
@@ -258,22 +295,22 @@ func (b *readBatch) lookupItems() []*messages.LookupItem {
 }
 
 func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) {
-	b := g.reads.batch
-	if b == nil || b.id != m.Header.GetRequest() {
+	b := g.polled(m.Header.GetRequest())
+	if b == nil {
 		return
 	}
+	g.endPoll(b)
 	if m.Error != nil {
 		// The leader is changing: the reads wait for the next sweep.
-		g.reads.batch = nil
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		return
 	}
 	g.nextID++ // the answers to the poll may be older than this index
-	g.route(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master}, m.Index, m.Term)
+	g.onConfirmed(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master, epoch: b.epoch}, m.Index, m.Term)
 }
 
 func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
-	if b := g.reads.batch; b != nil && b.id == m.Header.GetRequest() {
+	if b := g.polled(m.Header.GetRequest()); b != nil {
 		// The master has answered the reads together with the poll. route uses that once the index is confirmed.
 		b.poll.answers = m
 		return
@@ -298,6 +335,9 @@ func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	delete(g.reads.lookups, b.id)
 	g.reads.shown = max(g.reads.shown, m.Applied)
+	if !b.unchecked && m.Applied != 0 {
+		g.noteConfirmed(b, m.Applied)
+	}
 	for i, r := range b.items {
 		if b.unchecked {
 			mark(m.Answers[i])
@@ -334,7 +374,7 @@ func mark(a *messages.LookupAnswer) {
 
 func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAnswer) {
 	g.reads.count--
-	var reply proto.Message
+	var reply messages.Headed
 	switch k := a.Kind.(type) {
 	case *messages.LookupAnswer_Stat:
 		// The catalog has only logged states. The master's announcement adds the workers that have just stopped
@@ -364,6 +404,9 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 	default:
 		return
 	}
+	if h := reply.GetHeader(); h != nil && r.confirmedIn != nil {
+		r.confirmedIn.confirm(h)
+	}
 	ctx.Send(r.from, reply)
 }
 
@@ -371,15 +414,24 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
 	// The request keeps its number, so that a late read index still counts. A batch with an expired read is not
 	// repeated. It is requeued below, because only waiting reads are failed.
-	if b := g.reads.batch; b != nil && g.serving() && now.Sub(b.since) >= stepTimeout.Get(ctx) &&
-		!slices.ContainsFunc(b.items, func(r *read) bool { return now.After(r.deadline) }) {
-		b.since = now
-		g.requestReadIndex(ctx, b)
+	late := func(b *readBatch) bool { return now.Sub(b.since) >= stepTimeout.Get(ctx) }
+	expired := func(r *read) bool { return now.After(r.deadline) }
+	for _, b := range g.reads.polls {
+		if g.serving() && late(b) && !slices.ContainsFunc(b.items, expired) {
+			b.since = now
+			g.requestReadIndex(ctx, b)
+		}
 	}
-	g.requeueIf(func(b *readBatch) bool { return now.Sub(b.since) >= stepTimeout.Get(ctx) })
+	// No catalog has answered at the known index. After a takeover, a delayed reply of the former master can have raised
+	// it beyond the end of the log, so it is dropped.
+	if slices.ContainsFunc(slices.Collect(maps.Values(g.reads.lookups)),
+		func(b *readBatch) bool { return b.reuses && late(b) }) {
+		g.requeueReads()
+	}
+	g.requeueIf(late)
 	kept := g.reads.waiting[:0:0]
 	for _, r := range g.reads.waiting {
-		if now.After(r.deadline) {
+		if expired(r) {
 			g.answerRead(ctx, r, messages.RefusedAnswer(r.item, messages.FromError(g.lateRead())))
 			continue
 		}

@@ -18,13 +18,19 @@ const maxFailedProbes = 5
 // followerDue is the timeout of a lookup in the catalog of a follower, which may be this node.
 type followerDue struct{ batch uint64 }
 
-// route chooses the catalog for a batch whose index is confirmed (docs/design.md "Reads"), and starts the next poll.
-func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) {
-	g.reads.batch = nil
+// onConfirmed sends a batch whose poll has ended to a catalog, and starts the next poll.
+func (g *Gateway) onConfirmed(ctx *runtime.Context, b *readBatch, index, term uint64) {
 	b.index = index
+	b.epoch.Term = term
+	g.route(ctx, b)
+	g.flushReads(ctx)
+}
+
+// route chooses the catalog for a batch whose index is confirmed (docs/design.md "Reads").
+func (g *Gateway) route(ctx *runtime.Context, b *readBatch) {
 	// A follower checks the announced cluster row against its log, so it is asked only if that row is of the term in
 	// which the index was confirmed.
-	announced := g.master.GetCluster() != nil && g.master.Cluster.Term == term
+	announced := g.master.GetCluster() != nil && g.master.Cluster.Term == b.epoch.Term
 	switch {
 	// The reads went to the master together with the poll. Its answers have arrived already, or are on their way.
 	case b.poll.withLookup:
@@ -39,9 +45,8 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) 
 		g.askMaster(ctx, b)
 	}
 	if announced && !g.reads.probeAt.IsZero() && !g.now.Before(g.reads.probeAt) {
-		g.probeCatalogs(ctx, index)
+		g.probeCatalogs(ctx, b)
 	}
-	g.flushReads(ctx)
 }
 
 // readsAtMaster reports whether the master's catalog must answer a batch, whatever its index: this node is the master,
@@ -67,10 +72,10 @@ func (g *Gateway) askFollower(ctx *runtime.Context, b *readBatch, node model.Nod
 
 // probeCatalogs sends a batch without reads to the local catalog. A node without a vote also sends one to a random
 // follower, so that the followers share the lookups of such nodes.
-func (g *Gateway) probeCatalogs(ctx *runtime.Context, index uint64) {
+func (g *Gateway) probeCatalogs(ctx *runtime.Context, confirmed *readBatch) {
 	probe := func(node model.NodeID, timeout time.Duration) {
 		g.nextID++
-		g.askFollower(ctx, &readBatch{id: g.nextID, index: index}, node, timeout)
+		g.askFollower(ctx, &readBatch{id: g.nextID, epoch: confirmed.epoch, index: confirmed.index}, node, timeout)
 	}
 	self := ctx.Runtime().Node()
 	g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
@@ -116,5 +121,7 @@ func (g *Gateway) onFollowerFailed(ctx *runtime.Context, id uint64) {
 		g.reads.remote = ""
 	}
 	g.nextID++ // a late refusal of the follower must not pass for the master's answer
-	g.askMaster(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master, index: b.index})
+	g.askMaster(ctx, &readBatch{
+		id: g.nextID, items: b.items, reuses: b.reuses, master: b.master, epoch: b.epoch, index: b.index,
+	})
 }

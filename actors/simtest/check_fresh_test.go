@@ -2,12 +2,14 @@ package simtest
 
 import (
 	"bytes"
+	"context"
 
 	"google.golang.org/protobuf/proto"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/readindex"
 	"tiercel/messages"
 )
 
@@ -19,6 +21,9 @@ type markedRead struct {
 	mark    string
 	request messages.Headed
 }
+
+// reusingRead counts as a further kind of read.
+const reusingRead = "read that reuses an index"
 
 // kindOf names the kind of a read.
 func kindOf(request proto.Message) string {
@@ -48,8 +53,24 @@ func (r markedRead) shownIn(reply proto.Message) bool {
 	return bytes.Contains(encoded, []byte(r.mark))
 }
 
-// checkFreshness sends a read that rejects unchecked replies. As in the edge, a sole voter answers a Stat directly.
-func (n *siteNode) checkFreshness(r markedRead) {
+// openRequest is a client's request that makes several lookups.
+type openRequest struct {
+	node *siteNode
+	ctx  context.Context
+}
+
+func (n *siteNode) openRequest() openRequest {
+	return openRequest{n, new(readindex.Scope).Attach(n.ctx)}
+}
+
+// takeIndex makes the first lookup. Its reply may be unchecked or an error, after which the request has no index.
+func (r openRequest) takeIndex() {
+	_, _ = r.node.edge.List(r.ctx, &messages.List{Tenant: clientTenant, Prefix: "/none/", Limit: 1})
+}
+
+// checkFreshness sends a read that rejects unchecked replies. As in the edge, a sole voter answers a Stat directly, and
+// the read may reuse the index of the request of ctx.
+func (n *siteNode) checkFreshness(ctx context.Context, r markedRead) {
 	s, request, kind := n.site, proto.CloneOf(r.request), kindOf(r.request)
 	header := &messages.Header{CheckedOnly: true, BudgetMs: clientBudget.Milliseconds()}
 	m := request.ProtoReflect()
@@ -62,7 +83,9 @@ func (n *siteNode) checkFreshness(r markedRead) {
 		}
 	}
 	if reply == nil {
-		reply, err = n.Ask(n.ctx, n.config.Gateway, request)
+		exchange := readindex.Begin(ctx, n.coroutines, request)
+		reply, err = n.Ask(ctx, n.config.Gateway, request)
+		exchange.End(reply, n.config.Node)
 	}
 	if err == nil {
 		err = reply.(messages.Answer).GetError().Err("read")
@@ -70,6 +93,9 @@ func (n *siteNode) checkFreshness(r markedRead) {
 	switch {
 	case err == nil && r.shownIn(reply):
 		s.count("fresh " + kind)
+		if header.EpochTerm != 0 {
+			s.count("fresh " + reusingRead)
+		}
 	case err == nil || model.CodeOf(err) == model.CodeNotFound || model.CodeOf(err) == model.CodeConflict:
 		s.violate("a client gets a stale reply: %s at %s lacks the acknowledged %s", kind, n.Node(), r.mark)
 	case !s.transient(err):

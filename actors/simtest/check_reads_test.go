@@ -12,6 +12,15 @@ func (o *observer) noteCommitted(m *messages.CommitReply) {
 	}
 }
 
+// floorOf returns the index that a Stat must reflect. One that reuses the index of its request need not show the writes
+// since that request began, but must not be older than any earlier reply of its node.
+func (o *observer) floorOf(m *messages.Stat) uint64 {
+	if m.Header.GetEpochTerm() != 0 {
+		return min(o.answered, o.story.watch.acknowledged)
+	}
+	return o.story.watch.acknowledged
+}
+
 // noteRead records the log index that a read must reflect. The reply to a repeated request may be that to the first.
 func (o *observer) noteRead(x exchange, floor uint64) {
 	if old, repeated := o.floors[x]; !repeated || floor < old {
@@ -29,6 +38,7 @@ func (o *observer) checkFresh(x exchange, reply messages.Headed) {
 	case *messages.StatReply:
 		if !m.Unchecked {
 			index = m.Applied
+			o.answered = max(o.answered, index)
 		}
 		if m.Error == nil && m.Applied == 0 {
 			o.story.violate("%s answers a Stat without an index", o.name)

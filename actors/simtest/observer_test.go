@@ -21,6 +21,7 @@ type observer struct {
 	members  map[stream][]string // of the volumes that this process has opened
 	orders   map[exchange]receivedOrder
 	floors   map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
+	answered uint64              // the highest index of a confirmed StatReply of this process
 	logged   [2]uint64           // term and index of the last confirmation that was checked
 	critical map[exchange]bool   // commands in flight that a second log must confirm
 	pins     pinsWatch
@@ -127,8 +128,10 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 		o.noteEntries(m)
 	case *messages.VerifyCopy:
 		o.noteVerify(o.diskOf(self), m)
-	case *messages.Stat, *messages.ReadIndex:
-		o.noteRead(exchangeOf(self, from, m.(messages.Headed)), o.story.watch.acknowledged)
+	case *messages.Stat:
+		o.noteRead(exchangeOf(self, from, m), o.floorOf(m))
+	case *messages.ReadIndex:
+		o.noteRead(exchangeOf(self, from, m), o.story.watch.acknowledged)
 	case *messages.Lookup:
 		o.noteRead(exchangeOf(self, from, m), m.MinApplied)
 	case *messages.WorkerReport:

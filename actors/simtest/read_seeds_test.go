@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/readindex"
 	"tiercel/messages"
 )
 
@@ -27,11 +28,12 @@ type readSeed struct {
 func (s *readSeed) writeMark(n *siteNode) error {
 	s.marks++
 	mark := fmt.Sprintf("mark-%04d", s.marks)
+	write := markWriters[s.marks%len(markWriters)]
+	earlier := s.beginRequests(n)
 	if h := s.a.anyHost(); h.node.Up() && h != s.a.master() {
 		lagging := [...]string{messages.CatalogPath, messages.LogPath}[s.world.Rand().IntN(2)]
 		h.node.Stall(lagging, s.a.duration(0, 100*time.Millisecond))
 	}
-	write := markWriters[s.marks%len(markWriters)]
 	if len(s.lost) > 0 && s.world.Rand().IntN(5) == 0 {
 		write = s.markLostFile
 	}
@@ -52,13 +54,49 @@ func (s *readSeed) writeMark(n *siteNode) error {
 			s.readOn(h, r)
 		}
 	}
+	s.continueRequests(earlier, n, markedRead{mark, requests[s.world.Rand().IntN(len(requests))]})
 	return nil
 }
 
-// readOn reads on a node that is up, even if it is paused, cut off or not ready.
+// beginRequests opens a request on each node, and gives them some time to take a read index.
+func (s *readSeed) beginRequests(writer *siteNode) map[*host]openRequest {
+	open := map[*host]openRequest{}
+	for _, h := range s.a.hosts {
+		if h.node.Up() {
+			open[h] = s.a.nodes[h].openRequest()
+			s.a.nodes[h].Go(open[h].takeIndex)
+		}
+	}
+	writer.Sleep(writer.ctx, s.a.duration(0, 20*time.Millisecond))
+	return open
+}
+
+// continueRequests reads a mark in requests that are older than its write. One on the writer's node may have waited for
+// the writer, without an expiry. The others learn of the mark from their bodies.
+func (s *readSeed) continueRequests(open map[*host]openRequest, writer *siteNode, r markedRead) {
+	for _, h := range s.a.hosts {
+		request, n := open[h], s.a.nodes[h]
+		if !h.node.Up() || request.node != n {
+			continue
+		}
+		if n != writer {
+			readindex.Of(request.ctx).Expire()
+		}
+		n.Go(func() { n.checkFreshness(request.ctx, r) })
+	}
+}
+
+// readOn reads on a node that is up, even if it is paused, cut off or not ready. Half of the reads are the second
+// lookup of their request.
 func (s *readSeed) readOn(h *host, r markedRead) {
 	if n := s.a.nodes[h]; h.node.Up() {
-		n.Go(func() { n.checkFreshness(r) })
+		n.Go(func() {
+			request := n.openRequest()
+			if n.Random()%2 == 0 {
+				request.takeIndex()
+			}
+			n.checkFreshness(request.ctx, r)
+		})
 	}
 }
 
@@ -140,7 +178,7 @@ func playReads(t *testing.T, seed uint64) map[string]int {
 
 // readKinds returns all kinds of reads that clients can send, in the form of kindOf.
 func readKinds() []string {
-	kinds := []string{"direct Stat"}
+	kinds := []string{"direct Stat", reusingRead}
 	for _, name := range messages.List_Of_name {
 		kinds = append(kinds, "List "+name)
 	}

@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/data/readindex"
 )
 
 // Body is the content of a PUT on its way to the gateway: counted, held to its
@@ -24,6 +25,8 @@ type Body struct {
 	err      error          // that ended it, io.EOF included
 	whole    bool           // all of it was read
 	closed   atomic.Bool
+
+	readIndex *readindex.Scope // of its request; may be nil
 }
 
 // ErrBodyClosed is returned to a gateway that reads after Put has returned.
@@ -36,6 +39,7 @@ func (c *Call) OpenBody(size int64) *Body {
 		from = newChunkedBody(from)
 	}
 	c.body = NewBody(from, size, c.conn, c.Digests)
+	c.body.readIndex = c.ReadIndex()
 	return c.body
 }
 
@@ -63,6 +67,8 @@ func (b *Body) Read(p []byte) (int, error) {
 		return 0, b.err
 	}
 	n, err := b.from.Read(p)
+	// The client may have sent these bytes after a write that is newer than the request's read index.
+	b.readIndex.Expire()
 	// The credential may have been revoked while the read was blocked. Drop the bytes, so that the body cannot end
 	// successfully.
 	if b.conn != nil && b.conn.Session.Revoked() != nil {

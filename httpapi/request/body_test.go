@@ -2,18 +2,26 @@ package request
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/valyala/fasthttp"
 
+	"tiercel/httpapi/admission"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/meters"
+	"tiercel/internal/data/readindex"
+	"tiercel/internal/env"
+	"tiercel/messages"
 )
 
 func TestBody_HoldsItsReaderToTheDeclaredLength(t *testing.T) {
@@ -52,4 +60,31 @@ func TestHostile_ALargePieceAtOnceIsNotTakenForFraming(t *testing.T) {
 		require.NoError(t, err)
 	}
 	assert.NoError(t, b.Failure())
+}
+
+func TestCall_ItsContextsShareAReadIndexUntilItReadsFromItsBodyOrWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Call{
+			Env: NewEnv(t.Context(), backend.Config{}, nil), HTTP: &fasthttp.RequestCtx{}, Start: time.Now(),
+			Route: &Route{}, session: new(admission.Session),
+		}
+		defer c.endContexts()
+		reuses := func(ctx context.Context) bool {
+			stat := &messages.Stat{Header: &messages.Header{}}
+			readindex.Begin(ctx, env.Live{}, stat).End(&messages.StatReply{Header: &messages.Header{EpochTerm: 1}}, "")
+			return stat.Header.EpochTerm != 0
+		}
+		assert.False(t, reuses(c.SharedContext(&c.Env.Gets, time.Minute)))
+		assert.True(t, reuses(c.Context()))
+
+		c.HTTP.Request.SetBodyStream(strings.NewReader("ab"), 2)
+		body := c.OpenBody(2)
+		for range 2 {
+			_, _ = body.Read(make([]byte, 1))
+			assert.False(t, reuses(c.Context()), "after a read")
+			assert.True(t, reuses(c.Context()))
+		}
+		require.NoError(t, c.EndLongWait())
+		assert.False(t, reuses(c.Context()), "after a wait")
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/internal/data/barrier"
+	"tiercel/internal/data/readindex"
 	"tiercel/internal/env"
 )
 
@@ -71,6 +72,9 @@ type Call struct {
 	// to a read. It then waits for the standby, like a successful write request that has committed nothing.
 	Confirms bool
 	tracker  *barrier.Tracker // nil until a write request calls the gateway
+
+	readIndex *readindex.Scope // nil until it is needed
+	base      context.Context  // of BaseContext, without the caller; nil until it is needed
 }
 
 var calls = sync.Pool{New: func() any { return new(Call) }}
@@ -217,6 +221,8 @@ func (c *Call) release() {
 	c.constant = nil
 	c.Shared = nil
 	c.tracker = nil
+	c.readIndex = nil
+	c.base = nil
 	c.Confirms = false
 	c.Params = nil
 	c.AuditTenant = ""

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"tiercel/internal/data/readindex"
 )
 
 // Context returns a context that gives the gateway Config.RequestTimeout from now on. It ends with the call.
@@ -49,7 +51,15 @@ func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Durati
 // SharedContext is Call.Within for frequent requests that leave no work behind which must be cancelled. All users of
 // one SharedTimeout pass the same d. A revocation does not end it; it ends the request's body and its connection.
 func (c *Call) SharedContext(t *SharedTimeout, d time.Duration) context.Context {
-	return c.own(t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d))
+	return c.ReadIndex().Attach(c.own(t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d)))
+}
+
+// ReadIndex returns the scope in which the request's lookups share a read index. All contexts of the call have it.
+func (c *Call) ReadIndex() *readindex.Scope {
+	if c.readIndex == nil {
+		c.readIndex = new(readindex.Scope) // not pooled, because a context may outlive its call
+	}
+	return c.readIndex
 }
 
 // ForRequest is like after, but returns a separate context for a traced request, whose base context is not shared.

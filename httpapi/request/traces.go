@@ -55,11 +55,14 @@ func (r requestSpan) Close() error {
 // BaseContext returns the context from which the request's calls of the gateway derive. It may outlive the call, and
 // ends at a revocation or when the connection is closed.
 func (c *Call) BaseContext() context.Context {
-	base := c.Env.Base
-	if c.conn != nil {
-		base = c.session.Context(base)
+	if c.base == nil {
+		base := c.Env.Base
+		if c.conn != nil {
+			base = c.session.Context(base)
+		}
+		c.base = c.ReadIndex().Attach(base)
 	}
-	return c.withTracker(c.withAuthor(c.WithSpan(c.withPrincipal(base))))
+	return c.withTracker(c.withAuthor(c.WithSpan(c.withPrincipal(c.base))))
 }
 
 // WithSpan adds the request's span to ctx, if it has one.

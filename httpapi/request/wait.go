@@ -23,11 +23,12 @@ func (c *Call) BeginLongWait() error {
 	return nil
 }
 
-// EndLongWait checks the caller's credentials again, and makes later decisions use the present bucket policies. The
+// EndLongWait checks the caller's credentials again, and makes later decisions and lookups use the present state. The
 // handler must repeat its own decisions before it responds.
 func (c *Call) EndLongWait() error {
 	c.session.EndWait(admission.Reading)
 	c.session.Recheck(time.Now())
 	c.decisions.loaded = false
+	c.readIndex.Expire()
 	return c.session.Revoked()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/readindex"
 	"tiercel/messages"
 )
 
@@ -33,6 +34,7 @@ func (c *Client) Actors(ctx context.Context, nodes []string) [][]*messages.Actor
 
 // CallNode calls a service of any node (internal/services), at most once. It waits for one step's time.
 func (c *Client) CallNode(ctx context.Context, node model.NodeID, service string, request []byte) ([]byte, error) {
+	defer readindex.Of(ctx).Expire() // the other node may write, or tell of a write
 	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Root(node), &messages.CallNode{
 		Header:  &messages.Header{Origin: c.cfg.Node, BudgetMs: c.cfg.StepTimeout.Milliseconds()},
 		Service: service, Request: request,

@@ -18,6 +18,7 @@ import (
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge/backlog"
 	"tiercel/internal/data/edge/fetch"
+	"tiercel/internal/data/readindex"
 	"tiercel/internal/env"
 	"tiercel/messages"
 	"tiercel/store/volume"
@@ -110,7 +111,10 @@ func (c *Client) Ready() (bool, string) { return c.cfg.Ready() }
 func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (R, error) {
 	var none R
 	msg.GetHeader().BudgetMs = c.cfg.StepTimeout.Milliseconds()
+	// Package readindex decides whether a lookup needs a new read index, from all that its request has exchanged.
+	exchange := readindex.Begin(ctx, c.cfg.Env, msg)
 	reply, err := c.cfg.Asker.Ask(ctx, c.cfg.Gateway, msg)
+	defer func() { exchange.End(reply, c.cfg.Node) }()
 	for waited := time.Duration(0); err != nil && noActor(err) && waited < c.cfg.StepTimeout; waited += noActorPause {
 		// The node has not been admitted yet, or its gateway is being restarted.
 		if !c.cfg.Env.Sleep(ctx, noActorPause) {
