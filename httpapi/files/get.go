@@ -14,10 +14,10 @@ import (
 	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/download"
+	"tiercel/internal/data/releases"
 	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
@@ -127,7 +127,7 @@ func Send(c *request.Call, src *download.Source) error {
 }
 
 // Stat asks for a row and unwraps the answer.
-func Stat(ctx context.Context, gw backend.Gateway, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
+func Stat(ctx context.Context, gw releases.Store, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
 	stat, err := gw.Stat(ctx, tenant, path, withVolumes)
 	switch {
 	case err != nil:

@@ -3,6 +3,7 @@ package hub
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/hex"
 	"math"
 	"strconv"
@@ -128,32 +129,34 @@ func (c call) findFile(r *messages.Release, relative string) (*messages.FileRow,
 	}
 	// A file that has not been fetched yet has no row in the catalog. Only the listing of the commit has it.
 	if c.mirrored != nil {
-		first, err := c.firstFile(r, path)
+		first, err := c.firstFile(c.Context(), r, path)
 		if first.GetPath() != path {
 			return nil, err
 		}
 		return first.Row, nil
 	}
-	stat, err := files.Stat(c.Context(), c.Env.Gateway, c.Tenant(), stored, false)
+	stat, err := files.Stat(c.Context(), c.releases.Store, c.Tenant(), stored, false)
 	if model.CodeOf(err) != model.CodeNotFound {
 		return stat.GetRow(), err
 	}
 	// Confirm the absence with a listing, which fails if the release has been deleted.
-	first, err := c.firstFile(r, path)
+	first, err := c.firstFile(c.Context(), r, path)
 	if first.GetPath() == path { // the catalog that answered was behind
 		return nil, model.Errorf(model.CodeUnavailable, "read hub", "the release is changing; try again")
 	}
 	return nil, err
 }
 
-// firstFile returns the first file of a release whose path begins with prefix, or nil.
-func (c call) firstFile(r *messages.Release, prefix string) (*messages.ListedFile, error) {
-	page, err := c.releases.ListFiles(c.Context(), r, &messages.List{Prefix: prefix, Limit: 1})
+// firstFile returns the first file of a release whose path begins with prefix, or nil. It is safe for concurrent use.
+func (c call) firstFile(ctx context.Context, r *messages.Release, prefix string) (*messages.ListedFile, error) {
+	page, err := c.releases.ListFiles(ctx, r, firstFileListing(prefix))
 	if len(page.GetFiles()) == 0 {
 		return nil, err
 	}
 	return page.Files[0], nil
 }
+
+func firstFileListing(prefix string) *messages.List { return &messages.List{Prefix: prefix, Limit: 1} }
 
 func (c call) noEntry(r *messages.Release) error {
 	return notFound(c.Call, entryNotFound, "the release %s of %s has no %q", releases.Label(r), r.Directory, c.path)

@@ -9,7 +9,10 @@ import (
 )
 
 // Hub is the endpoint of one node. It is safe for concurrent use.
-type Hub struct{ cards *card.Cache }
+type Hub struct {
+	cards   *card.Cache
+	guesses guesses
+}
 
 // New returns an endpoint.
 func New() *Hub { return &Hub{cards: card.NewCache()} }
@@ -23,6 +26,7 @@ func (c call) read() (err error) {
 	if c.resource == "refs" {
 		return c.sendMirroredRefs()
 	}
+	c.releases.Store = c.lookAhead()
 	// If the request continues a load, the step says which release "main" means.
 	if c.step, err = c.nextStep(); err != nil {
 		return err

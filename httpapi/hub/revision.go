@@ -37,9 +37,10 @@ func (c call) admits(r *messages.Release) bool {
 
 // resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.
 func (h *Hub) resolve(c call) (*messages.Release, error) {
-	ref := c.ref()
 	ofLoad := c.step.release
-	r, err := h.leasedRelease(c, cmp.Or(ofLoad, c.expanded, ref))
+	ref := cmp.Or(ofLoad, c.expanded, c.ref())
+	r, err := h.leasedRelease(c, ref)
+	c.noteResolved(ref, r)
 	switch {
 	case isGone(err) && ofLoad != "":
 		return nil, notFound(c.Call, revisionNotFound,

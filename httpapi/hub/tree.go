@@ -2,15 +2,19 @@ package hub
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/data/credit"
 	"tiercel/internal/data/releases"
+	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
@@ -20,6 +24,9 @@ const (
 	maxPageBytes = 256 << 10
 	entryBytes   = 100 // without its path
 )
+
+// parallelPaths is how many paths of a paths-info request are looked up at the same time.
+const parallelPaths = 128
 
 // entry is a file or a directory. Its path is relative to the repository.
 type entry struct {
@@ -82,20 +89,27 @@ func (c call) sendEntries(r *messages.Release, entries []entry, expand bool) err
 
 func (c call) recursive() bool { return c.flag("recursive") }
 
-// sendTree answers with one page of a directory. The link to the next page names the release by its id.
-func (c call) sendTree(r *messages.Release) error {
-	query := c.HTTP.QueryArgs()
-	recursive := c.recursive()
-	expand := c.flag("expand")
+// treeListing returns the listing for the requested page of a directory.
+func (c call) treeListing(r *messages.Release) (*messages.List, error) {
 	req := &messages.List{Prefix: model.AsDirectory(r.Directory + c.path), Delimiter: "/", Limit: model.MaxListLimit}
-	if recursive {
+	if c.recursive() {
 		req.Delimiter = ""
 	}
-	if cursor := string(query.Peek("cursor")); cursor != "" {
+	if cursor := string(c.HTTP.QueryArgs().Peek("cursor")); cursor != "" {
 		var err error
 		if req.After, err = parse.DecodeCursor(cursor, r.Id, req.Prefix, req.Delimiter); err != nil {
-			return err
+			return nil, err
 		}
+	}
+	return req, nil
+}
+
+// sendTree answers with one page of a directory. The link to the next page names the release by its id.
+func (c call) sendTree(r *messages.Release) error {
+	expand := c.flag("expand")
+	req, err := c.treeListing(r)
+	if err != nil {
+		return err
 	}
 	page, err := c.releases.ListFiles(c.Context(), r, req)
 	if err != nil {
@@ -108,7 +122,7 @@ func (c call) sendTree(r *messages.Release) error {
 	}
 	if last != "" {
 		next := url.Values{"cursor": {parse.EncodeCursor(r.Id, req.Prefix, req.Delimiter, last)}}
-		if recursive {
+		if c.recursive() {
 			next.Set("recursive", "true")
 		}
 		if expand {
@@ -188,25 +202,40 @@ func (c call) sendPathsInfo(r *messages.Release) error {
 	if err != nil {
 		return err
 	}
-	entries := []entry{}
-	for _, path := range paths {
-		if path = strings.Trim(path, "/"); model.CheckPath(r.Directory+path) != nil {
-			continue
-		}
-		file, err := c.firstFile(r, r.Directory+path)
-		if err != nil {
-			return err
-		}
-		if file.GetPath() == r.Directory+path {
-			entries = append(entries, fileEntry(path, file.Row))
-			continue
-		}
-		if file, err = c.firstFile(r, r.Directory+path+"/"); err != nil {
-			return err
-		}
-		if file != nil {
-			entries = append(entries, directoryEntry(r, path))
-		}
+	ctx := c.Context()
+	// The turn bounds the requests that have many lookups in flight.
+	done, err := credit.AwaitListingTurn(ctx, c.Tenant(), uint32(max(1, len(paths))))
+	if err != nil {
+		return err
 	}
-	return c.sendEntries(r, entries, true)
+	defer done()
+	entries := make([]entry, len(paths))
+	err = env.All(ctx, c.Env.Config.Env, len(paths), parallelPaths, func(ctx context.Context, i int) (err error) {
+		entries[i], err = c.entryAt(ctx, r, strings.Trim(paths[i], "/"))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return c.sendEntries(r, slices.DeleteFunc(entries, func(e entry) bool { return e.Type == "" }), true)
+}
+
+// entryAt returns the file or the directory at a path of a release, or the zero entry. It is safe for concurrent use.
+func (c call) entryAt(ctx context.Context, r *messages.Release, relative string) (entry, error) {
+	path := r.Directory + relative
+	if model.CheckPath(path) != nil {
+		return entry{}, nil //nolint:nilerr // no file can have it
+	}
+	first, err := c.firstFile(ctx, r, path)
+	if first.GetPath() == path {
+		return fileEntry(relative, first.Row), nil
+	}
+	// A name such as "a.txt" sorts before the files of the directory "a", and hides them from the first lookup.
+	if first != nil && first.Path < path+"/" {
+		first, err = c.firstFile(ctx, r, path+"/")
+	}
+	if strings.HasPrefix(first.GetPath(), path+"/") {
+		return directoryEntry(r, relative), nil
+	}
+	return entry{}, err
 }

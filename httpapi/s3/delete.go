@@ -2,20 +2,25 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strconv"
 
 	"tiercel/cluster/dates"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/data/releases"
 	"tiercel/internal/env"
 	"tiercel/messages"
 )
 
 const (
 	maxDeletes = 1000 // keys of one DeleteObjects
-	// parallelDeletes is how many files of one request are removed at the same time.
-	parallelDeletes = 32
+	// parallelDeletes is how many keys of one request are looked up or removed at the same time. Each such step takes
+	// round trips between nodes, so up to maxWideDeletes requests of a node may use wideDeletes instead. More of them
+	// could fill the gateway's queue.
+	parallelDeletes, wideDeletes = 32, 128
+	maxWideDeletes               = 16
 )
 
 // deletion names an object or a version to delete, with optional conditions.
@@ -131,6 +136,31 @@ func (r *request) mayDelete(o *object, d deletion) error {
 	return r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime)
 }
 
+// findAddresses looks up the addresses of many keys concurrently, so that mayDelete finds them. After an error it stops.
+// mayDelete then looks up the remaining ones, and reports an error for each key that it concerns.
+func (r *request) findAddresses(keys []deletion, atOnce int) {
+	var paths []string
+	for _, d := range keys {
+		if path := addressPath(r.bucket, d.Key); path != "" {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	found := make([]*releases.Address, len(paths))
+	known := make([]bool, len(paths))
+	_ = env.All(r.ctx, env.Live{}, len(paths), atOnce, func(ctx context.Context, i int) (err error) {
+		found[i], err = r.releases().AddressOf(ctx, paths[i])
+		known[i] = err == nil
+		return err
+	})
+	for i, path := range paths {
+		if known[i] {
+			r.keepAddress(r.bucket, path, found[i])
+		}
+	}
+}
+
 // deleteObjects removes objects or versions, and reports the outcome of each.
 func (r *request) deleteObjects() error {
 	var in struct {
@@ -141,6 +171,14 @@ func (r *request) deleteObjects() error {
 		slices.ContainsFunc(in.Object, deletion.oversized) {
 		return s3err.MalformedXML
 	}
+	atOnce := parallelDeletes
+	if len(in.Object) > atOnce {
+		defer r.largeDeletes.Add(-1)
+		if r.largeDeletes.Add(1) <= maxWideDeletes {
+			atOnce = wideDeletes
+		}
+	}
+	r.findAddresses(in.Object, atOnce)
 	gone := make([]deleted, len(in.Object))
 	errs := make([]error, len(in.Object))
 	// Authorize the keys one by one, because that changes the request's caches. Only remove is safe for concurrent use.
@@ -151,7 +189,7 @@ func (r *request) deleteObjects() error {
 			errs[i] = r.issuePermits(o, true)
 		}
 	}
-	env.Each(env.Live{}, len(in.Object), parallelDeletes, func(i int) {
+	env.Each(env.Live{}, len(in.Object), atOnce, func(i int) {
 		if errs[i] == nil {
 			gone[i], errs[i] = r.remove(in.Object[i])
 		}

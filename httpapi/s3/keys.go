@@ -120,24 +120,33 @@ func (r *request) releases() releases.Service {
 	return releases.Service{Store: r.Store, Tenant: r.Tenant}
 }
 
-// addressOf returns the address with which a key begins, or nil. The result does not change during a request.
-func (r *request) addressOf(bucket, key string) (*address, error) {
+// addressPath returns the path that must be looked up to find the address of a key, or "" if it can have none.
+func addressPath(bucket, key string) string {
 	dir := key[:strings.LastIndexByte(key, '/')+1]
 	// An address is a directory with "@" in its name. Look up the path through the last such directory, which includes
 	// all others. A key without one needs no lookup.
 	at := strings.LastIndexByte(dir, '@')
 	if at < 0 || hasReservedDirectory(dir) {
-		return nil, nil
+		return ""
 	}
-	path := prefixOf(bucket, dir[:at+strings.IndexByte(dir[at:], '/')+1])
-	a, known := r.addresses[path]
-	if known {
+	return prefixOf(bucket, dir[:at+strings.IndexByte(dir[at:], '/')+1])
+}
+
+// addressOf returns the address with which a key begins, or nil. The result does not change during a request.
+func (r *request) addressOf(bucket, key string) (*address, error) {
+	path := addressPath(bucket, key)
+	if a, known := r.addresses[path]; known || path == "" {
 		return a, nil
 	}
 	found, err := r.releases().AddressOf(r.ctx, path)
 	if err != nil {
 		return nil, err
 	}
+	return r.keepAddress(bucket, path, found), nil
+}
+
+// keepAddress records the address of a path for addressOf, and returns it in terms of keys. found may be nil.
+func (r *request) keepAddress(bucket, path string, found *releases.Address) (a *address) {
 	if found != nil {
 		a = &address{found, access.KeyOf(bucket, found.Prefix()), access.KeyOf(bucket, found.Directory)}
 	}
@@ -145,7 +154,7 @@ func (r *request) addressOf(bucket, key string) (*address, error) {
 		r.addresses = map[string]*address{}
 	}
 	r.addresses[path] = a
-	return a, nil
+	return a
 }
 
 // locate gives an object its real key if it is at an address.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/fasthttp/router"
@@ -123,6 +124,8 @@ type Server struct {
 	Config
 	verifier signature.Verifier
 	sts      *sts.Handler
+
+	largeDeletes atomic.Int32 // DeleteObjects in progress with more than parallelDeletes keys
 
 	// addRoutes derives these from the table of operations.
 	router       *router.Router

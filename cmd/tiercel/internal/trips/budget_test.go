@@ -29,15 +29,20 @@ type operation func(entry *node) (measured func())
 func (c *cluster) budget(name string, limit int, op operation) {
 	c.t.Helper()
 	for _, entry := range c.entries() {
-		op(entry)()
-		var runs [3]float64
-		for i := range runs {
-			runs[i] = c.roundTrips(op(entry))
-		}
-		c.t.Logf("%-40s %-9s %.1f of %d", name, entry.role, runs, limit)
-		slices.Sort(runs[:])
-		assert.LessOrEqual(c.t, runs[1], float64(limit), "round trips of %q at the %s", name, entry.role)
+		c.budgetAt(entry, name, limit, op)
 	}
+}
+
+func (c *cluster) budgetAt(entry *node, name string, limit int, op operation) {
+	c.t.Helper()
+	op(entry)()
+	var runs [3]float64
+	for i := range runs {
+		runs[i] = c.roundTrips(op(entry))
+	}
+	c.t.Logf("%-40s %-9s %.1f of %d", name, entry.role, runs, limit)
+	slices.Sort(runs[:])
+	assert.LessOrEqual(c.t, runs[1], float64(limit), "round trips of %q at the %s", name, entry.role)
 }
 
 // roundTrips returns the serial round trips of a call. It rounds to halves, which are single messages.

@@ -50,9 +50,10 @@ type options struct {
 	// roundTrip is the round-trip time between any two nodes. Default 40 ms. Above 45 ms, each node is in another
 	// datacenter, because such a link within one counts as faulty.
 	roundTrip time.Duration
-	// actors and edge change the configuration of each node. They may be nil.
+	// actors, edge and server change the configuration of each node. They may be nil.
 	actors func(*actors.Options)
 	edge   func(*edge.Config)
+	server func(*httpapi.Config)
 }
 
 // cluster is four healthy nodes.
@@ -112,7 +113,7 @@ func withCluster(t *testing.T, o options, test func(*cluster)) {
 			time.Sleep(time.Hour) // idle goroutines end; the bubble reports all others
 		})
 		for _, n := range c.nodes {
-			n.serve(t)
+			n.serve(t, o.server)
 		}
 		test(c)
 	})
@@ -215,11 +216,15 @@ func (c *cluster) boot(n *node, rt runtime.Runtime) error {
 }
 
 // serve starts the edge and the servers of a node. Clients reach them without delay.
-func (n *node) serve(t *testing.T) {
+func (n *node) serve(t *testing.T, configure func(*httpapi.Config)) {
 	n.t = t
 	n.edge = edge.New(n.config)
 	buckets := s3.NewBucketCache(n.edge)
-	server := httpapi.New(httpapi.Config{Logger: quiet, Policies: buckets, NodeID: string(n.id)}, n.edge)
+	cfg := httpapi.Config{Logger: quiet, Policies: buckets, NodeID: string(n.id)}
+	if configure != nil {
+		configure(&cfg)
+	}
+	server := httpapi.New(cfg, n.edge)
 	protocol := s3.New(s3.Config{
 		Store: n.edge, Buckets: buckets, Keys: anyKey{}, Log: quiet, Sessions: &sts.Sessions{}, Leases: server.Leases(),
 	})
