@@ -47,8 +47,8 @@
 //   - Writes to one path take effect in the order in which they arrived (invariant 9 in docs/design.md).
 //   - A command is repeated only under the sequence with which it was first sent.
 //   - Every request gets exactly one answer within its deadline, which progress extends (invariant 12).
-//   - A read is answered from an index that was confirmed after the read arrived, or is marked as unchecked. A read that
-//     follows a confirmed one of the same request may instead reuse the gateway's newest index (reuse.go).
+//   - A read is answered from an index that was confirmed after the read arrived, or is marked as unchecked. A read
+//     that follows a confirmed one of the same request may instead reuse the gateway's newest index (reuse.go).
 //
 // # Restart
 //

@@ -422,8 +422,8 @@ func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
 			g.requestReadIndex(ctx, b)
 		}
 	}
-	// No catalog has answered at the known index. After a takeover, a delayed reply of the former master can have raised
-	// it beyond the end of the log, so it is dropped.
+	// No catalog has answered at the known index. After a takeover, a delayed reply of the former master can have
+	// raised it beyond the end of the log, so it is dropped.
 	if slices.ContainsFunc(slices.Collect(maps.Values(g.reads.lookups)),
 		func(b *readBatch) bool { return b.reuses && late(b) }) {
 		g.requeueReads()

@@ -36,8 +36,8 @@ func newReadRig(t *testing.T) *readRig {
 		case *messages.PollLeader:
 			r.polls++
 			ctx.Reply(&messages.PollLeaderReply{
-				Header: messages.ReplyHeader(m.Header), Node: "there", RaftId: 1, Leader: 1, Term: 1, Index: r.committed,
-				Voters: []*messages.Peer{{RaftId: 1, Node: "there"}, {RaftId: 2, Node: "voter"}},
+				Header: messages.ReplyHeader(m.Header), Node: "there", RaftId: 1, Leader: 1, Term: 1,
+				Voters: []*messages.Peer{{RaftId: 1, Node: "there"}, {RaftId: 2, Node: "voter"}}, Index: r.committed,
 			})
 		case *messages.ReadIndex:
 			r.fallbacks++

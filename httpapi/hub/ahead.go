@@ -168,8 +168,8 @@ func (s *aheadStore) Stat(ctx context.Context, tenant, path string, withVolumes 
 		func() (*messages.StatReply, error) { return s.Store.Stat(ctx, tenant, path, withVolumes) })
 }
 
-// ChangeRelease implements releases.Store. If a lease fails because its release is gone, the recorded replies are out of
-// date, and the handler's next attempt must not get them.
+// ChangeRelease implements releases.Store. If a lease fails because its release is gone, the recorded replies are
+// out of date, and the handler's next attempt must not get them.
 func (s *aheadStore) ChangeRelease(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
 	result, err := s.Store.ChangeRelease(ctx, m)
 	if err != nil {

@@ -136,8 +136,8 @@ func (r *request) mayDelete(o *object, d deletion) error {
 	return r.mayCompare(o, d.ETag, d.Size, d.LastModifiedTime)
 }
 
-// findAddresses looks up the addresses of many keys concurrently, so that mayDelete finds them. After an error it stops.
-// mayDelete then looks up the remaining ones, and reports an error for each key that it concerns.
+// findAddresses looks up the addresses of many keys concurrently, so that mayDelete finds them. It stops at an
+// error. mayDelete then looks up the remaining ones, and reports an error for each key that it concerns.
 func (r *request) findAddresses(keys []deletion, atOnce int) {
 	var paths []string
 	for _, d := range keys {
