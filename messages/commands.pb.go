@@ -2302,16 +2302,18 @@ func (x *ComposeFile) GetOwnVersion() uint64 {
 }
 
 type ChangeMultipart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Upload        *MultipartRef          `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
-	Action        ChangeMultipart_Action `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeMultipart_Action" json:"action,omitempty"`
-	File          *FileAttributes        `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"`                                   // of BEGIN and ASSEMBLE
-	Key           string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`                                     // of BEGIN
-	NeedsBucket   bool                   `protobuf:"varint,6,opt,name=needs_bucket,json=needsBucket,proto3" json:"needs_bucket,omitempty"` // of BEGIN: the bucket must have a row; false for a plain directory
-	Parts         []*ComposePart         `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
-	Shared        *SharedPart            `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"` // of SHARE_PART
-	Lease         *UploadLease           `protobuf:"bytes,9,opt,name=lease,proto3" json:"lease,omitempty"`   // of LEASE
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Upload      *MultipartRef          `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	Action      ChangeMultipart_Action `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeMultipart_Action" json:"action,omitempty"`
+	File        *FileAttributes        `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"`                                   // of BEGIN and ASSEMBLE
+	Key         string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`                                     // of BEGIN
+	NeedsBucket bool                   `protobuf:"varint,6,opt,name=needs_bucket,json=needsBucket,proto3" json:"needs_bucket,omitempty"` // of BEGIN: the bucket must have a row; false for a plain directory
+	Parts       []*ComposePart         `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
+	Shared      *SharedPart            `protobuf:"bytes,8,opt,name=shared,proto3" json:"shared,omitempty"` // of SHARE_PART
+	Lease       *UploadLease           `protobuf:"bytes,9,opt,name=lease,proto3" json:"lease,omitempty"`   // of LEASE
+	// Of BEGIN: a file without a tier gets that of its path, and its rules_version, if it has one, must be current.
+	ByRules       bool `protobuf:"varint,10,opt,name=by_rules,json=byRules,proto3" json:"by_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2407,6 +2409,13 @@ func (x *ChangeMultipart) GetLease() *UploadLease {
 		return x.Lease
 	}
 	return nil
+}
+
+func (x *ChangeMultipart) GetByRules() bool {
+	if x != nil {
+		return x.ByRules
+	}
+	return false
 }
 
 // Rejected while another holder has the lease.
@@ -2533,13 +2542,17 @@ func (x *SetXetEntry) GetRow() *XetEntryRow {
 
 // A part that consists of consecutive extents of a file in the upload's tenant and tier.
 type SharedPart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Source        *SharedContent         `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	FirstExtent   uint64                 `protobuf:"varint,3,opt,name=first_extent,json=firstExtent,proto3" json:"first_extent,omitempty"`
-	Extents       uint32                 `protobuf:"varint,4,opt,name=extents,proto3" json:"extents,omitempty"`
-	SizeBytes     uint64                 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	Crc32C        uint32                 `protobuf:"fixed32,6,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Source      *SharedContent         `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	FirstExtent uint64                 `protobuf:"varint,3,opt,name=first_extent,json=firstExtent,proto3" json:"first_extent,omitempty"`
+	Extents     uint32                 `protobuf:"varint,4,opt,name=extents,proto3" json:"extents,omitempty"`
+	SizeBytes   uint64                 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Crc32C      uint32                 `protobuf:"fixed32,6,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
+	// If not 0, the source's row must have this version, and `from` takes the place of first_extent: it is the offset
+	// in the content at which the extents begin.
+	SourceVersion uint64 `protobuf:"varint,7,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
+	From          uint64 `protobuf:"varint,8,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2612,6 +2625,20 @@ func (x *SharedPart) GetSizeBytes() uint64 {
 func (x *SharedPart) GetCrc32C() uint32 {
 	if x != nil {
 		return x.Crc32C
+	}
+	return 0
+}
+
+func (x *SharedPart) GetSourceVersion() uint64 {
+	if x != nil {
+		return x.SourceVersion
+	}
+	return 0
+}
+
+func (x *SharedPart) GetFrom() uint64 {
+	if x != nil {
+		return x.From
 	}
 	return 0
 }
@@ -6265,7 +6292,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06upload\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12-\n" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12\x1f\n" +
 	"\vown_version\x18G \x01(\x04R\n" +
-	"ownVersion\"\xfd\x03\n" +
+	"ownVersion\"\x98\x04\n" +
 	"\x0fChangeMultipart\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
 	"\x06upload\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12:\n" +
@@ -6275,7 +6302,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fneeds_bucket\x18\x06 \x01(\bR\vneedsBucket\x12-\n" +
 	"\x05parts\x18\a \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12.\n" +
 	"\x06shared\x18\b \x01(\v2\x16.tiercel.v1.SharedPartR\x06shared\x12-\n" +
-	"\x05lease\x18\t \x01(\v2\x17.tiercel.v1.UploadLeaseR\x05lease\"q\n" +
+	"\x05lease\x18\t \x01(\v2\x17.tiercel.v1.UploadLeaseR\x05lease\x12\x19\n" +
+	"\bby_rules\x18\n" +
+	" \x01(\bR\abyRules\"q\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05BEGIN\x10\x01\x12\t\n" +
@@ -6292,7 +6321,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\vSetXetEntry\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12)\n" +
-	"\x03row\x18\x03 \x01(\v2\x17.tiercel.v1.XetEntryRowR\x03row\"\xc7\x01\n" +
+	"\x03row\x18\x03 \x01(\v2\x17.tiercel.v1.XetEntryRowR\x03row\"\x82\x02\n" +
 	"\n" +
 	"SharedPart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
@@ -6301,7 +6330,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\aextents\x18\x04 \x01(\rR\aextents\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x05 \x01(\x04R\tsizeBytes\x12\x16\n" +
-	"\x06crc32c\x18\x06 \x01(\aR\x06crc32c\";\n" +
+	"\x06crc32c\x18\x06 \x01(\aR\x06crc32c\x12%\n" +
+	"\x0esource_version\x18\a \x01(\x04R\rsourceVersion\x12\x12\n" +
+	"\x04from\x18\b \x01(\x04R\x04from\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"\x96\x01\n" +

@@ -101,6 +101,7 @@ type BeginItem struct {
 	ReserveOnly  bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"`          // only reserve write_bytes of the tenant's quota; grant no volume
 	Batch        uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                         // items with the same nonzero number share a volume if possible, and so one group commit
 	LargeFrom    string                 `protobuf:"bytes,14,opt,name=large_from,json=largeFrom,proto3" json:"large_from,omitempty"`                 // the entry node, if the item belongs to a large write
+	SmallFrom    string                 `protobuf:"bytes,19,opt,name=small_from,json=smallFrom,proto3" json:"small_from,omitempty"`                 // the entry node of any other write of a gateway
 	Erasure      uint32                 `protobuf:"varint,15,opt,name=erasure,proto3" json:"erasure,omitempty"`                                     // it should go to a coded volume of this scheme
 	RulesVersion *uint64                `protobuf:"varint,16,opt,name=rules_version,json=rulesVersion,proto3,oneof" json:"rules_version,omitempty"` // as in FileAttributes
 	// Of content that a job moves: what it survives now. Its volume must survive as much, if tier and scheme can.
@@ -248,6 +249,13 @@ func (x *BeginItem) GetBatch() uint64 {
 func (x *BeginItem) GetLargeFrom() string {
 	if x != nil {
 		return x.LargeFrom
+	}
+	return ""
+}
+
+func (x *BeginItem) GetSmallFrom() string {
+	if x != nil {
+		return x.SmallFrom
 	}
 	return ""
 }
@@ -1190,7 +1198,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\xc6\x04\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\xe5\x04\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -1210,7 +1218,9 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\freserve_only\x18\f \x01(\bR\vreserveOnly\x12\x14\n" +
 	"\x05batch\x18\v \x01(\x04R\x05batch\x12\x1d\n" +
 	"\n" +
-	"large_from\x18\x0e \x01(\tR\tlargeFrom\x12\x18\n" +
+	"large_from\x18\x0e \x01(\tR\tlargeFrom\x12\x1d\n" +
+	"\n" +
+	"small_from\x18\x13 \x01(\tR\tsmallFrom\x12\x18\n" +
 	"\aerasure\x18\x0f \x01(\rR\aerasure\x12(\n" +
 	"\rrules_version\x18\x10 \x01(\x04H\x00R\frulesVersion\x88\x01\x01\x12*\n" +
 	"\x05keeps\x18\x12 \x01(\v2\x14.tiercel.v1.SurvivalR\x05keeps\x12\x13\n" +

@@ -1834,6 +1834,7 @@ type PartsPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*ListedFile          `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
 	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	Upload        *MultipartRow          `protobuf:"bytes,3,opt,name=upload,proto3" json:"upload,omitempty"` // if the query has no id of the upload. Release 0.1 omits it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1880,6 +1881,13 @@ func (x *PartsPage) GetNext() string {
 		return x.Next
 	}
 	return ""
+}
+
+func (x *PartsPage) GetUpload() *MultipartRow {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
 }
 
 // A lease of an upload. The result is absent if nobody holds it.
@@ -2907,10 +2915,11 @@ const file_messages_queries_proto_rawDesc = "" +
 	"PartsQuery\x120\n" +
 	"\x06upload\x18\x01 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"M\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\x7f\n" +
 	"\tPartsPage\x12,\n" +
 	"\x05parts\x18\x01 \x03(\v2\x16.tiercel.v1.ListedFileR\x05parts\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\tR\x04next\"X\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x120\n" +
+	"\x06upload\x18\x03 \x01(\v2\x18.tiercel.v1.MultipartRowR\x06upload\"X\n" +
 	"\x10UploadLeaseQuery\x120\n" +
 	"\x06upload\x18\x01 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"[\n" +
@@ -3047,10 +3056,11 @@ var file_messages_queries_proto_goTypes = []any{
 	(*NamedBucket)(nil),             // 62: tiercel.v1.NamedBucket
 	(*ListedUpload)(nil),            // 63: tiercel.v1.ListedUpload
 	(*MultipartRef)(nil),            // 64: tiercel.v1.MultipartRef
-	(Origin)(0),                     // 65: tiercel.v1.Origin
-	(*ListedRelease)(nil),           // 66: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 67: tiercel.v1.XetEntryRow
-	(*HeldFile)(nil),                // 68: tiercel.v1.HeldFile
+	(*MultipartRow)(nil),            // 65: tiercel.v1.MultipartRow
+	(Origin)(0),                     // 66: tiercel.v1.Origin
+	(*ListedRelease)(nil),           // 67: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 68: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 69: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
 	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
@@ -3117,18 +3127,19 @@ var file_messages_queries_proto_depIdxs = []int32{
 	63, // 61: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
 	64, // 62: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
 	49, // 63: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	64, // 64: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	47, // 65: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	65, // 66: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
-	66, // 67: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 68: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	67, // 69: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	68, // 70: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	65, // 64: tiercel.v1.PartsPage.upload:type_name -> tiercel.v1.MultipartRow
+	64, // 65: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	47, // 66: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	66, // 67: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
+	67, // 68: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	36, // 69: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	68, // 70: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	69, // 71: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }

@@ -159,6 +159,8 @@ func beginItem(ctx *runtime.Context, o *op) *messages.BeginItem {
 	}
 	if o.large {
 		item.LargeFrom = string(ctx.Runtime().Node()) // the master prefers a primary on this node
+	} else {
+		item.SmallFrom = string(ctx.Runtime().Node()) // likewise, if the other nodes are far away
 	}
 	if o.replaces != nil {
 		item.Tenant = "" // a rewritten record changes no file, so no quota applies

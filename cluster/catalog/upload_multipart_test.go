@@ -171,3 +171,49 @@ func TestMultipart_PartsShareTheRecordsOfAFileAndOutliveIt(t *testing.T) {
 	assert.True(t, slices.EqualFunc(want, r.c.Extents(r.c.Version("default", "/f", 0)), table.SameRow))
 	r.mustDo(r.put("/f", 10)) // the rig verifies the live bytes
 }
+
+func TestMultipart_APartSharesRecordsByTheirOffsetInOneVersionOfARow(t *testing.T) {
+	for _, extents := range []int{core.MaxInlineExtents, 2 * core.ManifestChunkExtents} {
+		r := newRig(t)
+		version := r.mustDo(r.put("/source", bodies(extents)...)).Version
+		all := r.c.Extents(r.c.Version("default", "/source", 0))
+		r.mustDo(beginUpload(partOf("u", ""), "/f"))
+		share := func(rowVersion uint64, from int) *messages.Command {
+			return changeUpload(&messages.ChangeMultipart{
+				Action: messages.ChangeMultipart_SHARE_PART, Shared: &messages.SharedPart{
+					Name: "a", Source: &messages.SharedContent{Path: "/source", VersionId: version},
+					SourceVersion: rowVersion, From: uint64(from), Extents: 2, SizeBytes: 20,
+				},
+			})
+		}
+		first := extents/2 - 1 // the two extents are in different rows of a manifest
+		r.refuses(model.CodeConflict, share(version+1, 10*first))
+		for _, from := range []int{10*first - 1, 10*first + 1, 10 * (extents - 1), 10 * extents, -1} {
+			r.refuses(model.CodeInvalidArgument, share(version, from))
+		}
+		r.mustDo(share(version, 10*first))
+		got := r.c.Part("default", partOf("u", "a")).Extents
+		assert.True(t, slices.EqualFunc(all[first:first+2], got, table.SameRow))
+	}
+}
+
+func TestMultipart_BeginsByTheRulesInTheTierOfItsPathUnlessTheSenderIsOutdated(t *testing.T) {
+	r := newRig(t)
+	begin := func(name, path string, tier model.Tier, rulesVersion *uint64) *messages.Command {
+		cmd := beginUpload(partOf(name, ""), path)
+		m := cmd.GetChangeMultipart()
+		m.ByRules = true
+		m.File.Tier = uint32(tier)
+		m.File.RulesVersion = rulesVersion
+		return cmd
+	}
+	assert.EqualValues(t, model.TierCritical, r.mustDo(begin("a", "/f", model.TierUnset, new(uint64(0)))).Tier)
+	assert.EqualValues(t, 3, r.mustDo(begin("b", "/cache/f", model.TierUnset, nil)).Tier)
+	assert.EqualValues(t, model.TierCritical, r.mustDo(begin("c", "/cache/f", model.TierCritical, nil)).Tier)
+
+	r.mustDo(&messages.Command{Kind: &messages.Command_SetEncoding{SetEncoding: &messages.SetEncoding{
+		Tenant: "default", Rule: &messages.EncodingRule{Prefix: "/", Compress: true},
+	}}})
+	r.refuses(model.CodeConflict, begin("d", "/f", model.TierUnset, new(uint64(0))))
+	r.mustDo(begin("d", "/f", model.TierUnset, &ask(r, &messages.EncodingQuery{}).Version))
+}

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/data/multipart"
 	"tiercel/messages"
 )
 
@@ -21,6 +22,9 @@ import (
 //   - A copy of an old version onto its own key, without changes, restores it as the current version (restore).
 //   - Any other copy is a new file (copyContent). It refers to the stored records of its source, if it can.
 //   - Otherwise that new file gets the bytes of the source, read and written again.
+//
+// UploadPartCopy refers to the records that lie within its range, if it can, and writes only the rest. It reads the
+// range for the part's ETag and checksums, unless that is a whole object which has them.
 
 const (
 	// maxCopyAttempts limits the attempts at a copy whose source is replaced meanwhile.
@@ -55,11 +59,10 @@ func (r *request) copyObject() error {
 		return err
 	}
 
-	row, err := c.attempt()
-	for attempts := 1; attempts < maxCopyAttempts && sourceMayHaveChanged(err); attempts++ {
-		c.mayShare = attempts < maxSharingAttempts
-		row, err = c.retry()
-	}
+	row, err := r.attemptCopy(func(mayShare bool) (*messages.FileRow, error) {
+		c.mayShare = mayShare
+		return c.attempt()
+	})
 	if err != nil {
 		return err
 	}
@@ -79,7 +82,7 @@ func sourceMayHaveChanged(err error) bool { return changed(err) || isNotFound(er
 
 // parseCopy reads the headers of a CopyObject request.
 func (r *request) parseCopy() (c *objectCopy, err error) {
-	c = &objectCopy{request: r, mayShare: true}
+	c = &objectCopy{request: r}
 	if c.replacesMeta, err = r.isReplaceDirective("metadata"); err != nil {
 		return nil, err
 	}
@@ -105,19 +108,24 @@ func (r *request) isReplaceDirective(subject string) (bool, error) {
 	return directive == "REPLACE", nil
 }
 
-// retry makes another attempt, with the version that the source has by now.
-func (c *objectCopy) retry() (*messages.FileRow, error) {
-	// The access decision was about the previous version, and a policy may depend on an object's tags. With source
-	// reset, authorize decides again. The new permit gives access to the content, and audits the read.
-	c.source = nil
-	if err := c.authorize(); err != nil {
-		return nil, err
+// attemptCopy calls attempt, and again with the version that the source has by then if it may have changed.
+func (r *request) attemptCopy(attempt func(mayShare bool) (*messages.FileRow, error)) (*messages.FileRow, error) {
+	for attempts := 1; ; attempts++ {
+		row, err := attempt(attempts <= maxSharingAttempts)
+		if attempts == maxCopyAttempts || !sourceMayHaveChanged(err) {
+			return row, err
+		}
+		// The access decision was about the previous version, and a policy may depend on an object's tags. With source
+		// reset, authorize decides again. The new permit gives access to the content, and audits the read.
+		r.source = nil
+		if err := r.authorize(); err != nil {
+			return nil, err
+		}
+		const allowed = true
+		if err := r.issuePermit(r.source, model.ActionRead, allowed); err != nil {
+			return nil, err
+		}
 	}
-	const allowed = true
-	if err := c.issuePermit(c.source, model.ActionRead, allowed); err != nil {
-		return nil, err
-	}
-	return c.attempt()
 }
 
 // attempt copies the source as it is now, and returns the row of the copy.
@@ -283,10 +291,8 @@ func (c *objectCopy) copyContent(
 		put.SourceVersion = source.Version
 	}
 
-	// In S3, a copy counts as uploaded in one piece, so its ETag is the MD5 of its content. A multipart object has no
-	// such ETag, and neither has a file that was not stored through S3.
-	hasPlainETag := source.Digests.ETag() != "" && partCount(source) == 0
-	if hasPlainETag && !customerKey && algorithm == storedSum(source).algorithm {
+	// In S3, a copy counts as uploaded in one piece, so its ETag is the MD5 of its content.
+	if hasPlainETag(source) && !customerKey && algorithm == storedSum(source).algorithm {
 		put.Digests = source.Digests.Request()
 		return c.put(put)
 	}
@@ -335,39 +341,82 @@ func (c *objectCopy) restore(old *messages.FileRow) (*messages.FileRow, error) {
 	}, nil
 }
 
-// copyPart answers UploadPartCopy: it stores a range of an object as a part of an upload. It always copies the bytes.
+// copyPart answers UploadPartCopy: it stores a range of an object as a part of an upload.
 func (r *request) copyPart() error {
 	number, upload, err := r.findPart()
 	if err != nil {
 		return err
 	}
-	source, err := r.sourceRow()
-	if err != nil {
-		return err
-	}
-	selected, err := parseSourceRange(r.field(fieldCopySource+"-range"), source.SizeBytes)
-	if err != nil {
-		return err
-	}
-	body, err := r.source.permit.Reader(r.ctx, r.Store, r.source.path, source, selected.from, selected.length)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-
-	// The client cannot send a checksum for these bytes, but putPart may require one of the upload's algorithm. Naming
-	// the algorithm without a value makes the node compute it.
-	algorithm, _ := uploadChecksum(upload.Row.File)
-	copied := &content{body: body, size: int64(selected.length), sent: sum{algorithm: algorithm}}
-	part, err := r.putPart(upload, number, copied)
+	part, err := r.attemptCopy(func(mayShare bool) (*messages.FileRow, error) {
+		return r.copyRange(upload, multipart.PartName(int32(number)), mayShare)
+	})
 	if err != nil {
 		return err
 	}
 
-	r.setHeader("x-amz-copy-source-version-id", versionHeader(source))
+	r.describeEncryption(part)
+	r.setHeader("x-amz-copy-source-version-id", versionHeader(r.source.row))
 	return r.reply("CopyPartResult",
 		copyResult{ETag: etagOf(part), LastModified: timestamp(modified(part)), Sum: partSum(part)})
 }
+
+// copyRange is one attempt at an UploadPartCopy. It returns the row of the part.
+func (r *request) copyRange(upload *multipart.Upload, name string, mayShare bool) (*messages.FileRow, error) {
+	source, err := r.sourceRow()
+	if err != nil {
+		return nil, err
+	}
+	selected, err := parseSourceRange(r.field(fieldCopySource+"-range"), source.SizeBytes)
+	if err != nil {
+		return nil, err
+	}
+	body, err := r.source.permit.Reader(r.ctx, r.Store, r.source.path, source, selected.from, selected.length)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+
+	// The client cannot send a checksum for these bytes, but the upload may require one of its algorithm. Naming the
+	// algorithm without a value makes the node compute it.
+	algorithm, _ := uploadChecksum(upload.Row.File)
+	copied := &content{body: body, size: int64(selected.length), sent: sum{algorithm: algorithm}}
+	put, err := r.partRequest(upload, copied)
+	if err != nil {
+		return nil, err
+	}
+	// As in copyContent, neither the records nor the ETag of content with a customer's key can be taken over.
+	if !source.NeedsCustomerKey() && put.Encryption.CustomerKey == nil {
+		if mayShare {
+			put.CopyOf = r.source.permit.Shared(r.source.path, source)
+		}
+		if digests, known := partDigests(source, algorithm); known && selected.length == source.SizeBytes {
+			put = &model.PutRequest{
+				Body: body, Size: put.Size, Checksum: &source.Crc32C, Digests: digests, Encryption: put.Encryption,
+				CopyOf: put.CopyOf,
+			}
+		}
+	}
+	part, err := upload.CopyPart(r.ctx, name, put,
+		multipart.Source{Sharer: r.Store, Row: source, From: selected.from, Unique: newUploadID()})
+	return part, r.uploadError(copied.failure(err))
+}
+
+// partDigests returns the digests that beginPartChecksums would compute for a part with all of an object's content, if
+// the object has them. algorithm is that of the upload, or empty.
+func partDigests(source *messages.FileRow, algorithm checksum.Algorithm) (digests model.Digests, known bool) {
+	stored := storedSum(source)
+	if !hasPlainETag(source) || stored.algorithm != cmp.Or(algorithm, checksum.Default) {
+		return model.Digests{}, false
+	}
+	if algorithm == "" {
+		return model.Digests{MD5: source.Digests.Md5, CRC64: stored.value}, true
+	}
+	return model.Digests{MD5: source.Digests.Md5, ChecksumAlgorithm: string(algorithm), Checksum: stored.value}, true
+}
+
+// hasPlainETag reports whether the ETag of an object is the MD5 of its content. That of a multipart object is not, and
+// a file that was not stored through S3 has no MD5.
+func hasPlainETag(row *messages.FileRow) bool { return row.Digests.ETag() != "" && partCount(row) == 0 }
 
 // parseSourceRange parses x-amz-copy-source-range, "bytes=first-last", for a source of size bytes. Without the header
 // it selects the whole source, and without last the rest of it. Unlike the Range of a GET, it must be well-formed and

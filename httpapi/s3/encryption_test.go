@@ -29,13 +29,6 @@ func (s *rowStore) SetEncoding(_ context.Context, set *messages.SetEncoding) (bo
 	return false, nil
 }
 
-func (*rowStore) CheckKey(_ context.Context, _, name string) error {
-	if name == "unknown" {
-		return model.Errorf(model.CodeInvalidArgument, "find key", "no such key")
-	}
-	return nil
-}
-
 const (
 	sseHeader    = "x-amz-server-side-encryption"
 	withDefault  = sseHeader + ": AES256"
@@ -292,4 +285,19 @@ func TestGuards_HeadersOfAWriteDoNotOverrideThem(t *testing.T) {
 		s.want("", "admin", "PUT /pail/a", "", h...)
 	}
 	s.want("", "writer", "PUT /pail/a", "", append(withNamed("k"), until, fieldLockMode+": COMPLIANCE")...)
+}
+
+func TestCustomerKey_KeepsACopiedPartFromSharingRecords(t *testing.T) {
+	s := loopbackSite(t)
+	s.want("", "writer", "PUT /pail/a", "x", withKey(1)...)
+	s.want("", "writer", "PUT /pail/plain", "x")
+	const fromPlain = "x-amz-copy-source: pail/plain"
+	keyed, _ := s.beginA(withKey(1)...)
+	plain, _ := s.beginA()
+	s.want("", "writer", keyed, "", append(fromA(withKey(1)...), withKey(1)...)...)
+	s.want("", "writer", keyed, "", append(withKey(1), fromPlain)...)
+	s.want("", "writer", plain, "", fromA(withKey(1)...)...)
+	assert.Empty(t, s.store.offered)
+	s.want("", "writer", plain, "", fromPlain)
+	assert.Equal(t, []string{"/pail/plain"}, s.store.offered)
 }

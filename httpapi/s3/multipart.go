@@ -125,41 +125,6 @@ func (r *request) addUploadChecksum(meta *model.Meta) error {
 	return nil
 }
 
-// chooseEncryption gives a new upload the encryption of its path's encoding rule, unless the request asks for one. It
-// checks that the cluster has the key, so that the client fails now and not with its first part.
-func (r *request) chooseEncryption(a *attributes) error {
-	switch a.encryption.Mode {
-	case model.WithCustomerKey:
-		return nil // the client sends the key with each part
-	case model.NotEncrypted:
-		rule, err := r.encodingRule(a.path)
-		if err != nil {
-			return err
-		}
-		if !rule.GetEncrypt() {
-			return nil
-		}
-		a.encryption = model.Encryption{Mode: model.WithNamedKey, KeyName: rule.KeyName}
-		if rule.KeyName == "" {
-			a.encryption.Mode = model.WithDefaultKey
-		}
-	}
-	return r.Store.CheckKey(r.ctx, r.Tenant, a.encryption.KeyName)
-}
-
-// chooseTier returns the tier of a new upload: that of its storage class, or else that of its object's path.
-func (r *request) chooseTier(a *attributes) (model.Tier, error) {
-	if tier := a.namedTier(); tier != model.TierUnset {
-		return tier, nil
-	}
-	status, err := r.Store.Cluster(r.ctx)
-	if err != nil {
-		return model.TierUnset, err
-	}
-	tier, _ := r.Store.TierOf(status.GetCluster().GetTiers(), a.path)
-	return tier, nil
-}
-
 // createUpload answers CreateMultipartUpload.
 func (r *request) createUpload() error {
 	a, err := r.attributes()
@@ -169,13 +134,6 @@ func (r *request) createUpload() error {
 	if err := r.addUploadChecksum(&a.meta); err != nil {
 		return err
 	}
-	if err := r.chooseEncryption(a); err != nil {
-		return err
-	}
-	tier, err := r.chooseTier(a)
-	if err != nil {
-		return err
-	}
 
 	id := newUploadID()
 	r.deferLock(a) // an object lock is for the future object; until then it is only stored, in hidden attributes
@@ -183,14 +141,14 @@ func (r *request) createUpload() error {
 	if err != nil {
 		return err
 	}
-	put.Placed = tier // unlike put.Tier, this is no explicit choice of the client, and so needs no licence
 
 	// The bucket was read from a cache, and may have been deleted since, so the catalog must check it again. A
 	// directory that was not created through S3 also serves as a bucket, but has no row that could be checked.
 	bucketHasRow := r.record != nil && r.record.row != nil
-	upload := r.upload(id)
-	target := multipart.Target{File: multipart.Attributes(put), Key: r.key, NeedsBucket: bucketHasRow}
-	_, err = upload.Begin(r.ctx, target)
+	file, err := r.Store.BeginMultipart(r.ctx, &messages.ChangeMultipart{
+		Tenant: r.Tenant, Upload: r.upload(id).Ref(""), File: multipart.Attributes(put), Key: r.key,
+		NeedsBucket: bucketHasRow,
+	})
 	if model.ReasonOf(err) == model.ReasonNoBucket {
 		return errNoBucket(r.bucket)
 	}
@@ -198,10 +156,10 @@ func (r *request) createUpload() error {
 		return err
 	}
 
-	algorithm, kind := uploadChecksum(upload.Row.File)
+	algorithm, kind := uploadChecksum(file)
 	r.setHeader(sumPrefix+"algorithm", algorithm.Upper())
 	r.setHeader(sumPrefix+"type", kind)
-	r.describeEncryption(upload.Row.File)
+	r.describeEncryption(file)
 	return r.reply("InitiateMultipartUploadResult", struct{ Bucket, Key, UploadId string }{r.bucket, r.key, id})
 }
 
@@ -229,17 +187,23 @@ func (r *request) uploadPart() error {
 	if err != nil {
 		return err
 	}
-	part, err := r.putPart(upload, number, r.content)
+	put, err := r.partRequest(upload, r.content)
 	if err != nil {
 		return err
 	}
+	part, err := upload.PutPart(r.ctx, multipart.PartName(int32(number)), put)
+	if err != nil {
+		// If the body was at fault, as with a wrong checksum, report that, and not the store's error about reading it.
+		return r.uploadError(r.content.failure(err))
+	}
+	r.describeEncryption(part)
 	r.setHeader("ETag", etagOf(part))
 	r.setSum(partSum(part), "") // a part has no checksum type
 	return nil
 }
 
-// putPart stores body as a part, in place of any earlier part of that number, and returns its row.
-func (r *request) putPart(upload *multipart.Upload, number int, body *content) (*messages.FileRow, error) {
+// partRequest returns the write that stores body as a part of an upload.
+func (r *request) partRequest(upload *multipart.Upload, body *content) (*model.PutRequest, error) {
 	if err := beginPartChecksums(upload.Row.File, body); err != nil {
 		return nil, err
 	}
@@ -254,18 +218,7 @@ func (r *request) putPart(upload *multipart.Upload, number int, body *content) (
 		return nil, err
 	}
 	encryption.CustomerKey = customerKey
-
-	put, err := body.into(&model.PutRequest{Encryption: encryption})
-	if err != nil {
-		return nil, err
-	}
-	part, err := upload.PutPart(r.ctx, multipart.PartName(int32(number)), put)
-	if err != nil {
-		// If the body was at fault, as with a wrong checksum, report that, and not the store's error about reading it.
-		return nil, r.uploadError(body.failure(err))
-	}
-	r.describeEncryption(part)
-	return part, nil
+	return body.into(&model.PutRequest{Encryption: encryption})
 }
 
 // beginPartChecksums makes the body of a part compute the checksums that the completion will need. It rejects a part
@@ -371,7 +324,7 @@ func (r *request) listParts() error {
 		}
 	}
 	for _, part := range parts {
-		number, _ := strconv.Atoi(part.Path) // only putPart names these parts
+		number, _ := strconv.Atoi(part.Path) // the pieces of a copied part sort before afterName
 		entry := partEntry{
 			PartNumber: number, LastModified: timestamp(modified(part.Row)), ETag: etagOf(part.Row),
 			Size: part.Row.SizeBytes,

@@ -19,6 +19,7 @@ import (
 	"tiercel/httpapi/s3/sts"
 	"tiercel/internal/data/changes"
 	"tiercel/internal/data/mirror"
+	"tiercel/internal/data/multipart"
 	"tiercel/internal/data/releases"
 	"tiercel/messages"
 )
@@ -30,6 +31,7 @@ const Region = "us-east-1"
 // for one version of a file.
 type Store interface {
 	releases.Store
+	multipart.Sharer
 
 	// Put stores a file, or a part of an upload.
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
@@ -44,7 +46,10 @@ type Store interface {
 	// ChangeVersion acts on one version of a file: for example, it deletes or restores it, or sets its tags.
 	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
 
-	// ChangeMultipart changes a multipart upload: for example, it begins or aborts it.
+	// BeginMultipart begins a multipart upload, by default in the tier and with the encryption of its path. It returns
+	// the attributes of the future file.
+	BeginMultipart(ctx context.Context, begin *messages.ChangeMultipart) (*messages.FileRow, error)
+	// ChangeMultipart changes a multipart upload: for example, it aborts it.
 	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
 	// Compose joins the parts of an upload into a file. No content is copied.
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
@@ -62,13 +67,7 @@ type Store interface {
 	ChangeWebhooks(ctx context.Context, change *messages.ChangeWebhooks) (*messages.CommandResult, error)
 	// SetFeed creates the change feed from which a listener gets its events.
 	SetFeed(ctx context.Context, set *messages.SetFeed) (*messages.CommandResult, error)
-	// CheckKey returns an error unless a tenant can encrypt with a key. "" is the default key.
-	CheckKey(ctx context.Context, tenant, name string) error
 
-	// Cluster returns the state of the cluster, which includes its table of tiers.
-	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
-	// TierOf returns the tier that such a table gives a path.
-	TierOf(rows []*messages.TierRow, path string) (tier model.Tier, reason string)
 	// PlaceClass returns the Tier and the Placed of a model.PutRequest for an object that names a storage class.
 	PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
@@ -36,6 +37,7 @@ type rowStore struct {
 	unavailable   string                    // a path whose stat fails
 	beforePut     func(*model.PutRequest) error
 	used          []string // the paths whose content was opened
+	offered       []string // the paths whose records a part may have shared
 	open          int      // readers of content that have not been closed
 	afterList     func()   // called once, between the next list and its reply
 	feeds         []*messages.SetFeed
@@ -249,15 +251,31 @@ func (*rowStore) Extents(_ context.Context, _, _ string, row *messages.FileRow) 
 	return row.Extents, nil
 }
 
-func (*rowStore) Cluster(context.Context) (*messages.ClusterStatusReply, error) {
-	return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{}}, nil
+// BeginMultipart knows all keys except "unknown". Its rules encrypt only with the default key.
+func (s *rowStore) BeginMultipart(ctx context.Context, m *messages.ChangeMultipart) (*messages.FileRow, error) {
+	if m.File.Encryption.GetKeyName() == "unknown" {
+		return nil, model.Errorf(model.CodeInvalidArgument, "find key", "no such key")
+	}
+	if m.File.Encryption == nil && encoding.For(s.encodings, m.File.Path).GetEncrypt() {
+		m.File.Encryption = messages.StoredEncryption(model.Encryption{Mode: model.WithDefaultKey})
+	}
+	m.Action = messages.ChangeMultipart_BEGIN
+	m.File.Tier = cmp.Or(m.File.Tier, uint32(defaultTiers.For(m.File.Path)))
+	row := &messages.FileRow{}
+	row.SetAttributes(m.File)
+	_, err := s.ChangeMultipart(ctx, m)
+	return row, err
+}
+
+// ShareableExtents finds none, because the store has no content.
+func (s *rowStore) ShareableExtents(
+	_ context.Context, req *model.PutRequest, _ *messages.FileRow, _ uint64,
+) ([]*messages.Extent, uint64) {
+	s.offered = append(s.offered, req.CopyOf.Path)
+	return nil, 0
 }
 
 var defaultTiers = tier.NewTable(tier.DefaultRows())
-
-func (*rowStore) TierOf(_ []*messages.TierRow, path string) (model.Tier, string) {
-	return defaultTiers.Why(path)
-}
 
 func (*rowStore) PlaceClass(_ context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
 	asked, placed = license.PlaceClass(nil, path, class)

@@ -28,12 +28,19 @@ type gathering struct {
 	since  time.Time
 }
 
-// choose returns the index in open of the volume for one write: that of its batch, else the one that takes small
-// writes, else the best one that is not busy.
+// distantPeers is the median round trip from a node to its peers at which the hop to a primary on another node costs
+// more than a sync that is shared with the writes of other nodes can save.
+const distantPeers = 5 * time.Millisecond
+
+// choose returns the index in open of the volume for one write: that of its batch, else one at its distant entry node,
+// else the one that takes small writes, else the best one that is not busy.
 func (c *Coordinator) choose(
 	now time.Time, open []placement.Open, item *messages.BeginItem, batch uint64,
 ) (index int, ok bool) {
 	if i, ok := placement.Together(open, batch, item.Avoid); ok {
+		return i, true
+	}
+	if i, ok := c.chooseAtEntry(open, item); ok {
 		return i, true
 	}
 	t := model.Tier(item.Tier)
@@ -60,6 +67,26 @@ func (c *Coordinator) choose(
 		c.gathers[t] = gathering{open[i].Volume, now}
 	}
 	return i, ok
+}
+
+// chooseAtEntry returns the index in open of a volume whose primary is on the entry node of a small write, if that node
+// is distant. This saves the write a round trip. The volume must be on the best disks, and must not have a backlog.
+func (c *Coordinator) chooseAtEntry(open []placement.Open, item *messages.BeginItem) (index int, ok bool) {
+	// After a failure, the entry node itself may be the cause.
+	if !c.distant[item.SmallFrom] || len(item.Avoid) > 0 {
+		return 0, false
+	}
+	limit := c.volumes.Traffic.GatherLimit()
+	local := slices.DeleteFunc(slices.Clone(open), func(o placement.Open) bool {
+		return c.usableByID[o.Volume].primaryNode() != item.SmallFrom || o.Reserve || o.Deficit > 0 ||
+			(o.Outstanding > 0 && o.Outstanding+int64(item.Bytes) > limit)
+	})
+	c.weigh(local, item)
+	best, ok := placement.Choose(local, nil)
+	if !ok {
+		return 0, false
+	}
+	return slices.IndexFunc(open, func(o placement.Open) bool { return o.Volume == local[best].Volume }), true
 }
 
 // weigh updates how busy the disks and links of volumes would be with a write.

@@ -81,6 +81,7 @@ type Coordinator struct {
 	routes     map[rules.Route][]uint64        // the volumes for the large or coded writes from each node
 	unrouted   map[rules.Route]time.Time       // since when writes have waited for the first volume of a route
 	gathers    map[model.Tier]gathering        // the volume on which small writes currently share their syncs
+	distant    map[string]bool                 // the nodes with a primary whose peers are at least distantPeers away
 	homes      placement.Homes                 // the disk that has the earlier parts of a file with one copy
 
 	// A write of tier 1 waits briefly if a volume with more copies is about to open (choice.go).
@@ -136,6 +137,7 @@ func New(cfg Config) *Coordinator {
 		routes:     make(map[rules.Route][]uint64),
 		unrouted:   make(map[rules.Route]time.Time),
 		gathers:    make(map[model.Tier]gathering),
+		distant:    make(map[string]bool),
 		joined:     make(map[string]time.Time),
 		reports:    make(map[string]*messages.WorkerReport),
 		fullSince:  make(map[writeClass]time.Time),

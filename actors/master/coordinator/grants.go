@@ -224,18 +224,26 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 	}
 	slices.Sort(explain.Usable)
 
-	// The volume of a large write depends on the node through which it enters. That is taken to be the one that asks.
-	item := &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes}
-	if m.Bytes > placement.LargeWriteBytes {
-		for i, row := range c.Rows {
-			if row.State != messages.WorkerState_LEFT && row.Address == ctx.Sender().GetAddress() {
-				item.LargeFrom = c.Nodes[i]
-			}
+	// The volume may depend on the node through which the write enters. That is taken to be the one that asks.
+	entry := ""
+	for i, row := range c.Rows {
+		if row.State != messages.WorkerState_LEFT && row.Address == ctx.Sender().GetAddress() {
+			entry = c.Nodes[i]
 		}
 	}
+	item := &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes}
+	if m.Bytes > placement.LargeWriteBytes {
+		item.LargeFrom = entry
+	} else {
+		item.SmallFrom = entry
+	}
 	open, _ := c.candidates(item)
-	c.weigh(open, item)
-	if i, found := placement.Choose(open, nil); found {
+	i, found := c.chooseAtEntry(open, item)
+	if !found {
+		c.weigh(open, item)
+		i, found = placement.Choose(open, nil)
+	}
+	if found {
 		explain.Chosen = c.usableByID[open[i].Volume].replicas
 	}
 	ctx.Forward(ctx.Runtime().Local(messages.PlacementPath), explain)
@@ -273,7 +281,11 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 	clear(c.usable)
 	clear(c.usableByID)
 	clear(c.routes)
+	clear(c.distant)
 	for _, u := range usable {
+		if primary := u.Replicas[0]; c.Scores[primary].GetLatencyMicros() >= distantPeers.Microseconds() {
+			c.distant[messages.NodeOf(primary)] = true
+		}
 		for _, route := range u.Routes {
 			c.routes[route] = append(c.routes[route], u.Volume)
 			delete(c.unrouted, route)

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -99,6 +100,15 @@ func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *mess
 
 func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messages.CommandResult {
 	file := m.File
+	if m.ByRules && file != nil {
+		if file.RulesVersion != nil && *file.RulesVersion != c.RulesVersion(m.Tenant) {
+			return refusal.New(model.ReasonRulesChanged)
+		}
+		if file.Tier == 0 {
+			file = new(messages.FileAttributes).CopyFrom(file) // the command must not change
+			file.Tier = uint32(tier.NewTable(c.ClusterRow.Tiers).For(file.Path))
+		}
+	}
 	bucket := m.Upload.GetBucket()
 	switch {
 	case model.CheckTenant(m.Tenant) != nil:

@@ -48,13 +48,12 @@ func (c *State) sharePart(e core.Entry, u *multipart, m *messages.SharedPart) *m
 	}
 	source := c.Version(u.tenant, m.Source.Path, m.Source.VersionId)
 	// A delete marker passes this test, but has no extents and so fails the next one.
-	if source == nil || source.Tier != u.File.Tier || source.NeedsCustomerKey() {
+	// A version id stays when its content is stored again, in other extents. FileRow.Version does not.
+	if source == nil || source.Tier != u.File.Tier || source.NeedsCustomerKey() ||
+		(m.SourceVersion != 0 && m.SourceVersion != source.Version) {
 		return refusal.New("source_changed", "current_version", refusal.Decimal(source.GetVersion()))
 	}
-	extents := source.Extents[min(m.FirstExtent, uint64(len(source.Extents))):]
-	if source.Manifest != 0 {
-		extents = c.Manifest(source.Manifest, m.FirstExtent, int(m.Extents))
-	}
+	extents := c.sharedExtents(source, m)
 	if len(extents) < int(m.Extents) {
 		return refusal.BadField("shared")
 	}
@@ -76,6 +75,31 @@ func (c *State) sharePart(e core.Entry, u *multipart, m *messages.SharedPart) *m
 		return refused
 	}
 	return c.storePart(u, ref.Part, c.RowWith(e, file, extents))
+}
+
+// sharedExtents returns extents of a file, from the first one of a shared part on. It returns none if no extent begins
+// there.
+func (c *State) sharedExtents(source *messages.FileRow, m *messages.SharedPart) []*messages.Extent {
+	byOffset := m.SourceVersion != 0
+	switch {
+	case !byOffset && source.Manifest != 0:
+		return c.Manifest(source.Manifest, m.FirstExtent, int(m.Extents))
+	case !byOffset:
+		return source.Extents[min(m.FirstExtent, uint64(len(source.Extents))):]
+	}
+	extents := source.Extents
+	start := uint64(0)
+	if source.Manifest != 0 {
+		extents, start = c.ManifestRange(source, m.From, source.SizeBytes, int(m.Extents))
+	}
+	for len(extents) > 0 && start < m.From {
+		start += extents[0].ContentBytes()
+		extents = extents[1:]
+	}
+	if start != m.From {
+		return nil
+	}
+	return extents
 }
 
 // checkPart checks the conditions and the quota of a new part, and returns its upload.
@@ -148,6 +172,9 @@ func (c *State) PartsPage(tenant string, m *messages.PartsQuery) (*messages.Part
 		return nil, refused.Err("list parts")
 	}
 	page := &messages.PartsPage{}
+	if m.Upload.GetId() == 0 { // the reader has not seen the upload's row, and this saves it a lookup
+		page.Upload = u.MultipartRow
+	}
 	page.Next = table.Parts.Page(c, u.partName(""), "", m.After, m.Limit, func(name string, row *messages.FileRow) {
 		page.Parts = append(page.Parts, &messages.ListedFile{Path: name, Row: row})
 	})

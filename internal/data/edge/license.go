@@ -43,16 +43,14 @@ func (c *Client) checkTierNow(ctx context.Context, t model.Tier) error {
 	return license.Of(now.Cluster.License).DenyTier(t).Err("put")
 }
 
-// recentCluster is the cluster's row as PlaceClass has last read it.
+// recentCluster is the cluster's row as recentRow has last read it.
 type recentCluster struct {
 	row *messages.ClusterRow
 	at  time.Time
 }
 
-// PlaceClass returns the Tier and Placed of a model.PutRequest that names the S3 storage class of a tier. A tier in
-// asked needs a licence, and one in placed does not. The log does not check the result, so PlaceClass uses a row of the
-// cluster that is at most a second old, unless none can be read.
-func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
+// recentRow returns a row of the cluster that is at most a second old, unless none can be read.
+func (c *Client) recentRow(ctx context.Context) (*messages.ClusterRow, error) {
 	recent := c.recent.Load()
 	if now := c.cfg.Env.Now(); recent == nil || now.Sub(recent.at) >= time.Second {
 		switch status, err := c.Cluster(ctx); {
@@ -60,10 +58,20 @@ func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) 
 			recent = &recentCluster{status.Cluster, now}
 			c.recent.Store(recent)
 		case recent == nil:
-			return 0, 0, err
+			return nil, err
 		}
 	}
-	asked, placed = license.PlaceClass(recent.row, path, class)
+	return recent.row, nil
+}
+
+// PlaceClass returns the Tier and Placed of a model.PutRequest that names the S3 storage class of a tier. A tier in
+// asked needs a licence, and one in placed does not. The log does not check the result, so a recent row is enough.
+func (c *Client) PlaceClass(ctx context.Context, path string, class model.Tier) (asked, placed model.Tier, err error) {
+	row, err := c.recentRow(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	asked, placed = license.PlaceClass(row, path, class)
 	return asked, placed, nil
 }
 

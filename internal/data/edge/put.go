@@ -82,7 +82,7 @@ func (c *Client) put(
 	// written from Body like any other file.
 	if req.CopyOf != nil {
 		source := c.shareable(ctx, req)
-		if source != nil && p.keepsKey(ctx, source.Row) {
+		if source != nil && c.keepsKey(ctx, req, p.file, source.Row) {
 			return p.share(ctx, source)
 		}
 	}

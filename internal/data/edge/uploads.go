@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/model"
 	"tiercel/cluster/reads"
 	"tiercel/messages"
@@ -34,6 +36,60 @@ func (c *Client) ChangeMultipart(ctx context.Context, m *messages.ChangeMultipar
 	})
 }
 
+// BeginMultipart logs the beginning of a multipart upload under a new name, and returns the attributes of its future
+// file. That gets the tier of its path and the encryption of its rule, unless m names them. A missing key fails now,
+// and not with the first part.
+//
+// It usually needs no lookup, because the catalog finds the tier and checks the cached rules.
+func (c *Client) BeginMultipart(ctx context.Context, m *messages.ChangeMultipart) (row *messages.FileRow, err error) {
+	m.Action = messages.ChangeMultipart_BEGIN
+	m.ByRules = true
+	err = c.withRules(ctx, m.Tenant, func(rules writeRules) (err error) {
+		row, err = c.beginUnder(ctx, rules, m)
+		return err
+	})
+	// Refusals of the catalog have a reason. This conflict is the gateway's: the cluster's version lacks ByRules.
+	if model.CodeOf(err) != model.CodeConflict || model.ReasonOf(err) != "" {
+		return row, err
+	}
+	rules, err := c.readRules(ctx, m.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	status, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tierOfPath, _ := c.TierOf(status.GetCluster().GetTiers(), m.File.Path)
+	m.ByRules = false
+	m.File.Tier = cmp.Or(m.File.Tier, uint32(tierOfPath))
+	return c.beginUnder(ctx, writeRules{rules, true}, m)
+}
+
+// beginUnder is one try of BeginMultipart.
+func (c *Client) beginUnder(
+	ctx context.Context, rules writeRules, m *messages.ChangeMultipart,
+) (*messages.FileRow, error) {
+	m = proto.CloneOf(m) // a message must not change after it was sent
+	// A customer's key comes with each part, and no rule replaces it.
+	if asked := m.File.Encryption.Request(); asked.Mode != model.WithCustomerKey {
+		ruled := &messages.FileAttributes{Tenant: m.Tenant, Path: m.File.Path}
+		if _, err := c.applyRule(ctx, rules, &model.PutRequest{Encryption: asked}, ruled); err != nil {
+			return nil, err
+		}
+		m.File.Encryption = ruled.Encryption
+		m.File.RulesVersion = ruled.RulesVersion
+	}
+	result, err := c.ChangeMultipart(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	row := &messages.FileRow{Version: result.Version, ModifiedUnixMs: result.ModifiedUnixMs}
+	row.SetAttributes(m.File)
+	row.Tier = result.Tier
+	return row, nil
+}
+
 // Barrier waits until all that the caller has read is as durable as an acknowledged write of tier 1. Package barrier
 // says when a request needs it.
 func (c *Client) Barrier(ctx context.Context, tenant string) error {
@@ -57,12 +113,6 @@ func (c *Client) PartExtents(
 	ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
 ) ([]*messages.Extent, error) {
 	return c.extents(ctx, tenant, part.Label(), part, row)
-}
-
-// CheckKey returns an error unless a tenant can encrypt with a key of the keyring. "" is the default key.
-func (c *Client) CheckKey(ctx context.Context, tenant, name string) error {
-	_, err := c.keyFor(ctx, tenant, model.Encryption{Mode: model.WithNamedKey, KeyName: name})
-	return err
 }
 
 // Restore logs one step of a restore.

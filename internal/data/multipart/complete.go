@@ -72,10 +72,7 @@ func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow,
 }
 
 func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileRow, error) {
-	if err := u.Find(ctx); err != nil {
-		return nil, err
-	}
-	stored, _, err := u.Parts(ctx, "", AllParts)
+	stored, err := u.findWithParts(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -4,5 +4,5 @@
 // ends the upload. The catalog lets abandoned uploads expire.
 // A protocol names uploads and parts, transfers content, chooses and checks the parts, and describes the file.
 //
-// Read first: upload.go, then complete.go.
+// Read first: upload.go, then complete.go. copy.go makes a part of a range of a file.
 package multipart

@@ -134,6 +134,19 @@ func (u *Upload) read(ctx context.Context) error {
 // PutPart stores the content of req as a part, in place of an earlier one of its name. It returns ErrNoUpload, and
 // stores nothing, if the upload has ended since Find.
 func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest) (*messages.FileRow, error) {
+	u.describePart(name, req)
+	reply, err := u.Store.Put(ctx, req)
+	if err == nil {
+		err = reply.GetError().Err("put")
+	}
+	if err == nil {
+		err = reply.GetResult().Err("put")
+	}
+	return reply.GetRow(), orNoUpload(err)
+}
+
+// describePart makes req the request for a part.
+func (u *Upload) describePart(name string, req *model.PutRequest) {
 	req.Tenant = u.Tenant
 	req.Path = u.Ref(name).Label()
 	req.Part = &model.Part{Bucket: u.Bucket, Upload: u.Name, UploadID: u.Row.File.Version, Name: name}
@@ -145,20 +158,12 @@ func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest
 	if req.Encryption.Mode == model.NotEncrypted {
 		req.Encryption = u.Row.File.Encryption.Request()
 	}
-	reply, err := u.Store.Put(ctx, req)
-	if err == nil {
-		err = reply.GetError().Err("put")
-	}
-	if err == nil {
-		err = reply.GetResult().Err("put")
-	}
-	return reply.GetRow(), orNoUpload(err)
 }
 
-// SharePart is PutPart for content that a file has already. It copies nothing.
-func (u *Upload) SharePart(ctx context.Context, part *messages.SharedPart) error {
-	_, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_SHARE_PART, Shared: part})
-	return err
+// SharePart is PutPart for content that a file has already. It copies nothing, and returns the part's version.
+func (u *Upload) SharePart(ctx context.Context, part *messages.SharedPart) (version uint64, _ error) {
+	result, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_SHARE_PART, Shared: part})
+	return result.GetVersion(), err
 }
 
 // Parts are parts of an upload, with their names as paths.
@@ -188,6 +193,31 @@ func (u *Upload) Parts(ctx context.Context, after string, most int) (parts Parts
 		after = page.Next
 	}
 	return parts, more, nil
+}
+
+// findWithParts is Find, and also returns all parts. Up to a page of parts takes only one lookup.
+func (u *Upload) findWithParts(ctx context.Context) (Parts, error) {
+	u.Row = nil
+	first, err := messages.Ask(ctx, u.Store, u.Tenant,
+		&messages.PartsQuery{Upload: u.Ref(""), Limit: model.MaxListLimit})
+	switch {
+	case err != nil:
+		return nil, orNoUpload(err)
+	case first.Upload == nil: // from a node of release 0.1; these parts could be those of an earlier upload
+		if err := u.Find(ctx); err != nil {
+			return nil, err
+		}
+		all, _, err := u.Parts(ctx, "", AllParts)
+		return all, err
+	case u.Owns != nil && !u.Owns(first.Upload):
+		return nil, ErrNoUpload
+	}
+	u.Row = first.Upload
+	if first.Next == "" {
+		return first.Parts, nil
+	}
+	rest, _, err := u.Parts(ctx, first.Next, AllParts)
+	return slices.Concat(first.Parts, rest), err
 }
 
 // Lease takes or renews a lease for a term, or with the term 0 releases it. It fails with model.ReasonLeaseHeld while

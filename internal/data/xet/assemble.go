@@ -153,5 +153,6 @@ func (p part) store(ctx context.Context, u *multipart.Upload, name string, sum i
 	if partial {
 		shared.Crc32C = crc.Sum32()
 	}
-	return u.SharePart(ctx, shared)
+	_, err := u.SharePart(ctx, shared)
+	return err
 }

@@ -3,6 +3,7 @@ package sweep
 import (
 	"encoding/xml"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
 	"tiercel/httpapi/s3"
+	"tiercel/internal/data/multipart"
+	"tiercel/messages"
 )
 
 func TestSweep_Publish(t *testing.T) {
@@ -118,6 +122,54 @@ func TestSweep_MultipartByS3(t *testing.T) {
 		do: func(r *run) (err error) {
 			if r.resumed == "" {
 				err = sendParts(r)
+			}
+			if err == nil {
+				_, err = r.s3("POST", r.resumed, "<CompleteMultipartUpload>"+completion+"</CompleteMultipartUpload>")
+			}
+			return err
+		},
+	})
+}
+
+// The source has a record for each word. The range cuts two of them, so the part is joined from three pieces.
+func TestSweep_PartCopyThatSharesSomeRecords(t *testing.T) {
+	old := files{"a": "old", "from": "onetwothree"}
+	completion := ""
+	prepare := func(r *run) {
+		withFiles(files{"a": "old"})(r)
+		u := &multipart.Upload{Store: r.edge, Tenant: model.DefaultTenant, Name: "source"}
+		file := &messages.FileAttributes{Path: r.dir + "from", Tier: uint32(model.TierCritical)}
+		_, err := u.Begin(r.ctx, multipart.Target{File: file})
+		require.NoError(r.t, err)
+		var parts multipart.Parts
+		for i, word := range []string{"one", "two", "three"} {
+			name := multipart.PartName(int32(i))
+			row, err := u.PutPart(r.ctx, name, &model.PutRequest{Body: strings.NewReader(word), Size: int64(len(word))})
+			require.NoError(r.t, err)
+			parts = append(parts, &messages.ListedFile{Path: name, Row: row})
+		}
+		_, err = u.Join(r.ctx, multipart.FileOf(u.Row), parts)
+		require.NoError(r.t, err)
+	}
+	copyPart := func(r *run) error {
+		begun, err := r.s3("POST", "a?uploads", "")
+		if err != nil {
+			return err
+		}
+		upload := "a?uploadId=" + begun.UploadID
+		copied, err := r.s3("PUT", upload+"&partNumber=1", "",
+			"X-Amz-Copy-Source", r.dir+"from", "X-Amz-Copy-Source-Range", "bytes=1-7")
+		if err == nil {
+			r.resumed = upload
+			completion = "<Part><PartNumber>1</PartNumber><ETag>" + copied.ETag + "</ETag></Part>"
+		}
+		return err
+	}
+	sweep(t, operation{
+		prepare: prepare, want: state{Plain: old.with(files{"a": "netwoth"})},
+		do: func(r *run) (err error) {
+			if r.resumed == "" {
+				err = copyPart(r)
 			}
 			if err == nil {
 				_, err = r.s3("POST", r.resumed, "<CompleteMultipartUpload>"+completion+"</CompleteMultipartUpload>")

@@ -90,6 +90,9 @@ func (s *Uploads) Query(_ context.Context, q *messages.Query) (*messages.QueryRe
 		return nil, err
 	}
 	page := &messages.PartsPage{}
+	if q.GetParts().Upload.Id == 0 {
+		page.Upload = u.Row
+	}
 	for _, name := range slices.Sorted(maps.Keys(u.parts)) {
 		page.Parts = append(page.Parts, &messages.ListedFile{Path: name, Row: u.parts[name]})
 	}
