@@ -46,7 +46,9 @@ func (r *multipartRig) Ask(_ context.Context, _ *actor.PID, msg messages.Headed)
 	if edit, ok := msg.(*messages.EditVersions); ok {
 		m := edit.GetMultipart()
 		_, err := upgrade.Fit(upgrade.Added, m, r.version)
-		reply := &messages.MutationReply{Error: messages.FromError(err), Result: &messages.CommandResult{Tier: m.File.Tier}}
+		reply := &messages.MutationReply{
+			Error: messages.FromError(err), Result: &messages.CommandResult{Tier: m.File.Tier},
+		}
 		if err == nil && m.File.RulesVersion != nil && *m.File.RulesVersion != r.rules.GetVersion() {
 			reply.Error = because(model.CodeConflict, model.ReasonRulesChanged)
 		}
@@ -66,7 +68,8 @@ func (r *multipartRig) Ask(_ context.Context, _ *actor.PID, msg messages.Headed)
 
 func (r *multipartRig) begin(t *testing.T, asked model.Encryption) (*messages.FileRow, error) {
 	return r.BeginMultipart(t.Context(), &messages.ChangeMultipart{
-		Tenant: "default", File: &messages.FileAttributes{Path: "/cache/a", Encryption: messages.StoredEncryption(asked)},
+		Tenant: "default",
+		File:   &messages.FileAttributes{Path: "/cache/a", Encryption: messages.StoredEncryption(asked)},
 	})
 }
 
@@ -125,7 +128,8 @@ func TestShareableExtents_AreThoseThatAWrittenPartWouldEqual(t *testing.T) {
 		c := copying{
 			multipartRig: newMultipartRig(model.Version02), source: &messages.FileRow{Tier: 1, Manifest: 5},
 			req: &model.PutRequest{
-				Tenant: "default", FinalPath: "/b", Placed: model.TierCritical, Size: 10, CopyOf: &model.Source{Path: "/a"},
+				Tenant: "default", FinalPath: "/b", Placed: model.TierCritical, Size: 10,
+				CopyOf: &model.Source{Path: "/a"},
 			},
 		}
 		test.change(c)
