@@ -170,7 +170,7 @@ func startLive(t *testing.T, index *countedIndex) *node {
 		Ready:      func() (bool, string) { return true, "" },
 		BodyCredit: 256 << 20, StepTimeout: 30 * time.Second,
 	}}
-	n.serve(t)
+	n.serve(t, nil)
 	return n
 }
 
