@@ -130,8 +130,14 @@ func markPart(n *siteNode, mark string) ([]messages.Headed, error) {
 	if _, err := markUpload(n, mark); err != nil {
 		return nil, err
 	}
+	// Without the upload's id, the answer would include the upload's row, which has the mark even if the part is
+	// missing.
+	u := &multipart.Upload{Store: n.edge, Tenant: clientTenant, Name: mark}
+	if err := u.Find(n.ctx); err != nil {
+		return nil, err
+	}
 	_, err := n.putBytes(model.PutRequest{Path: "/part", Placed: 1, Part: &model.Part{Upload: mark, Name: mark}}, nil)
-	return []messages.Headed{tenantQuery(&messages.PartsQuery{Upload: &messages.MultipartRef{Name: mark}})}, err
+	return []messages.Headed{tenantQuery(&messages.PartsQuery{Upload: u.Ref("")})}, err
 }
 
 func markUploadLease(n *siteNode, mark string) ([]messages.Headed, error) {

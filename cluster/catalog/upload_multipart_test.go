@@ -199,6 +199,7 @@ func TestMultipart_APartSharesRecordsByTheirOffsetInOneVersionOfARow(t *testing.
 
 func TestMultipart_BeginsByTheRulesInTheTierOfItsPathUnlessTheSenderIsOutdated(t *testing.T) {
 	r := newRig(t)
+	r.mustDo(setTier(&messages.TierRow{Tier: 3, Prefixes: []string{"/cache/"}}))
 	begin := func(name, path string, tier model.Tier, rulesVersion *uint64) *messages.Command {
 		cmd := beginUpload(partOf(name, ""), path)
 		m := cmd.GetChangeMultipart()
