@@ -60,6 +60,7 @@ type Holder struct {
 	Spare    bool          // it has parity, which costs decoding, so it is asked only if the others are slow and full
 	InFlight int64         // cost of the unanswered requests
 	Siblings int64         // the same for the other disks of its node
+	Link     Estimate      // of all disks of its node together, from their replies alone
 	Quiet    time.Duration // for how long it has had requests in flight and answered none
 	Skipped  int           // requests that went to other holders since its last one
 }
@@ -76,7 +77,10 @@ func (h Holder) Expected(cost int64) time.Duration {
 // hasRoom reports whether a request fits into the windows of the disk and of its node's link. An idle disk always has
 // room, so that a hung disk cannot block the others.
 func (h Holder) hasRoom(cost int64) bool {
-	return h.InFlight+cost <= h.Window() && (h.InFlight == 0 || h.InFlight+h.Siblings+cost <= MaxWindow)
+	// Only the link's estimate can open more than NearWindow. The Base of a disk may include the queue of its siblings,
+	// or be a penalty for a lost hedge, and would then make a slow link look like a long one.
+	link := max(NearWindow, h.Link.PathWindow())
+	return h.InFlight+cost <= h.Window() && (h.InFlight == 0 || h.InFlight+h.Siblings+cost <= link)
 }
 
 // onTrial reports whether the holder's first sample is in flight. It gets no second request until then. Its estimate is
@@ -175,7 +179,7 @@ type Request struct {
 // of its holder, and the other holder could have answered it three times by now.
 func Hedge(r Request, others []Holder, budget Budget) int {
 	if r.Stuck {
-		budget += MaxWindow
+		budget += NearWindow
 	}
 	if r.Age < 2*r.Expected+MinHedgeDelay || !budget.Covers(r.Cost) {
 		return -1

@@ -37,7 +37,7 @@ func TestChoose_PrefersNearThenFastHolders(t *testing.T) {
 		"equals take turns":        {[]Holder{{Estimate: fast}, {Estimate: takes(5 * ms), Skipped: 1}}, 1},
 		"away as a last resort":    {[]Holder{{Standing: Excluded}, {Standing: Away}}, 1},
 		"not one that has stopped": {[]Holder{{Estimate: fast, InFlight: 1, Quiet: 99 * ms}, {Estimate: slow}}, 1},
-		"a full window waits":      {[]Holder{{Estimate: fast, InFlight: MaxWindow}, {Distance: SameRack}}, -1},
+		"a full window waits":      {[]Holder{{Estimate: fast, InFlight: NearWindow}, {Distance: SameRack}}, -1},
 		"one request as a trial":   {[]Holder{{InFlight: 1}}, -1},
 	} {
 		assert.Equal(t, c.want, Choose(c.holders, BlockBytes), name)
@@ -58,7 +58,7 @@ func TestHedge_NeedsALateRequestAFasterHolderAndBudget(t *testing.T) {
 		"the other is far":    {late, Holder{Estimate: fast.Estimate, Distance: OtherDatacenter}, BlockBytes, -1},
 		"no budget":           {late, fast, 0, -1},
 		"stuck":               {Request{Age: 50 * ms, Stuck: true}, fast, 0, 0},
-		"stuck and overdrawn": {Request{Age: 50 * ms, Stuck: true}, fast, -MaxWindow, -1},
+		"stuck and overdrawn": {Request{Age: 50 * ms, Stuck: true}, fast, -NearWindow, -1},
 	} {
 		c.request.Cost = BlockBytes
 		assert.Equal(t, c.want, Hedge(c.request, []Holder{c.other}, c.budget), name)
@@ -67,7 +67,59 @@ func TestHedge_NeedsALateRequestAFasterHolderAndBudget(t *testing.T) {
 
 func TestWindow_GrowsWithTheRoundTripAndShrinksWithTheQueue(t *testing.T) {
 	assert.EqualValues(t, MaxWindow, Estimate{Latency: 50 * ms, Base: 50 * ms, Load: MaxWindow / 2}.Window())
-	assert.EqualValues(t, MinWindow, Estimate{Latency: 500 * ms, Base: 5 * ms, Load: MaxWindow}.Window())
+	assert.EqualValues(t, MinWindow, Estimate{Latency: 500 * ms, Base: 5 * ms, Load: NearWindow}.Window())
+}
+
+func TestChoose_ExceedsTheNearWindowOnlyOnALongLink(t *testing.T) {
+	long := Estimate{Latency: 20 * ms, Base: 20 * ms, Load: NearWindow}
+	queued := Estimate{Latency: 800 * ms, Base: 70 * ms, Load: MaxWindow / 2}
+	for name, c := range map[string]struct {
+		disk, link         Estimate
+		inFlight, siblings int64
+		want               int
+	}{
+		"a long link":             {long, long, NearWindow, 0, 0},
+		"at most twice its load":  {long, long, 2 * NearWindow, 0, -1},
+		"its disks share that":    {long, long, NearWindow, NearWindow, -1},
+		"a fast and short link":   {long, Estimate{Latency: ms, Base: ms / 5, Load: NearWindow}, NearWindow, 0, -1},
+		"a queue on a slow link":  {long, queued, NearWindow, 0, -1},
+		"a disk that lost hedges": {AfterLoss(time.Second, NearWindow, true), takes(4 * ms), NearWindow, 0, -1},
+	} {
+		h := Holder{Estimate: c.disk, Link: c.link, InFlight: c.inFlight, Siblings: c.siblings}
+		assert.Equal(t, c.want, Choose([]Holder{h}, BlockBytes), name)
+	}
+}
+
+func TestAhead_IsWhatTheReaderConsumesInTwoRoundTrips(t *testing.T) {
+	const mib = 1 << 20
+	for name, c := range map[string]struct {
+		perMillisecond int64
+		roundTrip      time.Duration
+		readers        int
+		want           int64
+	}{
+		"near":                  {mib, ms / 2, 1, NearWindow},
+		"near, among many":      {mib, ms / 2, 28, 2 * mib},
+		"far":                   {mib, 20 * ms, 1, 40 * mib},
+		"far, among many":       {mib, 20 * ms, 28, 40 * mib},
+		"far, with slow client": {mib / 100, 20 * ms, 1, NearWindow},
+		"very far":              {mib, 200 * ms, 1, MaxWindow},
+	} {
+		var a Ahead
+		for age := ms; age < time.Second; age += ms {
+			a = a.Observe(age, c.perMillisecond, c.roundTrip)
+		}
+		assert.Equal(t, c.want, a.Limit(c.readers), name)
+	}
+}
+
+func TestAhead_ShrinksGraduallyWhenTheClientSlowsDown(t *testing.T) {
+	a := Ahead{}.Observe(21*ms, MaxWindow, 20*ms).Observe(time.Second, BlockBytes, 20*ms)
+	assert.EqualValues(t, MaxWindow/4*3, a.Limit(1))
+	for age := 2 * time.Second; age < 10*time.Second; age += time.Second {
+		a = a.Observe(age, BlockBytes, 20*ms)
+	}
+	assert.EqualValues(t, NearWindow, a.Limit(1))
 }
 
 func TestPause_HoldsALeaderOnlyForAFollowerThatTheCacheCanServe(t *testing.T) {

@@ -3,7 +3,7 @@
 // sends the requests. It also decides when a poll of the voters confirms a read index. It imports messages.
 //
 // A holder is a disk with a copy of the content. The cost of a request is its size, with a minimum (Cost). A holder's
-// window is the cost that may be in flight to it.
+// window is the cost that may be in flight to it. Windows and read-ahead follow bandwidth and delay (decision 125).
 //
-// Read first: choose.go, then estimate.go.
+// Read first: choose.go, then estimate.go and ahead.go.
 package reads

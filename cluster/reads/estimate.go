@@ -9,7 +9,9 @@ const (
 	// so that they never wait for large ones.
 	SmallBytes = 64 << 10
 	// MinWindow and MaxWindow bound the cost of the requests that a node has in flight to one holder.
-	MinWindow, MaxWindow = 2 * BlockBytes, 16 * BlockBytes
+	MinWindow, MaxWindow = 2 * BlockBytes, 128 * BlockBytes
+	// NearWindow is the cost that may be in flight to all disks of a node, unless its round trip needs more.
+	NearWindow = 16 * BlockBytes
 
 	// queueTarget is how long a full window keeps a holder busy, beyond two round trips.
 	queueTarget = 10 * time.Millisecond
@@ -64,6 +66,16 @@ func (e Estimate) Window() int64 {
 	return int64(min(max(float64(e.Load)*float64(2*e.Base+queueTarget)/float64(e.Latency), MinWindow), MaxWindow))
 }
 
+// PathWindow returns the cost that is delivered in two round trips at the measured rate, at most MaxWindow. That is
+// twice the product of bandwidth and delay, so a window of this size doubles for as long as it limits the rate. A queue
+// raises Load and Latency alike, and therefore does not widen it.
+func (e Estimate) PathWindow() int64 {
+	if !e.Measured() {
+		return 0
+	}
+	return int64(min(float64(e.Load)*float64(2*e.Base)/float64(e.Latency), MaxWindow))
+}
+
 // timeFor returns how long the holder needs for so much, at its measured rate.
 func (e Estimate) timeFor(cost int64) time.Duration {
 	return time.Duration(float64(e.Latency) * float64(cost) / float64(max(e.Load, 1)))
@@ -84,7 +96,7 @@ func (b Budget) Earn(cost, largest int64) Budget {
 }
 
 // Spend returns the budget after a hedge or a retry.
-func (b Budget) Spend(cost int64) Budget { return max(b-Budget(cost), -MaxWindow) }
+func (b Budget) Spend(cost int64) Budget { return max(b-Budget(cost), -NearWindow) }
 
 // Covers reports whether the budget has room for a request.
 func (b Budget) Covers(cost int64) bool { return int64(b) >= cost }

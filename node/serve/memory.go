@@ -62,7 +62,7 @@ func sizeMemory(limit int64) memory {
 		batches: min(256<<20, max(2*model.MaxExtentBytes, limit/batchPart)),
 		index:   min(256<<20, max(config.MinIndexCache, limit/indexPart)),
 		reads:   min(256<<20, limit/readPart),
-		ahead:   min(64<<20, limit/aheadPart),
+		ahead:   min(256<<20, limit/aheadPart),
 		floor:   min(32<<20, limit/floorPart),
 	}
 }

@@ -118,6 +118,6 @@ func TestDisks_OfOneNodeShareTheWindowOfItsLink(t *testing.T) {
 			n.learn([]*messages.VolumeRow{on(file[0].Volume, fmt.Sprint("a.", i))}, nil)
 		}
 		assert.Greater(t, n.get(files...), 0.9*gigabit)
-		assert.LessOrEqual(t, n.a.peak, reads.MaxWindow+8*reads.BlockBytes)
+		assert.LessOrEqual(t, n.a.peak, reads.NearWindow+8*reads.BlockBytes)
 	})
 }

@@ -63,7 +63,7 @@ func onNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) 
 		n.catalog = &messages.DescribeVolumesReply{Volumes: []*messages.VolumeRow{on(1, "a", "b", "c")}}
 		n.set(func(l *holderLink) { l.rate, l.roundTrip, l.busy = gigabit, time.Millisecond/5, make(chan struct{}, 1) })
 		n.Client = New(Config{
-			Asker: n, Node: "edge", Reads: fetch.Config{CacheBytes: cacheBytes, ReadAheadBytes: 64 * mib},
+			Asker: n, Node: "edge", Reads: fetch.Config{CacheBytes: cacheBytes, ReadAheadBytes: 256 * mib},
 			Disk: func(node string) *actor.PID { return actor.NewPID("", node) },
 		})
 		n.holders.learn(n.catalog)

@@ -27,7 +27,7 @@ func TestNetwork_ReadersFillTheLinksOfAllHolders(t *testing.T) {
 		onNetwork(t, 0, func(t *testing.T, n *network) {
 			n.set(func(l *holderLink) { l.rate, l.roundTrip = c.rate, c.roundTrip })
 			assert.Greater(t, n.get(n.files(c.readers, uint64(128*mib/c.readers))...), 0.9*3*c.rate, "%+v", c)
-			n.set(func(l *holderLink) { assert.LessOrEqual(t, l.peak, reads.MaxWindow, "%+v", c) })
+			n.set(func(l *holderLink) { assert.LessOrEqual(t, l.peak, reads.NearWindow, "%+v", c) })
 			assert.LessOrEqual(t, n.traffic(), 129*mib, "%+v", c)
 		})
 	}

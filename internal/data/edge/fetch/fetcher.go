@@ -48,6 +48,7 @@ type Fetcher struct {
 	cache        cache
 	small, large scheduler
 	convoys      map[record][]*Reader // the sequential readers of each file
+	sequential   int                  // readers in all convoys
 	ahead        int64                // bytes that readers have prefetched and not passed
 	readers      uint64               // id of the newest
 	starting     []*attempt           // sent by unlock

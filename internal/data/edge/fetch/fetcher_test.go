@@ -42,6 +42,7 @@ func onRig(t *testing.T, test func(*testing.T, *rig)) {
 		synctest.Wait()
 		assert.Zero(t, r.ahead)
 		assert.Empty(t, r.convoys)
+		assert.Zero(t, r.sequential)
 		assert.False(t, r.ticking)
 		for _, l := range []*scheduler{&r.small, &r.large} {
 			assert.Zero(t, len(l.queue)+l.inFlight.Len())

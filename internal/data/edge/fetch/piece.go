@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"time"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/reads"
@@ -36,6 +37,8 @@ type piece struct {
 	body []byte
 	err  error
 	read *erasure.Read // of a coded record; it has the bytes, and body is empty
+
+	roundTrip time.Duration // of the farthest node that has delivered for it
 
 	// memory has the bytes. It is reused once the piece is complete, unclaimed and unlisted. That of a failed piece is
 	// left to the garbage collector, because it may still be decoded.

@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-// MaxAheadBytes is how far one reader reads ahead.
+// MaxAheadBytes is how far one reader looks ahead at most. Prefetch decides how much of that it may hold.
 const MaxAheadBytes = reads.MaxWindow
 
 // bufferedBytes is how much a socket may accept at once, however slow its client is.
@@ -31,7 +31,9 @@ type Reader struct {
 	position   reads.Position
 	ahead      []prefetched
 	aheadBytes int64
-	parallel   bool // it has caught up with a read-ahead of one piece at a time
+	need       reads.Ahead
+	roundTrip  time.Duration // the longest of the pieces that it has read since its last Advance
+	parallel   bool          // it has caught up with a read-ahead of one piece at a time
 }
 
 // prefetched is a claim that lasts until the reader reaches an offset of the file.
@@ -52,6 +54,7 @@ func (f *Fetcher) Sequential(first *messages.Extent, from, to uint64) *Reader {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.convoys[r.file] = append(f.convoys[r.file], r)
+	f.sequential++
 	return r
 }
 
@@ -109,6 +112,7 @@ func (f *Fetcher) collect(ctx context.Context, pieces []*piece, from, to uint64,
 
 func (r *Reader) count(p *piece, bytes int64) {
 	p.served += bytes
+	r.roundTrip = max(r.roundTrip, p.roundTrip)
 	if p.owner == r.id {
 		r.fetcher.stats.Misses += bytes
 	} else {
@@ -117,13 +121,13 @@ func (r *Reader) count(p *piece, bytes int64) {
 }
 
 // Prefetch starts to fetch the bytes [from, to) of an extent, and keeps them until the reader reaches the offset until
-// of its file. It reports whether there was room. A reader gets at most a quarter of the free memory for read-ahead, so
-// the readers' shares become equal.
+// of its file. It reports whether there was room. A reader gets what reads.Ahead allows, and at most a quarter of the
+// free memory for read-ahead, so the readers' shares become equal.
 func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint64) bool {
 	f := r.fetcher
 	f.mu.Lock()
 	defer f.unlock()
-	if r.aheadBytes+reads.Cost(int64(to-from)) > (f.cfg.ReadAheadBytes-f.ahead)/4 {
+	if r.aheadBytes+reads.Cost(int64(to-from)) > min(r.need.Limit(f.sequential), (f.cfg.ReadAheadBytes-f.ahead)/4) {
 		return false
 	}
 	for _, p := range r.claim(ctx, src, from, to, nil) {
@@ -160,6 +164,8 @@ func (r *Reader) advance(offset uint64) (pause time.Duration) {
 	step := int64(offset) - r.position.At
 	r.position.At = int64(offset)
 	r.position = r.measure(now)
+	r.need = r.need.Observe(now.Sub(r.began), step, r.roundTrip)
+	r.roundTrip = 0
 	// The files that are being read divide the cache equally.
 	share := f.cache.limit / int64(len(f.convoys))
 	for _, other := range f.convoys[r.file] {
@@ -197,6 +203,7 @@ func (r *Reader) Close() {
 	f.mu.Lock()
 	defer f.unlock()
 	r.releaseUntil(math.MaxUint64)
+	f.sequential--
 	if rest := slices.DeleteFunc(f.convoys[r.file], func(other *Reader) bool { return other == r }); len(rest) > 0 {
 		f.convoys[r.file] = rest
 	} else {

@@ -35,6 +35,7 @@ type scheduler struct {
 
 // link is what the disks of one node have in common.
 type link struct {
+	estimate reads.Estimate
 	inFlight int64
 	replied  time.Time
 	silent   bool // a request timed out, and no disk has delivered since it was sent
@@ -62,7 +63,8 @@ type attempt struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	sent     time.Time
-	load     int64
+	load     int64 // in flight to its holder when it was sent
+	linkLoad int64 // the same for the holder's node
 	expected time.Duration
 	entry    *list.Element // nil: it has ended
 }
@@ -134,7 +136,7 @@ func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
 			Estimate: peer.estimate, Distance: h.Distance, Standing: h.Standing, InFlight: peer.inFlight,
 			// A spare holds parity, which costs decoding. Siblings is the load on the other disks of the same node.
 			Skipped: peer.skipped, Spare: int(h.Fragment) >= p.src.Scheme.Data(),
-			Siblings: peer.link.inFlight - peer.inFlight,
+			Siblings: peer.link.inFlight - peer.inFlight, Link: peer.link.estimate,
 		}
 		if peer.inFlight > 0 {
 			v.Quiet = now.Sub(peer.active)
@@ -241,7 +243,7 @@ func (l *scheduler) start(p *piece, index int, view reads.Holder, now time.Time)
 	peer.estimate = view.Estimate // a probe discards the old estimate
 	a := &attempt{
 		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, index: index,
-		expected: view.Expected(p.requestCost()),
+		linkLoad: peer.link.inFlight, expected: view.Expected(p.requestCost()),
 	}
 	a.ctx, a.cancel = context.WithCancel(p.ctx)
 	a.entry = l.inFlight.PushBack(a)
@@ -282,6 +284,8 @@ func (l *scheduler) onContent(a *attempt, r Reply) {
 	peer.active = now
 	peer.failed = false
 	peer.stuck = false
+	peer.link.estimate = peer.link.estimate.Observe(now.Sub(a.sent), a.linkLoad)
+	p.roundTrip = max(p.roundTrip, peer.link.estimate.Base)
 	peer.link.replied = now
 	peer.link.silent = false
 	l.budget = l.budget.Earn(p.requestCost(), l.largest)
