@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/reads"
 	"tiercel/internal/data/credit"
 	"tiercel/messages"
 )
@@ -217,26 +219,50 @@ func TestPut_ASlowDigestGetsTheContentInOrderBeforeTheCommit(t *testing.T) {
 	}
 }
 
-func TestPut_LimitsItsPartsInFlight(t *testing.T) {
-	onFaultRig(t, "", func(t *testing.T, r *faultRig) {
-		var inFlight atomic.Int64
-		r.intercept = func(msg messages.Headed) (proto.Message, error) {
-			if m, ok := msg.(*messages.UploadPart); ok {
-				inFlight.Add(r.weigh(int64(len(m.Body))))
-				elapse(t.Context(), time.Second)
-				inFlight.Add(-r.weigh(int64(len(m.Body))))
+func TestPut_ItsPartsInFlightFollowBandwidthAndDelay(t *testing.T) {
+	for name, c := range map[string]struct {
+		rate        float64
+		delay       time.Duration // of a part, apart from its transfer
+		free        int64         // memory
+		least, most int64         // in flight at the peak
+	}{
+		"a short path":      {10 * gigabit, time.Millisecond, 200 * mib, maxFlightBytes, maxFlightBytes},
+		"a slow, long path": {gigabit / 100, 60 * time.Millisecond, 200 * mib, maxFlightBytes, maxFlightBytes},
+		"a fast, long path": {10 * gigabit, 60 * time.Millisecond, 200 * mib, reads.MaxWindow, reads.MaxWindow},
+		"short of memory":   {10 * gigabit, 60 * time.Millisecond, 80 * mib, mib, maxFlightBytes},
+	} {
+		onFaultRig(t, name, func(t *testing.T, r *faultRig) {
+			r.leaveMemory(c.free)
+			const size = 512 // MiB; only the first half counts, because the last part does not wait
+			var mu sync.Mutex
+			var inFlight, sent, peak int64
+			var idleAt time.Time // of the link
+			r.intercept = func(msg messages.Headed) (proto.Message, error) {
+				m, ok := msg.(*messages.UploadPart)
+				if !ok {
+					return nil, nil
+				}
+				bytes := r.weigh(int64(len(m.Body)))
+				mu.Lock()
+				inFlight += bytes
+				sent += bytes
+				if sent < size/2*mib {
+					peak = max(peak, inFlight)
+				}
+				idleAt = time.Now().Add(max(0, time.Until(idleAt)) + transferTime(int(bytes), c.rate))
+				took := time.Until(idleAt) + c.delay
+				mu.Unlock()
+				elapse(t.Context(), took)
+				mu.Lock()
+				defer mu.Unlock()
+				inFlight -= bytes
+				return nil, nil
 			}
-			return nil, nil
-		}
-		done := make(chan error)
-		go func() { done <- r.write(uneven(100 * shrunkMiB)) }()
-		for range 3 {
-			synctest.Wait()
-			assert.EqualValues(t, maxFlightBytes, inFlight.Load())
-			elapse(t.Context(), time.Second)
-		}
-		assert.NoError(t, <-done)
-	})
+			require.NoError(t, r.write(uneven(size*shrunkMiB)))
+			assert.GreaterOrEqual(t, peak, c.least)
+			assert.LessOrEqual(t, peak, c.most)
+		})
+	}
 }
 
 func TestPut_LeavesTheWindowOfTheBacklogWhateverItsOutcome(t *testing.T) {

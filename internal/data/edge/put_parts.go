@@ -10,7 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// maxFlightBytes limits the parts that one upload has in flight. Its last part does not wait, and may exceed that.
+// maxFlightBytes limits the parts that one upload has in flight, unless the path to the disks is long enough to need
+// more. Its last part does not wait, and may exceed that.
 const maxFlightBytes = 3 * model.MaxExtentBytes
 
 // part is a part of an upload that is being stored.
@@ -183,7 +184,7 @@ func (p *pendingPut) flush(ctx context.Context) error {
 		}
 	}
 	ended := p.client.waitFor(pace.UploadWindow)
-	err := p.await(maxFlightBytes - p.client.weigh(int64(len(p.buf.data))))
+	err := p.await(max(maxFlightBytes, p.backlogEntry.PathWindow()) - p.client.weigh(int64(len(p.buf.data))))
 	ended()
 	if err != nil {
 		return err

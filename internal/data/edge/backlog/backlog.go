@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/reads"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/env"
 )
@@ -20,6 +21,9 @@ type Backlog struct {
 	mu     sync.Mutex
 	queues map[string]*queue // by tenant; each has an upload
 	pace   storePace
+
+	storing int64          // bytes of all tenants
+	path    reads.Estimate // of the stored parts
 }
 
 // New returns an empty backlog. If ready keeps reporting false, uploads stop waiting, so they get the node's error.
@@ -156,16 +160,29 @@ func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(now.Sub(u.since)+1))
 	u.sent += bytes
 	u.queue.storing += bytes
+	u.backlog.storing += bytes
+	load := u.backlog.storing
 	u.backlog.pace.begin(now)
 	return func(stored bool) {
-		u.change(func(now time.Time) {
+		u.change(func(ended time.Time) {
 			u.queue.storing -= bytes
+			u.backlog.storing -= bytes
 			if stored {
-				u.queue.drain(now, bytes)
+				u.queue.drain(ended, bytes)
+				u.backlog.path = u.backlog.path.Observe(ended.Sub(now), load)
 			}
-			u.backlog.pace.end(now, bytes)
+			u.backlog.pace.end(ended, bytes)
 		})
 	}
+}
+
+// PathWindow returns the upload's share of the bytes that must be in flight to keep the path to the disks busy. The
+// path is measured for the whole node, because one upload cannot tell a long path from the queue of other uploads.
+func (u *Upload) PathWindow() int64 {
+	b := u.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.path.PathWindow() / int64(len(b.queues)*u.queue.uploads)
 }
 
 // Close removes the upload. completed says whether the file was stored.
