@@ -11,9 +11,9 @@ import (
 
 func TestBatchRead_SendsTheEntriesBeforeACut(t *testing.T) {
 	w := inMemory(t, Config{})
-	w.gw.extentBytes = 100
+	w.gw.extentBytes = 1 << 20
 	w.put("/a", []byte("a whole file"))
-	w.put("/b", pattern(300))
+	w.put("/b", pattern(3<<20)) // too large to be read ahead
 	w.gw.onRead = func(e *messages.Extent, _, _ uint64) error {
 		if e.Offset > 0 {
 			return model.Errorf(model.CodeCorrupt, "read", "the piece is lost")

@@ -17,7 +17,7 @@ import (
 	"tiercel/messages"
 )
 
-// entryOf is an entry of an archive that was read.
+// entryOf is an entry of an archive that was read. err has the code of its error, and then the reason.
 type entryOf struct{ name, content, err string }
 
 func readTar(t *testing.T, body []byte) (out []entryOf) {
@@ -31,7 +31,8 @@ func readTar(t *testing.T, body []byte) (out []entryOf) {
 		require.NoError(t, err)
 		content, err := io.ReadAll(r)
 		require.NoError(t, err)
-		out = append(out, entryOf{h.Name, string(content), h.PAXRecords[batch.PaxError]})
+		failure := strings.TrimSpace(h.PAXRecords[batch.PaxError] + " " + h.PAXRecords[batch.PaxReason])
+		out = append(out, entryOf{h.Name, string(content), failure})
 	}
 }
 
@@ -87,14 +88,16 @@ func TestBatchRead_OneThatFailsIsReportedUntilItHasBegunAndCutsAfterThat(t *test
 	w := inMemory(t, Config{})
 	w.gw.extentBytes = 128 << 10
 	w.put("/a", []byte("one"))
-	w.put("/b", pattern(300<<10))
+	w.put("/small", pattern(300<<10))
+	w.put("/b", pattern(3<<20)) // too large to be read ahead
 	w.gw.onRead = func(e *messages.Extent, _, _ uint64) error {
 		if e.BodyBytes == 3 || e.Offset > 0 {
 			return model.Errorf(model.CodeCorrupt, "read", "the piece is lost")
 		}
 		return nil
 	}
-	assert.Equal(t, []entryOf{{"a", "", "corrupt"}}, readTar(t, w.readBatch(`{"paths":["/a"]}`).body))
+	assert.Equal(t, []entryOf{{"a", "", "corrupt"}, {"small", "", "corrupt"}},
+		readTar(t, w.readBatch(`{"paths":["/a","/small"]}`).body))
 	r := w.readBatch(`{"paths":["/a","/b"]}`)
 	assert.Error(t, r.err, "cut, never made to look whole")
 	assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.CutResponses))

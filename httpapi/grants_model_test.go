@@ -73,6 +73,7 @@ var fileOperations = map[string]string{
 	`POST /move {"from":"$E","to":"$D"}`: "$E* read,delete $C DeleteObject; $D* write PutObject copies",
 
 	`POST /copy {"from":"$G","to":"$F","from_release":"v1"}`: "$G read $C; $F write PutObject copies",
+	`POST /batch/read?release=v1 {"paths":["$F"]}`:           "$F read GetObject",
 
 	`POST /retier {"path":"$F","tier":2}`:            "$F read,write GetObject PutObject copies",
 	`POST /retier {"prefix":"/models/llm","tier":2}`: "/models/llm* read,write GetObject PutObject copies",

@@ -51,7 +51,7 @@ func TestReleases_AmbiguousRequestsAreRejected(t *testing.T) {
 		{"PUT", "/files/m/a?release=a", "x"},
 		{"DELETE", "/files/m/a?release=a", ""},
 		{"DELETE", "/releases?directory=/m&name=latest", ""},
-		{"POST", "/batch/read?release=a", `{"paths":["/m/a"]}`},
+		{"POST", "/batch/read?release=", `{"paths":["/m/a"]}`},
 		{"POST", "/copy", `{"from":"/m/a","to":"/b","from_release":""}`},
 		{"POST", "/move", `{"from":"/m/a","to":"/b","from_release":"a"}`},
 		{"POST", "/move", `{"from":"/m/","to":"/b"}`},

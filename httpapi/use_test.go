@@ -54,6 +54,7 @@ var knownUses = map[string]string{
 	`POST /copy {"from":"$G","to":"/c"}`: otherFile,
 	`POST /move {"from":"$G","to":"/m"}`: otherFile,
 
+	`POST /batch/read?release=v1 {"paths":["$F"]}`:                modelFile,
 	`POST /move {"from":"$E","to":"/moved/"}`:                     otherFile,
 	`POST /copy {"from":"$F","to":"/c","from_release":"v1"}`:      modelFile,
 	`POST /releases {"directory":"/new","name":"v1","from":"$E"}`: otherFile,

@@ -22,24 +22,18 @@ import (
 	"tiercel/httpapi/request"
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/download"
-	"tiercel/internal/env"
 	"tiercel/internal/trust/permit"
 	"tiercel/messages"
 )
 
-// Limits of a batch read.
-const (
-	// MaxPathsBytes bounds the list of paths of a POST /batch/read.
-	MaxPathsBytes = 4 << 20
-	// statAhead is the number of paths looked up in one batch. Each batch queries the log once.
-	statAhead = 128
-)
+// MaxPathsBytes bounds the list of paths of a POST /batch/read.
+const MaxPathsBytes = 4 << 20
 
 // Read answers POST /batch/read: the files as a tar archive, in the order asked for. An unreadable file is an
 // empty entry with the PAX records TIERCEL.error (the code) and TIERCEL.message. If a file breaks off after its header
 // was sent, the response is cut.
 func Read(c *request.Call) error {
-	_, err := parse.StrictQuery(c.Query)
+	params, err := parse.StrictQuery(c.Query, "release")
 	// HTTP/1.0 has no chunks, so a client could not tell a cut response from a complete one.
 	if err == nil && string(c.HTTP.Request.Header.Protocol()) == "HTTP/1.0" {
 		err = parse.BadHeader("the archive length is not known in advance; use HTTP/1.1")
@@ -47,32 +41,39 @@ func Read(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	held := c.Share(credit.Small) // a client may stall while it reads the answer
-	defer c.UnlessStreamed(func() { held.Close() })
-	paths, ranges, err := readPaths(c, &held)
-	if err == nil {
-		// Reserve what the response holds until its end: its buffers, and a decision for each path.
-		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes + decisionBytes*int64(len(paths)))
+	st := &tarStream{
+		s: c.Env, base: c.BaseContext(), sharedBase: c.WithSpan(c.Env.Base), route: c.Route, start: c.Start,
+		id: string(c.RequestID),
 	}
-	st := &tarStream{s: c.Env, tenant: c.Tenant(), paths: paths, held: held, route: c.Route, start: c.Start,
-		id: string(c.RequestID)}
-	st.base = c.BaseContext()
-	st.sharedBase = c.WithSpan(c.Env.Base)
-	st.ranges = ranges
-	if err == nil {
-		st.decided, err = decideAll(c, paths)
+	st.held = c.Share(credit.Small) // a client may stall while it reads the answer
+	a := &st.ahead
+	a.s = c.Env
+	a.owner = c.Owner()
+	a.lookup = lookup{s: c.Env, tenant: c.Tenant()}
+	a.ctx, a.cancel = context.WithCancel(st.base)
+	defer c.UnlessStreamed(st.giveBack)
+	if a.paths, a.ranges, err = readPaths(c, &st.held); err != nil {
+		return err
 	}
-	if err == nil {
-		err = st.lookAhead()
-	}
-	if err == nil {
-		err = st.lost // the catalog does not answer
-	}
+	// Reserve what the response holds until its end: its buffers, and a decision for each path.
+	err = st.held.Take(2*request.CrowdedPieceBytes + files.SendBytes + decisionBytes*int64(len(a.paths)))
 	if err != nil {
 		return err
 	}
-	for _, f := range st.ahead {
-		c.SetConsistencyHeader(f.unchecked())
+	if a.decided, err = decideAll(c, a.paths); err != nil {
+		return err
+	}
+	if ref, given := params["release"]; given {
+		if a.lookup.release, err = releaseOf(c, a.paths, a.decided, ref); err != nil {
+			return err
+		}
+	}
+	a.awaitLookups()
+	if err := cmp.Or(st.base.Err(), a.lost); err != nil {
+		return err
+	}
+	for _, e := range a.found {
+		c.SetConsistencyHeader(e.unchecked)
 	}
 	// The header above covers only the first lookups. Each unchecked entry also has the record PaxUnchecked.
 	st.tar = tar.NewWriter(&st.out)
@@ -85,6 +86,21 @@ func Read(c *request.Call) error {
 	c.Streaming = true
 	c.Stream(st, -1)
 	return nil
+}
+
+// releaseOf resolves ref for the paths that the caller may read, so that it learns nothing about the releases of
+// others. It returns nil if there are none; no path is looked up then.
+func releaseOf(c *request.Call, paths []string, decided []decision, ref string) (*messages.Release, error) {
+	var allowed []string
+	for i, path := range paths {
+		if decided[i].err == nil {
+			allowed = append(allowed, path)
+		}
+	}
+	if len(allowed) == 0 {
+		return nil, nil
+	}
+	return resolveRelease(c, allowed, ref)
 }
 
 // errDenied is the error of all entries that the caller may not read.
@@ -173,18 +189,14 @@ type tarStream struct {
 	base       context.Context // of the request
 	sharedBase context.Context // for SharedTimeout: base without the revocation
 
-	s       *request.Env
-	tenant  string
-	paths   []string         // not looked up yet
-	decided []decision       // for each of paths
-	ranges  []api.BatchRange // of the entries to come; the last one holds for all that follow
-	ahead   []foundRow       // looked up
-	lost    error            // why the catalog does not answer any more
+	s     *request.Env
+	ahead readAhead
 
 	out  bytes.Buffer // made, not sent yet
 	tar  *tar.Writer
 	buf  *[]byte
-	src  *download.Source // the file being sent, or nil
+	rest []byte           // of the file being sent: read, and not in out yet
+	src  *download.Source // has the pieces after rest, or is nil
 	at   int64            // in it
 	end  int64            // of its range
 	over bool
@@ -194,53 +206,6 @@ type tarStream struct {
 	start time.Time
 	id    string
 	done  bool
-}
-
-// foundRow is the result of looking up a path.
-type foundRow struct {
-	path   string
-	permit permit.Permit
-	stat   *messages.StatReply
-	err    error
-}
-
-// unchecked reports whether the result, found or not, lacks a quorum's confirmation.
-func (f *foundRow) unchecked() bool {
-	return f.stat.GetUnchecked() ||
-		(f.err != nil && render.ClientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked)
-}
-
-// lookAhead looks up the next batch of paths.
-func (st *tarStream) lookAhead() error {
-	if err := st.base.Err(); err != nil {
-		return err
-	}
-	n := min(len(st.paths), statAhead)
-	st.ahead = make([]foundRow, n)
-	ctx, cancel := context.WithTimeout(st.base, st.s.Config.RequestTimeout)
-	defer cancel()
-	env.Each(st.s.Config.Env, n, n, func(i int) {
-		f := &st.ahead[i]
-		f.path = st.paths[i]
-		f.permit = st.decided[i].permit
-		f.err = cmp.Or(st.decided[i].err, st.lost)
-		if f.err == nil {
-			f.stat, f.err = files.Stat(ctx, st.s.Gateway, st.tenant, f.path, false)
-		}
-	})
-	st.paths = st.paths[n:]
-	st.decided = st.decided[n:]
-	// If the whole batch has failed for lack of a master, give the remaining paths that error without a lookup.
-	// Otherwise each batch would wait again.
-	for _, f := range st.ahead {
-		if model.CodeOf(f.err) != model.CodeNoMaster || f.unchecked() {
-			return nil
-		}
-	}
-	if n > 0 {
-		st.lost = st.ahead[0].err
-	}
-	return nil
 }
 
 // fill makes the next bytes of the response unless some are unsent. It returns io.EOF at the end.
@@ -284,21 +249,31 @@ func (st *tarStream) WriteTo(w io.Writer) (total int64, err error) {
 	return total, err
 }
 
-// more produces the next piece of the current file, or the next file's header and first piece, or the end of the
-// archive.
+// more produces the next piece of the current file, or the next file's header, or the end of the archive.
 func (st *tarStream) more() error {
 	switch {
+	case len(st.rest) > 0:
+		return st.copyRest()
 	case st.src != nil:
 		return st.piece()
-	case len(st.ahead) > 0:
-		f := st.ahead[0]
-		st.ahead = st.ahead[1:]
-		return st.entry(f)
-	case len(st.paths) > 0:
-		return st.lookAhead()
+	}
+	if e := st.ahead.next(); e != nil {
+		return st.begin(e)
 	}
 	st.over = true
 	return st.tar.Close()
+}
+
+// copyRest adds the next piece of rest. A whole file that was read ahead would make out grow beyond the memory that is
+// reserved for it.
+func (st *tarStream) copyRest() error {
+	piece := st.rest[:min(len(st.rest), request.CrowdedPieceBytes)]
+	st.rest = st.rest[len(piece):]
+	if len(st.rest) == 0 {
+		st.rest = nil // an empty slice would keep the content in memory
+	}
+	_, err := st.tar.Write(piece)
+	return err
 }
 
 // piece adds the next piece of the current file.
@@ -323,72 +298,76 @@ func (st *tarStream) read(src *download.Source, from, to int64) ([]byte, error) 
 	return src.Read(ctx, from, to, int64(cap(*st.buf)), (*st.buf)[:0])
 }
 
-// entry begins an entry. It reads the first piece of the file before it writes the header, because after that an error
-// can no longer be reported.
-// If the file is replaced between its lookup and that read, it is looked up again.
-func (st *tarStream) entry(f foundRow) error {
-	var first []byte
-	var wanted api.BatchRange
-	if len(st.ranges) > 0 {
-		wanted = st.ranges[0]
+// open reads the first piece of an entry that was not read ahead into rest, and leaves the others to piece.
+func (st *tarStream) open(e *entry) error {
+	st.src.Close(st.base)
+	src, err := st.ahead.lookup.source(e)
+	if err != nil {
+		return err
 	}
-	// The last range is never removed, so a single one applies to all files.
-	if len(st.ranges) > 1 {
-		st.ranges = st.ranges[1:]
+	src.Stream = st.base
+	st.src = &src
+	if st.at, st.end, err = cutRange(e.wanted, int64(e.row.SizeBytes)); st.at == st.end {
+		return err
 	}
-	for tries := 1; f.err == nil; tries++ {
-		st.src.Close(st.base)
-		src, err := f.permit.Source(st.s.Gateway, f.path, f.stat.Row)
-		if err != nil {
-			return err
-		}
-		src.Stream = st.base
-		st.src = &src
-		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
-			first, f.err = st.read(st.src, st.at, st.end)
-		}
-		if !errors.Is(f.err, download.ErrVersionGone) {
-			break
-		}
+	st.rest, err = st.read(st.src, st.at, st.end)
+	st.at += int64(len(st.rest))
+	return err
+}
+
+// begin begins an entry. At least the first piece of the file is read before the header is written, because after that
+// an error can no longer be reported. If the file is replaced between its lookup and that read, it is looked up again.
+func (st *tarStream) begin(e *entry) error {
+	st.rest = e.content
+	if e.err == nil && e.wait == nil {
+		e.err = st.open(e)
+	}
+	for tries := 1; errors.Is(e.err, download.ErrVersionGone); tries++ {
 		if tries == files.MaxResolves {
-			f.err = model.Errorf(model.CodeUnavailable, "get",
+			e.err = model.Errorf(model.CodeUnavailable, "get",
 				"the file was replaced %d times while it was read; try again", tries)
 			break
 		}
-		f.stat, f.err = st.stat(f.path)
+		st.rest = nil
+		e.err = nil
+		st.ahead.lookup.run(st.base, []*entry{e})
+		if e.err == nil {
+			e.err = st.open(e)
+		}
 	}
 	if err := st.base.Err(); err != nil {
 		return err // the node is stopping; do not report the other files as missing
 	}
 	h := &tar.Header{
-		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(f.path, "/"), Mode: 0o644, PAXRecords: map[string]string{},
+		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(e.path, "/"), Mode: 0o644, PAXRecords: map[string]string{},
 	}
-	if f.unchecked() {
+	if e.unchecked {
 		h.PAXRecords[PaxUnchecked] = strconv.FormatBool(true)
 	}
-	if f.err != nil {
+	if e.err != nil {
 		st.src.Close(st.base)
 		st.src = nil
-		e := render.ClientError(f.err)
-		h.PAXRecords[PaxError] = string(e.Code)
-		h.PAXRecords[paxMessage] = strings.ReplaceAll(e.Message, "\x00", "")
+		st.rest = nil
+		failure := render.ClientError(e.err)
+		h.PAXRecords[PaxError] = string(failure.Code)
+		h.PAXRecords[paxMessage] = strings.ReplaceAll(failure.Message, "\x00", "")
+		if reason := model.ReasonOf(failure); reason != "" {
+			h.PAXRecords[PaxReason] = reason
+		}
 		return st.tar.WriteHeader(h)
 	}
-	row := st.src.Row
-	h.Size = st.end - st.at
-	h.ModTime = time.Unix(row.ModifiedUnixMs/1000, 0).UTC()
-	if err := st.tar.WriteHeader(h); err != nil {
-		return err
+	h.Size = int64(len(st.rest))
+	if st.src != nil {
+		h.Size += st.end - st.at
 	}
-	st.at += int64(len(first))
-	_, err := st.tar.Write(first)
-	return err
+	h.ModTime = time.Unix(e.row.ModifiedUnixMs/1000, 0).UTC()
+	return st.tar.WriteHeader(h)
 }
 
-func (st *tarStream) stat(path string) (*messages.StatReply, error) {
-	ctx, cancel := context.WithTimeout(st.base, st.s.Config.RequestTimeout)
-	defer cancel()
-	return files.Stat(ctx, st.s.Gateway, st.tenant, path, false)
+// giveBack ends the read-ahead, and returns the memory of the request.
+func (st *tarStream) giveBack() {
+	defer st.held.Close()
+	st.ahead.close()
 }
 
 // Close releases the buffers and records the end of the request.
@@ -400,7 +379,7 @@ func (st *tarStream) Close() error {
 	if !st.over || st.out.Len() > 0 {
 		st.s.Meters.CutResponses.Inc()
 	}
-	defer st.held.Close()
+	defer st.giveBack()
 	st.src.Close(st.base)
 	request.CrowdedPieces.Put(st.buf)
 	st.route.Metrics.Observe(fasthttp.StatusOK, time.Since(st.start))

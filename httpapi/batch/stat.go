@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
-	"strings"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
@@ -95,27 +94,17 @@ func statAll(c *request.Call, paths []string, stored func(string) string) ([]api
 
 // statReleased is statAll in the release of the first path.
 func statReleased(c *request.Call, paths []string, ref string) ([]api.FileDetails, error) {
-	ctx := c.Context()
-	service := files.Releases(c)
-	r, err := service.Resolve(ctx, paths[0], ref)
+	r, err := resolveRelease(c, paths, ref)
 	if err != nil {
 		return nil, err
-	}
-	if i := slices.IndexFunc(paths, func(p string) bool { return !strings.HasPrefix(p, r.Directory) }); i >= 0 {
-		return nil, parse.BadJSON("path %d is not in %s, the directory of the release", i, r.Directory)
 	}
 	paths = slices.DeleteFunc(paths, func(p string) bool {
 		return len(releases.StoredPath(r, p)) > model.MaxStoredPathBytes // no file of the release has it
 	})
 	found, err := statAll(c, paths, func(path string) string { return releases.StoredPath(r, path) })
-	// A file counts as missing only if its release still exists, and is not partly mirrored.
-	if err == nil && len(found) < len(paths) { // the release may have been deleted meanwhile
-		_, err = service.Get(ctx, r.Directory, r.Id)
-		if err == nil {
-			err = releases.CheckComplete(r)
-		}
+	if err == nil && len(found) < len(paths) {
+		err = checkMissing(c.Context(), files.Releases(c), r)
 	}
-	files.NameRelease(c, r)
 	return found, err
 }
 

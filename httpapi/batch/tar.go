@@ -19,6 +19,7 @@ const (
 	PaxTier      = "TIERCEL.tier"      // of an item: 1, 2 or 3
 	PaxError     = "TIERCEL.error"     // of POST /batch/read: the code why an entry has no content
 	paxMessage   = "TIERCEL.message"   // and its message
+	PaxReason    = "TIERCEL.reason"    // and its reason, if it has one
 	PaxUnchecked = "TIERCEL.unchecked" // no quorum was asked for this entry
 )
 

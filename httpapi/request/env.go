@@ -57,6 +57,7 @@ type Env struct {
 	Spooled   *Memory      // on disk, for the rest
 	anonymous *Memory      // for the bodies of requests without verified credentials
 	operators *Memory      // for the responses to operators, before they use Batches
+	ReadAhead *credit.Pool // bytes of the files that batch reads hold before their turn
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
 	ScanTurns *credit.Pool // one for each stored file that a push rereads, and for each publish that hashes
 
@@ -85,6 +86,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate = admission.NewGate(s.Config.MaxRequests, rejected("preempted"))
+	s.ReadAhead = credit.NewPool(env.Live{}, s.Config.BatchMemory/4)
 	s.LinkTurns = credit.NewPool(env.Live{}, linkTurns)
 	s.ReleaseTurns = credit.NewPool(env.Live{}, releaseListings)
 	s.ListingTurns = credit.NewPool(env.Live{}, max(leastListings, s.Config.BatchMemory/listingBytes))
