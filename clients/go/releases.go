@@ -13,9 +13,9 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// InRelease returns a client whose Get, Head, List, Find, Holds and StatMany read a release, and whose Copy copies from
-// it. release is a name, an id or api.LatestRelease. To read several files of one release, use the id that HoldRelease
-// returns. Both clients share their connections; close only one of them.
+// InRelease returns a client whose Get, Gather, Head, List, Find, Holds and StatMany read a release, and whose Copy
+// copies from it. release is a name, an id or api.LatestRelease. To read several files of one release, use the id that
+// HoldRelease returns. Both clients share their connections; close only one of them.
 func (c *Client) InRelease(release string) *Client {
 	return &Client{core: c.core, tenant: c.tenant, release: release}
 }
@@ -275,7 +275,8 @@ func (c *Client) Manifest(ctx context.Context, prefix string) (m Manifest, err e
 }
 
 // Verified lists all files of a release, and returns corrupt unless they give r.ID. The returned client is that of
-// InRelease, but its Get accepts only the listed content. The caller must compare r.ID with the id that it expects.
+// InRelease, but its Get and Gather accept only the listed content. The caller must compare r.ID with the id that it
+// expects.
 func (c *Client) Verified(ctx context.Context, r api.Release) (*Client, Manifest, error) {
 	in := c.InRelease(r.ID)
 	m, err := in.Manifest(ctx, r.Directory)
