@@ -21,7 +21,7 @@ class Readme(unittest.TestCase):
         with open(os.path.join(HERE, "README.md"), encoding="utf-8") as f:
             examples = re.findall(r"```python\n(.*?)```", f.read(), re.DOTALL)
         if not importlib.util.find_spec("torch"):
-            examples = [re.sub(r".*ArrayDataset.*", "", example) for example in examples]
+            examples = [re.sub(r".*ArrayDataset.*", "", text) for text in examples if "FileDataset" not in text]
         with tempfile.TemporaryDirectory() as place:
             run = subprocess.run(
                 [sys.executable, "-W", "ignore", "-c", NOT_INSTALLED + "\n".join(examples)],

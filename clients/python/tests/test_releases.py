@@ -13,7 +13,7 @@ from unittest import mock
 
 import rig
 import tiercel
-from tiercel import _download, _root
+from tiercel import _download, _gather, _root, _tar
 from tiercel._crc32c import Checksum
 
 V1 = {"config": b"{}", "weights": b"one", "old/notes": b"x", "empty": b""}
@@ -126,6 +126,35 @@ class Releases(WithDirectory):
         self.assertEqual(c.list_folder(self.dir, release="v1")[1], [self.dir + "old/"])
         c.copy(path, self.parent + "copy", release="v1")
         self.assertEqual(c.get(self.parent + "copy"), b"one")
+
+    def test_read_many_stays_in_one_release_across_requests(self) -> None:
+        self.publish("v1", V1)
+        weights, none = self.dir + "weights", self.dir + "none"
+        with mock.patch.object(_gather, "PATHS", 2):
+            files = self.c.read_many([none, weights] * 3, release="latest", missing_ok=True)
+            self.assertEqual([next(files), next(files)], [(none, None), (weights, b"one")])
+            self.publish("v2", V2)
+            self.assertEqual([next(files), next(files)], [(none, None), (weights, b"one")])
+            self.c.delete_release(self.dir, "v1")
+            with self.assertRaises(tiercel.NotFound):
+                next(files)
+        self.assertEqual(list(self.c.read_many([weights], release="v2", start=1)), [(weights, b"wo")])
+
+    def test_read_many_believes_only_what_an_id_confirms(self) -> None:
+        v1 = self.publish("v1", V1)
+
+        def read(name):
+            return list(self.c.read_many([self.dir + name], release=v1.id, missing_ok=True))[0][1]
+
+        self.assertEqual([read("weights"), read("empty"), read("none")], [b"one", b"", None])
+        for name, entry, error in (
+            ("weights", b"two", tiercel.Corrupt),
+            ("none", b"", tiercel.Corrupt),
+            ("weights", tiercel.NotFound("no file"), tiercel.Corrupt),
+            ("none", _tar._error("not_found", {"TIERCEL.reason": "no_release"}), tiercel.NotFound),
+        ):
+            with mock.patch.object(_gather, "entries", return_value=iter([entry])), self.assertRaises(error):
+                read(name)
 
     def test_a_lease_is_renewed_and_ended(self) -> None:
         self.publish("v1", V1)

@@ -1,4 +1,4 @@
-"""The releases that a file system with the option `release` reads."""
+"""The releases that a FileDataset, or a file system with the option `release`, reads."""
 
 from __future__ import annotations
 

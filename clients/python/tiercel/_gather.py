@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import dataclasses
+import hashlib
 import io
 import itertools
 import json
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, Dict, Iterable, Iterator, List, Optional, Tuple, Union
+from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, Iterator, List, Optional, Tuple, Union
 
 from . import _npy
 from ._calls import Backoff, Calls
 from ._http import Answer
+from ._manifest import Pinned
 from ._tar import BLOCK, entries
-from .errors import AMBIGUOUS, NOTHING_DONE, InvalidArgument, NotFound, OutcomeUnknown, TiercelError
+from .errors import AMBIGUOUS, NOTHING_DONE, Corrupt, InvalidArgument, NotFound, OutcomeUnknown, TiercelError
 
 if TYPE_CHECKING:
     import numpy as np
@@ -24,21 +27,45 @@ CONNECTIONS = 3
 Piece = Optional[Dict[str, int]]  # the range of each file, as the API takes it
 
 
+@dataclasses.dataclass
+class _What:
+    """What is read of each path."""
+
+    piece: Piece = None
+    release: Optional[str] = None
+    pinned: Optional[Pinned] = None  # the verified files of `release`
+
+
 def read_many(
-    calls: Calls, paths: Iterable[str], missing_ok: bool, piece: Piece = None
+    calls: Calls,
+    paths: Iterable[str],
+    missing_ok: bool,
+    piece: Piece,
+    release: Optional[str],
+    pinned_at: Callable[[str], Optional[Pinned]],
 ) -> Iterator[Tuple[str, Optional[bytes]]]:
-    rest = iter(paths)
-    while True:
-        group = list(itertools.islice(rest, PATHS))
-        if not group:
-            return
-        for path, entry in zip(group, _read(calls, group, piece)):
-            if isinstance(entry, NotFound) and missing_ok:
-                yield path, None
-            elif isinstance(entry, TiercelError):
+    """`pinned_at` returns the verified release that has a path, or None if there is nothing to verify."""
+    rest, what = iter(paths), None
+    while group := list(itertools.islice(rest, PATHS)):
+        what = what or _What(piece, release, None if piece else pinned_at(group[0]))
+        for path, entry in zip(group, _read(calls, group, what)):
+            # A file does not count as missing because its whole release has been deleted.
+            missing = isinstance(entry, NotFound) and entry.details.get("reason") != "no_release"
+            if isinstance(entry, TiercelError) and not missing:
                 raise _about(path, entry)
-            else:
-                yield path, entry
+            content = None if isinstance(entry, TiercelError) else entry
+            if what.pinned:
+                _verify(what.pinned, path, content)
+            if isinstance(entry, TiercelError) and not missing_ok:
+                raise _about(path, entry)
+            yield path, content
+
+
+def _verify(pinned: Pinned, path: str, content: Optional[bytes]) -> None:
+    """Raises Corrupt unless the release has this content at the path, or no file if it is None."""
+    listed = pinned.files[path].sha256 if path in pinned.files else None
+    if listed != (None if content is None else hashlib.sha256(content).hexdigest()):
+        raise Corrupt(f"{path} differs from the release {pinned.release.id}; the server or a proxy changed it")
 
 
 def _about(path: str, error: TiercelError) -> TiercelError:
@@ -46,20 +73,26 @@ def _about(path: str, error: TiercelError) -> TiercelError:
     return error
 
 
-def _ask(calls: Calls, paths: List[str], whole: bool = False, piece: Piece = None) -> Answer:
-    body = {"paths": paths, "ranges": [piece]} if piece else {"paths": paths}
-    return calls.call("POST", "/batch/read", body=json.dumps(body).encode(), whole=whole)
+def _ask(calls: Calls, paths: List[str], what: Optional[_What] = None, whole: bool = False) -> Answer:
+    what = what or _What()
+    body = {"paths": paths, "ranges": [what.piece]} if what.piece else {"paths": paths}
+    query = {"release": what.release}
+    answer = calls.call("POST", "/batch/read", query=query, body=json.dumps(body).encode(), whole=whole)
+    # Later requests ask for the id, because a name such as "latest" may mean another release by then.
+    if what.release is not None and not what.pinned:
+        what.release = answer.headers.get("X-Storage-Release-Id", what.release)
+    return answer
 
 
 def _again(entry: Union[bytes, TiercelError]) -> bool:
     return isinstance(entry, TiercelError) and (entry.code in NOTHING_DONE or entry.code in AMBIGUOUS)
 
 
-def _read(calls: Calls, paths: List[str], piece: Piece = None) -> Iterator[Union[bytes, TiercelError]]:
+def _read(calls: Calls, paths: List[str], what: Optional[_What] = None) -> Iterator[Union[bytes, TiercelError]]:
     """Yields the content of each path, or why there is none. What may succeed later is tried again."""
     at, backoff = 0, Backoff(calls.settings.patience)
     while at < len(paths):
-        with _ask(calls, paths[at:], piece=piece) as answer:
+        with _ask(calls, paths[at:], what) as answer:
             found = entries(io.BufferedReader(answer, 256 << 10), lambda: calls.check_stale(answer.server))
             while at < len(paths):
                 try:

@@ -36,8 +36,13 @@ def entries(
         else:
             code = pax.get("TIERCEL.error")
             stale = check_stale() if "TIERCEL.unchecked" in pax else None
-            yield stale or (error_of(0, {"code": code, "message": pax.get("TIERCEL.message")}) if code else content)
+            yield stale or (_error(code, pax) if code else content)
             pax = {}
+
+
+def _error(code: str, pax: Dict[str, str]) -> TiercelError:
+    details = {"reason": pax["TIERCEL.reason"]} if "TIERCEL.reason" in pax else {}
+    return error_of(0, {"code": code, "message": pax.get("TIERCEL.message"), "details": details})
 
 
 def _exactly(stream: io.BufferedIOBase, n: int) -> bytes:

@@ -299,14 +299,24 @@ class Client(Releases, Feeds):
         raise InvalidArgument('the mode must be "rb" or "wb"; io.TextIOWrapper makes text of either')
 
     def read_many(
-        self, paths: Iterable[str], *, missing_ok: bool = False, start: int = 0, end: Optional[int] = None
+        self,
+        paths: Iterable[str],
+        *,
+        missing_ok: bool = False,
+        start: int = 0,
+        end: Optional[int] = None,
+        release: Optional[str] = None,
     ) -> Iterator[Tuple[str, Optional[bytes]]]:
         """Yields path and content of many files, in order, with few requests. With `missing_ok` the content of a
-        missing file is None; otherwise NotFound is raised. `start` and `end` select the same bytes of each file."""
+        missing file is None; otherwise NotFound is raised. `start` and `end` select the same bytes of each file.
+
+        With `release`, all files come from one release, even if its name moves meanwhile. If that release is deleted,
+        NotFound is raised despite `missing_ok`; `lease` prevents that.
+        """
         if end is not None and end <= start:
             raise InvalidArgument("end must be greater than start")
         piece = {"offset_bytes": start, "length_bytes": end - start if end else 0} if start or end else None
-        return _gather.read_many(self._calls, paths, missing_ok, piece)
+        return _gather.read_many(self._calls, paths, missing_ok, piece, release, lambda p: self._pinned(p, release))
 
     def gather(self, paths: Iterable[str], *, out: Optional[np.ndarray] = None) -> np.ndarray:
         """Returns many .npy files of the same shape and type as one array: the first axis is that of `paths`."""
