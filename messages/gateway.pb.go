@@ -30,8 +30,9 @@ type Put struct {
 	File           *FileAttributes        `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
 	Body           []byte                 `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
 	IdempotencyKey string                 `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	Shares         *SharedContent         `protobuf:"bytes,5,opt,name=shares,proto3" json:"shares,omitempty"`     // instead of a body
-	Encoding       *Encoding              `protobuf:"bytes,6,opt,name=encoding,proto3" json:"encoding,omitempty"` // of body
+	Shares         *SharedContent         `protobuf:"bytes,5,opt,name=shares,proto3" json:"shares,omitempty"`                                        // instead of a body
+	Encoding       *Encoding              `protobuf:"bytes,6,opt,name=encoding,proto3" json:"encoding,omitempty"`                                    // of body
+	BlockChecksums []byte                 `protobuf:"bytes,20,opt,name=block_checksums,json=blockChecksums,proto3" json:"block_checksums,omitempty"` // as in AppendItem
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -104,6 +105,13 @@ func (x *Put) GetShares() *SharedContent {
 func (x *Put) GetEncoding() *Encoding {
 	if x != nil {
 		return x.Encoding
+	}
+	return nil
+}
+
+func (x *Put) GetBlockChecksums() []byte {
+	if x != nil {
+		return x.BlockChecksums
 	}
 	return nil
 }
@@ -517,14 +525,16 @@ func (x *OpenUploadReply) GetSingleNode() bool {
 }
 
 type UploadPart struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Upload        uint64                 `protobuf:"varint,2,opt,name=upload,proto3" json:"upload,omitempty"`
-	Part          uint64                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
-	Body          []byte                 `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
-	Encoding      *Encoding              `protobuf:"bytes,5,opt,name=encoding,proto3" json:"encoding,omitempty"` // of body
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Header         *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Upload         uint64                 `protobuf:"varint,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	Part           uint64                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
+	Body           []byte                 `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
+	Encoding       *Encoding              `protobuf:"bytes,5,opt,name=encoding,proto3" json:"encoding,omitempty"`                                   // of body
+	BlockChecksums []byte                 `protobuf:"bytes,6,opt,name=block_checksums,json=blockChecksums,proto3" json:"block_checksums,omitempty"` // as in AppendItem
+	MayDefer       bool                   `protobuf:"varint,7,opt,name=may_defer,json=mayDefer,proto3" json:"may_defer,omitempty"`                  // reply once the part is durable, and stage it together with the next ones
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UploadPart) Reset() {
@@ -592,6 +602,20 @@ func (x *UploadPart) GetEncoding() *Encoding {
 	return nil
 }
 
+func (x *UploadPart) GetBlockChecksums() []byte {
+	if x != nil {
+		return x.BlockChecksums
+	}
+	return nil
+}
+
+func (x *UploadPart) GetMayDefer() bool {
+	if x != nil {
+		return x.MayDefer
+	}
+	return false
+}
+
 type UploadPartReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -599,6 +623,7 @@ type UploadPartReply struct {
 	Upload        uint64                 `protobuf:"varint,3,opt,name=upload,proto3" json:"upload,omitempty"`
 	Part          uint64                 `protobuf:"varint,4,opt,name=part,proto3" json:"part,omitempty"`
 	BodyHeld      bool                   `protobuf:"varint,5,opt,name=body_held,json=bodyHeld,proto3" json:"body_held,omitempty"` // as in PutReply
+	Deferred      bool                   `protobuf:"varint,6,opt,name=deferred,proto3" json:"deferred,omitempty"`                 // the part is not staged yet, and body must not change before the reply to AwaitPart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -668,6 +693,74 @@ func (x *UploadPartReply) GetBodyHeld() bool {
 	return false
 }
 
+func (x *UploadPartReply) GetDeferred() bool {
+	if x != nil {
+		return x.Deferred
+	}
+	return false
+}
+
+// Answered by UploadPartReply when a deferred part is staged or has failed.
+type AwaitPart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Upload        uint64                 `protobuf:"varint,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	Part          uint64                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitPart) Reset() {
+	*x = AwaitPart{}
+	mi := &file_messages_gateway_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitPart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitPart) ProtoMessage() {}
+
+func (x *AwaitPart) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_gateway_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitPart.ProtoReflect.Descriptor instead.
+func (*AwaitPart) Descriptor() ([]byte, []int) {
+	return file_messages_gateway_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AwaitPart) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *AwaitPart) GetUpload() uint64 {
+	if x != nil {
+		return x.Upload
+	}
+	return 0
+}
+
+func (x *AwaitPart) GetPart() uint64 {
+	if x != nil {
+		return x.Part
+	}
+	return 0
+}
+
 type FinishUpload struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Header         *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -680,7 +773,7 @@ type FinishUpload struct {
 
 func (x *FinishUpload) Reset() {
 	*x = FinishUpload{}
-	mi := &file_messages_gateway_proto_msgTypes[8]
+	mi := &file_messages_gateway_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -692,7 +785,7 @@ func (x *FinishUpload) String() string {
 func (*FinishUpload) ProtoMessage() {}
 
 func (x *FinishUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[8]
+	mi := &file_messages_gateway_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -705,7 +798,7 @@ func (x *FinishUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishUpload.ProtoReflect.Descriptor instead.
 func (*FinishUpload) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{8}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FinishUpload) GetHeader() *Header {
@@ -746,7 +839,7 @@ type DropUpload struct {
 
 func (x *DropUpload) Reset() {
 	*x = DropUpload{}
-	mi := &file_messages_gateway_proto_msgTypes[9]
+	mi := &file_messages_gateway_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +851,7 @@ func (x *DropUpload) String() string {
 func (*DropUpload) ProtoMessage() {}
 
 func (x *DropUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[9]
+	mi := &file_messages_gateway_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +864,7 @@ func (x *DropUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropUpload.ProtoReflect.Descriptor instead.
 func (*DropUpload) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{9}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DropUpload) GetHeader() *Header {
@@ -800,7 +893,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_messages_gateway_proto_msgTypes[10]
+	mi := &file_messages_gateway_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +905,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[10]
+	mi := &file_messages_gateway_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +918,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{10}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Delete) GetHeader() *Header {
@@ -869,7 +962,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_messages_gateway_proto_msgTypes[11]
+	mi := &file_messages_gateway_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +974,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[11]
+	mi := &file_messages_gateway_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +987,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{11}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Move) GetHeader() *Header {
@@ -944,7 +1037,7 @@ type Compose struct {
 
 func (x *Compose) Reset() {
 	*x = Compose{}
-	mi := &file_messages_gateway_proto_msgTypes[12]
+	mi := &file_messages_gateway_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -956,7 +1049,7 @@ func (x *Compose) String() string {
 func (*Compose) ProtoMessage() {}
 
 func (x *Compose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[12]
+	mi := &file_messages_gateway_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -969,7 +1062,7 @@ func (x *Compose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Compose.ProtoReflect.Descriptor instead.
 func (*Compose) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{12}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Compose) GetHeader() *Header {
@@ -1020,7 +1113,7 @@ type EditVersions struct {
 
 func (x *EditVersions) Reset() {
 	*x = EditVersions{}
-	mi := &file_messages_gateway_proto_msgTypes[13]
+	mi := &file_messages_gateway_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1125,7 @@ func (x *EditVersions) String() string {
 func (*EditVersions) ProtoMessage() {}
 
 func (x *EditVersions) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[13]
+	mi := &file_messages_gateway_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1138,7 @@ func (x *EditVersions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditVersions.ProtoReflect.Descriptor instead.
 func (*EditVersions) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{13}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EditVersions) GetHeader() *Header {
@@ -1287,7 +1380,7 @@ type EditLink struct {
 
 func (x *EditLink) Reset() {
 	*x = EditLink{}
-	mi := &file_messages_gateway_proto_msgTypes[14]
+	mi := &file_messages_gateway_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1392,7 @@ func (x *EditLink) String() string {
 func (*EditLink) ProtoMessage() {}
 
 func (x *EditLink) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[14]
+	mi := &file_messages_gateway_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1405,7 @@ func (x *EditLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditLink.ProtoReflect.Descriptor instead.
 func (*EditLink) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{14}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EditLink) GetHeader() *Header {
@@ -1340,7 +1433,7 @@ type MutationReply struct {
 
 func (x *MutationReply) Reset() {
 	*x = MutationReply{}
-	mi := &file_messages_gateway_proto_msgTypes[15]
+	mi := &file_messages_gateway_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1445,7 @@ func (x *MutationReply) String() string {
 func (*MutationReply) ProtoMessage() {}
 
 func (x *MutationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[15]
+	mi := &file_messages_gateway_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1458,7 @@ func (x *MutationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MutationReply.ProtoReflect.Descriptor instead.
 func (*MutationReply) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{15}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MutationReply) GetHeader() *Header {
@@ -1400,7 +1493,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_gateway_proto_msgTypes[16]
+	mi := &file_messages_gateway_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1412,7 +1505,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[16]
+	mi := &file_messages_gateway_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1425,7 +1518,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{16}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -1456,7 +1549,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_gateway_proto_msgTypes[17]
+	mi := &file_messages_gateway_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1561,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[17]
+	mi := &file_messages_gateway_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1574,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{17}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -1531,7 +1624,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_gateway_proto_msgTypes[18]
+	mi := &file_messages_gateway_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1636,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[18]
+	mi := &file_messages_gateway_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1649,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{18}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -1597,7 +1690,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_messages_gateway_proto_msgTypes[19]
+	mi := &file_messages_gateway_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1702,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[19]
+	mi := &file_messages_gateway_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1715,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{19}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListKeys) GetHeader() *Header {
@@ -1644,7 +1737,7 @@ type ListKeysReply struct {
 
 func (x *ListKeysReply) Reset() {
 	*x = ListKeysReply{}
-	mi := &file_messages_gateway_proto_msgTypes[20]
+	mi := &file_messages_gateway_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1749,7 @@ func (x *ListKeysReply) String() string {
 func (*ListKeysReply) ProtoMessage() {}
 
 func (x *ListKeysReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[20]
+	mi := &file_messages_gateway_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1762,7 @@ func (x *ListKeysReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysReply.ProtoReflect.Descriptor instead.
 func (*ListKeysReply) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{20}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListKeysReply) GetHeader() *Header {
@@ -1716,7 +1809,7 @@ type EditKeys struct {
 
 func (x *EditKeys) Reset() {
 	*x = EditKeys{}
-	mi := &file_messages_gateway_proto_msgTypes[21]
+	mi := &file_messages_gateway_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1821,7 @@ func (x *EditKeys) String() string {
 func (*EditKeys) ProtoMessage() {}
 
 func (x *EditKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[21]
+	mi := &file_messages_gateway_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1834,7 @@ func (x *EditKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EditKeys.ProtoReflect.Descriptor instead.
 func (*EditKeys) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{21}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *EditKeys) GetHeader() *Header {
@@ -1823,7 +1916,7 @@ type RewriteRecord struct {
 
 func (x *RewriteRecord) Reset() {
 	*x = RewriteRecord{}
-	mi := &file_messages_gateway_proto_msgTypes[22]
+	mi := &file_messages_gateway_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1928,7 @@ func (x *RewriteRecord) String() string {
 func (*RewriteRecord) ProtoMessage() {}
 
 func (x *RewriteRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_gateway_proto_msgTypes[22]
+	mi := &file_messages_gateway_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1941,7 @@ func (x *RewriteRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteRecord.ProtoReflect.Descriptor instead.
 func (*RewriteRecord) Descriptor() ([]byte, []int) {
-	return file_messages_gateway_proto_rawDescGZIP(), []int{22}
+	return file_messages_gateway_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RewriteRecord) GetHeader() *Header {
@@ -1905,14 +1998,15 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x17messages/webhooks.proto\"\x83\x02\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x13messages/keys.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x16messages/restore.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x17messages/webhooks.proto\"\xac\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\fR\x04body\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x121\n" +
 	"\x06shares\x18\x05 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\x120\n" +
-	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xc9\x04\n" +
+	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12'\n" +
+	"\x0fblock_checksums\x18\x14 \x01(\fR\x0eblockChecksums\"\xc9\x04\n" +
 	"\bPutReply\x12\x1b\n" +
 	"\tbody_held\x18\t \x01(\bR\bbodyHeld\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -1948,20 +2042,27 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x06upload\x18\x03 \x01(\x04R\x06upload\x12\x12\n" +
 	"\x04tier\x18\x04 \x01(\rR\x04tier\x12\x1f\n" +
 	"\vsingle_node\x18\x05 \x01(\bR\n" +
-	"singleNode\"\xaa\x01\n" +
+	"singleNode\"\xf0\x01\n" +
 	"\n" +
 	"UploadPart\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\x04R\x06upload\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\x04R\x04part\x12\x12\n" +
 	"\x04body\x18\x04 \x01(\fR\x04body\x120\n" +
-	"\bencoding\x18\x05 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xaf\x01\n" +
+	"\bencoding\x18\x05 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12'\n" +
+	"\x0fblock_checksums\x18\x06 \x01(\fR\x0eblockChecksums\x12\x1b\n" +
+	"\tmay_defer\x18\a \x01(\bR\bmayDefer\"\xcb\x01\n" +
 	"\x0fUploadPartReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
 	"\x06upload\x18\x03 \x01(\x04R\x06upload\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\x04R\x04part\x12\x1b\n" +
-	"\tbody_held\x18\x05 \x01(\bR\bbodyHeld\"\xab\x01\n" +
+	"\tbody_held\x18\x05 \x01(\bR\bbodyHeld\x12\x1a\n" +
+	"\bdeferred\x18\x06 \x01(\bR\bdeferred\"c\n" +
+	"\tAwaitPart\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
+	"\x06upload\x18\x02 \x01(\x04R\x06upload\x12\x12\n" +
+	"\x04part\x18\x03 \x01(\x04R\x04part\"\xab\x01\n" +
 	"\fFinishUpload\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\x04R\x06upload\x12.\n" +
@@ -2064,7 +2165,7 @@ func file_messages_gateway_proto_rawDescGZIP() []byte {
 	return file_messages_gateway_proto_rawDescData
 }
 
-var file_messages_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_messages_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_messages_gateway_proto_goTypes = []any{
 	(*Put)(nil),             // 0: tiercel.v1.Put
 	(*PutReply)(nil),        // 1: tiercel.v1.PutReply
@@ -2074,129 +2175,131 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*OpenUploadReply)(nil), // 5: tiercel.v1.OpenUploadReply
 	(*UploadPart)(nil),      // 6: tiercel.v1.UploadPart
 	(*UploadPartReply)(nil), // 7: tiercel.v1.UploadPartReply
-	(*FinishUpload)(nil),    // 8: tiercel.v1.FinishUpload
-	(*DropUpload)(nil),      // 9: tiercel.v1.DropUpload
-	(*Delete)(nil),          // 10: tiercel.v1.Delete
-	(*Move)(nil),            // 11: tiercel.v1.Move
-	(*Compose)(nil),         // 12: tiercel.v1.Compose
-	(*EditVersions)(nil),    // 13: tiercel.v1.EditVersions
-	(*EditLink)(nil),        // 14: tiercel.v1.EditLink
-	(*MutationReply)(nil),   // 15: tiercel.v1.MutationReply
-	(*UpdatePin)(nil),       // 16: tiercel.v1.UpdatePin
-	(*ListPins)(nil),        // 17: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),   // 18: tiercel.v1.ListPinsReply
-	(*ListKeys)(nil),        // 19: tiercel.v1.ListKeys
-	(*ListKeysReply)(nil),   // 20: tiercel.v1.ListKeysReply
-	(*EditKeys)(nil),        // 21: tiercel.v1.EditKeys
-	(*RewriteRecord)(nil),   // 22: tiercel.v1.RewriteRecord
-	nil,                     // 23: tiercel.v1.ListPins.AllowanceBytesEntry
-	(*Header)(nil),          // 24: tiercel.v1.Header
-	(*FileAttributes)(nil),  // 25: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),   // 26: tiercel.v1.SharedContent
-	(*Encoding)(nil),        // 27: tiercel.v1.Encoding
-	(*Error)(nil),           // 28: tiercel.v1.Error
-	(*CommandResult)(nil),   // 29: tiercel.v1.CommandResult
-	(*FileRow)(nil),         // 30: tiercel.v1.FileRow
-	(*VolumeRow)(nil),       // 31: tiercel.v1.VolumeRow
-	(*Faults)(nil),          // 32: tiercel.v1.Faults
-	(*Conditions)(nil),      // 33: tiercel.v1.Conditions
-	(*ComposeFile)(nil),     // 34: tiercel.v1.ComposeFile
-	(*ChangeBucket)(nil),    // 35: tiercel.v1.ChangeBucket
-	(*ChangeMultipart)(nil), // 36: tiercel.v1.ChangeMultipart
-	(*SetXetEntry)(nil),     // 37: tiercel.v1.SetXetEntry
-	(*AckAudit)(nil),        // 38: tiercel.v1.AckAudit
-	(*SetVersioning)(nil),   // 39: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 40: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 41: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 42: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 43: tiercel.v1.MoveDirectory
-	(*SetEncoding)(nil),     // 44: tiercel.v1.SetEncoding
-	(*Restore)(nil),         // 45: tiercel.v1.Restore
-	(*Barrier)(nil),         // 46: tiercel.v1.Barrier
-	(*SetFeed)(nil),         // 47: tiercel.v1.SetFeed
-	(*ChangeWebhooks)(nil),  // 48: tiercel.v1.ChangeWebhooks
-	(*ChangeLink)(nil),      // 49: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 50: tiercel.v1.ReaderPin
-	(*KeyVersion)(nil),      // 51: tiercel.v1.KeyVersion
-	(*ChangeKey)(nil),       // 52: tiercel.v1.ChangeKey
-	(*MarkEncrypted)(nil),   // 53: tiercel.v1.MarkEncrypted
-	(*ChangeAccess)(nil),    // 54: tiercel.v1.ChangeAccess
-	(*Extent)(nil),          // 55: tiercel.v1.Extent
+	(*AwaitPart)(nil),       // 8: tiercel.v1.AwaitPart
+	(*FinishUpload)(nil),    // 9: tiercel.v1.FinishUpload
+	(*DropUpload)(nil),      // 10: tiercel.v1.DropUpload
+	(*Delete)(nil),          // 11: tiercel.v1.Delete
+	(*Move)(nil),            // 12: tiercel.v1.Move
+	(*Compose)(nil),         // 13: tiercel.v1.Compose
+	(*EditVersions)(nil),    // 14: tiercel.v1.EditVersions
+	(*EditLink)(nil),        // 15: tiercel.v1.EditLink
+	(*MutationReply)(nil),   // 16: tiercel.v1.MutationReply
+	(*UpdatePin)(nil),       // 17: tiercel.v1.UpdatePin
+	(*ListPins)(nil),        // 18: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),   // 19: tiercel.v1.ListPinsReply
+	(*ListKeys)(nil),        // 20: tiercel.v1.ListKeys
+	(*ListKeysReply)(nil),   // 21: tiercel.v1.ListKeysReply
+	(*EditKeys)(nil),        // 22: tiercel.v1.EditKeys
+	(*RewriteRecord)(nil),   // 23: tiercel.v1.RewriteRecord
+	nil,                     // 24: tiercel.v1.ListPins.AllowanceBytesEntry
+	(*Header)(nil),          // 25: tiercel.v1.Header
+	(*FileAttributes)(nil),  // 26: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),   // 27: tiercel.v1.SharedContent
+	(*Encoding)(nil),        // 28: tiercel.v1.Encoding
+	(*Error)(nil),           // 29: tiercel.v1.Error
+	(*CommandResult)(nil),   // 30: tiercel.v1.CommandResult
+	(*FileRow)(nil),         // 31: tiercel.v1.FileRow
+	(*VolumeRow)(nil),       // 32: tiercel.v1.VolumeRow
+	(*Faults)(nil),          // 33: tiercel.v1.Faults
+	(*Conditions)(nil),      // 34: tiercel.v1.Conditions
+	(*ComposeFile)(nil),     // 35: tiercel.v1.ComposeFile
+	(*ChangeBucket)(nil),    // 36: tiercel.v1.ChangeBucket
+	(*ChangeMultipart)(nil), // 37: tiercel.v1.ChangeMultipart
+	(*SetXetEntry)(nil),     // 38: tiercel.v1.SetXetEntry
+	(*AckAudit)(nil),        // 39: tiercel.v1.AckAudit
+	(*SetVersioning)(nil),   // 40: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 41: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 42: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 43: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 44: tiercel.v1.MoveDirectory
+	(*SetEncoding)(nil),     // 45: tiercel.v1.SetEncoding
+	(*Restore)(nil),         // 46: tiercel.v1.Restore
+	(*Barrier)(nil),         // 47: tiercel.v1.Barrier
+	(*SetFeed)(nil),         // 48: tiercel.v1.SetFeed
+	(*ChangeWebhooks)(nil),  // 49: tiercel.v1.ChangeWebhooks
+	(*ChangeLink)(nil),      // 50: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 51: tiercel.v1.ReaderPin
+	(*KeyVersion)(nil),      // 52: tiercel.v1.KeyVersion
+	(*ChangeKey)(nil),       // 53: tiercel.v1.ChangeKey
+	(*MarkEncrypted)(nil),   // 54: tiercel.v1.MarkEncrypted
+	(*ChangeAccess)(nil),    // 55: tiercel.v1.ChangeAccess
+	(*Extent)(nil),          // 56: tiercel.v1.Extent
 }
 var file_messages_gateway_proto_depIdxs = []int32{
-	24, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	25, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	26, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
-	27, // 3: tiercel.v1.Put.encoding:type_name -> tiercel.v1.Encoding
-	24, // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	28, // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	29, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	30, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	31, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	32, // 9: tiercel.v1.PutReply.faults:type_name -> tiercel.v1.Faults
-	24, // 10: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	25, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
+	26, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	27, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	28, // 3: tiercel.v1.Put.encoding:type_name -> tiercel.v1.Encoding
+	25, // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	29, // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	30, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	31, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	32, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	33, // 9: tiercel.v1.PutReply.faults:type_name -> tiercel.v1.Faults
+	25, // 10: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	0,  // 11: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	24, // 12: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	28, // 13: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	25, // 12: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	29, // 13: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	1,  // 14: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	24, // 15: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	25, // 16: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	24, // 17: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	28, // 18: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	24, // 19: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	27, // 20: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
-	24, // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	28, // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	24, // 23: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	25, // 24: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	24, // 25: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	24, // 26: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	33, // 27: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	24, // 28: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	24, // 29: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	34, // 30: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	24, // 31: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	35, // 32: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
-	36, // 33: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
-	37, // 34: tiercel.v1.EditVersions.xet_entry:type_name -> tiercel.v1.SetXetEntry
-	38, // 35: tiercel.v1.EditVersions.ack_audit:type_name -> tiercel.v1.AckAudit
-	39, // 36: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	40, // 37: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	41, // 38: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	42, // 39: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	43, // 40: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	44, // 41: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
-	45, // 42: tiercel.v1.EditVersions.restore:type_name -> tiercel.v1.Restore
-	46, // 43: tiercel.v1.EditVersions.barrier:type_name -> tiercel.v1.Barrier
-	47, // 44: tiercel.v1.EditVersions.feed:type_name -> tiercel.v1.SetFeed
-	48, // 45: tiercel.v1.EditVersions.webhooks:type_name -> tiercel.v1.ChangeWebhooks
-	24, // 46: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	49, // 47: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	24, // 48: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	28, // 49: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	29, // 50: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 51: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	50, // 52: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	24, // 53: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	23, // 54: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	24, // 55: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	50, // 56: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	24, // 57: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
-	24, // 58: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
-	51, // 59: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
-	24, // 60: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
-	52, // 61: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
-	53, // 62: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
-	54, // 63: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
-	24, // 64: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
-	55, // 65: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
-	25, // 66: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
-	27, // 67: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	25, // 15: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	26, // 16: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	25, // 17: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	29, // 18: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	25, // 19: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	28, // 20: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
+	25, // 21: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	29, // 22: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	25, // 23: tiercel.v1.AwaitPart.header:type_name -> tiercel.v1.Header
+	25, // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	26, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	25, // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	25, // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	34, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	25, // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	25, // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	35, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	25, // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	36, // 33: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
+	37, // 34: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
+	38, // 35: tiercel.v1.EditVersions.xet_entry:type_name -> tiercel.v1.SetXetEntry
+	39, // 36: tiercel.v1.EditVersions.ack_audit:type_name -> tiercel.v1.AckAudit
+	40, // 37: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	41, // 38: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	42, // 39: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	43, // 40: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	44, // 41: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	45, // 42: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
+	46, // 43: tiercel.v1.EditVersions.restore:type_name -> tiercel.v1.Restore
+	47, // 44: tiercel.v1.EditVersions.barrier:type_name -> tiercel.v1.Barrier
+	48, // 45: tiercel.v1.EditVersions.feed:type_name -> tiercel.v1.SetFeed
+	49, // 46: tiercel.v1.EditVersions.webhooks:type_name -> tiercel.v1.ChangeWebhooks
+	25, // 47: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	50, // 48: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	25, // 49: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	29, // 50: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	30, // 51: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	25, // 52: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	51, // 53: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	25, // 54: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	24, // 55: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	25, // 56: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	51, // 57: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	25, // 58: tiercel.v1.ListKeys.header:type_name -> tiercel.v1.Header
+	25, // 59: tiercel.v1.ListKeysReply.header:type_name -> tiercel.v1.Header
+	52, // 60: tiercel.v1.ListKeysReply.keys:type_name -> tiercel.v1.KeyVersion
+	25, // 61: tiercel.v1.EditKeys.header:type_name -> tiercel.v1.Header
+	53, // 62: tiercel.v1.EditKeys.key:type_name -> tiercel.v1.ChangeKey
+	54, // 63: tiercel.v1.EditKeys.mark:type_name -> tiercel.v1.MarkEncrypted
+	55, // 64: tiercel.v1.EditKeys.access:type_name -> tiercel.v1.ChangeAccess
+	25, // 65: tiercel.v1.RewriteRecord.header:type_name -> tiercel.v1.Header
+	56, // 66: tiercel.v1.RewriteRecord.from:type_name -> tiercel.v1.Extent
+	26, // 67: tiercel.v1.RewriteRecord.file:type_name -> tiercel.v1.FileAttributes
+	28, // 68: tiercel.v1.RewriteRecord.encoding:type_name -> tiercel.v1.Encoding
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -2218,7 +2321,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_webhooks_proto_init()
-	file_messages_gateway_proto_msgTypes[13].OneofWrappers = []any{
+	file_messages_gateway_proto_msgTypes[14].OneofWrappers = []any{
 		(*EditVersions_Bucket)(nil),
 		(*EditVersions_Multipart)(nil),
 		(*EditVersions_XetEntry)(nil),
@@ -2234,7 +2337,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_Feed)(nil),
 		(*EditVersions_Webhooks)(nil),
 	}
-	file_messages_gateway_proto_msgTypes[21].OneofWrappers = []any{
+	file_messages_gateway_proto_msgTypes[22].OneofWrappers = []any{
 		(*EditKeys_Key)(nil),
 		(*EditKeys_Mark)(nil),
 		(*EditKeys_Access)(nil),
@@ -2245,7 +2348,7 @@ func file_messages_gateway_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_gateway_proto_rawDesc), len(file_messages_gateway_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -35,6 +35,7 @@ type ReplicateRecords struct {
 	Offset        uint64                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
 	End           uint64                 `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
 	Items         []*AppendItem          `protobuf:"bytes,6,rep,name=items,proto3" json:"items,omitempty"`
+	Padding       []byte                 `protobuf:"bytes,7,opt,name=padding,proto3" json:"padding,omitempty"` // may precede each item, to align its body in the follower's memory; ignored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -107,6 +108,13 @@ func (x *ReplicateRecords) GetEnd() uint64 {
 func (x *ReplicateRecords) GetItems() []*AppendItem {
 	if x != nil {
 		return x.Items
+	}
+	return nil
+}
+
+func (x *ReplicateRecords) GetPadding() []byte {
+	if x != nil {
+		return x.Padding
 	}
 	return nil
 }
@@ -285,7 +293,7 @@ var File_messages_pipeline_proto protoreflect.FileDescriptor
 const file_messages_pipeline_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/pipeline.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x15messages/worker.proto\"\xce\x01\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x15messages/worker.proto\"\xe8\x01\n" +
 	"\x10ReplicateRecords\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -294,7 +302,8 @@ const file_messages_pipeline_proto_rawDesc = "" +
 	"generation\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\x12,\n" +
-	"\x05items\x18\x06 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xe8\x01\n" +
+	"\x05items\x18\x06 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\x12\x18\n" +
+	"\apadding\x18\a \x01(\fR\apadding\"\xe8\x01\n" +
 	"\x15ReplicateRecordsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +

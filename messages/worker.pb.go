@@ -92,20 +92,23 @@ func (x *AppendRecords) GetItems() []*AppendItem {
 }
 
 type AppendItem struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	SyncAll       bool                   `protobuf:"varint,250,opt,name=sync_all,json=syncAll,proto3" json:"sync_all,omitempty"` // acknowledge it only when all members have synced it, whatever the tier
-	Item          uint64                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
-	Tenant        string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
-	Session       uint64                 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
-	Sequence      uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Part          uint32                 `protobuf:"varint,6,opt,name=part,proto3" json:"part,omitempty"`
-	Parts         uint32                 `protobuf:"varint,7,opt,name=parts,proto3" json:"parts,omitempty"`
-	Body          []byte                 `protobuf:"bytes,8,opt,name=body,proto3" json:"body,omitempty"`
-	Encoding      *Encoding              `protobuf:"bytes,9,opt,name=encoding,proto3" json:"encoding,omitempty"`
-	Checksums     *FragmentChecksums     `protobuf:"bytes,10,opt,name=checksums,proto3" json:"checksums,omitempty"` // primary -> follower of a coded volume: body is the follower's fragment
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	SyncAll   bool                   `protobuf:"varint,250,opt,name=sync_all,json=syncAll,proto3" json:"sync_all,omitempty"` // acknowledge it only when all members have synced it, whatever the tier
+	Item      uint64                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	Tenant    string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path      string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	Session   uint64                 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
+	Sequence  uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Part      uint32                 `protobuf:"varint,6,opt,name=part,proto3" json:"part,omitempty"`
+	Parts     uint32                 `protobuf:"varint,7,opt,name=parts,proto3" json:"parts,omitempty"`
+	Body      []byte                 `protobuf:"bytes,8,opt,name=body,proto3" json:"body,omitempty"`
+	Encoding  *Encoding              `protobuf:"bytes,9,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Checksums *FragmentChecksums     `protobuf:"bytes,10,opt,name=checksums,proto3" json:"checksums,omitempty"` // primary -> follower of a coded volume: body is the follower's fragment
+	// Optional: the CRC-32C of each block of body (store/checksum), computed when the entry node received it. Other
+	// processes verify them.
+	BlockChecksums []byte `protobuf:"bytes,11,opt,name=block_checksums,json=blockChecksums,proto3" json:"block_checksums,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AppendItem) Reset() {
@@ -211,6 +214,13 @@ func (x *AppendItem) GetEncoding() *Encoding {
 func (x *AppendItem) GetChecksums() *FragmentChecksums {
 	if x != nil {
 		return x.Checksums
+	}
+	return nil
+}
+
+func (x *AppendItem) GetBlockChecksums() []byte {
+	if x != nil {
+		return x.BlockChecksums
 	}
 	return nil
 }
@@ -4092,7 +4102,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12,\n" +
-	"\x05items\x18\x04 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xcb\x02\n" +
+	"\x05items\x18\x04 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xf4\x02\n" +
 	"\n" +
 	"AppendItem\x12\x1a\n" +
 	"\bsync_all\x18\xfa\x01 \x01(\bR\asyncAll\x12\x12\n" +
@@ -4106,7 +4116,8 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04body\x18\b \x01(\fR\x04body\x120\n" +
 	"\bencoding\x18\t \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12;\n" +
 	"\tchecksums\x18\n" +
-	" \x01(\v2\x1d.tiercel.v1.FragmentChecksumsR\tchecksums\"\x88\x01\n" +
+	" \x01(\v2\x1d.tiercel.v1.FragmentChecksumsR\tchecksums\x12'\n" +
+	"\x0fblock_checksums\x18\v \x01(\fR\x0eblockChecksums\"\x88\x01\n" +
 	"\x12AppendRecordsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12.\n" +

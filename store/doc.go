@@ -6,6 +6,7 @@
 //	wal       the write-ahead log: log/
 //	snapshot  snapshots of the catalog, and the format of its archive: snapshots/
 //	volume    the volume files with the content: volumes/
+//	checksum  the CRC-32C of content, in blocks
 //	datadir   the data directory as a whole: its lock, layout and node.yaml
 //
 // They import each other only downwards: datadir uses wal and snapshot, snapshot uses kv, and all

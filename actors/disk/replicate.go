@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -51,8 +54,8 @@ func (v *Volume) replicatedEnd() uint64 {
 // lagBytes returns how far the slowest follower is behind.
 func (v *Volume) lagBytes() uint64 { return v.next - min(v.next, v.replicatedEnd()) }
 
-// replicate hands a batch to the pipeline of every follower while the local disk writes it.
-func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
+// replicate hands a batch to the pipeline of every follower while the local disk writes it as records.
+func (v *Volume) replicate(ctx *runtime.Context, b *batch, records []volume.Record) {
 	if len(v.followers) == 0 {
 		return
 	}
@@ -63,7 +66,7 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 		if ship == nil || v.scheme.Coded() {
 			var err error
 			// Member 0 is the primary.
-			if ship, err = v.shipment(ctx, b, 1+i); err != nil {
+			if ship, err = v.shipment(ctx, b, records, 1+i); err != nil {
 				v.fail(ctx, err.Error(), "")
 				return
 			}
@@ -77,16 +80,40 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 	v.next += b.fileBytes
 }
 
-// shipment encodes what a member stores of the next batch.
-func (v *Volume) shipment(ctx *runtime.Context, b *batch, member int) (*messages.ShipBatch, error) {
+// Large records travel from the buffer of their request to the disks of the followers without a copy (decision 126).
+// That needs two things that the protobuf library cannot encode: a body that consists of many pieces, and a body at a
+// chosen position in the message. The result is an ordinary ReplicateRecords.
+
+// The numbers of the fields that layOut encodes itself.
+const (
+	itemsField, paddingField protowire.Number = 6, 7 // of ReplicateRecords
+	bodyField                protowire.Number = 8    // of AppendItem
+)
+
+// leastPadding is the least length that takes two bytes, as all larger paddings do.
+const leastPadding = 128
+
+var zeros [leastPadding + vfs.DirectAlignment]byte
+
+// shipment encodes what a member stores of the next batch. The primary's records have the same sizes.
+func (v *Volume) shipment(
+	ctx *runtime.Context, b *batch, primary []volume.Record, member int,
+) (*messages.ShipBatch, error) {
 	m := &messages.ReplicateRecords{
 		Header: &messages.Header{Request: v.id}, Volume: v.id, Generation: v.generation,
 		Offset: v.next, End: v.next + b.fileBytes, Items: make([]*messages.AppendItem, len(b.items)),
 	}
-	for i := range b.items {
-		m.Items[i] = b.items[i].storedBy(member)
+	for i, p := range b.items {
+		m.Items[i] = p.item
+		if p.fragments != nil {
+			m.Items[i] = p.fragments.item
+		}
 	}
 	records, err := ctx.Encode(m)
+	// Encode has also classified and traced the message. Its own encoding suits only small replicated records.
+	if err == nil && (v.scheme.Coded() || slices.ContainsFunc(b.items, isLarge)) {
+		records.Parts, err = layOut(m, b, primary, member)
+	}
 	if err == nil && !v.waitsForAll() {
 		// A requester may reuse its buffers after the reply, which does not wait for the followers.
 		records.Parts = [][]byte{records.Joined()}
@@ -94,6 +121,66 @@ func (v *Volume) shipment(ctx *runtime.Context, b *batch, member int) (*messages
 	return &messages.ShipBatch{
 		Volume: v.id, Generation: v.generation, Offset: m.Offset, End: m.End, Records: records,
 	}, err
+}
+
+func isLarge(p pendingAppend) bool { return len(p.item.Body) >= runtime.AlignedPayloadBytes }
+
+// layOut encodes m with the bodies that a member stores of a batch. The result refers to them. A large body has the
+// same offset within a page in the message as in the volume. The follower receives the message at the start of a page,
+// so vfs.WriteDirect need not copy that body.
+func layOut(m *messages.ReplicateRecords, b *batch, primary []volume.Record, member int) ([][]byte, error) {
+	head, err := proto.Marshal(&messages.ReplicateRecords{
+		Header: m.Header, Volume: m.Volume, Generation: m.Generation, Offset: m.Offset, End: m.End,
+	})
+	if err != nil {
+		return nil, err
+	}
+	parts := [][]byte{head}
+	messageBytes := len(head)
+	recordEnd := m.Offset
+	for i, p := range b.items {
+		body := vfs.Pieces{p.item.Body}
+		if p.fragments != nil {
+			body = p.fragments.bodies[member]
+		}
+		bodyBytes := body.Len()
+		fields, err := proto.Marshal(withoutBody(m.Items[i]))
+		if err != nil {
+			return nil, err
+		}
+		// Protobuf accepts fields in any order, so the body can come last.
+		fields = appendPrefix(fields, bodyField, bodyBytes)
+		before := append(appendPrefix(nil, itemsField, len(fields)+bodyBytes), fields...)
+
+		recordEnd += volume.RecordsBytes(primary[i : i+1])
+		if bodyBytes >= runtime.AlignedPayloadBytes {
+			before = append(padding(uint64(messageBytes+len(before)), recordEnd-uint64(bodyBytes)), before...)
+		}
+		parts = append(append(parts, before), body...)
+		messageBytes += len(before) + bodyBytes
+	}
+	return parts, nil
+}
+
+// padding returns a field that moves what follows it from one offset to another, modulo vfs.DirectAlignment.
+func padding(from, to uint64) []byte {
+	least := uint64(protowire.SizeTag(paddingField) + protowire.SizeBytes(leastPadding))
+	// The difference may wrap around, which does not change the remainder.
+	length := leastPadding + int((to-from-least)%vfs.DirectAlignment)
+	return append(appendPrefix(nil, paddingField, length), zeros[:length]...)
+}
+
+// appendPrefix appends what precedes a value of that length in a field of bytes or of a message.
+func appendPrefix(dst []byte, field protowire.Number, length int) []byte {
+	return protowire.AppendVarint(protowire.AppendTag(dst, field, protowire.BytesType), uint64(length))
+}
+
+// withoutBody returns the other fields of an item that recordOf reads.
+func withoutBody(it *messages.AppendItem) *messages.AppendItem {
+	return &messages.AppendItem{
+		Tenant: it.Tenant, Path: it.Path, Session: it.Session, Sequence: it.Sequence, Part: it.Part, Parts: it.Parts,
+		Encoding: it.Encoding, Checksums: it.Checksums, BlockChecksums: it.BlockChecksums,
+	}
 }
 
 func (v *Volume) checkSoon(ctx *runtime.Context) {

@@ -48,17 +48,20 @@ func newRigWith(t *testing.T, seed uint64, options sim.Options) *rig {
 	r := &rig{t: t, world: sim.NewWorld(seed, options), term: 5, timeout: time.Second}
 	r.node = r.world.AddNode(workerNode, vfs.NewMemFS(seed), 1, r.boot)
 	r.master = r.world.Client("m")
-	_, err := r.master.Runtime().SpawnRoot(masterPath, func() runtime.Actor {
-		return actorFunc(func(_ *runtime.Context, msg any) {
-			if m, ok := msg.(proto.Message); ok {
-				r.received = append(r.received, m)
-			}
-		})
-	})
+	_, err := r.master.Runtime().SpawnRoot(masterPath, r.listener)
 	require.NoError(t, err)
 	_, err = r.master.Runtime().SpawnRoot("repair", func() runtime.Actor { return actorFunc(r.grantAll) })
 	require.NoError(t, err)
 	return r
+}
+
+// listener returns an actor that keeps the messages to the master.
+func (r *rig) listener() runtime.Actor {
+	return actorFunc(func(_ *runtime.Context, msg any) {
+		if m, ok := msg.(proto.Message); ok {
+			r.received = append(r.received, m)
+		}
+	})
 }
 
 // grantAll plays a master without a bandwidth limit.

@@ -58,7 +58,8 @@ type pendingAppend struct {
 	from      *actor.PID
 	request   uint64
 	item      *messages.AppendItem
-	fragments []*messages.AppendItem // in a coded volume: one for each member
+	local     bool       // the request is from this process
+	fragments *fragments // in a coded volume
 }
 
 // batch is one group commit in progress.
@@ -141,10 +142,11 @@ func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 	}
 	from := ctx.Sender()
 	request := m.Header.GetRequest()
+	local := from.GetAddress() == ctx.Self().Address
 	queued := len(v.pending)
 	for _, it := range m.Items {
 		v.pendingBytes += len(it.Body)
-		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it})
+		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it, local: local})
 	}
 	// The items leave the queue until onCoded returns them with their fragments. They still count in pendingBytes.
 	if v.scheme.Coded() {
@@ -169,7 +171,7 @@ func (v *Volume) onAbandon(ctx *runtime.Context, m *messages.Abandon) {
 func recordOf(it *messages.AppendItem) volume.Record {
 	r := volume.Record{
 		Tenant: it.Tenant, Path: it.Path, Session: it.Session, Sequence: it.Sequence,
-		Part: it.Part, Parts: it.Parts, Body: it.Body, Encoding: it.Encoding.Model(),
+		Part: it.Part, Parts: it.Parts, Body: it.Body, Encoding: it.Encoding.Model(), Checksums: it.BlockChecksums,
 	}
 	if c := it.Checksums; c != nil {
 		r.Coded = &erasure.Checksums{BodyBytes: int(c.BodyBytes), BodyCRC: c.BodyCrc32C, Blocks: c.Blocks}
@@ -232,7 +234,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	}
 	records := make([]volume.Record, n)
 	for i := range records {
-		records[i] = recordOf(v.pending[i].storedBy(0))
+		records[i] = v.pending[i].record()
 	}
 	b := &batch{items: v.pending[:n:n], fileBytes: volume.RecordsBytes(records)}
 	b.syncAll = slices.ContainsFunc(b.items, func(p pendingAppend) bool { return p.item.SyncAll })
@@ -242,7 +244,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	ctx.Meters().VolumeBatchBytes.Observe(float64(bytes))
 	v.toDisk(ctx)
 	v.flight = append(v.flight, b)
-	v.replicate(ctx, b)
+	v.replicate(ctx, b, records)
 	writer := v.writer
 	sync := v.tier.Synced() || b.syncAll
 	ctx.OffloadTo(v.device, func() any {

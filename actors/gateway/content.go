@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/proposal"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
+	"tiercel/store/checksum"
 )
 
 // A write with content takes three round trips. Each carries the items of many writes:
@@ -203,6 +204,14 @@ func (g *Gateway) onBegun(ctx *runtime.Context, reply *messages.BeginReply) {
 			continue
 		}
 
+		// Followers reject a body that does not match its checksums, and that stops their volume. If the damage is in
+		// this node's memory, each retry would stop another one.
+		if o.appends > 0 && len(o.checksums) > 0 && !checksum.Match(o.checksums, o.body) {
+			g.fail(ctx, o, model.Errorf(model.CodeUnavailable, "append",
+				"the content was damaged in the memory of this node; nothing was stored, send the file again"))
+			continue
+		}
+
 		target := appendTarget{grant.Volume, grant.Generation, grant.Primary}
 		batch := batches[target]
 		if batch == nil {
@@ -242,6 +251,7 @@ func (g *Gateway) startAppend(ctx *runtime.Context, o *op, grant *messages.Begin
 
 	item := &messages.AppendItem{
 		Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Body: o.body, Encoding: o.encoding,
+		BlockChecksums: o.checksums,
 		// These only label the record's header. Sequence is not that of the command, which o does not have yet.
 		Session: g.session, Sequence: o.id, Part: uint32(o.part),
 		// The commit of a job gives up a record that has all its copies, so all members must sync the new one first,
@@ -340,7 +350,9 @@ func (g *Gateway) onAppended(ctx *runtime.Context, reply *messages.AppendRecords
 		o.flow.progressAt = g.now // extends the deadlines of the writes that wait for room in the flow
 		o.leaveFlow()
 		g.setState(ctx, o, inQueue)
-		if g.mayCommit(o) {
+		if o.upload != nil {
+			g.onPartStored(ctx, o)
+		} else if g.mayCommit(o) {
 			ready = append(ready, o)
 		}
 	}
@@ -420,7 +432,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 func (g *Gateway) buildCommand(ctx *runtime.Context, o *op) (*messages.Command, error) {
 	cmd := o.build(o)
 	if cmd == nil { // only the steps of a failed upload have none
-		return nil, uploadFailed()
+		return nil, o.upload.failure()
 	}
 	cmd.Principal = o.principal
 	cmd.Author = o.author
@@ -470,6 +482,8 @@ func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.Co
 		g.commit(ctx, []*op{o})
 	case err == nil:
 		g.finish(ctx, o, result, nil)
+	case model.CodeOf(err) == model.CodeVolumeSealed && len(o.group) > 1:
+		g.stageSingly(ctx, o)
 	case model.CodeOf(err) == model.CodeVolumeSealed && o.hasContent:
 		// The volume was sealed without this record. The command has had no effect, so the content is written again.
 		g.retryOnAnotherVolume(ctx, o)

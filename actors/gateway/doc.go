@@ -29,7 +29,7 @@
 // Requests come from internal/data/edge. Each gets one reply, and Progress while it is slow but advancing:
 //
 //	writes      Put, PutBatch, Delete, Move, Compose, RewriteRecord, EditVersions, EditLink, EditKeys
-//	uploads     OpenUpload, UploadPart, FinishUpload, DropUpload
+//	uploads     OpenUpload, UploadPart, AwaitPart, FinishUpload, DropUpload
 //	reads       Stat, List, Query, ReadManifest, ReadLink, ClusterStatus, DescribeVolumes, FindAffected
 //	others      UpdatePin, ListKeys, and the requests of operators. Abandon withdraws a write, and has no reply
 //
@@ -55,6 +55,6 @@
 // callers time out, and a write that was already proposed may still take effect. The new actor asks the member actor
 // for the master, and opens a new session. The pins are kept outside the actor, and last as long as the process.
 //
-// Start reading at gateway.go (messages and session), then op.go and content.go (the steps of a write), uploads.go and
-// reads.go.
+// Start reading at gateway.go (messages and session), then op.go and content.go (the steps of a write), uploads.go,
+// staging.go and reads.go.
 package gateway

@@ -145,8 +145,9 @@ func (g *Gateway) reportUse(ctx *runtime.Context) {
 	g.reportedUse = g.now
 	writes := make(map[uint64]uint32)
 	for _, o := range g.ops {
-		// A write is slow if it has not reached its commit one interval after it asked for the volume.
-		if o.volume != 0 && o.state != committing && g.now.Sub(o.began) >= every {
+		// A write is slow if it has not reached its commit one interval after it asked for the volume. A
+		// deferred part waits on purpose, and is no reason for compaction to yield.
+		if o.volume != 0 && o.state != committing && !g.isDeferred(o) && g.now.Sub(o.began) >= every {
 			writes[o.volume]++
 		}
 	}

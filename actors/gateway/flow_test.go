@@ -67,12 +67,9 @@ func TestUpload_PartsAreStagedInOrderAndShareTheFirstError(t *testing.T) {
 		r.world.Run(100 * time.Millisecond)
 	}
 	require.Len(t, r.appends, 3)
-	r.outcome(r.commits[0], &messages.CommandResult{Id: 5})
-	r.outcome(r.commits[1], refusedWith(model.CodeTooLarge, ""))
-	require.Len(t, r.commits, 2)
-	for i, c := range r.commits {
-		assert.EqualValues(t, 1+i, c.GetStageExtents().Extents[0].BodyBytes)
-	}
+	r.outcome(r.commits[0], refusedWith(model.CodeTooLarge, ""))
+	require.Len(t, r.commits, 1)
+	assert.Equal(t, []uint64{1, 2, 3}, stagedSizes(r.commits[0]))
 	assert.EqualValues(t, model.CodeTooLarge, r.received[3].(*messages.UploadPartReply).Error.GetCode())
 }
 

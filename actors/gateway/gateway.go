@@ -131,6 +131,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onOpenUpload(ctx, m)
 	case *messages.UploadPart:
 		g.onUploadPart(ctx, m)
+	case *messages.AwaitPart:
+		g.onAwaitPart(ctx, m)
 	case *messages.FinishUpload:
 		g.onFinishUpload(ctx, m)
 	case *messages.DropUpload:

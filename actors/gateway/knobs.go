@@ -25,6 +25,11 @@ var (
 	flowBytes = runtime.NewKnob("gateway.flowBytes", 32<<20, 1<<10)
 	// largeBytes is the size above which a write is large.
 	largeBytes = runtime.NewKnob[uint64]("gateway.largeBytes", placement.LargeWriteBytes, 500)
+	// stageDelay is how long a stored part may wait for the next ones. It must be below the master's lease of a volume
+	// in use, because the part is not reported meanwhile.
+	stageDelay = runtime.NewKnob("gateway.stageDelay", time.Second, time.Millisecond)
+	// maxStagedParts limits the parts of an upload in one command.
+	maxStagedParts = runtime.NewKnob("gateway.maxStagedParts", 64, 1)
 	// reportUseEvery must be well below the master's lease of a volume in use.
 	reportUseEvery = runtime.NewKnob("gateway.reportUseEvery", 300*time.Millisecond, 100*time.Millisecond)
 	// maxNamedPins limits the pins of a reply. The last one stands for all others.

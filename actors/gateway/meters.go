@@ -35,7 +35,9 @@ func (g *Gateway) meter(ctx *runtime.Context) {
 func (g *Gateway) waiters() map[pace.Resource]int {
 	counts := make(map[pace.Resource]int)
 	for _, o := range g.ops {
-		counts[g.waitsFor(o)]++
+		if !g.isDeferred(o) { // its client continues meanwhile
+			counts[g.waitsFor(o)]++
+		}
 	}
 	return counts
 }

@@ -37,6 +37,7 @@ type op struct {
 	file       *messages.FileAttributes
 	body       []byte
 	encoding   *messages.Encoding // of body
+	checksums  []byte             // of the blocks of body, as in AppendItem; may be empty
 	hasContent bool               // has a body to append, even an empty one
 	small      bool               // a small put that came alone: it may wait for others
 	began      time.Time          // when it last asked for a volume
@@ -66,16 +67,17 @@ type op struct {
 	upload      *upload
 	opensUpload bool // opens the upload: reserves quota and has no content
 	part        uint64
-	batch       uint64 // its PutBatch, whose items share a volume; 0 if none
-	write       uint64 // one number for all tries of a put, and for all parts of an upload
-	writeBytes  uint64 // total size of the write if known, else the size so far
-	reserved    bool   // the master holds a quota reservation for the write
-	sequence    uint64
-	command     *messages.Command
-	author      *messages.AuditAuthor         // may be nil
-	index       uint64                        // log index of its outcome
-	build       func(o *op) *messages.Command // the command, once the content is durable
-	reply       func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error)
+	deferral
+	batch      uint64 // its PutBatch, whose items share a volume; 0 if none
+	write      uint64 // one number for all tries of a put, and for all parts of an upload
+	writeBytes uint64 // total size of the write if known, else the size so far
+	reserved   bool   // the master holds a quota reservation for the write
+	sequence   uint64
+	command    *messages.Command
+	author     *messages.AuditAuthor         // may be nil
+	index      uint64                        // log index of its outcome
+	build      func(o *op) *messages.Command // the command, once the content is durable
+	reply      func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error)
 }
 
 type state uint8
@@ -168,7 +170,7 @@ func (g *Gateway) inProgress(o *op) bool { return g.ops[o.id] == o }
 func (g *Gateway) mayCommit(o *op) bool {
 	// The parts of an upload may arrive out of order, so one that is first in its queue can still await an earlier one.
 	// A bulk queue is paused after each command for as long as the master says.
-	return g.firstInQueues(o) && !o.awaitsPart() && !g.paused[o.bulkQueue]
+	return g.firstInQueues(o) && !o.awaitsPart() && !g.awaitsGroup(o) && !g.paused[o.bulkQueue]
 }
 
 func (g *Gateway) firstInQueues(o *op) bool {

@@ -20,7 +20,8 @@ import (
 // the upload:
 //
 //	OpenUpload      reserves quota at the master; nothing is logged
-//	UploadPart      appends one record, and stages its extent in the log. The first one creates the upload there
+//	UploadPart      appends one record, and stages its extent in the log, alone or in a group (staging.go).
+//	                The first command creates the upload there
 //	FinishUpload    turns the staged extents into the file, which only then becomes visible
 //
 // Parts are appended concurrently, but staged in the order of their numbers, so the staged extents are always a prefix
@@ -36,6 +37,9 @@ type upload struct {
 	acceptedParts uint64
 	acceptedBytes uint64 // the content in those parts
 	stagedParts   uint64 // also the number of the part that is staged next
+	singlyBelow   uint64 // the parts below this number are not staged in groups
+	maxGroup      int    // the most parts that one command stages
+	retried       bool   // a staged part went to more than one volume
 
 	logID uint64 // the id in the catalog; 0 until the outcome of the first part is known
 	// unknownSequence is the sequence of a first part that was proposed and got no outcome, or 0. That command may have
@@ -117,7 +121,7 @@ func (g *Gateway) flushOpens(ctx *runtime.Context) {
 // parts do not check the rules again.
 func (g *Gateway) openUpload(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
 	g.nextID++
-	u := &upload{id: g.nextID, file: file, lastActive: ctx.Now()}
+	u := &upload{id: g.nextID, file: file, lastActive: ctx.Now(), maxGroup: maxStagedParts.Get(ctx)}
 	g.uploads[u.id] = u
 
 	o := &op{
@@ -158,12 +162,18 @@ func (g *Gateway) activeUpload(id uint64) (*upload, error) {
 	case !ok:
 		return nil, model.Errorf(model.CodeUnavailable, "upload",
 			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
-	case u.failed && u.cause != nil:
-		return nil, u.cause
 	case u.failed:
-		return nil, uploadFailed()
+		return nil, u.failure()
 	}
 	return u, nil
+}
+
+// failure returns why a failed upload has failed.
+func (u *upload) failure() error {
+	if u.cause != nil {
+		return u.cause
+	}
+	return uploadFailed()
 }
 
 // uploadFailed returns the error for a step of an upload that has already failed.
@@ -173,7 +183,10 @@ func uploadFailed() error {
 
 // onUploadPart starts to store a part. Parts may arrive in any order.
 func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
-	o := &op{body: m.Body, encoding: m.Encoding, hasContent: true, part: m.Part, reply: replyPart}
+	o := &op{
+		body: m.Body, encoding: m.Encoding, checksums: m.BlockChecksums, hasContent: true, part: m.Part,
+		deferral: deferral{mayDefer: m.MayDefer}, reply: replyPart,
+	}
 	u, err := g.activeUpload(m.Upload)
 	if err == nil {
 		err = g.checkPart(u, o)
@@ -195,15 +208,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	o.write = u.id
 	o.writeBytes = max(u.file.SizeBytes, u.acceptedBytes+contentBytes)
 	// The command is built at the part's turn, when the earlier parts have set logID and stagedParts.
-	o.build = func(o *op) *messages.Command {
-		if u.failed {
-			return nil
-		}
-		return &messages.Command{Kind: &messages.Command_StageExtents{StageExtents: &messages.StageExtents{
-			Upload: u.logID, Tenant: u.file.Tenant, First: u.stagedParts, Extents: []*messages.Extent{o.extent},
-			Replay: u.file.ReplayOf != 0, // the replay of a lost write may use a key that is retired by now
-		}}}
-	}
+	o.build = g.stageCommand
 
 	if g.admit(ctx, m.Header, o) {
 		u.acceptedParts++
@@ -226,10 +231,11 @@ func (g *Gateway) checkPart(u *upload, part *op) error {
 	return nil
 }
 
-// awaitsPart reports whether o is a part that must not be staged yet, although it may be first in its queue, because an
-// earlier part is still missing. The parts of a failed upload do not wait, so that they fail promptly.
+// awaitsPart reports whether o is a part that must not be staged now, although it may be first in its queue, because an
+// earlier part is still missing, or because its group has just staged it. The parts of a failed upload do not wait, so
+// that they fail promptly.
 func (o *op) awaitsPart() bool {
-	return o.upload != nil && o.hasContent && !o.upload.failed && o.part > o.upload.stagedParts
+	return o.upload != nil && o.hasContent && !o.upload.failed && o.part != o.upload.stagedParts
 }
 
 // refusalOf returns why the master has refused a volume to a write, or nil. A step of an upload may expire while it
@@ -247,7 +253,8 @@ func (g *Gateway) refusalOf(o *op) error {
 	return nil
 }
 
-// replyPart records the outcome of a part in its upload, and replies to the UploadPart.
+// replyPart records the outcome of a part in its upload, and replies to the UploadPart or the AwaitPart, if one
+// waits. If the part has staged a group, it then ends the other parts of that.
 func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 	// Whether the part was staged does not matter to the client: the upload fails, so the file never becomes visible.
 	if model.CodeOf(err) == model.CodeOutcomeUnknown {
@@ -259,8 +266,11 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 	if err == nil {
 		u.logID = result.Id
 		u.lastActive = ctx.Now()
-		u.stagedParts++
-		u.addToReceipt(o, g.volumeOf(o))
+		for _, part := range o.group { // empty unless o has proposed the command
+			u.stagedParts++
+			u.retried = u.retried || part.appends > 1
+			u.addToReceipt(part, g.volumeOf(part))
+		}
 	} else {
 		// The first failure makes the other parts fail, too. They all report that first error.
 		if u.cause == nil {
@@ -279,6 +289,11 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 		// After a retry, the first volume may still be reading the body, so the client must not reuse its buffer.
 		BodyHeld: o.appends > 1,
 	})
+	if err == nil {
+		for _, part := range o.group {
+			g.finish(ctx, part, result, nil) // does nothing for o itself
+		}
+	}
 }
 
 // addToReceipt records a part that was just staged, and the volume that holds it.
@@ -341,6 +356,7 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 		replyPut(g, ctx, o, result, retryableIfAborted(err))
 	}
 	g.admit(ctx, m.Header, o)
+	g.stageIfDue(ctx, u) // no further part will come
 }
 
 // checkFinish returns an error unless the final attributes of a file are valid and match its upload.
@@ -420,6 +436,7 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 		if u.failed {
 			g.abortParts(ctx, u)
 		}
+		g.stageIfDue(ctx, u)
 		if len(g.queues[uploadQueue(u)]) > 0 {
 			continue // it waits for the cluster and not for its client, so it is not idle
 		}

@@ -32,6 +32,7 @@ func newPut(m *messages.Put) (*op, error) {
 	shares := m.GetShares()
 	o := &op{
 		file: cloneAttributes(m.GetFile()), body: m.GetBody(), encoding: m.GetEncoding(), hasContent: shares == nil,
+		checksums: m.GetBlockChecksums(),
 	}
 	o.queueKeys = []string{pathQueue(o.file.GetTenant(), o.file.GetPath())}
 	o.build = func(o *op) *messages.Command {

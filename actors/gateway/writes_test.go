@@ -28,6 +28,7 @@ type writeRig struct {
 	lost     int                 // so many of the next grants get lost
 	refusal  error               // each item of a Begin is rejected with it, in its own reply
 	begun    []*messages.BeginItem
+	inUse    int  // reports of slow writes
 	mute     bool // volumes answer nothing
 	appends  []*messages.AppendRecords
 	grants   []*messages.BeginReply
@@ -105,6 +106,8 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 		}
 		r.grants = append(r.grants, reply)
 		ctx.Reply(reply)
+	case *messages.VolumesInUse:
+		r.inUse++
 	case *messages.Commit:
 		for _, c := range m.Commands {
 			if c.GetOpenSession() != nil {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"tiercel/messages"
+	"tiercel/store/vfs"
 )
 
 // A pooled buffer has room for content, and slack for the fields around it. The sizes of the content are multiples of
@@ -15,8 +16,18 @@ const (
 	leastPooledBytes          = 2 * payloadStep
 )
 
-// payloadPools has the free buffers by class.
-var payloadPools [bits.UintSize]sync.Pool
+// A replicated batch of at least AlignedPayloadBytes is received into whole huge pages, followed by hugeSlack, so that
+// its follower can write it to the disk from there. hugeSlack differs from largeSlack, so the capacity of a buffer
+// tells its pool.
+const (
+	AlignedPayloadBytes = 1 << 20
+	hugeSlack           = 32 << 10
+)
+
+var (
+	payloadPools [bits.UintSize]sync.Pool                      // the free buffers by class
+	hugePools    [1 + MaxBulkBytes/vfs.HugePageBytes]sync.Pool // those in huge pages, by the number of pages
+)
 
 // Payload is the memory of a message from another node. The content in the decoded message refers to it.
 type Payload []byte
@@ -35,10 +46,40 @@ func payloadClass(bytes int) (class, capacity int) {
 // the replies to reads use a pool, because new memory costs more than receiving into it.
 func NewPayload(e *messages.Envelope, bytes int) Payload {
 	// Only replicated batches are Ordered (Envelope.Classify).
-	if !e.Ordered && e.Type != "tiercel.v1.ReadExtentReply" {
-		return make(Payload, 0, bytes)
+	switch {
+	case isAligned(e, bytes):
+		return hugePayload(bytes)
+	case e.Ordered, e.Type == "tiercel.v1.ReadExtentReply":
+		return PooledPayload(bytes)
 	}
-	return PooledPayload(bytes)
+	return make(Payload, 0, bytes)
+}
+
+func isAligned(e *messages.Envelope, bytes int) bool {
+	return e.Ordered && bytes >= AlignedPayloadBytes && bytes <= MaxBulkBytes
+}
+
+func hugePayload(bytes int) Payload {
+	pages := (bytes - hugeSlack + vfs.HugePageBytes - 1) / vfs.HugePageBytes
+	if p, ok := hugePools[pages].Get().(*Payload); ok {
+		return (*p)[:0]
+	}
+	return vfs.NewHugeBuffer(pages*vfs.HugePageBytes + hugeSlack)
+}
+
+// alignLocal returns the envelope of a large batch for a follower on this node as the transport would deliver it. It
+// returns any other envelope unchanged.
+func alignLocal(e *messages.Envelope) *messages.Envelope {
+	if len(e.Parts) == 0 || !isAligned(e, e.PayloadBytes()) {
+		return e
+	}
+	received := e.Share() // its sender keeps e, and may send it again
+	received.Payload = hugePayload(e.PayloadBytes())
+	received.Parts = nil
+	for _, part := range e.Parts {
+		received.Payload = append(received.Payload, part...)
+	}
+	return received
 }
 
 // PooledPayload returns an empty buffer for that many bytes, which the caller should release. Its memory is not zeroed.
@@ -53,13 +94,17 @@ func PooledPayload(bytes int) Payload {
 	return make(Payload, 0, capacity)
 }
 
-// Payload returns the memory of the current message, or nil if that is from this node.
+// Payload returns the memory of the current message, or nil if that shares the memory of its sender.
 func (c *Context) Payload() Payload { return c.payload }
 
 // Release allows the memory to be reused. Nothing may read the message afterwards. Calling it is optional.
 func (p Payload) Release() {
 	// MayReuse is false only in tests, where it overwrites the memory to expose later reads.
 	if !MayReuse(p) || cap(p) < leastPooledBytes {
+		return
+	}
+	if pages := cap(p) / vfs.HugePageBytes; cap(p)%vfs.HugePageBytes == hugeSlack && pages < len(hugePools) {
+		hugePools[pages].Put(new(p))
 		return
 	}
 	// A buffer that was not allocated for a class may be smaller than the class promises.

@@ -52,6 +52,7 @@ func (s *Shell) Receive(inner actor.Context) {
 	case *restartChild:
 		s.onRestartChild(m)
 	case *messages.Envelope:
+		m = alignLocal(m)
 		if opened := Open(s.host, m); opened != nil {
 			// The opened message refers to this memory. The actor can take it with Context.Payload, and release it.
 			s.ctx.payload = m.Payload

@@ -30,8 +30,11 @@ func (s *story) streamOf(id stream) *streamWatch {
 	return s.watch.streams[id]
 }
 
-// eachRecord visits the records of a batch, and returns the offset after the last one.
-func eachRecord(m *messages.ReplicateRecords, visit func(offset uint64, checksum uint32)) uint64 {
+// eachRecord visits the records of a batch, and returns the offset after the last one. fragmentsOf is the scheme
+// of a batch that lacks its fragments, as it does when its primary traces it, and otherwise Replicated.
+func eachRecord(
+	m *messages.ReplicateRecords, fragmentsOf model.Scheme, visit func(offset uint64, checksum uint32),
+) uint64 {
 	offset := m.Offset
 	for _, it := range m.Items {
 		record := volume.Record{Tenant: it.Tenant, Path: it.Path, Body: it.Body, Encoding: it.Encoding.Model()}
@@ -41,20 +44,26 @@ func eachRecord(m *messages.ReplicateRecords, visit func(offset uint64, checksum
 		}
 		visit(offset, crcOf(common)^crcOf([]byte(it.Path)))
 		offset += volume.RecordsBytes([]volume.Record{record})
+		if fragmentsOf.Coded() {
+			offset += fragmentsOf.MemberBytes(uint64(it.Checksums.GetBodyBytes()))
+		}
 	}
 	return offset
 }
 
 func (o *observer) noteShipped(m *messages.ReplicateRecords) {
-	w := o.story.streamOf(stream{m.Volume, m.Generation})
-	eachRecord(m, func(offset uint64, checksum uint32) { w.shipped[offset] = checksum })
+	id := stream{m.Volume, m.Generation}
+	w := o.story.streamOf(id)
+	eachRecord(m, o.schemes[id], func(offset uint64, checksum uint32) { w.shipped[offset] = checksum })
 }
 
 // checkReplicated checks that a follower receives the records that its primary has at the same offsets.
 func (o *observer) checkReplicated(self *actor.PID, m *messages.ReplicateRecords) {
 	w := o.story.streamOf(stream{m.Volume, m.Generation})
 	same := path.Base(self.Id) == fmt.Sprintf("%d.%d", m.Volume, m.Generation)
-	end := eachRecord(m, func(offset uint64, checksum uint32) { same = same && w.shipped[offset] == checksum })
+	end := eachRecord(m, model.Replicated, func(offset uint64, checksum uint32) {
+		same = same && w.shipped[offset] == checksum
+	})
 	if !same || end != m.End {
 		o.story.violate("%s of %s receives records at %d that its primary does not have there", self.Id, o.name,
 			m.Offset)

@@ -68,6 +68,8 @@ func (t *edgeTap) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 	switch m := msg.(type) {
 	case *messages.UploadPart:
 		defer t.checkPart(m)()
+	case *messages.AwaitPart:
+		s.count("deferred part")
 	case *messages.ReadManifest:
 		s.count("manifest read")
 	case *messages.DropUpload:

@@ -10,6 +10,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -18,7 +19,8 @@ import (
 // acknowledgement or drop thus fails the run even if no later fault turns it into lost data.
 type observer struct {
 	*host
-	members  map[stream][]string // of the volumes that this process has opened
+	members  map[stream][]string     // of the volumes that this process has opened
+	schemes  map[stream]model.Scheme // of the same
 	orders   map[exchange]receivedOrder
 	floors   map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
 	logged   [2]uint64           // term and index of the last confirmation that was checked
@@ -61,7 +63,8 @@ func observe(h *host, rt runtime.Runtime) vfs.FS {
 
 func newObserver(h *host) *observer {
 	o := &observer{
-		host: h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
+		schemes: map[stream]model.Scheme{},
+		host:    h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
 		pins: newPinsWatch(), reads: map[*disk]readMeter{}, traffic: trafficWatch{copies: map[uint64]bool{}},
 		critical: map[exchange]bool{},
 	}
@@ -110,6 +113,7 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 		o.checkBodies(m)
 	case *messages.OpenVolume:
 		o.members[stream{m.Volume, m.Generation}] = m.Members
+		o.schemes[stream{m.Volume, m.Generation}] = model.Scheme(m.Erasure)
 	case *messages.ReplicateRecords:
 		o.checkReplicated(self, m)
 	case *messages.DropCopy:

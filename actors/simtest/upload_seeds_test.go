@@ -92,7 +92,7 @@ func TestUploadSeeds(t *testing.T) {
 	for _, what := range []string{
 		"upload", "item of a batch", "concurrent part", "compressed part", "encrypted part", "coded manifest",
 		"wait for upload_turn", "wait for body_memory", "wait for upload_window",
-		"body held", "upload dropped", "broken body", "stalled client",
+		"body held", "deferred part", "upload dropped", "broken body", "stalled client",
 		"digest checked", "read without the key", "key rotated", "key retired", "outcome unknown",
 	} {
 		assert.NotZero(t, sum.fired[what], "never seen: %s", what)

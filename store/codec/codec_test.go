@@ -163,7 +163,7 @@ func TestDecode_ReadsGoldenBodies(t *testing.T) {
 		body, err := os.ReadFile("testdata/" + name + ".body")
 		require.NoError(t, err)
 		e := model.Encoding{ContentBytes: uint32(len(g.content)), Key: g.key}
-		e.CRC = crc32.Checksum(g.content, castagnoli)
+		e.CRC = crc32.Checksum(g.content, crc32.MakeTable(crc32.Castagnoli))
 		got, err := Decode(nil, body, e, key.Secret)
 		require.NoError(t, err, name)
 		assert.True(t, bytes.Equal(g.content, got), name)

@@ -3,10 +3,10 @@ package codec
 import (
 	"bytes"
 	"crypto/cipher"
-	"hash/crc32"
 	"slices"
 
 	"tiercel/cluster/model"
+	"tiercel/store/checksum"
 )
 
 // ErrKey means that a body cannot be decrypted. It is not corrupt, because the body has passed its record's checksums.
@@ -150,7 +150,7 @@ func Decode(dst, body []byte, e model.Encoding, secret *[32]byte) ([]byte, error
 		stored = stored[b.StoredBytes(i):]
 	}
 	// The checksums of the record cover only the encoded body. This one covers the content, and so also the decoder.
-	if crc32.Checksum(content, castagnoli) != e.CRC {
+	if checksum.Of(content) != e.CRC {
 		return dst, malformed("content")
 	}
 	return out, nil

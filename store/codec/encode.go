@@ -7,11 +7,11 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
-	"hash/crc32"
 	"io"
 	"slices"
 
 	"tiercel/cluster/model"
+	"tiercel/store/checksum"
 )
 
 // BlockBytes is the content of each block but the last.
@@ -25,16 +25,21 @@ const (
 	tagBytes   = 16
 )
 
-var (
-	le         = binary.LittleEndian
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-)
+var le = binary.LittleEndian
 
 // Options say how content is encoded.
 type Options struct {
 	Compress bool
 	Key      model.Key // without an ID, content is not encrypted
 	Salts    io.Reader // nil: crypto/rand. Only tests may set it, because a repeated salt reveals content
+	CRC      *uint32   // the CRC-32C of the content, if the caller has computed it
+}
+
+func (o Options) crcOf(content []byte) uint32 {
+	if o.CRC != nil {
+		return *o.CRC
+	}
+	return checksum.Of(content)
 }
 
 // Plain reports whether the options leave all content as it is.
@@ -70,13 +75,13 @@ func Encode(content []byte, o Options) ([]byte, model.Encoding, error) {
 	}
 	w := workspaces.Get().(*workspace)
 	defer workspaces.Put(w)
-	packed := b.pack(w, content, o.Compress)
+	packed := b.pack(w, content, o)
 	// No block was compressed, so content is unchanged, and pack has not set the checksum.
 	if packed == len(content) {
 		if b.aead == nil {
 			return content, model.Encoding{}, nil
 		}
-		b.encoding.CRC = crc32.Checksum(content, castagnoli)
+		b.encoding.CRC = o.crcOf(content)
 	}
 	size := b.Offset(b.blocks())
 	body := slices.Grow(content[:packed], size-packed)[:size]
@@ -117,16 +122,16 @@ func newBody(contentBytes int, o Options) (*Body, error) {
 
 // pack compresses the blocks in place, fills the table, and returns their total length. If it changes content, it sets
 // the checksum first. A block is compressed only if that saves at least 5 %.
-func (b *Body) pack(w *workspace, content []byte, compress bool) (packed int) {
+func (b *Body) pack(w *workspace, content []byte, o Options) (packed int) {
 	changed := false
 	for i := range b.blocks() {
 		codec := raw
 		block := content[i*BlockBytes:][:b.ContentBytes(i)]
-		if compress { // any one block must pay for the preamble, so that compression never enlarges a record
+		if o.Compress { // any one block must pay for the preamble, so that compression never enlarges a record
 			codec, block = w.compress(block, len(block)-max(len(block)/20, len(b.preamble)+1))
 		}
 		if codec != raw && !changed {
-			b.encoding.CRC = crc32.Checksum(content, castagnoli)
+			b.encoding.CRC = o.crcOf(content)
 			changed = true
 		}
 		// Until a block has shrunk, each is already in its place.

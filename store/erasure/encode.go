@@ -2,18 +2,17 @@ package erasure
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"sync"
 
 	"github.com/klauspost/reedsolomon"
 
 	"tiercel/cluster/model"
+	"tiercel/store/checksum"
+	"tiercel/store/vfs"
 )
 
 // BlockBytes is the size of a block, except in the last stripe.
-const BlockBytes = 64 << 10
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+const BlockBytes = checksum.BlockBytes
 
 // Checksums is what all fragments of a record have in common.
 type Checksums struct {
@@ -73,37 +72,71 @@ func coder(s model.Scheme) (reedsolomon.Encoder, error) {
 	return c, nil
 }
 
-// Encode overwrites the k+m fragments, which must have s.MemberBytes(len(body)) bytes each. Checksums cannot reveal
-// wrong parity, so it also decodes one stripe again, and returns corrupt if that differs.
+// Encode is Split for callers that need each fragment in one piece. It overwrites the k+m fragments.
 func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) {
+	pieces, sums, err := Split(s, body, nil, fragments[min(s.Data(), len(fragments)):])
+	for i, fragment := range pieces {
+		copy(fragments[i], fragment.Joined())
+	}
+	return sums, err
+}
+
+// Split returns the k+m fragments of a body. The data fragments refer to body, which it does not change. The others are
+// the m buffers in parity, which must have s.MemberBytes(len(body)) bytes each. known is empty, or the checksums of the
+// body's blocks, which are then used without being verified.
+//
+// Checksums cannot reveal wrong parity, so it also decodes one stripe again, and returns corrupt if that differs.
+func Split(s model.Scheme, body, known []byte, parity [][]byte) ([]vfs.Pieces, Checksums, error) {
 	sums := Checksums{BodyBytes: len(body), Blocks: make([]byte, ChecksumBytes(s, len(body)))}
 	code, err := coder(s)
-	if err != nil || len(body) == 0 {
-		return sums, err
+	if err != nil {
+		return nil, sums, err
 	}
 	l := layoutOf(s, len(body))
+	fragments := make([]vfs.Pieces, s.Fragments())
+	for i, fragment := range parity {
+		fragments[s.Data()+i] = vfs.Pieces{fragment}
+	}
+	if len(body) == 0 {
+		return fragments, sums, nil
+	}
 	blocks := make([][]byte, len(fragments))
 	selectStripe := func(stripe int) {
-		for i, fragment := range fragments {
-			blocks[i] = fragment[stripe*BlockBytes:][:l.blockBytes(stripe)]
+		for i, fragment := range fragments[:s.Data()] {
+			blocks[i] = fragment[stripe]
+		}
+		for i, fragment := range parity {
+			blocks[s.Data()+i] = fragment[stripe*BlockBytes:][:l.blockBytes(stripe)]
 		}
 	}
 	for stripe := range l.stripes {
-		selectStripe(stripe)
-		for i, block := range blocks[:s.Data()] {
-			n := copy(block, body)
-			clear(block[n:])
-			// The body's checksum excludes the padding, and the block's includes it. One pass computes both.
-			sum := crc32.Checksum(block[:n], castagnoli)
-			sums.BodyCRC = model.JoinChecksums(sums.BodyCRC, sum, uint64(n))
+		for i := range s.Data() {
+			n := min(len(body), l.blockBytes(stripe))
+			block := body[:n:n]
 			body = body[n:]
-			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Update(sum, castagnoli, block[n:]))
+			var sum uint32
+			// The shorter blocks of the last stripe begin at other offsets than those that known describes.
+			if n == BlockBytes && len(known) >= 4 {
+				sum = binary.LittleEndian.Uint32(known)
+				known = known[4:]
+			} else {
+				sum = checksum.Of(block)
+			}
+			// The body's checksum excludes the padding, and the block's includes it.
+			sums.BodyCRC = model.JoinChecksums(sums.BodyCRC, sum, uint64(n))
+			if padding := l.blockBytes(stripe) - n; padding > 0 {
+				block = append(block, make([]byte, padding)...) // a copy, because the capacity is n
+				sum = checksum.Update(sum, block[n:])
+			}
+			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), sum)
+			fragments[i] = append(fragments[i], block)
 		}
+		selectStripe(stripe)
 		if err := code.Encode(blocks); err != nil {
-			return sums, err
+			return nil, sums, err
 		}
 		for i := s.Data(); i < len(blocks); i++ {
-			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), crc32.Checksum(blocks[i], castagnoli))
+			binary.LittleEndian.PutUint32(l.checksum(sums.Blocks, stripe, i), checksum.Of(blocks[i]))
 		}
 	}
 	// Drop the first m blocks of one stripe, so that they must be reconstructed from the parity. The body's checksum
@@ -112,7 +145,7 @@ func Encode(s model.Scheme, body []byte, fragments [][]byte) (Checksums, error) 
 	selectStripe(sample)
 	// This sets the slices to nil, and leaves the bytes of the fragments unchanged.
 	clear(blocks[:s.Parity()])
-	return sums, l.reconstruct(blocks, 1<<s.Parity()-1, sample, sums.Blocks)
+	return fragments, sums, l.reconstruct(blocks, 1<<s.Parity()-1, sample, sums.Blocks)
 }
 
 // set is a set of fragments.
@@ -136,8 +169,7 @@ func (l layout) reconstruct(blocks [][]byte, missing set, stripe int, checksums 
 		return model.Errorf(model.CodeInternal, op, "stripe %d: %w", stripe, err)
 	}
 	for i, block := range blocks {
-		if missing.has(i) &&
-			crc32.Checksum(block, castagnoli) != binary.LittleEndian.Uint32(l.checksum(checksums, stripe, i)) {
+		if missing.has(i) && checksum.Of(block) != binary.LittleEndian.Uint32(l.checksum(checksums, stripe, i)) {
 			return model.Errorf(model.CodeCorrupt, op,
 				"block %d of fragment %d does not match its checksum after reconstruction", stripe, i)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/store/checksum"
 )
 
 var fourTwo = model.SchemeOf(4, 2)
@@ -39,7 +40,7 @@ func newRecord(t testing.TB, s model.Scheme, size int) *record {
 	var err error
 	r.sums, err = Encode(s, r.body, r.fragments)
 	require.NoError(t, err)
-	require.Equal(t, crc32.Checksum(r.body, castagnoli), r.sums.BodyCRC)
+	require.Equal(t, crc32.Checksum(r.body, crc32.MakeTable(crc32.Castagnoli)), r.sums.BodyCRC)
 	return r
 }
 
@@ -132,4 +133,52 @@ func FuzzRead(f *testing.F) {
 			require.NoError(t, err)
 		}
 	})
+}
+
+func TestSplit_NeitherCopiesNorChecksumsTheBodyAgain(t *testing.T) {
+	const stripeBytes = 4 * BlockBytes
+	for _, c := range []struct{ size, copied, read int }{
+		// The parity and the two blocks of the sample are read.
+		{size: 8 * stripeBytes, read: 16*BlockBytes + 2*BlockBytes},
+		// The last stripe has blocks of 3 bytes, of which the fourth has 1 and is padded. This sample is that stripe.
+		{size: 10, copied: 3, read: 4*3 + 2*3 + 2*3},
+	} {
+		r := newRecord(t, fourTwo, c.size)
+		known := checksum.AppendBlocks(nil, r.body)
+		before := checksum.TotalBytes()
+		fragments, _, err := Split(fourTwo, r.body, known, r.fragments[4:])
+		require.NoError(t, err)
+		require.EqualValues(t, c.read, checksum.TotalBytes()-before)
+
+		for i := range r.body { // only a copy keeps the old bytes
+			r.body[i] = ^r.body[i]
+		}
+		copied := 0
+		for i, fragment := range fragments[:4] {
+			for stripe, block := range fragment {
+				if block[0] == r.fragments[i][stripe*BlockBytes] {
+					copied += len(block)
+				}
+			}
+		}
+		require.Equal(t, c.copied, copied)
+	}
+}
+
+func TestSplit_KnownChecksumsGiveTheSameHeader(t *testing.T) {
+	for _, s := range []model.Scheme{fourTwo, model.SchemeOf(3, 2)} {
+		for _, size := range []int{0, 1, BlockBytes, 3*BlockBytes - 1, 4*BlockBytes - 1, 13*BlockBytes + 7, 1 << 20} {
+			r := newRecord(t, s, size)
+			body := slices.Clone(r.body)
+			_, sums, err := Split(s, body, checksum.AppendBlocks(nil, body), r.fragments[s.Data():])
+			require.NoError(t, err)
+			require.Equal(t, r.sums, sums, "%s, %d bytes", s, size)
+			var want []byte
+			for _, fragment := range r.fragments {
+				want = checksum.AppendBlocks(want, fragment)
+			}
+			require.True(t, slices.Equal(want, sums.Blocks))
+			require.True(t, slices.Equal(r.body, body))
+		}
+	}
 }

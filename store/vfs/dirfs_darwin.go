@@ -29,6 +29,8 @@ func setDirect(int, bool) error { return unix.ENOTSUP }
 
 func preferHugePages([]byte) {}
 
+func discardZeros([]byte) {}
+
 // isMountRoot returns false, so only a change of the device reveals a mount point.
 func isMountRoot(string) bool { return false }
 

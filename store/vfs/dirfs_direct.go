@@ -10,31 +10,20 @@ import (
 	"os"
 	"sync"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// directAlignment divides the address, offset and length of direct I/O. It suits sectors of up to 4 KiB.
-	directAlignment = 4 << 10
-	// directBytes is the size of the largest direct read. It covers 1 MiB at any offset.
-	directBytes = 1<<20 + directAlignment
-)
+// directBytes is the size of the largest direct read. It covers 1 MiB at any offset.
+const directBytes = 1<<20 + DirectAlignment
 
 // Small reads have their own buffers, so that the probes of idle disks keep no large ones alive.
-var smallBuffers, largeBuffers = alignedBuffers(2 * directAlignment), alignedBuffers(directBytes)
+var smallBuffers, largeBuffers = alignedBuffers(2 * DirectAlignment), alignedBuffers(directBytes)
 
 func alignedBuffers(size int) *sync.Pool {
 	return &sync.Pool{New: func() any {
-		return new(aligned(make([]byte, size+directAlignment), directAlignment)[:size])
+		return new(aligned(make([]byte, size+DirectAlignment), DirectAlignment)[:size])
 	}}
-}
-
-// aligned returns p from its first address that is a multiple of alignment.
-func aligned(p []byte, alignment uintptr) []byte {
-	// The negated address, modulo a power of two, is the distance to the next multiple of it.
-	return p[-uintptr(unsafe.Pointer(&p[0]))%alignment:] //nolint:gosec // only the address is used
 }
 
 // OpenDirect implements FS with O_DIRECT.
@@ -43,7 +32,7 @@ func (d *DirFS) OpenDirect(name string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	direct := directFile{f.(dirFile), directAlignment}
+	direct := directFile{f.(dirFile), DirectAlignment}
 	if direct.control(func(fd int) error { return setDirect(fd, true) }) == nil {
 		return direct, nil
 	}
@@ -64,7 +53,7 @@ func (f directFile) ReadAt(p []byte, offset int64) (read int, _ error) {
 		return 0, &fs.PathError{Op: "read", Path: f.Name(), Err: fs.ErrInvalid}
 	}
 	pool := largeBuffers
-	if len(p) <= directAlignment {
+	if len(p) <= DirectAlignment {
 		pool = smallBuffers
 	}
 	pooled := pool.Get().(*[]byte)

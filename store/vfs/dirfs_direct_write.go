@@ -16,8 +16,8 @@ const (
 	// directWriteFrom is the size from which a write bypasses the page cache. Each direct write waits for the device,
 	// whereas small buffered ones are merged.
 	directWriteFrom = 256 << 10
-	// directWriteBytes is the size of the largest direct write, and that of a huge page.
-	directWriteBytes = 2 << 20
+	// directWriteBytes is the size of the largest direct write.
+	directWriteBytes = HugePageBytes
 )
 
 var writeBuffers = sync.Pool{New: func() any { return newWriteBuffer() }}
@@ -39,44 +39,57 @@ func newWriteBuffer() *[]byte {
 // WriteDirect is like f.WriteAt, but the whole pages of a large write bypass the page cache if the file system allows
 // that. This saves processor time, and displaces no cached data. The write is durable only after Sync. No other call on
 // f may run concurrently.
-func WriteDirect(f File, p []byte, offset int64) error {
-	if file, ok := f.(dirFile); ok && len(p) >= directWriteFrom {
-		return file.writeDirect(p, offset, max(directAlignment, os.Getpagesize()))
+//
+// The pages are copied once, unless p is one piece whose address and offset are equal modulo DirectAlignment. Such a
+// piece should be in a buffer from NewHugeBuffer.
+func WriteDirect(f File, p Pieces, offset int64) error {
+	if file, ok := f.(dirFile); ok && p.Len() >= directWriteFrom {
+		return file.writeDirect(p, offset, max(DirectAlignment, os.Getpagesize()))
 	}
-	_, err := f.WriteAt(p, offset)
+	_, err := f.WriteAt(p.Joined(), offset)
 	return err
 }
 
 // writeDirect leaves the partial pages at both ends to the page cache. So no page is written in both ways, and readers
 // of the neighbouring bytes are not affected.
-func (f dirFile) writeDirect(p []byte, offset int64, pageBytes int) error {
+func (f dirFile) writeDirect(p Pieces, offset int64, pageBytes int) error {
+	size := p.Len()
 	head := (pageBytes - int(offset%int64(pageBytes))) % pageBytes
-	if _, err := f.writePiece(p[:head], offset); err != nil {
+	if _, err := f.writePiece(p.slice(0, head).Joined(), offset); err != nil {
 		return err
 	}
-	p = p[head:]
-	offset += int64(head)
-	n, err := f.writePages(p[:len(p)-len(p)%pageBytes], offset)
+	n, err := f.writePages(p.slice(head, size-(size-head)%pageBytes), offset+int64(head))
 	if err == nil {
-		_, err = f.WriteAt(p[n:], offset+int64(n))
+		_, err = f.WriteAt(p.slice(head+n, size).Joined(), offset+int64(head+n))
 	}
 	return err
 }
 
 // writePages writes with O_DIRECT. If that is not possible, it writes less than p, and returns no error.
-func (f dirFile) writePages(p []byte, offset int64) (written int, err error) {
-	buffer := writeBuffers.Get().(*[]byte)
-	if buffer == nil {
-		return 0, nil
+func (f dirFile) writePages(p Pieces, offset int64) (written int, err error) {
+	// O_DIRECT needs an aligned address. Any other content goes through a buffer.
+	var buffer *[]byte
+	if len(p) != 1 || toAlignment(p[0], DirectAlignment) != 0 {
+		if buffer = writeBuffers.Get().(*[]byte); buffer == nil {
+			return 0, nil
+		}
+		defer writeBuffers.Put(buffer)
 	}
-	defer writeBuffers.Put(buffer)
 	if supported := f.control(func(fd int) error { return setDirect(fd, true) }) == nil; !supported {
 		return 0, nil
 	}
-	for err == nil && written < len(p) {
-		// O_DIRECT needs an aligned address, which p need not have.
-		n := copy(*buffer, p[written:])
-		n, err = f.writePiece((*buffer)[:n], offset+int64(written))
+	for size := p.Len(); err == nil && written < size; {
+		next := p.slice(written, written+directWriteBytes)
+		pages := next[0]
+		if buffer != nil {
+			pages = (*buffer)[:0]
+			for _, piece := range next {
+				pages = append(pages, piece...)
+			}
+			f.meter.copied.Add(int64(len(pages)))
+		}
+		var n int
+		n, err = f.writePiece(pages, offset+int64(written))
 		written += n
 	}
 	// The file system has rejected the direct write. writeDirect writes the rest through the page cache.

@@ -60,6 +60,14 @@ func setDirect(fd int, on bool) error {
 // preferHugePages is a hint, which the kernel may ignore.
 func preferHugePages(p []byte) { _ = unix.Madvise(p, unix.MADV_HUGEPAGE) }
 
+// discardZeros returns the whole pages of p to the kernel, which supplies new ones on demand. p must have only zeros,
+// and be larger than a page.
+func discardZeros(p []byte) {
+	page := os.Getpagesize()
+	p = aligned(p, uintptr(page))
+	_ = unix.Madvise(p[:len(p)/page*page], unix.MADV_DONTNEED) // after an error, the pages stay as they are
+}
+
 // isMountRoot also recognises a bind mount within one file system. It returns false before Linux 5.8.
 func isMountRoot(dir string) bool {
 	var st unix.Statx_t

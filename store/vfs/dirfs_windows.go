@@ -17,10 +17,14 @@ func OpenDirFS(string) (*DirFS, error) {
 func NewDirFS(root string) (*DirFS, error) { return OpenDirFS(root) }
 
 // WriteDirect calls f.WriteAt.
-func WriteDirect(f File, p []byte, offset int64) error {
-	_, err := f.WriteAt(p, offset)
+func WriteDirect(f File, p Pieces, offset int64) error {
+	_, err := f.WriteAt(p.Joined(), offset)
 	return err
 }
+
+func preferHugePages([]byte) {}
+
+func discardZeros([]byte) {}
 
 func allocateQuickly(File, int64, int64) bool { return false }
 

@@ -49,6 +49,7 @@ type deviceCounters struct{ sectorsRead, sectorsWritten, writesInFlight uint64 }
 type progressMeter struct {
 	device func() deviceCounters // nil if the file system has no single block device
 	bytes  atomic.Int64
+	copied atomic.Int64 // bytes that direct writes have copied to align them
 
 	mu        sync.Mutex
 	progress  Progress

@@ -1,14 +1,15 @@
 package volume
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"slices"
 
 	"tiercel/cluster/model"
+	"tiercel/store/checksum"
 	"tiercel/store/erasure"
+	"tiercel/store/vfs"
 )
 
 // A record is one piece of a file in a volume:
@@ -77,6 +78,24 @@ type Record struct {
 	Body              []byte // up to model.MaxBodyBytes; in a coded volume, the member's fragment
 	Encoding          model.Encoding
 	Coded             *erasure.Checksums // nil in a replicated volume
+
+	// The remaining fields are only for appending.
+
+	Pieces    vfs.Pieces // in place of Body, for a fragment that is Trusted
+	Checksums []byte     // of the blocks of a replicated Body (package checksum); if empty, the writer computes them
+	// Trusted says that this process has computed Checksums or Coded from the content. Otherwise the writer verifies
+	// them.
+	Trusted bool
+}
+
+// StoredBytes returns the size of what follows the header: the body, or the fragment.
+func (r *Record) StoredBytes() int { return len(r.Body) + r.Pieces.Len() }
+
+func (r *Record) stored() vfs.Pieces {
+	if r.Pieces != nil {
+		return r.Pieces
+	}
+	return vfs.Pieces{r.Body}
 }
 
 // Placed is the location of a record in its volume.
@@ -180,7 +199,7 @@ func (r *Record) ContentCRC() uint32 {
 	case r.Coded != nil:
 		return r.Coded.BodyCRC
 	}
-	return crc32.Checksum(r.Body, castagnoli)
+	return checksum.Of(r.Body)
 }
 
 // RecordsBytes returns the size of the records in a volume file, including headers.
@@ -188,7 +207,8 @@ func RecordsBytes(recs []Record) uint64 {
 	sum := 0
 	for i := range recs {
 		r := &recs[i]
-		sum += namesAt(r.Coded != nil, r.Encoding != model.Encoding{}) + len(r.Tenant) + len(r.Path) + len(r.Body)
+		sum += namesAt(r.Coded != nil, r.Encoding != model.Encoding{}) + len(r.Tenant) + len(r.Path)
+		sum += r.StoredBytes()
 		if r.Coded != nil {
 			sum += len(r.Coded.Blocks)
 		} else {
@@ -213,6 +233,8 @@ func checkRecord(r *Record, f model.Fragment) error {
 			"the body has %d bytes; a record takes at most %d", len(r.Body), model.MaxBodyBytes)
 	case (r.Coded != nil) != f.Scheme.Coded() || (r.Coded != nil && !isFragment(r, f)):
 		return model.Errorf(model.CodeInvalidArgument, op, "the record is not the fragment that this member stores")
+	case len(r.Checksums) > 0 && !matchesChecksums(r):
+		return model.Errorf(model.CodeCorrupt, op, "the body does not match the checksums of its entry node")
 	}
 	return nil
 }
@@ -220,17 +242,17 @@ func checkRecord(r *Record, f model.Fragment) error {
 // isFragment reports whether the body of a coded record matches the checksums of fragment f.
 func isFragment(r *Record, f model.Fragment) bool {
 	size := r.Coded.BodyBytes
-	return size <= model.MaxBodyBytes && uint64(len(r.Body)) == f.Scheme.MemberBytes(uint64(size)) &&
-		len(r.Coded.Blocks) == erasure.ChecksumBytes(f.Scheme, size) &&
-		// The checksums of fragment f begin here. Those of the later fragments follow, so only a prefix can match.
-		bytes.HasPrefix(r.Coded.Blocks[4*f.Index*blocksOf(len(r.Body)):], appendChecksums(nil, r.Body))
+	if size > model.MaxBodyBytes || uint64(r.StoredBytes()) != f.Scheme.MemberBytes(uint64(size)) ||
+		len(r.Coded.Blocks) != erasure.ChecksumBytes(f.Scheme, size) {
+		return false
+	}
+	// The checksums are grouped by fragment.
+	listBytes := checksum.ListBytes(r.StoredBytes())
+	return r.Trusted || checksum.Match(r.Coded.Blocks[f.Index*listBytes:][:listBytes], r.Body)
 }
 
-func appendChecksums(buf, body []byte) []byte {
-	for block := range slices.Chunk(body, recordBlock) {
-		buf = le.AppendUint32(buf, crc32.Checksum(block, castagnoli))
-	}
-	return buf
+func matchesChecksums(r *Record) bool {
+	return len(r.Checksums) == checksum.ListBytes(len(r.Body)) && (r.Trusted || checksum.Match(r.Checksums, r.Body))
 }
 
 // appendRecordHeader appends the header of a checked record to buf and returns
@@ -258,10 +280,13 @@ func appendRecordHeader(buf []byte, volume, generation uint64, r *Record, f mode
 	}
 	buf = append(buf, r.Tenant...)
 	buf = append(buf, r.Path...)
-	if r.Coded != nil {
+	switch {
+	case r.Coded != nil:
 		buf = append(buf, r.Coded.Blocks...)
-	} else {
-		buf = appendChecksums(buf, r.Body)
+	case len(r.Checksums) > 0:
+		buf = append(buf, r.Checksums...)
+	default:
+		buf = checksum.AppendBlocks(buf, r.Body)
 	}
 	crc := headerCRC(buf[start:])
 	le.PutUint32(buf[start+recordCRCOffset:], crc)
@@ -347,7 +372,7 @@ func decodeHeader(p []byte) (recordHeader, error) {
 func (h *recordHeader) checkBlocks(p []byte, first int) error {
 	for i := first; len(p) > 0; i++ {
 		n := min(len(p), recordBlock)
-		if crc32.Checksum(p[:n], castagnoli) != h.blockCRC(i) {
+		if checksum.Of(p[:n]) != h.blockCRC(i) {
 			return &recordError{
 				what: fmt.Sprintf("block %d of the body (bytes %d to %d) does not match its checksum", i, i*recordBlock,
 					i*recordBlock+n),

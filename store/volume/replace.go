@@ -56,7 +56,7 @@ func (r *Replacement) Fill(offset uint64, data []byte) error {
 		return model.Errorf(model.CodeConflict, op,
 			"the new copy of volume %d ends at byte %d, not %d", r.vol.id, r.end, offset)
 	}
-	if err := vfs.WriteDirect(r.file, data, int64(offset)); err != nil {
+	if err := vfs.WriteDirect(r.file, vfs.Pieces{data}, int64(offset)); err != nil {
 		return files.Unavailable(err, op, "the new copy of volume %d cannot be written at byte %d", r.vol.id, offset)
 	}
 	r.end += uint64(len(data))

@@ -100,7 +100,7 @@ func (v *Store) Fill(id model.VolumeID, offset uint64, data []byte) (err error) 
 		return files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	defer func() { err = closed(f, err) }()
-	err = vfs.WriteDirect(f, data, int64(offset))
+	err = vfs.WriteDirect(f, vfs.Pieces{data}, int64(offset))
 	if err = errors.Join(err, f.Sync()); err != nil {
 		return files.Unavailable(err, op, "volume %d cannot be written at byte %d", id, offset)
 	}

@@ -103,21 +103,21 @@ func (w *Writer) write(recs []Record, start uint64, sync bool) (placed []Placed,
 	at := start
 	end = start
 	// After an error, flush writes nothing more. at is the end of what was flushed, and end that of what was encoded.
-	flush := func(p []byte, direct bool) {
+	flush := func(p vfs.Pieces, direct bool) {
 		switch {
-		case err != nil || len(p) == 0:
+		case err != nil || p.Len() == 0:
 		case direct:
 			err = vfs.WriteDirect(w.file, p, int64(at))
 		default:
-			_, err = w.file.WriteAt(p, int64(at))
+			_, err = w.file.WriteAt(p.Joined(), int64(at))
 		}
-		at += uint64(len(p))
+		at += uint64(p.Len())
 	}
 	for i := range recs {
 		r := &recs[i]
 		// Flush if the largest record that is copied into buf might not fit any more.
 		if len(buf) > 0 && len(buf)+maxHeaderBytes+separateBody > maxAppendBuffer {
-			flush(buf, false)
+			flush(vfs.Pieces{buf}, false)
 			buf = buf[:0]
 		}
 		var crc uint32
@@ -127,20 +127,20 @@ func (w *Writer) write(recs []Record, start uint64, sync bool) (placed []Placed,
 			w.digest.add(buf[before:])
 		}
 		p := Placed{
-			Offset: end, RecordBytes: uint64(len(buf) - before + len(r.Body)), BodyBytes: uint64(r.bodyBytes()),
+			Offset: end, RecordBytes: uint64(len(buf) - before + r.StoredBytes()), BodyBytes: uint64(r.bodyBytes()),
 			HeaderCRC: crc,
 		}
-		if len(r.Body) < separateBody {
-			buf = append(buf, r.Body...)
+		if r.StoredBytes() < separateBody {
+			buf = append(append(buf, r.Body...), r.Pieces.Joined()...)
 		} else {
-			flush(buf, false)
+			flush(vfs.Pieces{buf}, false)
 			buf = buf[:0]
-			flush(r.Body, sync)
+			flush(r.stored(), sync)
 		}
 		placed = append(placed, p)
 		end += p.RecordBytes
 	}
-	flush(buf, false)
+	flush(vfs.Pieces{buf}, false)
 	*pooled = buf
 	return placed, end, err
 }

@@ -43,7 +43,7 @@ var (
 	// actorless packages reach the cluster through a separate interface.
 	actorless = append([]string{module + "/internal/data/edge"}, frameless...)
 	// belowStore lists the imports allowed to every package that writes files.
-	belowStore = []string{"cluster/model", "store/vfs", "store/internal/files"}
+	belowStore = []string{"cluster/model", "store/vfs", "store/checksum", "store/internal/files"}
 )
 
 // layers has a row that matches each package. The first match applies, so a directory must precede its parent.

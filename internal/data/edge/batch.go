@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"hash/crc32"
 	"io"
 	"slices"
 
@@ -14,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
 	"tiercel/messages"
+	"tiercel/store/checksum"
 	"tiercel/store/codec"
 )
 
@@ -320,7 +320,7 @@ func (g *group) writes(tenant string) []write {
 		file.Path = it.path
 		file.TierAsked = uint32(it.tier)
 		file.SizeBytes = uint64(len(body))
-		file.Crc32C = crc32.Checksum(body, castagnoli)
+		file.Crc32C = checksum.Of(body)
 		file.ContentType = it.contentType
 		file.Meta = it.meta
 		put.IdempotencyKey = it.key

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/internal/data/credit"
 	"tiercel/messages"
+	"tiercel/store/checksum"
 	"tiercel/store/codec"
 )
 
@@ -127,6 +128,7 @@ type write struct {
 	sent     bool              // put must not change
 	borrowed bool              // others may read put.Body, so it must not change
 	secret   *[32]byte         // of put.Body
+	blocks   []byte            // the checksums of the content's blocks, or nil
 }
 
 // encodeWrite makes w.put follow the rules.
@@ -154,13 +156,22 @@ func (c *Client) encodeWrite(ctx context.Context, rules writeRules, w *write) er
 		}
 	}
 	w.secret = o.Key.Secret
+	if w.blocks != nil {
+		o.CRC = new(checksum.Join(w.blocks, len(content)))
+	}
 	w.put.Body, w.put.Encoding, err = c.encode(content, o)
+	if w.put.Encoding == nil { // the body is the content
+		w.put.BlockChecksums = w.blocks
+	}
 	return err
 }
 
 // putWhole stores a file whose content is in p.buf, and gives up that buffer.
 func (p *pendingPut) putWhole(ctx context.Context) (reply *messages.PutReply, err error) {
 	w := write{req: p.req, put: &messages.Put{File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey}}
+	if len(p.buf.data) >= checksum.BlockBytes { // for a smaller body, a second pass costs less than the list
+		w.blocks = p.sums.List()
+	}
 	err = p.client.withRules(ctx, p.req.Tenant, func(rules writeRules) (err error) {
 		if err := p.client.encodeWrite(ctx, rules, &w); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"tiercel/internal/data/credit"
 	"tiercel/internal/data/edge/backlog"
 	"tiercel/messages"
+	"tiercel/store/checksum"
 	"tiercel/store/codec"
 )
 
@@ -30,8 +30,6 @@ import (
 // In each case only the last message makes the file visible. With a body, that message is sent only after the length
 // and the checksum of the whole body have been checked. Records that are already encoded (PutRequest.Stored) are an
 // exception: only their length is checked, and the caller vouches for the checksum of their content.
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // parallelDigestBytes is the size from which a body that needs a digest, such as the MD5 of S3, is stored as an upload
 // even if it fits into one buffer. That costs more messages, but the digest is computed during the write and not
@@ -139,7 +137,8 @@ type pendingPut struct {
 	// The body so far.
 	buf  *buffer // the bytes that were not sent yet; nil once the last buffer was handed over
 	size int64
-	crc  uint32
+	crc  uint32          // of the bytes before those in buf
+	sums checksum.Stream // of the bytes in buf
 	// fingerprint is computed only with an idempotency key. The catalog uses it to tell a retry from a request that
 	// reuses the key for other content.
 	fingerprint xxhash.Digest
@@ -157,6 +156,8 @@ type pendingPut struct {
 	parts       uint64        // sent so far
 	flight      []*part       // the parts whose outcome has not been collected, oldest first
 	flightBytes int64         // their size
+	unstaged    []*part       // the deferred parts that have left flight, and may still hold their buffers
+	groupBytes  int64         // of the parts that were sent since the last one that could not be deferred
 	awaitHash   func()        // waits until the digest includes the newest part; may be nil
 	activeAt    time.Time     // when the gateway last heard of the upload
 	readTime    time.Duration // spent waiting for the client; its rate decides the size of erasure-coded parts
@@ -247,7 +248,7 @@ func (p *pendingPut) readIntoBuffer() error {
 	p.buf.data = p.buf.data[:start+n]
 
 	received := p.buf.data[start:]
-	p.crc = crc32.Update(p.crc, castagnoli, received)
+	p.sums.Add(received)
 	p.size += int64(n)
 	if p.backlogEntry != nil {
 		p.backlogEntry.Received(p.client.weigh(int64(n))) // a client that is too slow loses its turn
@@ -283,10 +284,10 @@ func (p *pendingPut) checkLengthAndChecksum() error {
 		return model.Errorf(model.CodeInvalidArgument, "read body",
 			"the body ended after %d of %d bytes; nothing was stored", p.size, p.req.Size)
 	}
-	if want := p.req.Checksum; want != nil && *want != p.crc {
+	if want, crc := p.req.Checksum, p.sums.After(p.crc); want != nil && *want != crc {
 		return model.Errorf(model.CodeInvalidArgument, "read body",
-			"the body has crc32c %08x but %08x was announced; nothing was stored", p.crc, *want).
-			With("computed_crc32c", fmt.Sprintf("%08x", p.crc))
+			"the body has crc32c %08x but %08x was announced; nothing was stored", crc, *want).
+			With("computed_crc32c", fmt.Sprintf("%08x", crc))
 	}
 	return nil
 }
@@ -307,7 +308,7 @@ func bodyError(err error) error {
 // completeAttributes sets the attributes that depend on the content. The whole body must have been read and hashed.
 func (p *pendingPut) completeAttributes() {
 	p.file.SizeBytes = uint64(p.size)
-	p.file.Crc32C = p.crc
+	p.file.Crc32C = p.sums.After(p.crc)
 	if p.req.Late != nil { // the caller computes the digests from the body
 		p.file.Digests = messages.DigestsOf(p.req.Late())
 	}
@@ -348,16 +349,23 @@ func (p *pendingPut) commit(ctx context.Context) (*messages.PutReply, error) {
 // finishUpload sends the last part, waits until all parts are stored and hashed, and asks the gateway to commit them.
 func (p *pendingPut) finishUpload(ctx context.Context) (*messages.PutReply, error) {
 	if len(p.buf.data) > 0 {
-		p.sendPart(ctx, p.client.credit.finish)
+		p.sendPart(ctx, false, p.client.credit.finish)
 		p.buf = nil // the part returns the buffer when it has its outcome, so close must not
 	}
 	if err := p.await(0); err != nil { // until no bytes are in flight
 		return nil, err
 	}
 	p.completeAttributes()
-	return ask[*messages.PutReply](ctx, p.client, &messages.FinishUpload{
+	reply, err := ask[*messages.PutReply](ctx, p.client, &messages.FinishUpload{
 		Header: &messages.Header{}, Upload: p.uploadID, File: p.file, IdempotencyKey: p.req.IdempotencyKey,
 	})
+	if err == nil && reply.Error == nil {
+		// All parts are staged by now. The client's next request should find their memory free.
+		for _, sent := range p.unstaged {
+			sent.staging.wait()
+		}
+	}
+	return reply, err
 }
 
 // correctRepeatedReply corrects the reply to a repeated write, and returns any other reply unchanged.

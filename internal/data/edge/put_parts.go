@@ -2,22 +2,28 @@ package edge
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/messages"
+	"tiercel/store/checksum"
 )
 
 // maxFlightBytes limits the parts that one upload has in flight. Its last part does not wait, and may exceed that.
 const maxFlightBytes = 3 * model.MaxExtentBytes
 
+// fullGroupBytes is how much content of a fast upload is staged with one log entry. It stays in memory until then.
+const fullGroupBytes = 4 * model.MaxExtentBytes
+
 // part is a part of an upload that is being stored.
 type part struct {
 	task
-	bytes int64
-	err   error // set by the task
+	bytes   int64
+	err     error // set by the task
+	staging task  // started by the task if the gateway has deferred the part
 }
 
 // partClass returns the class of the buffer for the part that begins at an offset. The links between nodes are idle
@@ -190,11 +196,11 @@ func (p *pendingPut) flush(ctx context.Context) error {
 	}
 	// The size of the next grant is not known yet. Its buffer is at most one class larger than the last grant.
 	if next := p.client.credit.spare(p.creditOwner, min(p.partClass(p.size), p.grantedClass+1)); next != nil {
-		p.sendPart(ctx, p.client.credit.finish)
+		p.sendPart(ctx, p.mayDefer(), p.client.credit.finish)
 		p.buf = next
 	} else {
 		ended = p.client.waitFor(pace.BodyMemory)
-		p.sendPart(ctx, p.client.credit.reuse).wait()
+		p.sendPart(ctx, false, p.client.credit.reuse).wait()
 		ended()
 		if err := p.await(0); err != nil {
 			return err
@@ -204,19 +210,40 @@ func (p *pendingPut) flush(ctx context.Context) error {
 	return p.awaitTurn(ctx)
 }
 
-// sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
-func (p *pendingPut) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
+// mayDefer reports whether the part in the buffer may wait for the next ones, to share a log entry with them. It holds
+// its buffer for longer then, so half of the memory for bodies must be free.
+func (p *pendingPut) mayDefer() bool {
+	held, limit := p.client.BodyMemory()
+	return p.groupBytes+p.client.weigh(int64(len(p.buf.data))) < fullGroupBytes && held <= limit/2
+}
+
+// sendPart sends the buffer as the next part, and passes it to then when the part is staged or has failed. The task of
+// a deferred part ends before that, when the part is stored.
+func (p *pendingPut) sendPart(ctx context.Context, mayDefer bool, then func(b *buffer, unused bool)) *part {
 	buf := p.buf
 	sent := &part{bytes: p.client.weigh(int64(len(p.buf.data)))}
-	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.uploadID, Part: p.parts, Body: buf.data}
+	msg := &messages.UploadPart{
+		Header: &messages.Header{}, Upload: p.uploadID, Part: p.parts, Body: buf.data, BlockChecksums: p.sums.List(),
+		MayDefer: mayDefer,
+	}
+	p.crc = p.sums.After(p.crc)
+	p.sums = checksum.Stream{}
+	p.groupBytes += sent.bytes
+	if !mayDefer {
+		p.groupBytes = 0
+	}
 	p.flight = append(p.flight, sent)
 	p.flightBytes += sent.bytes
 	p.parts++
 	ended := p.backlogEntry.Send(sent.bytes)
 	awaitHash := p.hash(buf.data)
 	sent.start(p.client.cfg.Env, func() {
-		var stored, unused bool // they stay false after a panic
-		defer func() { then(buf, unused) }()
+		var stored, unused, deferred bool // they stay false after a panic
+		defer func() {
+			if !deferred {
+				then(buf, unused)
+			}
+		}()
 		ended := sync.OnceFunc(func() { ended(stored) })
 		defer ended()
 		if !p.options.Plain() {
@@ -229,8 +256,23 @@ func (p *pendingPut) sendPart(ctx context.Context, then func(b *buffer, unused b
 		ended()
 		awaitHash()
 		unused = stored && !r.BodyHeld
+		if deferred = stored && r.Deferred; deferred {
+			sent.staging.start(p.client.cfg.Env, func() {
+				p.awaitStaged(ctx, msg, func(unused bool) { then(buf, unused) })
+			})
+		}
 	})
 	return sent
+}
+
+// awaitStaged calls release when the gateway has no further use for the body of a deferred part. If the part fails, so
+// does the upload, whose next request gets the error.
+func (p *pendingPut) awaitStaged(ctx context.Context, sent *messages.UploadPart, release func(unused bool)) {
+	unused := false // also after a panic
+	defer func() { release(unused) }()
+	r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part",
+		&messages.AwaitPart{Header: &messages.Header{}, Upload: sent.Upload, Part: sent.Part})
+	unused = err == nil && !r.BodyHeld
 }
 
 // hash adds a part to the digest in the background, after the parts before it.
@@ -250,8 +292,13 @@ func (p *pendingPut) hash(content []byte) (wait func()) {
 
 // storePart encodes the body of a part, and sends it.
 func (p *pendingPut) storePart(ctx context.Context, msg *messages.UploadPart) (_ *messages.UploadPartReply, err error) {
-	if msg.Body, msg.Encoding, err = p.client.encode(msg.Body, p.options); err != nil {
+	options := p.options
+	options.CRC = new(checksum.Join(msg.BlockChecksums, len(msg.Body)))
+	if msg.Body, msg.Encoding, err = p.client.encode(msg.Body, options); err != nil {
 		return nil, err
+	}
+	if msg.Encoding != nil { // they describe the content, and the body differs from that
+		msg.BlockChecksums = nil
 	}
 	return consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
 }
@@ -269,6 +316,7 @@ func (p *pendingPut) await(mostBytes int64) error {
 		}
 		p.flight = p.flight[1:]
 		p.flightBytes -= oldest.bytes
+		p.unstaged = slices.DeleteFunc(append(p.unstaged, oldest), func(p *part) bool { return p.staging.finished() })
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package edge
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"sync"
@@ -207,6 +208,51 @@ func TestPut_AnyFailedPartDropsTheUploadAndFreesItsMemory(t *testing.T) {
 			assert.Equal(t, []bool{sent, !sent}, []bool{g.dropped.Load(), g.finished.Load()}, "part %d", part)
 			held, _ := c.BodyMemory()
 			assert.Zero(t, held, "part %d", part)
+		})
+	}
+}
+
+// deferringGateway defers each part that allows it, and stages those when stage is closed.
+type deferringGateway struct {
+	outdated
+	stage    chan struct{}
+	deferred atomic.Int64 // bytes
+}
+
+func (g *deferringGateway) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
+	switch m := msg.(type) {
+	case *messages.UploadPart:
+		if m.MayDefer {
+			g.deferred.Add(int64(len(m.Body)))
+		}
+		return &messages.UploadPartReply{Deferred: m.MayDefer}, nil
+	case *messages.AwaitPart:
+		<-g.stage
+		return &messages.UploadPartReply{}, nil
+	}
+	return g.outdated.Ask(ctx, to, msg)
+}
+
+func TestPut_DefersPartsWhileMemoryIsPlentifulAndKeepsTheirBuffers(t *testing.T) {
+	// Of the parts 1, 1, 2, 4, 8, 8, 8 and 8 MiB, the seventh completes a group, and the eighth is the last.
+	for othersHold, deferred := range map[int]int64{0: 24 * mib, 128 * mib: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			g := &deferringGateway{stage: make(chan struct{})}
+			c := New(Config{Asker: g, StepTimeout: time.Hour, BodyCredit: 256 * mib, Ready: ready})
+			for i := range othersHold / model.MaxExtentBytes {
+				require.NotNil(t, c.credit.try(fmt.Sprint("other", i), credit.Shared, len(classes)-1))
+			}
+			done := make(chan error, 1)
+			go func() { done <- upload(t, c, make([]byte, 40*mib)) }()
+			synctest.Wait()
+			assert.Equal(t, deferred, g.deferred.Load())
+			held, _ := c.BodyMemory()
+			assert.Equal(t, deferred, held-int64(othersHold))
+
+			close(g.stage)
+			require.NoError(t, <-done)
+			held, _ = c.BodyMemory()
+			assert.EqualValues(t, othersHold, held)
 		})
 	}
 }

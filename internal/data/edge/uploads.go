@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"hash/crc32"
 	"io"
 	"slices"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/reads"
 	"tiercel/messages"
+	"tiercel/store/checksum"
 	"tiercel/store/codec"
 )
 
@@ -144,7 +144,7 @@ func (c *Client) recode(ctx context.Context, r *messages.RestoreRecords_Record, 
 		return err
 	}
 	put.File.SizeBytes = uint64(len(content))
-	put.File.Crc32C = crc32.Checksum(content, castagnoli)
+	put.File.Crc32C = checksum.Of(content)
 	// If the record is the whole file, its SHA-256 is that of the file.
 	if put.File.SizeBytes == r.File.GetSizeBytes() {
 		sum := sha256.Sum256(content)
