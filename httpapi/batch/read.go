@@ -42,8 +42,8 @@ func Read(c *request.Call) error {
 		return err
 	}
 	st := &tarStream{
-		s: c.Env, base: c.BaseContext(), sharedBase: c.WithSpan(c.Env.Base), route: c.Route, start: c.Start,
-		id: string(c.RequestID),
+		s: c.Env, base: c.BaseContext(), sharedBase: c.ReadIndex().Attach(c.WithSpan(c.Env.Base)),
+		route: c.Route, start: c.Start, id: string(c.RequestID),
 	}
 	st.held = c.Share(credit.Small) // a client may stall while it reads the answer
 	a := &st.ahead
