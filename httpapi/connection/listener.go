@@ -302,7 +302,7 @@ func SourceOf(a net.Addr) Source {
 // Of unwraps c to our Conn, or returns nil.
 func Of(c net.Conn) *Conn {
 	if secret, ok := c.(*tlsConn); ok {
-		c = secret.NetConn()
+		c = secret.records.Conn
 	}
 	own, _ := c.(*Conn)
 	return own

@@ -8,21 +8,26 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/tlsbatch"
 )
 
 // tlsListener runs TLS on top of our connections, so that timeouts count bytes on the wire. A slow client then stays
 // connected while a TLS record makes progress.
 type tlsListener struct {
 	*Listener
-	reject func(*model.Error) []byte // a whole HTTP response
+	reject  func(*model.Error) []byte // a whole HTTP response
+	buffers *tlsbatch.Pool
 }
+
+// maxTLSBuffers limits the connections that transfer many records at a time, and so their memory to 16 MiB.
+const maxTLSBuffers = 64
 
 // Secured returns l, with TLS on top if it is configured. reject makes the response for a client without TLS.
 func (l *Listener) Secured(reject func(*model.Error) []byte) net.Listener {
 	if l.limits.TLS == nil {
 		return l
 	}
-	return &tlsListener{l, reject}
+	return &tlsListener{l, reject, &tlsbatch.Pool{Limit: maxTLSBuffers}}
 }
 
 // Accept implements net.Listener.
@@ -31,12 +36,14 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tlsConn{Conn: tls.Server(c, l.limits.TLS), owner: l}, nil
+	records := l.buffers.Wrap(c)
+	return &tlsConn{Conn: tls.Server(records, l.limits.TLS), records: records, owner: l}, nil
 }
 
 // tlsConn is a connection that speaks TLS.
 type tlsConn struct {
 	*tls.Conn
+	records    *tlsbatch.Conn // below TLS, and above our Conn
 	owner      *tlsListener
 	gotRequest bool // the client has sent something above TLS; read by the goroutine that reads
 	closed     atomic.Bool
@@ -72,6 +79,18 @@ func (c *tlsConn) Close() error {
 func (c *tlsConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.gotRequest = c.gotRequest || n > 0
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *tlsConn) Write(p []byte) (n int, err error) {
+	if len(p) <= tlsbatch.RecordBytes {
+		return c.Conn.Write(p)
+	}
+	err = c.records.Batch(func() (err error) {
+		n, err = c.Conn.Write(p)
+		return err
+	})
 	return n, err
 }
 

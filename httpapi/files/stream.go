@@ -31,10 +31,10 @@ type stream struct {
 	s        *request.Env
 	src      download.Source
 	segments []segment
-	first    []byte // the piece that was read ahead, to be sent after its head
 	buf      *[]byte
-	rest     []byte // of the chunk that Read is in
-	left     int64  // bytes of the response still to come
+	lent     [][]byte // the unsent pieces of the last read
+	rest     []byte   // of the chunk that Read is in
+	left     int64    // bytes of the response still to come
 
 	route  *request.Route
 	status int
@@ -72,7 +72,7 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 	st.src.Ranges = len(spans) > 1
 	st.buf = c.Env.TakePiece()
 	defer c.UnlessStreamed(st.giveBack)
-	if err := st.readFirst(ctx); err != nil {
+	if err := st.read(ctx); err != nil { // an error of the first read can still be answered
 		return err
 	}
 	fileHeaders(c, src.Row, status == fasthttp.StatusOK)
@@ -92,13 +92,14 @@ func sendStream(c *request.Call, ctx context.Context, src *download.Source, span
 func (st *stream) giveBack() {
 	defer st.s.ReturnPiece(st.buf)
 	st.buf = nil
+	st.lent = nil
 	st.src.Close(st.base)
 }
 
-// readFirst reads the first piece, while an error can still be answered.
-func (st *stream) readFirst(ctx context.Context) (err error) {
+// read reads the next bytes of the first segment.
+func (st *stream) read(ctx context.Context) (err error) {
 	s := st.segments[0].Span
-	st.first, err = st.src.Read(ctx, s.From, s.To, int64(cap(*st.buf)), (*st.buf)[:0])
+	st.lent, _, err = st.src.Lend(ctx, s.From, s.To, (*st.buf)[:cap(*st.buf)])
 	return err
 }
 
@@ -111,20 +112,18 @@ func (st *stream) next() ([]byte, error) {
 			head := seg.head
 			seg.head = nil
 			return head, nil
-		case len(st.first) > 0:
-			piece := st.first
-			st.first = nil
+		case len(st.lent) > 0:
+			piece := st.lent[0]
+			st.lent = st.lent[1:]
 			seg.From += int64(len(piece))
 			return piece, nil
 		case seg.From < seg.To:
-			piece, err := st.src.Read(st.base, seg.From, seg.To, int64(cap(*st.buf)), (*st.buf)[:0])
-			if err != nil {
+			if err := st.read(st.base); err != nil {
 				return nil, err
 			}
-			seg.From += int64(len(piece))
-			return piece, nil
+		default:
+			st.segments = st.segments[1:]
 		}
-		st.segments = st.segments[1:]
 	}
 	return nil, io.EOF
 }

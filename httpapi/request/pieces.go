@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/download"
 )
 
 // Sizes of the pieces of a response.
@@ -73,18 +74,23 @@ type pieces struct {
 	env     *Env
 	content io.ReadCloser
 	buf     *[]byte
-	unsent  []byte // of buf
+	unsent  []byte   // of the current piece
+	lent    [][]byte // the pieces after it
 }
 
 // fill reads the next piece if the last one has been sent. It returns io.EOF at the end.
-func (p *pieces) fill() error {
+func (p *pieces) fill() (err error) {
 	if len(p.unsent) > 0 {
 		return nil
 	}
-	buf := (*p.buf)[:cap(*p.buf)]
-	n, err := io.ReadAtLeast(p.content, buf, 1)
-	p.unsent = buf[:n]
-	return err
+	if len(p.lent) == 0 {
+		if p.lent, err = download.Lend(p.content, (*p.buf)[:cap(*p.buf)]); err != nil {
+			return err
+		}
+	}
+	p.unsent = p.lent[0]
+	p.lent = p.lent[1:]
+	return nil
 }
 
 // Read implements io.Reader.
@@ -119,5 +125,6 @@ func (p *pieces) Close() error {
 	p.env.ReturnPiece(p.buf)
 	p.buf = nil
 	p.unsent = nil
+	p.lent = nil
 	return p.content.Close()
 }

@@ -277,13 +277,18 @@ func (r *Read) Run(fetch func(h Holder, from, to uint64) (Piece, error)) error {
 // Append appends the bytes [from, to) of the body to dst, after Finish. They must be within the range of NewRead.
 func (r *Read) Append(dst []byte, from, to uint64) []byte {
 	dst = slices.Grow(dst, int(to-from))
+	r.Each(from, to, func(block []byte) { dst = append(dst, block...) })
+	return dst
+}
+
+// Each is Append without the copy. It passes the bytes to use in order, in the memory of the fragments.
+func (r *Read) Each(from, to uint64, use func([]byte)) {
 	for at := int(from); at < int(to); {
 		number, fragment, within := r.locate(at)
 		block := r.rows[number-r.first].blocks[fragment][within:]
-		dst = append(dst, block[:min(len(block), int(to)-at)]...)
+		use(block[:min(len(block), int(to)-at)])
 		at += len(block)
 	}
-	return dst
 }
 
 // AppendFragment appends the blocks of NewRebuild to dst, after Finish.

@@ -19,6 +19,7 @@ var upward = []struct{ from, to, reason string }{
 	{"internal", "httpapi/api", "the JSON types of audit records and replies; it imports only the standard library"},
 	{"actors", "internal/env", "tasks run on an Env; it imports only the standard library"},
 	{"actors/runtime/spans", "internal/traces", "the context key under which a request has its span"},
+	{"actors/runtime/live", "internal/tlsbatch", "buffers below TLS; it imports only the standard library"},
 	{"actors/.", "internal/data/recovery", "a log is given up or taken over before any actor starts"},
 	{"actors/simtest", "internal", "the simulator also runs the code above the actors"},
 }
@@ -99,6 +100,7 @@ var layers = []layer{
 		tests: []string{"actors/runtime"}, outside: anyModule,
 	},
 	{dir: "internal/env"},
+	{dir: "internal/tlsbatch"},
 	{dir: "internal/data/edge", may: order, outside: anyModule},
 	{dir: "internal/data/mover", may: append([]string{"internal"}, belowActors...), outside: anyModule},
 	{

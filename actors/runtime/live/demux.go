@@ -43,9 +43,14 @@ func (s *demux) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, e
 		s.node.unverified.release(limited)
 		return nil, nil, errStray
 	}
-	secured, info, err := s.TransportCredentials.ServerHandshake(peeked)
+	var below net.Conn = peeked
+	if s.node.config.TLS != nil {
+		below = tlsBuffers.Wrap(peeked)
+	}
+	secured, info, err := s.TransportCredentials.ServerHandshake(below)
 	s.node.unverified.release(limited)
 	if err != nil {
+		_ = below.Close() // gRPC closes only raw, which would not return a buffer
 		return nil, nil, err
 	}
 	// Bulk lanes and gRPC share the port and the TLS settings. Only the first bytes inside TLS tell them apart.

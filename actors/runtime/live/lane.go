@@ -11,6 +11,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/bulk"
+	"tiercel/internal/tlsbatch"
 	"tiercel/messages"
 )
 
@@ -112,8 +113,7 @@ func (l *bulkLane) dial(ctx context.Context) (*wire, error) {
 	context.AfterFunc(ctx, func() { _ = raw.Close() }) // it is not used any more
 	below := raw
 	if l.node.config.TLS != nil {
-		// crypto/tls would make a system call for each record of 16 KiB. This joins the records of one write.
-		below = &batchedConn{Conn: raw}
+		below = tlsBuffers.Wrap(raw)
 	}
 	conn, _, err := l.node.credentials().ClientHandshake(ctx, l.address, below)
 	if err != nil {
@@ -121,7 +121,7 @@ func (l *bulkLane) dial(ctx context.Context) (*wire, error) {
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // ends its rechecks
 	w := newWire(conn)
-	w.records, _ = below.(*batchedConn)
+	w.records, _ = below.(*tlsbatch.Conn)
 	_, err = w.greet(l.node.Address())
 	return w, err
 }

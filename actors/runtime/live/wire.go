@@ -2,20 +2,19 @@ package live
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
 	"slices"
 	"strings"
-	"sync"
 
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/bulk"
 	"tiercel/cluster/model"
+	"tiercel/internal/tlsbatch"
 	"tiercel/messages"
 )
 
@@ -30,6 +29,9 @@ const (
 	wireBufferBytes = 16 << 10
 )
 
+// tlsBuffers are for the connections between nodes. Each lane holds one while it writes or reads.
+var tlsBuffers = &tlsbatch.Pool{Limit: 256}
+
 var errFrame error = model.Errorf(model.CodeCorrupt, "receive a frame", "it is malformed")
 
 // wire is one end of a lane's connection. One goroutine may read while another writes.
@@ -38,8 +40,8 @@ type wire struct {
 	head []byte // of the last frame that was read
 
 	conn     net.Conn
-	buffered *bufio.Writer // nil: conn writes many buffers with one system call
-	records  *batchedConn  // below the TLS of conn; may be nil
+	buffered *bufio.Writer  // nil: conn writes many buffers with one system call
+	records  *tlsbatch.Conn // below the TLS of conn; may be nil
 	heads    []byte
 	out      net.Buffers
 }
@@ -114,7 +116,7 @@ func (w *wire) writeFrames(frames []*messages.BulkFrame) error {
 		}
 	}
 	if w.records != nil {
-		return w.records.batch(w.flush)
+		return w.records.Batch(w.flush)
 	}
 	return w.flush()
 }
@@ -140,39 +142,4 @@ func (w *wire) read(m proto.Message) (payloadBytes int, err error) {
 		return 0, errFrame
 	}
 	return int(payload), nil
-}
-
-// batchedConn joins the records of a TLS connection above it. crypto/tls makes a system call for each 16 KiB.
-type batchedConn struct {
-	net.Conn
-	mu      sync.Mutex    // TLS also writes while it reads or closes
-	pending *bufio.Writer // nil outside a batch
-}
-
-var batchBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, bulkWriteBytes+bulk.FrameBytes) }}
-
-// Write implements net.Conn.
-func (c *batchedConn) Write(p []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.pending != nil {
-		return c.pending.Write(p)
-	}
-	return c.Conn.Write(p)
-}
-
-// batch calls write, and sends together what was written meanwhile. After an error the connection must be closed.
-func (c *batchedConn) batch(write func() error) error {
-	buffer := batchBuffers.Get().(*bufio.Writer)
-	defer batchBuffers.Put(buffer)
-	buffer.Reset(c.Conn)
-	c.mu.Lock()
-	c.pending = buffer
-	c.mu.Unlock()
-	err := write()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pending = nil
-	flushErr := buffer.Flush()
-	return cmp.Or(err, flushErr)
 }

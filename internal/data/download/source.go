@@ -39,6 +39,7 @@ type Source struct {
 	NoPin   bool          // not even a stream pins the content
 	Ranges  bool          // other ranges follow that of the first read
 	content io.ReadCloser // the rest of the current range; nil: not open
+	drained bool          // content has lent the end of its range, so it stays open until the next call
 	pin     model.Pin     // nil: it has none
 
 	at    int   // the extent that the last read was in
@@ -57,28 +58,100 @@ var ErrVersionGone = errors.New("the version was replaced while it was read")
 // AlignBytes aligns the pieces of an extent, so that checksum blocks are rarely read twice.
 const AlignBytes = 1 << 20
 
+// Lender is a reader that can save its caller a copy.
+type Lender interface {
+	// Lend reads up to len(p) bytes, and returns them in one or more pieces. These are in p, or in memory of the reader
+	// that must not be modified, and that is valid until its next call. It returns no bytes together with an error.
+	Lend(p []byte) ([][]byte, error)
+}
+
+// Lend is Lender.Lend for any reader.
+func Lend(r io.Reader, p []byte) ([][]byte, error) {
+	if l, ok := r.(Lender); ok {
+		return l.Lend(p)
+	}
+	n, err := io.ReadAtLeast(r, p, 1)
+	if err != nil {
+		return nil, err
+	}
+	return [][]byte{p[:n]}, nil
+}
+
 // Read appends to dst content from offset on: up to limit bytes, not beyond to, and within one extent, so at least one
 // byte.
 func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
-	if err := f.Resolve(ctx, offset, to); err != nil {
+	out := dst
+	err := f.read(ctx, offset, to, limit, func(e *messages.Extent, from, n int64) (err error) {
+		if f.Stream != nil {
+			out = slices.Grow(dst, int(n))[:len(dst)+int(n)]
+			_, err = io.ReadFull(f.open(offset, to), out[len(dst):])
+			if err != nil || offset+n == to {
+				f.closeContent()
+			}
+			return err
+		}
+		out, err = f.Gateway.ReadExtent(ctx, e, uint64(from), uint64(from+n), dst)
+		if got := int64(len(out) - len(dst)); err == nil && got != n {
+			return model.Errorf(model.CodeInternal, "get", "an extent read gave %d bytes in place of %d", got, n)
+		}
+		return err
+	})
+	if err != nil {
 		return dst, err
 	}
+	return out, nil
+}
+
+// Lend is Read for a source with a Stream. It returns n bytes, at most len(p), as Lender.Lend does.
+func (f *Source) Lend(ctx context.Context, offset, to int64, p []byte) (pieces [][]byte, n int64, err error) {
+	err = f.read(ctx, offset, to, int64(len(p)), func(_ *messages.Extent, _, most int64) (err error) {
+		if pieces, err = Lend(f.open(offset, to), p[:most]); err != nil {
+			f.closeContent()
+		}
+		// The caller could take io.EOF for the end of its range.
+		if err == io.EOF {
+			return io.ErrUnexpectedEOF
+		}
+		return err
+	})
+	for _, piece := range pieces {
+		n += int64(len(piece))
+	}
+	f.drained = offset+n == to
+	return pieces, n, err
+}
+
+// read calls use for the next n bytes, which begin at from in an extent. It repeats that if the content has moved.
+func (f *Source) read(
+	ctx context.Context, offset, to, limit int64, use func(e *messages.Extent, from, n int64) error,
+) error {
+	if f.drained {
+		f.closeContent()
+	}
+	if err := f.Resolve(ctx, offset, to); err != nil {
+		return err
+	}
 	for moves := 0; ; moves++ {
-		out, err := f.readOnce(ctx, offset, to, limit, dst)
+		e, from, end := f.locate(offset, to, limit)
+		err := f.keep(ctx, end < to-f.start)
 		if err == nil {
-			return out, nil
+			err = use(e, from, end-from)
+		}
+		if err == nil {
+			return nil
 		}
 		if moves == maxMoves {
-			return dst, stillMoving(err)
+			return stillMoving(err)
 		}
 		if err := f.follow(ctx, err); err != nil {
-			return dst, err
+			return err
 		}
 	}
 }
 
-func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
-	// Find the extent that holds offset. The search continues from the last read, unless this one is before it.
+// locate returns the extent that holds offset, and the bytes [from, end) of it that the next read gets.
+func (f *Source) locate(offset, to, limit int64) (e *messages.Extent, from, end int64) {
+	// The search continues from the last read, unless this one is before it.
 	if offset < f.start {
 		f.at = 0
 		f.start = f.from
@@ -87,48 +160,26 @@ func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 		f.start += int64(f.extents[f.at].ContentBytes())
 		f.at++
 	}
-	e := f.extents[f.at]
-	from := offset - f.start
-	end := min(to-f.start, int64(e.ContentBytes()), from+limit)
+	e = f.extents[f.at]
+	from = offset - f.start
+	end = min(to-f.start, int64(e.ContentBytes()), from+limit)
 	// If only limit cuts the read short, end it at a boundary, so that the next read begins at one.
 	if aligned := end / AlignBytes * AlignBytes; aligned > from && end < min(to-f.start, int64(e.ContentBytes())) {
 		end = aligned
 	}
-	if err := f.keep(ctx, end < to-f.start); err != nil {
-		return dst, err
-	}
-	if f.Stream != nil {
-		return f.readStream(offset, to, int(end-from), dst)
-	}
-	before := len(dst)
-	out, err := f.Gateway.ReadExtent(ctx, e, uint64(from), uint64(end), dst)
-	if err != nil {
-		return dst, err
-	}
-	if got := int64(len(out) - before); got != end-from {
-		return dst, model.Errorf(model.CodeInternal, "get",
-			"an extent read gave %d bytes in place of %d", got, end-from)
-	}
-	return out, nil
+	return e, from, end
 }
 
-// readStream appends the next n bytes of the range [offset, to) to dst.
-func (f *Source) readStream(offset, to int64, n int, dst []byte) ([]byte, error) {
+// open returns the reader of the range [offset, to) of a stream.
+func (f *Source) open(offset, to int64) io.Reader {
 	if f.content == nil {
 		f.content = f.Gateway.OpenExtents(f.Stream, f.extents, uint64(offset-f.from), uint64(to-f.from))
 	}
-	out := slices.Grow(dst, n)[:len(dst)+n]
-	if _, err := io.ReadFull(f.content, out[len(dst):]); err != nil {
-		f.closeContent()
-		return dst, err
-	}
-	if offset+int64(n) == to {
-		f.closeContent()
-	}
-	return out, nil
+	return f.content
 }
 
 func (f *Source) closeContent() {
+	f.drained = false
 	if f.content != nil {
 		_ = f.content.Close() // it only cancels the read-ahead
 		f.content = nil

@@ -67,6 +67,16 @@ func (r *contentReader) Read(p []byte) (int, error) {
 	return len(read), r.explain(err)
 }
 
+// Lend implements download.Lender.
+func (r *contentReader) Lend(p []byte) ([][]byte, error) {
+	if r.at >= r.end {
+		return nil, io.EOF
+	}
+	pieces, n, err := r.source.Lend(r.source.Stream, r.at, r.end, p)
+	r.at += n
+	return pieces, r.explain(err)
+}
+
 // explain turns ErrVersionGone into not_found if the file was deleted, and into source_changed if it was replaced.
 func (r *contentReader) explain(err error) error {
 	if !errors.Is(err, download.ErrVersionGone) {

@@ -58,6 +58,7 @@ type rangeReader struct {
 	end       uint64
 	remote    *fetch.Reader // nil until there is something to prefetch
 	begun     bool          // it has delivered bytes
+	passed    bool          // it has read bytes since the last advance
 	warming   warming
 }
 
@@ -70,6 +71,32 @@ func (r *rangeReader) seek(offset uint64) {
 
 // Read implements io.Reader.
 func (r *rangeReader) Read(p []byte) (int, error) {
+	defer r.advance()
+	return r.read(p, nil)
+}
+
+// Lend implements download.Lender.
+func (r *rangeReader) Lend(p []byte) (pieces [][]byte, err error) {
+	n, err := r.read(p, &pieces)
+	if err == nil && pieces == nil {
+		r.advance()
+		pieces = [][]byte{p[:n]}
+	}
+	return pieces, err
+}
+
+// advance frees the prefetched pieces that were passed, and may pause the reader so that others of the same file can
+// share its fetches.
+func (r *rangeReader) advance() {
+	if r.remote != nil && r.passed {
+		r.remote.Advance(r.ctx, r.at.offset)
+	}
+	r.passed = false
+}
+
+// read reads into p, or into lent as extentRead describes.
+func (r *rangeReader) read(p []byte, lent *[][]byte) (int, error) {
+	r.advance() // past the bytes that were lent
 	if r.at.span(r.end) == 0 {
 		return 0, io.EOF
 	}
@@ -77,7 +104,9 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 	if r.at.offset+n < r.end {
 		r.prefetch()
 	}
-	read := extentRead{extent: r.at.rest[0], from: r.at.within, to: r.at.within + n, remote: r.remote, begun: r.begun}
+	read := extentRead{
+		extent: r.at.rest[0], from: r.at.within, to: r.at.within + n, remote: r.remote, begun: r.begun, lent: lent,
+	}
 	began := r.client.cfg.Env.Now()
 	if _, err := r.client.readExtent(r.ctx, read, p[:0]); err != nil {
 		return 0, err
@@ -85,11 +114,7 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 	r.at.skip(n)
 	r.warm(n, began)
 	r.begun = true
-	// This frees the prefetched pieces that were passed, and may pause the reader so that others of the same file can
-	// share its fetches.
-	if r.remote != nil {
-		r.remote.Advance(r.ctx, r.at.offset)
-	}
+	r.passed = true
 	return int(n), nil
 }
 

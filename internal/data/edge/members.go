@@ -30,6 +30,7 @@ type extentRead struct {
 	remote        *fetch.Reader // nil: it belongs to no sequential read
 	retry, direct bool          // see fetch.Source
 	begun         bool          // its reader has delivered bytes
+	lent          *[][]byte     // if not nil, it may get the bytes in place of dst, as from fetch.Reader.Lend
 }
 
 // ReadExtent appends the verified content bytes [from, to) of an extent to dst. It reads this node's copy, or else the
@@ -141,7 +142,7 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 		if read.remote == nil {
 			read.remote = c.fetcher.Reader()
 		}
-		out, err := read.remote.Read(ctx, src, read.from, read.to, dst)
+		out, err := read.fetch(ctx, src, dst)
 		others, ok := errors.AsType[fetch.Failures](err)
 		if !ok {
 			return out, err
@@ -149,6 +150,14 @@ func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read e
 		maps.Copy(failed, others)
 	}
 	return dst, unreadable(e, memberDisks(row), failed)
+}
+
+func (r extentRead) fetch(ctx context.Context, src *fetch.Source, dst []byte) (out []byte, err error) {
+	if r.lent == nil {
+		return r.remote.Read(ctx, src, r.from, r.to, dst)
+	}
+	out, *r.lent, err = r.remote.Lend(ctx, src, r.from, r.to, dst)
+	return out, err
 }
 
 // owningAsker is an Asker that hands over the memory of replies, as live.Edge does.

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"bytes"
 	"sync"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/data/download"
 	"tiercel/messages"
 	"tiercel/store/erasure"
 )
@@ -123,4 +125,37 @@ func TestCodedNetwork_FastHoldersNeedNoDecoding(t *testing.T) {
 		n.get(n.codedFile(4))
 		assert.Zero(t, n.links[4].sent+n.links[5].sent)
 	})
+}
+
+// Several clients take the same file at different rates, without a cache. Released memory is reused, so a client gets
+// wrong bytes if its pieces are released while it still sends them.
+func TestBudget_ADownloadCopiesNoFetchedContent(t *testing.T) {
+	check := func(t *testing.T, n *network, file []*messages.Extent) {
+		n.pooled = true
+		size := uint64(len(file)) * model.MaxExtentBytes
+		var clients sync.WaitGroup
+		for _, rate := range []float64{10 * gigabit, gigabit, gigabit / 10} {
+			clients.Go(func() {
+				r := n.OpenExtents(t.Context(), file, 0, size)
+				defer r.Close()
+				buf := make([]byte, mib)
+				for at := uint64(0); at < size; {
+					pieces, err := download.Lend(r, buf)
+					if !assert.NoError(t, err) {
+						return
+					}
+					for _, piece := range pieces {
+						elapse(t.Context(), transferTime(len(piece), rate))
+						want := noise()[file[at/model.MaxExtentBytes].Offset+at%model.MaxExtentBytes:]
+						assert.True(t, bytes.HasPrefix(want, piece), "wrong bytes at %d", at)
+						at += uint64(len(piece))
+					}
+				}
+				assert.Equal(t, mib, bytes.Count(buf, []byte{0}), "content was copied into the buffer")
+			})
+		}
+		clients.Wait()
+	}
+	onNetwork(t, 0, func(t *testing.T, n *network) { check(t, n, n.file(3*model.MaxExtentBytes)) })
+	onCodedNetwork(t, 0, func(t *testing.T, n *network) { check(t, n, n.codedFile(3)) })
 }

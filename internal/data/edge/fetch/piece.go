@@ -88,14 +88,15 @@ func (p *piece) requestBytes() int64 {
 
 func (p *piece) requestCost() int64 { return reads.Cost(p.requestBytes()) }
 
-// appendTo appends the piece's part of the bytes [from, to) of the body.
-func (p *piece) appendTo(dst []byte, from, to uint64) []byte {
+// each passes the piece's part of the bytes [from, to) of the body to use, in the piece's own memory.
+func (p *piece) each(from, to uint64, use func([]byte)) {
 	from = max(from, p.from)
 	to = min(to, p.to)
 	if p.read != nil {
-		return p.read.Append(dst, from, to)
+		p.read.Each(from, to, use)
+	} else {
+		use(p.body[from-p.from : to-p.from])
 	}
-	return append(dst, p.body[from-p.from:to-p.from]...)
 }
 
 // chained reports whether the piece must wait for another one. It does not while all its holders are unmeasured:

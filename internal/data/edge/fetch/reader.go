@@ -60,9 +60,45 @@ func (f *Fetcher) Sequential(first *messages.Extent, from, to uint64) *Reader {
 
 // Read appends the bytes [from, to) of an extent to dst. It waits for as long as a holder makes progress. It returns
 // Failures if none delivers, and deadline_exceeded if ctx ends. A coded record fails like erasure.Read.Finish.
-func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []byte) (out []byte, err error) {
+func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []byte) ([]byte, error) {
+	err := r.read(ctx, src, from, to, func(pieces []*piece) { dst = appendPieces(dst, pieces, from, to) })
+	return dst, err
+}
+
+// Lend is Read, but copies nothing if the reader has prefetched all the bytes. It then returns them as lent, and dst
+// unchanged. They must not be modified, and are valid until Advance passes them or the reader is closed. So they count
+// as read-ahead for as long as a slow client needs them.
+func (r *Reader) Lend(
+	ctx context.Context, src *Source, from, to uint64, dst []byte,
+) (out []byte, lent [][]byte, err error) {
+	err = r.read(ctx, src, from, to, func(pieces []*piece) {
+		if slices.ContainsFunc(pieces, func(p *piece) bool { return !r.hasPrefetched(p) }) {
+			dst = appendPieces(dst, pieces, from, to)
+			return
+		}
+		for _, p := range pieces {
+			p.each(from, to, func(b []byte) { lent = append(lent, b) })
+		}
+	})
+	return dst, lent, err
+}
+
+func (r *Reader) hasPrefetched(p *piece) bool {
+	return slices.ContainsFunc(r.ahead, func(a prefetched) bool { return a.piece == p })
+}
+
+func appendPieces(dst []byte, pieces []*piece, from, to uint64) []byte {
+	dst = slices.Grow(dst, int(to-from))
+	for _, p := range pieces {
+		p.each(from, to, func(b []byte) { dst = append(dst, b...) })
+	}
+	return dst
+}
+
+// read calls use with the pieces of a range once they are all complete. They are claimed during that call.
+func (r *Reader) read(ctx context.Context, src *Source, from, to uint64, use func([]*piece)) (err error) {
 	if from > to || to > src.Extent.BodyBytes {
-		return dst, model.Errorf(model.CodeInvalidArgument, "read", "an extent of %d bytes has no bytes %d to %d",
+		return model.Errorf(model.CodeInvalidArgument, "read", "an extent of %d bytes has no bytes %d to %d",
 			src.Extent.BodyBytes, from, to)
 	}
 	f := r.fetcher
@@ -79,7 +115,16 @@ func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []b
 			f.release(p)
 		}
 	})
-	return f.collect(ctx, pieces, from, to, dst)
+	for _, p := range pieces {
+		if err := f.cfg.Env.Wait(ctx, p.done); err != nil {
+			return model.Errorf(model.CodeDeadlineExceeded, "read", "the request ended during the read: %w", err)
+		}
+		if p.err != nil {
+			return p.err
+		}
+	}
+	use(pieces)
+	return nil
 }
 
 // expedite lets the pieces of a read start now. If the reader has caught up with its read-ahead, all of that starts.
@@ -94,20 +139,6 @@ func (r *Reader) expedite(pieces []*piece) {
 			}
 		}
 	}
-}
-
-func (f *Fetcher) collect(ctx context.Context, pieces []*piece, from, to uint64, dst []byte) ([]byte, error) {
-	out := dst
-	for _, p := range pieces {
-		if err := f.cfg.Env.Wait(ctx, p.done); err != nil {
-			return dst, model.Errorf(model.CodeDeadlineExceeded, "read", "the request ended during the read: %w", err)
-		}
-		if p.err != nil {
-			return dst, p.err
-		}
-		out = p.appendTo(out, from, to)
-	}
-	return out, nil
 }
 
 func (r *Reader) count(p *piece, bytes int64) {
