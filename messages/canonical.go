@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
+	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -29,7 +31,9 @@ import (
 //   - Map entries are in ascending order of their keys, and always have a key and a value.
 func AppendCanonical(b []byte, m proto.Message) ([]byte, error) {
 	e := canonicalEncoder{buf: b}
-	e.message(reflect.ValueOf(m))
+	if pointer := reflect.ValueOf(m); !pointer.IsNil() {
+		e.fields(layoutOf(pointer), pointer)
+	}
 	if e.invalid != "" {
 		return b, fmt.Errorf("the field %s is not valid UTF-8", e.invalid)
 	}
@@ -52,6 +56,42 @@ type structField struct {
 	list    bool          // it is repeated, and not a map
 	present bool          // it has presence, so a zero value is encoded
 	entry   []structField // of a map: its key and its value
+
+	// The struct's field is empty if the bytes at this offset are zero. They are a number, a pointer, or a length.
+	probeOffset, probeBytes uintptr
+	nested                  *atomic.Pointer[[]structField] // the layout of its messages, once one was encoded
+}
+
+// locate sets the position of the field in a struct.
+func (f *structField) locate(generated reflect.Type, index int) {
+	const word = unsafe.Sizeof(uintptr(0))
+	member := generated.Field(index)
+	f.index = index
+	f.probeOffset = member.Offset
+	f.probeBytes = min(member.Type.Size(), 8)
+	switch member.Type.Kind() {
+	case reflect.String, reflect.Slice:
+		f.probeBytes = word
+		// The length follows the pointer. Optional bytes are present even if empty, so their pointer counts.
+		if !f.present {
+			f.probeOffset += word
+		}
+	case reflect.Interface:
+		f.probeBytes = word
+	}
+}
+
+// isEmpty reports whether the field of a struct is zero, nil or of length 0. Most fields of a row are, and reflection
+// would take longer to skip them than to encode the others.
+func (f *structField) isEmpty(generated unsafe.Pointer) bool {
+	switch probe := unsafe.Add(generated, f.probeOffset); f.probeBytes {
+	case 1:
+		return *(*uint8)(probe) == 0
+	case 4:
+		return *(*uint32)(probe) == 0
+	default:
+		return *(*uint64)(probe) == 0
+	}
 }
 
 // layouts caches the results of layoutOf by the type of the message.
@@ -78,9 +118,9 @@ func layoutOf(message reflect.Value) []structField {
 	for i := range layout {
 		d := declared.Get(i)
 		f := describeField(d)
-		f.index = indexes[strconv.Itoa(int(d.Number()))]
+		f.locate(generated.Type(), indexes[strconv.Itoa(int(d.Number()))])
 		if oneof := d.ContainingOneof(); oneof != nil && !oneof.IsSynthetic() {
-			f.index = indexes[string(oneof.Name())]
+			f.locate(generated.Type(), indexes[string(oneof.Name())])
 			// The struct does not name the wrapper type of a oneof member. Set the member, and read the type that
 			// results.
 			sample.Set(d, sample.NewField(d))
@@ -95,41 +135,47 @@ func layoutOf(message reflect.Value) []structField {
 
 func describeField(d protoreflect.FieldDescriptor) structField {
 	f := structField{name: d.FullName(), number: d.Number(), kind: d.Kind(), list: d.IsList(), present: d.HasPresence()}
+	f.nested = new(atomic.Pointer[[]structField])
 	if d.IsMap() {
 		f.entry = []structField{describeField(d.MapKey()), describeField(d.MapValue())}
 	}
 	return f
 }
 
-// message appends the fields of a pointer to a generated struct. A nil pointer is an empty message.
-func (e *canonicalEncoder) message(pointer reflect.Value) {
+// message appends the content of a field that is a message. A nil pointer is an empty message.
+func (e *canonicalEncoder) message(f *structField, pointer reflect.Value) {
 	if pointer.IsNil() {
 		return
 	}
-	layout := layoutOf(pointer)
+	layout := f.nested.Load()
+	if layout == nil {
+		layout = new(layoutOf(pointer))
+		f.nested.Store(layout)
+	}
+	e.fields(*layout, pointer)
+}
+
+// fields appends the fields of a pointer to a generated struct.
+func (e *canonicalEncoder) fields(layout []structField, pointer reflect.Value) {
 	generated := pointer.Elem()
+	address := pointer.UnsafePointer()
 	for i := range layout {
 		f := &layout[i]
+		if f.isEmpty(address) {
+			continue
+		}
 		switch v := generated.Field(f.index); {
 		// All members of a oneof share one field of the struct. Only the one whose wrapper it holds is encoded, even if
 		// zero.
 		case f.wrapper != nil:
-			if !v.IsNil() && v.Elem().Type() == f.wrapper && !v.Elem().IsNil() {
+			if v.Elem().Type() == f.wrapper && !v.Elem().IsNil() {
 				e.field(f, v.Elem().Elem().Field(0))
 			}
 		case f.entry != nil:
 			e.entries(f, v)
 		case f.list:
 			e.list(f, v)
-		case f.present:
-			if !v.IsNil() {
-				e.field(f, v)
-			}
-		case wireType(f.kind) == protowire.BytesType:
-			if v.Len() > 0 {
-				e.field(f, v)
-			}
-		case numberBits(f.kind, v) != 0:
+		default:
 			e.field(f, v)
 		}
 	}
@@ -175,7 +221,7 @@ func (e *canonicalEncoder) entries(f *structField, m reflect.Value) {
 func (e *canonicalEncoder) field(f *structField, v reflect.Value) {
 	if f.kind == protoreflect.MessageKind {
 		start := e.begin(f.number)
-		e.message(v)
+		e.message(f, v)
 		e.end(start)
 		return
 	}
@@ -213,6 +259,10 @@ func (e *canonicalEncoder) begin(number protowire.Number) int {
 
 // end fills in the length. begin has reserved one byte for it, so longer content must move.
 func (e *canonicalEncoder) end(start int) {
+	if bytes := len(e.buf) - start; bytes < 0x80 {
+		e.buf[start-1] = byte(bytes)
+		return
+	}
 	var scratch [10]byte
 	length := protowire.AppendVarint(scratch[:0], uint64(len(e.buf)-start))
 	e.buf = slices.Replace(e.buf, start-1, start, length...)

@@ -160,6 +160,20 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onLookup(ctx, m)
 	case *messages.PollLeaderReply:
 		g.onPolled(ctx, m)
+	case *messages.MasterReady:
+		g.onMaster(ctx, m)
+	case *actor.Terminated:
+		g.onPrimaryGone(ctx, m)
+	case messages.Headed:
+		g.onOperator(ctx, m)
+	default:
+		g.onTimer(ctx, m)
+	}
+}
+
+// onTimer handles the messages that the actor has scheduled for itself.
+func (g *Gateway) onTimer(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
 	case pollDue:
 		g.onPollDue(ctx, m.batch)
 	case gapEnded:
@@ -168,10 +182,6 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onReuseDue(ctx)
 	case followerDue:
 		g.onFollowerFailed(ctx, m.batch)
-	case *messages.MasterReady:
-		g.onMaster(ctx, m)
-	case *actor.Terminated:
-		g.onPrimaryGone(ctx, m)
 	case retryBegin:
 		g.onRetryBegin(ctx)
 	case gatherDue:
@@ -180,8 +190,6 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onPauseEnded(ctx, m.queueKey)
 	case sweepDue:
 		g.onSweep(ctx)
-	case messages.Headed:
-		g.onOperator(ctx, m)
 	}
 }
 

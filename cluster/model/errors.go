@@ -75,6 +75,9 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
+// DetailComputedCRC is the key of the detail with the CRC-32C of a body that does not match PutRequest.Checksum.
+const DetailComputedCRC = "computed_crc32c"
+
 // DetailReason is the key of the detail that distinguishes errors with the same code. The other constants are some of
 // its values. ReasonBehind means that this copy lacks the bytes of a read, and another copy may have them.
 const (

@@ -32,7 +32,7 @@ type PutRequest struct {
 	CopyOf         *Source
 	IdempotencyKey string
 	Size           int64   // declared length, or -1 when unknown (chunked)
-	Checksum       *uint32 // expected crc32c, or nil
+	Checksum       *uint32 // expected crc32c, or nil; Body may set its value until it returns io.EOF
 	// Part, if not nil, is stored in place of a file. Path then only labels its records.
 	Part *Part
 	// MemoryOwner is the share of body memory that Body counts against; empty: that of Tenant.

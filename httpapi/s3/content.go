@@ -3,6 +3,7 @@ package s3
 import (
 	"cmp"
 	"crypto/md5"
+	"errors"
 	"hash"
 	"io"
 	"net/http"
@@ -29,6 +30,7 @@ type content struct {
 
 	md5, hash hash.Hash // hash is that of sent.algorithm, or nil
 	extra     hash.Hash // of checksum.Default, or nil
+	crc       *uint32   // the CRC-32C that the client has sent, if the store compares it in place of hash
 	read      int64
 	err       error // that ended it, io.EOF included
 }
@@ -154,6 +156,12 @@ func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
 	if c.sentMD5 == "" {
 		req.Digest = c.md5 // the store computes it while it writes to disk
 	}
+	// The store computes a CRC-32C anyway, and compares it after the end of the body. verify has set it by then.
+	if c.sent.algorithm == checksum.CRC32C && c.size > 0 && (c.sent.value != "" || c.trailer != nil) {
+		c.hash = nil
+		c.crc = new(uint32)
+		req.Checksum = c.crc
+	}
 	// Listings show the ETag and the SHA-256 without the customer's key, so the plain hashes must not be stored.
 	if req.Encryption.CustomerKey != nil {
 		req.Late = func() model.Digests { return sse.Conceal(req.Encryption, c.late()) }
@@ -203,7 +211,9 @@ func (c *content) verify() error {
 			return s3err.InvalidRequest("Value for %s trailing header is invalid.", c.trailer.TrailerName)
 		}
 	}
-	if c.sent.value != "" && c.sent.value != checksum.Encode(c.hash) {
+	if c.crc != nil {
+		*c.crc = checksum.ValueOfCRC32(c.sent.value)
+	} else if c.sent.value != "" && c.sent.value != checksum.Encode(c.hash) {
 		return errBadSum(c.sent.algorithm)
 	}
 	return nil
@@ -212,9 +222,11 @@ func (c *content) verify() error {
 // late returns the digests of a body that was read.
 func (c *content) late() model.Digests {
 	d := model.Digests{MD5: c.md5.Sum(nil)}
+	d.ChecksumAlgorithm = string(c.sent.algorithm)
 	if c.hash != nil {
-		d.ChecksumAlgorithm = string(c.sent.algorithm)
 		d.Checksum = checksum.Encode(c.hash)
+	} else if c.crc != nil {
+		d.Checksum = checksum.EncodeCRC32(*c.crc)
 	}
 	if c.sent.algorithm == checksum.SHA256 {
 		d.SHA256 = c.hash.Sum(nil)
@@ -229,6 +241,9 @@ func (c *content) late() model.Digests {
 func (c *content) failure(err error) error {
 	if err != nil && c.err != nil && c.err != io.EOF {
 		return c.err
+	}
+	if e, ok := errors.AsType[*model.Error](err); ok && c.crc != nil && e.Details[model.DetailComputedCRC] != "" {
+		return errBadSum(c.sent.algorithm)
 	}
 	return err
 }

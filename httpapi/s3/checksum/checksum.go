@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/base64"
+	"encoding/binary"
 	"hash"
 	"hash/crc32"
 	"strings"
@@ -78,6 +79,17 @@ func (a Algorithm) Combinable() bool { return algorithms[a].polynomial != 0 }
 
 // Encode returns the checksum of the bytes written to h.
 func Encode(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
+
+// EncodeCRC32 is Encode for the value of a CRC of 32 bits.
+func EncodeCRC32(crc uint32) string {
+	return base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc))
+}
+
+// ValueOfCRC32 is the inverse of EncodeCRC32. sum must be valid.
+func ValueOfCRC32(sum string) uint32 {
+	raw, _ := CRC32.decode(sum)
+	return binary.BigEndian.Uint32(raw)
+}
 
 func (a Algorithm) decode(sum string) (raw []byte, valid bool) {
 	size := algorithms[a].bytes

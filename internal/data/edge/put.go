@@ -287,7 +287,7 @@ func (p *pendingPut) checkLengthAndChecksum() error {
 	if want, crc := p.req.Checksum, p.sums.After(p.crc); want != nil && *want != crc {
 		return model.Errorf(model.CodeInvalidArgument, "read body",
 			"the body has crc32c %08x but %08x was announced; nothing was stored", crc, *want).
-			With("computed_crc32c", fmt.Sprintf("%08x", crc))
+			With(model.DetailComputedCRC, fmt.Sprintf("%08x", crc))
 	}
 	return nil
 }

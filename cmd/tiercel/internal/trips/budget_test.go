@@ -2,6 +2,7 @@ package trips
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"maps"
 	"math"
@@ -121,10 +122,13 @@ func (n *node) s3(method, path string, body []byte, headers ...string) response 
 	return n.succeed(n.signed(method, path, body, headers...))
 }
 
+const payloadField = "X-Amz-Content-Sha256"
+
 // signed builds the request that s3 sends.
 func (n *node) signed(method, path string, body []byte, headers ...string) *http.Request {
-	const payload = "UNSIGNED-PAYLOAD"
-	req := n.request(method, "http://"+s3Host+path, body, append(headers, "X-Amz-Content-Sha256", payload)...)
+	req := n.request(method, "http://"+s3Host+path, body, headers...)
+	payload := cmp.Or(req.Header.Get(payloadField), "UNSIGNED-PAYLOAD")
+	req.Header.Set(payloadField, payload)
 	key := aws.Credentials{AccessKeyID: "key", SecretAccessKey: "key"}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	require.NoError(n.t, signer.SignHTTP(n.t.Context(), key, req, payload, "s3", s3.Region, time.Now()))

@@ -3,9 +3,14 @@ package trips
 import (
 	"encoding/xml"
 	"fmt"
+	"hash/crc32"
+	"net/http"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/s3/checksum"
 )
 
 // upload is a multipart upload of S3.
@@ -74,5 +79,33 @@ func TestBudget_MultipartUploadOfOnePart(t *testing.T) {
 				u.complete()
 			}
 		})
+	})
+}
+
+// The S3 server leaves this checksum to the edge, which computes it anyway.
+func TestPut_IsVerifiedWithTheCRC32COfItsClient(t *testing.T) {
+	const field = "x-amz-checksum-crc32c"
+	withCluster(t, options{}, func(c *cluster) {
+		n := c.entries()[0]
+		n.s3("PUT", "/models", nil)
+		for _, size := range []int{1, 3 << 20} {
+			body := content(1, size)
+			crc := crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli))
+			inHeader := func(url, sum string) *http.Request { return n.signed("PUT", url, body, field, sum) }
+			inTrailer := func(url, sum string) *http.Request {
+				chunked := fmt.Appendf(nil, "%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n", size, body, field, sum)
+				return n.signed("PUT", url, chunked, payloadField, "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
+					"X-Amz-Trailer", field, "X-Amz-Decoded-Content-Length", fmt.Sprint(size))
+			}
+			for i, put := range []func(url, sum string) *http.Request{inHeader, inTrailer} {
+				path := fmt.Sprint("/models/", size, "-", i)
+				for _, url := range []string{n.beginUpload(path).url + "&partNumber=1", path} {
+					assert.Contains(t, string(n.send(put(url, checksum.EncodeCRC32(crc+1))).body), "BadDigest")
+					assert.Equal(t, http.StatusNotFound, n.send(n.signed("HEAD", path, nil)).status)
+					sum := checksum.EncodeCRC32(crc)
+					assert.Equal(t, sum, n.succeed(put(url, sum)).header.Get(field))
+				}
+			}
+		}
 	})
 }
