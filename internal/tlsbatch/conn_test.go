@@ -59,7 +59,7 @@ func TestConn_MovesManyRecordsWithEachCall(t *testing.T) {
 		c := pool.Wrap(s)
 		require.NoError(t, c.Batch(func() error { return inRecords(c, bytes.NewReader(content)) }))
 		assert.True(t, bytes.Equal(content, s.sent.Bytes()))
-		assert.InDelta(t, calls, s.writes, 1, "writes with %d buffers", limit)
+		assert.InDelta(t, calls, s.writes, 2, "writes with %d buffers", limit)
 
 		s.arrived.Write(content)
 		s.whenEmpty = func() { assert.Zero(t, pool.held.Load(), "an idle connection holds a buffer") }

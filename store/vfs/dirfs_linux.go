@@ -31,29 +31,35 @@ func deviceUnder(dir string) func() deviceCounters {
 	}
 	sys := fmt.Sprintf("/sys/dev/block/%d:%d/", unix.Major(st.Dev), unix.Minor(st.Dev))
 	scan := func(name string, fields ...any) {
-		text, _ := os.ReadFile(sys + name)
-		_, _ = fmt.Sscan(string(text), fields...)
+		// A busy disk is sampled 25 times a second, and os.ReadFile would make eight system calls in place of three.
+		fd, err := unix.Open(sys+name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return
+		}
+		var text [512]byte
+		n, _ := unix.Read(fd, text[:])
+		_ = unix.Close(fd) // it was only read
+		_, _ = fmt.Sscan(string(text[:max(n, 0)]), fields...)
 	}
 	return func() (c deviceCounters) {
 		// other takes the columns that are not needed.
-		other := new(uint64)
-		scan("stat", other, other, &c.sectorsRead, other, other, other, &c.sectorsWritten)
-		scan("inflight", other, &c.writesInFlight)
+		var other, inFlight uint64
+		scan("stat", &other, &other, &c.sectorsRead, &other, &other, &other, &c.sectorsWritten, &other, &inFlight)
+		if inFlight > 0 {
+			scan("inflight", &other, &c.writesInFlight)
+		}
 		return c
 	}
 }
 
-// setDirect turns O_DIRECT on or off. It returns EINVAL if the file system has no direct I/O.
+// setDirect turns O_DIRECT on or off. It returns EINVAL if the file system has no direct I/O. DirFS opens no file with
+// another flag that F_SETFL changes, so the present flags need not be read.
 func setDirect(fd int, on bool) error {
-	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
-	if err != nil {
-		return err
-	}
-	flags &^= unix.O_DIRECT
+	flags := 0
 	if on {
-		flags |= unix.O_DIRECT
+		flags = unix.O_DIRECT
 	}
-	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETFL, flags)
 	return err
 }
 
