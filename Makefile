@@ -117,7 +117,7 @@ commands:
 	go test -vet=off -count=1 -timeout 20m ./cluster/catalog
 	$(SIMULATE) -run '$(MAIN_SUITES)'
 
-# Each trial has its own time limit. The total is generous, because the soak gives this part the lowest priority.
+# Each trial has its own time limit. The total is generous, because the soak gives this part a low priority.
 planted: commands
 	go test -count=1 -v -timeout 180m -run TestPlantedBugsAreCaught ./tools/planted
 

@@ -82,6 +82,9 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 		reply.Away = c.away(reply.Volumes)
 		reply.Locations = c.locations(reply.Volumes)
 	}
+	if m.WithVolumes {
+		reply.Faults = c.loggedFaults(reply.Volumes)
+	}
 	cluster := c.cat.Cluster()
 	reply.EpochGeneration = cluster.GetGeneration()
 	reply.EpochTerm = cluster.GetTerm()
@@ -161,6 +164,25 @@ func (c files) away(rows []*messages.VolumeRow) (disks []string) {
 		}
 	}
 	return disks
+}
+
+// loggedFaults returns the members of the volumes whose disks are not healthy, or nil. Readers may still try them, but
+// a receipt must not count them.
+func (c files) loggedFaults(rows []*messages.VolumeRow) *messages.Faults {
+	var disks []string
+	for _, row := range rows {
+		for _, m := range row.Members {
+			w, _ := c.cat.Worker(messages.NodeOf(m.Disk))
+			if d := w.Disk(m.Disk); d != nil && d.State != messages.DiskState_DISK_HEALTHY {
+				disks = append(disks, m.Disk)
+			}
+		}
+	}
+	if disks == nil {
+		return nil
+	}
+	slices.Sort(disks)
+	return &messages.Faults{Disks: slices.Compact(disks)}
 }
 
 // onFailedDisks reports whether all copies of a volume are on unreadable disks. A node that is down does not count.

@@ -340,7 +340,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 		// The catalog has only logged states. The master's announcement adds the workers that have just stopped
 		// reporting, and the faults that it has detected.
 		k.Stat.Silent = g.silentWorkers(nil)
-		k.Stat.Faults = g.faults()
+		k.Stat.Faults = g.faultsWith(k.Stat.Faults)
 		reply = k.Stat
 	case *messages.LookupAnswer_Manifest:
 		reply = k.Manifest

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/affected"
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
@@ -276,4 +278,19 @@ func (g *Gateway) faults() *messages.Faults {
 		return nil
 	}
 	return g.master.Faults
+}
+
+// faultsWith adds the faults that a catalog has found in the log, which the master may not have announced yet.
+func (g *Gateway) faultsWith(logged *messages.Faults) *messages.Faults {
+	announced := g.faults()
+	if announced == nil || logged == nil {
+		return cmp.Or(announced, logged)
+	}
+	all := proto.CloneOf(announced)
+	for _, disk := range logged.Disks {
+		if !slices.Contains(all.Disks, disk) {
+			all.Disks = append(all.Disks, disk)
+		}
+	}
+	return all
 }

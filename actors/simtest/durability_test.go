@@ -243,3 +243,24 @@ func TestDurability_StepsAreCheckedJustBeforeAFaultIsLogged(t *testing.T) {
 	}, time.Minute))
 	require.Contains(t, w.baseline, theLog)
 }
+
+// A sole voter answered such lookups directly from its catalog, without the faults that the master had detected. With
+// more voters, the announcement of those faults can be later than the log.
+func TestDurability_AReceiptCountsNoDiskWhoseFailureIsLogged(t *testing.T) {
+	for _, racks := range []string{"a", "abc"} {
+		w := newRackWorld(t, 6210, nil, inRacks(racks, 2)...)
+		w.insist(func(n *siteNode) error { return w.store(n, "/cache/", 1) })
+		failed := w.takeCensus()["/cache/1"][0].shares[0].disk
+		failed.destroy()
+		require.True(t, w.world.RunUntil(func() bool {
+			row, _ := w.newest().catalog.Worker(string(failed.host.name))
+			return row.Disk(failed.id()).State != messages.DiskState_DISK_HEALTHY
+		}, time.Minute))
+		w.insist(func(n *siteNode) error {
+			r, err := n.edge.Stat(n.ctx, clientTenant, "/cache/1", true)
+			require.Contains(t, r.GetFaults().GetDisks(), failed.id(), "racks %s", racks)
+			require.NotNil(t, r.Faults.Log, "racks %s: the master's announcement is missing", racks)
+			return err
+		})
+	}
+}

@@ -176,7 +176,8 @@ func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.Stat
 
 // statDirectly returns nil if the gateway must answer.
 func (c *Client) statDirectly(ctx context.Context, msg *messages.Stat) *messages.StatReply {
-	if c.cfg.StatDirectly == nil || ctx.Err() != nil {
+	// Volumes are requested for a receipt. That needs the faults that the master has announced to the gateway.
+	if c.cfg.StatDirectly == nil || msg.WithVolumes || ctx.Err() != nil {
 		return nil
 	}
 	if ready, _ := c.Ready(); !ready {
