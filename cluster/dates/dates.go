@@ -113,6 +113,15 @@ func Listed(row *messages.FileRow) time.Time {
 	return time.Unix(d.Seconds, 0).UTC()
 }
 
+// OfVersion returns a file as it is read by the id of its version. That never gets other content, so it needs no early
+// date, and has the one that listings show. It does not change row.
+func OfVersion(row *messages.FileRow) *messages.FileRow {
+	if !Of(row).Early {
+		return row
+	}
+	return Through(Date{Seconds: Listed(row).Unix()}.Message(), row)
+}
+
 // UnchangedSince reports whether the name has had its present content since a client's date. It decides
 // If-Modified-Since and If-Unmodified-Since.
 func (d Date) UnchangedSince(at time.Time) bool { return at.Unix() > d.Seconds || d.Matches(at) }

@@ -64,6 +64,9 @@ func (r *request) readable(o *object) (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.version != "" && o.version != nullVersion { // a write can replace the null version
+		row = dates.OfVersion(row)
+	}
 	keyFor := r.sse.Key
 	// The customer's key for the source of a copy comes in separate headers.
 	if o == r.source {

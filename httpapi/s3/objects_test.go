@@ -20,6 +20,20 @@ func TestGet_ReleasesItsContent(t *testing.T) {
 	assert.Zero(t, s.store.open)
 }
 
+// minio-go compares the two dates after several writes in one second.
+func TestGet_ByAVersionIDHasTheDateOfTheListing(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/a", "")
+	row := s.store.rows["default/pail/a"]
+	row.ModifiedUnixMs = 60_500
+	row.Date = &messages.NameDate{UnixSeconds: 61, Early: true}
+	assert.Contains(t, s.want("", "admin", "GET /pail", ""), "T00:01:00")
+	for query, date := range map[string]string{"": "00:01:01", "?versionId=1": "00:01:00"} {
+		response := s.answers("", s.request("admin", "GET /pail/a"+query, ""))
+		assert.Contains(t, string(response.Header.Peek("Last-Modified")), date, query)
+	}
+}
+
 func TestGet_SandboxesEveryResponseAndIgnoresPoisonedMetadata(t *testing.T) {
 	s := newSite(t)
 	s.want("", "writer", "PUT /pail/a", "", "Cache-Control: no-cache")
