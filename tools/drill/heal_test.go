@@ -90,7 +90,7 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	h.until("the end of the drain", 5*time.Minute, func() bool {
 		return len(h.worker(victim).VolumeList) == 0 && h.quiet()
 	})
-	require.NoError(t, h.c.Do(h.via, http.MethodDelete, "/cluster/workers/"+leaver.ID, nil, "", nil))
+	h.remove(victim)
 	h.until("its end", procs.Timeout, func() bool { return !victim.Running() })
 	h.readAll(h.via, nil)
 

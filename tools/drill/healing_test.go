@@ -225,6 +225,32 @@ func (h *healing) victim() (fallback *procs.Node) {
 	return fallback
 }
 
+func (h *healing) promote(n *procs.Node) error {
+	return h.c.Do(h.via, http.MethodPost, "/cluster/master/promote",
+		http.Header{"Content-Type": {"application/json"}}, fmt.Sprintf(`{"worker_id":%q}`, h.worker(n).ID), nil)
+}
+
+// remove removes a drained worker. It may have become the master, which hands over when its own disk is slow. The
+// master refuses to remove itself and asks for another worker to be promoted.
+func (h *healing) remove(leaver *procs.Node) {
+	h.t.Helper()
+	id := h.worker(leaver).ID
+	h.until("the removal of "+id, procs.Timeout, func() bool {
+		err := h.c.Do(h.via, http.MethodDelete, "/cluster/workers/"+id, nil, "", nil)
+		if err == nil {
+			return true
+		}
+		require.ErrorContains(h.t, err, "promote another worker first")
+		// Only a voter that has caught up accepts.
+		for _, n := range h.c.Nodes {
+			if n != leaver && h.promote(n) == nil {
+				break
+			}
+		}
+		return false
+	})
+}
+
 // copied is what the jobs for a worker have moved together. Others may have jobs at any
 // time, when this machine is slow.
 func (h *healing) copied(worker string) (sum uint64) {
