@@ -142,10 +142,10 @@ ci:
 	@.ci/run
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and WITHOUT leaves some out. SOAK_SEED repeats
-# a run's random seeds.
-PARTS := fuzz sim-random planted sweeps lint golangci openapi applications drill-minio monitoring s3-conformance ml \
-	packages-test drills-soak drills-s3 drill-partitions drill-disks drill-upgrade drill-oidc drill-backup \
-	kubernetes dashboard-test docs drill-platforms drill-arm64 drill-windows race
+# a run's random seeds. The drills that mostly wait come early, while the seeds and planted bugs use the processors.
+PARTS := fuzz sim-random planted golangci lint docs sweeps drills-soak drill-upgrade drill-disks drill-oidc \
+	drill-backup drills-s3 dashboard-test openapi applications drill-minio monitoring s3-conformance ml \
+	packages-test race drill-partitions kubernetes drill-platforms drill-arm64 drill-windows
 soak:
 	@.ci/soak $(filter-out $(WITHOUT),$(PARTS))
 
