@@ -24,7 +24,7 @@ DATA     ?= ./tiercel-data
 LICENSE_KEY ?=
 STAMP    := -X tiercel/internal/version.Version=$(VERSION) -X tiercel/internal/version.LicenseKey=$(LICENSE_KEY)
 FUZZTIME ?= 5s
-SPECTRAL := 6.16.3
+SPECTRAL := 6.17.1
 # The sim targets play SEEDS seeds, starting at SEED. SEED alone replays one seed.
 SEED     ?= 1
 SEEDS    ?= $(if $(filter file,$(origin SEED)),100,1)
@@ -308,7 +308,7 @@ drill-oidc: ml-env
 		$(MAKE) -s $(OIDC_PROVIDER) && \
 			ML_ENV=$(ML_ENV) $(DRILL_TEST) -timeout 20m -tags $(TAGS),oidc -run TestOIDC_ $(DRILLS); \
 	else \
-		$(MISSING) "OIDC drills" "Node.js 20 and npm"; \
+		$(MISSING) "OIDC drills" "Node.js 26 and npm"; \
 	fi
 
 # A backup to MinIO, the loss of the cluster, and two restores. MINIO names a server that you installed yourself.
@@ -358,8 +358,8 @@ dashboard: $(DASHBOARD_TOOLS)
 	cd $(DASHBOARD) && npm run -s format && npm run -s types && ./bundle dist
 
 dashboard-test:
-	@if ! command -v npm >/dev/null 2>&1 || ! node -e 'process.exit(+(parseInt(process.versions.node) < 20))'; then \
-		$(MISSING) "dashboard" "Node.js 20 and npm"; exit; \
+	@if ! command -v npm >/dev/null 2>&1 || ! node -e 'process.exit(+(parseInt(process.versions.node) < 26))'; then \
+		$(MISSING) "dashboard" "Node.js 26 and npm"; exit; \
 	fi; \
 	set -e; $(MAKE) --no-print-directory build $(DASHBOARD_TOOLS) $(OIDC_PROVIDER) \
 		.ci/hub/node_modules/.package-lock.json; cd $(DASHBOARD); \
@@ -443,7 +443,7 @@ bench-python: build
 	$(PYTHON) clients/python/bench.py
 
 # Prepares the SDKs that the S3 drills try, and names each client that cannot run. The SDK for JavaScript needs
-# Node.js 20; s3fs needs root and FUSE.
+# Node.js 26; s3fs needs root and FUSE.
 s3-clients:
 	go -C .ci/s3 build -o ../../bin/s3-minio ./minio
 	cd .ci/s3 && npm ci --silent --no-audit --no-fund --ignore-scripts || $(MISSING) "the JavaScript SDK" npm

@@ -35,6 +35,7 @@ func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 			"are both given; send one"},
 		{"two lengths", put + "Content-Length: 1\r\nContent-Length: 1\r\n\r\na",
 			"Content-Length is given more than once"},
+		{"two types", put + "Content-Type: a\r\nContent-Type: b\r\n\r\n", "Content-Type is given more than once"},
 		{"a length of letters", put + "Content-Length: x\r\n\r\n", "the Content-Length is not a number"},
 		{"no length in the header", put + "Content-Length:\r\n\r\n", "the Content-Length is not a number"},
 		{"a length beyond numbers", put + "Content-Length: 99999999999999999999\r\n\r\n", "or is too large for one"},
@@ -49,7 +50,7 @@ func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 			"the value of a header has a control character"},
 		{"a trailer that frames", put + "Trailer: Content-Length\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
 			"the Trailer header names a field"},
-		{"bare LF", "GET /healthz HTTP/1.1\nHost: h\n\n", "an empty line, CR LF, is their end"},
+		{"bare LF", "GET /healthz HTTP/1.1\nHost: h\n\n", "the headers do not end with CR LF"},
 		{"half a request", get, "the request ended before its headers did"},
 		{"half a request line", "GET /heal", "the request ended before its headers did"},
 		{"HTTP/0.9", "GET /\r\n\r\n", "the request line names no protocol"},
@@ -75,6 +76,10 @@ func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 		{"many fields behind the chunks", chunked + "0\r\n" + strings.Repeat("A: b\r\n", 33) + "\r\n",
 			"the fields after the last chunk are too many"},
 		{"nothing but framing", chunked + "3;" + strings.Repeat("a", 4<<20) + "\r\nabc\r\n0\r\n\r\n",
+			"its framing is many times its content"},
+		{"long extensions", chunked + strings.Repeat("1;"+strings.Repeat("a", 1000)+"\r\na\r\n", 1000),
+			"its framing is many times its content"},
+		{"endless short extensions", chunked + strings.Repeat("1;aaaaaaaaaaaa\r\na\r\n", 100_000),
 			"its framing is many times its content"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -190,7 +190,7 @@ func TestTarget_AbsoluteFormIsAPathAndAmbiguousFormsAreRefused(t *testing.T) {
 		{"http://elsewhere" + request.FilesPrefix + "../a", 400},
 		{"/" + request.FilesPrefix + "a", 404},
 		{"//files/a", 404},
-		{"//h" + request.FilesPrefix + "a?x=http://", 400},
+		{"//h" + request.FilesPrefix + "a?x=http://", 404},
 		{request.FilesPrefix + "x/../a", 400},
 		{"/x/.." + request.FilesPrefix + "a", 404},
 		{"http://elsewhere", 200}, // the dashboard
@@ -199,10 +199,10 @@ func TestTarget_AbsoluteFormIsAPathAndAmbiguousFormsAreRefused(t *testing.T) {
 	} {
 		r := w.raw("GET " + c.target + " HTTP/1.1\r\nHost: h\r\n\r\n")
 		assert.Equal(t, c.status, r.status, c.target)
-		if strings.HasSuffix(c.target, "://") {
-			assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, "two ways")
-		}
 	}
+	// Without a Host header, fasthttp takes the first segment for the host.
+	r := w.raw("GET //h" + request.FilesPrefix + "a HTTP/1.0\r\n\r\n")
+	assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, "two ways")
 }
 
 func TestExpect_RefusesBeforeTheBodyAndOtherwiseAsksForIt(t *testing.T) {

@@ -56,7 +56,7 @@ func (otherProtocol) Reject(response *fasthttp.Response, _ string, err error) {
 func TestBeside_ChecksFramingAndExpectations(t *testing.T) {
 	w := besideTCP(t, Config{})
 	for request, want := range map[string]string{
-		"PUT //a//b HTTP/1.1\r\nHost: h\r\nContent-Type: a\r\nContent-Type: b\r\n\r\n":   "refused",
+		"PUT //a//b HTTP/1.1\r\nHost: h\r\nContent-Type: a\r\nContent-Type: a\r\n\r\n":   "refused",
 		"PUT /read HTTP/1.1\r\nHost: h\r\nA: b\r\n c\r\n\r\n":                            "invalid_argument",
 		"PUT / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n": "not expected",
 		"PUT /read HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n":       "invalid_argument",

@@ -1,6 +1,6 @@
 module tiercel/ci/gremlins
 
-go 1.26.8
+go 1.27.5
 
 tool github.com/go-gremlins/gremlins/cmd/gremlins
 

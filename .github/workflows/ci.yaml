@@ -17,7 +17,7 @@ jobs:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     timeout-minutes: 90
     steps:
@@ -32,7 +32,7 @@ jobs:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --volume /dev:/dev --volume /tmp
     timeout-minutes: 240
     steps:
@@ -40,7 +40,7 @@ jobs:
         with: {persist-credentials: false, fetch-depth: 0} # the previous release is built from the history
       - run: git config --global --add safe.directory "$PWD"
       - uses: actions/setup-node@v5
-        with: {node-version: 20}
+        with: {node-version: 26}
       - uses: mamba-org/setup-micromamba@v2
         with: {init-shell: none}
       - run: .ci/tools soak

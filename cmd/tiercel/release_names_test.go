@@ -43,6 +43,7 @@ var refRoutes = []refRoute{
 	{method: "GET", path: "/files?prefix={dir}sub/deep/&release={ref}"},
 	{method: "POST", path: "/copy", body: `{"from":"/{path}","to":"/models/copies/{repo}","from_release":"{ref}"}`},
 	{method: "POST", path: "/batch/stat?release={ref}", body: `{"paths":["/{path}"]}`},
+	{method: "POST", path: "/batch/read?release={ref}", body: `{"paths":["/{path}"]}`},
 	{method: "GET", path: "/releases?directory=/models/{repo}@{ref}/&address=true"},
 	{method: "GET", path: "/releases/diff?directory={dir}&from={ref}&to={ref}"},
 	{method: "POST", path: "/releases/leases", body: `{"directory":"/{path}","name":"{ref}"}`},

@@ -57,6 +57,7 @@ var Malformations = []ErrorText{
 	{"missing required host header", "the Host header is missing or empty; HTTP/1.1 needs one"},
 	{"too many host headers", "the Host header is given more than once"},
 	{"duplicate content-length", "Content-Length is given more than once"},
+	{"conflicting content-type", "the header Content-Type is given more than once"},
 	{"cannot parse content-length", "the Content-Length is not a number, or is too large for one"},
 	{"transfer-encoding", "the Transfer-Encoding is not supported, given more than once, or of HTTP/1.0; " +
 		"send \"chunked\" once with HTTP/1.1, or a Content-Length"},
@@ -75,6 +76,7 @@ var Malformations = []ErrorText{
 		"write METHOD TARGET HTTP/1.1 with one space between, and %20 for a space in the target"},
 	{"requesturi cannot be empty", "the request line has no target; write METHOD TARGET HTTP/1.1"},
 	{"invalid request uri", "the request target has a control character, or is not one that this method takes"},
+	{"header terminator", "the lines of the headers do not end with CR LF"},
 	{"unexpected EOF", "the body ended before its declared length"},
 	// This must be last, because other texts contain it.
 	{"EOF", "the request ended before its headers did; an empty line, CR LF, is their end"},
@@ -99,6 +101,8 @@ var (
 // BrokenBodies translates errors in the framing of a body.
 var BrokenBodies = []ErrorText{
 	{errFraming.Error(), "its framing is many times its content"},
+	{"chunk size line too long", "its framing is many times its content"},
+	{"chunk extension overhead", "its framing is many times its content"},
 	{ErrLargeTrailer.Error(), "the fields after the last chunk are too many or too long"},
 	{ErrTrailerLine.Error(), "a line after the last chunk does not end with CR LF"},
 	{"empty hex number", "a chunk does not begin with its size, in hexadecimal"},

@@ -154,7 +154,8 @@ func crcOf(numbers []uint64) uint64 { return uint64(crc32.ChecksumIEEE(varints(n
 // pack returns numbers as varints, deflated, in base64.
 func pack(numbers []uint64) string {
 	var packed bytes.Buffer
-	w, _ := flate.NewWriter(&packed, flate.DefaultCompression) // the level is valid, and a buffer takes every write
+	// Lower levels store a block without matches as it is, although the sizes of parts have few distinct high bytes.
+	w, _ := flate.NewWriter(&packed, flate.BestCompression) // the level is valid, and a buffer takes every write
 	_, _ = w.Write(varints(numbers))
 	_ = w.Close()
 	return base64.StdEncoding.EncodeToString(packed.Bytes())

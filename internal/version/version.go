@@ -20,7 +20,7 @@ type Info struct {
 	Commit   string `json:"commit"`   // full hash
 	Time     string `json:"time"`     // of the commit, RFC 3339 UTC
 	Modified bool   `json:"modified"` // the checkout had changes that were not committed
-	Go       string `json:"go"`       // toolchain, such as go1.26.8
+	Go       string `json:"go"`       // toolchain, such as go1.27.5
 	Platform string `json:"platform"` // os/arch
 }
 
@@ -34,7 +34,7 @@ func Get() Info {
 }
 
 // String is Get on one line, for people:
-// "1.2.3 (commit 0123456789ab, modified, go1.26.8, linux/amd64)".
+// "1.2.3 (commit 0123456789ab, modified, go1.27.5, linux/amd64)".
 func String() string { return Get().String() }
 
 // String renders what is known on one line.

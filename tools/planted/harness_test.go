@@ -16,7 +16,7 @@ func toyModule(t *testing.T) *Harness {
 	t.Helper()
 	root := t.TempDir()
 	for name, text := range map[string]string{
-		"go.mod": "module toy\n\ngo 1.26\n",
+		"go.mod": "module toy\n\ngo 1.27\n",
 		"sum/sum.go": `package sum
 
 func Sum(a, b int) int {

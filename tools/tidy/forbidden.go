@@ -94,8 +94,8 @@ var bans = []ban{
 	{"decoder", "encoding/json", "Unmarshal NewDecoder", "", insteadOfText},
 	{"decoder", "encoding/xml", "Unmarshal NewDecoder NewTokenDecoder", "", insteadOfText},
 	{"decoder", "encoding/gob", "NewDecoder", "", insteadOfText},
-	{"decoder", "github.com/go-json-experiment/json", "Unmarshal UnmarshalRead UnmarshalDecode", "", insteadOfText},
-	{"decoder", "github.com/go-json-experiment/json/jsontext", "NewDecoder", "", insteadOfText},
+	{"decoder", "encoding/json/v2", "Unmarshal UnmarshalRead UnmarshalDecode", "", insteadOfText},
+	{"decoder", "encoding/json/jsontext", "NewDecoder", "", insteadOfText},
 	{"decoder", "go.yaml.in/yaml/v3", "Unmarshal NewDecoder", "",
 		"aliases can expand without limit; httpapi/hub/card/yaml.go reads the YAML of users"},
 }

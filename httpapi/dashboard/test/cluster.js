@@ -1,11 +1,12 @@
 // Real nodes for the tests: a cluster of four with TLS, credentials and two disks each, and an open single node.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
+import { setDefaultCACertificates } from "node:tls";
 import { fileURLToPath } from "node:url";
 
 export const patienceMs = Number(process.env.PATIENCE_MS ?? 180_000);
@@ -15,10 +16,6 @@ export const west = { name: "west", flags: [] };
 
 export const program = fileURLToPath(new URL("../../../bin/tiercel", import.meta.url));
 const cwd = mkdtempSync(join(tmpdir(), "tiercel-dashboard-"));
-
-// The cluster creates its CA after this process has started, and Node.js 20 cannot add a CA to fetch by then.
-// The drills verify the certificates.
-process.env.NODE_TLS_REJECT_UNAUTHORIZED = "0";
 
 export const tiercel = (line) => execFileSync(program, line.split(" "), { cwd, encoding: "utf8", stdio: "pipe" });
 
@@ -121,6 +118,7 @@ export async function startCluster(disks = { a: "3GiB", b: "5GiB" }) {
     });
   }
   await Promise.all([start(nodes[0]), start(west)]);
+  setDefaultCACertificates([readFileSync(caFile(), "utf8")]);
   const roles = { ops: "admin --cluster", viewer: "read-only --cluster", trainer: "read-write --tenant acme" };
   for (const [name, role] of Object.entries(roles)) tokens[name] = access(`token create ${name} --role ${role}`).token;
   // The command begins with "tiercel server".

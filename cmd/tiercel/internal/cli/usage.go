@@ -23,11 +23,29 @@ func (a *App) Prepare(root *Command) *Command {
 	root.SilenceErrors = true
 	root.SilenceUsage = true
 	root.SetFlagErrorFunc(ExplainFlag)
+	root.SetUsageFunc(printUsage)
 	walkCommands(root, addSynonyms)
 	walkCommands(root, describeListing)
 	completeValues(root)
 	checkTopics(root)
 	return root
+}
+
+// switchValues is what pflag prints after each flag that needs no value. That hides the flags that do need one.
+const switchValues = "[=true|false]"
+
+// printUsage prints cobra's usage text without switchValues. A template of our own would keep the linker from removing
+// unused methods (13 MB).
+func printUsage(c *Command) error {
+	out := c.OutOrStderr()
+	var usage strings.Builder
+	c.SetOut(&usage)
+	defer c.SetOut(out)
+	if err := new(Command).UsageFunc()(c); err != nil {
+		return err
+	}
+	_, err := fmt.Fprint(out, strings.ReplaceAll(usage.String(), switchValues, strings.Repeat(" ", len(switchValues))))
+	return err
 }
 
 // flagsInUse matches the flags of a usage line, such as "--out FILE" and "[--yes]".

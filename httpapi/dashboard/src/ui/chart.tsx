@@ -137,7 +137,7 @@ function lonePoints(plot: uPlot, series: number): number[] {
 
 function Plot(props: Props) {
   const box = useRef<HTMLDivElement>(null);
-  const plot = useRef<uPlot>();
+  const plot = useRef<uPlot>(undefined);
   const [hovered, setHovered] = useState<number | null>();
   const columns = columnsOf(props);
   useLayoutEffect(() => {

@@ -48,8 +48,10 @@ export function Field({ name, label, value, hint, placeholder, required, secret,
         </select>
       ) : rows ? (
         <textarea {...typed} rows={rows} />
+      ) : secret ? (
+        <input {...typed} type="password" />
       ) : (
-        <input {...typed} type={secret ? "password" : "text"} />
+        <input {...typed} type="text" />
       )}
       {hint && (
         <div id={`${id}-hint`} class="muted small">

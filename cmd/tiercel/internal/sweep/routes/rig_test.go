@@ -239,7 +239,8 @@ func nameOf(m protoreflect.Message) string {
 }
 
 // harmless matches the calls that change nothing. The parts of an upload count only when it is finished.
-var harmless = regexp.MustCompile(`^(List\w*|Query|Stat|ClusterStatus|Read\w+|OpenUpload|UploadPart|DropUpload)$`)
+var harmless = regexp.MustCompile(
+	`^(List\w*|Query|Stat|ClusterStatus|Read\w+|OpenUpload|UploadPart|AwaitPart|DropUpload)$`)
 
 // accessTable keeps the periodic reads of the access table out of the recording.
 type accessTable struct {
