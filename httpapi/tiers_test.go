@@ -157,10 +157,10 @@ func TestConfig_SaysWhetherAutomaticRebalancesWereAskedForByName(t *testing.T) {
 	for body, asked := range map[string]bool{
 		`{"rebalance":{"automatic":true}}`:                            true,
 		`{"rebalance":{"automatic":true},"scrub_bytes_per_second":1}`: true,
-		fixtures.ConfigText:                                           true,
-		`{"rebalance":{"automatic":false}}`:                           false,
-		`{"rebalance":{"spread":0.2}}`:                                false,
-		`{}`:                                                          false,
+		fixtures.ConfigText:                 true,
+		`{"rebalance":{"automatic":false}}`: false,
+		`{"rebalance":{"spread":0.2}}`:      false,
+		`{}`:                                false,
 	} {
 		w := inMemory(t, Config{})
 		r := w.do("PUT", clusterURL+"/config", strings.NewReader(body), "If-Match: *")

@@ -70,6 +70,7 @@ func (r convertRig) convert(n *messages.NamedExtent) *messages.Command {
 func (r convertRig) misplaced() map[storage.Record]uint32 {
 	rules := ask(r.rig, &messages.EncodingQuery{}).GetRules()
 	want := map[storage.Record]uint32{}
+	small := map[storage.Record]bool{}
 	for key, value := range r.ix.rows {
 		path := "/f"
 		if strings.HasPrefix(key, "f/") {
@@ -80,15 +81,20 @@ func (r convertRig) misplaced() map[storage.Record]uint32 {
 		row := decodeRow(key, value).(*messages.FileRow)
 		for _, e := range r.c.Extents(row) {
 			asked := encoding.For(rules, path).GetErasure()
-			tooSmall := row.SizeBytes < r.c.Cluster().Settings.ErasureMinBytes && asked != r.volume(e.Volume).Erasure
-			if other, shared := want[storage.RecordAt(e)]; tooSmall || (shared && other != asked) {
-				asked = 0
+			small[storage.RecordAt(e)] = row.SizeBytes < r.c.Cluster().Settings.ErasureMinBytes
+			// All three forms survive two losses, so replicas come first, and then 2+2.
+			if other, shared := want[storage.RecordAt(e)]; shared {
+				asked = min(asked, other)
 			}
 			want[storage.RecordAt(e)] = asked
 		}
 	}
 	for record, scheme := range want {
-		if scheme == r.volume(record.Volume).Erasure {
+		stored := r.volume(record.Volume).Erasure
+		if small[record] && scheme != stored {
+			want[record] = 0
+		}
+		if want[record] == stored {
 			delete(want, record)
 		}
 	}
@@ -151,6 +157,26 @@ func TestReview_MarksExactlyTheRecordsThatDifferFromTheirRules(t *testing.T) {
 		}
 		require.Empty(t, r.marked(), "seed %d: a converted record is marked again", seed)
 	}
+}
+
+func TestReview_ACopyDoesNotWeakenItsSource(t *testing.T) {
+	r := newConvertRig(newRig(t))
+	scheme := uint32(model.SchemeOf(2, 3)) // survives one loss more than the three replicas
+	create := createVolume(1, strings.Fields("w-0 w-1 w-2 w-3 w-4")...)
+	create.GetCreateVolume().Erasure = scheme
+	coded := r.inBudget(create).Id
+	r.volumes = append(r.volumes, coded)
+	r.mustDo(setScheme("/coded/", 2, 3))
+
+	r.mustDo(putFile(&messages.PutFile{File: file("/coded/a", 10), Extents: r.extents(coded, 10)}))
+	r.mustDo(r.copyOf("/coded/a", "/plain/a"))
+	assert.Empty(t, r.marked())
+
+	r.mustDo(r.put("/plain/b", 10))
+	r.mustDo(r.copyOf("/plain/b", "/coded/b"))
+	marked := r.marked()
+	require.Len(t, marked, 1, "the copy gets the scheme of its rule")
+	assert.Equal(t, scheme, marked[0].Erasure)
 }
 
 func TestReview_IsBoundedAndFollowsTheTier(t *testing.T) {

@@ -50,7 +50,7 @@ func Read(c *request.Call) error {
 	a.s = c.Env
 	a.owner = c.Owner()
 	a.lookup = lookup{s: c.Env, tenant: c.Tenant()}
-	a.ctx, a.cancel = context.WithCancel(st.base)
+	a.ctx, a.cancel = context.WithCancel(download.AsOneFlow(st.base))
 	defer c.UnlessStreamed(st.giveBack)
 	if a.paths, a.ranges, err = readPaths(c, &st.held); err != nil {
 		return err

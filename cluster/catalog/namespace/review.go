@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -181,7 +182,7 @@ func (c *State) reviewChunk(key, next string) {
 	c.poll(&v, OwnerKey(id, ""))
 	extents := c.Chunk(id, uint32(n))
 	// The review ends after the last row, or if no owner has a final path. A new owner queues the manifest again.
-	if !v.cast || extents == nil {
+	if !v.cast() || extents == nil {
 		c.Remove(key)
 		return
 	}
@@ -193,11 +194,11 @@ func (c *State) reviewChunk(key, next string) {
 	}
 }
 
-// reviewRecord marks a record for the scheme on which its references agree, or else for replicas.
+// reviewRecord marks a record for the scheme that results from the vote of its references.
 func (c *State) reviewRecord(r storage.Record) {
 	var v vote
 	switch owners := c.poll(&v, r.Key("")); {
-	case v.cast:
+	case v.cast():
 		if e := c.describe(r, owners[0]).Extent; e != nil {
 			c.SetWanted(r, c.schemeFor(e, v))
 		}
@@ -207,15 +208,16 @@ func (c *State) reviewRecord(r storage.Record) {
 	}
 }
 
-// vote is the scheme that the rules of some rows ask for.
+// vote has the schemes that the rules of some rows ask for.
 type vote struct {
-	rows   int
-	cast   bool // some row has a final path
-	scheme model.Scheme
+	rows    int
+	schemes []model.Scheme // distinct; empty unless some row has a final path
 	// fileBytes is the size of the largest file among the sized ones.
 	fileBytes uint64
 	sized     int
 }
+
+func (v *vote) cast() bool { return len(v.schemes) > 0 }
 
 // poll adds the rows whose keys follow a prefix to a vote, and returns those keys. A manifest stands for its owners.
 func (c *State) poll(v *vote, prefix string) (keys []string) {
@@ -232,9 +234,10 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 			id, _, _ := strings.Cut(name, "/")
 			c.poll(v, table.PrefixOwner+id)
 		} else if asked, known := c.askedBy(key); known {
-			// Rules that disagree result in replicas.
-			if v.cast && asked != v.scheme {
+			// In release 0.1, rules that disagree result in replicas. So a copy could weaken its coded source.
+			if !c.Since(model.Version02) && v.cast() && asked != v.schemes[0] {
 				asked = model.Replicated
+				v.schemes = nil
 			}
 			// The size tells whether a small record is a piece of a large file. A file above MaxExtentBytes is larger
 			// than any record, so no further rows are decoded after one.
@@ -242,8 +245,9 @@ func (c *State) poll(v *vote, prefix string) (keys []string) {
 				v.sized++
 				v.fileBytes = max(v.fileBytes, c.FileAt(key).GetSizeBytes())
 			}
-			v.cast = true
-			v.scheme = asked
+			if !slices.Contains(v.schemes, asked) {
+				v.schemes = append(v.schemes, asked)
+			}
 		}
 	}
 	return keys
@@ -271,7 +275,15 @@ func (c *State) allowed(r storage.Record, asked model.Scheme) model.Scheme {
 // stays coded if it has the requested scheme already, and otherwise gets replicas.
 func (c *State) schemeFor(e *messages.Extent, v vote) model.Scheme {
 	r := storage.RecordAt(e)
-	asked := v.scheme
+	asked := v.schemes[0]
+	if len(v.schemes) > 1 {
+		var allowed []model.Scheme
+		for _, s := range v.schemes {
+			allowed = append(allowed, c.allowed(r, s))
+		}
+		t := model.Tier(c.VolumeByID[r.Volume].Row.Tier)
+		asked = encoding.Safest(allowed, tier.Wanted(c.ClusterRow.Tiers, t, int(c.ClusterRow.ReplicationFactor)))
+	}
 	if asked != c.schemeOf(r) &&
 		!encoding.LargeEnough(c.ClusterRow.GetSettings(), e.BodyBytes, e.ContentBytes(), v.fileBytes) {
 		return model.Replicated

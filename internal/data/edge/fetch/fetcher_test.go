@@ -13,6 +13,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/reads"
+	"tiercel/internal/data/download"
 	"tiercel/messages"
 )
 
@@ -129,6 +130,26 @@ func TestRead_ARetryIsNotFailedByTheShorterTimeoutOfAnotherReader(t *testing.T) 
 		assert.Error(t, r.read(patient))
 		assert.Equal(t, progressTimeout+RetryTimeout, time.Since(began))
 	})
+}
+
+func TestAsOneFlow_LetsAnotherReaderOvertakeItsQueuedReads(t *testing.T) {
+	const files = 500
+	for _, size := range []uint64{reads.SmallBytes, 2 * reads.SmallBytes} {
+		onRig(t, func(t *testing.T, r *rig) {
+			ctx := download.AsOneFlow(t.Context())
+			var batch sync.WaitGroup
+			for i := range uint64(files) {
+				batch.Go(func() {
+					_, err := r.Reader().Read(ctx, source(1+i, size, "a"), 0, size, nil)
+					assert.NoError(t, err)
+				})
+			}
+			synctest.Wait()
+			require.NoError(t, r.read(source(0, size, "a")))
+			assert.Less(t, r.requests.Load(), int64(files/2), "it has waited for the batch")
+			batch.Wait()
+		})
+	}
 }
 
 func TestPrefetch_StaysWithinItsMemoryAndReturnsIt(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/reads"
+	"tiercel/internal/data/download"
 	"tiercel/store/erasure"
 )
 
@@ -167,16 +168,22 @@ func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to ui
 		block: b, from: from, to: to, owner: r.id, done: make(chan struct{}), ctx: context.WithoutCancel(ctx), src: src,
 		read: src.newRead(from, to),
 	}
-	// A small piece is queued as if it had a separate reader. Only large ones add up in r.turn, behind the reader's
-	// earlier pieces.
-	if p.bytes() <= reads.SmallBytes {
-		p.scheduler = &r.fetcher.small
-		p.turn = p.scheduler.turn + p.cost()
-	} else {
-		p.scheduler = &r.fetcher.large
-		r.turn = max(r.turn, p.scheduler.turn) + p.cost()
-		p.turn = r.turn
+	// Outside a flow, a small piece is queued as if it had a separate reader. Only large ones add up in r.turn, behind
+	// the reader's earlier pieces.
+	small := new(int64)
+	large := &r.turn
+	if flow := download.FlowOf(ctx); flow != nil {
+		small = &flow.Small
+		large = &flow.Large
 	}
+	newest := large
+	p.scheduler = &r.fetcher.large
+	if p.bytes() <= reads.SmallBytes {
+		newest = small
+		p.scheduler = &r.fetcher.small
+	}
+	*newest = max(*newest, p.scheduler.turn) + p.cost()
+	p.turn = *newest
 	p.scheduler.enqueue(p)
 	return p
 }

@@ -1,0 +1,26 @@
+package encoding
+
+import (
+	"cmp"
+	"slices"
+
+	"tiercel/cluster/model"
+)
+
+// Safest returns the scheme for a record that several files share, whose rules ask for these schemes. That is the one
+// that survives the loss of most hosts, and then of most disks, so that nobody can weaken a file by copying it. Among
+// equals, replicas come first, and then the scheme with fewer data fragments. copies is the number of replicas of the
+// record's tier. asked must not be empty.
+func Safest(asked []model.Scheme, copies int) model.Scheme {
+	survives := func(s model.Scheme) (hosts, disks int) {
+		if !s.Coded() {
+			return copies - 1, copies - 1
+		}
+		return s.Parity() / s.PerHost(), s.Parity()
+	}
+	return slices.MaxFunc(asked, func(a, b model.Scheme) int {
+		hostsA, disksA := survives(a)
+		hostsB, disksB := survives(b)
+		return cmp.Or(cmp.Compare(hostsA, hostsB), cmp.Compare(disksA, disksB), cmp.Compare(b, a))
+	})
+}
