@@ -348,7 +348,14 @@ func (r *request) copyPart() error {
 		return err
 	}
 	part, err := r.attemptCopy(func(mayShare bool) (*messages.FileRow, error) {
-		return r.copyRange(upload, multipart.PartName(int32(number)), mayShare)
+		name := multipart.PartName(int32(number))
+		part, err := r.copyRange(upload, name, mayShare)
+		// The pieces of a shared part count next to the part that they replace, and each as a file. A written part
+		// may therefore still fit.
+		if mayShare && model.CodeOf(err) == model.CodeQuotaExceeded {
+			return r.copyRange(upload, name, false)
+		}
+		return part, err
 	})
 	if err != nil {
 		return err

@@ -171,3 +171,18 @@ func TestUploadPartCopy_IsChargedInFullAndOutlivesItsSourceAndItsVolume(t *testi
 		}
 	})
 }
+
+func TestUploadPartCopy_CanBeRepeatedWithinAQuotaThatItsResultFits(t *testing.T) {
+	withCluster(t, options{}, func(c *cluster) {
+		entry := c.follower
+		entry.s3("PUT", "/models", nil)
+		data := content(1, 6*mib)
+		entry.s3("PUT", "/models/source", data)
+		_, err := entry.client.SetQuota(c.t.Context(), model.DefaultTenant, new(int64(13*mib)))
+		require.NoError(c.t, err)
+		u := entry.beginUpload("/models/copy")
+		for range 2 {
+			entry.s3("PUT", u.url+"&partNumber=1", nil, "X-Amz-Copy-Source", "/models/source")
+		}
+	})
+}
