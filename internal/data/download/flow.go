@@ -2,8 +2,8 @@ package download
 
 import "context"
 
-// Flow is what the fair queues of a node know of a consumer that reads many files at once. Only those queues use its
-// fields, under their lock.
+// Flow is what the fair queues of a node know of a consumer that reads many files concurrently. Only those queues use
+// its fields, under their lock.
 type Flow struct {
 	Small, Large int64 // the turns of its newest requests of each size
 }
@@ -11,7 +11,7 @@ type Flow struct {
 type flowKey struct{}
 
 // AsOneFlow returns a context whose reads together get the share of one reader. Without it, a request that reads
-// hundreds of files at once would get hundreds of shares of a full link.
+// hundreds of files concurrently would get hundreds of shares of a full link.
 func AsOneFlow(ctx context.Context) context.Context {
 	return context.WithValue(ctx, flowKey{}, &Flow{})
 }
