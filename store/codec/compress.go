@@ -38,6 +38,7 @@ func (w *workspace) compress(block []byte, limit int) (blockCodec, []byte) {
 	codec := raw
 	best := block
 	if skewed == [planes]bool{true, true, true, true} { // floating-point numbers have a random plane
+		//lint:ignore SA1019 S2 is part of the stored format.
 		w.text = s2.Encode(w.text[:cap(w.text)], block)
 		codec = text
 		best = w.text

@@ -24,6 +24,7 @@ func PackArchive(raw []byte) []byte {
 	le.PutUint32(out, archiveMagic)
 	le.PutUint32(out[4:], uint32(len(raw)))
 	le.PutUint32(out[8:], crc32.Checksum(raw, castagnoli))
+	//lint:ignore SA1019 S2 is part of the stored format.
 	return append(out, s2.Encode(nil, raw)...)
 }
 

@@ -117,6 +117,7 @@ func (w *Writer) writeChunk(count int) error {
 		w.packed = make([]byte, need)
 	}
 	packed := w.packed[:cap(w.packed)]
+	//lint:ignore SA1019 S2 is part of the stored format.
 	body := s2.Encode(packed[at:], w.raw)
 	packed = packed[:at+len(body)]
 	le.PutUint32(packed[blockHeader:], uint32(count))
