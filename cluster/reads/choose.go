@@ -130,7 +130,7 @@ func Choose(holders []Holder, cost int64) int {
 		if !eligible(h) || h.Expected(cost) > 2*lowest+2*time.Millisecond || !h.hasRoom(cost) {
 			continue
 		}
-		if best < 0 || h.before(holders[best]) {
+		if best < 0 || h.before(holders[best]) { //nolint:gosec // best is the index of an earlier holder
 			best = i
 		}
 	}
