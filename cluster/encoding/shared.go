@@ -8,9 +8,9 @@ import (
 )
 
 // Safest returns the scheme for a record that several files share, whose rules ask for these schemes. That is the one
-// that survives the loss of most hosts, and then of most disks, so that nobody can weaken a file by copying it. Among
-// equals, replicas come first, and then the scheme with fewer data fragments. copies is the number of replicas of the
-// record's tier. asked must not be empty.
+// that survives the loss of most hosts, and then of most disks. So a copy never lowers the number of hosts that its
+// source may lose. Among equals, replicas come first, and then the scheme with fewer data fragments. copies is the
+// number of replicas of the record's tier. asked must not be empty.
 func Safest(asked []model.Scheme, copies int) model.Scheme {
 	survives := func(s model.Scheme) (hosts, disks int) {
 		if !s.Coded() {

@@ -3,12 +3,11 @@ package parse
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"slices"
 	"strings"
-
-	"encoding/json/jsontext"
 )
 
 // maxTreeDepth bounds the nesting of a JSON document.

@@ -3,11 +3,10 @@ package card
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"slices"
 	"strings"
-
-	"encoding/json/jsontext"
 
 	"tiercel/messages/decode"
 )
