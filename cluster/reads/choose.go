@@ -63,6 +63,7 @@ type Holder struct {
 	Link     Estimate      // of all disks of its node together, from their replies alone
 	Quiet    time.Duration // for how long it has had requests in flight and answered none
 	Skipped  int           // requests that went to other holders since its last one
+	Full     bool          // the request is of a batch read, and does not fit into the BatchWindow of the node
 }
 
 // pace returns how long the holder needs for one request, without its queue. A holder that has stopped answering yields
@@ -80,7 +81,7 @@ func (h Holder) hasRoom(cost int64) bool {
 	// Only the link's estimate can open more than NearWindow. The Base of a disk may include the queue of its siblings,
 	// or be a penalty for a lost hedge, and would then make a slow link look like a long one.
 	link := max(NearWindow, h.Link.PathWindow())
-	return h.InFlight+cost <= h.Window() && (h.InFlight == 0 || h.InFlight+h.Siblings+cost <= link)
+	return h.InFlight+cost <= h.Window() && (h.InFlight == 0 || (!h.Full && h.InFlight+h.Siblings+cost <= link))
 }
 
 // onTrial reports whether the holder's first sample is in flight. It gets no second request until then. Its estimate is

@@ -12,6 +12,8 @@ const (
 	MinWindow, MaxWindow = 2 * BlockBytes, 128 * BlockBytes
 	// NearWindow is the cost that may be in flight to all disks of a node, unless its round trip needs more.
 	NearWindow = 16 * BlockBytes
+	// MinBatchWindow is the cost of small requests that batch reads may always have in flight to one node.
+	MinBatchWindow = 2 * SmallBytes
 
 	// queueTarget is how long a full window keeps a holder busy, beyond two round trips.
 	queueTarget = 10 * time.Millisecond
@@ -33,6 +35,15 @@ func (e Estimate) Measured() bool { return e.Load > 0 }
 
 // Observe returns e with the sample of one request. load is the cost that was in flight when it was sent, with its own.
 func (e Estimate) Observe(latency time.Duration, load int64) Estimate {
+	return e.observe(latency, load, MinWindow)
+}
+
+// ObserveBatch is Observe for the estimate of a BatchWindow.
+func (e Estimate) ObserveBatch(latency time.Duration, load int64) Estimate {
+	return e.observe(latency, load, MinBatchWindow)
+}
+
+func (e Estimate) observe(latency time.Duration, load, minWindow int64) Estimate {
 	latency = max(latency, time.Microsecond)
 	if !e.Measured() {
 		return Estimate{Latency: latency, Load: load, Base: latency}
@@ -41,7 +52,7 @@ func (e Estimate) Observe(latency time.Duration, load int64) Estimate {
 	e.Load += (load - e.Load) / 4
 	if latency < e.Base {
 		e.Base = latency
-	} else if load <= MinWindow { // the path has become slower, and not through this node's requests
+	} else if load <= minWindow { // the path has become slower, and not through this node's requests
 		e.Base += (latency - e.Base) / 4
 	}
 	return e
@@ -58,12 +69,19 @@ func AfterLoss(age time.Duration, load int64, stuck bool) Estimate {
 }
 
 // Window returns the cost that may be in flight: enough to keep the link busy, without a long queue at the holder.
-func (e Estimate) Window() int64 {
+func (e Estimate) Window() int64 { return e.window(MinWindow) }
+
+// BatchWindow is Window for the small requests of all batch reads to one node. Their replies share a connection with
+// those for interactive clients, which wait behind them. A batch always fills its window, and MinWindow takes a second
+// at 10 Mbit/s, so this window has a lower minimum.
+func (e Estimate) BatchWindow() int64 { return e.window(MinBatchWindow) }
+
+func (e Estimate) window(least int64) int64 {
 	if !e.Measured() {
-		return MinWindow
+		return least
 	}
 	// Load/Latency is the holder's rate (Little's law). The window covers two round trips and queueTarget at that rate.
-	return int64(min(max(float64(e.Load)*float64(2*e.Base+queueTarget)/float64(e.Latency), MinWindow), MaxWindow))
+	return int64(min(max(float64(e.Load)*float64(2*e.Base+queueTarget)/float64(e.Latency), float64(least)), MaxWindow))
 }
 
 // PathWindow returns the cost that is delivered in two round trips at the measured rate, at most MaxWindow. That is

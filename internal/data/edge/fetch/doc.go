@@ -11,7 +11,8 @@
 //
 // A holder is a disk with a replica or a fragment. Its window limits the requests in flight to it. The budget limits
 // the extra traffic of hedges: replies earn it, and hedges and timeouts spend it. Small and large pieces have separate
-// schedulers, so a small read does not queue behind downloads.
+// schedulers, so a small read does not queue behind downloads. The small pieces of batch reads have a further window
+// for each node, so that it does not queue behind those either.
 //
 // The package knows nothing of paths, access or the catalog: callers look the file up first. One mutex guards all
 // state, and is never held while waiting or copying. Time and goroutines come from an Env.

@@ -25,12 +25,24 @@ const (
 	aheadBytes = 16 * reads.BlockBytes
 )
 
-// rig is a Fetcher whose holders reply after replyTime, except for the holder "dead".
+// rig is a Fetcher whose holders reply after replyTime, except for the holders "dead" and "slow".
 type rig struct {
 	*Fetcher
 	t        *testing.T
 	failing  atomic.Bool
 	requests atomic.Int64
+
+	slowLink sync.Mutex
+	busyTill time.Time // of the link to the holder "slow"
+}
+
+// transmit queues a reply on a link of 10 Mbit/s, and returns the time until its arrival.
+func (r *rig) transmit(bytes uint64) time.Duration {
+	r.slowLink.Lock()
+	defer r.slowLink.Unlock()
+	queue := max(0, time.Until(r.busyTill)) + time.Duration(bytes)*800*time.Nanosecond
+	r.busyTill = time.Now().Add(queue)
+	return queue
 }
 
 // onRig runs a test in virtual time, and then checks that only the cache holds anything.
@@ -49,6 +61,7 @@ func onRig(t *testing.T, test func(*testing.T, *rig)) {
 			assert.Zero(t, len(l.queue)+l.inFlight.Len())
 			for _, p := range l.peers {
 				assert.Zero(t, p.inFlight)
+				assert.Zero(t, p.link.batchInFlight)
 			}
 		}
 		var cached int64
@@ -69,7 +82,11 @@ func (r *rig) reply(ctx context.Context, node string, m *messages.ReadExtent) (R
 		r.cfg.Env.Sleep(ctx, time.Duration(m.Header.BudgetMs)*time.Millisecond)
 		return Reply{}, model.Errorf(model.CodeDeadlineExceeded, "read", "no reply")
 	}
-	if !r.cfg.Env.Sleep(ctx, replyTime) || r.failing.Load() {
+	delay := replyTime
+	if node == "slow" {
+		delay += r.transmit(m.To - m.From)
+	}
+	if !r.cfg.Env.Sleep(ctx, delay) || r.failing.Load() {
 		return Reply{}, assert.AnError
 	}
 	return Reply{ReadExtentReply: &messages.ReadExtentReply{Body: make([]byte, m.To-m.From)}}, nil
@@ -148,6 +165,32 @@ func TestAsOneFlow_LetsAnotherReaderOvertakeItsQueuedReads(t *testing.T) {
 			require.NoError(t, r.read(source(0, size, "a")))
 			assert.Less(t, r.requests.Load(), int64(files/2), "it has waited for the batch")
 			batch.Wait()
+		})
+	}
+}
+
+func TestAsOneFlow_KeepsTheQueueOfASlowLinkShortAndTheLinkBusy(t *testing.T) {
+	const files, size = 500, 60_000
+	for _, batches := range []uint64{1, 8} {
+		onRig(t, func(t *testing.T, r *rig) {
+			began := time.Now()
+			var all sync.WaitGroup
+			for b := range batches {
+				ctx := download.AsOneFlow(t.Context())
+				for i := b; i < files; i += batches {
+					all.Go(func() {
+						_, err := r.Reader().Read(ctx, source(i, size, "slow"), 0, size, nil)
+						assert.NoError(t, err)
+					})
+				}
+			}
+			for i := range uint64(20) {
+				sent := <-time.After(500 * time.Millisecond)
+				require.NoError(t, r.read(source(files+i, 4096, "slow")))
+				assert.Less(t, time.Since(sent), 300*time.Millisecond)
+			}
+			all.Wait()
+			assert.Less(t, time.Since(began), 25*time.Second, "the link needs 24 s")
 		})
 	}
 }

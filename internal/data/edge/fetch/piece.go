@@ -55,6 +55,7 @@ type piece struct {
 	after     *piece     // is fetched first, unless a read waits for this one
 	failed    Failures
 	queued    bool
+	batched   bool // it is small, and belongs to a download.Flow
 
 	// For the cache:
 	served int64 // bytes that were read from it
@@ -172,7 +173,8 @@ func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to ui
 	// the reader's earlier pieces.
 	small := new(int64)
 	large := &r.turn
-	if flow := download.FlowOf(ctx); flow != nil {
+	flow := download.FlowOf(ctx)
+	if flow != nil {
 		small = &flow.Small
 		large = &flow.Large
 	}
@@ -181,6 +183,7 @@ func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to ui
 	if p.bytes() <= reads.SmallBytes {
 		newest = small
 		p.scheduler = &r.fetcher.small
+		p.batched = flow != nil
 	}
 	*newest = max(*newest, p.scheduler.turn) + p.cost()
 	p.turn = *newest

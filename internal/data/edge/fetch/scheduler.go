@@ -29,9 +29,17 @@ type scheduler struct {
 	inFlight list.List // of *attempt, oldest first
 	changed  bool      // since the last dispatch
 
-	views   []reads.Holder  // scratch space of view
-	blocked map[uint64]bool // scratch space of dispatch: volumes whose holders have no room
+	views   []reads.Holder // scratch space of view
+	blocked map[class]bool // scratch space of dispatch: those for which no holder has room
 }
+
+// class is the pieces that have the same holders and the same windows.
+type class struct {
+	volume  uint64
+	batched bool
+}
+
+func (p *piece) class() class { return class{p.block.volume, p.batched} }
 
 // link is what the disks of one node have in common.
 type link struct {
@@ -39,6 +47,10 @@ type link struct {
 	inFlight int64
 	replied  time.Time
 	silent   bool // a request timed out, and no disk has delivered since it was sent
+
+	// The same for the requests of batched pieces alone.
+	batchEstimate reads.Estimate
+	batchInFlight int64
 }
 
 // peer is what a scheduler has measured of a holder.
@@ -67,6 +79,8 @@ type attempt struct {
 	linkLoad int64 // the same for the holder's node
 	expected time.Duration
 	entry    *list.Element // nil: it has ended
+
+	batchLoad int64 // the part of linkLoad that was for batched pieces
 }
 
 func (a *attempt) request() *messages.ReadExtent {
@@ -92,7 +106,7 @@ func (a *attempt) lose(now time.Time) *attempt {
 func newScheduler(f *Fetcher, largest int64) scheduler {
 	return scheduler{
 		fetcher: f, largest: largest, budget: reads.NewBudget(largest), peers: map[string]*peer{},
-		links: map[string]*link{}, blocked: map[uint64]bool{},
+		links: map[string]*link{}, blocked: map[class]bool{},
 	}
 }
 
@@ -137,6 +151,7 @@ func (l *scheduler) view(p *piece, now time.Time) []reads.Holder {
 			// A spare holds parity, which costs decoding. Siblings is the load on the other disks of the same node.
 			Skipped: peer.skipped, Spare: int(h.Fragment) >= p.src.Scheme.Data(),
 			Siblings: peer.link.inFlight - peer.inFlight, Link: peer.link.estimate,
+			Full: p.batched && peer.link.batchInFlight+p.requestCost() > peer.link.batchEstimate.BatchWindow(),
 		}
 		if peer.inFlight > 0 {
 			v.Quiet = now.Sub(peer.active)
@@ -181,9 +196,9 @@ func (l *scheduler) dispatchPiece(p *piece, now time.Time) bool {
 	case len(p.failed) == len(p.src.Holders):
 		l.fetcher.finish(p, nil, p.failed)
 		return true
-	// An earlier piece of this volume has found no room, so this one would not either. That does not follow for a piece
+	// An earlier piece of this class has found no room, so this one would not either. That does not follow for a piece
 	// with failures, because it chooses among fewer holders.
-	case p.failed == nil && l.blocked[p.block.volume], p.chained():
+	case p.failed == nil && l.blocked[p.class()], p.chained():
 		return false
 	}
 	views := l.view(p, now)
@@ -191,7 +206,7 @@ func (l *scheduler) dispatchPiece(p *piece, now time.Time) bool {
 	if i >= 0 {
 		l.start(p, i, views[i], now)
 	} else if p.failed == nil {
-		l.blocked[p.block.volume] = true
+		l.blocked[p.class()] = true
 	}
 	return i >= 0
 }
@@ -239,11 +254,14 @@ func (l *scheduler) start(p *piece, index int, view reads.Holder, now time.Time)
 	}
 	peer.inFlight += p.requestCost()
 	peer.link.inFlight += p.requestCost()
+	if p.batched {
+		peer.link.batchInFlight += p.requestCost()
+	}
 	peer.skipped = 0
 	peer.estimate = view.Estimate // a probe discards the old estimate
 	a := &attempt{
 		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, index: index,
-		linkLoad: peer.link.inFlight, expected: view.Expected(p.requestCost()),
+		linkLoad: peer.link.inFlight, batchLoad: peer.link.batchInFlight, expected: view.Expected(p.requestCost()),
 	}
 	a.ctx, a.cancel = context.WithCancel(p.ctx)
 	a.entry = l.inFlight.PushBack(a)
@@ -261,6 +279,9 @@ func (l *scheduler) end(a *attempt) {
 	a.piece.attempts = slices.DeleteFunc(a.piece.attempts, func(other *attempt) bool { return other == a })
 	a.peer.inFlight -= a.piece.requestCost()
 	a.peer.link.inFlight -= a.piece.requestCost()
+	if a.piece.batched {
+		a.peer.link.batchInFlight -= a.piece.requestCost()
+	}
 	if a.peer.inFlight == 0 {
 		a.peer.active = l.now()
 	}
@@ -285,6 +306,9 @@ func (l *scheduler) onContent(a *attempt, r Reply) {
 	peer.failed = false
 	peer.stuck = false
 	peer.link.estimate = peer.link.estimate.Observe(now.Sub(a.sent), a.linkLoad)
+	if p.batched {
+		peer.link.batchEstimate = peer.link.batchEstimate.ObserveBatch(now.Sub(a.sent), a.batchLoad)
+	}
 	p.roundTrip = max(p.roundTrip, peer.link.estimate.Base)
 	peer.link.replied = now
 	peer.link.silent = false
