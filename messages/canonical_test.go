@@ -10,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"tiercel/messages"
+	"tiercel/messages/messagetest"
 )
 
 // These bytes are in released catalogs and in their hashes. They must never change.
@@ -47,6 +49,45 @@ func TestAppendCanonical_GivesTheSpecifiedBytes(t *testing.T) {
 	}
 	_, err := messages.AppendCanonical(nil, &messages.FileRow{Meta: map[string]string{"k": "\xff"}})
 	assert.ErrorContains(t, err, "UTF-8", "the library would refuse to decode it")
+}
+
+// The encoder reads the memory of the structs, so each field of each message is compared with the library's view of it.
+func TestAppendCanonical_EncodesEachFieldAsTheLibraryDoes(t *testing.T) {
+	compared := 0
+	compare := func(m protoreflect.Message) {
+		want, err := messages.MarshalDeterministic(m.Interface())
+		require.NoError(t, err)
+		got, err := messages.AppendWhole(nil, m.Interface())
+		require.NoError(t, err)
+		require.Len(t, got, len(want), m.Descriptor().FullName())
+		// The library puts the members of a oneof last, so the order is not compared.
+		decoded := m.New().Interface()
+		require.NoError(t, proto.Unmarshal(got, decoded))
+		require.True(t, proto.Equal(m.Interface(), decoded), m.Descriptor().FullName())
+		compared++
+	}
+	protoregistry.GlobalTypes.RangeMessages(func(kind protoreflect.MessageType) bool {
+		if kind.Descriptor().ParentFile().Package() != "tiercel.v1" {
+			return true
+		}
+		for number, text := range map[uint64]string{0: "", 0xfedcba9887654321: strings.Repeat("x", 130)} {
+			full := kind.New()
+			messagetest.Fill(full, text, number, 1)
+			compare(full)
+			for i := range kind.Descriptor().Fields().Len() {
+				f := kind.Descriptor().Fields().Get(i)
+				alone := kind.New()
+				if full.Has(f) {
+					alone.Set(f, full.Get(f))
+				} else if f.ContainingOneof() != nil {
+					alone.Set(f, alone.NewField(f))
+				}
+				compare(alone)
+			}
+		}
+		return true
+	})
+	assert.Greater(t, compared, 1000)
 }
 
 func TestDecoding_DiscardsTheFieldsOfANewerProgram(t *testing.T) {

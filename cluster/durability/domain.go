@@ -30,6 +30,9 @@ func IsSingleHost(settings *messages.Settings, workers map[string]*messages.Work
 		if staying > 1 {
 			return false
 		}
+		if len(w.Disks) == 0 { // it has at most one, and listing that would allocate for every log entry
+			continue
+		}
 		for _, d := range w.ContentDisks(node) {
 			// The disk is healthy, failed or missing.
 			if d.State < messages.DiskState_DISK_REPLACED {

@@ -1,8 +1,6 @@
 package proposal
 
 import (
-	"cmp"
-
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
@@ -71,11 +69,13 @@ func Prepare(cmd *messages.Command, terms Terms) (*messages.Command, error) {
 	return cmd, nil
 }
 
+// usualBytes has room for the command of a small write.
+const usualBytes = 320
+
 func encode(cmd proto.Message, maxBytes int) ([]byte, error) {
-	data, err := messages.MarshalDeterministic(cmd)
+	data, err := messages.AppendWhole(make([]byte, 0, usualBytes), cmd)
 	if err != nil {
-		_, named := messages.AppendCanonical(nil, cmd) // the library does not say which field is not UTF-8
-		return nil, invalid("%v", cmp.Or(named, err))
+		return nil, invalid("%v", err)
 	}
 	if len(data) > maxBytes {
 		return nil, invalid("it has %d bytes, and the limit is %d; change less at a time", len(data), maxBytes)
