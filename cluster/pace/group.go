@@ -40,10 +40,18 @@ func (g *Grouping) Age() {
 
 // Delay returns how long after its first write a group of this size may wait for more: 0 if it is full or has all
 // writers that were seen lately, else half the time of a write.
+//
+// A group that is half full waits for the time of a whole write. Its writers got their last results together, so the
+// others are on their way, and a group that splits once pays for two commits from then on. Writers that arrive at
+// random rarely fill half of a group in half the time of a write.
 func (g *Grouping) Delay(writes, bytes int) time.Duration {
 	expected := max(g.peak, g.earlier)
-	if expected < groupSiblings || writes >= min(expected, GroupWrites) || bytes >= GroupBytes {
+	full := min(expected, GroupWrites)
+	switch {
+	case expected < groupSiblings || writes >= full || bytes >= GroupBytes:
 		return 0
+	case 2*writes >= full:
+		return min(g.latency, MaxGroupDelay)
 	}
 	return min(g.latency/2, MaxGroupDelay)
 }

@@ -16,7 +16,9 @@ func TestGrouping_DelaysOnlyWhileMoreWritersAreExpected(t *testing.T) {
 	}{
 		{name: "a lone writer", writers: 1, writes: 1, took: 4 * ms},
 		{name: "few writers", writers: 7, writes: 1, took: 4 * ms},
-		{name: "one of eight is missing", writers: 8, writes: 7, took: 4 * ms, want: 2 * ms},
+		{name: "one of eight is missing", writers: 8, writes: 7, took: 4 * ms, want: 4 * ms},
+		{name: "half are there", writers: 8, writes: 4, took: 4 * ms, want: 4 * ms},
+		{name: "fewer than half are there", writers: 8, writes: 3, took: 4 * ms, want: 2 * ms},
 		{name: "all are there", writers: 8, writes: 8, took: 4 * ms},
 		{name: "full by count", writers: 100, writes: GroupWrites, took: 4 * ms},
 		{name: "full by bytes", writers: 100, writes: 9, bytes: GroupBytes, took: 4 * ms},
