@@ -26,17 +26,25 @@ import (
 type costPart struct {
 	key, name            string
 	nodes, clients, size int
-	rule                 string // fields of Tiercel's encoding rule
-	content              func(size int) []byte
+	rule                 string                             // fields of Tiercel's encoding rule
+	content              func(size int) []byte              // nil: random bytes
 	alone                func(*costBench, *costStore) error // replaces the comparison with the peers
+	twoDisks             bool                               // in each host
 }
 
+const codedRule = `"erasure":"4+2"`
+
 var costParts = []costPart{
-	{"coded", "64 MiB, 4+2", 6, 2, 64 << 20, `"erasure":"4+2"`, loadgen.Random, nil},
-	{"weights", "64 MiB of bf16, 4+2, compressed", 6, 2, 64 << 20, `"erasure":"4+2","compress":true`, bf16Weights, nil},
-	{"one8m", "8 MiB, one node", 1, 1, 8 << 20, "", loadgen.Random, nil},
-	{"one4k", "4 KiB, one node", 1, 1, 4 << 10, "", loadgen.Random, nil},
-	{"six4k", "4 KiB, six nodes", 6, 1, 4 << 10, `"erasure":"4+2"`, loadgen.Random, nil},
+	{key: "coded", name: "64 MiB, 4+2", nodes: 6, clients: 2, size: 64 << 20, rule: codedRule},
+	{key: "three", name: "64 MiB, 4+2 on 3 × 2 disks", nodes: 3, twoDisks: true, clients: 2, size: 64 << 20,
+		rule: codedRule + `,"per_host":2`},
+	{key: "weights", name: "64 MiB of bf16, 4+2, compressed", nodes: 6, clients: 2, size: 64 << 20,
+		rule: codedRule + `,"compress":true`, content: bf16Weights},
+	{key: "one8m", name: "8 MiB, one node", nodes: 1, clients: 1, size: 8 << 20},
+	{key: "one4k", name: "4 KiB, one node", nodes: 1, clients: 1, size: 4 << 10},
+	{key: "many4k", name: "4 KiB, one node, 64 clients", nodes: 1, clients: 64, size: 4 << 10},
+	{key: "three4k", name: "4 KiB, 3 × 2 disks, 64 clients", nodes: 3, twoDisks: true, clients: 64, size: 4 << 10},
+	{key: "six4k", name: "4 KiB, six nodes", nodes: 6, clients: 1, size: 4 << 10, rule: codedRule},
 	{key: "range", nodes: 4, rule: `"compress":true`, alone: (*costBench).ranges},
 	{key: "lookups", nodes: 12, alone: (*costBench).lookups},
 }
@@ -64,6 +72,7 @@ type costBench struct {
 	dir, transport string
 	network        *procs.Network
 	tls            *tls.Config
+	warm           bool // GETs find their files in the page cache
 }
 
 func costCommand(ctx context.Context, w io.Writer, arguments []string) error {
@@ -75,7 +84,8 @@ func costCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	flags.DurationVar(&b.duration, "duration", time.Minute, "see --bytes")
 	flags.DurationVar(&b.quiet, "quiet", 15*time.Second, "background work has ended after this time without writes")
 	flags.Var(&b.huge, "huge", "size of the larger file of the part range")
-	parts := flags.String("parts", "coded,weights,one8m,one4k,six4k,range,lookups", "what to measure")
+	parts := flags.String("parts", "coded,three,weights,one8m,one4k,many4k,three4k,six4k,range,lookups",
+		"what to measure")
 	transports := flags.String("transports", "clear,TLS", "for clients, and between servers")
 	if err := parse(flags, arguments, "bytes", "duration", "huge"); err != nil {
 		return err
@@ -123,7 +133,7 @@ func (b *costBench) run(dir string, part costPart) error {
 	if part.alone != nil {
 		return part.alone(b, stores[0])
 	}
-	if err := b.startMinIO(stores[1], part.nodes); err != nil {
+	if err := b.startMinIO(stores[1], part); err != nil {
 		return err
 	}
 	if b.weed != "" && part.nodes == 1 {
@@ -133,12 +143,46 @@ func (b *costBench) run(dir string, part costPart) error {
 			return err
 		}
 	}
-	content := part.content(part.size)
+	generate := part.content
+	if generate == nil {
+		generate = loadgen.Random
+	}
+	content := generate(part.size)
 	err = b.row(part, "PUT", content, stores)
 	if err == nil && part.size >= 1<<20 { // evict leaves smaller files in the cache
 		err = b.row(part, "GET", content, stores)
 	}
+	if err == nil && part.key == "three" {
+		err = b.warmRow(part, content, stores)
+	}
 	return err
+}
+
+// warmRow reads from the page cache, and then reports the memory of the servers.
+func (b *costBench) warmRow(part costPart, content []byte, stores []*costStore) error {
+	b.warm = true
+	defer func() { b.warm = false }()
+	part.name += ", warm"
+	for _, s := range stores {
+		s.files = min(s.files, warmFiles)
+		// Each server reads other fragments, so all of them fill the cache.
+		for _, c := range s.conns {
+			l := loop{conns: []*conn{c}, count: s.files, op: func(w *worker, n uint64) (int64, string) {
+				a, err := w.conn.do(request{method: "GET", path: fmt.Sprint(costBucket, "/", n), sink: io.Discard})
+				return 0, failure(a, err, 200)
+			}}
+			if _, err := l.runWithoutFailures(); err != nil {
+				return err
+			}
+			c.close()
+		}
+	}
+	if err := b.row(part, "GET", content, stores); err != nil {
+		return err
+	}
+	fmt.Fprintf(b.out, "| resident memory afterwards | %s | %d; %d MiB | | | | |\n",
+		b.transport, stores[0].resident()>>20, stores[1].resident()>>20)
+	return nil
 }
 
 // costTally is what one store has done for a row.
@@ -193,9 +237,9 @@ func (b *costBench) turn(
 ) error {
 	want := crc32.Checksum(content, castagnoli)
 	// t.rates has one entry for each earlier turn, so this moves on to the next servers.
-	first := len(t.rates) * part.clients % part.nodes
+	conns := s.clients(len(t.rates)*part.clients, part.clients)
 	l := loop{
-		conns: s.conns[first:][:part.clients], first: t.requests, duration: b.duration / costRounds,
+		conns: conns, first: t.requests, duration: b.duration / costRounds,
 		count: uint64(max(1, int(b.bytes)/costRounds/part.size)),
 	}
 	l.op = func(w *worker, n uint64) (int64, string) {
@@ -214,7 +258,7 @@ func (b *costBench) turn(
 		return 0, codeWrongContent
 	}
 	syscall.Sync()
-	if method == "GET" { // a file may be read twice
+	if method == "GET" && !b.warm { // a file may be read twice
 		if err := evict(b.dir); err != nil {
 			return err
 		}
@@ -232,7 +276,7 @@ func (b *costBench) turn(
 	charged := chargedTo(s) - chargedBefore
 	byOthers := chargedTo(all...) - allBefore - charged
 	for _, c := range l.conns {
-		c.close() // a server may close it before its next turn
+		c.close()
 	}
 	t.rates = append(t.rates, float64(m.Operations)/m.Seconds)
 	t.requests += m.Operations
@@ -244,6 +288,9 @@ func (b *costBench) turn(
 	}
 	return errors.Join(beforeErr, err, afterErr)
 }
+
+// warmFiles is the number of files that warm GETs read. They fit into the page cache, but not into that of a node.
+const warmFiles = 16
 
 // awaitQuiet waits for an interval in which the stores write at most 16 MiB. It returns the time before that.
 func (b *costBench) awaitQuiet(interval time.Duration, stores ...*costStore) (busy time.Duration) {

@@ -34,6 +34,28 @@ func (s *costStore) stop() {
 	}
 }
 
+// clients returns n new connections. They go to the servers in turn, beginning with the one of this index.
+func (s *costStore) clients(first, n int) (conns []*conn) {
+	for i := range n {
+		like := s.conns[(first+i)%len(s.conns)]
+		c := newConn(like.addr, like.timeout)
+		c.tls = like.tls
+		c.dial = like.dial
+		c.signer = &s3Signer{secret: like.signer.secret}
+		conns = append(conns, c)
+	}
+	return conns
+}
+
+// resident returns the memory of the servers, in bytes.
+func (s *costStore) resident() (sum int64) {
+	for _, pid := range s.pids { // requests fail if one has exited
+		bytes, _ := (&process{pid: pid}).memory("VmRSS")
+		sum += bytes
+	}
+	return sum
+}
+
 // counters returns the processor time of the servers, and the bytes for which the kernel has charged them as written.
 func (s *costStore) counters() (cpu time.Duration, charged int64) {
 	for _, pid := range s.pids { // requests fail if one has exited
@@ -107,6 +129,12 @@ func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
 		Binary: b.binary, Dir: b.dir, Nodes: part.nodes, TLS: b.tls, Network: b.network,
 		ArgsOf: func(n int) []string {
 			args := []string{"--s3", s.conns[n-1].addr}
+			if part.twoDisks {
+				for _, path := range diskPaths(b.dir, n, 2) {
+					_ = os.Mkdir(path, 0o755) // the server reports a missing directory
+					args = append(args, "--disk", path)
+				}
+			}
 			if name := b.cert(fmt.Sprint("n", n)); b.tls != nil {
 				args = append(args, "--tls-ca", b.cert("ca.crt"), "--tls-cert", name+".crt", "--tls-key", name+".key")
 			}
@@ -127,7 +155,8 @@ func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
 	return errors.Join(err, s.awaitWrites())
 }
 
-func (b *costBench) startMinIO(s *costStore, nodes int) error {
+func (b *costBench) startMinIO(s *costStore, part costPart) error {
+	nodes := part.nodes
 	b.connect(s, minioPort, minioSecret)
 	args := []string{"server", "--certs-dir", b.cert("")}
 	scheme := "http"
@@ -139,7 +168,9 @@ func (b *costBench) startMinIO(s *costStore, nodes int) error {
 		if nodes > 1 {
 			drive = scheme + "://" + c.addr + drive
 		}
-		args = append(args, drive)
+		if args = append(args, drive); part.twoDisks {
+			args = append(args, drive+"b")
+		}
 	}
 	for i, c := range s.conns {
 		cmd := minioCommand(b.ctx, b.minio, b.dir, append(args, "--address", c.addr))
