@@ -93,7 +93,7 @@ func (e *canonicalEncoder) fields(l *layout, generated unsafe.Pointer) {
 
 // list appends a repeated field. items has the address and the length of its slice, but not the type.
 func (e *canonicalEncoder) list(f *structField, items []byte) {
-	first := unsafe.Pointer(unsafe.SliceData(items))
+	first := unsafe.Pointer(unsafe.SliceData(items)) //nolint:gosec // only the elements of the slice are read
 	size := int(f.goType.Elem().Size())
 	if f.wire == protowire.BytesType {
 		for i := range len(items) {
