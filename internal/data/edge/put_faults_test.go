@@ -233,7 +233,9 @@ func TestPut_ItsPartsInFlightFollowBandwidthAndDelay(t *testing.T) {
 	} {
 		onFaultRig(t, name, func(t *testing.T, r *faultRig) {
 			r.leaveMemory(c.free)
-			const size = 512 // MiB; only the first half counts, because the last part does not wait
+			// In MiB. Only the first half counts, because the last part does not wait. The window is open after 190 to
+			// 320 MiB, depending on the order in which the parts of one instant reach the link.
+			const size = 1024
 			var mu sync.Mutex
 			var inFlight, sent, peak int64
 			var idleAt time.Time // of the link
