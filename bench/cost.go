@@ -30,6 +30,7 @@ type costPart struct {
 	content              func(size int) []byte              // nil: random bytes
 	alone                func(*costBench, *costStore) error // replaces the comparison with the peers
 	twoDisks             bool                               // in each host
+	warm                 bool                               // it also measures cached GETs, and then memory
 }
 
 const codedRule = `"erasure":"4+2"`
@@ -37,7 +38,7 @@ const codedRule = `"erasure":"4+2"`
 var costParts = []costPart{
 	{key: "coded", name: "64 MiB, 4+2", nodes: 6, clients: 2, size: 64 << 20, rule: codedRule},
 	{key: "three", name: "64 MiB, 4+2 on 3 × 2 disks", nodes: 3, twoDisks: true, clients: 2, size: 64 << 20,
-		rule: codedRule + `,"per_host":2`},
+		rule: codedRule + `,"per_host":2`, warm: true},
 	{key: "weights", name: "64 MiB of bf16, 4+2, compressed", nodes: 6, clients: 2, size: 64 << 20,
 		rule: codedRule + `,"compress":true`, content: bf16Weights},
 	{key: "one8m", name: "8 MiB, one node", nodes: 1, clients: 1, size: 8 << 20},
@@ -152,7 +153,7 @@ func (b *costBench) run(dir string, part costPart) error {
 	if err == nil && part.size >= 1<<20 { // evict leaves smaller files in the cache
 		err = b.row(part, "GET", content, stores)
 	}
-	if err == nil && part.key == "three" {
+	if err == nil && part.warm {
 		err = b.warmRow(part, content, stores)
 	}
 	return err
@@ -289,7 +290,7 @@ func (b *costBench) turn(
 	return errors.Join(beforeErr, err, afterErr)
 }
 
-// warmFiles is the number of files that warm GETs read. They fit into the page cache, but not into that of a node.
+// warmFiles is the number of files that warm GETs read. They fit into the page cache, but not into a read cache.
 const warmFiles = 16
 
 // awaitQuiet waits for an interval in which the stores write at most 16 MiB. It returns the time before that.
