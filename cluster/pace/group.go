@@ -5,6 +5,9 @@ import "time"
 const (
 	// groupSiblings is the number of concurrent writers below which no write is delayed.
 	groupSiblings = 8
+	// dividedWriters is the number of concurrent writers from which they may form two groups. Groups of fewer than 24
+	// writes cost more processor time than their overlap saves.
+	dividedWriters = 48
 	// GroupWrites and GroupBytes each make a group full: a larger one saves little more.
 	GroupWrites, GroupBytes = 64, 512 << 10
 	// MaxGroupDelay is the longest that a write waits for others.
@@ -38,15 +41,15 @@ func (g *Grouping) Age() {
 	g.peak = g.writers
 }
 
-// Delay returns how long after its first write a group of this size may wait for more: 0 if it is full or has all
-// writers that were seen lately, else half the time of a write.
+// Delay returns how long after its first write a group of this size may wait for more: 0 if it is full, else half the
+// time of a write.
 //
 // A group that is half full waits for the time of a whole write. Its writers got their last results together, so the
 // others are on their way, and a group that splits once pays for two commits from then on. Writers that arrive at
 // random rarely fill half of a group in half the time of a write.
 func (g *Grouping) Delay(writes, bytes int) time.Duration {
 	expected := max(g.peak, g.earlier)
-	full := min(expected, GroupWrites)
+	full := g.fullAt(expected)
 	switch {
 	case expected < groupSiblings || writes >= full || bytes >= GroupBytes:
 		return 0
@@ -54,4 +57,17 @@ func (g *Grouping) Delay(writes, bytes int) time.Duration {
 		return min(g.latency, MaxGroupDelay)
 	}
 	return min(g.latency/2, MaxGroupDelay)
+}
+
+// fullAt returns the number of writes that make a group full, if that many writers are expected.
+//
+// While a single group has all writers, the disks wait during its requests, and the processors during its syncs. Two
+// groups overlap these stages, but double the syncs. So writers are divided only if there are many, and if writes
+// are quick. Slow writes mean that the disks or the processors are the limit already.
+func (g *Grouping) fullAt(expected int) int {
+	full := expected
+	if expected >= dividedWriters && g.latency < MaxGroupDelay {
+		full = (expected + 1) / 2
+	}
+	return min(full, GroupWrites)
 }
