@@ -204,7 +204,7 @@ func newServing(cfg config.Server, log *slog.Logger, stdout io.Writer) *serving 
 	s.addressNote.Store(new(""))
 	s.env = env.Guard{Env: env.Live{}, Report: s.logPanic}
 	s.base, s.cancel = context.WithCancel(context.Background())
-	s.runner = task.NewRunner(s.base, env.Live{})
+	s.runner = task.NewRunner(s.base, live.TaskEnv{})
 	s.memory = limitMemory(log)
 	return s
 }

@@ -6,6 +6,7 @@ import (
 
 	"tiercel/actors/task"
 	"tiercel/internal/env"
+	"tiercel/node/collector"
 )
 
 // tasks returns the background tasks of this node. docs/operations/monitor.md lists them.
@@ -38,6 +39,7 @@ func (s *serving) tasks() []task.Task {
 	addIf(s.cfg.Audit.Collector != "", task.Task{Name: "audit-delivery", Run: s.deliverAudit})
 	addIf(len(s.cfg.Buckets) > 0, task.Task{Name: "buckets", Run: s.createBuckets, After: s.ready})
 	addIf(sec.managed != nil, task.Task{Name: "certificate", Run: s.renewCertificate})
+	addIf(collector.Adjustable(), task.Task{Name: "garbage-collector", Run: s.tuneCollector})
 	addIf(s.cfg.Authenticates(), task.Task{Name: "issuers", Run: s.issuers.Run})
 	addIf(s.cfg.KeyringCommand != "", task.Task{Name: "keyring-command", Run: s.repeatKeyCommand})
 	addIf(s.cfg.License != "", task.Task{Name: "license", Run: s.offerLicense, After: s.printedReady})
@@ -48,6 +50,11 @@ func (s *serving) tasks() []task.Task {
 
 func (s *serving) offerLicense(ctx context.Context, e env.Env) error {
 	s.licence.Offer(ctx, e, s.client, s.log)
+	return nil
+}
+
+func (s *serving) tuneCollector(ctx context.Context, e env.Env) error {
+	collector.Tune(ctx, e, uint64(s.memory.floor))
 	return nil
 }
 

@@ -1,6 +1,11 @@
 package live
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"tiercel/internal/env"
+)
 
 const (
 	// Only timers within these bounds are delayed.
@@ -21,4 +26,18 @@ func coalesce(now, d time.Duration) time.Duration {
 		return d
 	}
 	return d + min(wakeEvery-1-(now+d-1)%wakeEvery, maxCoalesceDelay)
+}
+
+// TaskEnv is the Env of a node's background tasks. Many of them poll, so their pauses end together with the timers of
+// the actors, up to maxCoalesceDelay late. Their queries then also share messages to the master.
+type TaskEnv struct{ env.Live }
+
+// Sleep implements env.Env.
+func (e TaskEnv) Sleep(ctx context.Context, d time.Duration) bool {
+	return e.Live.Sleep(ctx, coalesce(time.Since(processStart), d))
+}
+
+// WaitFor implements env.Env.
+func (e TaskEnv) WaitFor(ctx context.Context, d time.Duration, signal <-chan struct{}) bool {
+	return e.Live.WaitFor(ctx, coalesce(time.Since(processStart), d), signal)
 }
