@@ -151,7 +151,7 @@ soak:
 
 # Drills run real processes, one drill at a time. These three targets divide the drills without a build tag.
 GATE_DRILLS := Kill_|Failover_|RollingRestart_|Contract_|Start_|TakeOver_|Index_Survives|Heal_Flipped|Access_ACluster
-GATE_DRILLS := $(GATE_DRILLS)|Access_Personal
+GATE_DRILLS := $(GATE_DRILLS)|Access_Personal|Budget_
 GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoSDK|S3_Access|Network_|Fixtures_)
 
 drills-gate:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -103,7 +104,18 @@ func (c *contender) startNodes(dir string) error {
 		c.processes = append(c.processes, process{pid: n.PID()})
 	}
 	c.stop = cluster.Stop
+	if c.work.rule != "" {
+		if err := setEncoding(cluster, "/bench/", c.work.rule); err != nil {
+			return errors.Join(err, cluster.Stop())
+		}
+	}
 	return nil
+}
+
+// setEncoding sets the encoding rule of a prefix. fields are members of a JSON object.
+func setEncoding(cluster *procs.Cluster, prefix, fields string) error {
+	return cluster.Do(cluster.Nodes[0], "PUT", "/encoding", http.Header{"Content-Type": {"application/json"}},
+		fmt.Sprintf(`{"prefix":%q,%s}`, prefix, fields), nil)
 }
 
 // startWeed starts all of SeaweedFS in one process. Its filer is asked to sync each file; its metadata is not synced.

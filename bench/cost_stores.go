@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -149,8 +148,7 @@ func (b *costBench) startTiercel(s *costStore, part costPart) (err error) {
 		s.kills = append(s.kills, n.Kill)
 	}
 	if part.rule != "" {
-		err = s.cluster.Do(s.cluster.Nodes[0], "PUT", "/encoding", http.Header{"Content-Type": {"application/json"}},
-			fmt.Sprintf(`{"prefix":"%s/",%s}`, costBucket, part.rule), nil)
+		err = setEncoding(s.cluster, costBucket+"/", part.rule)
 	}
 	return errors.Join(err, s.awaitWrites())
 }

@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -181,8 +180,7 @@ func (b *encodingBench) prepare(f *form) (err error) {
 		succeeds(0, request{method: "PUT"})
 	}
 	if err == nil && f.rule != "" {
-		err = b.cluster.Do(b.cluster.Nodes[0], "PUT", "/encoding", http.Header{"Content-Type": {"application/json"}},
-			fmt.Sprintf(`{"prefix":"%s/",%s}`, f.bucket, f.rule), nil)
+		err = setEncoding(b.cluster, f.bucket+"/", f.rule)
 	}
 	for host := 0; host < encodingNodes && err == nil; host++ {
 		succeeds(host, request{method: "PUT", path: fmt.Sprint("/first", host), body: f.content[:len(f.content)/8]})

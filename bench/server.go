@@ -222,6 +222,7 @@ type work struct {
 	ndjson      bool   // a batch is NDJSON, not tar
 	s3          bool   // requests use S3, with unsigned payloads
 	keyed       bool   // each request has an Idempotency-Key, as those of our clients do
+	rule        string // fields of an encoding rule for its files
 }
 
 // works are all workloads. Writes are of tier 1: durable when they are acknowledged.
@@ -249,6 +250,11 @@ var works = []work{
 	{key: "s3put4k", name: "PUT 4 KiB over S3", connections: 64, nodes: 1, size: 4 << 10, files: 1, s3: true},
 	{key: "s3six4k", name: "PUT 4 KiB over S3, six nodes", connections: 64, nodes: 6, size: 4 << 10, files: 1,
 		s3: true},
+	{key: "codedput64m", name: "PUT 64 MiB, 4+2 on six nodes", connections: 2, nodes: 6, size: 64 << 20, files: 1,
+		rule: codedRule},
+	// Six times as many files as fit into a node's read cache.
+	{key: "codedget64m", name: "GET 64 MiB, 4+2 on six nodes", connections: 2, nodes: 6, size: 64 << 20, files: 1,
+		reads: 24, rule: codedRule},
 }
 
 func workKeys() []string {
@@ -273,12 +279,12 @@ func worksByKey(list string) ([]work, error) {
 }
 
 // runsOn reports whether a program can run the workload. SeaweedFS runs as one process, and takes no batches. Neither
-// it nor the floor is started with S3.
+// it nor the floor is started with S3, or has encoding rules.
 func (w work) runsOn(p program) bool {
 	if p.weed {
 		return w.nodes == 1 && w.files == 1 && !w.s3
 	}
-	return !p.floor || !w.s3
+	return !p.floor || (!w.s3 && w.rule == "")
 }
 
 // operation is one request; stored are the files that can be read.
