@@ -101,8 +101,11 @@ func loseEachRack(t *testing.T, order string) {
 			h.via = n
 			write("without-" + string(rack))
 			h.readAll(n, nil)
-			second := h.whatIf(1, "rack:"+"bca"[i:i+1])
-			require.Positive(t, second.ByTier["1"].UnreadableFiles, "the rack that is down counts, too")
+			// The master misses a voter after 1.5 s, and a disk after 3 s. In between, the loss of a second rack is
+			// already unsafe for the log, but makes no file unreadable yet.
+			h.until("the rack that is down to count, too", procs.Timeout, func() bool {
+				return h.whatIf(1, "rack:"+"bca"[i:i+1]).ByTier["1"].UnreadableFiles > 0
+			})
 		}, down...)
 	}
 	status, text := request(t, h.via, http.MethodGet, "/cluster/what-if?lose=rack:d", "")
