@@ -75,10 +75,11 @@ type Gateway struct {
 	grouping    pace.Grouping
 	gatherTimer runtime.Timer // nil unless a group waits for more writes
 
-	uploads  map[uint64]*upload
-	reads    reads
-	watched  map[string]uint64 // volume ids, by the path of the watched primary
-	forwards map[uint64]*forward
+	uploads        map[uint64]*upload
+	uploadFailures map[uint64]uploadFailure // by the id of a removed upload
+	reads          reads
+	watched        map[string]uint64 // volume ids, by the path of the watched primary
+	forwards       map[uint64]*forward
 
 	transfers map[uint64]*transfer // by request
 	abandoned map[requester]bool   // since the last sweep
@@ -95,7 +96,8 @@ func New(cfg Config) *Gateway {
 	}
 	return &Gateway{
 		cfg: cfg, ops: make(map[uint64]*op), queues: make(map[string][]*op), uploads: make(map[uint64]*upload),
-		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
+		uploadFailures: make(map[uint64]uploadFailure),
+		reads:          reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
 		forwards: make(map[uint64]*forward), paused: make(map[string]bool),
 		transfers: make(map[uint64]*transfer), abandoned: make(map[requester]bool),
 	}

@@ -160,6 +160,20 @@ func TestStaging_TheFinishOfAnUploadGetsTheErrorOfADeferredPart(t *testing.T) {
 	assert.EqualValues(t, model.CodeTooLarge, r.received[len(r.received)-1].(*messages.PutReply).Error.GetCode())
 }
 
+func TestStaging_TheErrorOfADeferredPartOutlivesTheUpload(t *testing.T) {
+	r := newStagingRig(t)
+	r.deferPart(0)
+	r.world.Run(1100 * time.Millisecond)
+	r.outcome(r.commits[0], &messages.CommandResult{Code: string(model.CodeQuotaExceeded)})
+	r.world.Run(5 * time.Second)
+	r.part(1, true)
+	assert.Equal(t, string(model.CodeQuotaExceeded), r.reply(1).Error.GetCode())
+
+	r.send(&messages.DropUpload{Header: &messages.Header{}, Upload: r.upload})
+	r.part(2, true)
+	assert.Contains(t, r.reply(2).Error.GetMessage(), "is gone")
+}
+
 func TestPut_ABodyThatNoLongerMatchesItsChecksumsIsNotSentToAnotherVolume(t *testing.T) {
 	for content, appends := range map[string]int{"abc": 2, "abd": 1} {
 		r := newWriteRig(t)

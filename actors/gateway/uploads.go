@@ -46,8 +46,9 @@ type upload struct {
 	// created the upload in the catalog, under an id that the gateway never learned.
 	unknownSequence uint64
 
-	failed bool
-	cause  error // the error of the first part that failed; nil if the upload failed in another way
+	failed  bool
+	dropped bool  // its client has given it up
+	cause   error // the error of the first part that failed; nil if the upload failed in another way
 
 	reserved   bool // the master holds a quota reservation for it
 	singleNode bool // the cluster has one node, so the parts will not cross the network
@@ -56,6 +57,13 @@ type upload struct {
 	volumes      []*messages.VolumeRow // that hold its parts; a member is Verified if it has synced all of them
 	extents      []*messages.Extent    // nil if there are more than maxReceiptExtents
 	missedScheme uint32                // not 0 if any part went to replicas in place of this erasure scheme
+}
+
+// uploadFailure is what remains of a failed upload until its client drops it. A deferred part fails while the client
+// reads the next ones, so the client may ask only after the sweep. It must still learn the cause, such as a full quota.
+type uploadFailure struct {
+	cause error
+	at    time.Time
 }
 
 // maxReceiptExtents limits the extents that an upload keeps in memory for its receipt. A longer upload reports none
@@ -158,7 +166,9 @@ func (u *upload) stepAttributes() *messages.FileAttributes {
 // activeUpload returns the upload with an id, or an error if it is gone or has failed.
 func (g *Gateway) activeUpload(id uint64) (*upload, error) {
 	u, ok := g.uploads[id]
-	switch {
+	switch failure, known := g.uploadFailures[id]; {
+	case !ok && known:
+		return nil, failure.cause
 	case !ok:
 		return nil, model.Errorf(model.CodeUnavailable, "upload",
 			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
@@ -394,10 +404,12 @@ func retryableIfAborted(err error) error {
 func (g *Gateway) onDropUpload(ctx *runtime.Context, m *messages.DropUpload) {
 	if u, ok := g.uploads[m.Upload]; ok {
 		u.failed = true
+		u.dropped = true
 		g.abortParts(ctx, u)
 		// This cannot wait for the sweep. The client may open the upload again, and would need the quota twice.
 		g.releaseQuota(ctx, u.id, &u.reserved)
 	}
+	delete(g.uploadFailures, m.Upload)
 	ctx.Reply(&messages.MutationReply{Header: messages.ReplyHeader(m.Header)})
 }
 
@@ -428,6 +440,7 @@ func (g *Gateway) forgetStaged() {
 // sweepUploads fails idle uploads, and removes the failed ones that have no step in progress. It does nothing unless
 // the gateway is serving, because the quota and the staged extents are freed through the master.
 func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
+	maps.DeleteFunc(g.uploadFailures, func(_ uint64, f uploadFailure) bool { return now.Sub(f.at) >= g.cfg.UploadIdle })
 	if len(g.uploads) == 0 || !g.serving() {
 		return
 	}
@@ -453,6 +466,9 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 			continue
 		}
 		delete(g.uploads, id)
+		if u.cause != nil && !u.dropped && len(g.uploadFailures) < maxUploads {
+			g.uploadFailures[id] = uploadFailure{u.cause, now}
+		}
 		g.releaseQuota(ctx, u.id, &u.reserved)
 		mayBeInCatalog := u.logID != 0 || u.unknownSequence != 0
 		if mayBeInCatalog {
