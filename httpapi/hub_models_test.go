@@ -175,3 +175,21 @@ func TestHubModels_OnlyPagesRedirectABrowserWithoutAToken(t *testing.T) {
 		assert.Equal(t, 401, w.do("GET", "http://tiercel/hub/"+path, nil).status, path)
 	}
 }
+
+func TestHubModels_GitGetsAdviceWithoutAToken(t *testing.T) {
+	w := withGrants(t, "/")
+	for path, want := range map[string]string{
+		"o/n":              "hf download o/n --local-dir",
+		"o/n-1.5.git":      "tiercel get /models/o/n-1.5/ ",
+		"_/n.git":          "tiercel get /models/n/ ",
+		"datasets/o/n.git": "hf upload o/n DIR --repo-type dataset",
+		"datasets/n":       "tiercel get /datasets/n/ ",
+		"o/$(id)":          "hf download ORG/NAME ",
+		"o/n/tree/main":    "hf download ORG/NAME ",
+	} {
+		r := w.do("GET", "http://tiercel/hub/"+path+"/info/refs?service=git-upload-pack", nil)
+		assert.Equal(t, 403, r.status, path)
+		assert.Contains(t, string(r.body), want, path)
+	}
+	assert.Equal(t, 401, w.do("GET", hubFiles+"main/info/refs", nil).status, "a file may have this name")
+}

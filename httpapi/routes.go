@@ -261,17 +261,23 @@ func (s *Server) addHubRoutes(r *router.Router) {
 				Serve: serve, Expect: hub.Expect, AppendError: hub.AppendError, Credentials: class.Credentials,
 			}
 		}
-		// A browser that opens the URL of a repository is redirected to the dashboard. That needs no token, because the
-		// response depends only on the URL.
+		// A browser that opens the URL of a repository is redirected to the dashboard, and Git is told what to use
+		// instead. Neither needs a token, because the response depends only on the URL.
 		page := &request.Route{
 			Method: method, Pattern: pattern, Needs: request.NeedNothing, Metrics: metrics, Serve: hub.Redirect,
 		}
+		git := &request.Route{
+			Method: method, Pattern: pattern, Needs: request.NeedNothing, Metrics: metrics, Serve: hub.RejectGit,
+		}
 		r.Handle(method, pattern, s.env.Traced(request.PlainPattern(pattern), func(ctx *fasthttp.RequestCtx) {
-			if hub.WantsPage(ctx) {
+			switch {
+			case hub.IsGit(ctx):
+				s.env.Serve(ctx, git)
+			case hub.WantsPage(ctx):
 				s.env.Serve(ctx, page)
-				return
+			default:
+				s.env.Serve(ctx, s.routeOf(method, ctx.URI().PathOriginal()))
 			}
-			s.env.Serve(ctx, s.routeOf(method, ctx.URI().PathOriginal()))
 		}))
 	}
 }
