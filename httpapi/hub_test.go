@@ -162,6 +162,32 @@ func TestHub_AFileHasItsReleaseAndAnETagOfItsContent(t *testing.T) {
 	assert.Equal(t, []string{first, second}, s.leased)
 }
 
+func TestHub_HeadWithholdsASizeThatTheClientWouldReject(t *testing.T) {
+	w, s := withHub(t, Config{})
+	id := s.publish(w, "v1", map[string]string{"f": "a"})
+	file, err := w.gw.find(model.DefaultTenant, releases.StoredPath(s.all[0], hubRepo+"f"))
+	require.NoError(t, err)
+	for _, c := range []struct {
+		size        uint64
+		agent, want string
+	}{
+		{50e9, "unknown/None; hf_hub/1.32.0", "50000000000"},
+		{50e9 + 1, "unknown/None; hf_hub/1.31.0; python/3.12", "withheld"},
+		{50e9 + 1, "transformers/5.17.0; hf_hub/2.0.0.dev0", "withheld"},
+		{50e9 + 1, "unknown/None; hf_hub/1.30.2", "50000000001"},
+		{50e9 + 1, "unknown/None; hf_hub/0.36.0", "50000000001"},
+		{50e9 + 1, "curl/8.14", "50000000001"},
+	} {
+		file.row.SizeBytes = c.size
+		redirect := w.do("HEAD", hubFiles+"main/f", nil, "User-Agent: "+c.agent)
+		assert.Equal(t, c.want, redirect.header.Get("X-Linked-Size"), c.agent)
+		r := w.do("HEAD", hubFiles+id+"/f", nil, "User-Agent: "+c.agent)
+		assert.Equal(t, c.want, r.header.Get("X-Linked-Size"), c.agent)
+		assert.Equal(t, c.want == "withheld", r.header.Get("Vary") == "User-Agent", c.agent)
+		assert.Equal(t, fmt.Sprint(c.size), r.header.Get("Content-Length"), c.agent)
+	}
+}
+
 func TestHub_ErrorsHaveTheCodeOfTheClientsException(t *testing.T) {
 	w, s := withHub(t, Config{})
 	id := s.publish(w, "v1", map[string]string{"dir/a": "a"})

@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -31,7 +33,7 @@ func (c call) sendFile(r *messages.Release) error {
 	etag := `"` + oidOf(row) + `"`
 	// Clients read the hash and the size from these two headers, also in a redirect.
 	h.Set("X-Linked-Etag", etag)
-	h.Set("X-Linked-Size", strconv.FormatUint(row.SizeBytes, 10))
+	c.setLinkedSize(row.SizeBytes)
 	// A date condition concerns the revision, and would be compared with another date after a redirect.
 	hasDate := c.Headers.IfModifiedSince != nil || c.Headers.IfUnmodifiedSince != nil
 	if c.probes() && c.revision != r.Id && !hasDate {
@@ -73,6 +75,30 @@ func (c call) sendFile(r *messages.Release) error {
 	c.adaptDownload(row.SizeBytes == 0)
 	h.Del("Content-Encoding") // a client must save the stored bytes
 	return nil
+}
+
+// maxPlainDownloadBytes is MAX_HTTP_DOWNLOAD_SIZE of huggingface_hub.
+const maxPlainDownloadBytes = 50_000_000_000
+
+// setLinkedSize sets X-Linked-Size. huggingface_hub refuses to download a file if HEAD reports more than
+// maxPlainDownloadBytes. If the header is not a number, it takes the size from the response to GET, which has no limit
+// (docs/decisions/0133-no-xet-downloads.md). Omitting the header would make it read Content-Length.
+func (c call) setLinkedSize(sizeBytes uint64) {
+	h := &c.HTTP.Response.Header
+	if sizeBytes > maxPlainDownloadBytes && c.HTTP.IsHead() && acceptsUnknownSize(string(c.HTTP.UserAgent())) {
+		h.Set("X-Linked-Size", "withheld")
+		h.Set("Vary", "User-Agent") // other clients need the number
+		return
+	}
+	h.Set("X-Linked-Size", strconv.FormatUint(sizeBytes, 10))
+}
+
+// acceptsUnknownSize reports whether a client is huggingface_hub 1.31 or later.
+func acceptsUnknownSize(userAgent string) bool {
+	_, version, _ := strings.Cut(userAgent, "hf_hub/")
+	var major, minor int
+	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
+	return err == nil && (major > 1 || (major == 1 && minor >= 31))
 }
 
 // setCacheControl lets caches keep a successful response if the request names the release by its id.

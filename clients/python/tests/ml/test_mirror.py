@@ -1,6 +1,8 @@
 """Unmodified libraries against a cluster that mirrors a second one over a slow link."""
 
 import contextlib
+import http.server
+import json
 import os
 import pathlib
 import socket
@@ -17,6 +19,7 @@ from unittest import mock
 import huggingface_hub as hf
 import pytest
 import rig
+from huggingface_hub import constants
 from huggingface_hub.errors import HfHubHTTPError
 from huggingface_hub.utils import tqdm
 
@@ -135,6 +138,45 @@ def test_a_fetch_is_charged_to_the_quota(sites):
     sites.cluster.run("quota", "set", "default", "2MiB")
     with pytest.raises(HfHubHTTPError, match="507"):
         sites.snapshot(0, "up/m", "cache")
+
+
+class HugeUpstream(http.server.BaseHTTPRequestHandler):
+    """Lists one file above the client's limit for plain downloads, and sends only its beginning."""
+
+    SIZE = constants.MAX_HTTP_DOWNLOAD_SIZE + 1
+
+    def do_GET(self):
+        if "/resolve/" in self.path:
+            body = bytes(64 * MIB)
+        elif "/tree/" in self.path:
+            body = json.dumps([{"type": "file", "path": "w", "size": self.SIZE, "lfs": {"oid": "b" * 64}}]).encode()
+        else:
+            body = json.dumps({"sha": "a" * 40}).encode()
+        self.send_response(200)
+        self.end_headers()
+        with contextlib.suppress(OSError):
+            self.wfile.write(body)
+
+
+def test_the_client_starts_to_download_a_file_above_its_limit(tmp_path):
+    """The file is mirrored, so that the test need not store 50 GB."""
+
+    class Started(Exception):
+        pass
+
+    class Progress(tqdm):
+        def update(self, n=1):
+            raise Started(self.total)
+
+    with contextlib.ExitStack() as stack:
+        upstream = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), HugeUpstream))
+        threading.Thread(target=upstream.serve_forever, daemon=True).start()
+        stack.callback(upstream.shutdown)
+        node = rig.Node("--hub-upstream", f"http://127.0.0.1:{upstream.server_port}", "--hub-allow", "up/*")
+        stack.callback(node.close)
+        stack.enter_context(using(node))
+        with pytest.raises(Started, match=str(HugeUpstream.SIZE)):
+            hf.hf_hub_download("up/m", "w", endpoint=node.url + "/hub", cache_dir=tmp_path, tqdm_class=Progress)
 
 
 LOAD = """
