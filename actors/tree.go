@@ -90,7 +90,8 @@ type Options struct {
 	Tasks []task.Task
 	// DriveLink drives a link between clusters until ctx ends. Nil: the node drives no links.
 	DriveLink func(ctx context.Context, name string)
-	// Mover returns the work of a tier move or a rewrite; see repair.SpawnMover. Nil: these jobs make no progress.
+	// Mover returns the work of a tier move, a rewrite or the image job; see repair.SpawnMover. Nil: these jobs make no
+	// progress.
 	Mover Mover
 	// StartCall runs the services that nodes call. Nil: the node has none.
 	StartCall node.StartCall

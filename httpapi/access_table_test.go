@@ -45,6 +45,7 @@ var allowed = map[string]string{
 	"POST /api/v1/storage/releases/tags": "waWA", "DELETE /api/v1/storage/releases/tags": "waWA",
 	"GET /api/v1/storage/releases/staging":  "waWA",
 	"POST /api/v1/storage/releases/staging": "waWA", "DELETE /api/v1/storage/releases/staging": "waWA",
+	"GET /api/v1/storage/releases/image": "rwaRWA", "POST /api/v1/storage/releases/image": "rwaRWA",
 	"POST /api/v1/storage/releases/leases": "rwaRWA", "DELETE /api/v1/storage/releases/leases": "rwaRWA",
 
 	"GET /api/v1/storage/cluster/actors": "RWA",

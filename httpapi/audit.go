@@ -27,6 +27,7 @@ var auditKinds = map[string]string{
 	"POST /move": api.AuditData, "POST /copy": api.AuditData,
 	"POST /retier": api.AuditData, "POST /rollback": api.AuditData,
 	"POST /releases/staging": api.AuditData, "DELETE /releases/staging": api.AuditData,
+	"POST /releases/image":  api.AuditData,
 	"POST /releases/leases": api.AuditData, "DELETE /releases/leases": api.AuditData,
 	"POST /uploads": api.AuditData, "PUT /uploads/{id}": api.AuditData, "DELETE /uploads/{id}": api.AuditData,
 	"POST /uploads/{id}/complete": api.AuditData,

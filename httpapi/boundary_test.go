@@ -28,6 +28,7 @@ import (
 var hubSamples = []string{
 	"GET /hub/api/whoami-v2", "GET /hub/api/models", "POST /hub/api/models/m/preupload/main",
 	"PUT /hub/api/models/m/lfs-upload/x/1", "POST /hub/api/models/m/commit/main", "PATCH /hub/unknown",
+	"GET /hub/api/models/m", "PUT /hub/api/models/m/settings",
 }
 
 // withEveryRoute replaces the handlers of all routes by serve, and passes a request for each route to try.
@@ -55,6 +56,12 @@ func withEveryRoute(t *testing.T, cfg Config, serve func(*request.Call) error, t
 	}
 	for _, rt := range w.server.hubRoutes {
 		replace(rt)
+	}
+	lines = append(lines, "GET /v2/", "GET /v2/token", "GET /v2/m/manifests/v1", "PUT /v2/m/manifests/v1")
+	for _, routes := range w.server.registryRoutes {
+		for class := range routes {
+			replace(&routes[class])
+		}
 	}
 	for _, line := range lines {
 		t.Run(line, func(t *testing.T) {

@@ -34,6 +34,8 @@ func (g *tripwire) All(context.Context, string) (map[string]*policy.Policy, erro
 	return g.policies, g.failure
 }
 
+func (*tripwire) Forget(_, _ string) {}
+
 func (g *tripwire) trip() error {
 	g.reached.Store(true)
 	return model.Errorf(model.CodeConflict, "test", "reached")
@@ -56,6 +58,8 @@ func (g *tripwire) Query(_ context.Context, q *messages.Query) (*messages.QueryR
 		reply.Buckets = &messages.BucketsPage{}
 	case *messages.Query_Stagings:
 		reply.Stagings = &messages.StagingsPage{Areas: []string{model.StagingAddress(modelDir, 1, jobAsOwner)}}
+	case *messages.Query_Repository:
+		reply.Repository = &messages.RepositoryPage{Directories: []string{modelDir}}
 	case *messages.Query_ReleaseDirectories:
 		reply.ReleaseDirectories = &messages.ReleaseDirectories{Directories: []string{modelDir}}
 	case *messages.Query_CurrentReleases: // without an id, so no metadata is read

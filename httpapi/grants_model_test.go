@@ -118,6 +118,16 @@ var fileOperations = map[string]string{
 	`POST /releases/leases {$R}`:                        "$D? read",
 	`DELETE /releases/leases?directory=$D&id=1&lease=1`: "$D? read",
 
+	`GET /releases/image?directory=$D&name=v1`: "$I",
+	`POST /releases/image {$R}`:                "$I",
+	`GET /v2/models/llm/manifests/v1`:          "$I",
+	`HEAD /v2/models/llm/manifests/sha256:$H`:  "$I",
+	`GET /v2/models/llm/blobs/sha256:$H`:       "$I",
+	`HEAD /v2/models/llm/blobs/sha256:$H`:      "$I",
+	`GET /v2/models/llm/tags/list`:             "$D* read ListBucket",
+
+	`PUT /hub/api/models/llm/settings {"private":false}`: "/models/* read,write,delete,publish,configure,admin",
+
 	`GET /hub/llm/resolve/main/f`:              "$D* read; $F read GetObject",
 	`HEAD /hub/llm/resolve/main/f`:             "$D* read; $F read GetObject",
 	`GET /hub/api/models/llm/refs`:             "$D* read ListBucket",
@@ -188,7 +198,7 @@ var expandOperation = strings.NewReplacer("$D", modelDir, "$F", modelFile, "$E",
 	"$O", model.StagingAddress(modelDir, 1, model.StagingWriter("other")), "$U", uploadName+"-1",
 	"$R", `"directory":"/models/llm","name":"v1"`, "$P", `"prefix":"/models/llm/"`,
 	"$W", modelDir+"* write,publish PutObject DeleteObject copies", "$L", strings.Repeat("a", 64)+"-1-64",
-	"$H", strings.Repeat("a", 64),
+	"$H", strings.Repeat("a", 64), "$I", modelDir+"* read ListBucket GetObject",
 	"$C", "GetObject GetObjectTagging", "$X", modelDir+"* delete DeleteObject DeleteObjectVersion").Replace
 
 // allFiles is the namespace of the reference model, which decides file by file.
@@ -253,7 +263,8 @@ func newGrantedServer() *grantedServer {
 
 func splitOperation(op string) (method, target, body string) {
 	method, rest, _ := strings.Cut(expandOperation(op), " ")
-	if target, body, _ = strings.Cut(rest, " "); !strings.HasPrefix(target, "/hub") {
+	target, body, _ = strings.Cut(rest, " ")
+	if !strings.HasPrefix(target, "/hub") && !strings.HasPrefix(target, "/v2/") {
 		target = request.BasePath + target
 	}
 	return method, target, body

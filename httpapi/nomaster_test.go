@@ -139,6 +139,7 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/encoding":  "the gateway sets CheckedOnly",
 		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
+		"/releases/image":   "it sets CheckedOnly",
 		"/releases/staging": "it sets CheckedOnly", "/buckets": "it sets CheckedOnly",
 		"/feeds": "it sets CheckedOnly", "/changes": "it sets CheckedOnly",
 		"/audit": "it reads the nodes' files", "/audit/rules": "Access.Refresh is quorum-checked",

@@ -18,6 +18,7 @@ import (
 	"tiercel/httpapi/hub"
 	"tiercel/httpapi/links"
 	"tiercel/httpapi/parse"
+	"tiercel/httpapi/registry"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/httpapi/scrape"
@@ -69,6 +70,8 @@ func storageRoutes() []declaration {
 		{"POST", "/releases/branches", request.NeedWrite, files.SetBranch, json},
 		{"DELETE", "/releases/branches?directory&branch", request.NeedWrite, files.DeleteBranch, nil},
 		{"GET", "/releases/diff?directory&from&to", request.NeedRead, files.DiffReleases, nil},
+		{"GET", "/releases/image?directory&name", request.NeedRead, registry.ShowImage, nil},
+		{"POST", "/releases/image", request.NeedRead, registry.RequestImage, json}, // as a first pull does
 		{"GET", "/releases/staging", request.NeedWrite, files.ListStagings, nil},
 		{"POST", "/releases/staging", request.NeedWrite, files.Stage, json},
 		{"DELETE", "/releases/staging?path", request.NeedWrite, files.Discard, nil},
@@ -182,8 +185,7 @@ func credentialRoutes() []declaration {
 	const page, one = "?tenant&cluster&name&limit&cursor", "/{name}?tenant&cluster"
 	json := (*request.Call).ExpectJSON
 	// Admins of a tenant manage its credentials. Personal ones need only a token, and their changes are audited, too.
-	change := request.NeedAdmin
-	change.Tenant = true
+	change := request.NeedTenantAdmin
 	list := change
 	list.Audited = false // the dashboard polls
 	own := request.NeedToken
@@ -333,6 +335,8 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 		r.Handle(rt.Method, rt.Pattern, handler)
 	}
 	s.addHubRoutes(r)
+	s.addRegistryRoutes(r)
+	s.addPreflightRoutes(r, hub.Prefix+"/", registry.Prefix)
 	r.NotFound = s.env.Handler(s.stray(request.NoRoute))
 	r.MethodNotAllowed = s.env.Handler(s.stray(s.wrongMethod))
 	return func(ctx *fasthttp.RequestCtx) {
@@ -368,11 +372,14 @@ func (s *Server) stray(serve func(*request.Call) error) *request.Route {
 	}
 }
 
-// routeOf returns the route of a request of the hub, or of one that waits for 100 Continue. A request without a route
-// is let through to its 404.
+// routeOf returns the route of a request of the hub or the registry, or of one that waits for 100 Continue. A request
+// without a route is let through to its 404.
 func (s *Server) routeOf(method string, path []byte) *request.Route {
 	if strings.HasPrefix(string(path), hub.Prefix+"/") && slices.Contains(hubMethods, method) {
 		return s.hubRoutes[hubRouteKey{method, hub.ClassOf([]byte(method), path)}]
+	}
+	if routes := s.registryRoutes[method]; routes != nil && bytes.HasPrefix(path, []byte(registry.Prefix)) {
+		return &routes[registry.ClassOf(method, path)]
 	}
 	for _, rt := range s.routes {
 		if rt.Method == method && rt.Matches(path) {

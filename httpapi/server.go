@@ -16,6 +16,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/connection"
 	"tiercel/httpapi/meters"
+	"tiercel/httpapi/registry"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/internal/env"
@@ -33,9 +34,10 @@ type Server struct {
 
 	allMetrics *prometheus.Registry // Config.Registry and the tenants
 
-	routes    []*request.Route
-	hubRoutes map[hubRouteKey]*request.Route
-	malformed *meters.Route // requests that never reached a route
+	routes         []*request.Route
+	hubRoutes      map[hubRouteKey]*request.Route
+	registryRoutes map[string]*[registry.Classes]request.Route // by method
+	malformed      *meters.Route                               // requests that never reached a route
 
 	cancel context.CancelFunc // ends the context of every request
 

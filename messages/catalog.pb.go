@@ -1433,11 +1433,12 @@ type ClusterStatusReply struct {
 	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
 	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that removed a file from its path
 	Expiry        *ExpiryRow             `protobuf:"bytes,62,opt,name=expiry,proto3" json:"expiry,omitempty"`
-	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"`                // some file may be evicted
-	MovesDue      bool                   `protobuf:"varint,221,opt,name=moves_due,json=movesDue,proto3" json:"moves_due,omitempty"` // a file may be due to change its tier
-	Reviewing     bool                   `protobuf:"varint,220,opt,name=reviewing,proto3" json:"reviewing,omitempty"`               // the catalog is still searching for records that should have another scheme
-	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`                         // added by the gateway; empty without a master
-	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`                     // likewise
+	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"`                               // some file may be evicted
+	MovesDue      bool                   `protobuf:"varint,221,opt,name=moves_due,json=movesDue,proto3" json:"moves_due,omitempty"`                // a file may be due to change its tier
+	ImagesPending bool                   `protobuf:"varint,222,opt,name=images_pending,json=imagesPending,proto3" json:"images_pending,omitempty"` // an image has been requested, and is not finished
+	Reviewing     bool                   `protobuf:"varint,220,opt,name=reviewing,proto3" json:"reviewing,omitempty"`                              // the catalog is still searching for records that should have another scheme
+	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`                                        // added by the gateway; empty without a master
+	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`                                    // likewise
 	// Added by the gateway; absent without a master. Each tier includes the log.
 	Survives      []*Survival `protobuf:"bytes,81,rep,name=survives,proto3" json:"survives,omitempty"`
 	LogSurvives   *Survival   `protobuf:"bytes,82,opt,name=log_survives,json=logSurvives,proto3" json:"log_survives,omitempty"`
@@ -1667,6 +1668,13 @@ func (x *ClusterStatusReply) GetEvictable() bool {
 func (x *ClusterStatusReply) GetMovesDue() bool {
 	if x != nil {
 		return x.MovesDue
+	}
+	return false
+}
+
+func (x *ClusterStatusReply) GetImagesPending() bool {
+	if x != nil {
+		return x.ImagesPending
 	}
 	return false
 }
@@ -5085,8 +5093,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\x1a9\n" +
 	"\vByDiskEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd8\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x80\v\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -5119,7 +5126,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"removed_at\x18< \x01(\x04R\tremovedAt\x12-\n" +
 	"\x06expiry\x18> \x01(\v2\x15.tiercel.v1.ExpiryRowR\x06expiry\x12\x1c\n" +
 	"\tevictable\x18? \x01(\bR\tevictable\x12\x1c\n" +
-	"\tmoves_due\x18\xdd\x01 \x01(\bR\bmovesDue\x12\x1d\n" +
+	"\tmoves_due\x18\xdd\x01 \x01(\bR\bmovesDue\x12&\n" +
+	"\x0eimages_pending\x18\xde\x01 \x01(\bR\rimagesPending\x12\x1d\n" +
 	"\treviewing\x18\xdc\x01 \x01(\bR\treviewing\x12-\n" +
 	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
 	"\anetwork\x18P \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\x120\n" +

@@ -2,6 +2,7 @@ package messages
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -272,4 +273,12 @@ func PutError(reply *PutReply, err error) error {
 		return model.Errorf(model.CodeInternal, op, "the gateway answered without a row")
 	}
 	return reply.GetResult().Err(op)
+}
+
+// Blocks reports whether the public access block of a bucket has a flag, such as "BlockPublicAcls". b may be nil.
+//
+// The S3 interface stores the block in one canonical form. Searching that keeps the catalog independent of an XML
+// parser, whose behavior could differ between the builds of two voters.
+func (b *BucketRow) Blocks(flag string) bool {
+	return strings.Contains(b.GetPublicAccessBlock(), "<"+flag+">true</"+flag+">")
 }

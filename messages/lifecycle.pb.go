@@ -44,6 +44,7 @@ type LifecycleRule struct {
 	// The newest N old versions of a path stay whatever their age. It needs a positive keep_versions_seconds, and applies
 	// where that does.
 	KeepNewestVersions uint32 `protobuf:"varint,12,opt,name=keep_newest_versions,json=keepNewestVersions,proto3" json:"keep_newest_versions,omitempty"`
+	BuildImages        bool   `protobuf:"varint,13,opt,name=build_images,json=buildImages,proto3" json:"build_images,omitempty"` // the image of each new release is requested when it is stored
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -160,6 +161,13 @@ func (x *LifecycleRule) GetKeepNewestVersions() uint32 {
 		return x.KeepNewestVersions
 	}
 	return 0
+}
+
+func (x *LifecycleRule) GetBuildImages() bool {
+	if x != nil {
+		return x.BuildImages
+	}
+	return false
 }
 
 // Removes the rule of a prefix, or with `below` all rules whose prefix begins with it. Then adds `rules`, which must
@@ -504,7 +512,7 @@ var File_messages_lifecycle_proto protoreflect.FileDescriptor
 const file_messages_lifecycle_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/lifecycle.proto\x12\n" +
-	"tiercel.v1\x1a\x14messages/audit.proto\x1a\x16messages/options.proto\"\xa5\x04\n" +
+	"tiercel.v1\x1a\x14messages/audit.proto\x1a\x16messages/options.proto\"\xc8\x04\n" +
 	"\rLifecycleRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x14expire_after_seconds\x18\x02 \x01(\x04R\x12expireAfterSeconds\x12 \n" +
@@ -519,7 +527,8 @@ const file_messages_lifecycle_proto_rawDesc = "" +
 	"\rkeep_releases\x18\n" +
 	" \x01(\rR\fkeepReleases\x12/\n" +
 	"\x06author\x18\v \x01(\v2\x17.tiercel.v1.AuditAuthorR\x06author\x120\n" +
-	"\x14keep_newest_versions\x18\f \x01(\rR\x12keepNewestVersionsB\x18\n" +
+	"\x14keep_newest_versions\x18\f \x01(\rR\x12keepNewestVersions\x12!\n" +
+	"\fbuild_images\x18\r \x01(\bR\vbuildImagesB\x18\n" +
 	"\x16_keep_versions_seconds\"\x85\x01\n" +
 	"\fSetLifecycle\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +

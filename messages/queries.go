@@ -39,6 +39,11 @@ func (*AuditOutboxQuery) resultOf(r *QueryReply) *AuditOutboxPage   { return r.A
 func (*RenamedQuery) resultOf(r *QueryReply) *ListedFile            { return r.Renamed }
 func (*ChangesQuery) resultOf(r *QueryReply) *ChangesPage           { return r.Changes }
 func (*FeedsQuery) resultOf(r *QueryReply) *FeedsPage               { return r.Feeds }
+func (*ImageQuery) resultOf(r *QueryReply) *FoundImage              { return r.Image }
+func (*RepositoryQuery) resultOf(r *QueryReply) *RepositoryPage     { return r.Repository }
+func (*PendingImagesQuery) resultOf(r *QueryReply) *PendingImagesPage {
+	return r.PendingImages
+}
 func (*SubscriptionsQuery) resultOf(r *QueryReply) *SubscriptionsPage {
 	return r.Subscriptions
 }

@@ -58,6 +58,9 @@ type Query struct {
 	//	*Query_Changes
 	//	*Query_Feeds
 	//	*Query_Subscriptions
+	//	*Query_Image
+	//	*Query_Repository
+	//	*Query_PendingImages
 	Kind          isQuery_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -339,6 +342,33 @@ func (x *Query) GetSubscriptions() *SubscriptionsQuery {
 	return nil
 }
 
+func (x *Query) GetImage() *ImageQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_Image); ok {
+			return x.Image
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetRepository() *RepositoryQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_Repository); ok {
+			return x.Repository
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetPendingImages() *PendingImagesQuery {
+	if x != nil {
+		if x, ok := x.Kind.(*Query_PendingImages); ok {
+			return x.PendingImages
+		}
+	}
+	return nil
+}
+
 type isQuery_Kind interface {
 	isQuery_Kind()
 }
@@ -443,6 +473,18 @@ type Query_Subscriptions struct {
 	Subscriptions *SubscriptionsQuery `protobuf:"bytes,33,opt,name=subscriptions,proto3,oneof"`
 }
 
+type Query_Image struct {
+	Image *ImageQuery `protobuf:"bytes,34,opt,name=image,proto3,oneof"`
+}
+
+type Query_Repository struct {
+	Repository *RepositoryQuery `protobuf:"bytes,35,opt,name=repository,proto3,oneof"`
+}
+
+type Query_PendingImages struct {
+	PendingImages *PendingImagesQuery `protobuf:"bytes,36,opt,name=pending_images,json=pendingImages,proto3,oneof"`
+}
+
 func (*Query_Versioning) isQuery_Kind() {}
 
 func (*Query_Lifecycle) isQuery_Kind() {}
@@ -493,6 +535,12 @@ func (*Query_Feeds) isQuery_Kind() {}
 
 func (*Query_Subscriptions) isQuery_Kind() {}
 
+func (*Query_Image) isQuery_Kind() {}
+
+func (*Query_Repository) isQuery_Kind() {}
+
+func (*Query_PendingImages) isQuery_Kind() {}
+
 // Has an error, or the result of the query's kind (resultOf in queries.go).
 type QueryReply struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
@@ -522,6 +570,9 @@ type QueryReply struct {
 	Changes            *ChangesPage           `protobuf:"bytes,31,opt,name=changes,proto3" json:"changes,omitempty"`
 	Feeds              *FeedsPage             `protobuf:"bytes,32,opt,name=feeds,proto3" json:"feeds,omitempty"`
 	Subscriptions      *SubscriptionsPage     `protobuf:"bytes,33,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
+	Image              *FoundImage            `protobuf:"bytes,34,opt,name=image,proto3" json:"image,omitempty"`
+	Repository         *RepositoryPage        `protobuf:"bytes,35,opt,name=repository,proto3" json:"repository,omitempty"`
+	PendingImages      *PendingImagesPage     `protobuf:"bytes,36,opt,name=pending_images,json=pendingImages,proto3" json:"pending_images,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -734,6 +785,27 @@ func (x *QueryReply) GetFeeds() *FeedsPage {
 func (x *QueryReply) GetSubscriptions() *SubscriptionsPage {
 	if x != nil {
 		return x.Subscriptions
+	}
+	return nil
+}
+
+func (x *QueryReply) GetImage() *FoundImage {
+	if x != nil {
+		return x.Image
+	}
+	return nil
+}
+
+func (x *QueryReply) GetRepository() *RepositoryPage {
+	if x != nil {
+		return x.Repository
+	}
+	return nil
+}
+
+func (x *QueryReply) GetPendingImages() *PendingImagesPage {
+	if x != nil {
+		return x.PendingImages
 	}
 	return nil
 }
@@ -2405,6 +2477,395 @@ func (x *ReleaseDirectories) GetOrigin() Origin {
 	return Origin_ORIGIN_NONE
 }
 
+// The image of a release of a directory.
+type ImageQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`             // of the release
+	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`           // in place of key: one of ImageRow.Names, which several releases can have
+	Search        bool                   `protobuf:"varint,4,opt,name=search,proto3" json:"search,omitempty"`      // if no image has the name, look for releases whose image may turn out to have it
+	Principal     string                 `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"` // that would request an image
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImageQuery) Reset() {
+	*x = ImageQuery{}
+	mi := &file_messages_queries_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImageQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImageQuery) ProtoMessage() {}
+
+func (x *ImageQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImageQuery.ProtoReflect.Descriptor instead.
+func (*ImageQuery) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ImageQuery) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *ImageQuery) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ImageQuery) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ImageQuery) GetSearch() bool {
+	if x != nil {
+		return x.Search
+	}
+	return false
+}
+
+func (x *ImageQuery) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+type FoundImage struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Release *Release               `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`  // absent if there is none. For a name: the newest one, and a deleted one comes last
+	Row     *ImageRow              `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`          // absent until the job has begun
+	Pending bool                   `protobuf:"varint,3,opt,name=pending,proto3" json:"pending,omitempty"` // it is in the queue of the job
+	Refusal *Error                 `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`  // why a request of the principal would be rejected now, or absent
+	Failure string                 `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`  // as in PendingImageRow
+	// Further releases with the name:
+	Alternatives []*Release `protobuf:"bytes,8,rep,name=alternatives,proto3" json:"alternatives,omitempty"` // the next few in the order of `release`
+	Leased       []*Release `protobuf:"bytes,9,rep,name=leased,proto3" json:"leased,omitempty"`             // those that somebody may be pulling
+	// The results of a search:
+	Undecided     bool   `protobuf:"varint,4,opt,name=undecided,proto3" json:"undecided,omitempty"` // an image that is not finished may have the name
+	Candidate     string `protobuf:"bytes,5,opt,name=candidate,proto3" json:"candidate,omitempty"`  // the key of a release whose image should be requested next, or empty
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundImage) Reset() {
+	*x = FoundImage{}
+	mi := &file_messages_queries_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundImage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundImage) ProtoMessage() {}
+
+func (x *FoundImage) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundImage.ProtoReflect.Descriptor instead.
+func (*FoundImage) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *FoundImage) GetRelease() *Release {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *FoundImage) GetRow() *ImageRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *FoundImage) GetPending() bool {
+	if x != nil {
+		return x.Pending
+	}
+	return false
+}
+
+func (x *FoundImage) GetRefusal() *Error {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+func (x *FoundImage) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *FoundImage) GetAlternatives() []*Release {
+	if x != nil {
+		return x.Alternatives
+	}
+	return nil
+}
+
+func (x *FoundImage) GetLeased() []*Release {
+	if x != nil {
+		return x.Leased
+	}
+	return nil
+}
+
+func (x *FoundImage) GetUndecided() bool {
+	if x != nil {
+		return x.Undecided
+	}
+	return false
+}
+
+func (x *FoundImage) GetCandidate() string {
+	if x != nil {
+		return x.Candidate
+	}
+	return ""
+}
+
+// The directories that have ever had a release, and that equal the directory except for the case of ASCII letters.
+type RepositoryQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
+	After         string                 `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepositoryQuery) Reset() {
+	*x = RepositoryQuery{}
+	mi := &file_messages_queries_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepositoryQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepositoryQuery) ProtoMessage() {}
+
+func (x *RepositoryQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepositoryQuery.ProtoReflect.Descriptor instead.
+func (*RepositoryQuery) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *RepositoryQuery) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *RepositoryQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type RepositoryPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Directories   []string               `protobuf:"bytes,1,rep,name=directories,proto3" json:"directories,omitempty"`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RepositoryPage) Reset() {
+	*x = RepositoryPage{}
+	mi := &file_messages_queries_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RepositoryPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RepositoryPage) ProtoMessage() {}
+
+func (x *RepositoryPage) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RepositoryPage.ProtoReflect.Descriptor instead.
+func (*RepositoryPage) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *RepositoryPage) GetDirectories() []string {
+	if x != nil {
+		return x.Directories
+	}
+	return nil
+}
+
+func (x *RepositoryPage) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+// The queue of the image job, ordered by tenant.
+type PendingImagesQuery struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         string                 `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingImagesQuery) Reset() {
+	*x = PendingImagesQuery{}
+	mi := &file_messages_queries_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingImagesQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingImagesQuery) ProtoMessage() {}
+
+func (x *PendingImagesQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingImagesQuery.ProtoReflect.Descriptor instead.
+func (*PendingImagesQuery) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *PendingImagesQuery) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type PendingImagesPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Images        []*PendingImage        `protobuf:"bytes,1,rep,name=images,proto3" json:"images,omitempty"`
+	Next          string                 `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PendingImagesPage) Reset() {
+	*x = PendingImagesPage{}
+	mi := &file_messages_queries_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PendingImagesPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PendingImagesPage) ProtoMessage() {}
+
+func (x *PendingImagesPage) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_queries_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PendingImagesPage.ProtoReflect.Descriptor instead.
+func (*PendingImagesPage) Descriptor() ([]byte, []int) {
+	return file_messages_queries_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *PendingImagesPage) GetImages() []*PendingImage {
+	if x != nil {
+		return x.Images
+	}
+	return nil
+}
+
+func (x *PendingImagesPage) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
 // The release rows of all directories.
 type ReleaseRowsQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2415,7 +2876,7 @@ type ReleaseRowsQuery struct {
 
 func (x *ReleaseRowsQuery) Reset() {
 	*x = ReleaseRowsQuery{}
-	mi := &file_messages_queries_proto_msgTypes[32]
+	mi := &file_messages_queries_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2888,7 @@ func (x *ReleaseRowsQuery) String() string {
 func (*ReleaseRowsQuery) ProtoMessage() {}
 
 func (x *ReleaseRowsQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[32]
+	mi := &file_messages_queries_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2901,7 @@ func (x *ReleaseRowsQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRowsQuery.ProtoReflect.Descriptor instead.
 func (*ReleaseRowsQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{32}
+	return file_messages_queries_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReleaseRowsQuery) GetAfter() string {
@@ -2460,7 +2921,7 @@ type ReleaseRowsPage struct {
 
 func (x *ReleaseRowsPage) Reset() {
 	*x = ReleaseRowsPage{}
-	mi := &file_messages_queries_proto_msgTypes[33]
+	mi := &file_messages_queries_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2472,7 +2933,7 @@ func (x *ReleaseRowsPage) String() string {
 func (*ReleaseRowsPage) ProtoMessage() {}
 
 func (x *ReleaseRowsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[33]
+	mi := &file_messages_queries_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2485,7 +2946,7 @@ func (x *ReleaseRowsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRowsPage.ProtoReflect.Descriptor instead.
 func (*ReleaseRowsPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{33}
+	return file_messages_queries_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReleaseRowsPage) GetRows() []*ListedRelease {
@@ -2513,7 +2974,7 @@ type XetEntriesQuery struct {
 
 func (x *XetEntriesQuery) Reset() {
 	*x = XetEntriesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[34]
+	mi := &file_messages_queries_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2986,7 @@ func (x *XetEntriesQuery) String() string {
 func (*XetEntriesQuery) ProtoMessage() {}
 
 func (x *XetEntriesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[34]
+	mi := &file_messages_queries_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2999,7 @@ func (x *XetEntriesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XetEntriesQuery.ProtoReflect.Descriptor instead.
 func (*XetEntriesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{34}
+	return file_messages_queries_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *XetEntriesQuery) GetNamePrefix() string {
@@ -2565,7 +3026,7 @@ type XetEntriesPage struct {
 
 func (x *XetEntriesPage) Reset() {
 	*x = XetEntriesPage{}
-	mi := &file_messages_queries_proto_msgTypes[35]
+	mi := &file_messages_queries_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +3038,7 @@ func (x *XetEntriesPage) String() string {
 func (*XetEntriesPage) ProtoMessage() {}
 
 func (x *XetEntriesPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[35]
+	mi := &file_messages_queries_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +3051,7 @@ func (x *XetEntriesPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XetEntriesPage.ProtoReflect.Descriptor instead.
 func (*XetEntriesPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{35}
+	return file_messages_queries_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *XetEntriesPage) GetEntries() []*ListedXetEntry {
@@ -2618,7 +3079,7 @@ type ListedXetEntry struct {
 
 func (x *ListedXetEntry) Reset() {
 	*x = ListedXetEntry{}
-	mi := &file_messages_queries_proto_msgTypes[36]
+	mi := &file_messages_queries_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +3091,7 @@ func (x *ListedXetEntry) String() string {
 func (*ListedXetEntry) ProtoMessage() {}
 
 func (x *ListedXetEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[36]
+	mi := &file_messages_queries_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +3104,7 @@ func (x *ListedXetEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedXetEntry.ProtoReflect.Descriptor instead.
 func (*ListedXetEntry) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{36}
+	return file_messages_queries_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListedXetEntry) GetName() string {
@@ -2678,7 +3139,7 @@ type HeldFilesQuery struct {
 
 func (x *HeldFilesQuery) Reset() {
 	*x = HeldFilesQuery{}
-	mi := &file_messages_queries_proto_msgTypes[37]
+	mi := &file_messages_queries_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +3151,7 @@ func (x *HeldFilesQuery) String() string {
 func (*HeldFilesQuery) ProtoMessage() {}
 
 func (x *HeldFilesQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[37]
+	mi := &file_messages_queries_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +3164,7 @@ func (x *HeldFilesQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFilesQuery.ProtoReflect.Descriptor instead.
 func (*HeldFilesQuery) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{37}
+	return file_messages_queries_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *HeldFilesQuery) GetVolumes() []uint64 {
@@ -2730,7 +3191,7 @@ type HeldFilesPage struct {
 
 func (x *HeldFilesPage) Reset() {
 	*x = HeldFilesPage{}
-	mi := &file_messages_queries_proto_msgTypes[38]
+	mi := &file_messages_queries_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +3203,7 @@ func (x *HeldFilesPage) String() string {
 func (*HeldFilesPage) ProtoMessage() {}
 
 func (x *HeldFilesPage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_queries_proto_msgTypes[38]
+	mi := &file_messages_queries_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +3216,7 @@ func (x *HeldFilesPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldFilesPage.ProtoReflect.Descriptor instead.
 func (*HeldFilesPage) Descriptor() ([]byte, []int) {
-	return file_messages_queries_proto_rawDescGZIP(), []int{38}
+	return file_messages_queries_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *HeldFilesPage) GetFiles() []*HeldFile {
@@ -2777,7 +3238,7 @@ var File_messages_queries_proto protoreflect.FileDescriptor
 const file_messages_queries_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/queries.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x17messages/webhooks.proto\"\x9d\r\n" +
+	"tiercel.v1\x1a\x15messages/access.proto\x1a\x14messages/audit.proto\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x14messages/feeds.proto\x1a\x15messages/images.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x17messages/webhooks.proto\"\xdd\x0e\n" +
 	"\x05Query\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12E\n" +
@@ -2810,8 +3271,13 @@ const file_messages_queries_proto_rawDesc = "" +
 	"held_files\x18\x1e \x01(\v2\x1a.tiercel.v1.HeldFilesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\theldFiles\x124\n" +
 	"\achanges\x18\x1f \x01(\v2\x18.tiercel.v1.ChangesQueryH\x00R\achanges\x12.\n" +
 	"\x05feeds\x18  \x01(\v2\x16.tiercel.v1.FeedsQueryH\x00R\x05feeds\x12N\n" +
-	"\rsubscriptions\x18! \x01(\v2\x1e.tiercel.v1.SubscriptionsQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\rsubscriptionsB\x06\n" +
-	"\x04kind\"\x82\v\n" +
+	"\rsubscriptions\x18! \x01(\v2\x1e.tiercel.v1.SubscriptionsQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\rsubscriptions\x12.\n" +
+	"\x05image\x18\" \x01(\v2\x16.tiercel.v1.ImageQueryH\x00R\x05image\x12=\n" +
+	"\n" +
+	"repository\x18# \x01(\v2\x1b.tiercel.v1.RepositoryQueryH\x00R\n" +
+	"repository\x12O\n" +
+	"\x0epending_images\x18$ \x01(\v2\x1e.tiercel.v1.PendingImagesQueryB\x06\xf2\xf4\x18\x02\x10\x01H\x00R\rpendingImagesB\x06\n" +
+	"\x04kind\"\xb2\f\n" +
 	"\n" +
 	"QueryReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -2844,7 +3310,12 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\faudit_outbox\x18^ \x01(\v2\x1b.tiercel.v1.AuditOutboxPageR\vauditOutbox\x121\n" +
 	"\achanges\x18\x1f \x01(\v2\x17.tiercel.v1.ChangesPageR\achanges\x12+\n" +
 	"\x05feeds\x18  \x01(\v2\x15.tiercel.v1.FeedsPageR\x05feeds\x12C\n" +
-	"\rsubscriptions\x18! \x01(\v2\x1d.tiercel.v1.SubscriptionsPageR\rsubscriptions\"&\n" +
+	"\rsubscriptions\x18! \x01(\v2\x1d.tiercel.v1.SubscriptionsPageR\rsubscriptions\x12,\n" +
+	"\x05image\x18\" \x01(\v2\x16.tiercel.v1.FoundImageR\x05image\x12:\n" +
+	"\n" +
+	"repository\x18# \x01(\v2\x1a.tiercel.v1.RepositoryPageR\n" +
+	"repository\x12D\n" +
+	"\x0epending_images\x18$ \x01(\v2\x1d.tiercel.v1.PendingImagesPageR\rpendingImages\"&\n" +
 	"\fRenamedQuery\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\")\n" +
 	"\x0fVersioningQuery\x12\x16\n" +
@@ -2953,7 +3424,36 @@ const file_messages_queries_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"b\n" +
 	"\x12ReleaseDirectories\x12 \n" +
 	"\vdirectories\x18\x01 \x03(\tR\vdirectories\x12*\n" +
-	"\x06origin\x18\x02 \x01(\x0e2\x12.tiercel.v1.OriginR\x06origin\"(\n" +
+	"\x06origin\x18\x02 \x01(\x0e2\x12.tiercel.v1.OriginR\x06origin\"\x86\x01\n" +
+	"\n" +
+	"ImageQuery\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
+	"\x06search\x18\x04 \x01(\bR\x06search\x12\x1c\n" +
+	"\tprincipal\x18\x05 \x01(\tR\tprincipal\"\xe6\x02\n" +
+	"\n" +
+	"FoundImage\x12-\n" +
+	"\arelease\x18\x01 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12&\n" +
+	"\x03row\x18\x02 \x01(\v2\x14.tiercel.v1.ImageRowR\x03row\x12\x18\n" +
+	"\apending\x18\x03 \x01(\bR\apending\x12+\n" +
+	"\arefusal\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\arefusal\x12\x18\n" +
+	"\afailure\x18\a \x01(\tR\afailure\x127\n" +
+	"\falternatives\x18\b \x03(\v2\x13.tiercel.v1.ReleaseR\falternatives\x12+\n" +
+	"\x06leased\x18\t \x03(\v2\x13.tiercel.v1.ReleaseR\x06leased\x12\x1c\n" +
+	"\tundecided\x18\x04 \x01(\bR\tundecided\x12\x1c\n" +
+	"\tcandidate\x18\x05 \x01(\tR\tcandidate\"E\n" +
+	"\x0fRepositoryQuery\x12\x1c\n" +
+	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\"F\n" +
+	"\x0eRepositoryPage\x12 \n" +
+	"\vdirectories\x18\x01 \x03(\tR\vdirectories\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"*\n" +
+	"\x12PendingImagesQuery\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\tR\x05after\"Y\n" +
+	"\x11PendingImagesPage\x120\n" +
+	"\x06images\x18\x01 \x03(\v2\x18.tiercel.v1.PendingImageR\x06images\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\"(\n" +
 	"\x10ReleaseRowsQuery\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\tR\x05after\"T\n" +
 	"\x0fReleaseRowsPage\x12-\n" +
@@ -2989,7 +3489,7 @@ func file_messages_queries_proto_rawDescGZIP() []byte {
 	return file_messages_queries_proto_rawDescData
 }
 
-var file_messages_queries_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_messages_queries_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_messages_queries_proto_goTypes = []any{
 	(*Query)(nil),                   // 0: tiercel.v1.Query
 	(*QueryReply)(nil),              // 1: tiercel.v1.QueryReply
@@ -3023,47 +3523,55 @@ var file_messages_queries_proto_goTypes = []any{
 	(*ReleasesPage)(nil),            // 29: tiercel.v1.ReleasesPage
 	(*ReleaseDirectoriesQuery)(nil), // 30: tiercel.v1.ReleaseDirectoriesQuery
 	(*ReleaseDirectories)(nil),      // 31: tiercel.v1.ReleaseDirectories
-	(*ReleaseRowsQuery)(nil),        // 32: tiercel.v1.ReleaseRowsQuery
-	(*ReleaseRowsPage)(nil),         // 33: tiercel.v1.ReleaseRowsPage
-	(*XetEntriesQuery)(nil),         // 34: tiercel.v1.XetEntriesQuery
-	(*XetEntriesPage)(nil),          // 35: tiercel.v1.XetEntriesPage
-	(*ListedXetEntry)(nil),          // 36: tiercel.v1.ListedXetEntry
-	(*HeldFilesQuery)(nil),          // 37: tiercel.v1.HeldFilesQuery
-	(*HeldFilesPage)(nil),           // 38: tiercel.v1.HeldFilesPage
-	(*Header)(nil),                  // 39: tiercel.v1.Header
-	(*AuditOutboxQuery)(nil),        // 40: tiercel.v1.AuditOutboxQuery
-	(*ChangesQuery)(nil),            // 41: tiercel.v1.ChangesQuery
-	(*FeedsQuery)(nil),              // 42: tiercel.v1.FeedsQuery
-	(*SubscriptionsQuery)(nil),      // 43: tiercel.v1.SubscriptionsQuery
-	(*Error)(nil),                   // 44: tiercel.v1.Error
-	(*EncodingRules)(nil),           // 45: tiercel.v1.EncodingRules
-	(*AccessPage)(nil),              // 46: tiercel.v1.AccessPage
-	(*Release)(nil),                 // 47: tiercel.v1.Release
-	(*UploadLeaseRow)(nil),          // 48: tiercel.v1.UploadLeaseRow
-	(*ListedFile)(nil),              // 49: tiercel.v1.ListedFile
-	(*AuditOutboxPage)(nil),         // 50: tiercel.v1.AuditOutboxPage
-	(*ChangesPage)(nil),             // 51: tiercel.v1.ChangesPage
-	(*FeedsPage)(nil),               // 52: tiercel.v1.FeedsPage
-	(*SubscriptionsPage)(nil),       // 53: tiercel.v1.SubscriptionsPage
-	(*VersioningRow)(nil),           // 54: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),           // 55: tiercel.v1.LifecycleRule
-	(*SetLifecycle)(nil),            // 56: tiercel.v1.SetLifecycle
-	(*LifecycleEffect)(nil),         // 57: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                 // 58: tiercel.v1.DueMove
-	(*SetEncoding)(nil),             // 59: tiercel.v1.SetEncoding
-	(*EncodingRule)(nil),            // 60: tiercel.v1.EncodingRule
-	(*Extent)(nil),                  // 61: tiercel.v1.Extent
-	(*NamedBucket)(nil),             // 62: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),            // 63: tiercel.v1.ListedUpload
-	(*MultipartRef)(nil),            // 64: tiercel.v1.MultipartRef
-	(*MultipartRow)(nil),            // 65: tiercel.v1.MultipartRow
-	(Origin)(0),                     // 66: tiercel.v1.Origin
-	(*ListedRelease)(nil),           // 67: tiercel.v1.ListedRelease
-	(*XetEntryRow)(nil),             // 68: tiercel.v1.XetEntryRow
-	(*HeldFile)(nil),                // 69: tiercel.v1.HeldFile
+	(*ImageQuery)(nil),              // 32: tiercel.v1.ImageQuery
+	(*FoundImage)(nil),              // 33: tiercel.v1.FoundImage
+	(*RepositoryQuery)(nil),         // 34: tiercel.v1.RepositoryQuery
+	(*RepositoryPage)(nil),          // 35: tiercel.v1.RepositoryPage
+	(*PendingImagesQuery)(nil),      // 36: tiercel.v1.PendingImagesQuery
+	(*PendingImagesPage)(nil),       // 37: tiercel.v1.PendingImagesPage
+	(*ReleaseRowsQuery)(nil),        // 38: tiercel.v1.ReleaseRowsQuery
+	(*ReleaseRowsPage)(nil),         // 39: tiercel.v1.ReleaseRowsPage
+	(*XetEntriesQuery)(nil),         // 40: tiercel.v1.XetEntriesQuery
+	(*XetEntriesPage)(nil),          // 41: tiercel.v1.XetEntriesPage
+	(*ListedXetEntry)(nil),          // 42: tiercel.v1.ListedXetEntry
+	(*HeldFilesQuery)(nil),          // 43: tiercel.v1.HeldFilesQuery
+	(*HeldFilesPage)(nil),           // 44: tiercel.v1.HeldFilesPage
+	(*Header)(nil),                  // 45: tiercel.v1.Header
+	(*AuditOutboxQuery)(nil),        // 46: tiercel.v1.AuditOutboxQuery
+	(*ChangesQuery)(nil),            // 47: tiercel.v1.ChangesQuery
+	(*FeedsQuery)(nil),              // 48: tiercel.v1.FeedsQuery
+	(*SubscriptionsQuery)(nil),      // 49: tiercel.v1.SubscriptionsQuery
+	(*Error)(nil),                   // 50: tiercel.v1.Error
+	(*EncodingRules)(nil),           // 51: tiercel.v1.EncodingRules
+	(*AccessPage)(nil),              // 52: tiercel.v1.AccessPage
+	(*Release)(nil),                 // 53: tiercel.v1.Release
+	(*UploadLeaseRow)(nil),          // 54: tiercel.v1.UploadLeaseRow
+	(*ListedFile)(nil),              // 55: tiercel.v1.ListedFile
+	(*AuditOutboxPage)(nil),         // 56: tiercel.v1.AuditOutboxPage
+	(*ChangesPage)(nil),             // 57: tiercel.v1.ChangesPage
+	(*FeedsPage)(nil),               // 58: tiercel.v1.FeedsPage
+	(*SubscriptionsPage)(nil),       // 59: tiercel.v1.SubscriptionsPage
+	(*VersioningRow)(nil),           // 60: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),           // 61: tiercel.v1.LifecycleRule
+	(*SetLifecycle)(nil),            // 62: tiercel.v1.SetLifecycle
+	(*LifecycleEffect)(nil),         // 63: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                 // 64: tiercel.v1.DueMove
+	(*SetEncoding)(nil),             // 65: tiercel.v1.SetEncoding
+	(*EncodingRule)(nil),            // 66: tiercel.v1.EncodingRule
+	(*Extent)(nil),                  // 67: tiercel.v1.Extent
+	(*NamedBucket)(nil),             // 68: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),            // 69: tiercel.v1.ListedUpload
+	(*MultipartRef)(nil),            // 70: tiercel.v1.MultipartRef
+	(*MultipartRow)(nil),            // 71: tiercel.v1.MultipartRow
+	(Origin)(0),                     // 72: tiercel.v1.Origin
+	(*ImageRow)(nil),                // 73: tiercel.v1.ImageRow
+	(*PendingImage)(nil),            // 74: tiercel.v1.PendingImage
+	(*ListedRelease)(nil),           // 75: tiercel.v1.ListedRelease
+	(*XetEntryRow)(nil),             // 76: tiercel.v1.XetEntryRow
+	(*HeldFile)(nil),                // 77: tiercel.v1.HeldFile
 }
 var file_messages_queries_proto_depIdxs = []int32{
-	39, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
+	45, // 0: tiercel.v1.Query.header:type_name -> tiercel.v1.Header
 	3,  // 1: tiercel.v1.Query.versioning:type_name -> tiercel.v1.VersioningQuery
 	5,  // 2: tiercel.v1.Query.lifecycle:type_name -> tiercel.v1.LifecycleQuery
 	7,  // 3: tiercel.v1.Query.effect:type_name -> tiercel.v1.EffectQuery
@@ -3072,7 +3580,7 @@ var file_messages_queries_proto_depIdxs = []int32{
 	12, // 6: tiercel.v1.Query.encoding_preview:type_name -> tiercel.v1.EncodingPreviewQuery
 	13, // 7: tiercel.v1.Query.records:type_name -> tiercel.v1.RecordsQuery
 	16, // 8: tiercel.v1.Query.access:type_name -> tiercel.v1.AccessQuery
-	40, // 9: tiercel.v1.Query.audit_outbox:type_name -> tiercel.v1.AuditOutboxQuery
+	46, // 9: tiercel.v1.Query.audit_outbox:type_name -> tiercel.v1.AuditOutboxQuery
 	17, // 10: tiercel.v1.Query.buckets:type_name -> tiercel.v1.BucketsQuery
 	19, // 11: tiercel.v1.Query.uploads:type_name -> tiercel.v1.UploadsQuery
 	21, // 12: tiercel.v1.Query.parts:type_name -> tiercel.v1.PartsQuery
@@ -3081,65 +3589,77 @@ var file_messages_queries_proto_depIdxs = []int32{
 	27, // 15: tiercel.v1.Query.releases:type_name -> tiercel.v1.ReleasesQuery
 	28, // 16: tiercel.v1.Query.current_releases:type_name -> tiercel.v1.CurrentReleasesQuery
 	30, // 17: tiercel.v1.Query.release_directories:type_name -> tiercel.v1.ReleaseDirectoriesQuery
-	32, // 18: tiercel.v1.Query.release_rows:type_name -> tiercel.v1.ReleaseRowsQuery
+	38, // 18: tiercel.v1.Query.release_rows:type_name -> tiercel.v1.ReleaseRowsQuery
 	23, // 19: tiercel.v1.Query.upload_lease:type_name -> tiercel.v1.UploadLeaseQuery
-	34, // 20: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
+	40, // 20: tiercel.v1.Query.xet_entries:type_name -> tiercel.v1.XetEntriesQuery
 	2,  // 21: tiercel.v1.Query.renamed:type_name -> tiercel.v1.RenamedQuery
-	37, // 22: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
-	41, // 23: tiercel.v1.Query.changes:type_name -> tiercel.v1.ChangesQuery
-	42, // 24: tiercel.v1.Query.feeds:type_name -> tiercel.v1.FeedsQuery
-	43, // 25: tiercel.v1.Query.subscriptions:type_name -> tiercel.v1.SubscriptionsQuery
-	39, // 26: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
-	44, // 27: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
-	4,  // 28: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
-	6,  // 29: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
-	8,  // 30: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
-	10, // 31: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
-	45, // 32: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
-	14, // 33: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
-	46, // 34: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
-	18, // 35: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
-	20, // 36: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
-	22, // 37: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
-	25, // 38: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
-	47, // 39: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
-	29, // 40: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
-	31, // 41: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
-	33, // 42: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
-	48, // 43: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
-	35, // 44: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
-	49, // 45: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
-	38, // 46: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
-	50, // 47: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
-	51, // 48: tiercel.v1.QueryReply.changes:type_name -> tiercel.v1.ChangesPage
-	52, // 49: tiercel.v1.QueryReply.feeds:type_name -> tiercel.v1.FeedsPage
-	53, // 50: tiercel.v1.QueryReply.subscriptions:type_name -> tiercel.v1.SubscriptionsPage
-	54, // 51: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
-	55, // 52: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
-	56, // 53: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
-	57, // 54: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
-	58, // 55: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
-	59, // 56: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
-	15, // 57: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
-	60, // 58: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
-	61, // 59: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
-	62, // 60: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
-	63, // 61: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
-	64, // 62: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
-	49, // 63: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
-	65, // 64: tiercel.v1.PartsPage.upload:type_name -> tiercel.v1.MultipartRow
-	64, // 65: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
-	47, // 66: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
-	66, // 67: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
-	67, // 68: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
-	36, // 69: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
-	68, // 70: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
-	69, // 71: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
-	72, // [72:72] is the sub-list for method output_type
-	72, // [72:72] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	43, // 22: tiercel.v1.Query.held_files:type_name -> tiercel.v1.HeldFilesQuery
+	47, // 23: tiercel.v1.Query.changes:type_name -> tiercel.v1.ChangesQuery
+	48, // 24: tiercel.v1.Query.feeds:type_name -> tiercel.v1.FeedsQuery
+	49, // 25: tiercel.v1.Query.subscriptions:type_name -> tiercel.v1.SubscriptionsQuery
+	32, // 26: tiercel.v1.Query.image:type_name -> tiercel.v1.ImageQuery
+	34, // 27: tiercel.v1.Query.repository:type_name -> tiercel.v1.RepositoryQuery
+	36, // 28: tiercel.v1.Query.pending_images:type_name -> tiercel.v1.PendingImagesQuery
+	45, // 29: tiercel.v1.QueryReply.header:type_name -> tiercel.v1.Header
+	50, // 30: tiercel.v1.QueryReply.error:type_name -> tiercel.v1.Error
+	4,  // 31: tiercel.v1.QueryReply.versioning:type_name -> tiercel.v1.VersioningRules
+	6,  // 32: tiercel.v1.QueryReply.lifecycle:type_name -> tiercel.v1.LifecyclePage
+	8,  // 33: tiercel.v1.QueryReply.effect:type_name -> tiercel.v1.EffectPage
+	10, // 34: tiercel.v1.QueryReply.due_moves:type_name -> tiercel.v1.DueMovesPage
+	51, // 35: tiercel.v1.QueryReply.encoding:type_name -> tiercel.v1.EncodingRules
+	14, // 36: tiercel.v1.QueryReply.records:type_name -> tiercel.v1.RecordsPage
+	52, // 37: tiercel.v1.QueryReply.access:type_name -> tiercel.v1.AccessPage
+	18, // 38: tiercel.v1.QueryReply.buckets:type_name -> tiercel.v1.BucketsPage
+	20, // 39: tiercel.v1.QueryReply.uploads:type_name -> tiercel.v1.UploadsPage
+	22, // 40: tiercel.v1.QueryReply.parts:type_name -> tiercel.v1.PartsPage
+	25, // 41: tiercel.v1.QueryReply.stagings:type_name -> tiercel.v1.StagingsPage
+	53, // 42: tiercel.v1.QueryReply.release:type_name -> tiercel.v1.Release
+	29, // 43: tiercel.v1.QueryReply.releases:type_name -> tiercel.v1.ReleasesPage
+	31, // 44: tiercel.v1.QueryReply.release_directories:type_name -> tiercel.v1.ReleaseDirectories
+	39, // 45: tiercel.v1.QueryReply.release_rows:type_name -> tiercel.v1.ReleaseRowsPage
+	54, // 46: tiercel.v1.QueryReply.upload_lease:type_name -> tiercel.v1.UploadLeaseRow
+	41, // 47: tiercel.v1.QueryReply.xet_entries:type_name -> tiercel.v1.XetEntriesPage
+	55, // 48: tiercel.v1.QueryReply.renamed:type_name -> tiercel.v1.ListedFile
+	44, // 49: tiercel.v1.QueryReply.held_files:type_name -> tiercel.v1.HeldFilesPage
+	56, // 50: tiercel.v1.QueryReply.audit_outbox:type_name -> tiercel.v1.AuditOutboxPage
+	57, // 51: tiercel.v1.QueryReply.changes:type_name -> tiercel.v1.ChangesPage
+	58, // 52: tiercel.v1.QueryReply.feeds:type_name -> tiercel.v1.FeedsPage
+	59, // 53: tiercel.v1.QueryReply.subscriptions:type_name -> tiercel.v1.SubscriptionsPage
+	33, // 54: tiercel.v1.QueryReply.image:type_name -> tiercel.v1.FoundImage
+	35, // 55: tiercel.v1.QueryReply.repository:type_name -> tiercel.v1.RepositoryPage
+	37, // 56: tiercel.v1.QueryReply.pending_images:type_name -> tiercel.v1.PendingImagesPage
+	60, // 57: tiercel.v1.VersioningRules.rules:type_name -> tiercel.v1.VersioningRow
+	61, // 58: tiercel.v1.LifecyclePage.rules:type_name -> tiercel.v1.LifecycleRule
+	62, // 59: tiercel.v1.EffectQuery.change:type_name -> tiercel.v1.SetLifecycle
+	63, // 60: tiercel.v1.EffectPage.effect:type_name -> tiercel.v1.LifecycleEffect
+	64, // 61: tiercel.v1.DueMovesPage.moves:type_name -> tiercel.v1.DueMove
+	65, // 62: tiercel.v1.EncodingPreviewQuery.change:type_name -> tiercel.v1.SetEncoding
+	15, // 63: tiercel.v1.RecordsPage.records:type_name -> tiercel.v1.FileRecords
+	66, // 64: tiercel.v1.FileRecords.rule:type_name -> tiercel.v1.EncodingRule
+	67, // 65: tiercel.v1.FileRecords.extents:type_name -> tiercel.v1.Extent
+	68, // 66: tiercel.v1.BucketsPage.buckets:type_name -> tiercel.v1.NamedBucket
+	69, // 67: tiercel.v1.UploadsPage.uploads:type_name -> tiercel.v1.ListedUpload
+	70, // 68: tiercel.v1.PartsQuery.upload:type_name -> tiercel.v1.MultipartRef
+	55, // 69: tiercel.v1.PartsPage.parts:type_name -> tiercel.v1.ListedFile
+	71, // 70: tiercel.v1.PartsPage.upload:type_name -> tiercel.v1.MultipartRow
+	70, // 71: tiercel.v1.UploadLeaseQuery.upload:type_name -> tiercel.v1.MultipartRef
+	53, // 72: tiercel.v1.ReleasesPage.releases:type_name -> tiercel.v1.Release
+	72, // 73: tiercel.v1.ReleaseDirectories.origin:type_name -> tiercel.v1.Origin
+	53, // 74: tiercel.v1.FoundImage.release:type_name -> tiercel.v1.Release
+	73, // 75: tiercel.v1.FoundImage.row:type_name -> tiercel.v1.ImageRow
+	50, // 76: tiercel.v1.FoundImage.refusal:type_name -> tiercel.v1.Error
+	53, // 77: tiercel.v1.FoundImage.alternatives:type_name -> tiercel.v1.Release
+	53, // 78: tiercel.v1.FoundImage.leased:type_name -> tiercel.v1.Release
+	74, // 79: tiercel.v1.PendingImagesPage.images:type_name -> tiercel.v1.PendingImage
+	75, // 80: tiercel.v1.ReleaseRowsPage.rows:type_name -> tiercel.v1.ListedRelease
+	42, // 81: tiercel.v1.XetEntriesPage.entries:type_name -> tiercel.v1.ListedXetEntry
+	76, // 82: tiercel.v1.ListedXetEntry.row:type_name -> tiercel.v1.XetEntryRow
+	77, // 83: tiercel.v1.HeldFilesPage.files:type_name -> tiercel.v1.HeldFile
+	84, // [84:84] is the sub-list for method output_type
+	84, // [84:84] is the sub-list for method input_type
+	84, // [84:84] is the sub-list for extension type_name
+	84, // [84:84] is the sub-list for extension extendee
+	0,  // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_messages_queries_proto_init() }
@@ -3153,6 +3673,7 @@ func file_messages_queries_proto_init() {
 	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
 	file_messages_feeds_proto_init()
+	file_messages_images_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
@@ -3184,6 +3705,9 @@ func file_messages_queries_proto_init() {
 		(*Query_Changes)(nil),
 		(*Query_Feeds)(nil),
 		(*Query_Subscriptions)(nil),
+		(*Query_Image)(nil),
+		(*Query_Repository)(nil),
+		(*Query_PendingImages)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3191,7 +3715,7 @@ func file_messages_queries_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_queries_proto_rawDesc), len(file_messages_queries_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   39,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -87,9 +87,11 @@ const (
 	// `from` may be the address of a private area, which is created unless it exists
 	ChangeRelease_DISCARD ChangeRelease_Action = 8 // removes the staging directory `from`. The result's id is not 0 if files are left.
 	// With expect_files, it removes only an area without files and uploads
-	ChangeRelease_TAG   ChangeRelease_Action = 9  // gives a release `tag` or `branch`
-	ChangeRelease_UNTAG ChangeRelease_Action = 10 // does not use `name`
-	ChangeRelease_HASH  ChangeRelease_Action = 11 // records `hashes` in files of `from`, or else of the directory
+	ChangeRelease_TAG           ChangeRelease_Action = 9  // gives a release `tag` or `branch`
+	ChangeRelease_UNTAG         ChangeRelease_Action = 10 // does not use `name`
+	ChangeRelease_HASH          ChangeRelease_Action = 11 // records `hashes` in files of `from`, or else of the directory
+	ChangeRelease_REQUEST_IMAGE ChangeRelease_Action = 12 // queues the release `release_key` for the image job, unless its image is finished
+	ChangeRelease_RECORD_IMAGE  ChangeRelease_Action = 13 // stores `image`, the progress or the result of that job
 )
 
 // Enum value maps for ChangeRelease_Action.
@@ -107,6 +109,8 @@ var (
 		9:  "TAG",
 		10: "UNTAG",
 		11: "HASH",
+		12: "REQUEST_IMAGE",
+		13: "RECORD_IMAGE",
 	}
 	ChangeRelease_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -121,6 +125,8 @@ var (
 		"TAG":                9,
 		"UNTAG":              10,
 		"HASH":               11,
+		"REQUEST_IMAGE":      12,
+		"RECORD_IMAGE":       13,
 	}
 )
 
@@ -1027,7 +1033,8 @@ func (x *SharedChargeRow) GetBytes() int64 {
 	return 0
 }
 
-// Acts on the releases of a directory. The result has the release, except for STAGE, DISCARD, END_LEASE and HASH.
+// Acts on the releases of a directory. The result has the release, except for STAGE, DISCARD, END_LEASE, HASH
+// and the actions on images.
 type ChangeRelease struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -1064,7 +1071,10 @@ type ChangeRelease struct {
 	// The deepest directory, at or above `directory`, whose releases the sender may not delete; empty: none.
 	Undeletable   string      `protobuf:"bytes,43,opt,name=undeletable,proto3" json:"undeletable,omitempty"`
 	Hashes        []*FileHash `protobuf:"bytes,44,rep,name=hashes,proto3" json:"hashes,omitempty"`
-	Restored      *Release    `protobuf:"bytes,45,opt,name=restored,proto3" json:"restored,omitempty"` // of a PUBLISH within a Restore: the record in the backup
+	Restored      *Release    `protobuf:"bytes,45,opt,name=restored,proto3" json:"restored,omitempty"`                       // of a PUBLISH within a Restore: the record in the backup
+	ReleaseKey    string      `protobuf:"bytes,46,opt,name=release_key,json=releaseKey,proto3" json:"release_key,omitempty"` // of the actions on images: Release.key
+	Image         *ImageRow   `protobuf:"bytes,47,opt,name=image,proto3" json:"image,omitempty"`
+	ImageFailure  string      `protobuf:"bytes,48,opt,name=image_failure,json=imageFailure,proto3" json:"image_failure,omitempty"` // of a RECORD_IMAGE without `image`: PendingImageRow.failure
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1316,6 +1326,27 @@ func (x *ChangeRelease) GetRestored() *Release {
 	return nil
 }
 
+func (x *ChangeRelease) GetReleaseKey() string {
+	if x != nil {
+		return x.ReleaseKey
+	}
+	return ""
+}
+
+func (x *ChangeRelease) GetImage() *ImageRow {
+	if x != nil {
+		return x.Image
+	}
+	return nil
+}
+
+func (x *ChangeRelease) GetImageFailure() string {
+	if x != nil {
+		return x.ImageFailure
+	}
+	return ""
+}
+
 // dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
 type DroppedReleaseRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1435,7 +1466,7 @@ var File_messages_releases_proto protoreflect.FileDescriptor
 const file_messages_releases_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/releases.proto\x12\n" +
-	"tiercel.v1\"\xaf\x06\n" +
+	"tiercel.v1\x1a\x15messages/images.proto\"\xaf\x06\n" +
 	"\aRelease\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -1513,7 +1544,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xf7\b\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\x8e\n" +
+	"\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -1548,7 +1580,11 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\rexpect_digest\x18* \x01(\tR\fexpectDigest\x12 \n" +
 	"\vundeletable\x18+ \x01(\tR\vundeletable\x12,\n" +
 	"\x06hashes\x18, \x03(\v2\x14.tiercel.v1.FileHashR\x06hashes\x12/\n" +
-	"\brestored\x18- \x01(\v2\x13.tiercel.v1.ReleaseR\brestored\"\xa5\x01\n" +
+	"\brestored\x18- \x01(\v2\x13.tiercel.v1.ReleaseR\brestored\x12\x1f\n" +
+	"\vrelease_key\x18. \x01(\tR\n" +
+	"releaseKey\x12*\n" +
+	"\x05image\x18/ \x01(\v2\x14.tiercel.v1.ImageRowR\x05image\x12#\n" +
+	"\rimage_failure\x180 \x01(\tR\fimageFailure\"\xca\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPUBLISH\x10\x01\x12\f\n" +
@@ -1563,7 +1599,9 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x03TAG\x10\t\x12\t\n" +
 	"\x05UNTAG\x10\n" +
 	"\x12\b\n" +
-	"\x04HASH\x10\vB\x0f\n" +
+	"\x04HASH\x10\v\x12\x11\n" +
+	"\rREQUEST_IMAGE\x10\f\x12\x10\n" +
+	"\fRECORD_IMAGE\x10\rB\x0f\n" +
 	"\r_expect_filesB\r\n" +
 	"\v_if_current\"+\n" +
 	"\x11DroppedReleaseRow\x12\x16\n" +
@@ -1610,6 +1648,7 @@ var file_messages_releases_proto_goTypes = []any{
 	(*DroppedReleaseRow)(nil),   // 14: tiercel.v1.DroppedReleaseRow
 	(*MoveDirectory)(nil),       // 15: tiercel.v1.MoveDirectory
 	nil,                         // 16: tiercel.v1.Release.UndeletableEntry
+	(*ImageRow)(nil),            // 17: tiercel.v1.ImageRow
 }
 var file_messages_releases_proto_depIdxs = []int32{
 	16, // 0: tiercel.v1.Release.undeletable:type_name -> tiercel.v1.Release.UndeletableEntry
@@ -1621,11 +1660,12 @@ var file_messages_releases_proto_depIdxs = []int32{
 	1,  // 6: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
 	9,  // 7: tiercel.v1.ChangeRelease.hashes:type_name -> tiercel.v1.FileHash
 	2,  // 8: tiercel.v1.ChangeRelease.restored:type_name -> tiercel.v1.Release
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	17, // 9: tiercel.v1.ChangeRelease.image:type_name -> tiercel.v1.ImageRow
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -1633,6 +1673,7 @@ func file_messages_releases_proto_init() {
 	if File_messages_releases_proto != nil {
 		return
 	}
+	file_messages_images_proto_init()
 	file_messages_releases_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -253,6 +253,7 @@ const (
 	JobKind_CONVERSION           JobKind = 8  // records are not stored in the erasure scheme of their rule
 	JobKind_TIER_MOVE            JobKind = 9  // lifecycle rules ask for files in another tier
 	JobKind_REWRITE              JobKind = 10 // records get the active keys, and the encryption and compression of their rule
+	JobKind_IMAGE                JobKind = 11 // computes the digests of requested images
 )
 
 // Enum value maps for JobKind.
@@ -269,6 +270,7 @@ var (
 		8:  "CONVERSION",
 		9:  "TIER_MOVE",
 		10: "REWRITE",
+		11: "IMAGE",
 	}
 	JobKind_value = map[string]int32{
 		"JOB_KIND_UNSPECIFIED": 0,
@@ -282,6 +284,7 @@ var (
 		"CONVERSION":           8,
 		"TIER_MOVE":            9,
 		"REWRITE":              10,
+		"IMAGE":                11,
 	}
 )
 
@@ -6945,7 +6948,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bDEGRADED\x10\x02\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x03\x12\x12\n" +
 	"\x0eDECOMMISSIONED\x10\x04\x12\b\n" +
-	"\x04LEFT\x10\x05*\xab\x01\n" +
+	"\x04LEFT\x10\x05*\xb6\x01\n" +
 	"\aJobKind\x12\x18\n" +
 	"\x14JOB_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -6962,7 +6965,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"CONVERSION\x10\b\x12\r\n" +
 	"\tTIER_MOVE\x10\t\x12\v\n" +
 	"\aREWRITE\x10\n" +
-	"*c\n" +
+	"\x12\t\n" +
+	"\x05IMAGE\x10\v*c\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +

@@ -196,7 +196,7 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 		Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
 		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()), Expiry: c.cat.Expiry(),
 		Evictable: c.cat.Evictable(), VolumeTotals: c.cat.VolumeTotals(nodes), Changes: changes,
-		Reviewing: c.cat.Reviewing(), MovesDue: c.cat.MovesDue(),
+		Reviewing: c.cat.Reviewing(), MovesDue: c.cat.MovesDue(), ImagesPending: c.cat.ImagesPending(),
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 var markWriters = []func(n *siteNode, mark string) ([]messages.Headed, error){
 	markFile, markLinkedFile, markVersioning, markLifecycle, markEncoding, markAccess, markKey, markBucket, markUpload,
 	markPart, markUploadLease, markStaging, markRelease, markXetEntry, markDueMove, markDueRecord, markRename,
-	markFeed, markWebhook, markChange,
+	markFeed, markWebhook, markChange, markImage,
 }
 
 func markedDir(mark string) string { return "/models/" + mark + "/" }
@@ -173,6 +173,23 @@ func markRelease(n *siteNode, mark string) ([]messages.Headed, error) {
 		tenantQuery(&messages.ReleaseDirectoriesQuery{Prefix: dir, Limit: 1}),
 		tenantQuery(&messages.ReleaseRowsQuery{}),
 		messages.NewQuery("", &messages.AuditOutboxQuery{}),
+	}, err
+}
+
+// markImage requests an image. It stays pending, because the world has no mover.
+func markImage(n *siteNode, mark string) ([]messages.Headed, error) {
+	dir := markedDir(mark)
+	if _, err := markRelease(n, mark); err != nil {
+		return nil, err
+	}
+	r, err := n.releases().Get(n.ctx, dir, mark)
+	if err == nil {
+		_, err = n.images().Request(n.ctx, r)
+	}
+	return []messages.Headed{
+		tenantQuery(&messages.ImageQuery{Directory: dir, Key: r.GetKey()}),
+		tenantQuery(&messages.RepositoryQuery{Directory: dir}),
+		messages.NewQuery("", &messages.PendingImagesQuery{}),
 	}, err
 }
 

@@ -80,6 +80,7 @@ func (w *releaseSeed) startClients() {
 		client(time.Second, func(c releaseClient) error { return c.download(c.anyRef(), c.oneIn(2), longestPause) })
 	}
 	client(500*time.Millisecond, releaseClient.getAny)
+	client(2*time.Second, releaseClient.pullAny)
 	client(time.Second, func(c releaseClient) error { return c.download(model.LatestRelease, c.oneIn(2), time.Second) })
 	client(500*time.Millisecond, func(c releaseClient) error {
 		_, err := c.listReleases()

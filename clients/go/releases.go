@@ -172,6 +172,19 @@ func (c *Client) DiffReleases(ctx context.Context, directory, from, to string) (
 		given("directory", directory, "from", from, "to", to))
 }
 
+// Image returns the state of the container image of a release. It starts no work.
+func (c *Client) Image(ctx context.Context, directory, name string) (api.Image, error) {
+	return get[api.Image](ctx, c, "find image of "+directory, "/releases/image",
+		given("directory", directory, "name", name))
+}
+
+// RequestImage makes the cluster compute the digests of a release's image, as a first pull does. It does not wait: call
+// it again while the state is api.ImageBuilding.
+func (c *Client) RequestImage(ctx context.Context, directory, name string) (api.Image, error) {
+	return postRelease[api.Image](ctx, c, "request image of "+directory, "/image",
+		api.ImageRequest{Directory: directory, Name: name})
+}
+
 // DeleteRelease deletes a release. The directory's plain files stay.
 func (c *Client) DeleteRelease(ctx context.Context, directory, name string) error {
 	return c.delete(ctx, &call{

@@ -253,19 +253,12 @@ func (r *Request) keyIn(bucket, path string) string {
 func (r *Request) deniedIn(bucket, key string, tree bool) string {
 	p := r.Policies[bucket]
 	like := r.Like
-	fact := r.Fact
 	if p == nil {
 		return ""
 	}
 	if like.Bucket != "" {
 		a := r.attempt(like.Bucket, policy.ARNPrefix+bucket)
-		// An action on the bucket, such as a listing, has no key in its resource. The key becomes the fact s3:prefix.
-		a.Fact = func(name string) (string, bool) {
-			if name == policy.KeyPrefix || fact == nil {
-				return key, name == policy.KeyPrefix
-			}
-			return fact(name)
-		}
+		a.Fact = listing(key, r.Fact)
 		if p.MayDeny(a, false, like.unknown) {
 			return like.Bucket
 		}
@@ -276,6 +269,17 @@ func (r *Request) deniedIn(bucket, key string, tree bool) string {
 		}
 	}
 	return ""
+}
+
+// listing returns the facts of an action on a bucket, such as a listing. That has no key in its resource, so the key
+// becomes the fact s3:prefix. fact may be nil.
+func listing(key string, fact func(string) (string, bool)) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		if name == policy.KeyPrefix || fact == nil {
+			return key, name == policy.KeyPrefix
+		}
+		return fact(name)
+	}
 }
 
 // unknown reports whether a condition key must be assumed to have any value, because a request outside of S3 does not

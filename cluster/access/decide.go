@@ -45,9 +45,10 @@ type Request struct {
 	RestrictPublic bool           // the policy allows nothing to unsigned requests
 	PolicyByAdmin  bool           // the policy can also take the place of the action admin
 
-	// For the other interfaces, where it can only deny.
-	Like     *Equivalent
-	Policies map[string]*policy.Policy // of the tenant, by bucket
+	// For the other interfaces, where it can only deny, except that it can make a repository public.
+	PublicRepositories bool // the request is a read of the hub or the registry
+	Like               *Equivalent
+	Policies           map[string]*policy.Policy // of the tenant, by bucket
 }
 
 // S3Request is a request in the terms of policies.
@@ -124,6 +125,8 @@ func Decide(r *Request) Decision {
 	// Otherwise a read-write key could allow itself to bypass a governance retention.
 	case effect == policy.Allow && (r.missing()&^model.FileActions == 0 ||
 		(r.PolicyByAdmin && r.missing() == model.ActionAdmin)):
+		return Decision{Allowed: true, cause: byBucketPolicy}
+	case r.readsPublic():
 		return Decision{Allowed: true, cause: byBucketPolicy}
 	case r.aclAllows():
 		return Decision{Allowed: true, cause: byACL}

@@ -54,6 +54,10 @@ var (
 	ListUploads  = onBucket(model.ActionRead, "s3:ListBucketMultipartUploads")
 	ListParts    = onObjects(model.ActionRead, "s3:ListMultipartUploadParts")
 
+	// An image has the names and the content of all files of a directory.
+	Pull          = &Operation{model.ActionRead, Equivalent{Bucket: "s3:ListBucket", Objects: []string{s3Get}}}
+	DescribeImage = &Operation{Pull.Actions, Pull.Like} // its digests, but no content
+
 	Write       = onObjects(model.ActionWrite, s3Put)
 	WritePublic = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put, "s3:PutObjectAcl")
 	Stage       = onObjects(model.ActionWrite) // open or discard an area; each staged file is a Write
@@ -79,12 +83,13 @@ var (
 	SetLockRule   = onBucket(model.ActionConfigure, "s3:PutBucketObjectLockConfiguration")
 	SetRetention  = onObjects(model.ActionConfigure, "s3:PutObjectRetention")
 	SetLegalHold  = onObjects(model.ActionConfigure, "s3:PutObjectLegalHold")
+	SetAudience   = onObjects(model.FileActions | model.ActionAdmin) // make a repository public or private
 	Bypass        = onObjects(model.ActionAdmin, "s3:BypassGovernanceRetention")
 )
 
 // UsesContent reports whether op includes the right to the content of files, and not only to names or attributes.
 func (op *Operation) UsesContent() bool {
-	return op != Describe && slices.Contains(op.Like.Objects, s3Get)
+	return op != Describe && op != DescribeImage && slices.Contains(op.Like.Objects, s3Get)
 }
 
 // Typical returns the usual use of each of some actions, as one operation.

@@ -25,7 +25,7 @@ var rowTypes = map[byte]proto.Message{
 	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseKeyRow{}, 'N': &messages.ReleaseDirectoryRow{},
 	'A': &messages.AccessRow{}, 'H': &messages.AccessTotals{}, '8': &messages.BindingRow{},
 	'Y': &messages.UploadLeaseRow{}, 'Z': &messages.XetEntryRow{}, 'D': &messages.XetTotalsRow{},
-	'2': &messages.FeedRow{}, '0': &messages.SubscriptionRow{},
+	'2': &messages.FeedRow{}, '0': &messages.SubscriptionRow{}, '#': &messages.ImageRow{},
 }
 
 func decodeRow(key, value string) proto.Message {

@@ -160,6 +160,7 @@ func (s *randomSite) lifecycleRules(prefix string) []*messages.LifecycleRule {
 		KeepVersionsSeconds: oneOf(s, nil, new(seconds())), RemoveDeleteMarkers: s.oneIn(2),
 		AbortUploadsAfterSeconds: seconds(), Source: oneOf(s, nil, []byte("xml")), KeepReleases: uint32(s.some(3)),
 	}
+	rule.BuildImages = s.index%5 == 0
 	if rule.GetKeepVersionsSeconds() != 0 && s.index%2 == 0 {
 		rule.KeepNewestVersions = 1 + uint32(s.index%3)
 	}
@@ -252,6 +253,24 @@ func (s *randomSite) releases() {
 		if r.Name == m.Name && s.index%2 == 0 {
 			m.Replaces = r.Id
 		}
+	}
+	if m.Action == messages.ChangeRelease_REQUEST_IMAGE || m.Action == messages.ChangeRelease_RECORD_IMAGE {
+		s.images(m)
+		return
+	}
+	s.send(m)
+}
+
+// images requests the image of some release, and may record progress or a result.
+func (s *randomSite) images(m *messages.ChangeRelease) {
+	m.Directory, m.ReleaseKey, _ = strings.Cut(s.anyKey("L/"+s.tenant+"\x00"), "\x00")
+	if m.Action == messages.ChangeRelease_RECORD_IMAGE {
+		s.send(&messages.ChangeRelease{
+			Tenant: s.tenant, Directory: m.Directory, ReleaseKey: m.ReleaseKey,
+			Action: messages.ChangeRelease_REQUEST_IMAGE,
+		})
+		m.Image = oneOf(s, imageOf("", "a", "b"), imageOf("index", "a"), &messages.ImageRow{Problem: "why"}, nil)
+		m.ImageFailure = "why"
 	}
 	s.send(m)
 }

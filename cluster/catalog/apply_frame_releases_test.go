@@ -76,6 +76,7 @@ func (t tree) indexRecord(r *messages.Release) {
 	t.may(t.key("N/", r.Directory), "releases last_order")
 	t.may(t.bindingKey(r.Directory, r.Id), "+ keys")
 	t.may(t.bindingKey(r.Directory, r.Name), "+")
+	t.mayIf(t.rulesByTenant()[t.tenant].For(r.Directory).BuildImages, t.key("%/", r.Directory+"\x00"+r.Key), "+")
 	t.dateRefs(r.Directory, append(release.Refs(r), r.Name, "/")...)
 	t.may(t.bindingKey(r.Directory, "/"), "+")
 	t.mayIf(!r.Mirrored(), t.bindingKey(r.Directory, "/"), "origin")
@@ -84,6 +85,32 @@ func (t tree) indexRecord(r *messages.Release) {
 		for _, key := range t.ix.keysBelow(t.bindingKey(r.Directory, "/"+r.Name)) {
 			t.may(key, "+")
 		}
+	}
+}
+
+func (t tree) requestImage(m *messages.ChangeRelease) {
+	t.may(t.key("%/", m.Directory+"\x00"+m.ReleaseKey), "+")
+}
+
+// recordImage may change an image until it is finished.
+func (t tree) recordImage(m *messages.ChangeRelease) {
+	key := t.key("#/", m.Directory+"\x00"+m.ReleaseKey)
+	if !rowBefore[*messages.ImageRow](t.frame, key).Finished() {
+		t.may(key, "*")
+		t.mayIf(m.Image == nil, t.key("%/", m.Directory+"\x00"+m.ReleaseKey), "value")
+		t.mayIf(m.Image.Digest() != "", t.bindingKey(m.Directory, "/image/"+m.Image.Digest()), "+ digest")
+		t.dropImage(m.Directory, m.ReleaseKey)
+		for _, name := range m.Image.Names() {
+			t.may(t.key("$/", m.Directory+"\x00"+name+"\x00"+m.ReleaseKey), "+")
+		}
+	}
+}
+
+func (t tree) dropImage(dir, key string) {
+	t.may(t.key("#/", dir+"\x00"+key), "-")
+	t.may(t.key("%/", dir+"\x00"+key), "-")
+	for _, name := range rowBefore[*messages.ImageRow](t.frame, t.key("#/", dir+"\x00"+key)).Names() {
+		t.may(t.key("$/", dir+"\x00"+name+"\x00"+key), "-")
 	}
 }
 
@@ -240,6 +267,7 @@ func (t tree) dropUnleased(r *messages.Release, ended *uint64) {
 		}
 	}
 	t.may(t.idKey(r.Directory, r.Key), "-")
+	t.dropImage(r.Directory, r.Key)
 	t.may(t.bindingKey(r.Directory, r.Id), "keys")
 	t.removeBelow(release.FilesDir(r.Directory, r.Key))
 }

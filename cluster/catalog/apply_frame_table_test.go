@@ -118,13 +118,15 @@ var frames = map[string]func(*frame){
 		editor := rowBefore[*messages.ReleaseRow](t.frame, record).GetRelease().GetEditorUndeletable()
 		t.mayIf(int(editor) != len(m.Undeletable), record, "release.editor_undeletable version")
 	}),
-	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
-	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),
-	"change_release/LEASE":     releaseFrame(tree.changeLease),
-	"change_release/END_LEASE": releaseFrame(tree.changeLease),
-	"change_release/TAG":       treeFrame(tree.changeTag),
-	"change_release/HASH":      treeFrame(tree.hashFiles),
-	"change_release/UNTAG":     treeFrame(tree.changeTag),
+	"change_release/DELETE":        releaseFrame(tree.deleteRelease),
+	"change_release/SET_KEEP":      releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),
+	"change_release/LEASE":         releaseFrame(tree.changeLease),
+	"change_release/END_LEASE":     releaseFrame(tree.changeLease),
+	"change_release/TAG":           treeFrame(tree.changeTag),
+	"change_release/HASH":          treeFrame(tree.hashFiles),
+	"change_release/UNTAG":         treeFrame(tree.changeTag),
+	"change_release/REQUEST_IMAGE": treeFrame(tree.requestImage),
+	"change_release/RECORD_IMAGE":  treeFrame(tree.recordImage),
 	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {
 		t.may(t.key("S/", t.res.Details["path"]), "+ active_ms")
 	}),

@@ -311,9 +311,10 @@ func TestApply_NoAdmittedCommandHarmsAVoter(t *testing.T) {
 	for version := uint32(model.FirstVersion); version <= upgrade.Newest; version++ {
 		mutated, accepted := map[string]bool{}, map[string]bool{}
 		kinds := slices.DeleteFunc(slices.Clone(commandKinds), func(kind string) bool {
-			name, _, _ := strings.Cut(kind, "/")
-			field := new(messages.Command).ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name))
-			return !upgrade.Added.Has(field, version)
+			cmd := &messages.Command{}
+			messagetest.SetKind(cmd.ProtoReflect(), kind)
+			_, err := upgrade.Fit(upgrade.Added, cmd, version)
+			return err != nil
 		})
 		missing := func(kind string) bool { return !mutated[kind] || !accepted[kind] }
 		for seed := range uint64(fuzzHistories) {

@@ -73,6 +73,12 @@ func (c *Catalog) Query(q *messages.Query) *messages.QueryReply {
 		r.Releases = s.CurrentReleasesPage(q.Tenant, k.CurrentReleases)
 	case *messages.Query_ReleaseDirectories:
 		r.ReleaseDirectories = s.ReleaseDirectories(q.Tenant, k.ReleaseDirectories)
+	case *messages.Query_Image:
+		r.Image = s.FindImage(q.Tenant, k.Image)
+	case *messages.Query_Repository:
+		r.Repository = s.RepositoryPage(q.Tenant, k.Repository)
+	case *messages.Query_PendingImages:
+		r.PendingImages = s.PendingImagesPage(k.PendingImages)
 	case *messages.Query_ReleaseRows:
 		r.ReleaseRows = s.ReleaseRowsPage(q.Tenant, k.ReleaseRows)
 	default:
@@ -146,6 +152,7 @@ type Queries interface {
 
 	// package releases
 	Releases(tenant string, dir string) (all []*messages.Release)
+	ImagesPending() bool
 
 	// package links
 	ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error)

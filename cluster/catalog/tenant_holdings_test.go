@@ -38,6 +38,9 @@ func TestResources_EachIsLimitedForAPrincipalBelowItsTenant(t *testing.T) {
 					"Q/": publishFrom("", dir, "v1"), "8/": publishFrom("", dir, "v1"),
 					"0/": r.hook(name, "/"),
 				}[resource.Prefix]
+				if resource.Prefix == "%/" {
+					cmd = requestImage(r.applyInFrame(publishFrom("", dir, "v1")).res.Release)
+				}
 				require.NotNil(t, cmd, "add a command that creates such a row")
 				return r.applyInFrame(sentBy(principal, cmd)).res.Details
 			}

@@ -14,6 +14,35 @@ import (
 	"tiercel/messages"
 )
 
+// rowOfRelease checks a row, and reports true, if it is in one of the tables of releases and their images.
+func (a *audit) rowOfRelease(key, value string) bool {
+	switch rest := key[2:]; key[:2] {
+	case table.Releases.Prefix:
+		a.releaseRow(key, rest, value)
+	case table.ReleaseKeys.Prefix:
+		a.releaseKeyRow(key, value)
+	case table.ReleaseDirs.Prefix:
+		a.releaseDirRow(key, value)
+	case table.ReleaseTags.Prefix:
+		a.releaseTagRow(key, value)
+	case table.ReleaseOrder.Prefix:
+		a.releaseOrderRow(key, rest, value)
+	case table.Bindings.Prefix:
+		a.bindingRow(key, value)
+	case table.CommitDeletions.Prefix:
+		a.deletionsRow(key, value)
+	case table.Images.Prefix:
+		a.imageRow(key, rest, value)
+	case table.PrefixImageName:
+		a.imageNameRow(key)
+	case table.PendingImages.Prefix:
+		a.pendingImageRow(key, value)
+	default:
+		return false
+	}
+	return true
+}
+
 // releaseFile checks that a file of a release has an owner. It may lack the release's key row only while the release is
 // being dropped, arrives over a link, or is being built by an activation.
 func (a *audit) releaseFile(key, tenant, path string) {
@@ -133,6 +162,38 @@ func (a *audit) releaseDirRow(key, value string) {
 	}
 	if row.Current != "" && c.NamedRelease(tenant, dir, row.Current) == nil {
 		a.problem("row %q names the release %q, which is missing", key, row.Current)
+	}
+}
+
+// imageRow checks that an image belongs to a release, is indexed, and is pending unless it is finished.
+func (a *audit) imageRow(key, name, value string) {
+	c := &a.c.state
+	row := &messages.ImageRow{}
+	a.decode(key, value, row)
+	tenant, dir, releaseKey := releases.SplitKey(key)
+	if !row.Valid() || c.KeyRow(tenant, dir, releaseKey) == nil ||
+		row.Finished() == c.Exists(table.PendingImages.Prefix+name) {
+		a.problem("image %q is malformed, belongs to no release, or is not either pending or finished", key)
+	}
+	for _, indexed := range row.Names() {
+		if !c.Exists(releases.ImageNameKey(tenant, dir, indexed, releaseKey)) {
+			a.problem("image %q is missing from the index of %s", key, indexed)
+		}
+	}
+}
+
+func (a *audit) imageNameRow(key string) {
+	tenant, dir, member := releases.SplitKey(key)
+	name, releaseKey, _ := strings.Cut(member, "\x00")
+	if !slices.Contains(a.c.state.ImageRow(tenant, dir, releaseKey).Names(), name) {
+		a.problem("row %q leads to no image with that name", key)
+	}
+}
+
+func (a *audit) pendingImageRow(key, value string) {
+	a.decode(key, value, &messages.PendingImageRow{})
+	if a.c.state.KeyRow(releases.SplitKey(key)) == nil {
+		a.problem("row %q belongs to no release", key)
 	}
 }
 

@@ -28,7 +28,9 @@ func (a *audit) row(key, value string) {
 		return
 	}
 	a.holdings(key, value)
-	a.tableRow(key, value)
+	if !a.rowOfRelease(key, value) {
+		a.tableRow(key, value)
+	}
 }
 
 // tableRow makes the checks that depend on the table of a row.
@@ -57,20 +59,6 @@ func (a *audit) tableRow(key, value string) {
 		a.xetTotalsRow(key, rest, value)
 	case table.PrefixBucket:
 		a.chargedRow(key, value, &messages.BucketRow{})
-	case table.Releases.Prefix:
-		a.releaseRow(key, rest, value)
-	case table.ReleaseKeys.Prefix:
-		a.releaseKeyRow(key, value)
-	case table.ReleaseDirs.Prefix:
-		a.releaseDirRow(key, value)
-	case table.ReleaseTags.Prefix:
-		a.releaseTagRow(key, value)
-	case table.ReleaseOrder.Prefix:
-		a.releaseOrderRow(key, rest, value)
-	case table.Bindings.Prefix:
-		a.bindingRow(key, value)
-	case table.CommitDeletions.Prefix:
-		a.deletionsRow(key, value)
 	case table.Changes.Prefix:
 		a.changeRow(key, rest, value)
 	case table.PrefixEvent:

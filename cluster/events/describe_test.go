@@ -52,7 +52,7 @@ func TestRoutine_IsOnlyTheStartAndEndOfACompaction(t *testing.T) {
 	for kind := range messages.JobKind_name {
 		e := &messages.EventRow{Kind: messages.EventRow_JOB_STARTED, JobKind: messages.JobKind(kind)}
 		compaction := e.JobKind == messages.JobKind_COMPACTION || e.JobKind == messages.JobKind_CONVERSION ||
-			e.JobKind == messages.JobKind_TIER_MOVE
+			e.JobKind == messages.JobKind_TIER_MOVE || e.JobKind == messages.JobKind_IMAGE
 		assert.Equal(t, compaction, Routine(e))
 		for state := range jobStates {
 			e.Kind, e.JobState = messages.EventRow_JOB_CHANGED, state

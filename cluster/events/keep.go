@@ -19,11 +19,11 @@ func Oldest(newest uint64) uint64 {
 	return newest - Kept + 1
 }
 
-// Routine reports whether an event is the start or end of a compaction, a conversion or a tier move, of which a busy
-// cluster has too many to keep.
+// Routine reports whether an event is the start or end of a compaction, a conversion, a tier move or an image job,
+// of which a busy cluster has too many to keep.
 func Routine(e *messages.EventRow) bool {
 	switch e.JobKind {
-	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION, messages.JobKind_TIER_MOVE:
+	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION, messages.JobKind_TIER_MOVE, messages.JobKind_IMAGE:
 		return e.Kind == messages.EventRow_JOB_STARTED || e.JobState == messages.JobState_DONE
 	}
 	return false

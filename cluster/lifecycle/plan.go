@@ -38,6 +38,7 @@ func (r Rules) For(path string) (a Actions) {
 		}
 		a.AbortSeconds = cmp.Or(rule.AbortUploadsAfterSeconds, a.AbortSeconds)
 		a.RemoveMarkers = a.RemoveMarkers || rule.RemoveDeleteMarkers
+		a.BuildImages = a.BuildImages || rule.BuildImages
 		if rule.KeepVersionsSeconds != nil {
 			a.KeepSeconds = *rule.KeepVersionsSeconds
 			a.KeepNewest = rule.KeepNewestVersions
@@ -62,7 +63,7 @@ func (r Rules) For(path string) (a Actions) {
 type Actions struct {
 	ExpireSeconds, MoveSeconds, KeepSeconds, AbortSeconds uint64
 	Tier, KeepReleases, KeepNewest                        uint32
-	Evict, RemoveMarkers                                  bool
+	Evict, RemoveMarkers, BuildImages                     bool
 }
 
 // Plan returns what the rules will do with a file.

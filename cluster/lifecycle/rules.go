@@ -61,7 +61,7 @@ func replaces(set *messages.SetLifecycle, rule *messages.LifecycleRule) bool {
 // Acts reports whether a rule sets any action.
 func Acts(r *messages.LifecycleRule) bool {
 	return r.ExpireAfterSeconds != 0 || r.MoveToTier != 0 || r.Evict || r.KeepVersionsSeconds != nil ||
-		r.RemoveDeleteMarkers || r.AbortUploadsAfterSeconds != 0 || r.KeepReleases != 0
+		r.RemoveDeleteMarkers || r.AbortUploadsAfterSeconds != 0 || r.KeepReleases != 0 || r.BuildImages
 }
 
 // BadField returns the first invalid field of a change, and what it must be. The field is "" if there is none.

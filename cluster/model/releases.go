@@ -38,6 +38,8 @@ const (
 	MinShortIDDigits         = 7
 	MaxCommitDeletions       = 10_000    // files and folders that one commit names
 	MaxCommitDeletionBytes   = 400 << 10 // of their paths
+	MaxImageFiles            = 100_000   // of a release that is served as an image
+	MaxImageLayers           = 100       // Docker accepts 125
 )
 
 // Values of DetailReason in errors about releases.

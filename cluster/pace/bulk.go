@@ -53,7 +53,8 @@ func Classify(cmd *messages.Command) (tenant string, bulk bool) {
 		return messages.RestoreTenant, true
 	case *messages.Command_ChangeRelease:
 		switch k.ChangeRelease.GetAction() {
-		case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE:
+		case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE,
+			messages.ChangeRelease_REQUEST_IMAGE, messages.ChangeRelease_RECORD_IMAGE:
 			return k.ChangeRelease.GetTenant(), false
 		}
 		return k.ChangeRelease.GetTenant(), true

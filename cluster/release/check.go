@@ -36,6 +36,11 @@ func CheckChange(m *messages.ChangeRelease) error {
 		if fieldErr = checkFrom(m.Directory, m.From); fieldErr == nil {
 			fieldErr = checkHashes(m.Hashes)
 		}
+	case messages.ChangeRelease_REQUEST_IMAGE, messages.ChangeRelease_RECORD_IMAGE:
+		if !model.IsReleaseID(m.ReleaseKey) || (m.Image != nil && !m.Image.Valid()) ||
+			len(m.ImageFailure) > messages.MaxImageFailureBytes {
+			return invalid("the key of the release or its image is malformed")
+		}
 	case messages.ChangeRelease_ACTIVATE:
 		if fieldErr = model.CheckReleaseRef(m.Name); fieldErr == nil {
 			fieldErr = checkTags(m.Tags)

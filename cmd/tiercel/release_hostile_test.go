@@ -39,7 +39,7 @@ type insider struct {
 
 // try returns the body of a response, and whether the request has succeeded. It rejects only server errors.
 func (p pusher) try(method, path, body string) (string, bool) {
-	if !strings.HasPrefix(path, "/hub/") {
+	if !strings.HasPrefix(path, "/hub/") && !strings.HasPrefix(path, "/v2/") {
 		path = "/api/v1/storage" + path
 	}
 	req, err := http.NewRequestWithContext(p.t.Context(), method, p.node+path, strings.NewReader(body))

@@ -47,6 +47,8 @@ var refRoutes = []refRoute{
 	{method: "GET", path: "/releases?directory=/models/{repo}@{ref}/&address=true"},
 	{method: "GET", path: "/releases/diff?directory={dir}&from={ref}&to={ref}"},
 	{method: "POST", path: "/releases/leases", body: `{"directory":"/{path}","name":"{ref}"}`},
+	{method: "GET", path: "/releases/image?directory={dir}&name={ref}"},
+	{method: "POST", path: "/releases/image", body: inDir + `"name":"{ref}"}`},
 	{method: "POST", path: "/releases/activate", body: inDir + `"name":"{ref}"}`},
 	{method: "POST", path: "/releases/keep", body: inDir + `"name":"{ref}","keep":true}`},
 	{method: "POST", path: "/releases/tags", body: inDir + `"name":"{ref}","tag":"new-tag"}`},
@@ -57,6 +59,7 @@ var refRoutes = []refRoute{
 	{"DELETE", "/releases/tags?directory={dir}&tag={ref}", "", release.ByTag},
 	{method: "DELETE", path: "/releases/branches?directory={dir}&branch={ref}"},
 
+	{method: "GET", path: "/v2/models/{repo}/manifests/{ref}"},
 	{method: "GET", path: "/hub/{repo}/resolve/{ref}/" + refFile},
 	{method: "GET", path: refAPI + "revision/{ref}"},
 	{method: "GET", path: refAPI + "revision/refs%2Fheads%2F{ref}"},
@@ -87,7 +90,7 @@ var refRoutes = []refRoute{
 var withoutRef = []string{
 	"GET /api/models", "GET /api/datasets", "GET refs", "GET auth-check", "POST /api/repos/create",
 	"DELETE /api/repos/delete", "POST duplicate", "PUT lfs-upload", "POST lfs-upload", "GET xet", "POST xet",
-	"DELETE /releases/staging", "GET /releases/staging", "DELETE /releases/leases",
+	"DELETE /releases/staging", "GET /releases/staging", "DELETE /releases/leases", "PUT settings",
 	"POST /move",     // shares its schema with /copy, but rejects from_release
 	"POST /download", // GET /files/{path} for a form
 }

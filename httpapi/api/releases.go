@@ -162,3 +162,35 @@ type MovedDirectory struct {
 	To    string `json:"to"`
 	Files int64  `json:"files"`
 }
+
+// ImageState says whether a release can be pulled as a container image without a wait.
+type ImageState string
+
+// The values of ImageState.
+const (
+	ImageAbsent     ImageState = "absent"     // nobody has requested its digests yet
+	ImageBuilding   ImageState = "building"   // they are being computed
+	ImageReady      ImageState = "ready"      // they are known
+	ImageImpossible ImageState = "impossible" // Image.Problem says why
+)
+
+// ImageRequest asks for the digests of a release's image.
+type ImageRequest struct {
+	Directory string `json:"directory"`
+	Name      string `json:"name"`
+}
+
+// Image describes the OCI image of a release.
+type Image struct {
+	Release    string     `json:"release"` // its id
+	State      ImageState `json:"state"`
+	Repository string     `json:"repository,omitempty"` // such as models/acme/llm; empty if the path is no valid name
+	Digest     string     `json:"digest,omitempty"`     // of the index; it depends only on the files
+	// Reference is HOST/REPOSITORY@DIGEST, with the host of the request.
+	Reference   string `json:"reference,omitempty"`
+	Layers      int64  `json:"layers"`       // 0 until the job has begun, like the sizes
+	SizeBytes   int64  `json:"size_bytes"`   // of all layers
+	HashedBytes int64  `json:"hashed_bytes"` // of the layers that have their digest
+	Problem     string `json:"problem,omitempty"`
+	Failure     string `json:"failure,omitempty"` // while it is building: why the job's last attempt has failed
+}

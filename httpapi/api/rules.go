@@ -16,6 +16,8 @@ type LifecycleRule struct {
 	KeepNewestVersions uint64 `json:"keep_newest_versions,omitempty"`
 	// KeepReleases is how many of a directory's newest releases are kept, besides the current one and the marked ones.
 	KeepReleases uint64 `json:"keep_releases,omitempty"`
+	// BuildImages computes the digests of each new release's image, so that its first pull does not wait.
+	BuildImages bool `json:"build_images,omitempty"`
 }
 
 // LifecycleRules are rules of one tenant, ordered by prefix.

@@ -206,4 +206,6 @@ func orInt[T ~int | ~int64](field *T, standard T) {
 type Policies interface {
 	// All returns those of a tenant, by bucket. The map is never modified. Each request about files calls it once.
 	All(ctx context.Context, tenant string) (map[string]*policy.Policy, error)
+	// Forget is called after an attempt to change a bucket, so that the next All shows the change.
+	Forget(tenant, bucket string)
 }

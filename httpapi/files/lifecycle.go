@@ -16,7 +16,7 @@ import (
 
 var lifecycleFields = []string{
 	"prefix", "expire_after_seconds", "move_to_tier", "move_after_seconds", "evict", "keep_versions_seconds",
-	"remove_delete_markers", "abort_uploads_after_seconds", "keep_releases", "keep_newest_versions",
+	"remove_delete_markers", "abort_uploads_after_seconds", "keep_releases", "keep_newest_versions", "build_images",
 }
 
 // ListLifecycle answers GET /lifecycle?prefix= with the tenant's rules.
@@ -42,6 +42,7 @@ func ListLifecycle(c *request.Call) error {
 			MoveAfterSeconds: r.MoveAfterSeconds, Evict: r.Evict, KeepVersionsSeconds: r.KeepVersionsSeconds,
 			RemoveDeleteMarkers: r.RemoveDeleteMarkers, AbortUploadsAfterSeconds: r.AbortUploadsAfterSeconds,
 			KeepReleases: uint64(r.KeepReleases), KeepNewestVersions: uint64(r.KeepNewestVersions),
+			BuildImages: r.BuildImages,
 		})
 	}
 	return c.AnswerValue(out)
@@ -140,7 +141,7 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 	r := &messages.LifecycleRule{
 		Prefix: prefix, ExpireAfterSeconds: age("expire_after_seconds", 1), Evict: f.Flag("evict"),
 		MoveAfterSeconds: age("move_after_seconds", 0), RemoveDeleteMarkers: f.Flag("remove_delete_markers"),
-		AbortUploadsAfterSeconds: age("abort_uploads_after_seconds", 1),
+		AbortUploadsAfterSeconds: age("abort_uploads_after_seconds", 1), BuildImages: f.Flag("build_images"),
 	}
 	// The field is a pointer, because 0 is a valid time and differs from an absent one.
 	if f.Has("keep_versions_seconds") {

@@ -16,12 +16,6 @@ import (
 // initialFile makes a new repository exist, because a release cannot be empty. The public hub creates it, too.
 const initialFile, initialContent = ".gitattributes", "*.safetensors filter=lfs diff=lfs merge=lfs -text\n"
 
-// audience says who should be able to read a new repository.
-type audience struct {
-	Visibility string
-	Private    *bool // of older clients
-}
-
 // createRepo makes the first release of a repository.
 func (c call) createRepo() (err error) {
 	var req struct {
@@ -120,19 +114,6 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 		return err
 	}
 	return c.AnswerValue(map[string]string{"url": c.repoURL(), "name": c.repo, "id": c.repo})
-}
-
-// checkAudience rejects a public repository. Older clients send "private": false although their user has chosen
-// nothing, so that gets only a warning.
-func (c call) checkAudience(a audience) error {
-	const rule = "Tiercel has no public repositories: grants decide who may read (see 'tiercel access')"
-	if a.Visibility != "" && a.Visibility != "private" {
-		return invalid("%s; omit private and visibility", rule)
-	}
-	if a.Private != nil && !*a.Private {
-		c.HTTP.Response.Header.Set("X-HF-Warning", "visibility; "+rule)
-	}
-	return nil
 }
 
 // checkNewName rejects a name whose URLs are ambiguous, or whose directory is in another repository.

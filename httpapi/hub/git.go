@@ -49,6 +49,6 @@ func RejectGit(c *request.Call) error {
 	h.SetStatusCode(fasthttp.StatusForbidden)
 	h.SetContentType("text/plain; charset=utf-8")
 	h.Set("Cache-Control", "no-store")
-	c.HTTP.Response.SetBodyString(fmt.Sprintf(gitAdvice, call{Call: c}.origin()+Prefix, t.repo, options, t.directory()))
+	c.HTTP.Response.SetBodyString(fmt.Sprintf(gitAdvice, c.Origin()+Prefix, t.repo, options, t.directory()))
 	return nil
 }

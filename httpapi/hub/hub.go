@@ -22,6 +22,9 @@ func (c call) read() (err error) {
 	if c.permit, err = c.authorize(); err != nil {
 		return err
 	}
+	if err := c.authorizeMirror(); err != nil {
+		return err
+	}
 	// Refs describe the whole repository, so no revision is resolved. This also serves one that is not mirrored.
 	if c.resource == "refs" {
 		return c.sendMirroredRefs()

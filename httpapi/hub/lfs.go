@@ -142,7 +142,7 @@ func (c call) missingObjects(repo commit.Repo, size int64, ids ...pending.OID) (
 func (c call) uploadAction(id pending.OID, size int64, urlBytes int, origins []string, turn int) (lfsAction, error) {
 	// each estimates the length of one URL, whose ticket contains the caller's token. Parts grow by whole units until
 	// their URLs fit into urlBytes, so an object has only one part if that is 0.
-	each := 300 + len(c.origin()) + len(c.apiURL()) + 2*len(c.Headers.Authorization)
+	each := 300 + len(c.Origin()) + len(c.apiURL()) + 2*len(c.Headers.Authorization)
 	parts := int64(min(max(1, urlBytes/each), model.MaxComposeParts))
 	unit := int64(lfsPartBytes)
 	// The upload is spread over several nodes, which smaller parts load more evenly.
@@ -157,7 +157,7 @@ func (c call) uploadAction(id pending.OID, size int64, urlBytes int, origins []s
 	query := "?" + ticketParameter + "=" + signature
 	partURL := func(part int64) string {
 		origin := origins[(turn+int(part))%len(origins)]
-		return fmt.Sprintf("%s%s/%d%s", origin, strings.TrimPrefix(url, c.origin()), part, query)
+		return fmt.Sprintf("%s%s/%d%s", origin, strings.TrimPrefix(url, c.Origin()), part, query)
 	}
 	// The client sends a single part with one PUT to the action's URL. With several, that URL completes the object, and
 	// the URLs of the parts are in the header.

@@ -43,7 +43,7 @@ func (c call) sendList() error {
 	}
 	if next != "" {
 		s.query.Set("cursor", parse.EncodeCursor("", s.prefix, s.query.Get("sort"), next))
-		c.HTTP.Response.Header.Set("Link", "<"+c.origin()+string(c.Path)+"?"+s.query.Encode()+`>; rel="next"`)
+		c.HTTP.Response.Header.Set("Link", "<"+c.Origin()+string(c.Path)+"?"+s.query.Encode()+`>; rel="next"`)
 	}
 	return c.AnswerValue(page)
 }
@@ -144,7 +144,7 @@ func (c call) describeRepos(s search, found []foundRepo) (page []json.RawMessage
 		if !s.wants("config") {
 			m.Config = nil
 		}
-		encoded, err := json.Marshal(describeRepo(s.repoOf(r), r, m))
+		encoded, err := json.Marshal(c.describeRepo(s.repoOf(r), r, m))
 		if err != nil {
 			return nil, 0, err
 		}

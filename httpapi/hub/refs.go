@@ -94,7 +94,7 @@ func (c call) sendCommits(head *messages.Release) error {
 	if history = history[min(page*limit, len(history)):]; len(history) > limit {
 		history = history[:limit]
 		h.Set("Link", fmt.Sprintf(`<%s%scommits/%s?p=%d&limit=%d>; rel="next"`,
-			c.origin(), c.apiURL(), head.Id, page+1, limit))
+			c.Origin(), c.apiURL(), head.Id, page+1, limit))
 	}
 	commits := []map[string]any{}
 	for _, r := range history {

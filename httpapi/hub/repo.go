@@ -50,11 +50,11 @@ type repoInfo struct {
 	Siblings []sibling `json:"siblings"`
 }
 
-// describeRepo returns the description without its files. Every repository is reported as private, because Tiercel has
-// no public ones: grants alone decide who may read (see checkAudience). Downloads and likes are not counted.
-func describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
+// describeRepo returns the description without its files. Downloads and likes are not counted.
+func (c call) describeRepo(repo string, r *messages.Release, m card.Metadata) repoInfo {
 	info := repoInfo{
-		ID: repo, Key: repo, Commit: releases.CommitID(r), SizeBytes: r.SizeBytes, Private: true, Metadata: m,
+		ID: repo, Key: repo, Commit: releases.CommitID(r), SizeBytes: r.SizeBytes, Metadata: m,
+		Private: !c.MayBePublic(r.Directory),
 	}
 	if org, _, found := strings.Cut(repo, "/"); found {
 		info.Author = org
@@ -78,7 +78,7 @@ func (c call) sendInfo(r *messages.Release) error {
 	if err != nil {
 		return err
 	}
-	info := describeRepo(c.repo, r, metadata())
+	info := c.describeRepo(c.repo, r, metadata())
 	info.Siblings = siblings
 	// The datasets library pushes to this id, and needs an organization in it, so "llm" becomes "_/llm".
 	if c.kind == "datasets" {

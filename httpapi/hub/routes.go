@@ -21,14 +21,16 @@ type Class struct {
 
 var (
 	identifies = Class{Needs: request.NeedIdentity}
-	reads      = Class{Needs: request.NeedRead}
+	searches   = Class{Needs: request.NeedRead}
+	reads      = Class{Needs: request.NeedPublic}
 	uploads    = Class{Needs: request.NeedWrite}
 	transfers  = Class{Needs: request.NeedWrite, signed: true}
 	changes    = Class{Needs: request.NeedWrite, Audit: api.AuditRoutine} // the catalog records the effects
+	opens      = Class{Needs: request.NeedTenantAdmin, Audit: api.AuditChange}
 	rejected   = Class{Needs: request.NeedToken}
 
 	// Classes lists all results of ClassOf.
-	Classes = []Class{identifies, reads, uploads, transfers, changes, rejected}
+	Classes = []Class{identifies, searches, reads, uploads, transfers, changes, opens, rejected}
 )
 
 // route is one method of a resource. GET includes HEAD. The handler authorizes the paths that it touches.
@@ -45,8 +47,8 @@ var routes []route
 // init breaks the initialization cycle between the table and the handlers that parse targets.
 func init() {
 	routes = []route{
-		{"GET", "/api/models", reads, call.sendList},
-		{"GET", "/api/datasets", reads, call.sendList},
+		{"GET", "/api/models", searches, call.sendList},
+		{"GET", "/api/datasets", searches, call.sendList},
 		{"GET", "resolve", reads, call.read},
 		{"GET", "revision", reads, call.read},
 		{"GET", "tree", reads, call.read},
@@ -71,10 +73,10 @@ func init() {
 		{"POST", "tag", changes, call.createTag},
 		{"DELETE", "tag", changes, call.deleteTag},
 		{"POST", "branch", changes, call.createBranch},
-
 		{"DELETE", "branch", changes, call.deleteBranch},
+		{"PUT", "settings", opens, call.changeSettings},
+
 		{"POST", "discussions", rejected, unsupported("pull requests or discussions", "push to a branch")},
-		{"PUT", "settings", rejected, unsupported("settings of repositories", "see 'tiercel access'")},
 		{"POST", "super-squash", rejected, unsupported("squashing", "delete commits with 'tiercel release rm'")},
 		{"POST", "/api/repos/move", rejected, unsupported("renaming of repositories", "push under the new name")},
 	}
@@ -102,6 +104,10 @@ func findRoute(method, path []byte) (route, target, error) {
 	if name, ok := strings.CutSuffix(t.repo, "/duplicate"); ok && t.resource == "revision" && string(method) == "POST" {
 		t.repo = name
 		t.resource = "duplicate" // only the method tells it from a repository of that name
+	}
+	if name, ok := strings.CutSuffix(t.repo, "/settings"); ok && t.resource == "revision" && string(method) == "PUT" {
+		t.repo = name
+		t.resource = "settings" // likewise, for a repository without an organization
 	}
 	for _, r := range routes {
 		if r.resource == t.resource && (r.method == string(method) || (r.method == "GET" && string(method) == "HEAD")) {

@@ -19,10 +19,10 @@ func (c call) uploadOrigins() []string {
 	proxied := slices.ContainsFunc(proxyHeaders, func(h string) bool { return len(c.HTTP.Request.Header.Peek(h)) > 0 })
 	if c.Env.Config.SpreadHubUploads && !proxied {
 		if status, err := c.Env.Gateway.Cluster(c.Context()); err == nil {
-			return originsLike(c.origin(), status.Workers)
+			return originsLike(c.Origin(), status.Workers)
 		}
 	}
-	return []string{c.origin()}
+	return []string{c.Origin()}
 }
 
 // originsLike returns origin, and the addresses of the healthy workers that have its scheme and its datacenter. If no

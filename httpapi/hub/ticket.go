@@ -47,7 +47,7 @@ func (c call) sign(resource, subject string) (url, signature string, err error) 
 	if err == nil && secured {
 		text, err = c.Env.Config.Access.Seal(c.Context(), c.ticketPurpose(resource, subject), text)
 	}
-	return c.origin() + c.apiURL() + resource + "/" + subject,
+	return c.Origin() + c.apiURL() + resource + "/" + subject,
 		ticketPrefix + base64.RawURLEncoding.EncodeToString(text), err
 }
 

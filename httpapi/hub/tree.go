@@ -128,7 +128,7 @@ func (c call) sendTree(r *messages.Release) error {
 		if expand {
 			next.Set("expand", "true")
 		}
-		link := c.origin() + c.apiURL() + "tree/" + r.Id + "/" + escape(c.path) + "?" + next.Encode()
+		link := c.Origin() + c.apiURL() + "tree/" + r.Id + "/" + escape(c.path) + "?" + next.Encode()
 		c.HTTP.Response.Header.Set("Link", "<"+link+`>; rel="next"`)
 	}
 	if err = c.sendEntries(r, entries, expand); err == nil {
@@ -162,14 +162,6 @@ func pageEntries(r *messages.Release, req *messages.List, page *messages.ListRep
 		entries = append(entries, directoryEntry(r, prefix[len(r.Directory):len(prefix)-1]))
 	}
 	return entries, page.Next
-}
-
-// origin returns the scheme and host by which the client reached the node. Clients need an absolute link.
-func (c call) origin() string {
-	if c.Env.Config.TLS != nil || string(c.HTTP.Request.Header.Peek("X-Forwarded-Proto")) == "https" {
-		return "https://" + string(c.HTTP.Host())
-	}
-	return "http://" + string(c.HTTP.Host())
 }
 
 // readPaths returns the paths of a paths-info request, which is JSON or a form. Its entries are always expanded.

@@ -80,7 +80,7 @@ func (c call) beginPush(revision string) (commit.Repo, error) {
 
 // repoURL returns the URL of the repository in the only form that all versions of the client parse: with its kind and
 // an organization.
-func (c call) repoURL() string { return c.origin() + escape(Prefix+"/"+c.kind+"/"+c.fullName()) }
+func (c call) repoURL() string { return c.Origin() + escape(Prefix+"/"+c.kind+"/"+c.fullName()) }
 
 func (c call) timeout() time.Duration { return c.Env.Config.RequestTimeout }
 

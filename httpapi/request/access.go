@@ -20,6 +20,7 @@ type Need struct {
 	Audited bool          // a management action: it goes into the audit log, refused ones too
 	Form    bool          // token and tenant may come as an HTML form
 	Shared  bool          // a share link takes the place of the token, and names the tenant and the path
+	Public  bool          // any caller, even without a token, reaches the handler, and may read public repositories
 }
 
 // What routes need of their callers.
@@ -28,11 +29,15 @@ var (
 	NeedIdentity = Need{Anybody: true}
 	NeedToken    = Need{Actions: model.AllActions &^ (model.ActionLink | model.ActionMetrics)}
 	NeedAdmin    = Need{Actions: model.ActionAdmin, Audited: true}
+	// NeedTenantAdmin is NeedAdmin for a change within one tenant.
+	NeedTenantAdmin = Need{Actions: model.ActionAdmin, Audited: true, Tenant: true}
 	// Routes for the files of one tenant. Their handlers pass each path to Call.Authorize.
 	NeedRead  = Need{Actions: model.ActionRead, Tenant: true}
 	NeedWrite = Need{Actions: model.FileActions &^ model.ActionRead, Tenant: true}
 	NeedForm  = Need{Actions: model.ActionRead, Tenant: true, Form: true}
 	NeedShare = Need{Actions: model.ActionRead, Tenant: true, Shared: true}
+	// The reads of the hub and the registry.
+	NeedPublic = Need{Actions: model.ActionRead, Tenant: true, Public: true}
 	// Clients look files up before they write them, also if they may read none.
 	NeedLookup = Need{Actions: model.ActionRead | model.ActionWrite, Tenant: true}
 	// Of the cluster.
@@ -83,6 +88,12 @@ func (c *Call) authorize() error {
 			c.Who = nil
 			return nil
 		}
+		if c.Route.Needs.Public {
+			c.allowOtherSites()
+			if c.Headers.Authorization == nil {
+				return c.admitVisitor()
+			}
+		}
 		who, err := c.identify(tokens)
 		if err != nil {
 			c.Who = nil
@@ -103,9 +114,7 @@ func (c *Call) authorize() error {
 func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 	const op = "authenticate"
 	if c.Headers.Authorization == nil {
-		c.HTTP.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel"`)
-		return nil, model.Errorf(model.CodeUnauthenticated, op,
-			"a token is needed; send it as \"Authorization: Bearer <token>\" (tiercel login, or TIERCEL_TOKEN)")
+		return nil, c.errNoToken()
 	}
 	var who *model.Principal
 	var err error
@@ -129,6 +138,13 @@ func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
 	return who, nil
 }
 
+// errNoToken returns the error for a request without a token, and sets its challenge.
+func (c *Call) errNoToken() error {
+	c.HTTP.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel"`)
+	return model.Errorf(model.CodeUnauthenticated, "authenticate",
+		"a token is needed; send it as \"Authorization: Bearer <token>\" (tiercel login, or TIERCEL_TOKEN)")
+}
+
 func (c *Call) bearer() (token string, found bool) {
 	scheme, secret, _ := bytes.Cut(c.Headers.Authorization, []byte(" "))
 	return string(parse.TrimOWS(secret)), parse.EqualFold(scheme, "bearer")
@@ -136,7 +152,7 @@ func (c *Call) bearer() (token string, found bool) {
 
 // Check returns why a caller may not use a route that needs n; nil if it may.
 func (n Need) Check(who *model.Principal) error {
-	if n.Open || n.Anybody {
+	if n.Open || n.Anybody || n.Public {
 		return nil
 	}
 	if n.Also != 0 {

@@ -70,6 +70,9 @@ func (c *Call) admitREST() error {
 	if needs.Open {
 		return nil
 	}
+	if c.visitor {
+		return c.admitAnonymous()
+	}
 	claim := admission.Claim{Class: admission.Tenant, Owner: c.Who.Tenant, Credential: c.Who.Name}
 	administers := needs.Actions == model.ActionAdmin // a revocation must not wait for the requests that it ends
 	// A principal of a tenant uses that tenant's share, or the separate class Admin on a route that manages access. A

@@ -41,6 +41,7 @@ type Call struct {
 	recheck   admission.Check    // of its token; nil without one
 
 	decisions decisions
+	visitor   bool              // Who stands for a caller without a token; see public.go
 	Shared    *access.ShareLink // what the request may read, on a route with Need.Shared
 
 	Params map[string]string // the query, if the route declares its parameters
@@ -206,6 +207,7 @@ func (c *Call) release() {
 	c.principal = ""
 	c.recheck = nil
 	c.decisions = decisions{}
+	c.visitor = false
 	c.Headers.Reset()
 	c.HTTP = nil
 	c.conn = nil

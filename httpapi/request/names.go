@@ -48,7 +48,7 @@ func (c *Call) named(text string) string {
 // clientError returns the error that the client sees. Probes and unknown callers see ids in it, not names.
 func (c *Call) clientError(err error) *model.Error {
 	e := *render.ClientError(err)
-	if c.Who != nil && !c.Route.Needs.Open {
+	if c.Who != nil && !c.visitor && !c.Route.Needs.Open {
 		e.Message = c.named(e.Message)
 	}
 	return &e

@@ -10,6 +10,14 @@ import (
 	"tiercel/httpapi/parse"
 )
 
+// Origin returns the scheme and host by which the client reached the node, for protocols that need an absolute URL.
+func (c *Call) Origin() string {
+	if c.Env.Config.TLS != nil || string(c.HTTP.Request.Header.Peek("X-Forwarded-Proto")) == "https" {
+		return "https://" + string(c.HTTP.Host())
+	}
+	return "http://" + string(c.HTTP.Host())
+}
+
 // checkBrowser keeps web sites from using a node without tokens through a visitor's browser. With tokens there is
 // nothing to check, because a browser never adds a token by itself.
 func (c *Call) checkBrowser() error {

@@ -16,6 +16,7 @@ import (
 type decisions struct {
 	made     bool // the handler has asked for one
 	refused  bool // a refusal has been reported
+	byGrant  bool // no repository counts as public
 	loaded   bool // policies and err are set
 	policies map[string]*policy.Policy
 	err      error
@@ -31,6 +32,10 @@ func (c *Call) Authorize(op *access.Operation, scope access.Scope, path string) 
 // Permit is Authorize for a handler that reads, copies or moves the content, which it can do only with the result.
 func (c *Call) Permit(op *access.Operation, scope access.Scope, path string) (p permit.Permit, err error) {
 	r, d, err := c.Decide(op, scope, path)
+	// This precedes the audit record of the use, so that a caller without a token cannot choose what is logged.
+	if err == nil && c.visitor && !d.Allowed {
+		return p, c.refuseVisitor()
+	}
 	if err == nil {
 		p, err = c.issue(op, &r, d)
 	}
@@ -111,12 +116,13 @@ func (c *Call) Decide(
 ) (r access.Request, d access.Decision, err error) {
 	c.decisions.made = true
 	r = access.Request{Who: c.Who, Tenant: c.Tenant(), Actions: op.Actions, Like: &op.Like, Path: path, Scope: scope}
+	r.PublicRepositories = c.Route.Needs.Public && !c.decisions.byGrant
 	if r.Policies, err = c.bucketPolicies(); err != nil {
 		return r, d, err
 	}
 	// Only the conditions of policies ask for facts about the request, such as its source address.
 	if len(r.Policies) > 0 {
-		r.Fact = c.fact
+		r.Fact = c.Fact
 	}
 	d = access.Decide(&r)
 	return r, d, nil
@@ -141,8 +147,8 @@ func (c *Call) bucketPolicies() (map[string]*policy.Policy, error) {
 	return d.policies, d.err
 }
 
-// fact returns the condition keys that describe the connection and the client.
-func (c *Call) fact(key string) (value string, ok bool) {
+// Fact returns the condition keys that describe the connection and the client.
+func (c *Call) Fact(key string) (value string, ok bool) {
 	switch key {
 	case policy.KeySourceIP:
 		value = c.HTTP.RemoteIP().String()

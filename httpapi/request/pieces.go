@@ -47,8 +47,14 @@ func (s *Env) ReturnPiece(buf *[]byte) {
 }
 
 // Send implements pipeline.Request.
-func (r *protocolCall) Send(content io.ReadCloser, length int64) (err error) {
-	response := &r.HTTP.Response
+func (r *protocolCall) Send(content io.ReadCloser, length int64) error {
+	return (*Call)(r).Send(content, length)
+}
+
+// Send makes content, which has length bytes, the body of the response, and closes it at the end. It reads the first
+// piece now, so that an error of that read can still be answered.
+func (c *Call) Send(content io.ReadCloser, length int64) (err error) {
+	response := &c.HTTP.Response
 	if length <= SmallFileBytes {
 		defer func() {
 			closeErr := content.Close()
@@ -60,16 +66,16 @@ func (r *protocolCall) Send(content io.ReadCloser, length int64) (err error) {
 		response.SwapBody(body[:n])
 		return err
 	}
-	p := &pieces{env: r.Env, content: content, buf: r.Env.TakePiece()}
-	defer (*Call)(r).UnlessStreamed(func() { _ = p.Close() }) // the error of fill is the cause
+	p := &pieces{env: c.Env, content: content, buf: c.Env.TakePiece()}
+	defer c.UnlessStreamed(func() { _ = p.Close() }) // the error of fill is the cause
 	if err := p.fill(); err != nil {
 		return err
 	}
-	(*Call)(r).Stream(p, length)
+	c.Stream(p, length)
 	return nil
 }
 
-// pieces is the body of a streamed response of another protocol.
+// pieces is the body of a streamed response of Send.
 type pieces struct {
 	env     *Env
 	content io.ReadCloser

@@ -89,7 +89,7 @@ func (s *Env) counterOf(rt *Route) *meters.Counter {
 		return &t[history.S3Writes]
 	}
 	switch rt.Needs {
-	case NeedRead, NeedLookup, NeedShare:
+	case NeedRead, NeedLookup, NeedShare, NeedPublic:
 		return &t[history.RESTReads]
 	case NeedWrite:
 		return &t[history.RESTWrites]

@@ -46,6 +46,9 @@ func (b *record) parse(bucket string) (err error) {
 	if text := b.row.GetPublicAccessBlock(); text != "" && err == nil {
 		err = decodeXML([]byte(text), rootPublicBlock, &b.block)
 	}
+	if err == nil && b.policy != nil && b.row.PolicyByAdmin && !b.block.RestrictPublicBuckets {
+		b.policy = b.policy.OpeningRepositories()
+	}
 	if text := b.row.GetCors(); text != "" {
 		b.cors, _ = cors.Parse([]byte(text)) // rules that cannot be read allow nothing
 	}
@@ -130,7 +133,7 @@ func (c *BucketCache) keep(id bucketID, b *record, changes uint64) {
 		return
 	}
 	// All derives the policies from the records again.
-	if old.row.GetPolicy() != b.row.GetPolicy() {
+	if old.row.GetVersion() != b.row.GetVersion() && (old.policy != nil || b.policy != nil) {
 		t.policies = nil
 	}
 	t.records[strings.Clone(id.name)] = b
@@ -151,6 +154,9 @@ func (c *BucketCache) drop(id bucketID) {
 		}
 	}
 }
+
+// Forget is drop for the other interfaces.
+func (c *BucketCache) Forget(tenant, bucket string) { c.drop(bucketID{tenant, bucket}) }
 
 // until returns a copy of b with another expiry.
 func (b *record) until(expires time.Time) *record {

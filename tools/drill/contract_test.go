@@ -85,6 +85,7 @@ var prepare = map[string]func(*contract) []string{
 		return nil
 	},
 	"publishRelease": (*contract).release, "listReleases": (*contract).release, "deleteRelease": (*contract).release,
+	"showImage": (*contract).release, "requestImage": (*contract).release,
 	"activateRelease": (*contract).release, "keepRelease": (*contract).release, "diffReleases": (*contract).release,
 	"leaseRelease": (*contract).release, "tagRelease": (*contract).release, "untagRelease": (*contract).release,
 	"listBackups": (*contract).backup, "releaseBackup": (*contract).backup,

@@ -36,7 +36,7 @@ const (
 
 // expectations is the content of fixtureExpectations.
 type expectations struct {
-	Clients     map[string]api.Credential // "s3" and "hub" use these protocols, and the others REST
+	Clients     map[string]api.Credential // "s3", "hub" and "registry" use these protocols, and the others REST
 	Facts       []fact                    // in the order in which they are checked
 	StateHashes map[uint64]string         // after each entry of the first node's log
 }
@@ -249,6 +249,8 @@ func (f *fixture) send(request, body string, headers ...string) rawResponse {
 		c.base = strings.Replace(n.Server(), n.HTTP, f.s3, 1)
 	case "hub":
 		c.base = n.Server() + "/hub"
+	case "registry":
+		c.base = n.Server() + "/v2"
 	}
 	return c.send(line, body, headers...)
 }

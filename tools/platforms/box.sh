@@ -66,6 +66,7 @@ enter() {
 	mount --mkdir --bind -r "$repository" current
 	mount --mkdir --bind -r "$lab/previous" previous
 	mount --mkdir --bind -r "${KUBERNETES_ENV:-$lab/kubernetes}" kubernetes
+	[ ! -d "${ML_ENV:-}" ] || mount --mkdir --bind -r "$ML_ENV" ml
 	mkfs.ext4 -q -O ^has_journal "$BOX/state.img" 20G >/dev/null
 	mount --mkdir -o loop,noinit_itable "$BOX/state.img" state
 	mount_kernel

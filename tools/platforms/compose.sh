@@ -21,23 +21,7 @@ s3() {
 secret() { sed -n 's/^S3_SECRET_KEY=//p' .env | tail -n 1; }
 
 start_podman() {
-	cat >/etc/containers/storage.conf <<-EOF
-		[storage]
-		driver = "overlay"
-		graphroot = "/state/podman"
-		runroot = "/run/containers"
-	EOF
-	cat >/etc/containers/containers.conf <<-EOF
-		[containers]
-		default_ulimits = ["nofile=$(ulimit -Hn):$(ulimit -Hn)", "nproc=4096:4096"]
-		log_driver = "k8s-file"
-		[network]
-		network_backend = "netavark"
-		[engine]
-		cgroup_manager = "cgroupfs"
-		events_logger = "file"
-		runtime = "runc"
-	EOF
+	configure_podman
 	podman system service --time 0 unix:///run/docker.sock >/state/podman.log 2>&1 &
 	await docker compose ls
 	# podman leaves health checks to the timers of systemd, which the box lacks.

@@ -22,6 +22,12 @@ $here/prepare.sh tree "$lab/tree"
 [ -n "${KUBERNETES_ENV:-}" ] || $here/prepare.sh kubernetes "$lab/kubernetes"
 $here/prepare.sh previous "$lab/previous"
 make -s packages ARCH=amd64 >/dev/null
+# Debian's containerd is too old for image volumes, and no package has the conformance suite.
+go -C .ci/oci build -o "$lab/oci/" tool
+if [[ " ${*:-images} " == *" images "* ]]; then
+	export ML_ENV=${ML_ENV:-$PWD/bin/ml}
+	make -s ml-env ML_ENV="$ML_ENV"
+fi
 
 # run DRILL... runs drills in turn, also after a failure.
 run() {
@@ -46,5 +52,5 @@ fi
 	run kubernetes
 ) &
 status=0
-run compose installer systemd || status=1
+run compose installer systemd images || status=1
 wait $! && exit $status

@@ -5,7 +5,7 @@
 . "${BASH_SOURCE%/*}/lib.sh"
 
 node_ip=10.9.0.1 plane=/state/plane
-export KUBECONFIG=$plane/config
+export KUBECONFIG=$plane/config PATH=/current/bin/platforms/oci:$PATH
 
 daemon() { setsid --fork "$@" </dev/null >"$1.log" 2>&1; }
 
@@ -35,7 +35,8 @@ start_api_server() {
 	daemon etcd --data-dir etcd --unsafe-no-fsync
 	daemon kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --advertise-address $node_ip \
 		--token-auth-file tokens.csv --authorization-mode RBAC --admission-control-config-file admission.yaml \
-		--service-cluster-ip-range 10.96.0.0/24 --kubelet-preferred-address-types InternalIP \
+		--feature-gates ImageVolume=true --service-cluster-ip-range 10.96.0.0/24 \
+		--kubelet-preferred-address-types InternalIP \
 		--service-account-issuer https://kubernetes.default.svc.cluster.local \
 		--service-account-key-file accounts.key --service-account-signing-key-file accounts.key
 }
@@ -52,6 +53,7 @@ start_containerd() {
 		sandbox_image = "registry.example/your-server:v1"
 		restrict_oom_score_adj = true
 		disable_apparmor = true
+		registry.config_path = "/etc/containerd/certs.d"
 		cni.bin_dir = "/usr/lib/cni"
 	EOF
 	daemon containerd --config containerd.toml
@@ -83,6 +85,7 @@ start_kubelet() {
 		kind: KubeletConfiguration
 		authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 		authorization: {mode: AlwaysAllow}
+		featureGates: {ImageVolume: true}
 		failCgroupV1: false
 		failSwapOn: false
 		oomScoreAdj: 0

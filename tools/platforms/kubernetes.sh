@@ -112,6 +112,26 @@ a_pod_loads_a_model_with_its_service_account() {
 	prints '401$' request "$(kubectl -n training create token other --audience tiercel)" /files/models/llm/job
 }
 
+# The runtime of the machine, and not a pod, connects to the registry.
+a_pod_mounts_a_model_as_an_image() {
+	local HOST=tiercel.tiercel.svc.cluster.local:8880 TOKEN commands reference
+	TOKEN=$(tiercel access token create puller --grant read:/models/llm/)
+	commands=$(guide current images.md 'Trust the CA' containerd && guide current images.md Kubernetes 'create secret')
+	eval "${commands//sudo /}"
+	reference=$(tiercel release show /models/llm v1 --build-image -o json | jq -er .image.digest)
+	sed "s|REFERENCE$|$HOST/models/llm@$reference|" deploy/kubernetes/mount-model.yaml >mount.yaml
+	kubectl apply -f mount.yaml
+	kubectl -n training wait --for condition=Ready pod/llm-image --timeout 3m
+	mkdir mounted
+	kubectl -n training exec llm-image -- /bin/busybox tar -c -C /models/llm . | tar -x -C mounted
+	diff -r llm mounted
+
+	# The image is on the machine now, but a pod without the secret does not get it.
+	sed '/imagePullSecrets/d; s/llm-image/no-secret/' mount.yaml | kubectl apply -f -
+	await prints 'insufficient_scope' kubectl -n training get events --field-selector involvedObject.name=no-secret
+	kubectl -n training delete pod no-secret --wait=false
+}
+
 host_of() { echo "tiercel-$1.tiercel-nodes.tiercel.svc.cluster.local"; }
 
 # certificate POD NAME prints the certificate of a pod, which the clients' CA must verify for a name.
@@ -268,7 +288,8 @@ main() {
 	(
 		work_in tiercel
 		steps install_as_the_guide_says commands_in_a_pod a_user a_pod_loads_a_model_with_its_service_account \
-			each_pod_has_its_own_identity scrape a_volume_grows no_rollback_revives_a_token \
+			a_pod_mounts_a_model_as_an_image each_pod_has_its_own_identity scrape a_volume_grows \
+			no_rollback_revives_a_token \
 			all_pods_crash_and_return_before_their_names a_pod_loses_its_volume \
 			a_new_pod_needs_a_token_after_the_ca_was_withdrawn a_second_installation_stores_a_backup \
 			restore_into_a_new_cluster

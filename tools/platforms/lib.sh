@@ -79,6 +79,26 @@ runs() {
 # shellcheck disable=SC2034 # for the drills
 three_voters='[.workers[] | select(.role == "master" or .role == "voter")] | length == 3'
 
+configure_podman() {
+	cat >/etc/containers/storage.conf <<-EOF
+		[storage]
+		driver = "overlay"
+		graphroot = "/state/podman"
+		runroot = "/run/containers"
+	EOF
+	cat >/etc/containers/containers.conf <<-EOF
+		[containers]
+		default_ulimits = ["nofile=$(ulimit -Hn):$(ulimit -Hn)", "nproc=4096:4096"]
+		log_driver = "k8s-file"
+		[network]
+		network_backend = "netavark"
+		[engine]
+		cgroup_manager = "cgroupfs"
+		events_logger = "file"
+		runtime = "runc"
+	EOF
+}
+
 # add_files DIR writes new files: small ones, and one of several extents.
 add_files() {
 	local size

@@ -5,7 +5,8 @@ root=$(realpath "$(dirname "$0")/../..")
 dir=$2
 
 debian=(systemd systemd-sysv systemd-container dbus sudo iproute2 iptables conntrack procps curl jq openssl e2fsprogs
-	busybox-static podman runc netavark aardvark-dns containerd containernetworking-plugins dnsmasq-base)
+	busybox-static podman runc netavark aardvark-dns containerd containernetworking-plugins dnsmasq-base skopeo
+	docker-registry)
 conda=(kubernetes-{server,node,client}'=1.34' kubernetes-helm etcd docker-compose)
 previous=$(sed -n 's/^\tRelease *= "\(.*\)"/\1/p' "$root/tools/reference/release.go")
 commit=$(sed -n 's/^\tCommit *= "\(.*\)"/\1/p' "$root/tools/reference/release.go")
@@ -19,8 +20,8 @@ install_tree() {
 	DEBIAN_FRONTEND=noninteractive chroot . apt-get install -qq -y --no-install-recommends \
 		-o Dpkg::Options::=--force-unsafe-io "${debian[@]}" >/dev/null
 	chroot . apt-get clean
-	rm -f etc/systemd/system/*.wants/{containerd,podman,cni,netavark,apt,e2scrub,fstrim}* var/lib/dbus/machine-id \
-		usr/sbin/policy-rc.d etc/cni/net.d/*
+	rm -f etc/systemd/system/*.wants/{containerd,podman,cni,netavark,docker,apt,e2scrub,fstrim}* \
+		var/lib/dbus/machine-id usr/sbin/policy-rc.d etc/cni/net.d/*
 	truncate -s 0 etc/machine-id etc/resolv.conf
 	echo '127.0.0.1 localhost box' >etc/hosts
 }

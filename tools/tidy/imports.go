@@ -54,6 +54,7 @@ var layers = []layer{
 		outside: protoOnly},
 	{dir: "cluster/access", may: []string{"cluster/model", "cluster/access", "messages"},
 		outside: []string{"google.golang.org/protobuf", "github.com/tidwall/btree"}},
+	{dir: "cluster/image", may: []string{"cluster/model", "messages"}, outside: []string{"github.com/opencontainers"}},
 	{dir: "cluster/logconf", may: []string{"cluster/model", "messages"},
 		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
 	{dir: "cluster/restored", may: []string{"cluster/model", "cluster/logconf", "messages"},

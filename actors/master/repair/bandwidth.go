@@ -75,10 +75,11 @@ func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
 		bytes = min(bytes, pace.Piece(rates.Cluster, rates.Job, rates.Node))
 	}
 	kind := j.GetKind()
-	movesRecords := kind == messages.JobKind_COMPACTION || kind == messages.JobKind_CONVERSION
-	// While a repair waits for bandwidth, compaction and conversion get only a share of it. A request for 0 bytes is
-	// exempt: it only names the receivers of bytes that were granted earlier.
-	if movesRecords && bytes > 0 && r.precedence.HoldsRecords(ctx.Now(), rates) {
+	yields := kind == messages.JobKind_COMPACTION || kind == messages.JobKind_CONVERSION ||
+		kind == messages.JobKind_IMAGE // which any reader can start
+	// While a repair waits for bandwidth, these jobs get only a share of it. A request for 0 bytes is exempt: it only
+	// names the receivers of bytes that were granted earlier.
+	if yields && bytes > 0 && r.precedence.HoldsRecords(ctx.Now(), rates) {
 		r.yieldToRepair(ctx, q)
 		return
 	}
@@ -97,7 +98,7 @@ func (r *Repair) decideBandwidth(ctx *runtime.Context, q bandwidthRequest) {
 				wait.Round(time.Second)))
 		return
 	}
-	if movesRecords {
+	if yields {
 		r.precedence.RecordGranted(ctx.Now(), bytes)
 	}
 	due := grantDue{q, bytes}

@@ -83,7 +83,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		return // steps of no job have no row to report to
 	case messages.JobKind_SCRUB:
 		blockers, done = j.scrub(ctx)
-	case messages.JobKind_TIER_MOVE, messages.JobKind_REWRITE:
+	case messages.JobKind_TIER_MOVE, messages.JobKind_REWRITE, messages.JobKind_IMAGE:
 		blockers, done = j.superviseMover(ctx)
 	case messages.JobKind_COMPACTION, messages.JobKind_CONVERSION: // the compactor works; a decrease counts as done
 		j.totalBytes = max(j.totalBytes, w.RemainingBytes)

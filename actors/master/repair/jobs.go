@@ -69,6 +69,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 	}
 	r.startRebalance(ctx)
 	r.searchDueMoves(ctx)
+	r.startImages(ctx)
 	r.assignSteps(ctx.Now(), work)
 	ctx.Request(ctx.Runtime().Local(messages.MasterPath), run)
 }

@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// Tier moves and rewrites decode and encode content, which needs keys. So blocking code above the edge does their
+// Tier moves, rewrites and the image job decode content, which needs keys. So blocking code above the edge does their
 // work: the mover (internal/data/mover), which is a child of the job's actor.
 
 // SpawnMover starts the mover of a job as a child of the calling actor. It continues at from, and calls report on any
@@ -102,5 +102,14 @@ func (r *Repair) onDueMoves(ctx *runtime.Context, answer *messages.LookupAnswer)
 	// others itself.
 	case page.GetNext() != "":
 		r.requestDueMoves(ctx, page.Next)
+	}
+}
+
+var imageKey = replication.JobKey{Kind: messages.JobKind_IMAGE}
+
+// startImages starts the job that computes the digests of requested images.
+func (r *Repair) startImages(ctx *runtime.Context) {
+	if r.status.ImagesPending && r.jobID(imageKey) == 0 {
+		r.createJob(ctx, imageKey, "releases were requested as images", 0, 0)
 	}
 }

@@ -24,6 +24,8 @@ const (
 type Policy struct {
 	bucket     string
 	statements []statement
+
+	opensRepositories bool
 }
 
 type statement struct {

@@ -46,6 +46,16 @@ func (p *Policy) MustAllow(a *Attempt, tree bool, open func(key string) bool) bo
 	})
 }
 
+// MayAllowEverybody reports whether an Allow for everybody can apply to an action on any resource with a prefix, under
+// any conditions. It ignores Deny statements.
+func (p *Policy) MayAllowEverybody(action, prefix string) bool {
+	d := decision{action: strings.ToLower(action), budget: maxPasses * exactBytes}
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.effect == Allow && slices.Contains(s.principals, everybody) && d.matchAny(s.actions, d.action) != no &&
+			slices.ContainsFunc(s.resources, func(r pattern) bool { return r.canBegin(prefix) })
+	})
+}
+
 // canBegin reports whether the pattern matches any text that begins with prefix.
 func (p *pattern) canBegin(prefix string) bool {
 	for _, want := range p.text {

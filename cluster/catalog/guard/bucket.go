@@ -20,10 +20,6 @@ func BucketOf(path string) string {
 }
 
 // ForbidsPublicACLs reports whether a bucket, which may be nil, accepts no new public ACL.
-//
-// The S3 interface stores the public access block in one canonical form. Searching that keeps the catalog independent
-// of an XML parser, whose behavior could differ between the builds of two voters.
 func ForbidsPublicACLs(bucket *messages.BucketRow) bool {
-	return bucket.GetOwnership() == OwnerEnforced ||
-		strings.Contains(bucket.GetPublicAccessBlock(), "<BlockPublicAcls>true</BlockPublicAcls>")
+	return bucket.GetOwnership() == OwnerEnforced || bucket.Blocks("BlockPublicAcls")
 }

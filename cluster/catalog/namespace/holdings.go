@@ -36,6 +36,7 @@ var Resources = []Resource{
 	{table.Subscriptions.Prefix, "subscriptions of webhooks", feed.MaxSubscriptionsPerTenant * 3 / 4,
 		feed.MaxSubscriptionsPerTenant, "held_rows"},
 	{table.Activations.Prefix, "unfinished publishes", 6, core.MaxActivations, "held_briefly"},
+	{table.PendingImages.Prefix, "images in the queue of their job", 8, 64, "held_briefly"},
 	{table.Bindings.Prefix, "ids, names and tags of releases", 2_000_000, 20_000_000, "held_for_good"},
 }
 
@@ -159,13 +160,18 @@ func (c *State) addHolding(key string, amount int64) {
 // CheckHolding rejects more rows in a table of Resources if the command's principal, or all principals of its tenant,
 // would hold too many.
 func (c *State) CheckHolding(tenant, prefix string, more int) *messages.CommandResult {
-	exceeds := func(principal string, limit int64) bool {
-		return c.Holding(HoldingKey(tenant, prefix, principal))+int64(more) > limit
+	return c.CheckHoldingOf(c.Principal, tenant, prefix, more)
+}
+
+// CheckHoldingOf is CheckHolding for any principal.
+func (c *State) CheckHoldingOf(principal, tenant, prefix string, more int) *messages.CommandResult {
+	exceeds := func(holder string, limit int64) bool {
+		return c.Holding(HoldingKey(tenant, prefix, holder))+int64(more) > limit
 	}
 	switch r := resourceOf[prefix[0]]; {
 	// A command without a principal is not limited, and neither is one that adds no row.
-	case c.Principal == "" || more <= 0:
-	case exceeds(c.Principal, r.PerPrincipal):
+	case principal == "" || more <= 0:
+	case exceeds(principal, r.PerPrincipal):
 		return refusal.New(r.reason, "scope", "principal", "limit", refusal.Signed(r.PerPrincipal), "what", r.Name)
 	case exceeds("", r.PerTenant):
 		return refusal.New(r.reason, "scope", "tenant", "limit", refusal.Signed(r.PerTenant), "what", r.Name)

@@ -139,7 +139,8 @@ func (c *State) RecordObserved() {
 func (c *State) checkAllowance(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
 	switch m.Action {
 	case messages.ChangeRelease_STAGE, messages.ChangeRelease_DISCARD, messages.ChangeRelease_HASH,
-		messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
+		messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE,
+		messages.ChangeRelease_REQUEST_IMAGE, messages.ChangeRelease_RECORD_IMAGE:
 		return nil
 	}
 	if m.Continues != "" {

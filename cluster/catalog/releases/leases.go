@@ -76,5 +76,6 @@ func (c *State) DropUnleased(tenant string, r *messages.Release) {
 	}
 	c.DropReleaseFiles(tenant, r)
 	c.unbindKey(tenant, r)
+	c.dropImage(tenant, r)
 	c.removeCounted(tenant, KeyRowAt(tenant, r.Directory, r.Key))
 }

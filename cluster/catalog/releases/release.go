@@ -45,6 +45,8 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		return c.changeRef(e, m)
 	case messages.ChangeRelease_HASH:
 		return c.recordHashes(m)
+	case messages.ChangeRelease_REQUEST_IMAGE, messages.ChangeRelease_RECORD_IMAGE:
+		return c.changeImage(m)
 	}
 	// DELETE and SET_KEEP remain. DELETE takes only a name, a full id or "latest"; SET_KEEP takes any ref.
 	r := c.FindRelease(m.Tenant, m.Directory, m.Name)
@@ -128,6 +130,9 @@ func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
 	c.putCounted(tenant, RecordKey(tenant, address), &messages.ReleaseRow{
 		Release: release.Record(r), Version: e.Index, LinkStamp: old.GetLinkStamp(),
 	})
+	if old.GetRelease().GetKey() != r.Key {
+		c.requestImageByRule(tenant, r)
+	}
 	c.putCounted(tenant, KeyRowAt(tenant, r.Directory, r.Key),
 		&messages.ReleaseKeyRow{Name: r.Name, Leases: c.KeyRow(tenant, r.Directory, r.Key).GetLeases()})
 	c.indexRecord(e, tenant, r.Directory, old.GetRelease(), r)

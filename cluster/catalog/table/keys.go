@@ -47,6 +47,7 @@ const (
 	PrefixScan         = "z/"
 	PrefixEvent        = "y/"
 	PrefixRecovered    = "q/" // dropped volumes of which a recovery may still find a copy
+	PrefixImageName    = "$/" // the releases whose image has a digest
 	PrefixVacated      = "@/" // the dates of recently deleted paths; see dates.Bucket
 )
 

@@ -47,6 +47,9 @@ var (
 	ReleaseOrder    = declare[messages.ReleaseOrderRow]("9/", large)
 	CommitDeletions = declare[messages.CommitDeletionsRow]("W/", large)
 
+	Images        = declare[messages.ImageRow]("#/", large)
+	PendingImages = declare[messages.PendingImageRow]("%/", large)
+
 	Access       = declare[messages.AccessRow]("A/", large)
 	AccessTotals = declare[messages.AccessTotals]("H/", large)
 	AccessUsage  = declare[messages.AccessUsage]("J/", large)
@@ -61,7 +64,7 @@ var (
 	Subscriptions = declare[messages.SubscriptionRow]("0/", small)
 
 	// Secondary indexes, counters and queues, whose values are not of one message type.
-	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
+	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload, PrefixImageName)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
 	_ = declareUntyped(large, PrefixOwner, PrefixOrigin, PrefixReview, PrefixConvert, PrefixAccessIndex)
 	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts, PrefixVacated)

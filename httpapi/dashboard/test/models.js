@@ -108,6 +108,14 @@ test("the models page explains how to begin, and then lists and searches", async
   await see('load_dataset("acme/words"');
 });
 
+test("a release gets its container image on request, and the page shows its pinned reference", async () => {
+  await open("models", { tenant, repo: "acme/llm" });
+  await click("Get the reference of the container image");
+  await see("/models/acme/llm@sha256:");
+  await check("model-image");
+  await open("models", { tenant, kind: "datasets", repo: "acme/words" });
+});
+
 test("a dataset shows the rows of its training file, and of another that is chosen", async () => {
   await see("7", row("kestrel", card("Rows")));
   assert.deepEqual(await card("Rows").locator("option").allTextContents(), ["data/test.jsonl", "data/train.csv"]);

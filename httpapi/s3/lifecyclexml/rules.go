@@ -167,6 +167,7 @@ func keepInexpressible(rule, old *messages.LifecycleRule, source []Rule) {
 	}
 	rule.Evict = old.Evict
 	rule.KeepReleases = old.KeepReleases
+	rule.BuildImages = old.BuildImages
 }
 
 // wholeDays rounds an age up.

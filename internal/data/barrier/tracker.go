@@ -108,7 +108,8 @@ func isChange(request proto.Message) bool {
 	case *messages.EditVersions:
 		switch m.GetRelease().GetAction() {
 		case messages.ChangeRelease_STAGE, messages.ChangeRelease_DISCARD, messages.ChangeRelease_HASH,
-			messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE:
+			messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE,
+			messages.ChangeRelease_REQUEST_IMAGE, messages.ChangeRelease_RECORD_IMAGE:
 			return false
 		default:
 			return m.GetXetEntry() == nil

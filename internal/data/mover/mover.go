@@ -34,7 +34,7 @@ type Config struct {
 	RetireKeys func(context.Context) error
 }
 
-// kind is what differs between tier moves and rewrites.
+// kind is what differs between the jobs.
 type kind interface {
 	// count returns the work on the page at a cursor, and the next cursor. That is empty after the last page.
 	count(ctx context.Context, cursor string) (items, bytes uint64, next string, err error)
@@ -66,9 +66,14 @@ func (cfg Config) Job(
 
 func (m *mover) run(ctx context.Context, e env.Env) error {
 	m.env = e
-	var k kind = &tierMove{mover: m}
-	if m.job.Kind == messages.JobKind_REWRITE {
+	var k kind
+	switch m.job.Kind {
+	case messages.JobKind_REWRITE:
 		k = rewrite{m}
+	case messages.JobKind_IMAGE:
+		k = newImageJob(m)
+	default:
+		k = &tierMove{mover: m}
 	}
 	for walk := m.state.Walk; m.pass(ctx, k) && !m.state.Done && m.backOff(ctx); {
 		walk.Pass++

@@ -136,7 +136,7 @@ def rejections():
         ("no pull requests", lambda: upload(repo, "a", b"a", create_pr=True)),
         ("no pull requests", lambda: api.upload_folder(repo_id=repo, folder_path="pr", create_pr=True)),
         ("no pull requests", lambda: api.create_pull_request(repo, "title")),
-        ("no public", lambda: api.create_repo("acme/public", private=False)),
+        ("an admin can then", lambda: api.create_repo("acme/public", private=False)),
         ("resourceGroupId", lambda: api.create_repo("acme/grouped", resource_group_id="a")),
         ("message.* not supported", lambda: api.create_tag(repo, tag="v1", tag_message="text")),
         ("at most 1024 bytes", lambda: upload(repo, "a", b"a", commit_description="a" * 1024)),

@@ -43,6 +43,9 @@ func TestExport_HasADecisionOnEveryTable(t *testing.T) {
 			table.PrefixJob, table.DroppedReleases.Prefix, table.PrefixGarbage, table.PrefixScan,
 			table.PrefixEndedParts, table.PrefixLinked, table.PrefixReview, table.PrefixConvert,
 		},
+		"digests of images, which are computed again": {
+			table.Images.Prefix, table.PrefixImageName, table.PendingImages.Prefix,
+		},
 		"derived from the restored rows": {
 			table.PrefixCharge, table.ReleaseKeys.Prefix, table.ReleaseTags.Prefix, table.ReleaseOrder.Prefix,
 			table.AccessTotals.Prefix, table.AccessUsage.Prefix, table.PrefixAccessIndex, table.PrefixReference,

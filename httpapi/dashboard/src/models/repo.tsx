@@ -22,6 +22,7 @@ import {
   useCursor,
 } from "../ui";
 import { ModelCard } from "./card";
+import { ContainerImage } from "./container";
 import { OpenFile, Rows } from "./content";
 import { directoryOf, getInfo, pageOf, parametersOf, tagged, taskOf, typesOf, type RepoRef } from "./hub";
 import { Environment, loadCode } from "./snippets";
@@ -147,6 +148,7 @@ function Summary({ of, release, releases }: Props & { releases: Release[] }) {
             </div>
             <Environment />
             <Code label="Code that loads this release" text={loadCode(of, info)} />
+            <ContainerImage tenant={tenant} release={release} />
           </>
         )}
       </Loaded>

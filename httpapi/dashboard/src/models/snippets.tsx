@@ -9,7 +9,7 @@ import { endpoint, type Info, type RepoRef } from "./hub";
 const python = (text: string) =>
   `"${text.replace(/[^\w./-]/gu, (c) => `\\U${c.codePointAt(0)!.toString(16).padStart(8, "0")}`)}"`;
 
-export const shell = (text: string) => (/^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
+export const shell = (text: string) => (/^[\w.:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);
 
 /** Returns the module, the name to import from it, and the method to call. */
 function loader({ kind }: RepoRef, { library_name: library, transformersInfo }: Info): [string, string, string?] {

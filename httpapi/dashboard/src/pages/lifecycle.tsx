@@ -23,6 +23,7 @@ const actionsOf = (r: Rule) =>
     r.keep_versions_seconds !== undefined && `keep old versions ${age(r.keep_versions_seconds)}`,
     r.keep_newest_versions && `always keep ${plural(r.keep_newest_versions, "old version")}`,
     r.keep_releases && `keep the newest ${plural(r.keep_releases, "release")}`,
+    r.build_images && "build images",
     r.remove_delete_markers && "remove delete markers",
     r.abort_uploads_after_seconds && `abort uploads after ${age(r.abort_uploads_after_seconds)}`,
   ]
@@ -38,6 +39,7 @@ const ruleOf = (prefix: string, values: Values): Rule => ({
   keep_versions_seconds: values("keep").trim() === forever ? 0 : parseSpan(values("keep")),
   keep_newest_versions: parseNumber(values("newest")),
   keep_releases: parseNumber(values("releases")),
+  build_images: Boolean(values("images")),
   remove_delete_markers: Boolean(values("markers")),
   abort_uploads_after_seconds: parseSpan(values("abort")),
 });
@@ -108,6 +110,9 @@ const edit = (tenant: string, rule?: Rule): Question => ({
       </Check>
       <Check name="markers" checked={rule?.remove_delete_markers}>
         Remove delete markers that hide no version
+      </Check>
+      <Check name="images" checked={rule?.build_images}>
+        Build the container image of each new release
       </Check>
     </>
   ),

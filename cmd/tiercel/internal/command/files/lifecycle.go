@@ -198,6 +198,8 @@ func (f *ruleFlags) addTo(cmd *cli.Command) {
 	flags.StringVar(&f.abortAfter, "abort-uploads-after", "", "abort an upload that gets no part for this `TIME`")
 	flags.Uint64Var(&f.rule.KeepReleases, "keep-releases", 0,
 		"delete all but the newest `N` releases of each directory; current, tagged and kept ones and branch heads stay")
+	flags.BoolVar(&f.rule.BuildImages, "build-images", false,
+		"compute the digests of each new release, so that its first pull as a container image does not wait")
 	cli.CompleteFlag(cmd, "to-tier", "1", "2", "3")
 }
 
@@ -258,6 +260,7 @@ func ruleActions(r api.LifecycleRule) string {
 	add(r.RemoveDeleteMarkers, "remove delete markers")
 	add(r.AbortUploadsAfterSeconds != 0, "abort uploads after "+spanText(r.AbortUploadsAfterSeconds))
 	add(r.KeepReleases != 0, "keep "+cli.Count(r.KeepReleases, "release"))
+	add(r.BuildImages, "build images")
 	return cmp.Or(strings.Join(actions, ", "), "none (disabled through S3)")
 }
 

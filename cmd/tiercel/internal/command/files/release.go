@@ -25,8 +25,9 @@ read a release with --release. 'tiercel storage lifecycle set --keep-releases' d
   tiercel get /models/llm ./llm --release latest
   tiercel release ls /models/llm
   tiercel release activate /models/llm step-800`,
-	}, publishCommand(), listReleasesCommand(), diffCommand(), activateCommand(), keepCommand(),
-		tagCommand(), untagCommand(), branchCommand(), unbranchCommand(), cli.Writes(removeReleaseCommand()))
+	}, publishCommand(), listReleasesCommand(), showReleaseCommand(), diffCommand(), activateCommand(),
+		keepCommand(), tagCommand(), untagCommand(), branchCommand(), unbranchCommand(),
+		cli.Writes(removeReleaseCommand()))
 }
 
 func publishCommand() *cli.Command {

@@ -1,0 +1,79 @@
+package drill
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	oci "github.com/opencontainers/image-spec/specs-go/v1"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/api"
+	"tiercel/tools/procs"
+)
+
+func TestImages_AnUnreadableReleaseSaysSoAndBlocksNoOther(t *testing.T) {
+	const dir = "/cache/llm" // of tier 3
+	c := cluster(t, 3)
+	n := c.Nodes[0]
+	rest := rawClient{t: t, base: n.URL(), via: n.Client()}
+	rest.who.Token = n.Access().Token
+	publish := func(name string) { rest.must("POST /releases", `{"directory":"`+dir+`","name":"`+name+`"}`) }
+	weights := strings.Repeat("weights ", 200_000)
+
+	rest.must("PUT /files"+dir+"/shared", weights, "X-Storage-Tier: 1")
+	publish("safe")
+	var receipt api.Receipt
+	rest.must("PUT /files"+dir+"/shared", weights).into(t, &receipt)
+	rest.must("POST /copy", `{"from":"`+dir+`/shared","to":"`+dir+`/unique"}`)
+	publish("lost")
+	rest.must("POST /move", `{"from":"`+dir+`/unique","to":"`+dir+`/unhashed"}`)
+	publish("new")
+	tiercel(t, n, "release", "show", dir, "safe", "--build-image")
+	tiercel(t, n, "release", "show", dir, "lost", "--build-image")
+
+	registry := rest
+	registry.base = n.Server() + "/v2" + dir
+	var index oci.Index
+	registry.must("GET /manifests/lost", "").into(t, &index)
+	var manifest oci.Manifest
+	registry.must("GET /manifests/"+index.Manifests[0].Digest.String(), "").into(t, &manifest)
+
+	var list api.WorkerList
+	rest.must("GET /cluster/workers", "").into(t, &list)
+	require.Len(t, receipt.Replicas, 1)
+	holder := list.Workers[slices.IndexFunc(list.Workers, func(w api.Worker) bool {
+		return w.WorkerID == receipt.Replicas[0].WorkerID
+	})]
+	lost := slices.IndexFunc(c.Nodes, func(n *procs.Node) bool { return n.RPC == holder.Address })
+	c.Nodes[lost].Kill()
+	n = c.Nodes[(lost+1)%3]
+	masterOf(t, c)
+	get := func(path string) (status int, body string) {
+		response, err := n.Access().Client().Get(n.Server() + "/v2" + dir + path)
+		require.NoError(t, err, "a layer must fail before its response begins")
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		require.NoError(t, err)
+		return response.StatusCode, string(text)
+	}
+
+	shared := manifest.Layers[0].Digest.String()
+	_, body := get("/blobs/" + shared)
+	assert.Equal(t, shared, fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(body))), "%.300s", body)
+	status, body := get("/blobs/" + manifest.Layers[1].Digest.String())
+	assert.Equal(t, 503, status, body)
+	out, err := runOn(n, "release", "show", dir, "new", "--build-image")
+	assert.Error(t, err)
+	assert.Contains(t, out, "release new: unhashed: ")
+
+	require.NoError(t, c.Nodes[lost].Start())
+	require.True(t, procs.Until(procs.Timeout, func() bool {
+		status, body = get("/manifests/new")
+		return status == 200
+	}), body)
+}
