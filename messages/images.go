@@ -66,3 +66,6 @@ func (r *ImageRow) Valid() bool {
 	}
 	return !slices.ContainsFunc(r.Documents, func(digest string) bool { return !model.IsReleaseDigest(digest) })
 }
+
+// Sources returns the releases from which a layer that was found by its digest can be read, the best one first.
+func (f *FoundImage) Sources() []*Release { return append([]*Release{f.Release}, f.Alternatives...) }

@@ -2560,7 +2560,7 @@ type FoundImage struct {
 	Row     *ImageRow              `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`          // absent until the job has begun
 	Pending bool                   `protobuf:"varint,3,opt,name=pending,proto3" json:"pending,omitempty"` // it is in the queue of the job
 	Refusal *Error                 `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`  // why a request of the principal would be rejected now, or absent
-	Failure string                 `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`  // as in PendingImageRow
+	Failure string                 `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`  // as in PendingImageRow; after a search, of some release that it cannot check
 	// Further releases with the name:
 	Alternatives []*Release `protobuf:"bytes,8,rep,name=alternatives,proto3" json:"alternatives,omitempty"` // the next few in the order of `release`
 	Leased       []*Release `protobuf:"bytes,9,rep,name=leased,proto3" json:"leased,omitempty"`             // those that somebody may be pulling

@@ -37,7 +37,7 @@ func (n *siteNode) pull(dir string, row *messages.ImageRow) (files map[string][]
 		cut := n.Random() % layer.SizeBytes
 		for _, span := range [][2]uint64{{0, cut}, {cut, layer.SizeBytes}} {
 			reader := n.images().OpenLayer(n.ctx, images.LayerRead{
-				Release: found.Release, Layer: layer, From: span[0], To: span[1],
+				Releases: found.Sources(), Layer: layer, From: span[0], To: span[1],
 				Open: func(stored string, row *messages.FileRow) (content.Source, error) {
 					return content.Source{
 						Gateway: n.edge, Tenant: clientTenant, Path: stored, Row: row, Stream: n.ctx,

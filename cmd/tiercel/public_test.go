@@ -71,6 +71,10 @@ func TestPublic_OnlyAnAdminOpensARepositoryAndOnlyForReadsOfIt(t *testing.T) {
 	visitor.get(200, "/hub/solo/resolve/main/w")
 
 	require.Equal(t, 200, p.setPrivate("acme/open-2", "false").status)
+	assert.Equal(t, 404, p.setPrivate("Acme/open", "true").status, "it would stay public")
+	assert.Equal(t, 400,
+		p.send("POST", "/hub/api/repos/create", `{"organization":"acme","name":"open","private":true}`).status)
+	require.Equal(t, 200, p.setPrivate("acme/open", "true").status)
 	require.Equal(t, 200, p.setPrivate("acme/open", "true").status)
 	assert.Equal(t, []int{401, 200}, []int{visitor.readsOf("acme/open"), visitor.readsOf("acme/open-2")})
 }

@@ -14,6 +14,10 @@ type audience struct {
 	Private    *bool // of older clients
 }
 
+func (a audience) asksForPrivate() bool {
+	return a.Visibility == "private" || (a.Private != nil && *a.Private)
+}
+
 // checkAudience rejects a new repository that would not have the visibility that the client asks for. The policy of
 // its bucket decides that, and may cover the name already. Older clients send "private": false although their user has
 // chosen nothing, so that gets only a warning.
@@ -25,7 +29,7 @@ func (c call) checkAudience(a audience) error {
 		actual = "public"
 	}
 	switch {
-	case (a.Visibility != "" && a.Visibility != actual) || (actual == "public" && a.Private != nil && *a.Private):
+	case (a.Visibility != "" && a.Visibility != actual) || (actual == "public" && a.asksForPrivate()):
 		return invalid("%s; omit private and visibility", rule)
 	case (actual == "public" && a.Visibility == "") || (actual == "private" && a.Private != nil && !*a.Private):
 		c.HTTP.Response.Header.Set("X-HF-Warning", "visibility; "+headerText(rule))
@@ -58,7 +62,7 @@ func (c call) changeSettings() error {
 		return model.Errorf(model.CodeConflict, "set audience",
 			"this node has no tokens, so everybody can read all repositories; start it with --secure")
 	}
-	// A mistyped name, or that of an organization, must not open a directory. Closing one is always possible.
+	// A mistyped name, or that of an organization, must not open a directory. A deleted one can still be closed.
 	if public {
 		if err := c.checkMayOpen(); err != nil {
 			return err
@@ -67,7 +71,12 @@ func (c call) changeSettings() error {
 	if policies := c.Env.Config.Policies; policies != nil {
 		defer policies.Forget(c.Tenant(), change.Bucket()) // a failed change may have been applied, too
 	}
-	if err := buckets.SetAudience(c.Context(), c.Env.Gateway, change); err != nil {
+	changed, err := buckets.SetAudience(c.Context(), c.Env.Gateway, change)
+	if err == nil && !changed && !public {
+		// Success for a mistyped name, such as that of the image in lower case, would leave the intended one open.
+		_, err = c.allReleases()
+	}
+	if err != nil {
 		return err
 	}
 	return c.AnswerValue(map[string]bool{"private": !public})

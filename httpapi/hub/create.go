@@ -89,6 +89,10 @@ func (c call) create(readers audience, fill func(context.Context, *commit.Draft)
 	if err := c.authorizePush(); err != nil {
 		return err
 	}
+	// This also applies to an existing repository, into which a client with exist_ok=True would upload.
+	if readers.asksForPrivate() && c.MayBePublic(c.directory()) {
+		return c.checkAudience(readers)
+	}
 	exists := model.Errorf(model.CodeConflict, "create repository",
 		"%s already exists; pass exist_ok=True to use it", c.repo).With(detailURL, c.repoURL())
 	if _, err := c.getRelease(c.directory(), model.LatestRelease); err == nil {

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -192,22 +191,14 @@ func (c *call) sendBlob(digest string) error {
 	}
 	layers := found.Row.Layers
 	layer := layers[slices.IndexFunc(layers, func(l *messages.ImageLayer) bool { return l.Digest == digest })]
-	// If the content of one release cannot be read, another one may have its own copy.
-	for _, r := range append([]*messages.Release{found.Release}, found.Alternatives...) {
-		next := c.sendContent(digest, int64(layer.SizeBytes), func(s parse.Span) io.ReadCloser {
-			return c.openLayer(allowed, r, found.Leased, layer, s)
-		})
-		if next == nil {
-			return nil
-		}
-		err = cmp.Or(err, next)
-	}
-	return err
+	return c.sendContent(digest, int64(layer.SizeBytes), func(s parse.Span) io.ReadCloser {
+		return c.openLayer(allowed, found, layer, s)
+	})
 }
 
 // openLayer returns a reader that outlives the call, so it must not keep c.
 func (c *call) openLayer(
-	allowed permit.Permit, r *messages.Release, sharing []*messages.Release, layer *messages.ImageLayer, s parse.Span,
+	allowed permit.Permit, found *messages.FoundImage, layer *messages.ImageLayer, s parse.Span,
 ) io.ReadCloser {
 	ctx := c.BaseContext()
 	env := c.Env
@@ -215,8 +206,10 @@ func (c *call) openLayer(
 		Service: releases.Service{Store: env.Gateway, Tenant: c.Tenant(), StepTimeout: env.Config.RequestTimeout},
 	}
 	return service.OpenLayer(ctx, images.LayerRead{
-		Release: r, Layer: layer, From: uint64(s.From), To: uint64(s.To),
-		Hold: func(ctx context.Context) error { return service.Hold(ctx, env.Leases, r, sharing) },
+		Releases: found.Sources(), Layer: layer, From: uint64(s.From), To: uint64(s.To),
+		Hold: func(ctx context.Context, r *messages.Release) error {
+			return service.Hold(ctx, env.Leases, r, found.Leased)
+		},
 		Open: func(stored string, row *messages.FileRow) (download.Source, error) {
 			source, err := allowed.Source(env.Gateway, stored, row)
 			source.Stream = ctx

@@ -25,10 +25,17 @@ func TestImages_AnUnreadableReleaseSaysSoAndBlocksNoOther(t *testing.T) {
 	publish := func(name string) { rest.must("POST /releases", `{"directory":"`+dir+`","name":"`+name+`"}`) }
 	weights := strings.Repeat("weights ", 200_000)
 
+	// In the last layer, the file that is lost follows one that is not.
+	rest.must("PUT /files"+dir+"/a", weights[:300_001], "X-Storage-Tier: 1")
+	rest.must("PUT /files"+dir+"/b", weights[:300_002], "X-Storage-Tier: 1")
 	rest.must("PUT /files"+dir+"/shared", weights, "X-Storage-Tier: 1")
 	publish("safe")
-	var receipt api.Receipt
-	rest.must("PUT /files"+dir+"/shared", weights).into(t, &receipt)
+	var small, receipt api.Receipt
+	require.True(t, procs.Until(procs.Timeout, func() bool {
+		rest.must("PUT /files"+dir+"/b", weights[:300_002]).into(t, &small)
+		rest.must("PUT /files"+dir+"/shared", weights).into(t, &receipt)
+		return small.Replicas[0].WorkerID == receipt.Replicas[0].WorkerID
+	}), "both files must be on one node")
 	rest.must("POST /copy", `{"from":"`+dir+`/shared","to":"`+dir+`/unique"}`)
 	publish("lost")
 	rest.must("POST /move", `{"from":"`+dir+`/unique","to":"`+dir+`/unhashed"}`)
@@ -62,9 +69,10 @@ func TestImages_AnUnreadableReleaseSaysSoAndBlocksNoOther(t *testing.T) {
 		return response.StatusCode, string(text)
 	}
 
-	shared := manifest.Layers[0].Digest.String()
-	_, body := get("/blobs/" + shared)
-	assert.Equal(t, shared, fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(body))), "%.300s", body)
+	for _, shared := range []oci.Descriptor{manifest.Layers[0], manifest.Layers[2]} {
+		_, body := get("/blobs/" + shared.Digest.String())
+		assert.EqualValues(t, shared.Digest, fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(body))), "%.300s", body)
+	}
 	status, body := get("/blobs/" + manifest.Layers[1].Digest.String())
 	assert.Equal(t, 503, status, body)
 	out, err := runOn(n, "release", "show", dir, "new", "--build-image")

@@ -210,6 +210,7 @@ func (c *State) searchImages(tenant string, m *messages.ImageQuery, found *messa
 		case files != "" && r.Digest != files:
 		case pending != nil:
 			found.Undecided = true
+			found.Failure = cmp.Or(found.Failure, pending.Failure)
 			if pending.Failure == "" {
 				queued++
 			}

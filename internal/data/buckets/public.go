@@ -33,28 +33,30 @@ func (a Audience) Bucket() string {
 
 // SetAudience changes the policy of a repository's bucket (access.SetPublic). The caller must be an admin. If
 // the repository would not become public, it changes nothing, and returns conflict or permission_denied. If it would
-// not become private, it still removes its own statements, and returns conflict.
-func SetAudience(ctx context.Context, store Store, a Audience) error {
+// not become private, it still removes its own statements, and returns conflict. It reports whether the policy changed.
+func SetAudience(ctx context.Context, store Store, a Audience) (changed bool, err error) {
 	for range publicTries {
 		page, err := messages.Ask(ctx, store, a.Tenant, &messages.BucketsQuery{NamePrefix: a.Bucket(), Limit: 1})
 		if err != nil {
-			return err
+			return false, err
 		}
 		// A directory that was not created as a bucket has no row, and is listed with the date 1970.
 		old := cmp.Or(page.Bucket(a.Bucket()), &messages.BucketRow{CreatedUnixMs: 1})
 		row, err := a.apply(old)
-		if err == nil && row.Policy != old.Policy {
+		changed = err == nil && row.Policy != old.Policy
+		if changed {
 			err = store.ChangeBucket(ctx,
 				&messages.ChangeBucket{Tenant: a.Tenant, Name: a.Bucket(), Row: row, IfVersion: &old.Version})
 		}
 		if err == nil && !a.Public {
-			return a.checkEffect(row)
+			return changed, a.checkEffect(row)
 		}
 		if model.CodeOf(err) != model.CodePreconditionFailed {
-			return err
+			return changed && err == nil, err
 		}
 	}
-	return model.Errorf(model.CodeOverloaded, "change bucket", "other requests keep changing this bucket; try again")
+	return false, model.Errorf(model.CodeOverloaded, "change bucket",
+		"other requests keep changing this bucket; try again")
 }
 
 // apply returns the row of the bucket after the change.

@@ -19,13 +19,15 @@ const holdEvery = time.Minute
 
 // LayerRead describes a read of the bytes [From, To) of a layer.
 type LayerRead struct {
-	Release  *messages.Release
+	// Releases have the layer, each possibly with its own copy of the content. The read begins with the first one, and
+	// continues in the next one after an error.
+	Releases []*messages.Release
 	Layer    *messages.ImageLayer
 	From, To uint64
 	// Open returns the source of a file of the release. If that has a Stream, its content is pinned and read ahead.
 	Open func(stored string, row *messages.FileRow) (download.Source, error)
-	// Hold renews the lease of the release, whose later files a pin does not cover. It may be nil.
-	Hold func(context.Context) error
+	// Hold renews the lease of the release that is read, whose later files a pin does not cover. It may be nil.
+	Hold func(context.Context, *messages.Release) error
 }
 
 // LayerReader assembles a range of a layer. It holds one page of a listing, whatever the size of the layer. It
@@ -36,7 +38,13 @@ type LayerReader struct {
 	ctx     context.Context
 	heldAt  time.Time
 	at      uint64 // the offset in the layer of the next byte to return
+	current int    // index in read.Releases
+	cursor
+}
 
+// cursor is a position in the files of one release.
+type cursor struct {
+	release  *messages.Release
 	page     []*messages.ListedFile // the listed files after the current one
 	next     *messages.List         // the request for the following page; nil after the last
 	entries  uint32                 // files of the layer so far, including the current one
@@ -51,16 +59,44 @@ type LayerReader struct {
 
 // OpenLayer returns a reader, which the caller must close. It uses ctx until then.
 func (s Service) OpenLayer(ctx context.Context, read LayerRead) *LayerReader {
-	// A cursor excludes its own path, so the first file needs a separate listing. It sorts before all longer paths.
-	first := &messages.List{Prefix: read.Release.Directory + read.Layer.FirstPath, Limit: 1}
-	return &LayerReader{read: read, service: s, ctx: ctx, at: read.From, next: first, heldAt: env.OrLive(s.Env).Now()}
+	l := &LayerReader{read: read, service: s, ctx: ctx, at: read.From, heldAt: env.OrLive(s.Env).Now()}
+	l.rewind()
+	return l
 }
 
-// Lend implements download.Lender.
-func (l *LayerReader) Lend(p []byte) (pieces [][]byte, err error) {
+// rewind moves the cursor before the first file of the layer in the current release.
+func (l *LayerReader) rewind() {
+	r := l.read.Releases[l.current]
+	// List.After excludes its own path, so the first file needs a separate listing. It sorts before all longer paths.
+	l.cursor = cursor{release: r, next: &messages.List{Prefix: r.Directory + l.read.Layer.FirstPath, Limit: 1}}
+}
+
+// Lend implements download.Lender. If no release has the next bytes, it returns the first error.
+func (l *LayerReader) Lend(p []byte) ([][]byte, error) {
 	if l.at >= l.read.To {
 		return nil, io.EOF
 	}
+	pieces, firstErr := l.lend(p)
+	if firstErr == nil {
+		return pieces, nil
+	}
+	for range len(l.read.Releases) - 1 {
+		if l.ctx.Err() != nil {
+			break
+		}
+		l.source.Close(l.ctx)
+		l.current = (l.current + 1) % len(l.read.Releases)
+		l.heldAt = time.Time{}
+		l.rewind()
+		if pieces, err := l.lend(p); err == nil {
+			return pieces, nil
+		}
+	}
+	return nil, firstErr
+}
+
+// lend is Lend for the current release.
+func (l *LayerReader) lend(p []byte) (pieces [][]byte, err error) {
 	if err := l.hold(); err != nil {
 		return nil, err
 	}
@@ -121,7 +157,7 @@ func (l *LayerReader) hold() error {
 	}
 	l.heldAt = now
 	// If the release is gone, the pin still lets the current file finish. The next listing or file then fails.
-	if err := l.read.Hold(l.ctx); !releases.IsGone(err) {
+	if err := l.read.Hold(l.ctx, l.release); !releases.IsGone(err) {
 		return err
 	}
 	return nil
@@ -130,7 +166,7 @@ func (l *LayerReader) hold() error {
 // content returns up to len(p) bytes of the current file, from an offset in the layer.
 func (l *LayerReader) content(at uint64, p []byte) ([][]byte, error) {
 	if l.source == nil {
-		source, err := l.read.Open(releases.StoredPath(l.read.Release, l.file.Path), l.file.Row)
+		source, err := l.read.Open(releases.StoredPath(l.release, l.file.Path), l.file.Row)
 		if err != nil {
 			return nil, err
 		}
@@ -161,7 +197,7 @@ func (l *LayerReader) nextEntry() (err error) {
 	if l.file, err = l.nextFile(); err != nil {
 		return err
 	}
-	path := l.file.Path[len(l.read.Release.Directory):]
+	path := l.file.Path[len(l.release.Directory):]
 	size := l.file.Row.SizeBytes
 	l.headers = image.AppendHeaders(l.headers[:0], l.previous, path, size)
 	l.contentAt = l.endsAt + uint64(len(l.headers))
@@ -194,7 +230,7 @@ func (l *LayerReader) nextFile() (*messages.ListedFile, error) {
 const filesPerPage = 250
 
 func (l *LayerReader) listPage() error {
-	page, err := l.service.ListFiles(l.ctx, l.read.Release, l.next)
+	page, err := l.service.ListFiles(l.ctx, l.release, l.next)
 	if err != nil {
 		return err
 	}
@@ -212,5 +248,5 @@ func (l *LayerReader) listPage() error {
 
 func (l *LayerReader) mismatch() error {
 	return model.Errorf(model.CodeInternal, "read layer", "the files of the release %s of %s do not match its image",
-		releases.Label(l.read.Release), l.read.Release.Directory)
+		releases.Label(l.release), l.release.Directory)
 }

@@ -156,6 +156,9 @@ func (s Service) WithDigest(
 	switch {
 	case err != nil:
 		return nil, err
+	case !decided && found.Failure != "":
+		return nil, model.Errorf(model.CodeUnavailable, "find image", "no image of %s has %s so far, and some cannot "+
+			"be computed now: %s", dir, digest, found.Failure).With(model.DetailReason, ReasonBuilding)
 	case !decided:
 		return nil, model.Errorf(model.CodeOverloaded, "find image",
 			"this cluster is computing the digests of the releases of %s, to find the one with %s; pull again",

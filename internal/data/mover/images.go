@@ -200,7 +200,7 @@ func (j *imageJob) digestOf(
 	h := j.hashOf(service.Tenant, r.Directory, layer)
 	s.layer = h
 	reader := service.OpenLayer(ctx, images.LayerRead{
-		Release: r, Layer: layer, From: h.bytes, To: layer.SizeBytes,
+		Releases: []*messages.Release{r}, Layer: layer, From: h.bytes, To: layer.SizeBytes,
 		// Without a Stream, the source reads no byte ahead of its grant.
 		Open: func(stored string, row *messages.FileRow) (download.Source, error) {
 			return download.Source{Gateway: j.Edge, Tenant: service.Tenant, Path: stored, Row: row}, nil
