@@ -57,5 +57,5 @@
 // for the master, and opens a new session. The pins are kept outside the actor, and last as long as the process.
 //
 // Start reading at gateway.go (messages and session), then op.go and content.go (the steps of a write), uploads.go,
-// staging.go and reads.go.
+// staging.go, abort.go and reads.go.
 package gateway

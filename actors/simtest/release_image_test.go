@@ -3,7 +3,9 @@ package simtest
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -24,6 +26,11 @@ import (
 
 func (n *siteNode) images() images.Service { return images.Service{Service: n.releases()} }
 
+// openFile is an images.LayerRead.Open.
+func (n *siteNode) openFile(stored string, row *messages.FileRow) (content.Source, error) {
+	return content.Source{Gateway: n.edge, Tenant: clientTenant, Path: stored, Row: row, Stream: n.ctx}, nil
+}
+
 // pull reads an image as a runtime does, and returns its files. It finds each layer by its digest, and reads it in two
 // ranges. If a layer is not what its digest says, wrong is not nil (invariant 29).
 func (n *siteNode) pull(dir string, row *messages.ImageRow) (files map[string][]byte, wrong, err error) {
@@ -37,12 +44,7 @@ func (n *siteNode) pull(dir string, row *messages.ImageRow) (files map[string][]
 		cut := n.Random() % layer.SizeBytes
 		for _, span := range [][2]uint64{{0, cut}, {cut, layer.SizeBytes}} {
 			reader := n.images().OpenLayer(n.ctx, images.LayerRead{
-				Releases: found.Sources(), Layer: layer, From: span[0], To: span[1],
-				Open: func(stored string, row *messages.FileRow) (content.Source, error) {
-					return content.Source{
-						Gateway: n.edge, Tenant: clientTenant, Path: stored, Row: row, Stream: n.ctx,
-					}, nil
-				},
+				Releases: found.Sources(), Layer: layer, From: span[0], To: span[1], Open: n.openFile,
 			})
 			_, err := stream.ReadFrom(reader)
 			_ = reader.Close()
@@ -230,4 +232,55 @@ func TestImages_ASmallOneDoesNotWaitForALargeOne(t *testing.T) {
 	// The job ends when the release does.
 	s.a.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, "v1") })
 	assert.Less(t, s.hashedBytes(), uint64(4*shardBytes))
+}
+
+// pullWhileDeleting leases a release, deletes it, and reads its only layer at 512 bytes a second.
+func (n *siteNode) pullWhileDeleting(r *messages.Release, layer *messages.ImageLayer, renew bool) ([]byte, error) {
+	holder := newLeaseHolder(n)
+	service := images.Service{
+		Service: releases.Service{Store: holder, Tenant: clientTenant, Env: fastClock{n.coroutines, n.Now()}},
+	}
+	hold := func(ctx context.Context, r *messages.Release) error { return service.Hold(ctx, holder.leases, r, nil) }
+	if err := errors.Join(hold(n.ctx, r), n.releases().Delete(n.ctx, r.Directory, r.Id)); err != nil {
+		return nil, err
+	}
+	read := images.LayerRead{Releases: []*messages.Release{r}, Layer: layer, To: layer.SizeBytes, Open: n.openFile}
+	if renew {
+		read.Hold = hold
+	}
+	reader := service.OpenLayer(n.ctx, read)
+	defer func() { _ = reader.Close() }()
+	var stream bytes.Buffer
+	for n.Sleep(n.ctx, time.Second) {
+		if _, err := io.CopyN(&stream, reader, 512); err == io.EOF {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return stream.Bytes(), nil
+}
+
+func TestImages_ASlowPullOfADeletedReleaseRenewsItsLease(t *testing.T) {
+	for _, renew := range []bool{true, false} {
+		s := newImageStory(t, 0)
+		// The first file takes twice as long as a lease lasts. Only then is the second one listed.
+		s.write("a", 512*2*model.DefaultLeaseSeconds/leaseSpeedup)
+		r := s.request("v1")
+		s.finish(r)
+		layer := s.row(r).Layers[0]
+
+		var stream []byte
+		err := s.a.try(func(n *siteNode) (err error) {
+			stream, err = n.pullWhileDeleting(r, layer, renew)
+			return err
+		})
+		if !renew {
+			assert.Equal(t, model.CodeNotFound, model.CodeOf(err), "the lease has not expired: %v", err)
+			continue
+		}
+		require.NoError(t, err)
+		sum := sha256.Sum256(stream)
+		assert.Equal(t, layer.Digest, image.Digest(sum[:]))
+	}
 }

@@ -3,11 +3,11 @@ package health
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -198,7 +198,7 @@ func rowOf(old *messages.DiskRow, r *messages.CapacityReport) *messages.DiskRow 
 	return d
 }
 
-func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxTextBytes)], "") }
+func clip(s string) string { return model.Truncate(s, maxTextBytes) }
 
 // Unmounted reports whether most disks of a worker are missing, and at least two. That suggests a fault of its mounts
 // or its controller, so the storm brake counts the worker as missing. since is when the last one was logged.

@@ -179,3 +179,9 @@ func IsBucketName(name string) bool {
 func IsNewBucketName(name string) bool {
 	return IsBucketName(name) && !strings.Contains(name, ".-") && !strings.Contains(name, "-.")
 }
+
+// Truncate returns at most the first maxBytes bytes of a text. It drops invalid UTF-8, such as a character that it has
+// cut, because protobuf cannot encode that in a string.
+func Truncate(text string, maxBytes int) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "")
+}

@@ -171,3 +171,10 @@ func TestJoinPath_NoPathLeadsOutOfThePrefix(t *testing.T) {
 		assert.Equal(t, c.want, got)
 	}
 }
+
+func TestTruncate_KeepsOnlyWholeCharacters(t *testing.T) {
+	assert.Equal(t, "ab", model.Truncate("ab", 3))
+	assert.Equal(t, "a€", model.Truncate("a€b", 4))
+	assert.Equal(t, "a", model.Truncate("a€b", 3))
+	assert.Equal(t, "ab", model.Truncate("a\xffb", 3))
+}

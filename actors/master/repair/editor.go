@@ -2,7 +2,6 @@ package repair
 
 import (
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -89,7 +88,7 @@ func (e *editor) recordLoss(ctx *runtime.Context, row *messages.VolumeRow, m *me
 }
 
 // clipText shortens a text to fit into a row.
-func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
+func clipText(s string) string { return model.Truncate(s, 500) }
 
 // drop orders a disk to delete a copy that no row lists, or to quarantine it if setAside is true. The caller has
 // checked that no content depends on a copy that is deleted. Checked tells the disk so; compare dropUnchecked.

@@ -3,10 +3,10 @@ package repair
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -31,7 +31,7 @@ const (
 func (r *Repair) onFileUnread(ctx *runtime.Context, m *messages.FileUnread) {
 	found := unreadFile{
 		m.Version,
-		strings.ToValidUTF8(m.Path[:min(len(m.Path), maxNamedBytes)], "") + " of tenant " + m.Tenant, ctx.Now(),
+		model.Truncate(m.Path, maxNamedBytes) + " of tenant " + m.Tenant, ctx.Now(),
 	}
 	// The compactor knows no path for an extent that belongs to a piece of a large file.
 	if m.Path == "" {

@@ -3,7 +3,6 @@ package images
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"tiercel/cluster/image"
@@ -242,7 +241,7 @@ func (s Service) Record(ctx context.Context, r *messages.Release, row *messages.
 func (s Service) RecordFailure(ctx context.Context, r *messages.Release, failure string) error {
 	_, err := s.Store.ChangeRelease(ctx, &messages.ChangeRelease{
 		Tenant: s.Tenant, Directory: r.Directory, Action: messages.ChangeRelease_RECORD_IMAGE, ReleaseKey: r.Key,
-		ImageFailure: strings.ToValidUTF8(failure[:min(len(failure), messages.MaxImageFailureBytes)], ""),
+		ImageFailure: model.Truncate(failure, messages.MaxImageFailureBytes),
 	})
 	return err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -103,7 +102,7 @@ func (s *Service) drive(ctx context.Context, name string) error {
 func reason(err error) string { return clip(messages.FromError(err).Message) }
 
 func clip(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), link.MaxReasonBytes)], "")
+	return model.Truncate(text, link.MaxReasonBytes)
 }
 
 // together runs n calls concurrently. The first error ends the others and is returned. It also fails if ctx has ended,

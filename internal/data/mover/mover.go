@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -181,7 +180,7 @@ func (m *mover) skip(tenant, path string, err error) {
 	}
 }
 
-func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), maxTextBytes)], "") }
+func clip(s string) string { return model.Truncate(s, maxTextBytes) }
 
 func lacksSpace(err error) bool { return model.CodeOf(err) == model.CodeClusterFull }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"tiercel/cluster/model"
@@ -131,15 +130,11 @@ func (s Service) stepContext(ctx context.Context) (context.Context, context.Canc
 func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
 	res, err := s.publish(ctx, p.Directory, &messages.ChangeRelease{
 		Name: p.Name, From: p.From, ExpectFiles: p.ExpectFiles, IfCurrent: p.IfCurrent, Keep: p.Keep,
-		Message: truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive || p.Branch != "",
+		Message: model.Truncate(p.Message, model.MaxReleaseMessageBytes), Inactive: p.Inactive || p.Branch != "",
 		Branch: p.Branch, ExpectDigest: p.ExpectDigest, UpstreamFiles: p.UpstreamFiles,
-		Author: truncate(p.Author, model.MaxReleaseAuthorBytes), Tags: p.Tags, Move: p.Move, Replaces: p.Replaces,
+		Author: model.Truncate(p.Author, model.MaxReleaseAuthorBytes), Tags: p.Tags, Move: p.Move, Replaces: p.Replaces,
 	})
 	return res.GetRelease(), err
-}
-
-func truncate(text string, bytes int) string {
-	return strings.ToValidUTF8(text[:min(len(text), bytes)], "")
 }
 
 // Activate makes a release current, and the directory equal to it. ifCurrent is as in Publication; it also holds if the

@@ -86,7 +86,7 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 		return nil, unread
 	}
 	// Any publisher can use the name, but the server sets the author.
-	if r.Name != keyed || r.Author != truncate(c.Author, model.MaxReleaseAuthorBytes) {
+	if r.Name != keyed || r.Author != model.Truncate(c.Author, model.MaxReleaseAuthorBytes) {
 		return nil, err
 	}
 	// The earlier release is the result, so the staged files are not needed. If this fails, the area expires.
@@ -110,8 +110,8 @@ func (s Service) commitAs(ctx context.Context, c Commit, name string) (*messages
 		res, err := s.publish(ctx, c.Directory, &messages.ChangeRelease{
 			Commit: true, Name: name, From: c.From, Delete: c.Delete, IfCurrent: c.Parent,
 			Branch: c.Branch, Inactive: c.Branch != "",
-			Message: truncate(c.Message, model.MaxReleaseMessageBytes),
-			Author:  truncate(c.Author, model.MaxReleaseAuthorBytes),
+			Message: model.Truncate(c.Message, model.MaxReleaseMessageBytes),
+			Author:  model.Truncate(c.Author, model.MaxReleaseAuthorBytes),
 		})
 		code := model.CodeOf(err)
 		reason := model.ReasonOf(err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -251,7 +250,7 @@ func (d *delivery) send(ctx context.Context, m message) error {
 // noteError stores the result of the last attempt, unless the catalog has it already.
 func (d *delivery) noteError(ctx context.Context, text string) error {
 	// A receiver can choose parts of the text, such as the names in its certificate.
-	text = strings.ToValidUTF8(text[:min(len(text), feed.MaxErrorBytes)], "")
+	text = model.Truncate(text, feed.MaxErrorBytes)
 	if text == d.stored.Error {
 		return nil
 	}

@@ -99,7 +99,7 @@ func (r *Repository) Create(ctx context.Context, client *tiercel.Client, o Creat
 		return Created{}, err
 	}
 	if err := pin.release(&messages.SavedBackup{
-		Id: m.Id, Target: strings.ToValidUTF8(r.Name[:min(len(r.Name), 200)], ""), AtUnixMs: m.AtUnixMs,
+		Id: m.Id, Target: model.Truncate(r.Name, 200), AtUnixMs: m.AtUnixMs,
 		Complete: m.UnreadableFiles == 0, Whole: m.Scope == nil, Keys: slices.Sorted(maps.Keys(c.keys)),
 	}); err != nil {
 		r.Note("the backup is stored, but the cluster's status will not show it: %s", tiercel.Message(err))
