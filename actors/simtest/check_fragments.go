@@ -10,6 +10,7 @@ import (
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 	"tiercel/store/erasure"
 	"tiercel/store/volume"
@@ -157,8 +158,50 @@ func allExtents(c *rules.Catalog) (all []*messages.NamedExtent) {
 	}
 }
 
+// demand is what the references of a record ask of it.
+type demand struct {
+	schemes []model.Scheme // distinct; replicas in place of a scheme that the record's tier does not allow
+	large   bool           // enough to be coded
+	// No scheme is demanded of a record that an upload in progress holds, or a path in the reserved directory.
+	exempt bool
+}
+
+func (d *demand) add(c *rules.Catalog, named *messages.NamedExtent) {
+	page := c.Query(messages.NewQuery(named.Tenant, &messages.EncodingQuery{}))
+	scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
+	row, _ := c.Volume(named.Extent.Volume)
+	// The least number of parity fragments, indexed by tier. Tier 3 is never coded, so its entry is more than any
+	// scheme has.
+	if scheme.Parity() < [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier] {
+		scheme = model.Replicated
+	}
+	if !slices.Contains(d.schemes, scheme) {
+		d.schemes = append(d.schemes, scheme)
+	}
+	// A record below erasureMinBytes must be coded nevertheless if it is a piece of a file above that size.
+	size := c.Version(named.Tenant, named.Path, named.Version).GetSizeBytes()
+	piece := named.Extent.BodyBytes > 0 && size >= erasureMinBytes && size > named.Extent.ContentBytes()
+	d.large = d.large || named.Extent.BodyBytes >= erasureMinBytes || (piece && scheme.Coded())
+	d.exempt = d.exempt || named.Upload != 0 || model.InRecordsDir(named.Path)
+}
+
+// wantedScheme returns the scheme that a record in a volume must get.
+func (s *story) wantedScheme(c *rules.Catalog, row *messages.VolumeRow, d *demand) model.Scheme {
+	copies := tier.Wanted(c.Cluster().Tiers, model.Tier(row.Tier), int(c.Cluster().ReplicationFactor))
+	scheme := encoding.Safest(d.schemes, copies)
+	switch {
+	// In release 0.1, rules that differ result in replicas. A finalized upgrade does not convert those again.
+	case len(d.schemes) > 1 && (c.Cluster().ClusterVersion < model.Version02 || (s.ranOlder && !row.Scheme().Coded())):
+		return model.Replicated
+	// A small record may keep its rule's scheme if it already has it.
+	case !d.large && row.Scheme() != scheme:
+		return model.Replicated
+	}
+	return scheme
+}
+
 // unconverted describes a record that does not have the scheme of its rule although there are enough hosts, or returns
-// "". A record whose references have different rules must be replicated.
+// "". A record whose references have different rules must have the safest of their schemes.
 func (s *story) unconverted(c *rules.Catalog) string {
 	switch {
 	case !s.params.Erasure:
@@ -167,41 +210,26 @@ func (s *story) unconverted(c *rules.Catalog) string {
 		return "no node has a catalog"
 	}
 	extents := allExtents(c)
-	wanted := map[recordAddress]model.Scheme{}
-	unfinished := map[recordAddress]bool{}
+	demands := map[recordAddress]*demand{}
 	for _, named := range extents {
 		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
-		page := c.Query(messages.NewQuery(named.Tenant, &messages.EncodingQuery{}))
-		scheme := model.Scheme(encoding.For(page.Encoding.GetRules(), named.Path).GetErasure())
-		row, _ := c.Volume(at.volume)
-		// The least number of parity fragments, indexed by tier. Tier 3 is never coded, so its entry is more than any
-		// scheme has.
-		leastParity := [...]int{1: 2, 2: 1, 3: model.MaxFragments}[row.Tier]
-		// erasureMinBytes is the least size for coding. A smaller record must be coded nevertheless if it is a piece of
-		// a file above that size. Any other small record may keep its rule's scheme if it already has it, and must be
-		// replicated otherwise.
-		size := c.Version(named.Tenant, named.Path, named.Version).GetSizeBytes()
-		piece := named.Extent.BodyBytes > 0 && size >= erasureMinBytes && size > named.Extent.ContentBytes()
-		if other, shared := wanted[at]; (shared && other != scheme) || scheme.Parity() < leastParity ||
-			(named.Extent.BodyBytes < erasureMinBytes && !piece && row.Scheme() != scheme) {
-			scheme = model.Replicated
+		if demands[at] == nil {
+			demands[at] = &demand{}
 		}
-		wanted[at] = scheme
-		// No scheme is demanded of a record that an upload in progress holds, or a path in the cluster's reserved
-		// directory.
-		unfinished[at] = unfinished[at] || named.Upload != 0 || model.InRecordsDir(named.Path)
+		demands[at].add(c, named)
 	}
 	for _, named := range extents {
-		at := recordAddress{named.Extent.Volume, named.Extent.Offset}
-		row, _ := c.Volume(at.volume)
+		row, _ := c.Volume(named.Extent.Volume)
+		d := demands[recordAddress{row.Id, named.Extent.Offset}]
+		wanted := s.wantedScheme(c, row, d)
 		// Compaction converts nothing until a rule with a scheme has reached the catalog. The simulated clients ask for
 		// a scheme even if the request that sets its rule was lost (see useScheme).
-		if !c.Cluster().GetErasureUsed() && !wanted[at].Coded() {
+		if !c.Cluster().GetErasureUsed() && !wanted.Coded() {
 			continue // every request for a rule was lost, so no real edge would have asked for a scheme
 		}
-		if row.Scheme() != wanted[at] && wanted[at].Fragments() <= s.machines() && !unfinished[at] &&
+		if row.Scheme() != wanted && wanted.Fragments() <= s.machines() && !d.exempt &&
 			!s.mayBeUnreadable(row) && len(row.Lost) == 0 {
-			return fmt.Sprintf("%s is not converted to %q: %v of %v", named.Path, wanted[at], named.Extent, row)
+			return fmt.Sprintf("%s is not converted to %q: %v of %v", named.Path, wanted, named.Extent, row)
 		}
 	}
 	return ""

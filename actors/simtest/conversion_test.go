@@ -84,6 +84,30 @@ func TestStory_ConversionFollowsRulesAndHostsAcrossAFailover(t *testing.T) {
 	}, 10*time.Second))
 }
 
+func TestSpace_ASharedRecordGetsTheSafestSchemeOfItsRules(t *testing.T) {
+	scheme := model.SchemeOf(2, 2) // survives two lost hosts, and the replicas of tier 2 only one
+	w := newSpaceWorld(t, spaceParams{
+		seed: 4323, nodes: 4, disk: largeDisk, dirs: []*directory{{prefix: "/sessions/", tier: 2}},
+	})
+	w.a.params.Erasure = true
+	w.must(w.put("/sessions/plain", 4000))
+	w.a.must(func(n *siteNode) error {
+		_, err := n.edge.SetEncoding(n.ctx, &messages.SetEncoding{
+			Tenant: clientTenant, Rule: &messages.EncodingRule{Prefix: "/sessions/coded/", Erasure: uint32(scheme)},
+		})
+		return err
+	})
+	unconverted := func() string { return w.a.unconverted(w.a.newestCatalog()) }
+	w.must(w.copy("/sessions/plain", "/sessions/coded/copy"))
+	require.Contains(t, unconverted(), `is not converted to "2+2"`)
+	w.eventually(time.Minute, unconverted)
+	require.True(t, w.a.storedAs(scheme))
+
+	w.must(w.remove("/sessions/coded/copy"))
+	w.eventually(time.Minute, unconverted)
+	require.True(t, w.a.storedAs(model.Replicated))
+}
+
 func TestSpace_FullDisksAreConvertedAndThenCompactedWithAHostDown(t *testing.T) {
 	scheme := model.SchemeOf(2, 2)
 	w := newSpaceWorld(t, spaceParams{seed: 4322, nodes: 4, disk: fullAtReserve, dirs: plainDirs()})

@@ -197,6 +197,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.Added = nextAdds
 	if h.older {
 		opt.Knows = priorVersion
+		h.story.ranOlder = true
 	}
 	opt.CapacityBytes = uint64(2+2*(h.number%3)) << 20 // disks of three sizes
 	if h.story.params.LargeCatalog {

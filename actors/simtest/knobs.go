@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"tiercel/actors"
+	"tiercel/actors/runtime"
 )
 
 // vary lets the seed lower a value, down to least, as it does for a runtime.Knob.
@@ -20,7 +21,13 @@ func (s *story) varyOptions(opt *actors.Options) {
 	vary(s, "options.LogMemoryBytes", &opt.LogMemoryBytes, 256)
 	vary(s, "options.MaxVolumeBytes", &opt.MaxVolumeBytes, opt.MaxVolumeBytes/4)
 	vary(s, "options.VolumesOpen", &opt.VolumesOpen, 1)
-	vary(s, "options.AppendTimeout", &opt.AppendTimeout, 150*time.Millisecond)
+	leastAppend := 150 * time.Millisecond
+	// On a limited link, a batch can be in transit for longer than that. Only the transport's reports of progress then
+	// keep its volume open, and the first one takes up to two of its ticks.
+	if s.linkRate() < unlimitedLink {
+		leastAppend = runtime.LeastProgressTimeout
+	}
+	vary(s, "options.AppendTimeout", &opt.AppendTimeout, leastAppend)
 	if s.params.Clients > 0 { // the clients of other suites send larger bodies, and expect no overload
 		vary(s, "options.QueueBytes", &opt.QueueBytes, 4*maxBlobBytes)
 	}
@@ -32,10 +39,15 @@ func (s *story) varyOptions(opt *actors.Options) {
 	}
 }
 
+// unlimitedLink is the linkRate of a seed that does not limit its links.
+const unlimitedLink = 16 << 20
+
+// linkRate returns the bandwidth of each host in this seed, in bytes per second.
+func (s *story) linkRate() int64 { return s.world.Knob("link.bytesPerSecond", unlimitedLink, 1<<20) }
+
 // varyBandwidth lets the seed limit the link of a host, so that faults hit messages that are queued or partly sent.
 func (s *story) varyBandwidth(h *host) {
-	const unlimited = 16 << 20
-	if rate := s.world.Knob("link.bytesPerSecond", unlimited, 1<<20); rate < unlimited {
+	if rate := s.linkRate(); rate < unlimitedLink {
 		h.node.SetBandwidth(rate)
 	}
 }

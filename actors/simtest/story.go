@@ -88,6 +88,7 @@ type story struct {
 	faultsEnded   bool                    // no more faults
 	noFaultsUntil time.Duration           // no faults until then: a voter has lost log entries
 	powerCut      bool                    // unsynced data may be gone: tier 3 may have lost some
+	ranOlder      bool                    // a node has run the program of priorVersion
 	lostDisks     int                     // that were destroyed, and with them any single copies
 	limited       bool                    // the cluster has a background limit
 	added         int                     // machines, not counting replacements

@@ -189,3 +189,22 @@ func TestReceiverLimitsItsMemory(t *testing.T) {
 	assert.Error(t, receive(&r, 100, 5))
 	assert.Error(t, receive(&r, 1, 5), "a message must not grow")
 }
+
+// Ticks may be running already when a message is queued. It is then too young for the first one.
+func TestTick_ReportsProgressWithinTheLeastTimeout(t *testing.T) {
+	for _, firstTick := range []time.Duration{time.Millisecond, TickEvery - time.Millisecond, TickEvery} {
+		p := newPair(t)
+		began := p.now
+		p.send("from", 1, 100*frame, background, true)
+		for p.now = began.Add(firstTick); ; p.now = p.now.Add(TickEvery) {
+			p.Tick(p.now)
+			p.carry(Express, 1)
+			if len(p.notices) > 0 {
+				break
+			}
+			require.Less(t, p.now.Sub(began), time.Minute, "there is no report")
+		}
+		const roundTrip = 50 * time.Millisecond
+		assert.Less(t, p.now.Sub(began)+roundTrip, runtime.LeastProgressTimeout)
+	}
+}
