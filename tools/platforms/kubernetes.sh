@@ -115,6 +115,7 @@ a_pod_loads_a_model_with_its_service_account() {
 # The runtime of the machine, and not a pod, connects to the registry.
 a_pod_mounts_a_model_as_an_image() {
 	local HOST=tiercel.tiercel.svc.cluster.local:8880 TOKEN commands reference
+	# shellcheck disable=SC2034 # the commands of the guide use it
 	TOKEN=$(tiercel access token create puller --grant read:/models/llm/)
 	commands=$(guide current images.md 'Trust the CA' containerd && guide current images.md Kubernetes 'create secret')
 	eval "${commands//sudo /}"
