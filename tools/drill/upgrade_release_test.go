@@ -63,7 +63,8 @@ func startAll(t *testing.T, c *procs.Cluster, program string, nodes ...*procs.No
 
 // The next version has none of the rules of the previous release.
 func TestUpgrade_AfterTheFinalizationTheOldRulesAreNotNeeded(t *testing.T) {
-	u, next := startUpgrading(t, fromRelease(t), 3, "acme", "/models"), buildNext(t)
+	next := buildNext(t) // before the load starts, which would leave the compiler little processor time
+	u := startUpgrading(t, fromRelease(t), 3, "acme", "/models")
 	u.restart(u.newer, u.Nodes...)
 	u.verify()
 
