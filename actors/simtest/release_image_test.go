@@ -240,7 +240,9 @@ func (n *siteNode) pullWhileDeleting(r *messages.Release, layer *messages.ImageL
 	service := images.Service{
 		Service: releases.Service{Store: holder, Tenant: clientTenant, Env: fastClock{n.coroutines, n.Now()}},
 	}
-	hold := func(ctx context.Context, r *messages.Release) error { return service.Hold(ctx, holder.leases, r, nil) }
+	hold := func(ctx context.Context, r *messages.Release) error {
+		return service.Hold(ctx, holder.leases, &messages.FoundImage{Release: r}, r)
+	}
 	if err := errors.Join(hold(n.ctx, r), n.releases().Delete(n.ctx, r.Directory, r.Id)); err != nil {
 		return nil, err
 	}

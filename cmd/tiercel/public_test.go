@@ -71,12 +71,33 @@ func TestPublic_OnlyAnAdminOpensARepositoryAndOnlyForReadsOfIt(t *testing.T) {
 	visitor.get(200, "/hub/solo/resolve/main/w")
 
 	require.Equal(t, 200, p.setPrivate("acme/open-2", "false").status)
-	assert.Equal(t, 404, p.setPrivate("Acme/open", "true").status, "it would stay public")
+	assert.Equal(t, 404, p.setPrivate("acme/opne", "true").status)
 	assert.Equal(t, 400,
 		p.send("POST", "/hub/api/repos/create", `{"organization":"acme","name":"open","private":true}`).status)
 	require.Equal(t, 200, p.setPrivate("acme/open", "true").status)
 	require.Equal(t, 200, p.setPrivate("acme/open", "true").status)
 	assert.Equal(t, []int{401, 200}, []int{visitor.readsOf("acme/open"), visitor.readsOf("acme/open-2")})
+}
+
+func TestPublic_ClosingFailsWhileAnotherSpellingIsPublic(t *testing.T) {
+	p := newPuller(t)
+	p.publish("/models/Acme/LLM", "v1", map[string]string{"w": "secret"})
+	require.Equal(t, 200, p.setPrivate("Acme/LLM", "false").status)
+	failsToClose := func(why string) {
+		closed := p.setPrivate("acme/llm", "true")
+		assert.Equal(t, 409, closed.status, why)
+		assert.Contains(t, closed.body, "/models/Acme/LLM/", why)
+	}
+	failsToClose("it has never existed")
+	p.publish("/models/acme/llm", "v1", map[string]string{"w": "twin"})
+	failsToClose("it is private")
+	require.Equal(t, 200, p.setPrivate("acme/llm", "false").status)
+	require.Equal(t, 200, p.send("DELETE", "/hub/api/repos/delete", `{"organization":"acme","name":"llm"}`).status)
+	failsToClose("it is deleted, and was public")
+
+	require.Equal(t, 200, p.setPrivate("Acme/LLM", "true").status)
+	assert.Equal(t, 200, p.setPrivate("acme/llm", "true").status, "closing a deleted repository can be repeated")
+	p.visitor().get(401, "/v2/models/acme/llm/manifests/v1")
 }
 
 func TestPublic_FollowsThePolicyAndThePublicAccessBlock(t *testing.T) {

@@ -1,11 +1,13 @@
 package hub
 
 import (
+	"slices"
 	"strings"
 
 	"tiercel/cluster/access"
 	"tiercel/cluster/model"
 	"tiercel/internal/data/buckets"
+	"tiercel/internal/data/images"
 )
 
 // audience is the visibility that a client asks for.
@@ -72,14 +74,34 @@ func (c call) changeSettings() error {
 		defer policies.Forget(c.Tenant(), change.Bucket()) // a failed change may have been applied, too
 	}
 	changed, err := buckets.SetAudience(c.Context(), c.Env.Gateway, change)
-	if err == nil && !changed && !public {
-		// Success for a mistyped name, such as that of the image in lower case, would leave the intended one open.
-		_, err = c.allReleases()
+	if err == nil && !public {
+		err = c.checkClosedName(changed)
 	}
 	if err != nil {
 		return err
 	}
 	return c.AnswerValue(map[string]bool{"private": !public})
+}
+
+// checkClosedName returns an error if the admin may have meant another repository, which would stay open. changed says
+// whether closing this one has changed the policy.
+func (c call) checkClosedName(changed bool) error {
+	// Before an upgrade is finalized, the query fails with conflict, and no images are served.
+	spellings, err := images.Service{Service: c.releases}.Spellings(c.Context(), c.directory())
+	if err != nil && model.CodeOf(err) != model.CodeConflict {
+		return err
+	}
+	for _, other := range spellings {
+		if other != c.directory() && c.MayBePublic(other) {
+			return model.Errorf(model.CodeConflict, "set audience", "%s is private, but %s is public, and everybody "+
+				"can pull it under the same image name; make that one private, too", c.directory(), other)
+		}
+	}
+	if !changed && !slices.Contains(spellings, c.directory()) {
+		_, err := c.allReleases()
+		return err
+	}
+	return nil
 }
 
 func (c call) checkMayOpen() error {

@@ -109,7 +109,7 @@ func (c *call) withDigest(digest, unknown string, search bool) (found *messages.
 		found, err = find(c.Context(), 0)
 	}
 	if err == nil {
-		err = c.images.Hold(c.Context(), c.Env.Leases, found.Release, found.Leased)
+		err = c.images.Hold(c.Context(), c.Env.Leases, found, found.Release)
 	}
 	if model.CodeOf(err) == model.CodeNotFound {
 		return nil, failure(unknown, model.CodeNotFound,
@@ -208,7 +208,7 @@ func (c *call) openLayer(
 	return service.OpenLayer(ctx, images.LayerRead{
 		Releases: found.Sources(), Layer: layer, From: uint64(s.From), To: uint64(s.To),
 		Hold: func(ctx context.Context, r *messages.Release) error {
-			return service.Hold(ctx, env.Leases, r, found.Leased)
+			return service.Hold(ctx, env.Leases, found, r)
 		},
 		Open: func(stored string, row *messages.FileRow) (download.Source, error) {
 			source, err := allowed.Source(env.Gateway, stored, row)

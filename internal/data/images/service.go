@@ -29,11 +29,18 @@ const firstPause, maxPause = 50 * time.Millisecond, time.Second
 // methods but Tags return conflict.
 type Service struct{ releases.Service }
 
+// Spellings returns the directories that have ever had a release, and that equal dir except for capitals. That may
+// include dir. All of them have the same name as images.
+func (s Service) Spellings(ctx context.Context, dir string) ([]string, error) {
+	found, err := messages.AskAll(ctx, s.Store, s.Tenant, &messages.RepositoryQuery{Directory: dir})
+	return found.GetDirectories(), err
+}
+
 // Directory returns the directory of a repository, or "" if there is none. Only the directories that visible accepts
 // count, so that a caller neither learns of others nor is blocked by them. If several do, it returns conflict.
 func (s Service) Directory(ctx context.Context, repository string, visible func(dir string) bool) (string, error) {
-	found, err := messages.AskAll(ctx, s.Store, s.Tenant, &messages.RepositoryQuery{Directory: "/" + repository + "/"})
-	dirs := slices.DeleteFunc(found.GetDirectories(), func(dir string) bool { return !visible(dir) })
+	dirs, err := s.Spellings(ctx, "/"+repository+"/")
+	dirs = slices.DeleteFunc(dirs, func(dir string) bool { return !visible(dir) })
 	switch {
 	case len(dirs) == 0:
 		return "", err
@@ -169,11 +176,13 @@ func (s Service) WithDigest(
 	return found, nil
 }
 
-// Hold leases the release from which a blob is read, as releases.Leases.Hold does. The client may be pulling any of the
-// releases that share the blob, so Hold also renews their leases.
-func (s Service) Hold(ctx context.Context, l *releases.Leases, r *messages.Release, sharing []*messages.Release) error {
-	for _, other := range sharing {
-		_ = l.Hold(ctx, s.Service, other) // this request does not depend on it
+// Hold leases r, the one of found.Sources from which a blob is read, as releases.Leases.Hold does. The client may be
+// pulling any of the releases that share the blob, so Hold also renews their leases.
+func (s Service) Hold(ctx context.Context, l *releases.Leases, found *messages.FoundImage, r *messages.Release) error {
+	for _, other := range append([]*messages.Release{found.Release}, found.Leased...) {
+		if other != r {
+			_ = l.Hold(ctx, s.Service, other) // this request does not depend on it
+		}
 	}
 	return l.Hold(ctx, s.Service, r)
 }
