@@ -46,12 +46,19 @@ type upgrading struct {
 	clients *clients
 }
 
+// The small writes come from steadyWriters at all times, and from peakWriters during work.
+const (
+	steadyWriters = 6
+	peakWriters   = 48
+)
+
 // startUpgrading starts a cluster of the older program. Its clients put name into their paths. The small writes go to
 // prefixes.
 func startUpgrading(t *testing.T, p programs, nodes int, name string, prefixes ...string) *upgrading {
 	u := &upgrading{t: t, programs: p, Cluster: clusterWith(t, procs.Options{Nodes: nodes, Binary: p.older})}
 	u.clients = startClients(t, u.Cluster, name)
-	u.load = procs.StartLoadIn(u.Cluster, 6, nextSeed(t), prefixes...)
+	u.load = procs.StartLoadIn(u.Cluster, peakWriters, nextSeed(t), prefixes...)
+	u.load.SetActive(steadyWriters)
 	t.Cleanup(func() {
 		u.load.Stop()
 		assert.Zero(t, u.load.TimedOut.Load(), "requests timed out during the upgrade")
@@ -71,7 +78,11 @@ const entriesBetweenHashes = 1024
 // work waits for enough writes that the voters compare their state hashes. A voter that has diverged exits.
 func (u *upgrading) work() {
 	u.t.Helper()
+	// Concurrent writes share messages and syncs, so each takes a third of the processor time. The additional writers
+	// pause afterwards, because they would slow down restarts and backups.
+	u.load.SetActive(peakWriters)
 	u.awaitWrites(entriesBetweenHashes * 5 / 4)
+	u.load.SetActive(steadyWriters)
 	u.clients.await()
 }
 

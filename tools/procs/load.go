@@ -24,6 +24,7 @@ type Load struct {
 	seed    uint64
 	others  uint64 // number of additional loads started from this one
 	writers []*writer
+	active  atomic.Int64 // writers with a lower number send requests
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 
@@ -88,6 +89,7 @@ func (l *Load) begin(n int, prefixes []string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	l.stop = cancel
 	l.mark = time.Now()
+	l.SetActive(n)
 	for i := range n {
 		w := &writer{
 			load: l, number: i, random: rand.New(rand.NewPCG(l.seed, uint64(i))),
@@ -100,6 +102,9 @@ func (l *Load) begin(n int, prefixes []string) {
 		l.wg.Go(func() { w.run(ctx) })
 	}
 }
+
+// SetActive lets the first n writers run. The others pause after their current request. Verify checks the paths of all.
+func (l *Load) SetActive(n int) { l.active.Store(int64(n)) }
 
 // Stop ends the load, each writer after its current request.
 func (l *Load) Stop() {
@@ -165,6 +170,10 @@ func (l *Load) fail(format string, args ...any) {
 
 func (w *writer) run(ctx context.Context) {
 	for ctx.Err() == nil {
+		if int64(w.number) >= w.load.active.Load() {
+			time.Sleep(200 * time.Millisecond)
+			continue
+		}
 		f := w.files[w.random.IntN(len(w.files))]
 		if w.random.IntN(6) == 0 && f.content != nil {
 			// After do the file is absent, or f has a new, unused path. An unexpected response is recorded as a
