@@ -4,6 +4,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -84,4 +87,65 @@ func TestImages_AnUnreadableReleaseSaysSoAndBlocksNoOther(t *testing.T) {
 		status, body = get("/manifests/new")
 		return status == 200
 	}), body)
+}
+
+// Links and backups do not carry digests, so the other clusters must compute the pinned one from their own copies. The
+// fixtures check that it survives an upgrade.
+func TestImages_ADigestSurvivesARewriteALinkAndARestore(t *testing.T) {
+	const dir = "/models/acme/llm"
+	ring := filepath.Join(t.TempDir(), "keyring")
+	out, err := exec.Command(build(t), "keyring", "create", ring).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	source := cluster(t, 1, "--keyring", ring)
+	n := source.Nodes[0]
+	rest := rawClient{t: t, base: n.URL(), who: api.Credential{Token: n.Access().Token}, via: n.Client()}
+	putFile(t, n, dir+"/config.json", "{}")
+	putFile(t, n, dir+"/weights", strings.Repeat("weights ", 200_000))
+	rest.must("POST /releases", `{"directory":"`+dir+`","name":"v1"}`)
+	pinned := pullImage(t, n, dir, "v1")
+	// The pinned release is no longer the current one.
+	putFile(t, n, dir+"/config.json", `{"layers":2}`)
+	rest.must("POST /releases", `{"directory":"`+dir+`","name":"v2"}`)
+	require.NotEqual(t, pinned, pullImage(t, n, dir, "v2"))
+
+	rest.must("PUT /encoding", `{"prefix":"/models/","encrypt":true,"compress":true}`)
+	require.NotContains(t, tiercel(t, n, "keyring", "rewrite"), "rewrote no record")
+	assert.Equal(t, pinned, pullImage(t, n, dir, pinned), "after a rewrite")
+
+	peer := cluster(t, 1, "--keyring", ring)
+	addLink(t, source, peer, "default", peer.Servers(), "--prefix=/models/")
+	assert.Equal(t, pinned, pullImage(t, peer.Nodes[0], dir, pinned), "over a link")
+
+	target := t.TempDir()
+	tiercel(t, n, "backup", "create", "--to", target)
+	restored := cluster(t, 1, "--keyring", ring).Nodes[0]
+	tiercel(t, restored, "backup", "restore", "--from", target, "--prefix", "/models/")
+	assert.Equal(t, pinned, pullImage(t, restored, dir, pinned), "after a restore")
+}
+
+// pullImage waits until a node has an image, verifies all of its content, and returns the digest of its index.
+func pullImage(t *testing.T, n *procs.Node, dir, reference string) string {
+	t.Helper()
+	registry := rawClient{t: t, base: n.Server() + "/v2" + dir, via: n.Client()}
+	registry.who.Token = n.Access().Token
+	digestOf := func(body string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(body))) }
+	require.True(t, procs.Until(procs.Timeout, func() bool {
+		response, err := n.Access().Client().Head(registry.base + "/manifests/" + reference)
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	}), "%s has no image %s", n, reference)
+
+	var index oci.Index
+	root := registry.must("GET /manifests/"+reference, "")
+	root.into(t, &index)
+	require.NotEmpty(t, index.Manifests)
+	for _, platform := range index.Manifests {
+		var manifest oci.Manifest
+		answer := registry.must("GET /manifests/"+platform.Digest.String(), "")
+		require.EqualValues(t, platform.Digest, digestOf(answer.body))
+		answer.into(t, &manifest)
+		for _, blob := range append(manifest.Layers, manifest.Config) {
+			require.EqualValues(t, blob.Digest, digestOf(registry.must("GET /blobs/"+blob.Digest.String(), "").body))
+		}
+	}
+	return digestOf(root.body)
 }
