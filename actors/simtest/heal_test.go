@@ -192,6 +192,40 @@ func TestStory_ADecommissionedWorkerReturnsWithTheCopiesThatNoHostCouldTake(t *t
 	p.readBack()
 }
 
+// Invariant 27. The operator seeds rarely reach this. Nine nodes have five voters, so any two may be lost.
+func TestStory_ALateWorkerKeepsACopyWhoseReplacementsAreLost(t *testing.T) {
+	p := filled(t, 1002, 9)
+	const path = "/sessions/0" // of tier 2, so it has two copies
+	p.host = p.story.master()
+	holders := func() []*host {
+		row := ask[*messages.StatReply](p, gatewayPath,
+			&messages.Stat{Header: p.header(), Tenant: clientTenant, Path: path}).Volumes[0]
+		return slices.DeleteFunc(slices.Clone(p.story.hosts), func(h *host) bool { return replicaOn(row, h) == nil })
+	}
+	first := holders()
+	late := first[slices.IndexFunc(first, func(h *host) bool { return h != p.host })]
+	late.turnOff(false)
+	p.awaitState(late, messages.WorkerState_DECOMMISSIONED)
+	p.wholeAgain("without the worker")
+
+	lost := holders()
+	require.Len(t, lost, 2)
+	require.False(t, slices.Contains(lost, late), "its copy has been replaced")
+	for _, h := range lost {
+		h.turnOff(false)
+	}
+	for _, h := range lost {
+		p.awaitState(h, messages.WorkerState_DECOMMISSIONED)
+	}
+	late.turnOn()
+	p.awaitState(late, messages.WorkerState_HEALTHY)
+	p.story.world.Run(2 * time.Minute)
+	p.host = p.story.master()
+	require.True(t, slices.Contains(holders(), late), "the only intact copy is not adopted")
+	assert.Equal(t, "value sessions 0", p.value(path))
+	assert.Empty(t, p.story.bad)
+}
+
 func TestStory_ADrainedWorkerIsEmptyInTheEndAndGetsNothingNew(t *testing.T) {
 	p := filled(t, 1003, 5)
 	victim := p.other()
