@@ -106,19 +106,22 @@ seeds:
 
 # Compares the catalog with that of the previous release, which is built from the Git history. Tests record their
 # commands in the directory COMMAND_LOGS, if that is set. The gate records its earlier stages that way.
-.PHONY: reference commands
+.PHONY: reference commands catalog-commands
 COMPARE := GOGC=200 go test -vet=all -count=1 -timeout 20m -v ./tools/reference
 reference: $(if $(COMMAND_LOGS),,commands)
 	$(COMPARE) -logs "$(or $(COMMAND_LOGS),$(CURDIR)/bin/commands)"
 
-commands: export COMMAND_LOGS := $(CURDIR)/bin/commands
-commands:
-	rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"
-	go test -vet=off -count=1 -timeout 20m ./cluster/catalog
+commands catalog-commands: export COMMAND_LOGS := $(CURDIR)/bin/commands
+commands: catalog-commands
 	$(SIMULATE) -run '$(MAIN_SUITES)'
 
-# Each trial has its own time limit. The total is generous, because the soak gives this part a low priority.
-planted: commands
+catalog-commands:
+	rm -rf "$$COMMAND_LOGS" && mkdir -p "$$COMMAND_LOGS"
+	go test -vet=off -count=1 -timeout 20m ./cluster/catalog
+
+# Each trial has its own time limit. The total is generous, because the soak gives this part a low priority. The
+# commands of the catalog's tests must reveal every planted change of a rule, without those of the simulator.
+planted: catalog-commands
 	go test -count=1 -v -timeout 180m -run TestPlantedBugsAreCaught ./tools/planted
 
 # Changes the packages PKG in small ways, and lists the changes that no test notices: docs/howto/mutation.md.
@@ -142,10 +145,12 @@ ci:
 	@.ci/run
 
 # Each part is a target. make soak PARTS='race planted' runs only those, and WITHOUT leaves some out. SOAK_SEED repeats
-# a run's random seeds. The drills that mostly wait come early, while the seeds and planted bugs use the processors.
-PARTS := fuzz sim-random planted golangci lint docs sweeps drills-soak drill-upgrade drill-disks drill-oidc \
-	drill-backup drills-s3 dashboard-test openapi applications drill-minio monitoring s3-conformance ml \
-	packages-test race drill-partitions kubernetes drill-platforms drill-arm64 drill-windows
+# a run's random seeds. .ci/soak divides the parts among lanes, which keep this order. The drills that mostly wait come
+# early, next to the linters and the race detector.
+PARTS := lint golangci docs kubernetes packages-test fuzz sim-random sweeps drill-arm64 drill-windows planted \
+	race drill-partitions drill-platforms \
+	drills-soak monitoring drill-disks drill-oidc drill-backup drill-minio openapi drill-upgrade drills-s3 \
+	dashboard-test applications s3-conformance ml
 soak:
 	@.ci/soak $(filter-out $(WITHOUT),$(PARTS))
 
@@ -234,7 +239,8 @@ sweeps:
 sim-coverage:
 	@GOGC=400 .ci/sim-coverage
 
-# Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
+# Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command. The time
+# limits are generous, because the soak gives this part the lowest priority.
 RANDOM_SEEDS := sim-uploads SEEDS=40 sim-reads SEEDS=20 sim-hub SEEDS=12 sim-disks SEEDS=60 sim-durability SEEDS=100 \
 	sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
 	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100 sim-access SEEDS=40 \
@@ -245,7 +251,7 @@ sim-random:
 	@echo $(RANDOM_SEEDS) | \
 		xargs -t -n 2 -P 2 make -s TIERCEL_ENCODING=half \
 			SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))
-	$(COMPARE) -run FromEveryLog -logs "$$COMMAND_LOGS" -all-kinds=false
+	$(COMPARE) -timeout 120m -run FromEveryLog -logs "$$COMMAND_LOGS" -all-kinds=false
 
 # A network namespace cannot reach the module proxy.
 .PHONY: modules

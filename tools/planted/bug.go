@@ -31,7 +31,7 @@ type Edit struct {
 	Old, New string // whole lines
 }
 
-// defaultTimeout is how long one run of a test may take. The soak runs them at the lowest priority, next to drills.
+// defaultTimeout is how long one run of a test may take. The soak may run them at a low priority, next to drills.
 const defaultTimeout = 10 * time.Minute
 
 // LoadDir reads every *.txt of a directory, sorted by name.
