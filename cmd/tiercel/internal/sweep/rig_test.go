@@ -148,7 +148,8 @@ func (c *cluster) newRun() *run {
 	serving.Go(func() { _ = server.Serve(listeners[restHost]) }) // these listeners end with an error
 	serving.Go(func() { _ = server.ServeProtocol(listeners[s3Host], "s3", protocol) })
 	dial := func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial() }
-	r.http = &http.Client{Transport: &http.Transport{DialContext: dial}}
+	// Idle connections end before the server's IdleTimeout, so that no request races with their close.
+	r.http = &http.Client{Transport: &http.Transport{DialContext: dial, IdleConnTimeout: time.Minute}}
 	r.client, err = tiercel.New(tiercel.Options{Server: restHost, NoSpread: true, Timeout: 3 * timeout, Dial: dial})
 	require.NoError(c.t, err)
 	r.close = func() {

@@ -241,7 +241,9 @@ func (n *node) serve(t *testing.T, configure func(*httpapi.Config)) {
 	serving.Go(func() { _ = server.Serve(listeners[restHost]) }) // these listeners end with an error
 	serving.Go(func() { _ = server.ServeProtocol(listeners[s3Host], "s3", protocol) })
 	n.dial = func(_ context.Context, _, address string) (net.Conn, error) { return listeners[address].Dial() }
-	n.http = &http.Client{Transport: &http.Transport{DialContext: n.dial}}
+	// The client must close an idle connection before the server does. In virtual time, a test that sleeps for the
+	// server's IdleTimeout would otherwise send its next request at the instant of that close, which fails a POST.
+	n.http = &http.Client{Transport: &http.Transport{DialContext: n.dial, IdleConnTimeout: time.Minute}}
 	var err error
 	n.client, err = tiercel.New(tiercel.Options{Server: restHost, NoSpread: true, Dial: n.dial})
 	require.NoError(n.t, err)
