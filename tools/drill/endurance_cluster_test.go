@@ -56,7 +56,9 @@ func (d *endurance) startCluster(name string, hosts int, flags ...string) *secur
 		for j, kind := range []string{"nvme", "ssd", "hdd"} {
 			n.disks = append(n.disks, filepath.Join(disks, kind))
 			require.NoError(t, os.Mkdir(n.disks[j], 0o750))
-			args = append(args, "--disk", fmt.Sprintf("%s,type=%s,capacity=%dMiB", n.disks[j], kind, 768*(1+j)+256*i))
+			// Even the smallest disk of a single host has room for a copy of the resting files.
+			capacity := (768*(1+j) + 256*i) * (1 + 2*d.resting.gibibytes)
+			args = append(args, "--disk", fmt.Sprintf("%s,type=%s,capacity=%dMiB", n.disks[j], kind, capacity))
 		}
 		n.start(args...).ready()
 		t.Cleanup(n.saveLog)

@@ -216,7 +216,10 @@ func (v *visit) replace(store func(path string, body []byte) error) error {
 }
 
 func (v *visit) put(path string, body []byte) error {
-	_, err := v.conn.Put(v.t.Context(), path, goclient.BytesSource(body), goclient.PutOptions{})
+	receipt, err := v.conn.Put(v.t.Context(), path, goclient.BytesSource(body), goclient.PutOptions{})
+	if err == nil && v.tenant == "" { // only that tenant has a feed
+		v.consumer.expect(path, receipt.Version)
+	}
 	return err
 }
 
@@ -337,7 +340,7 @@ func (v *visit) publish() error {
 	for i := 0; i < v.files && err == nil; i++ {
 		name, body := fmt.Sprint("shard-", i), v.content()
 		k.path, k.content, files[v.prefix+name] = v.prefix+name, sha256.Sum256(body), body
-		err = v.put(r.From+name, body)
+		_, err = v.conn.Put(v.t.Context(), r.From+name, goclient.BytesSource(body), goclient.PutOptions{})
 	}
 	if err == nil {
 		err = v.record(files, func() error { _, err := v.conn.Publish(v.t.Context(), r); return err })

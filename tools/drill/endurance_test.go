@@ -40,12 +40,14 @@ type endurance struct {
 
 	areas                   []*area
 	ledger                  ledger
+	resting                 resting
+	consumer                *consumer
 	fragileLoad             sync.RWMutex // the steps of fragile areas share it
 	overQuota               atomic.Int64 // rejected writes
 	backupFrom, backupUntil time.Time
 }
 
-var linkedPrefixes = []string{"/models/", "/vault/", "/users/"}
+var linkedPrefixes = []string{"/models/", "/vault/", "/users/", restingSmall}
 
 func TestEndurance_UnderFaultsNothingIsLostAndNothingLeaks(t *testing.T) {
 	length := time.Duration(rounds(t, "DRILL_MINUTES", 90)) * time.Minute
@@ -53,6 +55,12 @@ func TestEndurance_UnderFaultsNothingIsLostAndNothingLeaks(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	t.Cleanup(load.Wait) // the end of the test cancels the requests
+	var consuming sync.WaitGroup
+	t.Cleanup(consuming.Wait)
+	consuming.Go(func() { d.consume(t.Context()) })
+	d.fill()
+	sampled, sampler := &area{prefix: restingPrefix, every: time.Second / 4}, nextSeed(t)
+	load.Go(func() { d.repeat(ctx, sampled, sampler, &sampled.reads, (*visit).sampleResting) })
 	for _, a := range d.areas {
 		writer, reader := nextSeed(t), nextSeed(t)
 		load.Go(func() { d.repeat(ctx, a, writer, &a.writes, a.write) })
@@ -113,7 +121,8 @@ func startEndurance(t *testing.T) *endurance {
 		t: t, chance: rand.New(rand.NewPCG(nextSeed(t), 0)), loadPercent: rounds(t, "DRILL_LOAD", 100),
 		program: build(t), ring: filepath.Join(dir, "keyring"), backups: filepath.Join(dir, "backups"),
 		evidence: evidence, owners: map[string]api.Credential{}, areas: enduranceAreas(),
-		ledger: ledger{paths: map[string][]*mutation{}},
+		ledger: ledger{paths: map[string][]*mutation{}}, consumer: newConsumer(),
+		resting: resting{smallFiles: rounds(t, "DRILL_FILES", 200_000), gibibytes: rounds(t, "DRILL_GIB", 5)},
 	}
 	newManagedNode(t).must("keyring", "create", d.ring)
 	d.west = d.startCluster("west", 1)
@@ -134,6 +143,9 @@ func (d *endurance) configure() {
 		"encoding set /vectors --erasure 2+1",
 		"encoding set /vault --compress --encrypt",
 		"encoding set /datasets --compress",
+		"encoding set " + restingCoded + " --erasure 4+2 --per-host 2 --encrypt",
+		fmt.Sprint("lifecycle set ", restingFiller, " --expire-after ", 3*keptFor),
+		"feed set / --max-bytes 256MiB",
 		fmt.Sprint("versioning enable /history --keep ", keptFor),
 		fmt.Sprint("lock enable /locked --mode compliance --for ", keptFor),
 		"lifecycle set /locked --keep-versions 1s",
@@ -146,7 +158,7 @@ func (d *endurance) configure() {
 	} {
 		first.soon(strings.Fields(line)...)
 	}
-	for tenant, limit := range map[string]int64{"": 1 << 30, limitedTenant: limitedBytes} {
+	for tenant, limit := range map[string]int64{"": 1 << 40, limitedTenant: limitedBytes} {
 		r := api.CredentialRequest{Name: "load", Role: "read-write"}
 		r.Tenant = cmp.Or(tenant, "default")
 		owner, err := d.east.admin.CreateToken(t.Context(), r)
@@ -262,6 +274,8 @@ func (d *endurance) checkEnd() {
 			a.unknown.Load())
 	}
 	assert.NoError(t, d.compare(d.east, ended, time.Time{}, func(*area) bool { return true }))
+	assert.NoError(t, d.compareResting(d.east, restingPrefix))
+	d.compareConsumer()
 	d.await("the link", func() error {
 		l, err := d.east.admin.Link(t.Context(), "dr")
 		return unless(l.State == "in_sync" && l.CompleteUntil != nil && l.CompleteUntil.Time().After(ended),
@@ -270,6 +284,7 @@ func (d *endurance) checkEnd() {
 	assert.NoError(t, d.compare(d.west, ended, time.Time{}, func(a *area) bool {
 		return slices.ContainsFunc(linkedPrefixes, func(p string) bool { return strings.HasPrefix(a.prefix, p) })
 	}))
+	assert.NoError(t, d.compareResting(d.west, restingSmall))
 	d.await("the end of the old key", func() error { return d.keyIs(1, "retired", "in_backups") })
 	assert.Positive(t, d.overQuota.Load(), "writes that the quota has rejected")
 	d.east.nodes[0].must("quota", "verify")
@@ -278,6 +293,7 @@ func (d *endurance) checkEnd() {
 	restored.nodes[0].must("backup", "restore", "--from", d.backups)
 	saved := func(a *area) bool { return a.prefix != "/cache/" }
 	assert.NoError(t, d.compare(restored, d.backupFrom, d.backupUntil, saved))
+	assert.NoError(t, d.compareResting(restored, restingPrefix))
 	assert.ErrorContains(t, d.compare(restored, ended, time.Time{}, saved), "is lost",
 		"the checker must notice that the restored cluster lacks the writes after the backup")
 }
