@@ -227,17 +227,21 @@ func (w *fixtureWriter) releases() {
 		w.content("owner GET /files"+dir+"weights?release="+ref, "the weights of "+name)
 	}
 	w.content("owner GET /files"+dir+"weights", "the weights of v2")
+	w.change(fact{Request: "owner POST /releases", Body: of + `"v4","if_current":"v2"}`})
+}
+
+// image pins the digest of a release that the step releases has published.
+func (w *fixtureWriter) image() {
 	w.Clients["registry"] = w.Clients["hub"]
 	var built api.Image
 	w.until("the image has its digest", func() bool {
-		w.must("owner POST /releases/image", of+`"v1"}`).into(w.t, &built)
+		w.must("owner POST /releases/image", `{"directory":"/models/org/llm/","name":"v1"}`).into(w.t, &built)
 		return built.Digest != ""
 	})
 	w.expect(fact{
 		Request: "registry GET /models/org/llm/manifests/" + built.Digest,
 		SHA256:  strings.TrimPrefix(built.Digest, "sha256:"),
 	})
-	w.change(fact{Request: "owner POST /releases", Body: of + `"v4","if_current":"v2"}`})
 }
 
 func (w *fixtureWriter) hub() {

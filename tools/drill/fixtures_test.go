@@ -61,12 +61,13 @@ type fact struct {
 // fixture has the files of a fixture in dir, and the cluster that runs on them.
 type fixture struct {
 	expectations
-	t   *testing.T
-	dir string
-	c   *procs.Cluster
-	s3  string      // HOST:PORT at the first node
-	tls *tls.Config // nil: plain HTTP
-	via *http.Client
+	t       *testing.T
+	program string
+	dir     string
+	c       *procs.Cluster
+	s3      string      // HOST:PORT at the first node
+	tls     *tls.Config // nil: plain HTTP
+	via     *http.Client
 }
 
 func TestFixtures_TheClusterStartsWithAllItsContent(t *testing.T) {
@@ -105,18 +106,21 @@ func TestFixtures_TheArchiveInTheVolumesRecoversTheCluster(t *testing.T) {
 }
 
 func TestFixtures_TheBackupsAreRestored(t *testing.T) {
-	eachFixture(t, func(t *testing.T, f *fixture) {
-		f.run("restore catalog.backup --data-dir restored")
-		f.run("fsck --data-dir restored")
+	eachFixture(t, func(_ *testing.T, f *fixture) { f.checkBackups() })
+}
 
-		const from = " --from backup --identity identity"
-		f.run("backup verify --read-data" + from)
-		f.start(procs.Start, procs.Options{Dir: t.TempDir(), Nodes: 1}, func(int) []string { return nil })
-		f.run("backup restore" + from)
-		f.run("lifecycle resume")
-		f.resume()
-		f.check(func(want fact) bool { return !want.NotInBackup })
-	})
+// checkBackups restores both kinds of backup, and checks the facts in the cluster that has the content.
+func (f *fixture) checkBackups() {
+	f.run("restore catalog.backup --data-dir restored")
+	f.run("fsck --data-dir restored")
+
+	const from = " --from backup --identity identity"
+	f.run("backup verify --read-data" + from)
+	f.start(procs.Start, procs.Options{Dir: f.t.TempDir(), Nodes: 1}, func(int) []string { return nil })
+	f.run("backup restore" + from)
+	f.run("lifecycle resume")
+	f.resume()
+	f.check(func(want fact) bool { return !want.NotInBackup })
 }
 
 // eachFixture runs a subtest on a new copy of each fixture.
@@ -130,7 +134,7 @@ func eachFixture(t *testing.T, test func(*testing.T, *fixture)) {
 }
 
 func unpackFixture(t *testing.T, from string) *fixture {
-	f := &fixture{t: t, dir: t.TempDir()}
+	f := &fixture{t: t, program: build(t), dir: t.TempDir()}
 	require.NoError(t, json.Unmarshal(fileContent(t, filepath.Join(from, fixtureExpectations)), &f.expectations))
 	require.NotEmpty(t, f.Facts)
 	unpacked, err := zstd.NewReader(bytes.NewReader(fileContent(t, filepath.Join(from, fixtureArchive))))
@@ -182,22 +186,25 @@ func (f *fixture) disks(node string) (flags []string) {
 func (f *fixture) start(how func(procs.Options) (*procs.Cluster, error), opt procs.Options, flags func(int) []string) {
 	ports, err := procs.FreePorts(opt.Nodes)
 	require.NoError(f.t, err)
-	opt.Binary, opt.Token, opt.TLS = build(f.t), f.Clients["admin"].Token, f.tls
+	opt.Binary, opt.Token, opt.TLS = f.program, f.Clients["admin"].Token, f.tls
 	opt.OneDisk = "a fixture has its own disks"
 	if f.tls == nil {
 		opt.Plain = "the facts of a fixture are checked with its token file"
+	} else {
+		opt.CAFile = f.path("node-1/tls/ca.crt")
 	}
 	opt.ArgsOf = func(n int) []string {
 		return append(flags(n), "--s3", fmt.Sprint("127.0.0.1:", ports[n-1]), "--disk-type=ssd", noReadCache,
 			"--heartbeat-interval=2s", "--auth-tokens", f.path("tokens"), "--keyring", f.path("keyring"))
 	}
 	f.s3, f.via = fmt.Sprint("127.0.0.1:", ports[0]), &http.Client{Transport: &http.Transport{TLSClientConfig: f.tls}}
-	f.c, err = how(opt)
+	c, err := how(opt)
 	require.NoError(f.t, err)
+	f.c = c
 	f.t.Cleanup(func() {
-		f.c.Kill()
+		c.Kill()
 		if f.t.Failed() {
-			f.t.Log(f.c.Logs(15))
+			f.t.Log(c.Logs(15))
 		}
 	})
 	require.NoError(f.t, f.c.WaitFormed(procs.Timeout))
@@ -225,13 +232,10 @@ func (f *fixture) until(what string, so func() bool) {
 // run runs a command in the fixture's directory, and returns its standard output.
 func (f *fixture) run(line string, more ...string) string {
 	f.t.Helper()
-	cmd := exec.CommandContext(f.t.Context(), build(f.t), append(strings.Fields(line), more...)...)
+	cmd := exec.CommandContext(f.t.Context(), f.program, append(strings.Fields(line), more...)...)
 	cmd.Dir, cmd.Stderr, cmd.Env = f.dir, &said{}, []string{"TMPDIR=" + f.t.TempDir()}
 	if f.c != nil {
-		cmd.Env = append(cmd.Env, "TIERCEL_SERVER="+f.c.Nodes[0].Server(), "TIERCEL_TOKEN="+f.Clients["admin"].Token)
-	}
-	if f.c != nil && f.tls != nil {
-		cmd.Env = append(cmd.Env, "TIERCEL_TLS_CA=node-1/tls/ca.crt")
+		cmd.Env = append(cmd.Env, f.c.Access().Env(f.c.Nodes[0].Server())...)
 	}
 	out, err := cmd.Output()
 	require.NoError(f.t, err, "%s: %s%s", line, out, cmd.Stderr)

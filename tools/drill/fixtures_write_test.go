@@ -56,18 +56,32 @@ type fixtureWriter struct {
 	unsaved  bool                // the backup lacks what is written now
 }
 
-func writeFixture(t *testing.T, to string) {
-	if !*forceFixture {
-		require.NoDirExists(t, to, "a released fixture never changes; FORCE=1 replaces one that is not released")
+// useAllFeatures starts a cluster of a program that has this cluster version, and uses every feature of that version.
+func useAllFeatures(t *testing.T, program string, version uint32) *fixtureWriter {
+	w := &fixtureWriter{fixture: &fixture{t: t, program: program, dir: t.TempDir()}, listings: map[string][]string{}}
+	since := func(first uint32, step func()) func() {
+		if version < first {
+			return func() {}
+		}
+		return step
 	}
-	w := &fixtureWriter{fixture: &fixture{t: t, dir: t.TempDir()}, listings: map[string][]string{}}
 	for _, step := range []func(){
-		w.create, w.access, w.feeds, w.files, w.encodings, w.versions, w.releases, w.hub, w.buckets, w.operate,
-		w.unfinished, w.link, w.backUp, w.afterBackup, w.stop,
+		w.create, w.access, since(31, w.feeds), w.files, w.encodings, w.versions, w.releases, since(31, w.image), w.hub,
+		w.buckets, w.operate, w.unfinished, w.link, w.backUp, w.afterBackup,
 	} {
 		step()
 		require.False(t, t.Failed())
 	}
+	return w
+}
+
+func writeFixture(t *testing.T, to string) {
+	if !*forceFixture {
+		require.NoDirExists(t, to, "a released fixture never changes; FORCE=1 replaces one that is not released")
+	}
+	w := useAllFeatures(t, build(t), model.ClusterVersion)
+	w.stop()
+	require.False(t, t.Failed())
 	expected, err := json.MarshalIndent(w.expectations, "", " ")
 	require.NoError(t, err)
 	archive := w.pack()
@@ -99,7 +113,7 @@ func (w *fixtureWriter) create() {
 	}
 	var err error
 	w.peer, err = procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 1, IP: fixtureIP, Args: []string{"--s3=off"},
+		Binary: w.program, Dir: t.TempDir(), Nodes: 1, IP: fixtureIP, Args: []string{"--s3=off"},
 		Plain: "the recorded link and mirror have no secrets",
 	})
 	require.NoError(t, err)
@@ -117,7 +131,7 @@ func (w *fixtureWriter) create() {
 		}
 		if joinToken == "" {
 			w.tls.RootCAs.AppendCertsFromPEM(fileContent(t, w.path("node-1/tls/ca.crt")))
-			cli := &managedNode{t: t, program: build(t), dir: w.path("node-1")}
+			cli := &managedNode{t: t, program: w.program, dir: w.path("node-1")}
 			joinToken = cli.invite()[3]
 		}
 		return append(disks, "--join-token", joinToken)

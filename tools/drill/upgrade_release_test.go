@@ -61,6 +61,43 @@ func startAll(t *testing.T, c *procs.Cluster, program string, nodes ...*procs.No
 	require.NoError(t, c.WaitFormed(procs.Timeout), "%s", c.Logs(30))
 }
 
+// The release itself uses every feature that it has, as for its fixture. The facts cover content, ETags, the ids of
+// versions and releases, rules and credentials. They are checked through each program, under a master of each program.
+func TestUpgrade_AllFeaturesOfTheReleaseStayUnchanged(t *testing.T) {
+	p := fromRelease(t)
+	w := useAllFeatures(t, p.older, p.from)
+	u := &upgrading{t: t, programs: p, Cluster: w.c}
+	u.afterWork = func() {
+		w.check(func(fact) bool { return true })
+		require.False(t, t.Failed())
+	}
+	// The facts list all files of the default tenant. The other tenant has erasure coding and a link.
+	u.startLoad("acme", "/models/coded", "/sessions", "/shared", "/cache")
+	first, others := u.Nodes[0], u.Nodes[1:]
+
+	t.Log("a newer node serves the facts, under a master of each program")
+	u.restart(u.newer, first)
+	u.lead(true)
+	u.lead(false)
+	t.Log("all nodes are upgraded, and an older node serves the facts again")
+	u.restart(u.newer, others...)
+	u.restart(u.older, first)
+	u.lead(false)
+	t.Log("the downgrade ends, and the upgrade is repeated and finalized")
+	u.restart(u.older, others...)
+	u.restart(u.newer, u.Nodes...)
+	u.finalize()
+	requireConverged(t, u.Cluster, u.load)
+	t.Logf("%d facts held during %d acknowledged writes", len(w.Facts), u.load.Acknowledged.Load())
+
+	t.Log("the uploads and staging areas of the release are completed, and its backups are restored")
+	w.Facts = append(w.Facts, w.changes...)
+	u.afterWork()
+	require.NoError(t, u.Stop())
+	w.program, w.c, w.tls = u.newer, nil, nil
+	w.checkBackups()
+}
+
 // The next version has none of the rules of the previous release.
 func TestUpgrade_AfterTheFinalizationTheOldRulesAreNotNeeded(t *testing.T) {
 	next := buildNext(t) // before the load starts, which would leave the compiler little processor time

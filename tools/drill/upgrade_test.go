@@ -41,9 +41,11 @@ func toNext(t *testing.T) programs {
 type upgrading struct {
 	*procs.Cluster
 	programs
-	t       *testing.T
-	load    *procs.Load
-	clients *clients
+	t    *testing.T
+	load *procs.Load
+	// afterWork checks more than the load does, each time that the voters have compared their state.
+	afterWork func()
+	clients   *clients
 }
 
 // The small writes come from steadyWriters at all times, and from peakWriters during work.
@@ -57,13 +59,18 @@ const (
 func startUpgrading(t *testing.T, p programs, nodes int, name string, prefixes ...string) *upgrading {
 	u := &upgrading{t: t, programs: p, Cluster: clusterWith(t, procs.Options{Nodes: nodes, Binary: p.older})}
 	u.clients = startClients(t, u.Cluster, name)
-	u.load = procs.StartLoadIn(u.Cluster, peakWriters, nextSeed(t), prefixes...)
-	u.load.SetActive(steadyWriters)
-	t.Cleanup(func() {
-		u.load.Stop()
-		assert.Zero(t, u.load.TimedOut.Load(), "requests timed out during the upgrade")
-	})
+	u.afterWork = u.clients.await
+	u.startLoad("", prefixes...)
 	return u
+}
+
+func (u *upgrading) startLoad(tenant string, prefixes ...string) {
+	u.load = procs.StartTenantLoad(u.Cluster, tenant, peakWriters, nextSeed(u.t), prefixes...)
+	u.load.SetActive(steadyWriters)
+	u.t.Cleanup(func() {
+		u.load.Stop()
+		assert.Zero(u.t, u.load.TimedOut.Load(), "requests timed out during the upgrade")
+	})
 }
 
 // verify stops all clients, and reads their files.
@@ -83,7 +90,7 @@ func (u *upgrading) work() {
 	u.load.SetActive(peakWriters)
 	u.awaitWrites(entriesBetweenHashes * 5 / 4)
 	u.load.SetActive(steadyWriters)
-	u.clients.await()
+	u.afterWork()
 }
 
 func (u *upgrading) awaitWrites(count int64) {

@@ -48,6 +48,8 @@ type Options struct {
 	CapacityOf func(number int) int64
 	// TLS is for a cluster that gets its certificates through Args. It is the client's configuration.
 	TLS *tls.Config
+	// CAFile has the CA of TLS, for commands.
+	CAFile string
 	// Token is for a cluster that gets a token file through Args. It needs TLS or Plain.
 	Token string
 	// ReadyWithin bounds each start; 0: Timeout.
@@ -96,7 +98,9 @@ func prepare(opt Options) (*Cluster, error) {
 		return nil, errors.New("the options Token and Unjoined need TLS or Plain")
 	}
 	c := &Cluster{opt: opt}
-	c.setAccess(NewAccess(opt.Token, opt.TLS))
+	access := NewAccess(opt.Token, opt.TLS)
+	access.CAFile = opt.CAFile
+	c.setAccess(access)
 	c.client = &http.Client{Timeout: time.Minute, Transport: currentAccess{c}}
 	c.quick = &http.Client{Timeout: 5 * time.Second, Transport: c.client.Transport}
 	if opt.hasLinkSecrets() {

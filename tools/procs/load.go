@@ -21,6 +21,7 @@ import (
 type Load struct {
 	cluster *Cluster
 	nodes   []*Node // targets of the requests
+	tenant  string  // empty: the default tenant
 	seed    uint64
 	others  uint64 // number of additional loads started from this one
 	writers []*writer
@@ -71,7 +72,14 @@ func StartLoad(c *Cluster, n int, seed uint64) *Load {
 
 // StartLoadIn starts n writers below the prefixes.
 func StartLoadIn(c *Cluster, n int, seed uint64, prefixes ...string) *Load {
-	l := &Load{cluster: c, nodes: c.Nodes, seed: seed, versions: &versions{given: make(map[uint64]string)}}
+	return StartTenantLoad(c, "", n, seed, prefixes...)
+}
+
+// StartTenantLoad starts n writers below the prefixes of a tenant.
+func StartTenantLoad(c *Cluster, tenant string, n int, seed uint64, prefixes ...string) *Load {
+	l := &Load{
+		cluster: c, nodes: c.Nodes, tenant: tenant, seed: seed, versions: &versions{given: make(map[uint64]string)},
+	}
 	l.begin(n, prefixes)
 	return l
 }
@@ -80,7 +88,7 @@ func StartLoadIn(c *Cluster, n int, seed uint64, prefixes ...string) *Load {
 // across both loads.
 func (l *Load) Through(nodes []*Node, n int) *Load {
 	l.others++
-	other := &Load{cluster: l.cluster, nodes: nodes, seed: l.seed + l.others, versions: l.versions}
+	other := &Load{cluster: l.cluster, nodes: nodes, tenant: l.tenant, seed: l.seed + l.others, versions: l.versions}
 	other.begin(n, loadPrefixes[:])
 	return other
 }
@@ -296,8 +304,17 @@ func (l *Load) noteVersion(n *Node, path, key, answer string) {
 	}
 }
 
-func (w *writer) send(n *Node, method, path string, body []byte, key string) (int, string, error) {
+// header returns the headers that each request of the load has.
+func (l *Load) header() http.Header {
 	header := http.Header{}
+	if l.tenant != "" {
+		header.Set("X-Tenant-ID", l.tenant)
+	}
+	return header
+}
+
+func (w *writer) send(n *Node, method, path string, body []byte, key string) (int, string, error) {
+	header := w.load.header()
 	if method == http.MethodPut {
 		header.Set("Idempotency-Key", key)
 	}
@@ -330,7 +347,7 @@ func (w *writer) verify(n *Node, f *file) (err error) {
 }
 
 func (w *writer) readBack(n *Node, f *file) (again bool, err error) {
-	status, got, err := n.exchange(w.client, http.MethodGet, "/files"+f.path, nil, nil)
+	status, got, err := n.exchange(w.client, http.MethodGet, "/files"+f.path, w.load.header(), nil)
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("GET %s through %s: %w", f.path, n, err)
