@@ -68,17 +68,17 @@ var fileOperations = map[string]string{
 	`POST /batch/read {"paths":["$F"]}`:       "$F read GetObject",
 	`POST /batch ` + fixtures.Line("$F", "x"): "$F write PutObject",
 
-	`POST /copy {"from":"$G","to":"$F"}`: "$G read $C; $F write PutObject copies",
-	`POST /move {"from":"$G","to":"$F"}`: "$G read,delete $C DeleteObject; $F write PutObject copies",
-	`POST /move {"from":"$E","to":"$D"}`: "$E* read,delete $C DeleteObject; $D* write PutObject copies",
+	`POST /copy {"from":"$G","to":"$F"}`: "$G read $C; $F write $Y",
+	`POST /move {"from":"$G","to":"$F"}`: "$G read,delete $C DeleteObject; $F write $Y",
+	`POST /move {"from":"$E","to":"$D"}`: "$E* read,delete ListBucket $C DeleteObject; $D* write $Y",
 
-	`POST /copy {"from":"$G","to":"$F","from_release":"v1"}`: "$G read $C; $F write PutObject copies",
+	`POST /copy {"from":"$G","to":"$F","from_release":"v1"}`: "$G read $C; $F write $Y",
 	`POST /batch/read?release=v1 {"paths":["$F"]}`:           "$F read GetObject",
 
 	`POST /retier {"path":"$F","tier":2}`:            "$F read,write GetObject PutObject copies",
-	`POST /retier {"prefix":"/models/llm","tier":2}`: "/models/llm* read,write GetObject PutObject copies",
+	`POST /retier {"prefix":"/models/llm","tier":2}`: "/models/llm* read,write ListBucket GetObject PutObject copies",
 	`POST /rollback {"steps":[{"path":"$F","version":1},{"path":"$G","version":0}]}`: "$G delete DeleteObject; " +
-		"$F read,write GetObject GetObjectVersion GetObjectVersionTagging PutObject copies",
+		"$F read,write GetObject GetObjectVersion GetObjectVersionTagging $Y",
 
 	`POST /uploads?path=$F`:    "$F write PutObject",
 	`GET /uploads`:             "$F read ListBucketMultipartUploads",
@@ -90,10 +90,10 @@ var fileOperations = map[string]string{
 
 	`POST /releases {$R}`:             "$D* publish PutObject copies",
 	`POST /releases {$R,"from":"$S"}`: "$D* publish PutObject DeleteObject copies",
-	`POST /releases {$R,"from":"$E"}`: "$D* publish PutObject DeleteObject copies; " +
-		"$E* read,delete $C DeleteObject",
-	`POST /releases {$R,"from":"$T"}`: "$D* publish PutObject DeleteObject copies; " +
-		"$E* read,delete $C DeleteObject",
+	`POST /releases {$R,"from":"$E"}`: "$D* publish $Y DeleteObject; " +
+		"$E* read,delete ListBucket $C DeleteObject",
+	`POST /releases {$R,"from":"$T"}`: "$D* publish $Y DeleteObject; " +
+		"$E* read,delete ListBucket $C DeleteObject",
 	`POST /releases/activate {$R}`:          "$D* publish PutObject DeleteObject copies",
 	`POST /releases/keep {$R,"keep":true}`:  "$D* publish PutObject copies",
 	`POST /releases/keep {$R,"keep":false}`: "$D* publish PutObject copies; $X",
@@ -109,13 +109,13 @@ var fileOperations = map[string]string{
 	`POST /releases/branches {$R,"branch":"b"}`:       "$D* publish PutObject copies",
 	`DELETE /releases/branches?directory=$D&branch=b`: "$D* publish PutObject copies; $X",
 
-	`GET /releases?directory=$D`:                        "$D* read",
-	`GET /releases?directory=/`:                         "$D? read",
+	`GET /releases?directory=$D`:                        "$D* read ListBucket GetObject",
+	`GET /releases?directory=/`:                         "$D? read ListBucket",
 	`GET /releases/diff?directory=$D&from=a&to=b`:       "$D* read ListBucket",
 	`GET /releases/staging`:                             "$D* write",
 	`POST /releases/staging {"directory":"$D"}`:         "$D* write",
 	`DELETE /releases/staging?path=$S`:                  "$D* write",
-	`POST /releases/leases {$R}`:                        "$D? read",
+	`POST /releases/leases {$R}`:                        "$D? read GetObject",
 	`DELETE /releases/leases?directory=$D&id=1&lease=1`: "$D? read",
 
 	`GET /releases/image?directory=$D&name=v1`: "$I",
@@ -152,7 +152,7 @@ var fileOperations = map[string]string{
 	`DELETE /hub/api/models/llm/tag/v1`:           "$D* publish PutObject copies; $X",
 
 	`POST /hub/api/models/llm/duplicate {"repository":"_/llm2"}`: "$D* read ListBucket $C; " +
-		"$E* write,publish PutObject DeleteObject copies",
+		"$E* write,publish $Y DeleteObject",
 
 	`GET /hub/api/models/llm/xet-write-token/main`:       "$W",
 	`GET /hub/api/models/llm/xet/s/v1/chunks/default/$H`: "$W",
@@ -175,7 +175,7 @@ var fileOperations = map[string]string{
 	`PUT /lifecycle?dry_run {$P,"evict":true}`: "$D* configure,read PutLifecycleConfiguration ListBucket; $X",
 	`DELETE /lifecycle?prefix=$D`:              "$D* configure PutLifecycleConfiguration; $X",
 	`PUT /encoding {$P}`:                       "$D* configure PutEncryptionConfiguration",
-	`PUT /encoding?dry_run {$P}`:               "$D* configure,read PutEncryptionConfiguration GetObject",
+	`PUT /encoding?dry_run {$P}`:               "$D* configure,read PutEncryptionConfiguration ListBucket GetObject",
 	`DELETE /encoding?prefix=$D`:               "$D* configure PutEncryptionConfiguration",
 	`PUT /versioning {$P,"state":"enabled"}`:   "$D* configure PutBucketVersioning",
 	`PUT /versioning {$P,"state":"enabled","keep_seconds":1}`: "$X; " +
@@ -199,6 +199,7 @@ var expandOperation = strings.NewReplacer("$D", modelDir, "$F", modelFile, "$E",
 	"$R", `"directory":"/models/llm","name":"v1"`, "$P", `"prefix":"/models/llm/"`,
 	"$W", modelDir+"* write,publish PutObject DeleteObject copies", "$L", strings.Repeat("a", 64)+"-1-64",
 	"$H", strings.Repeat("a", 64), "$I", modelDir+"* read ListBucket GetObject",
+	"$Y", "PutObject PutObjectTagging copies",
 	"$C", "GetObject GetObjectTagging", "$X", modelDir+"* delete DeleteObject DeleteObjectVersion").Replace
 
 // allFiles is the namespace of the reference model, which decides file by file.
@@ -348,7 +349,7 @@ func conditionalDenials() (all []denial) {
 	}
 	lists := on("ListBucket", "ListBucketVersions")
 	copies := func(a string, copies bool) bool { return a == "PutObject" && copies }
-	add("StringLike", policy.KeyPrefix, "llm/*", lists)
+	add("StringLike", policy.KeyPrefix, "llm*", lists)
 	for key, holds := range map[string]func(string, bool) bool{
 		policy.KeyPrefix: never, policy.KeyDelimiter: lists, policy.KeyMaxKeys: lists,
 		policy.KeyACL: copies, policy.KeyCopySource: copies, policy.KeyMetadataDirective: copies,

@@ -256,17 +256,22 @@ func (r *Request) deniedIn(bucket, key string, tree bool) string {
 	if p == nil {
 		return ""
 	}
-	if like.Bucket != "" {
-		a := r.attempt(like.Bucket, policy.ARNPrefix+bucket)
+	deniedOnBucket := func(action string) bool {
+		a := r.attempt(action, policy.ARNPrefix+bucket)
 		a.Fact = listing(key, r.Fact)
-		if p.MayDeny(a, false, like.unknown) {
-			return like.Bucket
-		}
+		return p.MayDeny(a, false, like.unknown)
+	}
+	if like.Bucket != "" && deniedOnBucket(like.Bucket) {
+		return like.Bucket
 	}
 	for _, action := range like.Objects {
 		if p.MayDeny(r.attempt(action, policy.ARNPrefix+bucket+"/"+key), tree, like.unknown) {
 			return action
 		}
+	}
+	// An operation that reads a whole tree, such as a move, reaches files whose names its caller has not given.
+	if tree && slices.Contains(like.Objects, s3Get) && deniedOnBucket(s3ListBucket) {
+		return s3ListBucket
 	}
 	return ""
 }

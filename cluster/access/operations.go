@@ -13,6 +13,7 @@ type Operation struct {
 }
 
 // Equivalent is what S3 would need for the same effect. A bucket policy that denies any of it denies the operation.
+// To read all objects of a tree, S3 would also need to list it.
 type Equivalent struct {
 	Bucket  string   // an action on the bucket, or ""
 	Objects []string // actions on the objects
@@ -24,7 +25,9 @@ const (
 	s3GetVersion     = "s3:GetObjectVersion"
 	s3GetTags        = "s3:GetObjectTagging"
 	s3GetVersionTags = "s3:GetObjectVersionTagging"
+	s3ListBucket     = "s3:ListBucket"
 	s3Put            = "s3:PutObject"
+	s3PutTags        = "s3:PutObjectTagging"
 	s3Delete         = "s3:DeleteObject"
 	s3DeleteVersion  = "s3:DeleteObjectVersion"
 )
@@ -48,25 +51,26 @@ var (
 	Read         = onObjects(model.ActionRead, s3Get)
 	Describe     = onObjects(model.ActionRead, s3Get) // attributes and hashes, but no content
 	ReadVersion  = onObjects(model.ActionRead, s3Get, s3GetVersion)
-	List         = onBucket(model.ActionRead, "s3:ListBucket")
+	List         = onBucket(model.ActionRead, s3ListBucket)
 	Listen       = onBucket(model.ActionRead, "s3:ListenBucketNotification") // with List: read the changes of a feed
 	ListVersions = onBucket(model.ActionRead, "s3:ListBucketVersions")
 	ListUploads  = onBucket(model.ActionRead, "s3:ListBucketMultipartUploads")
 	ListParts    = onObjects(model.ActionRead, "s3:ListMultipartUploadParts")
 
 	// An image has the names and the content of all files of a directory.
-	Pull          = &Operation{model.ActionRead, Equivalent{Bucket: "s3:ListBucket", Objects: []string{s3Get}}}
+	Pull          = &Operation{model.ActionRead, Equivalent{Bucket: s3ListBucket, Objects: []string{s3Get}}}
 	DescribeImage = &Operation{Pull.Actions, Pull.Like} // its digests, but no content
 
 	Write       = onObjects(model.ActionWrite, s3Put)
 	WritePublic = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put, "s3:PutObjectAcl")
+	SetTags     = copying(model.ActionWrite, s3PutTags)
 	Stage       = onObjects(model.ActionWrite) // open or discard an area; each staged file is a Write
 	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
 	CopyFrom    = onObjects(model.ActionRead, s3Get, s3GetTags) // the tags may be readable at the target
 	CopyVersion = onObjects(model.ActionRead, s3Get, s3GetTags, s3GetVersion, s3GetVersionTags)
-	CopyTo      = copying(model.ActionWrite, s3Put)
+	CopyTo      = copying(model.ActionWrite, s3Put, s3PutTags) // a policy of the target may give access by tags
 	Retier      = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put)
-	Restore     = copying(model.ActionRead|model.ActionWrite, s3Get, s3GetVersion, s3GetVersionTags, s3Put)
+	Restore     = copying(model.ActionRead|model.ActionWrite, s3Get, s3GetVersion, s3GetVersionTags, s3Put, s3PutTags)
 
 	Delete   = onObjects(model.ActionDelete, s3Delete)
 	Destroy  = onObjects(model.ActionDelete, s3Delete, s3DeleteVersion) // versions or releases, now or by a rule
@@ -74,6 +78,8 @@ var (
 
 	Publish  = copying(model.ActionPublish, s3Put)           // the directory stays as it is
 	Activate = copying(model.ActionPublish, s3Put, s3Delete) // the directory becomes equal to a release
+	// PublishFrom is Activate for files that come from another directory, and bring their tags.
+	PublishFrom = copying(model.ActionPublish, s3Put, s3Delete, s3PutTags)
 
 	CreateBucket  = onBucket(model.ActionWrite, "s3:CreateBucket")
 	SetLifecycle  = onBucket(model.ActionConfigure, "s3:PutLifecycleConfiguration")

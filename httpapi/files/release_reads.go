@@ -54,7 +54,7 @@ func resolveAddress(c *request.Call, name string) error {
 			return c.AnswerValue(out)
 		}
 	}
-	if err := c.Authorize(access.Inspect, access.Somewhere, a.Directory); err != nil {
+	if err := authorizeReader(c, a.Directory); err != nil {
 		return err
 	}
 	// HoldAddress leases the release for the download that follows, or returns why the address has none.
@@ -153,4 +153,23 @@ func listReleased(c *request.Call, ref string) error {
 	NameRelease(c, r)
 	allowCaching(c, r, ref)
 	return nil
+}
+
+// authorizeReader returns an error unless the caller may learn the names and ids of a directory's releases. That needs
+// a grant to read some of its files, and no Deny of reading the directory as a whole.
+func authorizeReader(c *request.Call, dir string) error {
+	if deniedByPolicy(c, access.Describe, access.File, dir) {
+		return c.Authorize(access.Describe, access.File, dir)
+	}
+	return c.Authorize(access.Inspect, access.Somewhere, dir)
+}
+
+// mayReadAll reports whether the caller may list and read all files of a directory. Only then may it see what describes
+// them together, such as the digest and the message of a release.
+func mayReadAll(c *request.Call, dir string) bool { return c.May(access.Describe, access.Tree, dir) }
+
+// deniedByPolicy reports whether an operation fails for another reason than a missing grant.
+func deniedByPolicy(c *request.Call, op *access.Operation, scope access.Scope, path string) bool {
+	_, d, _ := c.Decide(op, scope, path) // after an error, the caller's next decision fails, too
+	return d.Explicit
 }

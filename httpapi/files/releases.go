@@ -46,7 +46,7 @@ func answerRelease(c *request.Call, status int, r *messages.Release, err error) 
 		return err
 	}
 	shown := describeRelease(r)
-	if !c.May(access.Inspect, access.Tree, shown.Directory) {
+	if !mayReadAll(c, shown.Directory) {
 		shown.Digest = "" // it would confirm a guess of the content
 		shown.Message = ""
 		shown.Author = ""
@@ -141,13 +141,13 @@ func authorizePublish(c *request.Call, dir, from, digest string) error {
 	if from == "" {
 		return c.Authorize(access.Publish, access.Tree, dir)
 	}
-	if err := c.Authorize(access.Activate, access.Tree, dir); err != nil {
-		return err
-	}
-	taking := access.MoveFrom
+	taking, storing := access.MoveFrom, access.PublishFrom
 	// The files of the directory itself, or of one of its staging areas, need no right to move them.
 	if model.Destination(from) == dir {
-		taking = access.Activate
+		taking, storing = access.Activate, access.Activate
+	}
+	if err := c.Authorize(storing, access.Tree, dir); err != nil {
+		return err
 	}
 	if err := c.Authorize(taking, access.Tree, from); err != nil {
 		return err
@@ -213,11 +213,11 @@ func ListReleases(c *request.Call) error {
 	} else if address {
 		return resolveAddress(c, dir)
 	}
-	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
+	if err := authorizeReader(c, model.AsDirectory(dir)); err != nil {
 		return err
 	}
 	// Releases describe the whole directory, so a caller who may read only a part of it is shown none.
-	if dir != "/" && c.May(access.Inspect, access.Tree, model.AsDirectory(dir)) {
+	if dir != "/" && mayReadAll(c, model.AsDirectory(dir)) {
 		all, err := Releases(c).List(c.Context(), dir)
 		if err != nil {
 			return err
@@ -232,7 +232,9 @@ func ListReleases(c *request.Call) error {
 		if out.Directories, err = Releases(c).Directories(c.Context(), dir); err != nil {
 			return err
 		}
-		out.Directories = slices.DeleteFunc(out.Directories, func(d string) bool { return !visible(c, d) })
+		out.Directories = slices.DeleteFunc(out.Directories, func(d string) bool {
+			return !visible(c, d) || deniedByPolicy(c, access.List, access.Tree, d)
+		})
 	}
 	return c.AnswerValue(out)
 }
@@ -345,7 +347,7 @@ func Lease(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
-	if err := c.Authorize(access.Inspect, access.Somewhere, model.AsDirectory(dir)); err != nil {
+	if err := authorizeReader(c, model.AsDirectory(dir)); err != nil {
 		return err
 	}
 	if err := c.AdmitLease(); err != nil {
@@ -369,7 +371,7 @@ func Lease(c *request.Call) error {
 // Unlike answerRelease, it also hides the number and the size of the files from a caller who may not read them all.
 func describeToReader(c *request.Call, release *messages.Release) api.Release {
 	r := describeRelease(release)
-	if !c.May(access.Inspect, access.Tree, r.Directory) { // the sums include files that the caller may not read
+	if !mayReadAll(c, r.Directory) { // the sums include files that the caller may not read
 		r.Files = 0
 		r.UpstreamFiles = 0
 		r.SizeBytes = 0

@@ -70,6 +70,10 @@ func (c call) duplicateRepo() (err error) {
 			return err
 		}
 	}
+	// It also brings their tags.
+	if err := to.Authorize(access.PublishFrom, access.Tree, to.directory()); err != nil {
+		return err
+	}
 	return to.create(req.audience, func(ctx context.Context, draft *commit.Draft) (err error) {
 		// The source may be a repository of an upstream hub that has no release here yet.
 		if c.expanded, err = c.ensureMirrored(); err != nil {

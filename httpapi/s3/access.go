@@ -208,8 +208,7 @@ func (r *request) authorizeImplied() (err error) {
 	switch r.op.access {
 	case writesObject, copiesObject, startsUpload:
 		if r.field(fieldTagging) != "" {
-			// A need without grants: the grant to write the object covers its tags, unless a policy rejects them.
-			err = r.require(need{action: putObjectTags}, r.object)
+			err = r.may(putObjectTags, "", r.object)
 		}
 		if err == nil && r.field(fieldACL) == publicRead {
 			err = r.may(putObjectACL, "", r.object)
@@ -221,9 +220,8 @@ func (r *request) authorizeImplied() (err error) {
 			err = r.authorizeLock()
 		}
 	default:
-		// A policy that denies reading the object also denies its attributes. The grant has been checked already.
-		if r.op.action == getAttributes {
-			err = r.require(need{action: getObject, versionAction: getVersion}, r.object)
+		if r.op.action == getAttributes { // they include checksums of the content
+			err = r.may(getObject, getVersion, r.object)
 		}
 	}
 	return err
@@ -247,8 +245,11 @@ func (r *request) authorizeSource() (err error) {
 	if err != nil || !r.copiesTags() {
 		return err
 	}
-	// The copy would reveal the tags of its source. A denial matters only if the source has any.
+	// The copy would reveal the tags of its source, and set them at its target. A denial matters only if there are any.
 	denied := r.may("GetObjectTagging", "GetObjectVersionTagging", r.source)
+	if denied == nil {
+		denied = r.may(putObjectTags, "", r.object)
+	}
 	if denied != nil {
 		if all, err := r.tagsOf(r.source); len(all) == 0 {
 			return err

@@ -61,8 +61,8 @@ func (r *request) deleteObject() error {
 	return r.noContent(nil)
 }
 
-// remove carries out a deletion. A missing object is no error, nor is a key that no object can have. It is safe for
-// concurrent use.
+// remove carries out a deletion. A missing object is no error unless the deletion names an ETag, nor is a key that no
+// object can have. It is safe for concurrent use.
 func (r *request) remove(d deletion) (gone deleted, err error) {
 	gone = deleted{Key: d.Key, VersionId: d.VersionId}
 	path, err := pathOf(r.bucket, d.Key)
@@ -72,7 +72,11 @@ func (r *request) remove(d deletion) (gone deleted, err error) {
 		return gone, err
 	}
 	result, err := r.removeAt(path, d)
-	if isNotFound(err) {
+	switch {
+	// Clients claim an object by deleting it with its ETag, so only one of them may succeed.
+	case isNotFound(err) && d.ETag != "":
+		return gone, s3err.NoSuchKey
+	case isNotFound(err):
 		return gone, nil
 	}
 	if result.GetDeleteMarker() {

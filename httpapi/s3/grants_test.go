@@ -171,6 +171,28 @@ func TestPolicy_NoSessionOrCopyRevealsHiddenTags(t *testing.T) {
 	s.want("", "writer", "PUT /pail/b", "", "X-Amz-Copy-Source: pail/open/a")
 }
 
+func TestPolicy_TagsNeedTheirActionHoweverTheyArrive(t *testing.T) {
+	const tagged = "X-Amz-Tagging: scan=clean"
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail/shut/a", "", tagged)
+	s.keys["job"] = model.Principal{}
+	s.setPolicy(says(allow, "job", putObject, "/*"), says(allow, "job", getAttributes, "/*"),
+		says(deny, "writer", putObjectTags, "/*"))
+	s.want("", "job", "PUT /pail/b", "")
+	s.want(forbidden, "job", "PUT /pail/b", "", tagged)
+	s.want(forbidden, "job", "GET /pail/b?attributes", "", "X-Amz-Object-Attributes: ETag")
+	s.want(forbidden, "writer", "PUT /pail/b", "", "X-Amz-Copy-Source: pail/shut/a")
+	s.want("", "writer", "PUT /pail/b", "", "X-Amz-Copy-Source: pail/open/a")
+}
+
+func TestDelete_WithAnETagSucceedsOnlyForOneClient(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "DELETE /pail/gone", "")
+	s.want("NoSuchKey", "writer", "DELETE /pail/gone", "", "If-Match: *")
+	assert.Contains(t, s.want("", "writer", "POST /pail?delete",
+		"<Delete><Object><Key>gone</Key><ETag>a</ETag></Object></Delete>"), "NoSuchKey")
+}
+
 func TestGrants_AConditionOnContentNeedsRead(t *testing.T) {
 	s := newSite(t)
 	s.grant("/", model.FileActions&^model.ActionRead)

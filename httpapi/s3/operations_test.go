@@ -129,7 +129,11 @@ func TestEveryOperation_IsAllowedOnlyByItsOwnAction(t *testing.T) {
 		others := slices.DeleteFunc(all, func(action string) bool { return action == "s3:"+op.action })
 		s.setPolicy(everywhere("Allow", "*", others...))
 		assert.True(s.t, s.isDenied(op, key, "", ""), "all other actions are allowed")
-		s.setPolicy(everywhere("Allow", "*", "s3:"+op.action))
+		own := []string{"s3:" + op.action}
+		if op.action == getAttributes {
+			own = append(own, "s3:"+getObject)
+		}
+		s.setPolicy(everywhere("Allow", "*", own...))
 		if op.versionAction != "" && op.versionAction != op.action {
 			assert.True(s.t, s.isDenied(op, key, "null", ""), "only the current version is allowed")
 		}

@@ -109,6 +109,7 @@ func (d denials) denyChange(e *messages.LinkEntry) bool {
 	case record:
 		return d.deny(access.Destroy, place.Directory)
 	case e.GetRow().GetPublic() && d.deny(access.WritePublic, e.Path),
+		e.GetRow().GetMeta()[model.MetaTags] != "" && d.deny(access.SetTags, e.Path),
 		e.GetRow().GetLock().GetMode() != 0 && d.deny(access.SetRetention, e.Path),
 		e.GetRow().GetLock().GetLegalHold() && d.deny(access.SetLegalHold, e.Path):
 		return true

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -73,6 +74,10 @@ func TestDenials_CoverTagsAndLocks(t *testing.T) {
 		e.Row.Lock = lock
 		assert.True(t, d.denyChange(e), action)
 	}
+	d, e := denying(t, "m", "s3:PutObjectTagging"), onlyPart(7, "/m/f").Entry
+	assert.False(t, d.denyChange(e))
+	e.Row.Meta = map[string]string{model.MetaTags: "scan=clean"}
+	assert.True(t, d.denyChange(e))
 }
 
 func TestDenials_CoverTheAddressThatAFileReserves(t *testing.T) {
