@@ -218,6 +218,7 @@ func (t *tree) logUsers() []node.Child {
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
 				Published: data.Lookups.Published, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes, Steps: &data.steps,
+				CommitMarks: data.Dir,
 			})
 		}},
 	}

@@ -80,7 +80,8 @@ func (t *tree) contentDisk(o worker.Opened) runtime.Actor {
 	c.Path = o.Path
 	c.Attachment = o.Attachment
 	c.Inherited = file.AdoptedFrom != ""
-	c.LogMark = t.data.Dir.LogMark
+	dir := t.data.Dir
+	c.Marks = func() (log, commit datadir.LogMark) { return dir.LogMark(), dir.CommitMark() }
 	c.Device = o.Device
 	c.FS = o.Disk.FS
 	c.Volumes = o.Volumes

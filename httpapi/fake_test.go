@@ -54,16 +54,17 @@ type fakeGateway struct {
 	unchecked bool
 	puts      []*model.PutRequest
 	// what the master was asked, and the newest limit of a job
-	asked        []string
-	limit        uint64
-	wanted       uint32 // copies of every tier, by its row
-	noSettings   bool
-	named        map[string]string       // more workers: their names by id
-	autoAsked    bool                    // of the newest change of the settings
-	tierAsked    *messages.SetTier       // the newest change of a tier
-	releaseAsked *messages.ChangeRelease // the newest change of a release
-	license      *messages.LicenseInfo
-	quotas       map[string]*messages.QuotaInfo
+	asked         []string
+	limit         uint64
+	wanted        uint32 // copies of every tier, by its row
+	noSettings    bool
+	named         map[string]string       // more workers: their names by id
+	autoAsked     bool                    // of the newest change of the settings
+	tierAsked     *messages.SetTier       // the newest change of a tier
+	tierConflicts int                     // further changes of a tier that meet a concurrent one
+	releaseAsked  *messages.ChangeRelease // the newest change of a release
+	license       *messages.LicenseInfo
+	quotas        map[string]*messages.QuotaInfo
 
 	history     history.History
 	standbyDown bool // a Barrier of tier 1 fails

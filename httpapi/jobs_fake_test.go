@@ -189,6 +189,10 @@ func (g *fakeGateway) ChangeTier(_ context.Context, set *messages.SetTier) (*mes
 	if err := g.note("change tier"); err != nil {
 		return nil, err
 	}
+	if g.tierConflicts > 0 {
+		g.tierConflicts--
+		return nil, model.Errorf(model.CodePreconditionFailed, "change tier", "the tier has changed")
+	}
 	c, row := fixtures.Cluster(), set.Tier
 	g.tierAsked = set
 	c.Tiers[row.Tier-1] = row

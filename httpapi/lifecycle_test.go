@@ -52,6 +52,22 @@ func TestLifecycle_ARuleIsTriedSetAndRemoved(t *testing.T) {
 	}
 }
 
+func TestLifecycle_OnlyAnExplicitZeroEndsTheExemptionOfTheNewestVersions(t *testing.T) {
+	w := inMemory(t, Config{})
+	for _, step := range []struct {
+		fields string
+		kept   uint32
+	}{
+		{`"keep_newest_versions":3`, 3},
+		{`"evict":true`, 3}, // as a client of release 0.1 sends it
+		{`"keep_newest_versions":0`, 0},
+	} {
+		body := `{"prefix":"/c/","keep_versions_seconds":1,` + step.fields + "}"
+		assert.Equal(t, 200, w.do("PUT", storageURL+"/lifecycle", strings.NewReader(body)).status, body)
+		assert.Equal(t, step.kept, w.gw.lifecycle[0].KeepNewestVersions, body)
+	}
+}
+
 func TestLifecycle_ABadRuleIsRejectedWithTheReason(t *testing.T) {
 	w := inMemory(t, Config{})
 	for fields, reason := range map[string]string{
@@ -66,7 +82,7 @@ func TestLifecycle_ABadRuleIsRejectedWithTheReason(t *testing.T) {
 		`"prefix":"/c/","keep_versions_seconds":-1`:       "seconds from 0",
 		`"prefix":"/c/","move_after_seconds":1`:           "needs",
 		`"prefix":"/c/","keep_newest_versions":1`:         "needs a positive",
-		`"prefix":"/c/","keep_newest_versions":101`:       "from 1 to 100",
+		`"prefix":"/c/","keep_newest_versions":101`:       "from 0 to 100",
 		`"prefix":"/c/","move_to_tier":4`:                 "must be 1",
 		`"prefix":"/c/","move_after_seconds":99999999999`: "seconds from 0",
 	} {

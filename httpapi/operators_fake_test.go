@@ -46,7 +46,7 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 		return answered(g.ExplainPlacement(ctx, model.Tier(m.Tier), m.Bytes, m.From))
 	case *messages.ChangeTier:
 		return answered(g.ChangeTier(ctx, &messages.SetTier{
-			Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked,
+			Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked, IfRow: m.IfRow,
 		}))
 	case *messages.ChangeSettings:
 		return answered(g.ChangeSettings(ctx, m.Settings, m.IfVersion, m.AutoRebalanceAsked))

@@ -38,6 +38,17 @@ func TestTierConfig_ReplacesWhatIsGivenAndKeepsTheRest(t *testing.T) {
 	 "prefixes":["/tmp/","/cache/"],"suffixes":[],"defaults":["min_copies"],"files":null,"logical_bytes":null,
 "job_id":"21","warnings":["too few hosts"]}`, string(r.body))
 	assertDescribed(t, doc, "TierInfo", r.body)
+	assert.Equal(t, fixtures.Cluster().Tiers[2].Prefixes, w.gw.tierAsked.IfRow.GetPrefixes(),
+		"the fields that stay must not undo a concurrent change")
+}
+
+func TestTierConfig_IsAppliedAgainAfterAConcurrentChange(t *testing.T) {
+	for conflicts, status := range map[int]int{2: 200, 100: 412} {
+		w := inMemory(t, Config{})
+		w.gw.tierConflicts = conflicts
+		r := w.do("PUT", storageURL+"/tiers/3/config", strings.NewReader(`{"prefixes":["/more/"]}`))
+		assert.Equal(t, status, r.status, "%s", r.body)
+	}
 }
 
 func TestTierConfig_SaysWhatWasAskedForByName(t *testing.T) {

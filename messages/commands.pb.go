@@ -5175,10 +5175,13 @@ func (x *SetSettings) GetAutoRebalanceAsked() bool {
 // Replaces the row of a tier. copies_asked and disk_asked are set if the request explicitly named more than one copy or
 // a disk type, rather than keeping the row's values.
 type SetTier struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tier          *TierRow               `protobuf:"bytes,1,opt,name=tier,proto3" json:"tier,omitempty"`
-	CopiesAsked   bool                   `protobuf:"varint,2,opt,name=copies_asked,json=copiesAsked,proto3" json:"copies_asked,omitempty"`
-	DiskAsked     bool                   `protobuf:"varint,3,opt,name=disk_asked,json=diskAsked,proto3" json:"disk_asked,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Tier        *TierRow               `protobuf:"bytes,1,opt,name=tier,proto3" json:"tier,omitempty"`
+	CopiesAsked bool                   `protobuf:"varint,2,opt,name=copies_asked,json=copiesAsked,proto3" json:"copies_asked,omitempty"`
+	DiskAsked   bool                   `protobuf:"varint,3,opt,name=disk_asked,json=diskAsked,proto3" json:"disk_asked,omitempty"`
+	// The row that the proposer has changed; only its number if the cluster had none. Refused (precondition) if the tier
+	// has another row by now. Empty: no condition.
+	IfRow         *TierRow `protobuf:"bytes,4,opt,name=if_row,json=ifRow,proto3" json:"if_row,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5232,6 +5235,13 @@ func (x *SetTier) GetDiskAsked() bool {
 		return x.DiskAsked
 	}
 	return false
+}
+
+func (x *SetTier) GetIfRow() *TierRow {
+	if x != nil {
+		return x.IfRow
+	}
+	return nil
 }
 
 // Shortens a sealed volume whose only member has returned with fewer intact bytes than were committed. The missing
@@ -6574,12 +6584,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\bsettings\x18\x01 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\x12\x1d\n" +
 	"\n" +
 	"if_version\x18\x02 \x01(\x04R\tifVersion\x120\n" +
-	"\x14auto_rebalance_asked\x18\x03 \x01(\bR\x12autoRebalanceAsked\"t\n" +
+	"\x14auto_rebalance_asked\x18\x03 \x01(\bR\x12autoRebalanceAsked\"\xa0\x01\n" +
 	"\aSetTier\x12'\n" +
 	"\x04tier\x18\x01 \x01(\v2\x13.tiercel.v1.TierRowR\x04tier\x12!\n" +
 	"\fcopies_asked\x18\x02 \x01(\bR\vcopiesAsked\x12\x1d\n" +
 	"\n" +
-	"disk_asked\x18\x03 \x01(\bR\tdiskAsked\"\xab\x01\n" +
+	"disk_asked\x18\x03 \x01(\bR\tdiskAsked\x12*\n" +
+	"\x06if_row\x18\x04 \x01(\v2\x13.tiercel.v1.TierRowR\x05ifRow\"\xab\x01\n" +
 	"\x0eTruncateVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -6897,13 +6908,14 @@ var file_messages_commands_proto_depIdxs = []int32{
 	104, // 121: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
 	84,  // 122: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
 	83,  // 123: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	105, // 124: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	41,  // 125: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	126, // [126:126] is the sub-list for method output_type
-	126, // [126:126] is the sub-list for method input_type
-	126, // [126:126] is the sub-list for extension type_name
-	126, // [126:126] is the sub-list for extension extendee
-	0,   // [0:126] is the sub-list for field type_name
+	83,  // 124: tiercel.v1.SetTier.if_row:type_name -> tiercel.v1.TierRow
+	105, // 125: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	41,  // 126: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	127, // [127:127] is the sub-list for method output_type
+	127, // [127:127] is the sub-list for method input_type
+	127, // [127:127] is the sub-list for extension type_name
+	127, // [127:127] is the sub-list for extension extendee
+	0,   // [0:127] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }

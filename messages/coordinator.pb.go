@@ -749,6 +749,7 @@ type ChangeTier struct {
 	Tier          *TierRow               `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	CopiesAsked   bool                   `protobuf:"varint,3,opt,name=copies_asked,json=copiesAsked,proto3" json:"copies_asked,omitempty"`
 	DiskAsked     bool                   `protobuf:"varint,4,opt,name=disk_asked,json=diskAsked,proto3" json:"disk_asked,omitempty"` // as in SetTier
+	IfRow         *TierRow               `protobuf:"bytes,5,opt,name=if_row,json=ifRow,proto3" json:"if_row,omitempty"`              // as in SetTier
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -809,6 +810,13 @@ func (x *ChangeTier) GetDiskAsked() bool {
 		return x.DiskAsked
 	}
 	return false
+}
+
+func (x *ChangeTier) GetIfRow() *TierRow {
+	if x != nil {
+		return x.IfRow
+	}
+	return nil
 }
 
 type ChangeSettings struct {
@@ -1266,14 +1274,15 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x18\n" +
 	"\adropped\x18\x04 \x01(\bR\adropped\x12\x1b\n" +
 	"\twork_rows\x18\x05 \x01(\x04R\bworkRows\x12\x19\n" +
-	"\bpause_us\x18\x06 \x01(\x03R\apauseUs\"\xd0\x01\n" +
+	"\bpause_us\x18\x06 \x01(\x03R\apauseUs\"\xfc\x01\n" +
 	"\n" +
 	"ChangeTier\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x04tier\x18\x02 \x01(\v2\x13.tiercel.v1.TierRowR\x04tier\x12!\n" +
 	"\fcopies_asked\x18\x03 \x01(\bR\vcopiesAsked\x12\x1d\n" +
 	"\n" +
-	"disk_asked\x18\x04 \x01(\bR\tdiskAsked:+\x92\xf4\x18'\b\x01\x12\x12ChangeClusterReply\x1a\rchange a tier \x01\"\xf2\x01\n" +
+	"disk_asked\x18\x04 \x01(\bR\tdiskAsked\x12*\n" +
+	"\x06if_row\x18\x05 \x01(\v2\x13.tiercel.v1.TierRowR\x05ifRow:+\x92\xf4\x18'\b\x01\x12\x12ChangeClusterReply\x1a\rchange a tier \x01\"\xf2\x01\n" +
 	"\x0eChangeSettings\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x120\n" +
 	"\bsettings\x18\x02 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\x12\x1d\n" +
@@ -1359,22 +1368,23 @@ var file_messages_coordinator_proto_depIdxs = []int32{
 	22, // 12: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
 	17, // 13: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
 	23, // 14: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	17, // 15: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	24, // 16: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	17, // 17: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	20, // 18: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	25, // 19: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	17, // 20: tiercel.v1.FinalizeUpgrade.header:type_name -> tiercel.v1.Header
-	17, // 21: tiercel.v1.FinalizeUpgradeReply.header:type_name -> tiercel.v1.Header
-	20, // 22: tiercel.v1.FinalizeUpgradeReply.error:type_name -> tiercel.v1.Error
-	17, // 23: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	17, // 24: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	20, // 25: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	23, // 15: tiercel.v1.ChangeTier.if_row:type_name -> tiercel.v1.TierRow
+	17, // 16: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	24, // 17: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	17, // 18: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	20, // 19: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	25, // 20: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	17, // 21: tiercel.v1.FinalizeUpgrade.header:type_name -> tiercel.v1.Header
+	17, // 22: tiercel.v1.FinalizeUpgradeReply.header:type_name -> tiercel.v1.Header
+	20, // 23: tiercel.v1.FinalizeUpgradeReply.error:type_name -> tiercel.v1.Error
+	17, // 24: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	17, // 25: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	20, // 26: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_messages_coordinator_proto_init() }

@@ -38,6 +38,7 @@ type Heartbeat struct {
 	ClusterId     string                 `protobuf:"bytes,11,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	ClockUnixMs   int64                  `protobuf:"varint,12,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"` // the worker's calendar time: no single clock decides for the cluster
 	Disks         []*CapacityReport      `protobuf:"bytes,13,rep,name=disks,proto3" json:"disks,omitempty"`                                   // as in WorkerReport; capacity is its data_dir
+	HoldsLog      bool                   `protobuf:"varint,14,opt,name=holds_log,json=holdsLog,proto3" json:"holds_log,omitempty"`            // the node has been a voter or a learner under its present Raft id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -161,6 +162,13 @@ func (x *Heartbeat) GetDisks() []*CapacityReport {
 		return x.Disks
 	}
 	return nil
+}
+
+func (x *Heartbeat) GetHoldsLog() bool {
+	if x != nil {
+		return x.HoldsLog
+	}
+	return false
 }
 
 // Membership -> placement: the median round-trip time from a worker to its peers.
@@ -290,6 +298,7 @@ type HeartbeatAck struct {
 	Boot            uint64                 `protobuf:"varint,10,opt,name=boot,proto3" json:"boot,omitempty"`                                       // of the process whose heartbeat it was
 	Disks           []*DiskRow             `protobuf:"bytes,11,rep,name=disks,proto3" json:"disks,omitempty"`                                      // of the worker
 	WithoutLogAt    uint64                 `protobuf:"varint,12,opt,name=without_log_at,json=withoutLogAt,proto3" json:"without_log_at,omitempty"` // a log index at which the worker was neither voter nor learner; 0: none is known
+	TermStarts      []*TermStart           `protobuf:"bytes,13,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`          // with without_log_at, for a worker that holds a log: as in ClusterRow
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -406,6 +415,13 @@ func (x *HeartbeatAck) GetWithoutLogAt() uint64 {
 		return x.WithoutLogAt
 	}
 	return 0
+}
+
+func (x *HeartbeatAck) GetTermStarts() []*TermStart {
+	if x != nil {
+		return x.TermStarts
+	}
+	return nil
 }
 
 // Member -> log: some node knows a master of this term, in the present generation.
@@ -1331,7 +1347,7 @@ var File_messages_membership_proto protoreflect.FileDescriptor
 const file_messages_membership_proto_rawDesc = "" +
 	"\n" +
 	"\x19messages/membership.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x12messages/log.proto\x1a\x15messages/member.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xe0\x03\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x12messages/log.proto\x1a\x15messages/member.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xfd\x03\n" +
 	"\tHeartbeat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12 \n" +
@@ -1347,14 +1363,15 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\v \x01(\tR\tclusterId\x12\"\n" +
 	"\rclock_unix_ms\x18\f \x01(\x03R\vclockUnixMs\x120\n" +
-	"\x05disks\x18\r \x03(\v2\x1a.tiercel.v1.CapacityReportR\x05disks\"h\n" +
+	"\x05disks\x18\r \x03(\v2\x1a.tiercel.v1.CapacityReportR\x05disks\x12\x1b\n" +
+	"\tholds_log\x18\x0e \x01(\bR\bholdsLog\"h\n" +
 	"\rWorkerLatency\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06micros\x18\x02 \x01(\x03R\x06micros\x12+\n" +
 	"\x04ways\x18\x03 \x03(\v2\x17.tiercel.v1.PeerLatencyR\x04ways\"9\n" +
 	"\vPeerLatency\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06micros\x18\x02 \x01(\x03R\x06micros\"\xc2\x03\n" +
+	"\x06micros\x18\x02 \x01(\x03R\x06micros\"\xfa\x03\n" +
 	"\fHeartbeatAck\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
@@ -1372,7 +1389,9 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x04boot\x18\n" +
 	" \x01(\x04R\x04boot\x12)\n" +
 	"\x05disks\x18\v \x03(\v2\x13.tiercel.v1.DiskRowR\x05disks\x12$\n" +
-	"\x0ewithout_log_at\x18\f \x01(\x04R\fwithoutLogAt\" \n" +
+	"\x0ewithout_log_at\x18\f \x01(\x04R\fwithoutLogAt\x126\n" +
+	"\vterm_starts\x18\r \x03(\v2\x15.tiercel.v1.TermStartR\n" +
+	"termStarts\" \n" +
 	"\n" +
 	"MasterTerm\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\"u\n" +
@@ -1490,8 +1509,9 @@ var file_messages_membership_proto_goTypes = []any{
 	(*Candidate)(nil),           // 21: tiercel.v1.Candidate
 	(*Peer)(nil),                // 22: tiercel.v1.Peer
 	(*DiskRow)(nil),             // 23: tiercel.v1.DiskRow
-	(*VolumeRow)(nil),           // 24: tiercel.v1.VolumeRow
-	(*MaintenanceRow)(nil),      // 25: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),           // 24: tiercel.v1.TermStart
+	(*VolumeRow)(nil),           // 25: tiercel.v1.VolumeRow
+	(*MaintenanceRow)(nil),      // 26: tiercel.v1.MaintenanceRow
 }
 var file_messages_membership_proto_depIdxs = []int32{
 	17, // 0: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
@@ -1505,35 +1525,36 @@ var file_messages_membership_proto_depIdxs = []int32{
 	21, // 8: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
 	22, // 9: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
 	23, // 10: tiercel.v1.HeartbeatAck.disks:type_name -> tiercel.v1.DiskRow
-	17, // 11: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	17, // 12: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	20, // 13: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	7,  // 14: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	19, // 15: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	18, // 16: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	24, // 17: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	25, // 18: tiercel.v1.WorkerInfo.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	8,  // 19: tiercel.v1.WorkerInfo.disks:type_name -> tiercel.v1.DiskInfo
-	23, // 20: tiercel.v1.DiskInfo.row:type_name -> tiercel.v1.DiskRow
-	18, // 21: tiercel.v1.DiskInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	17, // 22: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	17, // 23: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	20, // 24: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	21, // 25: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	17, // 26: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	17, // 27: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	20, // 28: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	17, // 29: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	17, // 30: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	20, // 31: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	17, // 32: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	17, // 33: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	20, // 34: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	24, // 11: tiercel.v1.HeartbeatAck.term_starts:type_name -> tiercel.v1.TermStart
+	17, // 12: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	17, // 13: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	20, // 14: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	7,  // 15: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	19, // 16: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	18, // 17: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	25, // 18: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	26, // 19: tiercel.v1.WorkerInfo.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	8,  // 20: tiercel.v1.WorkerInfo.disks:type_name -> tiercel.v1.DiskInfo
+	23, // 21: tiercel.v1.DiskInfo.row:type_name -> tiercel.v1.DiskRow
+	18, // 22: tiercel.v1.DiskInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	17, // 23: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	17, // 24: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	20, // 25: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	21, // 26: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	17, // 27: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	17, // 28: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	20, // 29: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	17, // 30: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	17, // 31: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	20, // 32: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	17, // 33: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	17, // 34: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	20, // 35: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_messages_membership_proto_init() }

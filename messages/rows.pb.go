@@ -3927,7 +3927,9 @@ type ClusterRow struct {
 	LastBackup      *SavedBackup      `protobuf:"bytes,98,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"` // the newest complete one, without its keys
 	// Disks are the failure domain: Settings.across_disks is on, and there is one worker, with several disks that stay.
 	// The catalog derives it after each entry.
-	SingleHost    bool `protobuf:"varint,320,opt,name=single_host,json=singleHost,proto3" json:"single_host,omitempty"`
+	SingleHost bool `protobuf:"varint,320,opt,name=single_host,json=singleHost,proto3" json:"single_host,omitempty"`
+	// Log index of the newest change of a lifecycle or encoding rule of a tenant without a VersionClock.
+	RulesEditedAt uint64 `protobuf:"varint,321,opt,name=rules_edited_at,json=rulesEditedAt,proto3" json:"rules_edited_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4198,6 +4200,13 @@ func (x *ClusterRow) GetSingleHost() bool {
 		return x.SingleHost
 	}
 	return false
+}
+
+func (x *ClusterRow) GetRulesEditedAt() uint64 {
+	if x != nil {
+		return x.RulesEditedAt
+	}
+	return 0
 }
 
 // No lifecycle rule acts on these paths, because a restore has written there. An empty tenant stands for all.
@@ -6629,7 +6638,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xa4\v\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xcd\v\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -6676,7 +6685,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vlast_backup\x18b \x01(\v2\x17.tiercel.v1.SavedBackupR\n" +
 	"lastBackup\x12 \n" +
 	"\vsingle_host\x18\xc0\x02 \x01(\bR\n" +
-	"singleHost\"=\n" +
+	"singleHost\x12'\n" +
+	"\x0frules_edited_at\x18\xc1\x02 \x01(\x04R\rrulesEditedAt\"=\n" +
 	"\vPausedRules\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"\x9c\x01\n" +

@@ -64,7 +64,7 @@ func (x *FileRow) Saved() *FileRow {
 		DeleteMarker: x.DeleteMarker, StoredStamp: x.StoredStamp, ReplacedStamp: x.ReplacedStamp,
 		SizeBytes: x.SizeBytes, Crc32C: x.Crc32C, Digests: x.Digests, Tier: x.Tier, TierAsked: x.TierAsked,
 		ModifiedUnixMs: x.ModifiedUnixMs, ContentType: x.ContentType, Meta: x.Meta, Public: x.Public, Lock: x.Lock,
-		Encryption: x.Encryption, SharedCharge: x.SharedCharge,
+		Encryption: x.Encryption, SharedCharge: x.SharedCharge, Date: x.Date,
 	}
 }
 

@@ -61,8 +61,9 @@ type Config struct {
 	// NodeEpoch returns the durable epoch of the data directory, which content disks raise, too. It is required only
 	// for the data directory.
 	NodeEpoch func() model.Epoch
-	// LogMark, if not nil, returns the mark of the node's log, of which the disk keeps a copy. It must not block.
-	LogMark func() datadir.LogMark
+	// Marks, if not nil, returns the log mark and the commit mark of the node, of which the disk keeps copies. It must
+	// not block.
+	Marks func() (log, commit datadir.LogMark)
 }
 
 // Disk is the actor.

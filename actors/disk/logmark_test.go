@@ -19,7 +19,10 @@ func TestDisk_CopiesEachNewLogMark(t *testing.T) {
 	require.NoError(t, datadir.LogMark{RaftID: node.RaftID, Index: 5}.CopyTo(fs))
 	world := sim.NewWorld(1, sim.Options{})
 	host := world.Client("w").Runtime().(runtime.Host)
-	d := New(Config{FS: fs, Device: runtime.DataDevice(host), LogMark: func() datadir.LogMark { return mark }})
+	marks := func() (log, commit datadir.LogMark) {
+		return mark, datadir.LogMark{RaftID: mark.RaftID, Index: mark.Index / 2}
+	}
+	d := New(Config{FS: fs, Device: runtime.DataDevice(host), Marks: marks})
 	pid, err := host.SpawnRoot("disk", func() runtime.Actor {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			if copied, ok := msg.(*logMarkCopied); ok {
@@ -37,5 +40,6 @@ func TestDisk_CopiesEachNewLogMark(t *testing.T) {
 		host.System().Root.Send(pid, "a round")
 		world.Run(time.Second)
 		assert.Equal(t, index, datadir.ReadLogMark(fs, node))
+		assert.Equal(t, index/2, datadir.ReadCommitMark(fs, node))
 	}
 }

@@ -136,30 +136,37 @@ func (d *Disk) onWriteProbed(ctx *runtime.Context, m *writeProbed) {
 	d.noteProbe(ctx, failure)
 }
 
-// logMarkCopy keeps the log mark of a single node on this disk, too. If the data directory is rolled back, it takes
-// its own mark with it. The node would then start, and trim the acknowledged records that its log no longer knows.
+// logMarkCopy keeps the marks of the node's log on this disk. If the data directory is rolled back, it takes its own
+// mark with it. The node would then start, and discard the acknowledged records that its log no longer knows.
 type logMarkCopy struct {
-	index   uint64 // that was written last
+	written logMarkCopied
 	writing bool
 }
 
-type logMarkCopied struct{ index uint64 }
+type logMarkCopied struct{ log, commit datadir.LogMark }
 
 // copyLogMark is called in each round. A failure is ignored, because an older mark is safe and probes find bad disks.
 func (d *Disk) copyLogMark(ctx *runtime.Context) {
-	if d.cfg.LogMark == nil || d.logMark.writing || d.health.failing() != "" {
+	if d.cfg.Marks == nil || d.logMark.writing || d.health.failing() != "" {
 		return
 	}
-	mark := d.cfg.LogMark()
-	fsys := d.cfg.FS
-	if mark.Index == d.logMark.index {
+	var next logMarkCopied
+	next.log, next.commit = d.cfg.Marks()
+	fsys, written := d.cfg.FS, d.logMark.written
+	newLog, newCommit := next.log.Index != written.log.Index, next.commit.Index != written.commit.Index
+	if !newLog && !newCommit {
 		return
 	}
 	d.logMark.writing = true
 	ctx.OffloadTo(d.cfg.Device, func() any {
-		_ = mark.CopyTo(fsys)
-		return &logMarkCopied{mark.Index}
+		if newLog {
+			_ = next.log.CopyTo(fsys)
+		}
+		if newCommit {
+			_ = next.commit.CopyCommitTo(fsys)
+		}
+		return &next
 	})
 }
 
-func (d *Disk) onLogMarkCopied(m *logMarkCopied) { d.logMark = logMarkCopy{index: m.index} }
+func (d *Disk) onLogMarkCopied(m *logMarkCopied) { d.logMark = logMarkCopy{written: *m} }

@@ -204,6 +204,7 @@ func (m *Member) sendHeartbeat(ctx *runtime.Context) {
 		Capacity:    m.report.GetDataDir(), // from the newest report of the local worker
 		Disks:       m.report.GetDisks(),
 		Latency:     m.latencies(),
+		HoldsLog:    identity.HeldLog,
 	}
 	ctx.Request(ctx.Runtime().Master(messages.MembershipPath), heartbeat)
 }

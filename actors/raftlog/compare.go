@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/cluster/restored"
 	"tiercel/messages"
@@ -91,9 +92,14 @@ func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
 	from := catalog.ReplacedFrom(m.Answers[0].GetStatus().GetCluster(), own.Term, own.Index)
 	// The logs differ at the snapshot's last entry at the latest, even if the catalog shows no difference.
 	from = min(cmp.Or(from, snapshot), snapshot)
-	l.giveUp(ctx, leader, fmt.Sprintf(
+	l.giveUp(ctx, leader, replacedReason(from, own), from)
+}
+
+// replacedReason says that the cluster has replaced the entries from an index to the newest committed one of this log.
+func replacedReason(from uint64, committed logconf.Position) string {
+	return fmt.Sprintf(
 		"the master's log continues at entry %d without the entries committed here, up to entry %d of term %d",
-		from, own.Index, own.Term), from)
+		from, committed.Index, committed.Term)
 }
 
 // answerLeader replies to a leader's entries in place of Raft, once the leader's term is durable here.

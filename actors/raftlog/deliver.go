@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors/runtime"
@@ -89,6 +90,10 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()), Decoded: decoded,
 			})
 		}
+	}
+	if l.cfg.CommitMarks != nil && l.committed > before && l.leader != raft.None {
+		// Under a leader, this also lowers the mark of a log that was rolled back: the cluster has moved on.
+		l.cfg.CommitMarks.MarkCommit(l.cfg.RaftID, l.committed)
 	}
 	l.deliver(ctx, out)
 }

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,7 +91,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 	}
 	if logconf.Quorum(l.conf, heard) {
 		// With a quorum in contact, the only known obstacle is a committed entry that restored disks have lost.
-		return l.history.AwaitReason()
+		return cmp.Or(l.history.MarkReason(l.conf, heard), l.history.AwaitReason())
 	}
 	var missing []string
 	for _, id := range l.conf.Voters {

@@ -43,6 +43,11 @@ type Config struct {
 	// MarkLog writes the log mark: a file outside the log that says how far the log of a sole voter is durable. It lets
 	// the next start detect a log that has lost its end.
 	MarkLog func(raftID, index uint64) error
+	// CommitMarks, if not nil, holds the commit mark: how far this log was committed, as the node's disks know it.
+	CommitMarks interface {
+		MarkCommit(raftID, index uint64)
+		CommitMark() datadir.LogMark
+	}
 	// Steps runs offloaded work in the order in which it was requested: the calls of OpenWAL, and the changes of
 	// node.yaml about a restored disk. It must outlive restarts of the actor, because offloaded work does.
 	Steps *vfs.Sequences[string]

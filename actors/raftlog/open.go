@@ -364,6 +364,12 @@ func (l *Log) startRaft(ctx *runtime.Context, start *startState) error {
 	l.node = node
 	l.silence.leaderSeenAt = ctx.Now() // an existing leader gets the usual time to be heard before this node campaigns
 	l.history.Start(l.ownLog(), l.cfg.Identity().RestoredDisk, ctx.Now())
+	// A sole voter has its log mark for this, and a takeover makes one on purpose.
+	if l.cfg.CommitMarks != nil && !l.isSoleVoter() {
+		if mark := l.cfg.CommitMarks.CommitMark(); mark.RaftID == l.cfg.RaftID {
+			l.history.RequireMark(mark.Index)
+		}
+	}
 
 	switch {
 	case !l.isSoleVoter():

@@ -200,6 +200,11 @@ func (l *Log) receiveRaftMessage(ctx *runtime.Context, frame *messages.RaftMessa
 	if l.interceptVoteRequest(ctx, frame.Node, &m) {
 		return
 	}
+	// Raft answers the heartbeat of an older term with its own term, which deposes that leader. A restored member that
+	// has skipped terms while it was alone needs this. A commit index beyond its log must not keep the heartbeat away.
+	if m.GetType() == raftpb.MessageType_MsgHeartbeat && m.GetTerm() < l.node.BasicStatus().GetTerm() {
+		m.Commit = nil
+	}
 	if reason := l.invalidReason(&m); reason != "" {
 		ctx.Log().Warn("a Raft message was refused", "node", frame.Node, "kind", m.GetType().String(), "reason", reason)
 		return

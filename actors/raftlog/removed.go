@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"tiercel/actors/runtime"
+	"tiercel/cluster/catalog"
 	"tiercel/messages"
 )
 
@@ -15,7 +16,19 @@ func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	}
 	// The acknowledgement may be older than this node's return to the log.
 	followsLeader := l.leading || ctx.Now().Sub(l.silence.leaderSeenAt) < silentIntervals*l.heartbeatInterval()
-	if followsLeader || l.committed > a.WithoutLogAt || a.EpochTerm < l.term {
+	if followsLeader || a.EpochTerm < l.term {
+		return
+	}
+	// Voters with restored disks may have removed this node while it was down. No leader will show it that its newest
+	// entries were replaced, and it may be the only node that can replay them.
+	own := l.ownLog().Committed
+	if from := catalog.ReplacedFrom(&messages.ClusterRow{TermStarts: a.TermStarts}, own.Term, own.Index); from != 0 {
+		if !l.givingUp {
+			l.giveUp(ctx, "the master", replacedReason(from, own), from)
+		}
+		return
+	}
+	if l.committed > a.WithoutLogAt {
 		return
 	}
 	if l.diskBusy || l.snapshotting {

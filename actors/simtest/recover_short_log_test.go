@@ -71,6 +71,47 @@ func TestStory_ASingleNodeWhoseDataDirectoryWasRolledBackIsRecoveredFromItsDisks
 	p.requireAll(map[string]string{"/models/old": "old", "/models/new": "new"})
 }
 
+// A master with the old catalog would quarantine the newer volumes, to which compaction may have moved older files.
+func TestStory_VotersWhoseDataDirectoriesWereRolledBackElectNoMasterAndAreRecovered(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 6106, Nodes: 3, Disks: 2, Still: true})
+	hosts, world := p.story.hosts, p.story.world
+	p.host = p.story.master()
+	require.Nil(t, p.put("/models/old", "old", nil).Error)
+	old := map[*host]diskState{}
+	for _, h := range hosts {
+		old[h] = h.copyDisk()
+	}
+	require.Nil(t, p.put("/models/new", "new", nil).Error)
+	p.journaled()
+	world.Run(2 * time.Second)
+	for _, h := range hosts {
+		h.turnOff(false)
+		h.node.ReplaceDisk(old[h].disk, old[h].incarnation)
+		h.index.close()
+		h.epoch, h.index = model.Epoch{}, storedIndex{}
+	}
+	p.story.watch = newWatched()
+
+	for _, h := range hosts {
+		h.turnOn()
+	}
+	require.False(t, world.RunUntil(p.story.serving, 2*time.Minute), "the outdated catalog has a master")
+	for _, h := range hosts {
+		h.turnOff(false)
+	}
+	for i, h := range hosts { // each machine has only its own disks
+		opt, command := p.story.recoverOptions(h, true), recovery.AsWorker
+		opt.Dirs, opt.OpenDisk, opt.DiscardLog = opt.Dirs[:1], h.openOffline, true
+		if i == 0 {
+			command = recovery.Recover
+		}
+		_, err := command(opt)
+		require.NoError(t, err)
+	}
+	p.comeBack(hosts[0])
+	p.requireAll(map[string]string{"/models/old": "old", "/models/new": "new"})
+}
+
 // The lost entries may have removed the standby, so nothing else would stop the outdated master.
 func TestStory_AMasterThatWasRolledBackDoesNotLeadWithoutItsStandby(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 6105, Nodes: 2, Disks: 2})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/internal/data/recovery"
 	"tiercel/store/vfs"
 )
 
@@ -72,6 +73,50 @@ func TestStory_WhatAnOldMasterKnowsAloneIsKeptWhenItComesBack(t *testing.T) {
 		p.requireKept(master.node.FS(), after)
 		p.wholeAgain("with three nodes")
 	}
+}
+
+// No leader compares its log with that of a node which it has removed. The files are on the restored voters and on the
+// untouched worker, whose copies compaction must leave alone until the old voter is back.
+func TestStory_AVoterThatWasReplacedWhileItWasDownReplaysWhatTheOthersHaveLost(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 846, Nodes: 4, Still: true})
+	world, late := p.story.world, p.story.master()
+	p.host = late
+	paths := p.putMany("before", 10)
+	world.Run(3 * time.Second)
+	old := map[*host]diskState{}
+	for _, h := range p.story.hosts {
+		if h != late && h.votes() {
+			old[h] = h.copyDisk()
+		}
+	}
+	paths = append(paths, p.putMany("lost", 20)...)
+	p.putMany("last", 5) // the entries after a change show that it was committed
+	world.Run(time.Second)
+	for _, h := range p.story.hosts {
+		h.turnOff(false)
+	}
+	late.staleRaftID, p.story.watch = late.data.Dir.Identity().RaftID, newWatched()
+	for _, h := range p.story.hosts {
+		if state, restored := old[h]; restored {
+			h.restoreDisk(state)
+		}
+		if h != late {
+			h.turnOn()
+		}
+	}
+	require.True(t, world.RunUntil(func() bool {
+		m := p.story.master()
+		return m != nil && m != late && m.ready && !slices.Contains(m.conf().Voters, late.staleRaftID)
+	}, 5*time.Minute), "%s", p.story.state())
+	world.Run(time.Minute)
+
+	p.comeBackUnderAnotherID(late)
+	world.Run(5 * time.Second)
+	done, err := recovery.Redo(t.Context(), p.edgeOf(late), late.node.FS())
+	require.NoError(t, err)
+	require.Len(t, done, 1)
+	p.host = p.story.master()
+	p.requireThere(paths)
 }
 
 // requireKept wants files in the tars that a disk has.

@@ -77,6 +77,32 @@ func TestStory_AVoterWhoseDiskWasRestoredVotesAgainUnderAnotherID(t *testing.T) 
 	}
 }
 
+// Alone, it skips to a later term than the master's. The master has stopped sending it entries, and its heartbeats have
+// a commit index beyond the restored log.
+func TestStory_ARestoredVoterWhoseNetworkComesLateVotesAgain(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 826, Nodes: 3, Still: true})
+	p.host = p.story.master()
+	victim := p.story.other(p.host)
+	old := victim.copyDisk()
+	paths := p.putMany("before", 5)
+	p.story.world.Run(time.Second)
+	victim.turnOff(false)
+	victim.restoreDisk(old)
+	paths = append(paths, p.putMany("meanwhile", 300)...)
+	id := victim.data.Dir.Identity().RaftID
+	for _, h := range p.story.hosts {
+		if h != victim {
+			p.story.cutFor([][2]*host{{h, victim}, {victim, h}}, 5*time.Second)
+		}
+	}
+	victim.turnOn()
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return victim.votes() && victim.data.Dir.Identity().RaftID != id
+	}, time.Minute), "%s", p.story.state())
+	p.host = p.story.master()
+	p.requireThere(paths)
+}
+
 // The others need it to elect a master, and the new one does not know yet who is there. So the node fetches what it
 // lacks, and votes meanwhile. It still has to go as soon as the others are enough.
 func TestStory_AMasterWhoseDiskWasRestoredVotesAgainUnderAnotherID(t *testing.T) {

@@ -165,6 +165,19 @@ func (d *Delegator) bindMappings(change *messages.ChangeAccess, mappings []*mess
 	return nil
 }
 
+// Unbind returns a copy of an issuer's row whose mappings to a principal match nothing, and reports whether it has any.
+// They stay in the row, so that an admin sees them as deleted, and binds them again by setting the issuer.
+func Unbind(issuer *messages.AccessRow, principalID uint64) (unbound *messages.AccessRow, found bool) {
+	unbound = proto.CloneOf(issuer)
+	for _, m := range unbound.GetIssuer().GetMappings() {
+		if m.PrincipalId == principalID {
+			m.PrincipalId = 0 // no row has this id
+			found = true
+		}
+	}
+	return unbound, found
+}
+
 // trustsAllOf reports whether a certainly gives each token all principals that b gives it.
 func (d *Delegator) trustsAllOf(a, b *messages.IssuerRow) bool {
 	return verifiesAllOf(a, b) && containsAll(a.Mappings, b.Mappings, func(ofA, ofB *messages.ClaimMapping) bool {

@@ -212,7 +212,7 @@ func (t *Table) Rows(kind messages.AccessKind) []*messages.AccessRow {
 	if cached := t.lists[kind].Load(); cached != nil {
 		return *cached
 	}
-	rows := t.rowsBelow(kindPrefix(kind))
+	rows := t.rowsBelow(KindPrefix(kind))
 	t.lists[kind].Store(&rows)
 	return rows
 }

@@ -44,10 +44,11 @@ func KindName(row *messages.AccessRow) string {
 	return "row"
 }
 
-func kindPrefix(kind messages.AccessKind) string { return string('A' + rune(kind)) }
+// KindPrefix returns the beginning of the RowKey of all rows of a kind.
+func KindPrefix(kind messages.AccessKind) string { return string('A' + rune(kind)) }
 
 func rowKey(kind messages.AccessKind, tenant, name string) string {
-	return kindPrefix(kind) + tenant + "\x00" + name
+	return KindPrefix(kind) + tenant + "\x00" + name
 }
 
 // RowKey identifies a row, and orders rows by kind, tenant and name.

@@ -51,7 +51,7 @@ var listKeys = map[protoreflect.Name]protoreflect.Name{
 // counters are the fields that no command may lower, even if it may change them.
 var counters = []protoreflect.Name{
 	"next_volume", "next_replica_gen", "expired_snapshot", "committed_end", "complete_stamp", "newest_stamp",
-	"edited_at", "low_water", "running_ms", "incarnation", "term", "version_offset",
+	"edited_at", "low_water", "running_ms", "incarnation", "term", "version_offset", "rules_edited_at",
 }
 
 // changedFields names the differences between two rows, of which one may be nil:

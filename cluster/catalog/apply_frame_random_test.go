@@ -180,11 +180,11 @@ func (s *randomSite) start() {
 	}
 	s.session = s.send(&messages.OpenSession{Node: s.node(), Incarnation: 1}).Id
 	for _, s.tenant = range siteTenants {
+		s.send(&messages.SetLifecycle{Tenant: s.tenant, Prefix: "/tmp", Rules: s.lifecycleRules("/tmp")})
 		s.send(&messages.SetVersioning{
 			Tenant: s.tenant, Prefix: oneOf(s, "/m/", "/m/d/", "/m2/"), State: enabled,
 			Lock: &messages.LockRule{Mode: uint32(model.Governance), Seconds: 20, InYears: true},
 		})
-		s.send(&messages.SetLifecycle{Tenant: s.tenant, Prefix: "/tmp", Rules: s.lifecycleRules("/tmp")})
 	}
 }
 

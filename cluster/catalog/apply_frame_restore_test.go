@@ -57,6 +57,9 @@ func (t tree) install(m *messages.Restore, in *messages.BackupEntry, part *messa
 		t.may("H/totals", "restricted_at")
 		t.may("A/"+access.RowKey(k.Access), "+")
 		t.mayIf(k.Access.GetRevocations() != nil, "A/"+access.RowKey(k.Access), "version revocations.entries.+")
+		if k.Access.GetPrincipal() != nil {
+			t.mayBelow("A/"+access.KindPrefix(messages.AccessKind_ACCESS_ISSUER), "version issuer.mappings")
+		}
 	case *messages.BackupEntry_Settings:
 		t.may("c", "settings tiers")
 		t.mayBelow("z/", "+ value")
@@ -64,8 +67,10 @@ func (t tree) install(m *messages.Restore, in *messages.BackupEntry, part *messa
 		t.may(t.key("B/", strings.Trim(in.Path, "/")), "*")
 	case *messages.BackupEntry_Encoding:
 		t.may("C/"+in.Tenant, "*")
+		t.may("c", "rules_edited_at")
 	case *messages.BackupEntry_Lifecycle:
 		t.may(t.key("o/", in.Path), "*")
+		t.may("c", "rules_edited_at")
 	case *messages.BackupEntry_Versioning:
 		t.may(t.key("p/", in.Path), "*")
 		if k.Versioning.GetLock().GetMode() != 0 {

@@ -99,14 +99,18 @@ var frames = map[string]func(*frame){
 	}),
 	"set_lifecycle": treeFrame(func(t tree, m *messages.SetLifecycle) {
 		t.may(t.key("o/", m.Prefix), "*")
+		t.may("c", "rules_edited_at")
 		if m.Below {
 			t.mayBelow(t.key("o/", m.Prefix), "*")
 		}
 	}),
-	"set_encoding": treeFrame(func(t tree, m *messages.SetEncoding) { t.may("C/"+m.Tenant, "*") }),
-	"set_feed":     frameFor((*frame).setFeed),
-	"expire":       (*frame).expire,
-	"evict":        frameFor((*frame).evict),
+	"set_encoding": treeFrame(func(t tree, m *messages.SetEncoding) {
+		t.may("C/"+m.Tenant, "*")
+		t.may("c", "rules_edited_at")
+	}),
+	"set_feed": frameFor((*frame).setFeed),
+	"expire":   (*frame).expire,
+	"evict":    frameFor((*frame).evict),
 
 	// Releases.
 	"change_release/PUBLISH": treeFrame(tree.publish),

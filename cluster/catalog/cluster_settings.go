@@ -93,6 +93,8 @@ func (c *Catalog) setTier(e core.Entry, set *messages.SetTier) *messages.Command
 		return refusal.BadField("min_copies")
 	case !slices.Contains([]string{"", "any", "nvme", "ssd", "hdd"}, t.DiskPreference):
 		return refusal.BadField("disk_preference")
+	case set.IfRow != nil && !proto.Equal(set.IfRow, tier.RowOrEmpty(c.state.ClusterRow.Tiers, model.Tier(t.Tier))):
+		return refusal.New("tier_changed", "tier", strconv.Itoa(int(t.Tier)))
 	}
 	if refused := c.checkLicensedTier(set); refused != nil {
 		return refused

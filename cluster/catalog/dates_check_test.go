@@ -50,6 +50,7 @@ func (r *rig) dateViolations(f *frame) (found []string) {
 			if date != previous {
 				found = append(found, fmt.Sprintf("%s kept its content, but %v became %v", path, previous, date))
 			}
+		case f.cmd.GetRestore().GetWhole() && previous == dates.Date{}: // it keeps its saved date
 		case date.Seconds < now.Unix(), previous.Seconds != 0 && date.UnchangedSince(previous.Shown(now)):
 			found = append(found, fmt.Sprintf("%s has other content at %d, but %v became %v", path, now.Unix(),
 				previous, date))

@@ -139,3 +139,15 @@ func TestDates_ARefFromVersion30HasTheDateOfTheLastActivation(t *testing.T) {
 	r.doAt(200, tagRelease(llm, "bad", "prod", true))
 	assert.Equal(t, dates.Date{Seconds: 201, Early: true}, r.refDate("prod"))
 }
+
+func TestDates_OnlyARestoreOfEverythingKeepsTheSavedOnes(t *testing.T) {
+	for whole, want := range map[bool]int64{true: 5, false: 9} {
+		saved := savedRow("/moved", &messages.FileRow{
+			Version: 7, Tier: 1, ModifiedUnixMs: 3000, Date: dates.Date{Seconds: 5}.Message(),
+		})
+		r := beginRestore(newRig(t))
+		r.whole = whole
+		r.installs("DONE", saved)
+		assert.Equal(t, want, dates.Of(r.savedVersions()[0].GetFile().Attributes).Seconds, "whole: %t", whole)
+	}
+}

@@ -151,7 +151,7 @@ func TestPublish_ARepeatDiscardsStagedFilesOnlyWhileTheReleaseCanBeRead(t *testi
 		"its volume has lost another file": {func(r *rig, volume uint64) {
 			row := r.volume(volume)
 			r.mustDo(truncate(volume, "n-9", row.Members[0].ReplicaGen, row.SealedEnd-50))
-			r.mustDo(verify(volume, "n-9", row.Members[0].ReplicaGen, "digest"))
+			r.mustDo(r.verify(volume, "n-9", row.Members[0].ReplicaGen, "digest"))
 			require.NotEmpty(t, r.volume(volume).Lost)
 		}, "/s/", ""},
 	} {

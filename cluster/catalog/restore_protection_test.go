@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
@@ -91,6 +93,17 @@ func TestRestore_WeakensNoInheritedRuleThatFilesRelyOn(t *testing.T) {
 	r.installs("DONE EXISTS DONE", encoded("/a/", true), encoded("/a/used/", false), encoded("/a/empty/", false))
 	r.overwrite = true
 	r.installs("DONE DONE", suspended("/a/used/"), encoded("/a/used/", false))
+}
+
+func TestRestore_AddsNoSchemeThatSurvivesFewerHostsThanTheReplicas(t *testing.T) {
+	r := beginRestore(newRig(t))
+	r.mustDo(setTier(&messages.TierRow{Tier: 1, Copies: 3, Prefixes: []string{"/used/"}}))
+	r.mustDo(r.put("/used/f", 5))
+	twoPerHost, err := model.SchemeOf(4, 2).WithPerHost(2)
+	require.NoError(t, err)
+	r.installs("EXISTS", &messages.BackupEntry{Tenant: "default", Path: "/used/", Kind: &messages.BackupEntry_Encoding{
+		Encoding: &messages.EncodingRule{Erasure: uint32(twoPerHost)},
+	}})
 }
 
 func TestRestore_ABucketDoesNotPublishTheFilesThatItFinds(t *testing.T) {

@@ -112,6 +112,20 @@ func TestRestore_BlocksPublicAccessOnlyToABucketThatMayGiveIt(t *testing.T) {
 	r.installs("DONE", savedBucket("/blocked/", blocked))
 }
 
+func TestRestore_OfAPartGivesABucketWithoutSettingsItsPolicy(t *testing.T) {
+	for version, verdicts := range map[uint32]string{
+		model.ClusterVersion: "DONE DONE", model.Version02 - 1: "DONE EXISTS",
+	} {
+		r := beginRestore(newRigAt(t, version))
+		r.whole = false
+		r.installs(verdicts, savedBucket("/docs/", &messages.BucketRow{CreatedUnixMs: 2}),
+			savedBucket("/docs/", &messages.BucketRow{CreatedUnixMs: 1, Policy: "any"}))
+		if version == model.ClusterVersion {
+			r.installs("EXISTS", savedBucket("/docs/", &messages.BucketRow{CreatedUnixMs: 1}))
+		}
+	}
+}
+
 func TestRestore_OfEverythingLeavesAnEqualBucketUnchanged(t *testing.T) {
 	r, saved := beginRestore(newRig(t)), savedBucket("/new/", &messages.BucketRow{CreatedUnixMs: 1})
 	r.whole = true

@@ -238,7 +238,7 @@ func TestReopenVolume_WhatATruncatedCopyStillHoldsIsWholeOnlyOnceItWasSettled(t 
 	row = r.volume(1)
 	assert.Equal(t, messages.VolumeState_SEALED, row.State)
 	assert.False(t, row.Members[0].Verified, "nobody has fenced it or made it durable")
-	r.mustDo(verify(1, row.Members[0].Disk, row.Members[0].ReplicaGen, "digest"))
+	r.mustDo(r.verify(1, row.Members[0].Disk, row.Members[0].ReplicaGen, "digest"))
 	assert.True(t, r.volume(1).Members[0].Verified)
 }
 
@@ -264,7 +264,7 @@ func TestTruncateVolume_OnlyTheOnlyHolderTellsWhatIsLost(t *testing.T) {
 	row := r.volume(1)
 	assert.EqualValues(t, 540, row.SealedEnd)
 	assert.Len(t, row.Lost, 1)
-	r.mustDo(verify(1, "n-1", gen, "digest"))
+	r.mustDo(r.verify(1, "n-1", gen, "digest"))
 	r.refuses(model.CodeConflict, truncate(1, "n-1", gen, 100)) // it is whole by now
 }
 
@@ -272,6 +272,21 @@ func extendVolume(disk string, generation, end uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_ExtendVolume{ExtendVolume: &messages.ExtendVolume{
 		Volume: 1, Generation: generation, Disk: disk, End: end,
 	}}}
+}
+
+func TestVerifyMember_RefusesAReportFromBeforeALoss(t *testing.T) {
+	r := newRig(t)
+	for _, path := range []string{"/a", "/b", "/c"} {
+		r.mustDo(r.put(path, 10))
+	}
+	r.mustDo(reopen(1, 1, 50))
+	report := func(digest string, end uint64) *messages.Command {
+		cmd := verify(1, "n-1", r.volume(1).Members[0].ReplicaGen, digest)
+		cmd.GetVerifyMember().End = end
+		return cmd
+	}
+	r.refuses(model.CodeConflict, report("whole", r.volume(1).CommittedEnd))
+	r.mustDo(report("short", 50))
 }
 
 func TestExtendVolume_WithdrawsALossAsFarAsItsDiskHasTheBytes(t *testing.T) {

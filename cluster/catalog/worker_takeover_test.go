@@ -84,9 +84,9 @@ func TestVerifyMember_WithdrawsALossOnlyForTheSealedContent(t *testing.T) {
 	r.mustDo(remove("b", true))
 	r.mustDo(adoptOn("c", volume, replicaGen))
 	adopted := r.volume(volume).MemberOn("c").ReplicaGen
-	r.refuses(model.CodeConflict, verify(volume, "c", adopted, "other bytes"))
+	r.refuses(model.CodeConflict, r.verify(volume, "c", adopted, "other bytes"))
 	require.NotEmpty(t, r.volume(volume).Lost)
-	r.mustDo(verify(volume, "c", adopted, "whole"))
+	r.mustDo(r.verify(volume, "c", adopted, "whole"))
 	assert.Empty(t, r.volume(volume).Lost)
 	assert.Empty(t, r.c.Verify())
 }

@@ -42,6 +42,13 @@ func verify(volume uint64, node string, replicaGen uint64, digest string) *messa
 	}}}
 }
 
+// verify returns the report of a copy that ends exactly where its volume does.
+func (r *rig) verify(volume uint64, node string, replicaGen uint64, digest string) *messages.Command {
+	cmd := verify(volume, node, replicaGen, digest)
+	cmd.GetVerifyMember().End = r.volume(volume).SealedEnd
+	return cmd
+}
+
 func (r *rig) worker(node string) *messages.WorkerRow {
 	nodes, rows := r.c.Workers()
 	for i, n := range nodes {

@@ -14,8 +14,8 @@ const (
 	awaitReplays = 24 * time.Hour
 )
 
-// Replays pins coded volumes on behalf of the nodes that a new master has not seen yet. Such a node may have log
-// entries that the cluster has lost, and needs the fragments of other nodes to replay them. The zero value is ready.
+// Replays pins volumes on behalf of the nodes that a new master has not seen yet. Such a node may have log entries that
+// the cluster has lost, and needs content from other nodes to replay them. The zero value is ready.
 type Replays struct {
 	began   time.Time
 	awaited []awaitedNode
@@ -48,8 +48,9 @@ func (r *Replays) Observe(now time.Time, s *Space, ids []string, workers []*mess
 	})
 }
 
-// Pin adds a pin of the node that was absent last to s.Readers, and returns its volumes: the emptied coded volumes
-// of earlier masters, except on crowded disks, where a pin would stop the moves that restore redundancy.
+// Pin adds a pin of the node that was absent last to s.Readers, and returns its volumes: the emptied volumes of
+// earlier masters that a replay may need, except on crowded disks, where a pin would stop the moves that restore
+// redundancy.
 func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 	if len(r.awaited) == 0 || len(masters) == 0 {
 		return nil
@@ -58,7 +59,7 @@ func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 	for _, row := range s.Rows {
 		// The last of masters is the present one, and its Index is where its term began in the log. onShortDisk only
 		// tests whether any disk meets the condition.
-		if Emptied(row) && row.Scheme().Coded() && row.CreatedAt < masters[len(masters)-1].Index &&
+		if Emptied(row) && mayServeReplay(row) && row.CreatedAt < masters[len(masters)-1].Index &&
 			!onShortDisk(row, s.crowded) {
 			pin.Volumes = append(pin.Volumes, row.Id)
 		}
@@ -66,4 +67,10 @@ func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 	node := slices.MaxFunc(r.awaited, func(a, b awaitedNode) int { return a.absentAt.Compare(b.absentAt) }).node
 	s.Readers[node] = append(slices.Clip(s.Readers[node]), pin)
 	return pin.Volumes
+}
+
+// mayServeReplay reports whether a volume may have content of lost entries that the replaying node lacks. No node has a
+// whole coded record. The replicated records of such entries lie beyond the last commit that this catalog knows.
+func mayServeReplay(row *messages.VolumeRow) bool {
+	return row.Scheme().Coded() || row.SealedEnd > row.CommittedEnd
 }

@@ -148,3 +148,22 @@ func TestLoneVoter_SaysWhyItWaitsAndRefusesToLeadWithoutMarkedEntries(t *testing
 	a.Learn(&frame{From: 4}, logOf(10), at(0))
 	assert.ErrorContains(t, a.CheckEnd(10), "the standby lacks them, too")
 }
+
+func TestSupports_NoLogBeforeTheCommitMarkUntilThereIsALeader(t *testing.T) {
+	h, everybody := started(""), func(uint64) bool { return true }
+	h.RequireMark(10)
+	assert.Empty(t, h.MarkReason(three, everybody), "this log reaches the mark")
+	h.RequireMark(12)
+	assert.False(t, h.Supports(logOf(11).End(), at(999)))
+	assert.True(t, h.Supports(logOf(12).End(), at(0)))
+	assert.Contains(t, h.MarkReason(three, everybody), "recover --discard-log")
+
+	h.Learn(longer(2), logOf(10), three)
+	assert.Empty(t, h.MarkReason(three, everybody), "another voter can be elected")
+	assert.NotEmpty(t, h.MarkReason(three, func(id uint64) bool { return id != 2 }))
+
+	h = started("")
+	h.RequireMark(12)
+	h.SawLeader(2)
+	assert.True(t, h.Supports(logOf(11).End(), at(0)))
+}

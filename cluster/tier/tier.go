@@ -158,6 +158,14 @@ func Row(rows []*messages.TierRow, tier model.Tier) *messages.TierRow {
 	return nil
 }
 
+// RowOrEmpty returns the settings of a tier, or a row that has only its number.
+func RowOrEmpty(rows []*messages.TierRow, tier model.Tier) *messages.TierRow {
+	if row := Row(rows, tier); row != nil {
+		return row
+	}
+	return &messages.TierRow{Tier: uint32(tier)}
+}
+
 // MinCopies returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
 // are at least two workers, and one otherwise. workers counts all that have not left, even decommissioned ones, so
 // that only an operator can lower tier 1 to one copy.

@@ -46,7 +46,7 @@ func TestLifecycleSet_KeepsTheNumberOfOldVersionsWhileTheyHaveATime(t *testing.T
 		"--evict":                  `"evict":true,"keep_versions_seconds":1,"keep_newest_versions":3`,
 		"--keep-versions 1m":       `"keep_versions_seconds":60,"keep_newest_versions":3`,
 		"--keep-newest-versions 5": `"keep_versions_seconds":1,"keep_newest_versions":5`,
-		"--keep-newest-versions 0": `"keep_versions_seconds":1`,
+		"--keep-newest-versions 0": `"keep_versions_seconds":1,"keep_newest_versions":0`,
 		"--keep-versions forever":  `"keep_versions_seconds":0`,
 	} {
 		c.must(strings.Fields("lifecycle set /a " + flags)...)

@@ -15,17 +15,18 @@ def load(folder):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("directory", help="in Tiercel, such as /models/llm/")
-    parser.add_argument("tag", help="such as production")
+    parser.add_argument("tag", help="such as production, or latest for the current release")
     parser.add_argument("folder", type=pathlib.Path, help="a local folder for the files of the model")
     args = parser.parse_args()
     directory = args.directory.rstrip("/") + "/"
 
     client = tiercel.Client(patience=math.inf)  # downloads wait through an outage, as watch does
+    ref = "main" if args.tag == "latest" else args.tag  # the feed's name for the current release
     loaded_id = None
     may_have_moved = False
     for event in client.watch(directory):
         # A listing means that earlier changes are unknown: at the start, or because the cursor has expired.
-        if event.type == "listing_ends" or (event.type == "release" and event.ref == args.tag):
+        if event.type == "listing_ends" or (event.type == "release" and event.ref == ref):
             may_have_moved = True
         # Waiting for the checkpoint turns several moves in one page into one download.
         if event.type != "checkpoint" or not may_have_moved:

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	tiers "tiercel/cluster/tier"
 	"tiercel/httpapi/files"
 	"tiercel/httpapi/parse"
 	"tiercel/messages"
@@ -29,12 +30,11 @@ var (
 // CopiesAsked and DiskAsked make the catalog check the licence for a given field, even if its value is unchanged. A
 // value that merely stays in the row is not checked, so it does not block other changes after a licence has ended.
 func decodeTier(given parse.Object, cluster *messages.ClusterRow, tier model.Tier) (*messages.SetTier, error) {
-	row := &messages.TierRow{Tier: uint32(tier)}
-	if old := tierRow(cluster, tier); old != nil {
-		row = proto.CloneOf(old)
-	}
+	old := tiers.RowOrEmpty(cluster.GetTiers(), tier)
+	row := proto.CloneOf(old)
 	p := &parse.Problems{}
-	set := &messages.SetTier{Tier: row}
+	// Without the condition, the fields that are not given would undo a concurrent change.
+	set := &messages.SetTier{Tier: row, IfRow: old}
 	for _, key := range given.Keys() {
 		switch value := given[key]; key {
 		case "copies":

@@ -125,18 +125,11 @@ func ChangeTier(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx := c.Context()
-	status, err := clusterToChange(c, ctx)
-	if err != nil {
-		return err
+	status, reply, err := changeTier(c, tier, body)
+	// Another request has changed the tier first, or the gateway has repeated this one after it took effect.
+	for attempt := 1; model.CodeOf(err) == model.CodePreconditionFailed && attempt < maxTierAttempts; attempt++ {
+		status, reply, err = changeTier(c, tier, body)
 	}
-	set, err := decodeTier(body, status.GetCluster(), tier)
-	if err != nil {
-		return err
-	}
-	reply, err := request.Ask[*messages.ChangeClusterReply](ctx, c.Env.Gateway, &messages.ChangeTier{
-		Tier: set.Tier, CopiesAsked: set.CopiesAsked, DiskAsked: set.DiskAsked,
-	})
 	if err != nil {
 		return err
 	}
@@ -150,4 +143,27 @@ func ChangeTier(c *request.Call) error {
 		a.JobID = &id
 	}
 	return c.AnswerValue(a)
+}
+
+// maxTierAttempts limits how often a change is applied to a tier that other requests keep changing.
+const maxTierAttempts = 8
+
+// changeTier applies the given fields to the present row of a tier. It returns precondition_failed if that row has
+// changed meanwhile.
+func changeTier(
+	c *request.Call, tier model.Tier, given parse.Object,
+) (*messages.ClusterStatusReply, *messages.ChangeClusterReply, error) {
+	ctx := c.Context()
+	status, err := clusterToChange(c, ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	set, err := decodeTier(given, status.GetCluster(), tier)
+	if err != nil {
+		return nil, nil, err
+	}
+	reply, err := request.Ask[*messages.ChangeClusterReply](ctx, c.Env.Gateway, &messages.ChangeTier{
+		Tier: set.Tier, CopiesAsked: set.CopiesAsked, DiskAsked: set.DiskAsked, IfRow: set.IfRow,
+	})
+	return status, reply, err
 }

@@ -12,8 +12,9 @@ type LifecycleRule struct {
 	KeepVersionsSeconds      *uint64 `json:"keep_versions_seconds,omitempty"`
 	RemoveDeleteMarkers      bool    `json:"remove_delete_markers,omitempty"` // as soon as they hide no version
 	AbortUploadsAfterSeconds uint64  `json:"abort_uploads_after_seconds,omitempty"`
-	// KeepNewestVersions is how many of a path's newest old versions stay beyond KeepVersionsSeconds.
-	KeepNewestVersions uint64 `json:"keep_newest_versions,omitempty"`
+	// KeepNewestVersions is how many of a path's newest old versions stay beyond KeepVersionsSeconds. If a
+	// request has nil and a positive time, the number of the replaced rule stays; 0 removes it.
+	KeepNewestVersions *uint64 `json:"keep_newest_versions,omitempty"`
 	// KeepReleases is how many of a directory's newest releases are kept, besides the current one and the marked ones.
 	KeepReleases uint64 `json:"keep_releases,omitempty"`
 	// BuildImages computes the digests of each new release's image, so that its first pull does not wait.

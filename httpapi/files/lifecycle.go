@@ -37,13 +37,16 @@ func ListLifecycle(c *request.Call) error {
 		if !visible(c, r.Prefix) {
 			continue
 		}
-		out.Rules = append(out.Rules, api.LifecycleRule{
+		shown := api.LifecycleRule{
 			Prefix: r.Prefix, ExpireAfterSeconds: r.ExpireAfterSeconds, MoveToTier: int(r.MoveToTier),
 			MoveAfterSeconds: r.MoveAfterSeconds, Evict: r.Evict, KeepVersionsSeconds: r.KeepVersionsSeconds,
 			RemoveDeleteMarkers: r.RemoveDeleteMarkers, AbortUploadsAfterSeconds: r.AbortUploadsAfterSeconds,
-			KeepReleases: uint64(r.KeepReleases), KeepNewestVersions: uint64(r.KeepNewestVersions),
-			BuildImages: r.BuildImages,
-		})
+			KeepReleases: uint64(r.KeepReleases), BuildImages: r.BuildImages,
+		}
+		if r.KeepNewestVersions != 0 {
+			shown.KeepNewestVersions = new(uint64(r.KeepNewestVersions))
+		}
+		out.Rules = append(out.Rules, shown)
 	}
 	return c.AnswerValue(out)
 }
@@ -60,6 +63,11 @@ func SetLifecycle(c *request.Call) error {
 		return err
 	}
 	ctx := c.Context()
+	if !f.Has("keep_newest_versions") {
+		if err := carryKeptVersions(c, set.Rules[0]); err != nil {
+			return err
+		}
+	}
 	if dryRun {
 		return answerEffect(c, ctx, set)
 	}
@@ -67,6 +75,21 @@ func SetLifecycle(c *request.Call) error {
 		return err
 	}
 	return ListLifecycle(c)
+}
+
+// carryKeptVersions gives a rule that expires old versions the number of versions that its predecessor exempts. Clients
+// of release 0.1 repeat the time but do not know the number, and dropping it would delete those versions.
+func carryKeptVersions(c *request.Call, rule *messages.LifecycleRule) error {
+	if rule.GetKeepVersionsSeconds() == 0 {
+		return nil
+	}
+	rules, err := c.Env.Gateway.Lifecycle(c.Context(), c.Tenant(), rule.Prefix)
+	for _, old := range rules {
+		if old.Prefix == rule.Prefix {
+			rule.KeepNewestVersions = old.KeepNewestVersions
+		}
+	}
+	return err
 }
 
 // RemoveLifecycle answers DELETE /lifecycle?prefix=&dry_run=: 204, or 200 with the effect of the remaining rules.
@@ -149,9 +172,9 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 	}
 	if f.Has("keep_newest_versions") {
 		n := f.Count("keep_newest_versions")
-		f.Require(n >= 1 && n <= model.MaxKeptVersions,
-			`the field "keep_newest_versions" must be a number from 1 to %d, or absent`, model.MaxKeptVersions)
-		f.Require(r.GetKeepVersionsSeconds() > 0,
+		f.Require(n <= model.MaxKeptVersions,
+			`the field "keep_newest_versions" must be a number from 0 to %d, or absent`, model.MaxKeptVersions)
+		f.Require(n == 0 || r.GetKeepVersionsSeconds() > 0,
 			`"keep_newest_versions" needs a positive "keep_versions_seconds" for the other versions`)
 		r.KeepNewestVersions = uint32(n)
 	}

@@ -206,6 +206,7 @@ func (c call) sendFetched(etag string) error {
 	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
 	c.adaptDownload(file.Size == 0)
 	if c.HTTP.IsHead() {
+		c.mirrored.Anticipate(c.Context(), file)
 		h.SetContentLength(int(file.Size))
 		return nil
 	}

@@ -186,8 +186,7 @@ func advertisedHost(cfg config.Server) string {
 // reloadOnChange appends a task to secrets.reloads that calls reload when the files change, on SIGHUP, and periodically
 // after a reload has failed. kind names the secret in the task's name and in the logs, and path is shown with it.
 func (s *serving) reloadOnChange(files *watch.Watch, kind, path string, reload reloadFunc) {
-	// SIGHUP is caught from now on, although the task starts later. A node that has nothing to reload never calls this
-	// function, so there the signal keeps its default effect, and ends the process.
+	// SIGHUP is noted from now on, although the task starts later.
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	context.AfterFunc(s.base, func() { signal.Stop(hangup) })

@@ -18,10 +18,15 @@ import (
 // log's fsync and is not synced itself: after a power loss it may be behind the log, but never ahead. The other
 // disks of the node get a copy about once a second.
 //
-// Layout: Raft id (8 bytes), index (8), crc32c (4), little-endian.
+// The commit mark is the index of the newest committed entry that a member of the log has, with any number of voters.
+// It is only on the node's disks, which get it about once a second. If the data directories of most voters are rolled
+// back and their disks are not, nothing else shows that the volumes are newer than the catalog.
+//
+// Layout of both: Raft id (8 bytes), index (8), crc32c (4), little-endian.
 const (
-	logMarkFile  = files.VolumesDir + "/log-mark"
-	logMarkBytes = 20
+	logMarkFile    = files.VolumesDir + "/log-mark"
+	commitMarkFile = files.VolumesDir + "/commit-mark"
+	logMarkBytes   = 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -37,18 +42,23 @@ func (m LogMark) writeTo(f vfs.File) error {
 }
 
 // CopyTo writes the mark to a disk or a data directory, without a sync.
-func (m LogMark) CopyTo(fsys vfs.FS) error {
-	f, err := openLogMark(fsys)
+func (m LogMark) CopyTo(fsys vfs.FS) error { return m.copyTo(fsys, logMarkFile) }
+
+// CopyCommitTo is CopyTo for a commit mark.
+func (m LogMark) CopyCommitTo(fsys vfs.FS) error { return m.copyTo(fsys, commitMarkFile) }
+
+func (m LogMark) copyTo(fsys vfs.FS, name string) error {
+	f, err := openMark(fsys, name)
 	if err != nil {
 		return err
 	}
 	return errors.Join(m.writeTo(f), f.Close())
 }
 
-func openLogMark(fsys vfs.FS) (vfs.File, error) {
-	f, err := fsys.Open(logMarkFile)
+func openMark(fsys vfs.FS, name string) (vfs.File, error) {
+	f, err := fsys.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fsys.Create(logMarkFile)
+		return fsys.Create(name)
 	}
 	return f, err
 }
@@ -59,6 +69,8 @@ type logMark struct {
 	file vfs.File
 	// newest is read by the actors of other disks, which must not wait for this one.
 	newest atomic.Pointer[LogMark]
+	// commit is the commit mark, which has no file here.
+	commit atomic.Pointer[LogMark]
 }
 
 // MarkLog records that the log is durable up to index. After an error the mark keeps a lower index, which is safe.
@@ -70,7 +82,7 @@ func (d *Dir) MarkLog(raftID, index uint64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.file == nil {
-		f, err := openLogMark(d.FS)
+		f, err := openMark(d.FS, logMarkFile)
 		if err != nil {
 			return err
 		}
@@ -87,6 +99,19 @@ func (d *Dir) LogMark() LogMark {
 	return LogMark{}
 }
 
+// MarkCommit sets the commit mark that the disks copy. It does not block.
+func (d *Dir) MarkCommit(raftID, index uint64) {
+	d.mark.commit.Store(&LogMark{RaftID: raftID, Index: index})
+}
+
+// CommitMark returns the argument of the last MarkCommit. It does not block.
+func (d *Dir) CommitMark() LogMark {
+	if mark := d.mark.commit.Load(); mark != nil {
+		return *mark
+	}
+	return LogMark{}
+}
+
 func (m *logMark) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -97,8 +122,13 @@ func (m *logMark) close() {
 }
 
 // ReadLogMark returns the marked index, or 0 if the mark is missing, damaged, or of a log under another Raft id.
-func ReadLogMark(fsys vfs.FS, node NodeFile) uint64 {
-	data, err := vfs.ReadFile(fsys, logMarkFile, logMarkBytes)
+func ReadLogMark(fsys vfs.FS, node NodeFile) uint64 { return readMark(fsys, logMarkFile, node) }
+
+// ReadCommitMark is ReadLogMark for the commit mark.
+func ReadCommitMark(fsys vfs.FS, node NodeFile) uint64 { return readMark(fsys, commitMarkFile, node) }
+
+func readMark(fsys vfs.FS, name string, node NodeFile) uint64 {
+	data, err := vfs.ReadFile(fsys, name, logMarkBytes)
 	// The mark is not synced, so a power loss may leave it damaged. The mark of another Raft id belongs to a log that
 	// the node has given up, and says nothing about the current one.
 	if err != nil || len(data) != logMarkBytes || binary.LittleEndian.Uint64(data) != node.RaftID ||

@@ -30,6 +30,9 @@ func (ms *Membership) ackWithRole(ctx *runtime.Context, m *messages.Heartbeat) *
 		ack.Candidates = ms.candidates // other nodes never campaign
 	} else if ms.logStatus.GetLeading() && !logconf.Contains(ms.conf, m.Worker.GetRaftId()) && ms.removalsKnown() {
 		ack.WithoutLogAt = ms.logStatus.Committed
+		if m.HoldsLog { // they show whether that log has changes which the cluster has lost
+			ack.TermStarts = ms.cluster.GetTermStarts()
+		}
 	}
 	return ack
 }

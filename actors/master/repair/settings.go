@@ -52,7 +52,7 @@ func (r *Repair) onChangeTier(ctx *runtime.Context, to *actor.PID, m *messages.C
 	}
 	// CopiesAsked and DiskAsked say that the request has named several copies or a disk type, and not only kept the
 	// values of the row.
-	set := &messages.SetTier{Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked}
+	set := &messages.SetTier{Tier: m.Tier, CopiesAsked: m.CopiesAsked, DiskAsked: m.DiskAsked, IfRow: m.IfRow}
 	r.changeCluster(ctx, to, m.Header, &messages.Command{Kind: &messages.Command_SetTier{SetTier: set}},
 		func(ctx *runtime.Context, reply *messages.ChangeClusterReply) {
 			r.withJob(ctx, to, key, newest, reply, ctx.Now())

@@ -7,6 +7,8 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -20,6 +22,15 @@ func (c *State) Paused(tenant, path string) bool {
 			// The slashes make "/a" cover "/a" and "/a/b", but not "/ab".
 			strings.HasPrefix(path+"/", strings.TrimSuffix(p.Prefix, "/")+"/")
 	})
+}
+
+// abortRules returns the rules that decide when an idle upload or staging area for a path ends. Before cluster version
+// 31, a pause does not stop them.
+func (c *State) abortRules(tenant, path string) lifecycle.Rules {
+	if c.Since(model.Version02) && c.Paused(tenant, model.Destination(path)) {
+		return nil
+	}
+	return c.Lifecycle[tenant]
 }
 
 // PauseRules stops the lifecycle rules for a prefix, if any can act there.
@@ -54,8 +65,12 @@ func (c *State) ResumeRules() int {
 }
 
 // replan starts the scans that update the deadlines under a pause that has begun or ended: those of current files, old
-// versions and directories with releases.
+// versions, directories with releases, uploads and staging areas.
 func (c *State) replan(p *messages.PausedRules) {
+	if c.Since(model.Version02) {
+		c.Reschedule(table.PrefixMultipart)
+		c.Reschedule(table.Stagings.Prefix)
+	}
 	if p.Tenant == "" {
 		c.Reschedule(table.PrefixFile)
 		c.Reschedule(table.ReleaseDirs.Prefix)

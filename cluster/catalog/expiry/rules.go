@@ -34,9 +34,7 @@ func (c *State) SetLifecycle(e core.Entry, set *messages.SetLifecycle) *messages
 		return refusal.New("lifecycle_full", "rules", strconv.Itoa(model.MaxLifecycleRules))
 	}
 	if c.StoreRules(e, set.Tenant, set.Prefix, rules) {
-		// A recovery cannot replay a change of rules. The note lets it tell the operator that one was lost, but only
-		// for a tenant that has a VersionClock.
-		c.NoteEdit(e, set.Tenant)
+		c.NoteRuleEdit(e, set.Tenant)
 		c.RecordEvent(e, messages.EventRow_LIFECYCLE_CHANGED, &core.Event{Subject: set.Tenant})
 	}
 	return &messages.CommandResult{Version: e.Index, Id: uint64(removed)}

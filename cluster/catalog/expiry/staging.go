@@ -14,7 +14,8 @@ import (
 // StagingPlan returns when Expire ends the staging area with a name, or removes more of its files.
 func (c *State) StagingPlan(name string) (p lifecycle.Plan) {
 	tenant, area, _ := strings.Cut(name, "\x00")
-	idle := cmp.Or(c.Lifecycle[tenant].For(model.Destination(area)).AbortSeconds,
+	dir := model.Destination(area)
+	idle := cmp.Or(c.abortRules(tenant, dir).For(dir).AbortSeconds,
 		c.ClusterRow.GetSettings().GetUploadExpirySeconds())
 	switch row := table.Stagings.Get(c, name); {
 	case row == nil:

@@ -13,7 +13,8 @@ import (
 func (c *State) UploadPlan(name string) lifecycle.Plan {
 	tenant, _ := namespace.ParseMultipart(name)
 	seconds := c.ClusterRow.GetSettings().GetUploadExpirySeconds()
-	return lifecycle.Plan{RemoveAt: c.Lifecycle[tenant].AbortAt(table.Multiparts.Get(c, name), seconds)}
+	upload := table.Multiparts.Get(c, name)
+	return lifecycle.Plan{RemoveAt: c.abortRules(tenant, upload.GetPath()).AbortAt(upload, seconds)}
 }
 
 // expireUpload ends an upload whose deadline has come, unless the rules have changed since.

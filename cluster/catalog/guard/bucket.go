@@ -23,3 +23,8 @@ func BucketOf(path string) string {
 func ForbidsPublicACLs(bucket *messages.BucketRow) bool {
 	return bucket.GetOwnership() == OwnerEnforced || bucket.Blocks("BlockPublicAcls")
 }
+
+// IgnoresPublicACLs reports whether the existing public ACLs of a bucket, which may be nil, give no access.
+func IgnoresPublicACLs(bucket *messages.BucketRow) bool {
+	return bucket.GetOwnership() == OwnerEnforced || bucket.Blocks("IgnorePublicAcls")
+}

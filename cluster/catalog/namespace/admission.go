@@ -37,6 +37,15 @@ type Admission struct {
 	tenant, path string
 	public       bool
 	lock         *messages.ObjectLock
+	keepsDate    bool
+}
+
+// KeepingDate returns the admission for a row that continues the history of a lost cluster, and so keeps its date if
+// its path has had no file here. With the date of its arrival, `aws s3 sync` would take it for newer than the changes
+// that the backup lacks, and not send those again.
+func (a Admission) KeepingDate() Admission {
+	a.keepsDate = true
+	return a
 }
 
 // Public reports whether the version gets a public ACL.
@@ -182,7 +191,7 @@ func anyPlain(extents []*messages.Extent) bool {
 func (c *State) StoreVersion(a Admission, row, replaced *messages.FileRow) {
 	row.Public = a.public
 	row.Lock = a.lock
-	c.assignDate(a.tenant, a.path, row, replaced)
+	c.assignDate(a, row, replaced)
 	c.putVersion(a.tenant, a.path, row)
 }
 
@@ -216,7 +225,8 @@ func (c *State) putVersion(tenant, path string, row *messages.FileRow) {
 }
 
 // assignDate sets the date of a row that is about to be stored. replaced is the current file of its path, or nil.
-func (c *State) assignDate(tenant, path string, row, replaced *messages.FileRow) {
+func (c *State) assignDate(a Admission, row, replaced *messages.FileRow) {
+	tenant, path := a.tenant, a.path
 	// The stored path of a release's file never gets other content. An old version arrives only in a restore.
 	if !c.Since(model.Version02) || tenant == model.SystemTenant || SpaceOf(path) == releasedBegin ||
 		row.ReplacedStamp != 0 {
@@ -230,7 +240,9 @@ func (c *State) assignDate(tenant, path string, row, replaced *messages.FileRow)
 	case replaced == nil:
 		key, hash := vacatedKey(FileKey(tenant, path))
 		bucket, _ := c.Value(key)
-		dates.Set(row, dates.Next(dates.Bucket(bucket).Last(hash, c.ProposedUnixMs), c.ProposedUnixMs))
+		if last := dates.Bucket(bucket).Last(hash, c.ProposedUnixMs); !a.keepsDate || last != (dates.Date{}) {
+			dates.Set(row, dates.Next(last, c.ProposedUnixMs))
+		}
 	// The same version is stored again, as in another tier.
 	case row.VersionID() == replaced.VersionID() && !messages.Differ(row, replaced):
 		dates.Set(row, previous)

@@ -55,7 +55,7 @@ func (c *State) SetEncoding(e core.Entry, set *messages.SetEncoding) *messages.C
 		c.Encodings[set.Tenant] = next
 		table.Encodings.Put(c, set.Tenant, next)
 	}
-	c.NoteEdit(e, set.Tenant)
+	c.NoteRuleEdit(e, set.Tenant)
 	// Stored records are converted to a new erasure scheme in the background (review.go).
 	if p := set.Rule.Prefix; encoding.For(old, p).GetErasure() != encoding.For(next.Rules, p).GetErasure() {
 		c.reviewPrefix(set.Tenant, p)

@@ -286,6 +286,17 @@ func (c *State) NoteEdit(e core.Entry, tenant string) {
 	}
 }
 
+// NoteRuleEdit is NoteEdit for a lifecycle or encoding rule. Its tenant may have no VersionClock, or not even a row, so
+// from cluster version 31 the cluster's row takes the note in that case.
+func (c *State) NoteRuleEdit(e core.Entry, tenant string) {
+	c.NoteEdit(e, tenant)
+	if t := c.TenantByName[tenant]; (t == nil || t.Row.VersionClock == nil) && c.Since(model.Version02) {
+		row := c.NextCluster()
+		row.RulesEditedAt = e.Index
+		c.SetCluster(row)
+	}
+}
+
 // AdminRule returns the deepest rule of an admin at or above a directory, or nil. If it is enabled, it is a guard: no
 // rule that others set at or below it may suspend versioning or weaken the default retention.
 func (c *State) AdminRule(tenant, prefix string) *messages.VersioningRow {

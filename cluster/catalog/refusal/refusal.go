@@ -49,6 +49,8 @@ var refusals = map[Reason]refusal{
 		"the node's program knows cluster versions up to {has}, this cluster is at {needs}; upgrade the program"},
 	"settings_version": {model.CodePreconditionFailed,
 		"the settings are at version {version}; read them again and repeat the change"},
+	"tier_changed": {model.CodePreconditionFailed,
+		"another request has changed tier {tier} meanwhile; repeat the change"},
 	"pattern_taken": {model.CodeConflict, "{pattern} belongs to tier {tier}; take it away there first"},
 	// Explain ignores this text. The sentence depends on what the licence lacks, so package license composes it.
 	"unlicensed": {model.CodeLicenseDenied, "(cluster/license has the sentence)"},

@@ -377,6 +377,9 @@ func (s step) store(a namespace.Admission, tenant string, row, current, newest *
 	if newest == nil && row.Old() && !row.DeleteMarker { // its successor is unreadable, or was left out
 		s.StoreMarker(s.e, a, row.Tier, row.ReplacedStamp)
 	}
+	if s.m.Whole && !s.m.Overwrite { // the cluster had no files
+		a = a.KeepingDate()
+	}
 	s.Charge(tenant, row, nil)
 	s.StoreVersion(a, row, nil)
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -93,15 +94,22 @@ func hasPatternsOf(row, other *messages.TierRow) bool {
 		!slices.ContainsFunc(other.Suffixes, func(p string) bool { return !slices.Contains(row.Suffixes, p) })
 }
 
-// weakensEncoding reports whether a saved rule has less parity than the one that applies now, which may be nil, or
-// lacks its encryption.
-func weakensEncoding(saved, now *messages.EncodingRule) bool {
+// weakensEncoding reports whether a saved rule survives fewer losses than the one that applies now, which may be nil,
+// or lacks its encryption.
+func (s step) weakensEncoding(saved, now *messages.EncodingRule) bool {
 	// A named key must stay. The default key, whose name is empty, may be replaced by any other.
 	if now.GetEncrypt() && (!saved.Encrypt || (now.KeyName != "" && saved.KeyName != now.KeyName)) {
 		return true
 	}
 	// A rule that inherits sets only the encryption, and leaves the erasure scheme as it is.
-	return !saved.Inherits && model.Scheme(saved.Erasure).Parity() < model.Scheme(now.GetErasure()).Parity()
+	if saved.Inherits {
+		return false
+	}
+	tiers := s.ClusterRow.Tiers
+	copies := tier.Wanted(tiers, tier.NewTable(tiers).For(saved.Prefix), int(s.ClusterRow.ReplicationFactor))
+	savedHosts, savedDisks := encoding.Survives(model.Scheme(saved.Erasure), copies)
+	hosts, disks := encoding.Survives(model.Scheme(now.GetErasure()), copies)
+	return savedHosts < hosts || savedDisks < disks
 }
 
 // weakensVersioning reports whether a saved rule would end the versioning that its directory inherits, or replace the

@@ -37,9 +37,10 @@ func (s step) bucket(in *messages.BackupEntry) (verdict, *result) {
 	// The version is a log index of each cluster, and must not count as a difference.
 	saved.Version = have.GetVersion()
 	bare := &messages.BucketRow{Version: have.GetVersion(), CreatedUnixMs: have.GetCreatedUnixMs()}
-	// A whole restore treats a bucket without any setting as missing.
-	if s.m.Whole && proto.Equal(have, bare) && !proto.Equal(have, saved) {
-		have = nil // --buckets may have created it, and its files must not return without their policy
+	// A bucket without any setting counts as missing: --buckets or an application may have created it, and its files
+	// must not return without their policy. Before version 31, only a whole restore does that.
+	if (s.m.Whole || s.Since(model.Version02)) && proto.Equal(have, bare) && !proto.Equal(have, saved) {
+		have = nil
 	}
 	if v := s.keeps(have, saved); v != needed {
 		return v, nil
@@ -87,7 +88,7 @@ func (s step) encoding(in *messages.BackupEntry) (verdict, *result) {
 	if v := s.keeps(encoding.At(s.Encodings[in.Tenant].GetRules(), in.Path), saved); v != needed {
 		return v, nil
 	}
-	if s.protects(in) && weakensEncoding(saved, encoding.For(s.Encodings[in.Tenant].GetRules(), in.Path)) {
+	if s.protects(in) && s.weakensEncoding(saved, encoding.For(s.Encodings[in.Tenant].GetRules(), in.Path)) {
 		return exists, nil
 	}
 	return done, s.SetEncoding(s.e, &messages.SetEncoding{
@@ -159,12 +160,37 @@ func (s step) access(saved *messages.AccessRow) (verdict, *result) {
 	row.Version = 0
 	row.RemoveAtMs = 0
 	row.Suspended = access.Suspendable(access.KindOf(row))
-	res := s.Access().Change(s.e, &messages.ChangeAccess{Put: []*messages.AccessRow{row}})
+	issuers := s.withoutMappingsTo(row)
+	res := s.Access().Change(s.e, &messages.ChangeAccess{Put: append(issuers, row)})
+	if len(issuers) > 0 {
+		return adapted, res
+	}
 	// The cluster has this key already, under another name.
 	if row.GetSealingKey() != nil && res.Details[model.DetailReason] == "access_not_unique" {
 		return unchanged, nil
 	}
 	return done, res
+}
+
+// withoutMappingsTo returns the issuers in use that still map to a deleted principal, with those mappings unbound.
+// Deleting the principal has ended them. A principal is restored with its id and cannot be suspended, so they would
+// otherwise admit people again, although nobody has resumed anything. A suspended issuer waits for that anyway.
+func (s step) withoutMappingsTo(principal *messages.AccessRow) (changed []*messages.AccessRow) {
+	if principal.GetPrincipal() == nil || !s.Since(model.Version02) {
+		return nil
+	}
+	suspendedBelow := s.Access().Totals().SuspendedBelow
+	table.Access.Scan(s, access.KindPrefix(messages.AccessKind_ACCESS_ISSUER), "",
+		func(_ string, issuer *messages.AccessRow) bool {
+			if access.Effective(issuer, suspendedBelow).Suspended {
+				return true
+			}
+			if unbound, found := access.Unbind(issuer, principal.Id); found {
+				changed = append(changed, unbound)
+			}
+			return true
+		})
+	return changed
 }
 
 // mergeRevocations adds the revocations that the cluster's row lacks.

@@ -301,7 +301,7 @@ func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messa
 		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	case len(verify.Digest) == 0 || len(verify.Digest) > core.MaxNameBytes:
 		return refusal.BadField("digest")
-	case !matchesVolume(verify, row):
+	case !c.matchesVolume(verify, row):
 		return refusal.New("digest_mismatch", "volume", refusal.Decimal(row.Id), "node", verify.Disk)
 	}
 
@@ -322,16 +322,16 @@ func (c *State) VerifyMember(e core.Entry, verify *messages.VerifyMember) *messa
 
 // matchesVolume reports whether a verified copy has the content that the row of its volume describes now. The end of a
 // sealed volume can move while a copy is being read: a longer copy that is found extends it, and a loss shortens it.
-// verify.End is how far the digest reaches. For a coded volume, any other end is refused. For a replicated one only a
-// shorter end is, so a report from before a shortening is accepted (docs/limits.md, "Suspected defects").
-func matchesVolume(verify *messages.VerifyMember, row *messages.VolumeRow) bool {
+// verify.End is how far the digest reaches. If the row took the digest of another length, no copy could ever match it.
+func (c *State) matchesVolume(verify *messages.VerifyMember, row *messages.VolumeRow) bool {
 	if len(row.Digest) > 0 && string(row.Digest) != string(verify.Digest) {
 		return false
 	}
-	if row.Scheme().Coded() {
+	shortened := len(row.Lost) > 0 && c.Since(model.Version02)
+	if row.Scheme().Coded() || shortened {
 		return verify.End == row.SealedEnd
 	}
-	return verify.End >= row.SealedEnd
+	return verify.End >= row.SealedEnd // the copy of an empty volume still has a header
 }
 
 // SetStormBrake engages or releases the storm brake. The brake pauses repair when many workers become unreachable

@@ -54,6 +54,24 @@ func TestDownload_RequestsAgainOnlyWhatIsNotStored(t *testing.T) {
 	}
 }
 
+func TestAnticipate_FetchesOnlyWhatAClientMayNeverDownload(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m := w.start()
+		w.commit("main", "unchanged")
+		w.load(m, "main")
+		next := files{"f": "unchanged", "empty": "", "a": "twin", "b": "twin", "new": "new"}
+		commit := w.list(m, w.hub.Commit(repo.Name, "next", next))
+		for _, file := range commit.Files {
+			commit.Anticipate(t.Context(), file)
+		}
+		pass(time.Minute)
+		stored, err := commit.storedPaths(t.Context())
+		require.NoError(t, err)
+		delete(stored, model.MirrorListing)
+		assert.Equal(t, map[string]bool{"f": true, "empty": true, "a": true, "b": true}, stored)
+	})
+}
+
 // Clients may have read the part of the other node, so it is that part which must be verified.
 func TestDownload_NeverReplacesAPart(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

@@ -142,15 +142,40 @@ func (c *Commit) reuse(ctx context.Context, file upstream.File) bool {
 	if file.Algorithm() != upstream.SHA256 { // a stored SHA-1 is metadata, which the peer of a link can forge
 		return false
 	}
-	all, _ := c.m.releases(c.req.Tenant).List(ctx, c.req.Repo.Directory()) // after an error, the file is downloaded
+	old := c.inBaseline(ctx, file)
+	if old == nil {
+		return false
+	}
+	_, err := c.m.store.Copy(ctx, c.req.Tenant, old.Path, c.area()+file.Path, true)
+	return err == nil
+}
+
+// inBaseline returns the file from one of the newest other commits that has it unchanged. It returns nil if there is
+// none, and after an error.
+func (c *Commit) inBaseline(ctx context.Context, file upstream.File) *messages.ListedFile {
+	all, _ := c.m.releases(c.req.Tenant).List(ctx, c.req.Repo.Directory())
 	all = slices.DeleteFunc(all, func(r *messages.Release) bool { return !r.Mirrored() || r.Name == c.ID })
 	for _, r := range all[:min(len(all), maxBaselines)] {
 		if old, _ := c.In(ctx, r, file); old != nil {
-			_, err := c.m.store.Copy(ctx, c.req.Tenant, old.Path, c.area()+file.Path, true)
-			return err == nil
+			return old
 		}
 	}
-	return false
+	return nil
+}
+
+// Anticipate fetches a file in the background if a client that asks about it may never download it. Hugging Face
+// clients send no GET for an empty file, or for content that their cache has under another path or commit. Without
+// this, the download of a whole commit would leave it partial here.
+func (c *Commit) Anticipate(ctx context.Context, file upstream.File) {
+	hasTwin := slices.ContainsFunc(c.Files, func(other upstream.File) bool {
+		return other.Sum == file.Sum && other.Path != file.Path
+	})
+	if file.Size > 0 && !hasTwin && c.inBaseline(ctx, file) == nil {
+		return
+	}
+	if owns, _ := c.m.Owns(ctx, c.req.Tenant, c.req.Repo); owns && c.m.forwards(c.req) {
+		c.start(file)
+	}
 }
 
 // download stores the missing parts of a file, verifies it, and creates it.

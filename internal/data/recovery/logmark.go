@@ -8,7 +8,7 @@ import (
 
 // RaiseLogMark raises the log mark of a node to the highest one on its disks, so that a data directory that was rolled
 // back counts as a log that has lost its end. It looks at the paths that the node has used, and at the named ones. It
-// skips disks that cannot be read. open may be nil.
+// skips disks that cannot be read. open may be nil. It also gives dir the highest commit mark of those disks.
 func RaiseLogMark(dir *datadir.Dir, open OpenPath, named ...string) error {
 	node := dir.Identity()
 	if open == nil {
@@ -18,13 +18,15 @@ func RaiseLogMark(dir *datadir.Dir, open OpenPath, named ...string) error {
 	for _, m := range node.Mounts {
 		paths = append(paths, m.Path)
 	}
-	highest := uint64(0)
+	var highest, committed uint64
 	for _, path := range paths {
 		if fs, err := open(path); err == nil {
 			highest = max(highest, datadir.ReadLogMark(fs, node))
+			committed = max(committed, datadir.ReadCommitMark(fs, node))
 			_ = fs.Close() // nothing was written
 		}
 	}
+	dir.MarkCommit(node.RaftID, committed)
 	if highest <= datadir.ReadLogMark(dir.FS, node) {
 		return nil
 	}

@@ -153,7 +153,7 @@ func (r *redoRun) run(ctx context.Context) error {
 	// The pin keeps compaction from dropping the coded volumes that away files are read from. It is taken even if the
 	// suspension fails, because a later attempt still needs the fragments.
 	suspendErr := r.suspendAccess(ctx)
-	pinErr := r.pinFragments(ctx, pinLease)
+	pinErr := r.pinSources(ctx, pinLease)
 	if err := cmp.Or(suspendErr, pinErr); err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ func (r *redoRun) finish(ctx context.Context) error {
 	if err := r.awaitStandby(ctx); err != nil {
 		return err
 	}
-	if err := r.pinFragments(ctx, 0); err != nil { // a duration of 0 releases the pin
+	if err := r.pinSources(ctx, 0); err != nil { // a duration of 0 releases the pin
 		return err
 	}
 	// The rename comes last, because no attempt follows it.

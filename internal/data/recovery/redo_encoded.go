@@ -52,8 +52,9 @@ func (k *fileSaver) keepSchemes(extents []*messages.Extent) {
 // pinLease is how long one attempt of a replay may take without losing its pin.
 const pinLease = 7 * 24 * time.Hour
 
-// pinFragments keeps compaction from dropping the coded volumes that the replay reads. A lease of 0 releases them.
-func (r *redoRun) pinFragments(ctx context.Context, lease time.Duration) error {
+// pinSources keeps compaction from dropping the volumes that the replay reads from other nodes. A lease of 0 releases
+// them.
+func (r *redoRun) pinSources(ctx context.Context, lease time.Duration) error {
 	pin := &messages.ReaderPin{ // the ids of other readers count up from 1
 		// The id is the same in each attempt, so a repeat renews or releases the same pin.
 		Id: pathHash("", r.dir), Kind: messages.PinKind_PIN_REPLAY, LeaseMs: uint64(lease.Milliseconds()),
@@ -61,6 +62,17 @@ func (r *redoRun) pinFragments(ctx context.Context, lease time.Duration) error {
 	for _, row := range r.part.Coded {
 		pin.Volumes = append(pin.Volumes, row.Id)
 	}
+	elsewhere := slices.Clone(r.part.Away)
+	for _, u := range r.part.Uploads {
+		elsewhere = append(elsewhere, u.Parts...)
+	}
+	for _, f := range elsewhere {
+		for _, e := range f.Row.GetExtents() {
+			pin.Volumes = append(pin.Volumes, e.Volume)
+		}
+	}
+	slices.Sort(pin.Volumes)
+	pin.Volumes = slices.Compact(pin.Volumes)
 	if len(pin.Volumes) == 0 {
 		return nil
 	}

@@ -124,6 +124,10 @@ func (r *redoRun) nameSettings(limits map[string]*messages.QuotaInfo) {
 				"rules or object locks, or deleted versions; look at `tiercel versioning`", t.Name))
 		}
 	}
+	if r.part.Cluster.GetRulesEditedAt() >= r.part.From {
+		r.openCases = append(r.openCases, "lifecycle or encoding rules were changed; look at "+
+			"`tiercel storage lifecycle ls` and `tiercel storage encoding ls` in each tenant")
+	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {
 		r.openCases = append(r.openCases, "the settings of the cluster were changed; look at `tiercel config show`")
 	}

@@ -101,6 +101,8 @@ func TestCommit_ARepeatTakesEffectOnce(t *testing.T) {
 		return s.Commit(ctx, Commit{Directory: llm, From: from, Delete: []string{"w"}, Parent: &parent, Key: key})
 	}
 	first := must(commit("k", func() { must(s.Commit(ctx, Commit{Directory: llm})) }))
+	assert.Equal(t, parent, first.Parent, "the retry has found it, although another commit came in between")
+	must(s.Activate(ctx, llm, first.Name, nil))
 	assert.Equal(t, first.Id, must(commit("k", nil)).Id)
 	assert.Len(t, store.catalog.Releases(s.Tenant, llm), 3)
 	_, err := s.Commit(ctx, Commit{Directory: llm, Parent: &parent, Key: "other"})

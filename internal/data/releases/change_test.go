@@ -99,6 +99,18 @@ func TestCommit_IsARepeatOnlyWithTheSameAuthorAndParent(t *testing.T) {
 	}
 }
 
+func TestCommit_IsARepeatOnlyWhileItsReleaseIsTheHead(t *testing.T) {
+	store, s := newCatalogStore(t)
+	store.put(llm + "w")
+	store.must(s.Publish(t.Context(), Publication{Directory: llm, Name: "a"}))
+	first := Commit{Directory: llm, Key: "k", Parent: new("a"), Author: "ann"}
+	store.must(s.Commit(t.Context(), first))
+	store.must(s.Commit(t.Context(), first))
+	store.must(s.Publish(t.Context(), Publication{Directory: llm, Name: "b"}))
+	_, err := s.Commit(t.Context(), first)
+	assert.Equal(t, model.ReasonIfCurrent, model.ReasonOf(err))
+}
+
 func TestDiscard_WaitsForAFewSteps(t *testing.T) {
 	for calls, outcomes := range map[int][]outcome{2: {{id: 1}, {}}, discardSteps: {{id: 1}}} {
 		store := &script{outcomes: outcomes}

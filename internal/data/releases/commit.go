@@ -75,8 +75,8 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	default:
 		return r, err
 	}
-	// If the parent is current again, this succeeds as a new commit. If its condition fails, the earlier release is the
-	// result.
+	// If the parent is current again, this succeeds as a new commit. If its condition fails, the earlier release may be
+	// the result.
 	r, err = s.commitAs(ctx, c, unique) // after a rollback to the parent, it is not a repeat
 	if model.ReasonOf(err) != model.ReasonIfCurrent {
 		return r, err
@@ -87,6 +87,10 @@ func (s Service) Commit(ctx context.Context, c Commit) (_ *messages.Release, err
 	}
 	// Any publisher can use the name, but the server sets the author.
 	if r.Name != keyed || r.Author != model.Truncate(c.Author, model.MaxReleaseAuthorBytes) {
+		return nil, err
+	}
+	// Others have committed since. This may be an equal change by another client, which must learn that it is late.
+	if isHead := (c.Branch == "" && r.Current) || slices.Contains(r.Branches, c.Branch); !isHead {
 		return nil, err
 	}
 	// The earlier release is the result, so the staged files are not needed. If this fails, the area expires.

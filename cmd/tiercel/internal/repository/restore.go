@@ -14,6 +14,7 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/access"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -76,6 +77,7 @@ type item struct {
 	// namedByOperator is set if the prefix is exactly this file. With Overwrite, it is then restored even into a
 	// directory whose releases hold back other plain files.
 	namedByOperator bool
+	madePrivate     bool // it has lost its public ACL, because its bucket is one of closedBuckets
 	counted         bool // it has its final verdict
 }
 
@@ -97,9 +99,11 @@ type restoring struct {
 	// foreignPrincipals has the keys of the saved principals that were not restored, because a different principal has
 	// their name in the cluster.
 	foreignPrincipals map[string]bool
-	places            map[place]*releasesAt // caches which releases the cluster has in a directory
-	newIDs            map[string]string     // with Into: the new ids of the releases, by their saved ids
-	blocked           sync.Map              // for each storageClass whose writes the cluster rejects, the error
+	// closedBuckets has the buckets whose saved settings, which the cluster has not taken, made public ACLs void.
+	closedBuckets map[place]bool
+	places        map[place]*releasesAt // caches which releases the cluster has in a directory
+	newIDs        map[string]string     // with Into: the new ids of the releases, by their saved ids
+	blocked       sync.Map              // for each storageClass whose writes the cluster rejects, the error
 }
 
 // Restore writes a backup into a running cluster. An entry that cannot be restored is no error: it is counted in
@@ -107,7 +111,7 @@ type restoring struct {
 func (b *Backup) Restore(ctx context.Context, client *tiercel.Client, opt RestoreOptions) (Restored, error) {
 	r := &restoring{
 		Backup: b, client: client, opt: opt, uploadName: release.Hash(b.Manifest.Id, opt.Tenant, opt.Prefix, opt.Into),
-		foreignPrincipals: map[string]bool{}, newIDs: map[string]string{},
+		foreignPrincipals: map[string]bool{}, newIDs: map[string]string{}, closedBuckets: map[place]bool{},
 		rules: map[string][]*messages.EncodingRule{}, places: map[place]*releasesAt{},
 	}
 	r.Tally.Backup = b.Manifest.Id
@@ -270,6 +274,11 @@ func (r *restoring) add(ctx context.Context, e *messages.BackupEntry) error {
 	if e.GetQuota() != nil {
 		return r.restoreQuota(ctx, e)
 	}
+	// Such a rule also covers longer names, such as /logs-legal/ for /logs. The pause of the rules would not.
+	if e.GetLifecycle() != nil && e.Path == r.opt.Prefix {
+		r.Note("%s is not restored, because it also applies outside of %s", describe(e), model.AsDirectory(e.Path))
+		return nil
+	}
 	// A credential refers to its principal by name. If that name now belongs to a different principal, the credential
 	// would get the rights of that one.
 	if e.GetAccess() != nil && r.foreignPrincipals[access.OwnerKey(e.GetAccess())] {
@@ -297,6 +306,10 @@ func (r *restoring) addFile(ctx context.Context, it *item) error {
 	// The cluster accepts only paths within the prefix of the restore, so lost+found is available only without one.
 	if model.InRecordsDir(it.Path) && r.opt.Prefix == "" && r.opt.Into == "" {
 		r.moveOutOfReserved(it.BackupEntry)
+	}
+	if row := it.GetFile().Attributes; row.Public && r.closedBuckets[place{it.Tenant, guard.BucketOf(it.Path)}] {
+		row.Public = false // nobody could use the ACL in the saved cluster
+		it.madePrivate = true
 	}
 	if err := r.prepare(ctx, it); err != nil { // chooses its encryption by the final path, and sets it.records
 		return err
@@ -376,10 +389,21 @@ func (r *restoring) restoreQuota(ctx context.Context, e *messages.BackupEntry) e
 		return nil
 	}
 
+	// The limit may have been lifted on purpose, and would now stop the tenant's writes.
+	exceeds := func(q api.Quota) bool {
+		return (saved.Bytes != nil && q.UsedBytes > *saved.Bytes) || (saved.Files != nil && q.Files > *saved.Files)
+	}
+	if !r.replacesCluster() && !r.opt.Overwrite && slices.ContainsFunc(existing.Quotas, exceeds) {
+		r.Note("%s is not restored, because the tenant is above it", describe(e))
+		return nil
+	}
+
 	// Both limits are set. One that the backup lacks is a pointer to nil, which removes the limit in the cluster.
 	change := api.QuotaChange{Tenant: e.Tenant, LimitBytes: &saved.Bytes, LimitFiles: &saved.Files}
 	if _, err := r.client.ChangeQuota(ctx, change); err != nil {
 		r.count(&item{BackupEntry: e}, messages.RestoreVerdict_RESTORE_REFUSED, tiercel.Message(err))
+	} else {
+		r.noteSetting(e)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"tiercel/cluster/access"
+	"tiercel/cluster/access/policy"
+	"tiercel/cluster/catalog/guard"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -35,12 +37,19 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 			r.Kept++
 			what = "it has lost its keep mark, or another release has its name or one of its refs, " +
 				"or is the current one"
+		case f != nil && f.Attributes.Old():
+			r.Kept++
+			r.Note("%s is not restored: the file has another history in this cluster; use --into to get it",
+				describe(it.BackupEntry))
+			return
 		case f != nil:
 			r.Kept++
 		case it.GetSettings() != nil:
 			r.Note("warning: some saved settings protect files less than those of this cluster, and are not " +
 				"restored; check 'tiercel storage tier' and 'tiercel config'")
 			return
+		case it.GetBucket() != nil:
+			r.noteLostRestrictions(it)
 		case it.GetAccess() != nil:
 			// If this row is a principal, add skips its credentials.
 			r.foreignPrincipals[access.RowKey(it.GetAccess())] = true
@@ -55,6 +64,19 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 	}
 }
 
+// noteLostRestrictions handles a saved bucket whose settings are not restored, although its files will be.
+func (r *restoring) noteLostRestrictions(it *item) {
+	saved, name := it.GetBucket(), strings.Trim(it.Path, "/")
+	r.closedBuckets[place{it.Tenant, name}] = guard.IgnoresPublicACLs(saved)
+	if saved.Policy == "" {
+		return
+	}
+	if p, err := policy.Parse([]byte(saved.Policy), name); err != nil || p.HasDeny() {
+		r.Note("warning: the saved policy of the bucket %s has a Deny, but its files return under the present "+
+			"settings; check those, or restore the whole bucket with --overwrite", name)
+	}
+}
+
 // countRestored counts an item that was written. adapted means that the cluster has accepted it only with a change: a
 // file without its lock, a release without its activation, or a bucket or the settings as the notes below say.
 func (r *restoring) countRestored(it *item, adapted bool) {
@@ -65,6 +87,9 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 		if adapted {
 			r.Unlocked++
 		}
+		if it.madePrivate {
+			r.Private++
+		}
 	case it.GetRelease() != nil:
 		r.Releases++
 		if adapted {
@@ -74,6 +99,9 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 	// Tokens, S3 keys and issuers are restored as suspended, because they may have been revoked since the backup.
 	case it.GetAccess() != nil && access.Suspendable(access.KindOf(it.GetAccess())):
 		r.Credentials++
+	case adapted && it.GetAccess() != nil:
+		r.Note("%s had been deleted, so the sign-ins that an issuer mapped to it stay rejected; to admit them again, "+
+			"repeat 'tiercel access issuer set'", describe(it.BackupEntry))
 	case adapted && it.GetBucket() != nil:
 		r.Note("warning: %s had files already, so it is restored with its public access blocked; check its policy "+
 			"and those files before you delete the block", describe(it.BackupEntry))
@@ -81,5 +109,15 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 	case adapted:
 		r.Note("warning: this cluster lacks the hosts or the licence for some saved settings; " +
 			"check 'tiercel storage tier' and 'tiercel config'")
+	case it.GetLifecycle() != nil, it.Protects(), it.GetAccess().GetPrincipal() != nil:
+		r.noteSetting(it.BackupEntry)
+	}
+}
+
+// noteSetting names a rule, a quota or a principal that a partial restore has set. The restore cannot tell whether it
+// was lost, or was removed on purpose.
+func (r *restoring) noteSetting(e *messages.BackupEntry) {
+	if !r.hasFullScope() {
+		r.Note("%s is restored; remove it again if you had removed it", describe(e))
 	}
 }

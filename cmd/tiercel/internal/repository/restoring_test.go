@@ -154,6 +154,38 @@ func TestRestoring_PutsEntriesAtTheirDestinationsAndDropsPublicACLsThere(t *test
 	}
 }
 
+func TestRestoring_RevivesNoACLThatOnlyTheSavedBucketIgnored(t *testing.T) {
+	for verdict, public := range map[messages.RestoreVerdict]bool{
+		messages.RestoreVerdict_RESTORE_DONE: true, messages.RestoreVerdict_RESTORE_EXISTS: false,
+	} {
+		bucket := entryOf("bucket", "/d/")
+		bucket.GetBucket().Ownership = guard.OwnerEnforced
+		bucket.GetBucket().Policy = `{"Statement":{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}`
+		cluster := newStub(t)
+		cluster.say("INSTALL "+labels(entries{bucket}), verdict)
+		file := edited(fileAt("/d/a"), func(row *messages.FileRow) { row.Public = true })
+		s, done := cluster.mustRestore(RestoreOptions{Scope: wholeTenant}, bucket, file)
+		assert.Equal(t, public, cluster.installed[len(cluster.installed)-1].GetFile().Attributes.Public, verdict)
+		assert.Equal(t, public, done.Private == 0, verdict)
+		assert.Equal(t, !public, strings.Contains(fmt.Sprint(s.notes), "has a Deny"), verdict)
+	}
+}
+
+func TestRestoring_APartNamesItsSettingsAndAddsNoneThatReachFurther(t *testing.T) {
+	cluster := newStub(t)
+	s, _ := cluster.mustRestore(RestoreOptions{Scope: Scope{"t", "/logs"}},
+		entryOf("lifecycle", "/logs"), entryOf("lifecycle", "/logs/"))
+	require.Len(t, cluster.installed, 1)
+	assert.Equal(t, "/logs/", cluster.installed[0].Path)
+	assert.Regexp(t, "also applies outside of /logs/(?s:.*)/logs/ is restored", s.takeNotes())
+
+	cluster, quota := newStub(t), entryOf("quota", "")
+	quota.GetQuota().Bytes = new(int64(10))
+	cluster.quotas = []api.Quota{{UsedBytes: 11}}
+	s, _ = cluster.mustRestore(RestoreOptions{Scope: wholeTenant}, quota)
+	assert.Contains(t, s.takeNotes(), "the tenant is above it")
+}
+
 func TestRestoring_ElsewhereBringsOnlyFilesReleasesAndReservedRefs(t *testing.T) {
 	binding := entryOf("binding", "/m/")
 	binding.GetBinding().Ref = "v0"

@@ -30,14 +30,15 @@ const actionsOf = (r: Rule) =>
     .filter(Boolean)
     .join(", ") || "none (disabled through S3)";
 
-const ruleOf = (prefix: string, values: Values): Rule => ({
+const ruleOf = (prefix: string, values: Values, old?: Rule): Rule => ({
   prefix,
   expire_after_seconds: parseSpan(values("expire")),
   move_to_tier: Number(values("tier")) || undefined,
   move_after_seconds: values("tier") ? parseSpan(values("move")) : undefined,
   evict: Boolean(values("evict")),
   keep_versions_seconds: values("keep").trim() === forever ? 0 : parseSpan(values("keep")),
-  keep_newest_versions: parseNumber(values("newest")),
+  // The server keeps the number unless it gets 0.
+  keep_newest_versions: parseNumber(values("newest")) ?? (old?.keep_newest_versions && 0),
   keep_releases: parseNumber(values("releases")),
   build_images: Boolean(values("images")),
   remove_delete_markers: Boolean(values("markers")),
@@ -117,7 +118,7 @@ const edit = (tenant: string, rule?: Rule): Question => ({
     </>
   ),
   confirmLabel: "Preview",
-  run: (values) => confirmSave(tenant, ruleOf(rule?.prefix ?? values("prefix"), values)),
+  run: (values) => confirmSave(tenant, ruleOf(rule?.prefix ?? values("prefix"), values, rule)),
 });
 
 async function confirmRemove(tenant: string, { prefix }: Rule): Promise<Question> {

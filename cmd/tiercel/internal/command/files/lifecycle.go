@@ -108,7 +108,9 @@ func carryVersions(c *cli.Call, rule, old *api.LifecycleRule) error {
 	switch expires := rule.KeepVersionsSeconds != nil && *rule.KeepVersionsSeconds != 0; {
 	case expires && !c.Changed("keep-newest-versions"):
 		rule.KeepNewestVersions = old.KeepNewestVersions
-	case !expires && rule.KeepNewestVersions != 0:
+	case expires && rule.KeepNewestVersions == nil && old.KeepNewestVersions != nil:
+		rule.KeepNewestVersions = new(uint64) // the server keeps the number unless it gets 0
+	case !expires && rule.KeepNewestVersions != nil:
 		return cli.Usagef("--keep-newest-versions needs a time for the other versions; " +
 			"--keep-versions 1s removes them immediately")
 	}
@@ -181,6 +183,7 @@ func prefixArgument(prefix string) string {
 type ruleFlags struct {
 	rule                                             api.LifecycleRule
 	expireAfter, moveAfter, keepVersions, abortAfter string
+	keepNewest                                       uint64
 }
 
 func (f *ruleFlags) addTo(cmd *cli.Command) {
@@ -191,7 +194,7 @@ func (f *ruleFlags) addTo(cmd *cli.Command) {
 	flags.BoolVar(&f.rule.Evict, "evict", false, "delete the oldest tier 3 files when their disks are short of space")
 	flags.StringVar(&f.keepVersions, "keep-versions", "",
 		"remove a replaced version after this `TIME`: 30d, forever, or inherit from a shorter prefix")
-	flags.Uint64Var(&f.rule.KeepNewestVersions, "keep-newest-versions", 0,
+	flags.Uint64Var(&f.keepNewest, "keep-newest-versions", 0,
 		"keep the newest `N` old versions of each file beyond the time of --keep-versions; 0: none")
 	flags.BoolVar(&f.rule.RemoveDeleteMarkers, "remove-delete-markers", false,
 		"remove a delete marker as soon as it hides no version")
@@ -217,6 +220,9 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 	rule.ExpireAfterSeconds = age("expire-after", f.expireAfter)
 	rule.MoveAfterSeconds = age("after", f.moveAfter)
 	rule.AbortUploadsAfterSeconds = age("abort-uploads-after", f.abortAfter)
+	if f.keepNewest != 0 {
+		rule.KeepNewestVersions = &f.keepNewest
+	}
 	if f.keepVersions == "forever" {
 		rule.KeepVersionsSeconds = new(uint64(0))
 	} else if given("keep-versions") && f.keepVersions != "inherit" {
@@ -228,8 +234,8 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 		err = cli.Usagef("--to-tier %d is not 1, 2 or 3", rule.MoveToTier)
 	case given("keep-releases") && (rule.KeepReleases < 1 || rule.KeepReleases > model.MaxKeptReleases):
 		err = cli.Usagef("--keep-releases %d must be from 1 to %d", rule.KeepReleases, model.MaxKeptReleases)
-	case rule.KeepNewestVersions > model.MaxKeptVersions:
-		err = cli.Usagef("--keep-newest-versions %d must be at most %d", rule.KeepNewestVersions, model.MaxKeptVersions)
+	case f.keepNewest > model.MaxKeptVersions:
+		err = cli.Usagef("--keep-newest-versions %d must be at most %d", f.keepNewest, model.MaxKeptVersions)
 	case given("after") && !given("to-tier"):
 		err = cli.Usagef("--after needs --to-tier; to delete files by age, use --expire-after")
 	// --keep-newest-versions 0 leaves the rule empty here, but is an action: carryVersions then drops the old number.
@@ -256,7 +262,9 @@ func ruleActions(r api.LifecycleRule) string {
 	if keep := r.KeepVersionsSeconds; keep != nil {
 		add(true, "keep versions "+spanText(*keep))
 	}
-	add(r.KeepNewestVersions != 0, "always keep "+cli.Count(r.KeepNewestVersions, "old version"))
+	if n := r.KeepNewestVersions; n != nil {
+		add(*n != 0, "always keep "+cli.Count(*n, "old version"))
+	}
 	add(r.RemoveDeleteMarkers, "remove delete markers")
 	add(r.AbortUploadsAfterSeconds != 0, "abort uploads after "+spanText(r.AbortUploadsAfterSeconds))
 	add(r.KeepReleases != 0, "keep "+cli.Count(r.KeepReleases, "release"))

@@ -10,6 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"tiercel/cmd/tiercel/internal/cli"
@@ -97,6 +100,9 @@ func runNode(c *cli.Call, cfg config.Server) error {
 		}
 		defer stop()
 	}
+	// By default, both signals end the process in a way that systemd counts as success, so it would not restart it.
+	// SIGHUP only reloads files. SIGPIPE means that the reader of the log has gone, which is no reason to stop serving.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP, syscall.SIGPIPE)
 	err := serve.Run(ctx, cfg, log, c.Stdout)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil
