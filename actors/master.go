@@ -48,6 +48,7 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 			child(messages.ArchivePath, func() runtime.Actor {
 				return archive.New(archive.Config{
 					Generation: generation, Term: term, ClusterID: string(t.data.Dir.Identity().ClusterID),
+					Fork:  t.data.Dir.Identity().Fork,
 					Every: t.opt.ArchiveEvery, CheckpointAfter: t.opt.CheckpointAfter,
 				})
 			}),

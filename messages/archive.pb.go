@@ -32,6 +32,7 @@ type JournalSegment struct {
 	From          uint64                 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	To            uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"` // log indexes
 	Entries       []*LogEntry            `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`
+	Fork          string                 `protobuf:"bytes,6,opt,name=fork,proto3" json:"fork,omitempty"` // of the generation; empty for the first one, and from release 0.1
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,6 +100,13 @@ func (x *JournalSegment) GetEntries() []*LogEntry {
 		return x.Entries
 	}
 	return nil
+}
+
+func (x *JournalSegment) GetFork() string {
+	if x != nil {
+		return x.Fork
+	}
+	return ""
 }
 
 // Archive -> log: applied entries from an index on, limited to about `bytes`.
@@ -1067,7 +1075,7 @@ var File_messages_archive_proto protoreflect.FileDescriptor
 const file_messages_archive_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/archive.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xa3\x01\n" +
+	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xb7\x01\n" +
 	"\x0eJournalSegment\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
@@ -1076,7 +1084,8 @@ const file_messages_archive_proto_rawDesc = "" +
 	"generation\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\x12.\n" +
-	"\aentries\x18\x05 \x03(\v2\x14.tiercel.v1.LogEntryR\aentries\"_\n" +
+	"\aentries\x18\x05 \x03(\v2\x14.tiercel.v1.LogEntryR\aentries\x12\x12\n" +
+	"\x04fork\x18\x06 \x01(\tR\x04fork\"_\n" +
 	"\aReadLog\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +

@@ -129,7 +129,8 @@ func (f Findings) accessSteps() (steps []Step) {
 	for _, d := range f.Directories {
 		if d.State == Unreadable {
 			steps = append(steps, Step{Text: fmt.Sprintf("%s cannot be examined: %s. Run this command as the "+
-				"node's user, with the node's version of the program.", d.Path, d.Problem)})
+				"node's user, with the node's version of the program. If a start with sudo has left files of root "+
+				"there and on the disks, return them to that user with 'chown -R'.", d.Path, d.Problem)})
 		}
 		for _, why := range d.MissingDisks {
 			steps = append(steps, Step{Text: fmt.Sprintf("Mount a disk of %s, unless it is lost: %s.", d.Path, why)})

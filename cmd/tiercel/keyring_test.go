@@ -33,4 +33,10 @@ func TestKeyring_NoEditLosesAVersion(t *testing.T) {
 	info, err := os.Stat(file)
 	require.NoError(t, err)
 	assert.EqualValues(t, 0o600, info.Mode())
+
+	require.NoError(t, os.Chmod(file, 0o640))
+	c.must("keyring", "rotate", file)
+	info, err = os.Stat(file)
+	require.NoError(t, err)
+	assert.EqualValues(t, 0o640, info.Mode(), "the node's group must still be able to read it")
 }

@@ -17,8 +17,9 @@ import (
 
 const (
 	// The data directories of 'tiercel server' and tiercel.service.
-	defaultDir = "tiercel-data"
-	serviceDir = "/var/lib/tiercel"
+	defaultDir    = "tiercel-data"
+	serviceDir    = "/var/lib/tiercel"
+	serviceConfig = "/etc/tiercel/tiercel.yaml"
 
 	maxFileBytes = 16 << 10
 )
@@ -31,7 +32,7 @@ var ErrStopped = errors.New("is not running; start it, or choose another with --
 func Find(dataDir, server string) (_ *Node, skipped error) {
 	dirs := []string{dataDir}
 	if dataDir == "" {
-		dirs = []string{defaultDir, serviceDir}
+		dirs = []string{defaultDir, dirOfService(serviceConfig)}
 	}
 	server = strings.TrimSuffix(server, "/")
 	for _, dir := range dirs {
@@ -58,6 +59,19 @@ func Find(dataDir, server string) (_ *Node, skipped error) {
 		}
 	}
 	return nil, skipped
+}
+
+// dirOfService returns the data directory that the configuration file of the packaged service names, or else the one
+// that the package creates. Only root can change that file, so the directory is trusted.
+func dirOfService(configFile string) string {
+	var settings struct {
+		DataDir string `yaml:"data-dir"`
+	}
+	text, err := os.ReadFile(configFile)
+	if err != nil || yaml.Unmarshal(text, &settings) != nil || !filepath.IsAbs(settings.DataDir) {
+		return serviceDir
+	}
+	return settings.DataDir
 }
 
 // read reads the file of a directory. It must belong to this user or, with trustDir, to the owner of the directory.

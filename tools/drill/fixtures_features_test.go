@@ -376,7 +376,7 @@ func (w *fixtureWriter) link() {
 	w.must("acme DELETE /files/shared/sent", "")
 	w.put("acme /files/shared/unsent", "unsent")
 	w.expect(fact{Request: "admin GET /cluster/links/dr", JSON: map[string]any{
-		"tenant": "acme", "mode": "two_way", "prefixes": []string{"/shared/"},
+		"tenant": "acme", "mode": "two_way", "prefixes": []any{"/shared/"},
 	}})
 }
 

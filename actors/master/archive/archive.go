@@ -18,6 +18,7 @@ import (
 // Config is set by the node.
 type Config struct {
 	Generation, Term uint64 // the epoch of this master: the cluster generation and the Raft term
+	Fork             string // the id of that generation
 	ClusterID        string
 	// Every is the pause between two rounds, each of which extends the journal. If it is 0, the actor archives nothing,
 	// and only prepares backups.

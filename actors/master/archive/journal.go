@@ -89,7 +89,7 @@ func (a *Archive) extendJournal(ctx *runtime.Context, entries []*messages.LogEnt
 // writeSegment writes entries as the last step of the running operation, and calls then if it succeeds.
 func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntry, then func(*runtime.Context)) {
 	segment := &messages.JournalSegment{
-		ClusterId: a.clusterID, Generation: a.cfg.Generation,
+		ClusterId: a.clusterID, Generation: a.cfg.Generation, Fork: a.cfg.Fork,
 		From: entries[0].Index, To: entries[len(entries)-1].Index, Entries: entries,
 	}
 	raw, err := messages.MarshalDeterministic(segment)

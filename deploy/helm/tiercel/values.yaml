@@ -120,6 +120,9 @@ serviceMonitor:
 # How long a pod serves on after SIGTERM, until services and load balancers have dropped it.
 shutdownDelaySeconds: 5
 
+# An upgrade is refused while a pod is not ready, unless this is the number of the revision that it creates.
+unreadyRevision: 0
+
 clusterDomain: cluster.local
 
 # More flags of 'tiercel server', such as --log-format=json or --audit-collector=stdout.

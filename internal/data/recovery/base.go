@@ -64,7 +64,7 @@ func (s *sources) chooseBase(backup Dir) (*base, error) {
 	for _, candidate := range archive.Candidates(s.sorted()) {
 		// Reaches is the index up to which the journal continues this checkpoint if all its segments are intact.
 		// Loading is slow, and is skipped unless that would beat the best so far.
-		if !choice.best.olderThan(candidate.Generation, candidate.Reaches) {
+		if !choice.best.olderThan(candidate.Generation, candidate.Reaches) && !s.abandoned(choice.best) {
 			continue
 		}
 		s.step(fmt.Sprintf("loading the checkpoint at %d", candidate.Index))
@@ -103,9 +103,29 @@ func (s *sources) consider(choice *baseChoice, name string, candidate *base, err
 		choice.formatErr = err
 	case err != nil:
 		s.report.note("%s cannot be used: %s", name, plainMessage(err))
-	case candidate != nil && choice.best.olderThan(candidate.generation(), candidate.cat.Applied()):
+	case candidate != nil && s.prefers(candidate, choice.best):
 		choice.best = candidate
 	}
+}
+
+// prefers reports whether a candidate is a better base than the best one so far, which may be nil.
+func (s *sources) prefers(candidate, best *base) bool {
+	if best != nil && best.generation() == candidate.generation() && s.abandoned(best) != s.abandoned(candidate) {
+		return s.abandoned(best)
+	}
+	return best.olderThan(candidate.generation(), candidate.cat.Applied())
+}
+
+// abandoned reports whether a catalog belongs to another attempt at the generation that the nodes were in. Two restores
+// of a catalog can begin the same generation, and both leave their archives in the volumes. Their log indexes say
+// nothing about which one came later. The first directory that knows the fork of that generation decides.
+func (s *sources) abandoned(b *base) bool {
+	for _, d := range s.dirs {
+		if d.node.Generation == b.generation() && d.node.Fork != "" {
+			return d.node.Fork != b.cat.Cluster().GetFork()
+		}
+	}
+	return false
 }
 
 // fromCheckpoint joins the parts of a checkpoint in tmp/ of the first directory, and loads it. part is the first part.
@@ -266,7 +286,7 @@ func (s *sources) replayJournal(b *base) error {
 
 	for len(segments) > 0 {
 		item := segments[0]
-		segment, err := s.readSegment(item, b.cat.Cluster().GetClusterId())
+		segment, err := s.readSegment(item, b.cat.Cluster())
 		if err != nil {
 			// Segments overlap, because the master merges small ones into a large one, and the small ones may still
 			// exist. So the search is repeated without this segment.
@@ -298,9 +318,9 @@ func (s *sources) replayJournal(b *base) error {
 	return nil
 }
 
-// readSegment reads and decodes a segment of the journal. It returns corrupt unless the segment belongs to the cluster,
-// and has the generation and the range that its name promises.
-func (s *sources) readSegment(item archive.Item, clusterID string) (*messages.JournalSegment, error) {
+// readSegment reads and decodes a segment of the journal. It returns corrupt unless the segment belongs to the cluster
+// and its fork, and has the generation and the range that its name promises.
+func (s *sources) readSegment(item archive.Item, cluster *messages.ClusterRow) (*messages.JournalSegment, error) {
 	body, err := s.read(item)
 	if err != nil {
 		return nil, err
@@ -314,7 +334,10 @@ func (s *sources) readSegment(item archive.Item, clusterID string) (*messages.Jo
 		return nil, err
 	}
 
-	sameLog := segment.ClusterId == clusterID && segment.Generation == item.Generation
+	if segment.Fork != "" && segment.Fork != cluster.GetFork() {
+		return nil, model.Errorf(model.CodeCorrupt, op, "it belongs to another recovery or restore, %s", segment.Fork)
+	}
+	sameLog := segment.ClusterId == cluster.GetClusterId() && segment.Generation == item.Generation
 	sameRange := segment.From == item.From && segment.To == item.To
 	if !sameLog || !sameRange {
 		return nil, model.Errorf(model.CodeCorrupt, op, "its content does not match its name")

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 )
@@ -44,6 +45,42 @@ func replayed(t *testing.T, segments []segment) (uint64, []string) {
 	}
 	require.NoError(t, s.replayJournal(b))
 	return b.cat.Applied(), s.report.Notes
+}
+
+func TestChooseBase_PrefersTheForkOfTheDirectoriesToALongerOne(t *testing.T) {
+	forkAt := func(fork string, index uint64) *base {
+		b := &base{cat: catalog.New(kv.NewIndex())}
+		for i, cmd := range []*messages.Command{
+			{Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{
+				ClusterId: "c", ReplicationFactor: 2, ClusterVersion: upgrade.Newest,
+			}}},
+			{Kind: &messages.Command_RaiseGeneration{
+				RaiseGeneration: &messages.RaiseGeneration{Generation: 2, Fork: fork, Node: "n"},
+			}},
+		} {
+			_, err := b.cat.Apply(uint64(i+1), cmd)
+			require.NoError(t, err)
+		}
+		for b.cat.Applied() < index {
+			_, err := b.applyBatch([]*messages.LogEntry{{Index: b.cat.Applied() + 1}})
+			require.NoError(t, err)
+		}
+		require.Equal(t, fork, b.cat.Cluster().Fork)
+		return b
+	}
+	abandoned, used := forkAt("f-1", 9), forkAt("f-2", 5)
+	s := &sources{dirs: []*source{{node: datadir.NodeFile{Generation: 2, Fork: "f-2"}}}}
+	assert.True(t, s.prefers(used, abandoned))
+	assert.False(t, s.prefers(abandoned, used))
+	assert.True(t, (&sources{}).prefers(abandoned, used), "without a directory that knows, the longer log wins")
+
+	raw, err := messages.MarshalDeterministic(
+		&messages.JournalSegment{ClusterId: "c", Generation: 2, Fork: "f-1", From: 6, To: 6})
+	require.NoError(t, err)
+	item := archive.Item{Kind: archive.Journal, Generation: 2, From: 6, To: 6}
+	s.items = map[archive.Item][]piece{item: {func() ([]byte, error) { return snapshot.PackArchive(raw), nil }}}
+	_, err = s.readSegment(item, used.cat.Cluster())
+	assert.ErrorContains(t, err, "another recovery")
 }
 
 func TestReplay_ReportsADamagedSegmentUnlessOthersHaveItsEntries(t *testing.T) {

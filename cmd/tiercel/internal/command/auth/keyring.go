@@ -108,7 +108,11 @@ func addVersion(path, name string, tenants []string, first bool) (v keyring.Vers
 	if text, ring, err = keyring.Append(text, name, old.Number+1, tenants); err != nil {
 		return v, model.Errorf(model.CodeInvalidArgument, "", "the key cannot be appended to %s: %w", path, err)
 	}
-	return ring.Newest(name), atomicfile.Replace(path, text, 0o600)
+	mode := os.FileMode(0o600)
+	if info, err := os.Stat(path); err == nil {
+		mode = info.Mode().Perm() // the node's user may read it as a member of its group
+	}
+	return ring.Newest(name), atomicfile.Replace(path, text, mode)
 }
 
 func readKeyring(path string) (text []byte, ring keyring.Ring, err error) {

@@ -49,7 +49,7 @@ func doctorCommand() *cli.Command {
 		Use:   "doctor [--data-dir DIR…] [--disk PATH…]",
 		Short: "Find out what is wrong after an outage, and what to run next",
 		Long:  doctorHelp,
-		Example: `  tiercel doctor --config /etc/tiercel.yaml
+		Example: `  tiercel doctor --config /etc/tiercel/tiercel.yaml
   tiercel doctor --data-dir /srv/a --data-dir /mnt/b --server https://store-3:8880
   tiercel doctor --disk /mnt/a --disk /mnt/b`,
 	}, func(c *cli.Call) error {

@@ -87,7 +87,7 @@ func recoverCommand() *cli.Command {
   tiercel recover --data-dir /srv/d --export d.pieces
   tiercel recover --data-dir /srv/a --import d.pieces --import e.pieces --yes
   tiercel recover --worker --data-dir /srv/d --yes
-  tiercel recover --worker --config /etc/tiercel.yaml --yes`,
+  tiercel recover --worker --config /etc/tiercel/tiercel.yaml --yes`,
 	}, f.run)
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.dirs, "data-dir", []string{"./tiercel-data"},

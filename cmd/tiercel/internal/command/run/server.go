@@ -53,8 +53,8 @@ settings are wrong.`,
   tiercel server --secure --license license.txt
   tiercel server --rpc 127.0.0.1:8893 --http 127.0.0.1:8881 --data-dir ./second --join 127.0.0.1:8892
   tiercel server --http 10.0.0.12:8880 --rpc 10.0.0.12:8892 --auth-tokens tokens.yaml --tls-ca ca.crt --tls-cert node-2.crt --tls-key node-2.key
-  TIERCEL_HTTP=127.0.0.1:9000 tiercel server --config /etc/tiercel.yaml
-  tiercel server --config /etc/tiercel.yaml --check`,
+  TIERCEL_HTTP=127.0.0.1:9000 tiercel server --config /etc/tiercel/tiercel.yaml
+  tiercel server --config /etc/tiercel/tiercel.yaml --check`,
 	}, func(c *cli.Call) error {
 		cfg, err := config.Load(c.Flags(), c.Environ)
 		// The files are checked even if the settings are invalid, so that the user sees all problems together.
@@ -111,13 +111,17 @@ func runNode(c *cli.Call, cfg config.Server) error {
 	return serve.StartAgain(err)
 }
 
-// newLogger writes records of the configured level and format to w.
-func newLogger(cfg config.Server, w io.Writer) *slog.Logger {
-	o := &slog.HandlerOptions{Level: cfg.LogLevel}
+// newLogger writes records of the configured level and format to out, unless that is blocked.
+func newLogger(cfg config.Server, out io.Writer) *slog.Logger {
+	w, o := &droppingWriter{out: out}, &slog.HandlerOptions{Level: cfg.LogLevel}
+	log := slog.New(slog.NewTextHandler(w, o))
 	if cfg.LogFormat == "json" {
-		return slog.New(slog.NewJSONHandler(w, o))
+		log = slog.New(slog.NewJSONHandler(w, o))
 	}
-	return slog.New(slog.NewTextHandler(w, o))
+	w.resumed = func(dropped int) {
+		log.Warn("log lines were dropped, because the output was blocked", "lines", dropped)
+	}
+	return log
 }
 
 // serveProfiles serves /debug/pprof/ at address, apart from the API.
