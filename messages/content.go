@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,3 +153,17 @@ func (x *Release) Mirrored() bool { return x.GetUpstreamFiles() > 0 }
 // Partial reports whether a mirrored release lacks files of its commit. Files also counts the listing that the mirror
 // adds, so a complete release has one more than UpstreamFiles.
 func (x *Release) Partial() bool { return x.Mirrored() && x.Files <= x.UpstreamFiles }
+
+// FixedMeta returns the metadata that never changes within a version, which is all but the tags.
+func (x *FileRow) FixedMeta() map[string]string {
+	meta := maps.Clone(x.GetMeta())
+	delete(meta, model.MetaTags)
+	return meta
+}
+
+// SameContent reports whether two files are known to have equal content: they have the same SHA-256, or share their
+// charge, which only copies of each other do. Either may be nil.
+func (x *FileRow) SameContent(y *FileRow) bool {
+	return x != nil && y != nil && ((x.SharedCharge != 0 && x.SharedCharge == y.SharedCharge) ||
+		(len(x.SHA256()) > 0 && bytes.Equal(x.SHA256(), y.SHA256())))
+}

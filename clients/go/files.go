@@ -79,7 +79,18 @@ func sortedEntries(page api.Listing) (all []Entry) {
 }
 
 // Delete removes the file at path. It returns not_found if there is none.
+//
+// If a node stalls, Delete repeats the request at another one. The stalled node may still apply its request later, and
+// delete a newer file at that path. Use DeleteIf for a path that will be written again.
 func (c *Client) Delete(ctx context.Context, path string) error { return c.deleteFile(ctx, path, nil) }
+
+// DeleteIf removes the file at path if it has this ETag. It returns precondition_failed if the path has another file,
+// and not_found if it has none.
+func (c *Client) DeleteIf(ctx context.Context, path, etag string) error {
+	return c.delete(ctx, &call{
+		op: "rm " + path, method: http.MethodDelete, path: "/files" + path, header: http.Header{"If-Match": {etag}},
+	})
+}
 
 // deleteFile deletes the file at path, or the version of it that query names.
 func (c *Client) deleteFile(ctx context.Context, path string, query url.Values) error {

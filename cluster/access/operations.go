@@ -28,6 +28,7 @@ const (
 	s3ListBucket     = "s3:ListBucket"
 	s3Put            = "s3:PutObject"
 	s3PutTags        = "s3:PutObjectTagging"
+	s3DeleteTags     = "s3:DeleteObjectTagging"
 	s3Delete         = "s3:DeleteObject"
 	s3DeleteVersion  = "s3:DeleteObjectVersion"
 )
@@ -64,6 +65,7 @@ var (
 	Write       = onObjects(model.ActionWrite, s3Put)
 	WritePublic = copying(model.ActionRead|model.ActionWrite, s3Get, s3Put, "s3:PutObjectAcl")
 	SetTags     = copying(model.ActionWrite, s3PutTags)
+	RemoveTags  = copying(model.ActionWrite, s3PutTags, s3DeleteTags)
 	Stage       = onObjects(model.ActionWrite) // open or discard an area; each staged file is a Write
 	AbortUpload = onObjects(model.ActionWrite, "s3:AbortMultipartUpload")
 	CopyFrom    = onObjects(model.ActionRead, s3Get, s3GetTags) // the tags may be readable at the target

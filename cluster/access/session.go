@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/access/policy"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // Limits of a session, as at AWS.
@@ -152,6 +153,12 @@ func (s STSSession) origin(t *Table, keys KeyLookup, now time.Time) (*model.Prin
 	owner := t.ByID(s.PrincipalID)
 	if issuer.GetIssuer() == nil || owner.GetPrincipal() == nil {
 		return nil, unauthenticated("the issuer or the principal of the session was deleted or replaced")
+	}
+	// A restore gives a deleted principal its id again, but unbinds the mappings to it.
+	if !slices.ContainsFunc(issuer.GetIssuer().Mappings, func(m *messages.ClaimMapping) bool {
+		return m.PrincipalId == s.PrincipalID
+	}) {
+		return nil, unauthenticated("the issuer of the session no longer maps to its principal")
 	}
 	if err := Usable(issuer, now); err != nil {
 		return nil, err

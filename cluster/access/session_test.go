@@ -117,3 +117,13 @@ func TestShareLink_EndsWithItsPrincipal(t *testing.T) {
 	_, err = link.Principal(o.table, nil, o.now)
 	assert.ErrorContains(t, err, "was revoked")
 }
+
+func TestSession_OfASignInEndsWhenARestoreUnbindsItsPrincipal(t *testing.T) {
+	o := newOffice(t)
+	session := STSSession{CredentialID: o.issuer().Id, PrincipalID: o.team.ID}
+	for _, m := range o.issuer().GetIssuer().Mappings {
+		m.PrincipalId = 0
+	}
+	_, err := session.Principal(o.table, nil, o.now)
+	assertOutcome(t, "no longer maps", err, "an unbound principal")
+}

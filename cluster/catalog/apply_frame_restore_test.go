@@ -32,6 +32,8 @@ func (f *frame) restoreStep(m *messages.Restore) {
 		f.may(t.partKey(ref, m.Hash.Path), "digests.sha256")
 	case messages.Restore_INSTALL:
 		f.may("c", "paused.+")
+		f.may("z/U/", "+ value") // a pause also covers uploads and staging areas
+		f.may("z/S/", "+ value")
 		for i, v := range f.res.Verdicts {
 			in := m.Entries[i]
 			if owner := f.tree(in.Tenant); in.GetRelease() != nil {

@@ -392,3 +392,14 @@ func TestStage_ReturnsNoAreaThatHasEndedOrBelongsToAnInnerDirectory(t *testing.T
 	end(private)
 	assert.Equal(t, model.ReasonStagingEnded, stage(llm, private, "").Details["reason"])
 }
+
+func TestActivate_KeepsTheTagsOfAPlainFileWithTheSameContent(t *testing.T) {
+	for version, want := range map[uint32]string{model.ClusterVersion: "scan=infected", model.Version02 - 1: ""} {
+		r := newRigAt(t, version)
+		r.published("v1", 5)
+		r.mustDo(setMeta(llm+"w", 0, model.MetaTags, "scan=infected"))
+		r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "v1"))
+		plain := r.c.Page(&messages.List{Tenant: "default", Prefix: llm}).Files[0].Row
+		assert.Equal(t, want, plain.Meta[model.MetaTags], "version %d", version)
+	}
+}

@@ -136,3 +136,18 @@ func TestMirrored_AnUpstreamTagCannotHideAnOuterRelease(t *testing.T) {
 	r.mustDo(publishFrom(r.areaWith("/m/", 1, "llm/w"), "/m/", "v1", onBranch("b")))
 	r.refusesFor("not_mirrored", r.fetched(1, model.MirrorListing))
 }
+
+func TestMirrored_AFetchKeepsTheFilesOfClients(t *testing.T) {
+	for version, want := range map[uint32]map[string]uint64{
+		model.ClusterVersion: {model.MirrorListing: 10, "a": 7, "b": 10, "mine": 8},
+		model.Version02 - 1:  {model.MirrorListing: 10, "a": 10, "b": 10},
+	} {
+		r := newRigAt(t, version)
+		r.mustDo(r.fetched(1, model.MirrorListing, "a"))
+		r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, mirroredCommit))
+		r.mustDo(r.put(llm+"a", 7))
+		r.mustDo(r.put(llm+"mine", 8))
+		r.mustDo(r.fetched(1, "b"))
+		assert.Equal(t, want, r.plainSizes(llm), "version %d", version)
+	}
+}

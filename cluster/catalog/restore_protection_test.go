@@ -115,6 +115,9 @@ func TestRestore_ABucketDoesNotPublishTheFilesThatItFinds(t *testing.T) {
 	r.mustDo(r.put("/used/secret", 5))
 	r.installs("ADAPTED DONE", public("/used/"), public("/empty/"))
 	r.installs("EXISTS UNCHANGED", public("/used/"), public("/empty/"))
+	r.mustDo(publishFrom(r.areaWith("/released/m/", 5, "w"), "/released/m/", "v1",
+		func(m *messages.ChangeRelease) { m.Inactive = true }))
+	r.installs("ADAPTED", public("/released/"))
 	r.overwrite = true
 	r.installs("DONE", public("/used/"))
 }

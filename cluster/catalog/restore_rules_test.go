@@ -35,7 +35,7 @@ func TestRestore_AddsAnEncodingBelowAnotherOnlyIfItProtectsAsMuch(t *testing.T) 
 		inherited, saved *rule
 		want             string
 	}{
-		"neither encrypts": {&rule{Compress: true}, &rule{Erasure: oneParity}, "DONE"},
+		"neither encrypts": {&rule{Compress: true}, &rule{Erasure: twoParity}, "DONE"},
 		"the same key": {
 			&rule{Encrypt: true, KeyName: otherKey}, &rule{Encrypt: true, KeyName: otherKey}, "DONE",
 		},

@@ -355,7 +355,7 @@ func TestRestore_PausesLifecycleRulesUntilTheyAreResumed(t *testing.T) {
 		Tenant: "default", Path: "/b/",
 		Kind: &messages.BackupEntry_Lifecycle{Lifecycle: &messages.LifecycleRule{Prefix: "/b/", ExpireAfterSeconds: 5}},
 	})
-	r.pass(time.Minute)
+	r.pass(8 * 24 * time.Hour) // longer than the cluster's default for idle uploads, too
 	assert.Len(t, r.versions(), 2)
 	assert.Contains(t, r.multiparts(), "u=0")
 	assert.EqualValues(t, 1, r.mustDo(restoreCommand(&messages.Restore{Action: messages.Restore_RESUME_RULES})).Id)

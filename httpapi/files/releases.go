@@ -217,13 +217,21 @@ func ListReleases(c *request.Call) error {
 		return err
 	}
 	// Releases describe the whole directory, so a caller who may read only a part of it is shown none.
-	if dir != "/" && mayReadAll(c, model.AsDirectory(dir)) {
+	if tree := model.AsDirectory(dir); dir != "/" && c.May(access.Inspect, access.Tree, tree) {
+		// An empty list would claim that there are no releases.
+		if err := c.Authorize(access.List, access.Tree, tree); err != nil {
+			return err
+		}
 		all, err := Releases(c).List(c.Context(), dir)
 		if err != nil {
 			return err
 		}
 		for _, r := range all {
-			out.Releases = append(out.Releases, describeRelease(r))
+			shown := describeRelease(r)
+			if !mayReadAll(c, tree) {
+				shown.Digest = "" // it would confirm a guess of a file that a policy denies
+			}
+			out.Releases = append(out.Releases, shown)
 		}
 	}
 	// Show the directories below it that have releases instead.

@@ -67,9 +67,8 @@ func (c call) beginPush(revision string) (commit.Repo, error) {
 		return repo, err
 	}
 	// This is nil if the caller may not read the whole repository. Knowing a hash then gives no access to its files.
-	if c.May(access.SetTags, access.Tree, c.directory()) { // a copy of a file keeps its tags
-		repo.Readable = c.PermitWithin(c.directory())
-	}
+	repo.Readable = c.PermitWithin(c.directory())
+	repo.MayTag = c.May(access.SetTags, access.Tree, c.directory())
 	head := cmp.Or(repo.Branch, model.LatestRelease)
 	switch repo.Current, err = c.getRelease(c.directory(), head); {
 	case isGone(err):

@@ -148,3 +148,14 @@ func TestEveryOperation_IgnoresPlainFilesAtAnEndedAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestAddress_PoliciesSeeTheTagsOfThePlainFileWithTheSameContent(t *testing.T) {
+	s, store := releasedSite(t)
+	secret := `"Condition":{"StringEquals":{"s3:ExistingObjectTag/class":"secret"}}`
+	s.setPolicy(says(deny, "*", "GetObjectVersion", "/*", secret))
+	plain := &messages.FileRow{Version: 2, SharedCharge: 1, Meta: map[string]string{model.MetaTags: "class=secret"}}
+	store.rows[model.DefaultTenant+"/pail/shut/a"] = plain
+	s.want("", "writer", "GET /pail/shut@v1/a", "")
+	store.rows[model.DefaultTenant+releases.StoredPath(store.release, "/pail/shut/a")].SharedCharge = 1
+	s.want("AccessDenied", "writer", "GET /pail/shut@v1/a", "")
+}

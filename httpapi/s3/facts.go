@@ -76,10 +76,24 @@ func (r *request) tagFact(key string, o *object) (value string, found bool, err 
 		all, err = parseTags(r.field(fieldTagging))
 	case o.key != "":
 		name = strings.TrimPrefix(key, policy.KeyExistingTag)
-		all, err = r.tagsOf(o)
+		all, err = r.tagsOf(r.taggable(o))
 	}
 	value, found = all[name]
 	return value, found, err
+}
+
+// taggable returns the object whose tags a policy sees. Those of a release cannot change, so for an address it is the
+// plain file, if that has the same content.
+func (r *request) taggable(o *object) *object {
+	if o.address == nil {
+		return o
+	}
+	plain := &object{bucket: o.bucket, key: o.key}
+	released, _ := r.stat(o) // tagsOf gets the error again
+	if row, err := r.stat(plain); row.SameContent(released) || (err != nil && !isNotFound(err)) {
+		return plain
+	}
+	return o
 }
 
 // tagsOf returns the tags of an object. One that does not exist has none.

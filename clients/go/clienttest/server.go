@@ -256,7 +256,12 @@ func (s *Server) file(w http.ResponseWriter, r *http.Request, tenant, path strin
 		s.get(w, r, tenant, path, fault)
 	case http.MethodDelete:
 		s.Lock()
-		_, ok := s.Tenants[tenant][path]
+		f, ok := s.Tenants[tenant][path]
+		if m := r.Header.Get("If-Match"); ok && m != "" && m != f.ETag() {
+			s.Unlock()
+			fail(w, 412, "precondition_failed", "the file is another version")
+			return
+		}
 		delete(s.Tenants[tenant], path)
 		s.Unlock()
 		if fault.ResetAfter {

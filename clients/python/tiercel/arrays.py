@@ -69,14 +69,14 @@ class ArrayFile:
         index = np.asarray(first)
         if index.ndim == 0 and index.dtype.kind in "iu":
             at = range(len(self))[int(index)]
-            row = self._rows(at, at + 1)[0]
-            return row[rest] if rest else row
+            # One indexing step, because numpy combines a number or a list with the lists on later axes.
+            return self._rows(at, at + 1)[(0, *rest)]
         if index.dtype == bool and index.shape == (len(self),):
             index = np.flatnonzero(index)
         if index.ndim != 1 or index.size and index.dtype.kind not in "iu":
             raise IndexError("rows are chosen by a number, a slice, or a list of numbers")
         rows = self._some(index.astype(np.int64))
-        return rows[(slice(None), *rest)] if rest else rows
+        return rows[(np.arange(len(rows)), *rest)] if rest else rows
 
     def _rows(self, start: int, end: int) -> np.ndarray:
         import numpy as np

@@ -7,7 +7,6 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/table"
-	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -24,13 +23,10 @@ func (c *State) Paused(tenant, path string) bool {
 	})
 }
 
-// abortRules returns the rules that decide when an idle upload or staging area for a path ends. Before cluster version
-// 31, a pause does not stop them.
-func (c *State) abortRules(tenant, path string) lifecycle.Rules {
-	if c.Since(model.Version02) && c.Paused(tenant, model.Destination(path)) {
-		return nil
-	}
-	return c.Lifecycle[tenant]
+// abortsPaused reports whether the idle uploads and staging areas for a path must stay. The cluster's default does not
+// apply either, because a paused rule may allow more time. Before cluster version 31, a pause does not protect them.
+func (c *State) abortsPaused(tenant, path string) bool {
+	return c.Since(model.Version02) && c.Paused(tenant, model.Destination(path))
 }
 
 // PauseRules stops the lifecycle rules for a prefix, if any can act there.

@@ -15,13 +15,12 @@ import (
 func (c *State) StagingPlan(name string) (p lifecycle.Plan) {
 	tenant, area, _ := strings.Cut(name, "\x00")
 	dir := model.Destination(area)
-	idle := cmp.Or(c.abortRules(tenant, dir).For(dir).AbortSeconds,
-		c.ClusterRow.GetSettings().GetUploadExpirySeconds())
+	idle := cmp.Or(c.Lifecycle[tenant].For(dir).AbortSeconds, c.ClusterRow.GetSettings().GetUploadExpirySeconds())
 	switch row := table.Stagings.Get(c, name); {
 	case row == nil:
 	case row.State == messages.StagingRow_ENDED: // each step renews it, so it takes turns with other deadlines
 		p.RemoveAt = max(row.ActiveMs, 1)
-	case row.State == messages.StagingRow_OPEN && idle != 0:
+	case row.State == messages.StagingRow_OPEN && idle != 0 && !c.abortsPaused(tenant, dir):
 		p.RemoveAt = row.ActiveMs + 1000*min(idle, model.MaxKeepSeconds)
 	}
 	return p

@@ -14,7 +14,10 @@ func (c *State) UploadPlan(name string) lifecycle.Plan {
 	tenant, _ := namespace.ParseMultipart(name)
 	seconds := c.ClusterRow.GetSettings().GetUploadExpirySeconds()
 	upload := table.Multiparts.Get(c, name)
-	return lifecycle.Plan{RemoveAt: c.abortRules(tenant, upload.GetPath()).AbortAt(upload, seconds)}
+	if c.abortsPaused(tenant, upload.GetPath()) {
+		return lifecycle.Plan{}
+	}
+	return lifecycle.Plan{RemoveAt: c.Lifecycle[tenant].AbortAt(upload, seconds)}
 }
 
 // expireUpload ends an upload whose deadline has come, unless the rules have changed since.

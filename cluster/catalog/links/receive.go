@@ -322,12 +322,5 @@ func (c *State) changesInPlace(local *messages.FileRow, in *messages.LinkEntry) 
 		return false
 	}
 	return local.Lock == nil ||
-		(local.ContentType == in.Row.ContentType && maps.Equal(fixedMeta(local), fixedMeta(in.Row)))
-}
-
-// fixedMeta returns the metadata that never changes within a version.
-func fixedMeta(row *messages.FileRow) map[string]string {
-	meta := maps.Clone(row.Meta)
-	delete(meta, model.MetaTags)
-	return meta
+		(local.ContentType == in.Row.ContentType && maps.Equal(local.FixedMeta(), in.Row.FixedMeta()))
 }

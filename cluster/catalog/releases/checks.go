@@ -202,7 +202,10 @@ func (c *State) countFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	if grows(a) && c.fileIn(a, baseOf(a), f) != nil {
 		return
 	}
-	if m := a.Request; !c.inSource(a, f.Path) && c.Linker.PlanPath(a, &PlannedFile{Path: f.Path, Plain: f.Row}) {
+	if c.inSource(a, f.Path) {
+		return
+	}
+	if m, p := a.Request, c.planRemoval(a, f); !p.Stays && c.Linker.PlanPath(a, &p) {
 		rows := c.RowsToRemove(m.Tenant, m.Directory+f.Path, f.Row)
 		if (a.Kind == messages.ActivationRow_RECEIVED || m.Commit) && c.mayPause(e, a) {
 			rows = max(rows, 0) // they are freed after the new ones were added

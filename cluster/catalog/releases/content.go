@@ -73,11 +73,13 @@ type PlannedFile struct {
 	Path       string // relative
 	Row, Plain *messages.FileRow
 	Unchanged  bool
+	// Stays means that Plain differs from Row by a client's change that the activation must not undo.
+	Stays bool
 }
 
 // ChargeToWrite returns by how much WritePlain raises the tenant's usage, at most.
 func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
-	if f.Unchanged {
+	if f.Unchanged || f.Stays {
 		return quota.Usage{}
 	}
 	// The content is charged to the release already, so the plain file costs only a row and its large metadata.
@@ -88,11 +90,29 @@ func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
 // SameFile reports whether a row, which may be nil, has the attributes and the content of another. Equal checksums do
 // not prove that: some formats end with their own checksum, which makes that of the whole file a constant.
 func SameFile(a, b *messages.FileRow) bool {
-	if a == nil || a.SizeBytes != b.SizeBytes || a.Tier != b.Tier || a.ContentType != b.ContentType ||
-		a.Public != b.Public || !maps.Equal(a.Meta, b.Meta) {
+	return sameExceptMeta(a, b) && maps.Equal(a.Meta, b.Meta)
+}
+
+func sameExceptMeta(a, b *messages.FileRow) bool {
+	return a != nil && a.SizeBytes == b.SizeBytes && a.Tier == b.Tier && a.ContentType == b.ContentType &&
+		a.Public == b.Public && sameRecords(a, b)
+}
+
+// stays reports whether an activation of this cluster must leave a plain file that differs from the release.
+func (c *State) stays(a *activation, f PlannedFile) bool {
+	received := a.Kind == messages.ActivationRow_RECEIVED || a.Kind == messages.ActivationRow_FOUND
+	if !c.Since(model.Version02) || received || f.Plain == nil || f.Unchanged {
 		return false
 	}
-	return sameRecords(a, b)
+	// Bucket policies can depend on tags, and the right to publish does not include the right to change them.
+	retagged := f.Row != nil && sameExceptMeta(f.Plain, f.Row) && maps.Equal(f.Plain.FixedMeta(), f.Row.FixedMeta())
+	if retagged || !a.Request.ByMirror || f.Plain.SameContent(f.Row) {
+		return retagged
+	}
+	// Any reader can make the mirror publish, so it replaces and deletes only what its previous release has written.
+	current := c.FindRelease(a.Request.Tenant, a.Request.Directory, model.LatestRelease)
+	return current != nil && !f.Plain.SameContent(
+		c.FileAt(namespace.FileKey(a.Request.Tenant, release.FilesDir(current.Directory, current.Key)+f.Path)))
 }
 
 // sameRecords reports whether two rows refer to the same stored content. Rows get the same shared charge only as copies
@@ -114,15 +134,20 @@ func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f P
 	if c.ShareCharge(e, tenant, f.Row) {
 		c.Amend(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Key)+f.Path), f.Row)
 	}
-	if f.Unchanged { // lifecycle rules must not expire a part of the new content early
-		f.Plain.AgesFromMs = c.Clock.RunningMs
-		c.Amend(namespace.FileKey(tenant, r.Directory+f.Path), f.Plain)
+	if f.Unchanged {
+		c.restartAge(tenant, r.Directory, f)
 		return
 	}
 	row := c.SharedCopy(e, f.Row)
 	row.ModifiedUnixMs = e.Cmd.ProposedUnixMs // tools that compare times must see a change
 	admitted := c.MustAdmitFile(e, namespace.CopyArrival(guard.Activate, tenant, r.Directory+f.Path, row))
 	c.AddVersion(e, admitted, f.Plain, row)
+}
+
+// restartAge keeps lifecycle rules from expiring a part of a new release's plain files early.
+func (c *State) restartAge(tenant, dir string, f PlannedFile) {
+	f.Plain.AgesFromMs = c.Clock.RunningMs
+	c.Amend(namespace.FileKey(tenant, dir+f.Path), f.Plain)
 }
 
 // SharedCopy returns a new version with the content and attributes of a row that has passed ShareCharge. Only large

@@ -312,22 +312,34 @@ func (c *State) writeFile(e core.Entry, a *activation, f *messages.ListedFile) {
 
 // replace gives a path its state in the release, unless it was written after the activation began.
 func (c *State) replace(e core.Entry, a *activation, p PlannedFile) {
+	if p.Stays && p.Row != nil {
+		c.restartAge(a.Request.Tenant, a.Request.Directory, p)
+	}
 	if m := a.Request; a.Kind != messages.ActivationRow_UNLINKED {
 		c.Linker.ReplacePath(e, a, p)
-	} else if p.Plain.VersionID() <= a.Began {
+	} else if !p.Stays && p.Plain.VersionID() <= a.Began {
 		c.Linker.ChangePath(e, m.Tenant, m.Directory+p.Path, func() { c.WritePlain(e, m.Tenant, a.Release, p) })
 	}
 }
 
 func (c *State) planFile(a *activation, f *messages.ListedFile) PlannedFile {
 	plain := c.fileIn(a, a.Request.Directory, f)
-	return PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: SameFile(plain, f.Row)}
+	p := PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: SameFile(plain, f.Row)}
+	p.Stays = c.stays(a, p)
+	return p
+}
+
+// planRemoval is planFile for a plain file that the release lacks.
+func (c *State) planRemoval(a *activation, f *messages.ListedFile) PlannedFile {
+	p := PlannedFile{Path: f.Path, Plain: f.Row}
+	p.Stays = c.stays(a, p)
+	return p
 }
 
 // pruneFile deletes a plain file that the release lacks.
 func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	if !c.Exists(namespace.FileKey(a.Request.Tenant, storeOf(a)+f.Path)) {
-		c.replace(e, a, PlannedFile{Path: f.Path, Plain: f.Row})
+		c.replace(e, a, c.planRemoval(a, f))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/encoding"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -30,7 +31,14 @@ func (s step) hasFiles() bool {
 
 // protects reports whether the rules at the path of an entry must not become weaker, because files rely on them.
 func (s step) protects(in *messages.BackupEntry) bool {
-	return !s.mayWeaken() && s.Has(namespace.FileKey(in.Tenant, in.Path))
+	return !s.mayWeaken() && s.hasContent(in)
+}
+
+// hasContent reports whether the directory of an entry has plain or staged files, old versions or releases. Before
+// cluster version 31, only the first two count.
+func (s step) hasContent(in *messages.BackupEntry) bool {
+	has := func(prefix string) bool { return s.Has(namespace.FileKey(in.Tenant, prefix)) }
+	return has(in.Path) || (s.Since(model.Version02) && (has(namespace.OldBegin+in.Path) || has(release.Below(in.Path))))
 }
 
 // keepProtection resets each of the next settings that protects less than the current one. It reports whether there was

@@ -197,7 +197,7 @@ func (s step) install(in *messages.BackupEntry) (v verdict, refused *result) {
 		// s is a copy, so this drops Overwrite and Whole for this entry only.
 		s.m = &messages.Restore{Prefix: s.m.Prefix}
 		// If that outer directory has files, even a missing setting is not added.
-		s.frozen = s.Has(namespace.FileKey(in.Tenant, in.Path))
+		s.frozen = s.hasContent(in)
 	}
 	switch k := in.Kind.(type) {
 	case *messages.BackupEntry_Settings:

@@ -20,7 +20,7 @@ func TestChart_RefusesAnUpgradeThatCouldEndTheQuorum(t *testing.T) {
 		"the operator insists":           {ready: 2, values: "unreadyRevision: 7"},
 		"the operator insisted earlier":  {ready: 2, values: "unreadyRevision: 6", refused: true},
 		"the quorum is lost already":     {ready: 1},
-		"the previous upgrade has stuck": {ready: 2, rollout: true},
+		"the previous upgrade has stuck": {ready: 2, rollout: true, refused: true},
 	} {
 		set := render(t, "").set
 		set.Status = apps.StatefulSetStatus{

@@ -193,6 +193,18 @@ func TestApply_SkipsOnlyACommitWithoutEffect(t *testing.T) {
 	}
 }
 
+func TestRepo_CopiesTagsToAnotherPathOnlyWithTheRightToSetThem(t *testing.T) {
+	s := newStore()
+	repo := s.repo
+	source := File{Path: releases.StoredPath(repo.Current, directory+"a"), Row: &messages.FileRow{}}
+	assert.True(t, repo.mayCopy(source, "b"))
+	source.Row.Meta = map[string]string{model.MetaTags: "scan=clean"}
+	assert.True(t, repo.mayCopy(source, "a"))
+	assert.False(t, repo.mayCopy(source, "b"))
+	repo.MayTag = true
+	assert.True(t, repo.mayCopy(source, "b"))
+}
+
 func TestApply_FindsAnObjectThatAConcurrentCommitHasPublished(t *testing.T) {
 	s, other := newStore(), &messages.Release{Directory: directory, Id: "other", Key: "other"}
 	s.fails[s.pendingPath()] = model.Errorf(model.CodeNotFound, "copy", "freed")

@@ -85,6 +85,10 @@ func (a *Draft) stageFrom(ctx context.Context, ref *reference, source File) erro
 	if ref.staged || source.Row == nil {
 		return nil
 	}
+	if !a.mayCopy(source, ref.path) {
+		return model.Errorf(model.CodePermissionDenied, "push",
+			"%q would be a copy of a file that has tags, and a bucket policy denies setting tags", ref.path)
+	}
 	if ref.size != nil && *ref.size != source.Row.SizeBytes {
 		return invalid("the content of %q has %d bytes, not %d", ref.path, source.Row.SizeBytes, *ref.size)
 	}

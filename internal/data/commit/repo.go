@@ -32,6 +32,8 @@ type Repo struct {
 	// Readable is the caller's right to copy every file of the repository. It records each file of a release that a
 	// lookup finds, because even the match of a hash tells of the content. If it is nil, no lookup finds one.
 	Readable *permit.Tree
+	// MayTag is the caller's right to set tags. Without it, a file that has tags is not copied to another path.
+	MayTag bool
 }
 
 // File is a stored file. The zero value means that there is none.
@@ -39,6 +41,12 @@ type File struct {
 	Path   string // as stored
 	Row    *messages.FileRow
 	Permit permit.Permit
+}
+
+// mayCopy reports whether the caller may give a path, relative to the repository, the attributes of a file.
+func (r Repo) mayCopy(source File, path string) bool {
+	return r.MayTag || source.Row.Meta[model.MetaTags] == "" ||
+		source.Path == releases.StoredPath(r.Current, r.Current.Directory+path)
 }
 
 // found records the use of a file of a release, and returns it.

@@ -236,6 +236,10 @@ func (s *Service) store(
 		if err != nil {
 			return nil, err
 		}
+		denied, err := s.isDenied(ctx, ref, policies, entry)
+		if err != nil {
+			return nil, err
+		}
 		file := link.Attributes(ref.Tenant, entry)
 		outcome := &messages.LinkPiece{Error: p.Error}
 		if p.Part {
@@ -252,7 +256,7 @@ func (s *Service) store(
 		}
 		switch outcomes = append(outcomes, outcome); {
 		case outcome.Error != "":
-		case policies.denyChange(entry):
+		case denied:
 			outcome.Error = changeDenied
 		case crc32.Checksum(p.Body, castagnoli) != file.Crc32C || !hasHash(p.Body, file.Digests.GetSha256()):
 			outcome.Error = "its content was damaged on the way"

@@ -126,9 +126,13 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 	if err != nil {
 		return err
 	}
-	if policies, err := s.denials(ctx, ref); err != nil {
+	policies, err := s.denials(ctx, ref)
+	if err != nil {
 		return err
-	} else if policies.denyChange(entry) {
+	}
+	if denied, err := s.isDenied(ctx, ref, policies, entry); err != nil {
+		return err
+	} else if denied {
 		return conflict(changeDenied)
 	}
 	u := s.upload(ref, entry)

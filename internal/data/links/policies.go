@@ -91,7 +91,24 @@ func (s *Service) authorizeRead(ctx context.Context, ref *messages.LinkRef, d de
 	return use.Allowed, err
 }
 
-// denyChange reports whether an entry of the other cluster must not be applied.
+// isDenied reports whether a policy keeps an entry of the other cluster from being applied.
+func (s *Service) isDenied(ctx context.Context, ref *messages.LinkRef, d denials, e *messages.LinkEntry) (bool, error) {
+	if d.denyChange(e) {
+		return true, nil
+	}
+	if row := e.GetRow(); row == nil || row.Meta[model.MetaTags] != "" || !d.deny(access.RemoveTags, e.Path) {
+		return false, nil
+	}
+	// An entry for the version that is here already replaces its tags in place.
+	local, err := s.cfg.Cluster.Stat(ctx, ref.Tenant, e.Path, false)
+	if model.CodeOf(err) == model.CodeNotFound {
+		return false, nil
+	}
+	tagged := local.GetRow().GetMeta()[model.MetaTags] != ""
+	return tagged && link.SameVersion(local.Row, e.Stamp, e.Row.ModifiedUnixMs), err
+}
+
+// denyChange is the part of isDenied that depends only on the entry.
 func (d denials) denyChange(e *messages.LinkEntry) bool {
 	place, inStore := release.Parse(e.GetPath())
 	from := e.GetPending().GetMovedFrom()

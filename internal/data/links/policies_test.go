@@ -125,3 +125,17 @@ func TestServe_RevealsNoSizeThatItMayNotList(t *testing.T) {
 	page = denying(t, "n", "s3:ListBucket").serve(t, &backlogged{}, call).Page
 	assert.EqualValues(t, 4711, link.Backlog(page.Site).Bytes, "no directory of the link is suspended")
 }
+
+func TestDenials_KeepTheTagsOfAVersionThatIsHere(t *testing.T) {
+	e := &messages.LinkEntry{Path: "/m/f", Row: &messages.FileRow{}, Stamp: &messages.LinkStamp{Content: 1}}
+	local := &messages.FileRow{Meta: map[string]string{model.MetaTags: "class=secret"}}
+	s := New(Config{Cluster: &arrived{stored: []*messages.ListedFile{{Path: e.Path, Row: local}}}, Env: sequential{}})
+	for _, action := range []string{"s3:PutObjectTagging", "s3:DeleteObjectTagging", "s3:PutObjectAcl"} {
+		for _, content := range []uint64{1, 2} {
+			local.LinkStamp = &messages.LinkStamp{Content: content}
+			denied, err := s.isDenied(t.Context(), refOf(served), denying(t, "m", action), e)
+			require.NoError(t, err)
+			assert.Equal(t, content == 1 && action != "s3:PutObjectAcl", denied, "%s, content %d", action, content)
+		}
+	}
+}

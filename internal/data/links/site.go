@@ -141,10 +141,14 @@ func (s *Service) withhold(
 		if err != nil {
 			return nil, err
 		}
+		denied, err := s.isDenied(ctx, ref, policies, e)
+		if err != nil {
+			return nil, err
+		}
 		switch drops, err := locks.drops(ctx, e); {
 		case err != nil:
 			return nil, err
-		case policies.denyChange(e):
+		case denied:
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_DENIED})
 		case unlisted:
 			withheld = append(withheld, rejection{i, messages.LinkVerdict_LINK_BOUND})

@@ -153,7 +153,7 @@ func (m *importer) publish(ctx context.Context) (api.Release, error) {
 	}
 	for e, err := range m.c.List(ctx, m.area, "") {
 		if err == nil && !wanted[e.File.Path] { // an earlier attempt has had other patterns
-			err = m.c.Delete(ctx, e.File.Path)
+			err = m.c.DeleteIf(ctx, e.File.Path, e.File.ETag)
 		}
 		if err != nil {
 			return api.Release{}, err

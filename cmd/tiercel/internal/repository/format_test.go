@@ -70,7 +70,6 @@ func TestSaved_HasADecisionOnEveryFieldOfAFile(t *testing.T) {
 	row.Extents, row.Manifest, row.ManifestExtents = nil, 0, 0 // addresses in the old cluster
 	row.LoggedAt, row.AgesFromMs = 0, 0                        // its log and its clock
 	row.ReplayOf, row.Origin = 0, nil                          // only for its recovery
-	row.Date = nil                                             // a restore gives a new one
 	row.LinkStamp = nil                                        // links are not saved
 	row.ChargedBytes, row.ChargedMetaBytes = 0, 0              // a restore computes them
 	assert.True(t, proto.Equal(row, saved), "save each field, or clear it here with a reason:\n%v\n%v", row, saved)

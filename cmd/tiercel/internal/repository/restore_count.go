@@ -117,7 +117,7 @@ func (r *restoring) countRestored(it *item, adapted bool) {
 // noteSetting names a rule, a quota or a principal that a partial restore has set. The restore cannot tell whether it
 // was lost, or was removed on purpose.
 func (r *restoring) noteSetting(e *messages.BackupEntry) {
-	if !r.hasFullScope() {
+	if !r.replacesCluster() {
 		r.Note("%s is restored; remove it again if you had removed it", describe(e))
 	}
 }

@@ -227,11 +227,11 @@ func TestRestoring_ReplacesTheLimitsOfATenantOnlyWithOverwrite(t *testing.T) {
 		fault          error
 		note           string
 	}{
-		"no limits":                 {want: saved},
+		"no limits":                 {want: saved, note: "remove it again"},
 		"the saved limit":           {existing: saved, want: saved},
 		"another limit on bytes":    {existing: bytes, want: bytes, note: "which was kept"},
 		"a limit on files":          {existing: count, want: count, note: "which was kept"},
-		"with overwrite":            {existing: count, overwrite: true, want: saved},
+		"with overwrite":            {existing: count, overwrite: true, want: saved, note: "remove it again"},
 		"the licence has no quotas": {fault: rejection(model.CodeLicenseDenied), note: "is not restored"},
 	} {
 		cluster := newStub(t)

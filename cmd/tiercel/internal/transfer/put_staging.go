@@ -48,7 +48,7 @@ func (r *publisher) prune(ctx context.Context, wanted map[string]bool) error {
 		}
 		if wanted[e.File.Path] {
 			r.resumed = true
-		} else if err := r.c.Delete(ctx, e.File.Path); err != nil && model.CodeOf(err) != model.CodeNotFound {
+		} else if err := r.c.DeleteIf(ctx, e.File.Path, e.File.ETag); err != nil && !isSuperseded(err) {
 			return err
 		}
 	}

@@ -50,7 +50,7 @@ func Remove(ctx context.Context, c *tiercel.Client, paths []string, o RemoveOpti
 func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions, t *tally) (bool, error) {
 	anything := false
 	if !strings.HasSuffix(p, "/") {
-		switch err := c.Delete(ctx, p); {
+		switch err := deletePath(ctx, c, p); {
 		case err == nil:
 			anything = true
 			t.done(0)
@@ -63,14 +63,36 @@ func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions
 	}
 	err := forEach(ctx, o.Jobs, flagNonEmpty(&anything, c.List(ctx, strings.TrimSuffix(p, "/")+"/", "")),
 		func(e tiercel.Entry) {
-			switch err := c.Delete(ctx, e.File.Path); {
+			switch err := c.DeleteIf(ctx, e.File.Path, e.File.ETag); {
 			case err == nil:
 				t.done(0)
-			case model.CodeOf(err) != model.CodeNotFound: // another client has deleted it
+			case !isSuperseded(err):
 				t.fail(e.File.Path, err)
 			}
 		})
 	return anything, err
+}
+
+// deletePath deletes the file that is at a path now. The condition keeps a request that a stalled node applies late from
+// deleting a newer file.
+func deletePath(ctx context.Context, c *tiercel.Client, path string) error {
+	info, err := c.Head(ctx, path)
+	switch code := model.CodeOf(err); {
+	case code == model.CodeNotFound:
+		return err
+	case err != nil: // the caller may have the right to delete the file, but not the right or the key to read it
+		return c.Delete(ctx, path)
+	}
+	if err := c.DeleteIf(ctx, path, info.ETag); !isSuperseded(err) {
+		return err
+	}
+	return nil
+}
+
+// isSuperseded reports whether DeleteIf has failed because another client has deleted or replaced the file first.
+func isSuperseded(err error) bool {
+	code := model.CodeOf(err)
+	return code == model.CodeNotFound || code == model.CodePreconditionFailed
 }
 
 // flagNonEmpty sets anything once the sequence yields.

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
@@ -119,4 +120,21 @@ func TestDirectories_WhereAFileIsMeantSaysWhatTakesThem(t *testing.T) {
 	require.NoError(t, err)
 	assert.True(t, sum.OK())
 	assert.Equal(t, map[string]string{"/dir/x": "1"}, s.Files())
+}
+
+func TestRemove_ALateRequestSparesANewerFile(t *testing.T) {
+	for _, path := range []string{"/d/f", "/d/"} {
+		s := clienttest.New(t)
+		s.Store("/d/f", "old")
+		s.Fault = func(r *http.Request) (f clienttest.Fault) {
+			if r.Method == http.MethodDelete {
+				f.Before = func() { s.Store("/d/f", "new") }
+			}
+			return f
+		}
+		sum, err := Remove(t.Context(), newClient(t, s), []string{path}, RemoveOptions{Jobs: 1, Recursive: path == "/d/"})
+		require.NoError(t, err)
+		assert.True(t, sum.OK(), path)
+		assert.Len(t, s.Files(), 1, path)
+	}
 }

@@ -38,8 +38,9 @@ empty unless --overwrite is given.`
 		Long: fmt.Sprintf(`%s the file FROM to the path TO on the server; with -r everything below FROM,
 file by file. %sNothing is replaced unless --overwrite is given.
 
-TO is a directory if it ends in / or already contains files: FROM is then placed in it under
-its base name. With -r, if FROM ends in /, its contents are placed directly in TO.`, third, tier) + atomic,
+If TO ends in /, FROM is placed in it under its base name. So is a single file if TO already
+contains files. With -r, if FROM ends in / or TO does not, the contents of FROM are placed
+directly in TO, also if TO has files.`, third, tier) + atomic,
 		Example: fmt.Sprintf(`  tiercel %[1]s /models/a.bin /models/b.bin
   tiercel %[1]s /models/a.bin /projects/x/
   tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand) + example,
