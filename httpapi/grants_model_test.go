@@ -109,7 +109,7 @@ var fileOperations = map[string]string{
 	`POST /releases/branches {$R,"branch":"b"}`:       "$D* publish PutObject copies",
 	`DELETE /releases/branches?directory=$D&branch=b`: "$D* publish PutObject copies; $X",
 
-	`GET /releases?directory=$D`:                        "$D* read ListBucket",
+	`GET /releases?directory=$D`:                        "$D* read ListBucket; $D? read GetObject",
 	`GET /releases?directory=/`:                         "$D? read ListBucket",
 	`GET /releases/diff?directory=$D&from=a&to=b`:       "$D* read ListBucket",
 	`GET /releases/staging`:                             "$D* write",

@@ -152,8 +152,9 @@ func (d *Disk) copyLogMark(ctx *runtime.Context) {
 	}
 	var next logMarkCopied
 	next.log, next.commit = d.cfg.Marks()
-	fsys, written := d.cfg.FS, d.logMark.written
-	newLog, newCommit := next.log.Index != written.log.Index, next.commit.Index != written.commit.Index
+	fsys := d.cfg.FS
+	newLog := next.log.Index != d.logMark.written.log.Index
+	newCommit := next.commit.Index != d.logMark.written.commit.Index
 	if !newLog && !newCommit {
 		return
 	}

@@ -89,7 +89,7 @@ func (l *Log) onLeaderStatus(ctx *runtime.Context, m *messages.LookupReply) {
 		return // the leader repeats its snapshot
 	}
 	own := l.ownLog().Committed
-	from := catalog.ReplacedFrom(m.Answers[0].GetStatus().GetCluster(), own.Term, own.Index)
+	from := catalog.ReplacedInLog(m.Answers[0].GetStatus().GetCluster().GetTermStarts(), own.Term, own.Index, l.termAt)
 	// The logs differ at the snapshot's last entry at the latest, even if the catalog shows no difference.
 	from = min(cmp.Or(from, snapshot), snapshot)
 	l.giveUp(ctx, leader, replacedReason(from, own), from)

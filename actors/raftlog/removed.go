@@ -22,7 +22,7 @@ func (l *Log) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) {
 	// Voters with restored disks may have removed this node while it was down. No leader will show it that its newest
 	// entries were replaced, and it may be the only node that can replay them.
 	own := l.ownLog().Committed
-	if from := catalog.ReplacedFrom(&messages.ClusterRow{TermStarts: a.TermStarts}, own.Term, own.Index); from != 0 {
+	if from := catalog.ReplacedInLog(a.TermStarts, own.Term, own.Index, l.termAt); from != 0 {
 		if !l.givingUp {
 			l.giveUp(ctx, "the master", replacedReason(from, own), from)
 		}

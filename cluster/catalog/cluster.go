@@ -3,6 +3,7 @@ package catalog
 import (
 	"bytes"
 	"encoding/hex"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -171,6 +172,28 @@ func (c *Catalog) masterStarted(e core.Entry, started *messages.MasterStarted) *
 func ReplacedFrom(cluster *messages.ClusterRow, term, index uint64) uint64 {
 	for _, start := range cluster.GetTermStarts() {
 		if start.Term > term && start.Index <= index {
+			return start.Index
+		}
+	}
+	return 0
+}
+
+// ReplacedInLog is ReplacedFrom for a node that can look up the terms of its entries. termAt returns 0 for an entry
+// that it no longer has. Unlike ReplacedFrom, it also finds a difference if the node's log has gone on to later terms
+// than the cluster's, which is a matter of chance after a restart.
+func ReplacedInLog(starts []*messages.TermStart, term, index uint64, termAt func(index uint64) uint64) uint64 {
+	for _, start := range starts {
+		if start.Index > index {
+			break
+		}
+		// The term of a snapshot's last entry does not count, because a recovery chooses a new one.
+		var own uint64
+		if termAt(start.Index-1) != 0 {
+			own = termAt(start.Index)
+		}
+		// A master that is elected again can log its earlier start in the later term, which then has a start, too.
+		known := slices.ContainsFunc(starts, func(s *messages.TermStart) bool { return s.Term == own })
+		if start.Term > term || (own != 0 && (own < start.Term || !known)) {
 			return start.Index
 		}
 	}

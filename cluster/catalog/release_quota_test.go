@@ -86,13 +86,13 @@ func TestPublish_NeedsRoomInTheFileLimitForItsRows(t *testing.T) {
 			r.mustDo(r.put("/s/new", 2))
 			return publishFrom("/s/", llm, "b")
 		}), 3, 6},
-		"a mirrored release grows, and deletes a stray file": {func(t *testing.T) (*rig, *messages.Command) {
+		"a mirrored release grows, and keeps a stray file": {func(t *testing.T) (*rig, *messages.Command) {
 			r := newRig(t)
 			r.mustDo(r.fetched(1, model.MirrorListing))
 			r.mustDo(activating(mirroredCommit))
 			r.mustDo(r.put(llm+"stray", 1))
 			return r, r.fetched(2, "a")
-		}, 3, 5},
+		}, 4, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			assertNeeds(t, c.oneEntry, c.prepare, inOneEntry)

@@ -19,7 +19,7 @@ type History struct {
 	// voter that has it comes back (Await).
 	floor      logconf.Position
 	awaited    awaited
-	marked     uint64                      // an index that the disks of this node show as committed, until there is a leader (mark.go)
+	marked     uint64                      // the commit mark of the disks, until there is a leader (mark.go)
 	ends       map[uint64]logconf.Position // of each member's log, as it reported
 	reported   map[uint64]uint64           // newest committed entry that each member has reported
 	reportedTo map[uint64]uint64           // the same, by this node to each member since its start

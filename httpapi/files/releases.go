@@ -141,10 +141,12 @@ func authorizePublish(c *request.Call, dir, from, digest string) error {
 	if from == "" {
 		return c.Authorize(access.Publish, access.Tree, dir)
 	}
-	taking, storing := access.MoveFrom, access.PublishFrom
+	taking := access.MoveFrom
+	storing := access.PublishFrom
 	// The files of the directory itself, or of one of its staging areas, need no right to move them.
 	if model.Destination(from) == dir {
-		taking, storing = access.Activate, access.Activate
+		taking = access.Activate
+		storing = access.Activate
 	}
 	if err := c.Authorize(storing, access.Tree, dir); err != nil {
 		return err

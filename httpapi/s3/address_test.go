@@ -154,6 +154,7 @@ func TestAddress_PoliciesSeeTheTagsOfThePlainFileWithTheSameContent(t *testing.T
 	secret := `"Condition":{"StringEquals":{"s3:ExistingObjectTag/class":"secret"}}`
 	s.setPolicy(says(deny, "*", "GetObjectVersion", "/*", secret))
 	plain := &messages.FileRow{Version: 2, SharedCharge: 1, Meta: map[string]string{model.MetaTags: "class=secret"}}
+	plain.SizeBytes = 1
 	store.rows[model.DefaultTenant+"/pail/shut/a"] = plain
 	s.want("", "writer", "GET /pail/shut@v1/a", "")
 	store.rows[model.DefaultTenant+releases.StoredPath(store.release, "/pail/shut/a")].SharedCharge = 1

@@ -32,7 +32,9 @@ type stsSite struct {
 
 func newSTSSite(t *testing.T) *stsSite {
 	s := &stsSite{site: newSite(t), sealed: map[string][]byte{}, job: principalRow(2, "job", model.RoleReadWrite)}
-	s.issuer = &messages.AccessRow{Id: 1, Name: "idp", Kind: &messages.AccessRow_Issuer{Issuer: &messages.IssuerRow{}}}
+	s.issuer = &messages.AccessRow{Id: 1, Name: "idp", Kind: &messages.AccessRow_Issuer{Issuer: &messages.IssuerRow{
+		Mappings: []*messages.ClaimMapping{{PrincipalId: 2}, {PrincipalId: 3}},
+	}}}
 	sessions := s.server.Sessions
 	sessions.Sealer, sessions.Rows, sessions.Keys = s, s, s.keys.Key
 	sessions.WebIdentity = func(jwt string, now time.Time) (mapped []model.Principal, _ error) {

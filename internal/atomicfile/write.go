@@ -66,6 +66,12 @@ func keepOwner(f *os.File, replaced string) error {
 	if !known {
 		return nil
 	}
+	// A sandbox, such as that of the systemd unit, may forbid the call even if it changes nothing.
+	if created, err := f.Stat(); err == nil {
+		if owner, _ := platform.OwnerOf(created); owner.User == old.User && owner.Group == old.Group {
+			return nil
+		}
+	}
 	err = f.Chown(old.User, old.Group)
 	// Only root can give a file away. A failure is harmless if this user owns the old file and its group cannot read
 	// it: then only the group changes, and no reader loses access.

@@ -83,7 +83,8 @@ func (d *endurance) fill() {
 	for index := r.smallFiles; index < r.files(); index++ {
 		writes.Go(func() error {
 			path, content := r.file(index)
-			_, err := conn.Put(ctx, path, goclient.Source{Size: content.size, Open: content.open}, goclient.PutOptions{})
+			source := goclient.Source{Size: content.size, Open: content.open}
+			_, err := conn.Put(ctx, path, source, goclient.PutOptions{})
 			return err
 		})
 	}

@@ -226,7 +226,8 @@ func (c *State) putVersion(tenant, path string, row *messages.FileRow) {
 
 // assignDate sets the date of a row that is about to be stored. replaced is the current file of its path, or nil.
 func (c *State) assignDate(a Admission, row, replaced *messages.FileRow) {
-	tenant, path := a.tenant, a.path
+	tenant := a.tenant
+	path := a.path
 	// The stored path of a release's file never gets other content. An old version arrives only in a restore.
 	if !c.Since(model.Version02) || tenant == model.SystemTenant || SpaceOf(path) == releasedBegin ||
 		row.ReplacedStamp != 0 {

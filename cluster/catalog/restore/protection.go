@@ -38,7 +38,8 @@ func (s step) protects(in *messages.BackupEntry) bool {
 // cluster version 31, only the first two count.
 func (s step) hasContent(in *messages.BackupEntry) bool {
 	has := func(prefix string) bool { return s.Has(namespace.FileKey(in.Tenant, prefix)) }
-	return has(in.Path) || (s.Since(model.Version02) && (has(namespace.OldBegin+in.Path) || has(release.Below(in.Path))))
+	return has(in.Path) ||
+		(s.Since(model.Version02) && (has(namespace.OldBegin+in.Path) || has(release.Below(in.Path))))
 }
 
 // keepProtection resets each of the next settings that protects less than the current one. It reports whether there was

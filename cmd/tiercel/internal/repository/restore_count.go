@@ -66,7 +66,8 @@ func (r *restoring) count(it *item, v messages.RestoreVerdict, why string) {
 
 // noteLostRestrictions handles a saved bucket whose settings are not restored, although its files will be.
 func (r *restoring) noteLostRestrictions(it *item) {
-	saved, name := it.GetBucket(), strings.Trim(it.Path, "/")
+	saved := it.GetBucket()
+	name := strings.Trim(it.Path, "/")
 	r.closedBuckets[place{it.Tenant, name}] = guard.IgnoresPublicACLs(saved)
 	if saved.Policy == "" {
 		return

@@ -73,8 +73,8 @@ func removeOne(ctx context.Context, c *tiercel.Client, p string, o RemoveOptions
 	return anything, err
 }
 
-// deletePath deletes the file that is at a path now. The condition keeps a request that a stalled node applies late from
-// deleting a newer file.
+// deletePath deletes the file that is at a path now. The condition keeps a request that a stalled node applies late
+// from deleting a newer file.
 func deletePath(ctx context.Context, c *tiercel.Client, path string) error {
 	info, err := c.Head(ctx, path)
 	switch code := model.CodeOf(err); {

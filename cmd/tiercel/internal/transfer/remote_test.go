@@ -132,7 +132,8 @@ func TestRemove_ALateRequestSparesANewerFile(t *testing.T) {
 			}
 			return f
 		}
-		sum, err := Remove(t.Context(), newClient(t, s), []string{path}, RemoveOptions{Jobs: 1, Recursive: path == "/d/"})
+		o := RemoveOptions{Jobs: 1, Recursive: path == "/d/"}
+		sum, err := Remove(t.Context(), newClient(t, s), []string{path}, o)
 		require.NoError(t, err)
 		assert.True(t, sum.OK(), path)
 		assert.Len(t, s.Files(), 1, path)

@@ -113,7 +113,8 @@ func runNode(c *cli.Call, cfg config.Server) error {
 
 // newLogger writes records of the configured level and format to out, unless that is blocked.
 func newLogger(cfg config.Server, out io.Writer) *slog.Logger {
-	w, o := &droppingWriter{out: out}, &slog.HandlerOptions{Level: cfg.LogLevel}
+	w := &droppingWriter{out: out}
+	o := &slog.HandlerOptions{Level: cfg.LogLevel}
 	log := slog.New(slog.NewTextHandler(w, o))
 	if cfg.LogFormat == "json" {
 		log = slog.New(slog.NewJSONHandler(w, o))
