@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -282,7 +283,11 @@ func (f *fixture) check(selected func(fact) bool) {
 		if want.JSON != nil {
 			var got any
 			r.into(t, &got)
-			assert.Equal(t, want.JSON, withFieldsOf(want.JSON, got), want.Request)
+			// A fact that was not read from a fixture can have any Go types.
+			var expected any
+			text, err := json.Marshal(want.JSON)
+			require.NoError(t, errors.Join(err, json.Unmarshal(text, &expected)))
+			assert.Equal(t, expected, withFieldsOf(expected, got), want.Request)
 		}
 	}
 }
