@@ -87,6 +87,9 @@ func (c *forgetfulCluster) endLostPeriod() {
 	c.forgetful.turnOff(false)
 	c.master.turnOff(false)
 	require.NoError(c.t, c.forgetful.putBack(c.old.disk, "log", "snapshots"))
+	for _, d := range c.forgetful.disks { // their commit marks would prevent the election
+		require.NoError(c.t, d.FS().Remove("volumes/commit-mark"))
+	}
 	c.master.staleRaftID = c.master.data.Dir.Identity().RaftID
 	c.story.watch = newWatched() // what only the master knows begins anew
 	c.lagging.turnOn()

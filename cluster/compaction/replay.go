@@ -72,5 +72,5 @@ func (r *Replays) Pin(s *Space, masters []*messages.TermStart) []uint64 {
 // mayServeReplay reports whether a volume may have content of lost entries that the replaying node lacks. No node has a
 // whole coded record. The replicated records of such entries lie beyond the last commit that this catalog knows.
 func mayServeReplay(row *messages.VolumeRow) bool {
-	return row.Scheme().Coded() || row.SealedEnd > row.CommittedEnd
+	return row.Scheme().Coded() || row.SealedEnd > max(row.CommittedEnd, volumeHeaderBytes)
 }

@@ -37,6 +37,7 @@ func TestReplays_PinOlderCodedVolumesAndUnknownRecordsForAnAbsentNode(t *testing
 			{Id: 1, State: state, Erasure: coded, Members: []*messages.VolumeMember{{Disk: "b"}}},
 			{Id: 2, State: state}, {Id: 3, State: state, Erasure: coded, CreatedAt: 11},
 			{Id: 4, State: state, CommittedEnd: 50, SealedEnd: 90, Members: []*messages.VolumeMember{{Disk: "b"}}},
+			{Id: 5, State: state, SealedEnd: volumeHeaderBytes}, // it has no record
 		}
 		r, start, workers := Replays{}, time.Unix(1, 0), []*worker{{}}
 		r.Observe(start, s, []string{"a"}, workers)
